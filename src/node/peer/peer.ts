@@ -109,6 +109,8 @@ export class Peer {
   #reported: LeaderState | undefined;
   /** The highest term among applied entries. */
   #appliedTerm = 0;
+  /** The highest term among entries that were skipped for lack of state. */
+  #skippedTerm = 0;
   readonly #electionTick: number;
   #leaderlessTicks = 0;
   #stopped = false;
@@ -149,7 +151,7 @@ export class Peer {
       isAlive: (peerId) => this.isAlive(peerId),
       list: () => this.members,
       successor: () => this.successor,
-      isEstablished: () => this.#appliedTerm === this.term,
+      isEstablished: () => this.#appliedTerm === this.term || this.#skippedTerm === this.term,
     }, electionTick);
     this.#appends = new AppendQueue(storage.initialState().hardState, counters);
     const applied = {
@@ -318,6 +320,7 @@ export class Peer {
     this.#refresh();
     const skipped = this.#applies.skip();
     if (skipped !== undefined) {
+      this.#skippedTerm = skipped.entries[skipped.entries.length - 1].term;
       this.#changes.settleApplied(skipped.entries, effects);
       this.#output.deliver(skipped.responses, effects);
     }
