@@ -48,6 +48,8 @@ export type Invariant =
   | "watch-order"
   /** A lease lasts for its granted TTL, and expires promptly once keep-alives stop. */
   | "lease-life"
+  /** A live majority makes progress, and calls and snapshots do not delay it. */
+  | "availability"
   /** After faults stop, the replicas converge and serve requests. */
   | "convergence";
 

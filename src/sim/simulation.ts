@@ -7,6 +7,8 @@
 import { checkInteger, ConfigError } from "../raft/mod.ts";
 import { RandomStream } from "./world/random.ts";
 import { Cluster, STREAMS } from "./cluster/cluster.ts";
+import { runAvailabilityDrill } from "./checks/availability.ts";
+import { checkBareMajority } from "./checks/majority.ts";
 import { converge } from "./checks/convergence.ts";
 import { checkQuiescence } from "./checks/quiescence.ts";
 import type { Environment, FaultOptions } from "./world/environment.ts";
@@ -120,6 +122,8 @@ export interface SimulationResult {
 }
 
 const STEPS_DEFAULT = 3_000;
+/** Per-mille probability that a single-region run ends with an availability drill. */
+const DRILL_PER_MILLE = 700;
 const WRITE_DRAWS_MAX = 10_000;
 
 /**
@@ -164,11 +168,19 @@ export async function simulate(options: SimulationOptions): Promise<SimulationRe
     await world.run(() => world.steps >= steps);
     faults.end();
     for (const region of cluster.regions) region.clients.end();
-    if (cluster.isMultiRegion) {
-      const command = workload.encode(lastWrite.input);
-      await checkQuiescence(cluster, membership, command, new RandomStream(seed, STREAMS.drills));
+    const command = workload.encode(lastWrite.input);
+    const hasFaults = environment.faultIntervalUs !== Infinity;
+    const random = new RandomStream(seed, STREAMS.drills);
+    // Quiescence must also be reached without any request, so some of its runs make none.
+    if (hasFaults && (!cluster.isMultiRegion || random.hits(500))) {
+      await checkBareMajority(cluster, command, new RandomStream(seed, STREAMS.majority));
     }
+    if (cluster.isMultiRegion) await checkQuiescence(cluster, membership, command, random);
     await converge(cluster, workload, lastWrite);
+    if (hasFaults && !cluster.isMultiRegion && random.hits(DRILL_PER_MILLE)) {
+      await runAvailabilityDrill(cluster, membership, command, random);
+      await converge(cluster, workload, lastWrite);
+    }
     run.isUndecided = checkHistories(cluster, workload.model, options.linearizabilityStepsMax);
   } catch (error) {
     run.violation = asViolation(error);

@@ -69,6 +69,7 @@ async function serveReads(cluster: Cluster, region: SimRegion, end: number): Pro
   for (const replica of members) {
     let read = cluster.probe(replica, Infinity);
     await waitFor(cluster, end, () => {
+      if (region.oracle.isRemoved(replica.peerId)) return undefined;
       // The pending-read limit may stay exhausted until earlier client reads time out.
       if (read.isRejected) read = cluster.probe(replica, Infinity);
       return read.isServed ? undefined : `${replica.name} does not serve reads`;
@@ -111,6 +112,9 @@ export function divergence(cluster: Cluster, region: SimRegion): string | undefi
   const leaders = members.filter((replica) => replica.peer!.state === "leader");
   if (leaders.length !== 1) return `there are ${leaders.length} leaders`;
   if (region.oracle.configuration.votersOutgoing.length > 0) return "the configuration is joint";
+  const leader = leaders[0].peer!;
+  const waiting = region.oracle.configuration.learners.find((id) => leader.recordOf(id)?.replaces);
+  if (waiting !== undefined) return `the replacement by peer ${waiting} is incomplete`;
   for (const replica of members) {
     const reason = difference(leaders[0], replica);
     if (reason !== undefined) return reason;

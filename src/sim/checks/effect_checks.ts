@@ -62,6 +62,7 @@ function noteLeader(replica: Replica, term: number): void {
   if (term > replica.ledTerm) replica.ledTerm = term;
   if (replica.oracle.leads(replica.peerId, term)) {
     replica.world.coverage.add("elections");
+    if (replica.peer!.lacksState) replica.world.coverage.add("leaders without state");
     noteInheritedEntries(replica);
   }
 }
@@ -181,7 +182,9 @@ function noteEntries(replica: Replica, entries: readonly RaftLogEntry[], leads: 
  */
 function checkChangesApplied(replica: Replica, end: number, action: string): void {
   const { written, peer } = replica;
-  for (let index = peer!.lastApplied + 1; index < end; index++) {
+  // A replica without state applies only configuration changes.
+  const applied = peer!.lacksState ? peer!.confStateIndex : peer!.lastApplied;
+  for (let index = applied + 1; index < end; index++) {
     const entry = written.entries[index - written.truncatedIndex - 1];
     if (entry === undefined || entry.type === "normal") continue;
     const text = `${replica.name} ${action} before applying the conf change at ${index}`;
@@ -196,6 +199,7 @@ function checkChangesApplied(replica: Replica, end: number, action: string): voi
 function inspectPositions(replica: Replica, replicas: Replicas): void {
   const peer = replica.peer!;
   const { term, commitIndex, lastApplied } = peer;
+  if (peer.lacksState && replica.hasReadDamage) replica.seenApplied = 0;
   if (
     term < replica.seenTerm || commitIndex < replica.seenCommit || lastApplied < replica.seenApplied
   ) {

@@ -7,11 +7,10 @@
 
 import type { Message } from "../../raft/mod.ts";
 import type { Cluster, SimRegion } from "../cluster/cluster.ts";
-import { cutLinks } from "../cluster/network.ts";
-import type { Replica } from "../cluster/replica.ts";
 import type { Membership } from "../faults/membership.ts";
 import type { RandomStream } from "../world/random.ts";
 import { convergenceDeadline, divergence, membersOf, waitFor } from "./convergence.ts";
+import { Drill, type Drills } from "./drill.ts";
 
 /** Time for the clients' longest session timeout to pass on the session clock. */
 const SESSION_US_MAX = 5_000_000;
@@ -54,7 +53,7 @@ function activity(cluster: Cluster, region: SimRegion): string | undefined {
   const reason = divergence(cluster, region);
   if (reason !== undefined) return `without requests, ${reason}`;
   const { regionId } = region;
-  if (membersOf(region).some((replica) => cluster.hostOf(replica).sessionsOf(regionId) > 0)) {
+  if (membersOf(region).some((replica) => cluster.hostOf(replica).status(regionId)?.sessions)) {
     return `the client sessions of region ${regionId} do not expire`;
   }
   const awake = membersOf(region).find(({ peer }) => !peer!.isQuiesced);
@@ -67,7 +66,7 @@ const isQuiesce = ({ type, term, index }: Message): boolean =>
 const isPreVote = ({ type }: Message): boolean => type === "pre-vote";
 
 /** Fault scenarios (drills) for a quiesced region, keyed by description. */
-const DRILLS: Readonly<Record<string, (drill: Drill) => Promise<void>>> = {
+const DRILLS: Drills = {
   async "the leader's node crashes"(drill) {
     const host = drill.cluster.hostOf(drill.leader);
     host.crash(true);
@@ -151,7 +150,10 @@ const DRILLS: Readonly<Record<string, (drill: Drill) => Promise<void>>> = {
   },
   async "a learner restarts, and misses the leader's heartbeats"(drill) {
     const { cluster, region } = drill;
-    const learner = await drill.learner();
+    drill.membership.change(region, "add-learner", drill.random);
+    await drill.ticks(1);
+    await quiesce(cluster);
+    const learner = region.replicas.get(region.oracle.configuration.learners[0]);
     if (learner === undefined) return;
     drill.filter(membersOf(region), [learner], isNodeHeartbeat);
     cluster.hostOf(learner).crash(true);
@@ -177,132 +179,3 @@ const DRILLS: Readonly<Record<string, (drill: Drill) => Promise<void>>> = {
     await drill.until("the removed replica is not destroyed", () => follower.isDestroyed);
   },
 };
-
-interface DrillOptions {
-  readonly cluster: Cluster;
-  readonly membership: Membership;
-  readonly region: SimRegion;
-  readonly command: Uint8Array;
-  readonly random: RandomStream;
-  readonly name: string;
-}
-
-/** The actors and operations of a drill in one quiesced region. */
-class Drill {
-  readonly cluster: Cluster;
-  readonly membership: Membership;
-  readonly region: SimRegion;
-  readonly leader: Replica;
-  readonly term: number;
-  /** All other members, including learners. */
-  readonly followers: readonly Replica[];
-  /** One voter among the followers. */
-  readonly follower: Replica;
-  readonly electionTick: number;
-  readonly #options: DrillOptions;
-
-  constructor(options: DrillOptions) {
-    const { cluster, region, random } = this.#options = options;
-    this.cluster = cluster;
-    this.membership = options.membership;
-    this.region = region;
-    this.leader = membersOf(region).find(({ peer }) => peer!.state === "leader")!;
-    this.term = this.leader.peer!.term;
-    this.followers = membersOf(region).filter((replica) => replica !== this.leader);
-    const { voters } = region.oracle.configuration;
-    this.follower = random.pick(this.followers.filter(({ peerId }) => voters.includes(peerId)));
-    this.electionTick = cluster.world.environment.electionTick;
-  }
-
-  /** Drops the messages from one group to another that `allows` rejects. */
-  filter(
-    from: readonly Replica[],
-    to: readonly Replica[],
-    allows: (message: Message) => boolean,
-  ): void {
-    for (const [a, b] of linksOf(from, to)) this.cluster.network.link(a, b).allows = allows;
-  }
-
-  /** Cuts the links from one group to another. */
-  sever(from: readonly Replica[], to: readonly Replica[]): void {
-    this.cluster.network.sever(linksOf(from, to));
-  }
-
-  /** Cuts `follower` off while it is paused, so that it does not notice the partition. */
-  pauseAndIsolate(ticks: number): void {
-    const { follower, leader, followers, cluster } = this;
-    cluster.hostOf(follower).pause(ticks * cluster.world.environment.tickUs);
-    this.sever([leader, ...followers], [follower]);
-  }
-
-  /** Proposes a command on the leader. Returns a function that reports whether it has committed. */
-  write(): () => boolean {
-    const attempt = this.cluster.propose(this.leader, this.#options.command, Infinity);
-    return () => attempt.committedIndex > 0;
-  }
-
-  /** Returns a learner of the quiesced region, after trying to add one. */
-  async learner(): Promise<Replica | undefined> {
-    const { region, cluster } = this;
-    this.membership.change(region, "add-learner", this.#options.random);
-    await this.ticks(1);
-    await quiesce(cluster);
-    return region.replicas.get(region.oracle.configuration.learners[0]);
-  }
-
-  /** Asks the leader to remove a member. */
-  remove({ peerId }: Replica): void {
-    this.membership.remove(this.leader, peerId, true);
-  }
-
-  /**
-   * Checks that the followers abandon a crashed leader as soon as its node counts as down. Until
-   * then they ignore vote requests, so waiting for their own timers would double the failover time.
-   */
-  forgetsLeader(): Promise<void> {
-    const { cluster, leader, electionTick } = this;
-    const { now, environment: { tickUs, turnMaxUs } } = cluster.world;
-    const running = this.followers.filter((replica) => cluster.hostOf(replica).isAwake);
-    // Drop delayed packets, which would count as signs of life. Replayed ones take two ticks.
-    for (const { nodeId } of running) cluster.network.reset(leader.nodeId, nodeId);
-    return waitFor(cluster, now + (electionTick + 4) * tickUs + turnMaxUs, () => {
-      const late = running.find(({ peer }) => peer?.quiescedLeader === leader.peerId);
-      return late && `${this.#options.name}: ${late.name} still follows it`;
-    });
-  }
-
-  newLeader(): Promise<void> {
-    const leads = ({ peer }: Replica): boolean => peer?.state === "leader" && peer.term > this.term;
-    return this.until(
-      "no new leader is elected",
-      () => [this.leader, ...this.followers].some(leads),
-    );
-  }
-
-  stepsDown(): Promise<void> {
-    const { leader, term } = this;
-    return this.until(
-      "it does not step down",
-      () => leader.peer!.state !== "leader" || leader.peer!.term > term,
-    );
-  }
-
-  until(problem: string, holds: () => boolean): Promise<void> {
-    const reason = `${this.#options.name}: ${problem}`;
-    return waitFor(
-      this.cluster,
-      convergenceDeadline(this.cluster),
-      () => holds() ? undefined : reason,
-    );
-  }
-
-  ticks(count: number): Promise<void> {
-    const { world } = this.cluster;
-    const end = world.now + count * world.environment.tickUs;
-    return world.run(() => world.now >= end);
-  }
-}
-
-function linksOf(from: readonly Replica[], to: readonly Replica[]) {
-  return cutLinks(from.map(({ nodeId }) => nodeId), to.map(({ nodeId }) => nodeId), "out");
-}

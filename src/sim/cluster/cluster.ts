@@ -36,6 +36,7 @@ export const STREAMS = {
   bootstrap: 4,
   lifecycle: 5,
   drills: 6,
+  majority: 7,
   faults: 1000,
 } as const;
 
@@ -135,6 +136,18 @@ export class Cluster implements HostHandler, NetworkHandler {
     return leader;
   }
 
+  /** Heals the network, and repairs and starts every node that is not lost. */
+  heal(): void {
+    this.network.heal();
+    for (const host of this.hosts.values()) {
+      host.crashPoint = undefined;
+      host.clock.rate = 1;
+      host.disk.repair();
+      host.snapshotFaults.repair();
+      host.start();
+    }
+  }
+
   /** Issues a linearizable read that is not recorded in the client history. */
   probe(replica: Replica, timeoutMs: number = PROBE_TIMEOUT_MS): ProbeRead {
     return new ProbeRead(this.hostOf(replica), replica, timeoutMs);
@@ -154,10 +167,11 @@ export class Cluster implements HostHandler, NetworkHandler {
   }
 
   /** Asks a replica to transfer the leadership. */
-  transfer(through: Replica, to: PeerId): void {
+  transfer(through: Replica, to: PeerId, signal?: AbortSignal): void {
     this.hostOf(through).call({
       name: `transferLeader(${to})`,
       regionId: through.regionId,
+      signal,
       run: (node, options) => node.transferLeader(to, options),
     });
   }
@@ -216,6 +230,11 @@ export class Cluster implements HostHandler, NetworkHandler {
     host.contents.tombstones.clear();
     host.isWiped = true;
     for (const replica of host.replicas.values()) replica.forget();
+  }
+
+  /** Whether every running node has completed bootstrap. */
+  get isBootstrapped(): boolean {
+    return [...this.hosts.values()].every((host) => !host.isRunning || host.hasBootstrapped);
   }
 
   /** Whether a healthy initial member other than `host` has completed bootstrap. */

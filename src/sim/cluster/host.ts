@@ -11,6 +11,7 @@ import {
   createPeerEffects,
   Node,
   type NodeOptions,
+  type NodeStatus,
   Peer,
   type PeerEffects,
   type PeerEvent,
@@ -24,7 +25,7 @@ import type { PeerId, RaftError } from "../../raft/mod.ts";
 import type { RandomStream } from "../world/random.ts";
 import type { RareEvent } from "../world/coverage.ts";
 import { Disk } from "./disk.ts";
-import { InvariantViolation } from "../errors.ts";
+import { InvariantViolation, violated } from "../errors.ts";
 import { describeTurn, traceTurn } from "../world/fingerprint.ts";
 import { HostClock } from "./host_clock.ts";
 import { type DiskContents, HostSnapshots, HostStorage, type Write } from "./host_storage.ts";
@@ -34,6 +35,7 @@ import { createMachine } from "./machines.ts";
 import type { Network } from "./network.ts";
 import { ObservedPeer } from "./observed_peer.ts";
 import type { Replica } from "./replica.ts";
+import { SnapshotFaults } from "./snapshot_faults.ts";
 import type { World } from "../world/world.ts";
 
 /** Cluster services and callbacks used by a simulated node. */
@@ -87,6 +89,7 @@ export class Host {
     tombstones: new Map(),
   };
   readonly clock: HostClock;
+  readonly snapshotFaults: SnapshotFaults;
   readonly replicas = new Map<number, Replica>();
   /** Calls that the running process has not answered yet. */
   readonly calls = new Set<Pick<NodeCall<unknown>, "name" | "deadlineMs" | "signal">>();
@@ -133,12 +136,18 @@ export class Host {
     this.#handler = handler;
     this.#initialMembers = initialMembers;
     this.clock = new HostClock(world, random.below(100_000));
+    this.snapshotFaults = new SnapshotFaults(this, world);
     this.disk = new Disk(world, random, () => this.#diskFailed());
   }
 
   /** Whether the node is up and not paused. */
   get isAwake(): boolean {
     return this.isUp && this.#world.now >= this.#pausedUntil;
+  }
+
+  /** Whether no pause or state machine stall is in progress. */
+  get isCalm(): boolean {
+    return this.#world.now >= Math.max(this.#pausedUntil, this.#machineSlowUntil);
   }
 
   /** Whether the node's disk records a completed bootstrap. */
@@ -178,7 +187,12 @@ export class Host {
     const others = [...hosts.keys()].filter((id) => id !== this.id);
     const write = this.#writer(enter);
     const machineOf = (replica: Replica) => ({
-      stateMachine: createMachine({ replica, write, idle: () => this.#idle(enter) }),
+      stateMachine: createMachine({
+        replica,
+        write,
+        idle: () => this.#idle(enter),
+        snapshotting: () => this.snapshotFaults.taking(replica),
+      }),
     });
     const replicas: ReplicaFactory = {
       open: ({ regionId }) => {
@@ -202,6 +216,7 @@ export class Host {
       heartbeatTick,
       requestTimeoutMs,
       sessionClockMs,
+      snapshotSendsMax: 1,
       limits: environment.limits,
       compaction: environment.compaction,
       nodeId: this.id,
@@ -224,7 +239,7 @@ export class Host {
         electionsMax: 1,
         entropy: () => this.#random.epoch(),
         sessionLimits: environment.sessionLimits ?? undefined,
-        snapshots: new HostSnapshots(this.contents, write),
+        snapshots: new HostSnapshots(this.contents, write, this.snapshotFaults),
         // Until bootstrap completes, the node hosts inactive placeholders.
         createPeer: (options) =>
           this.incarnation === incarnation && this.hasBootstrapped
@@ -237,18 +252,14 @@ export class Host {
   #placementOf(
     replica: Replica,
   ): Required<Pick<RegionOptions, "regionId" | "peerId" | "join" | "members">> {
-    const { regionId, peerId, joins, isCreated } = replica;
-    // Give a restarting node the current node list, since all members it knew may have been
-    // replaced.
-    const nodes = joins || (isCreated && this.hasBootstrapped)
-      ? [...this.#handler.hosts.keys()].filter((id) => id !== this.id)
-      : this.#initialMembers;
-    const members = nodes.map((nodeId) => {
-      // All initial members must be created with the same list.
-      const isInitial = !joins && !isCreated;
-      return { peerId: this.#handler.peerOn(regionId, nodeId, isInitial), nodeId };
-    });
-    return { regionId, peerId, join: joins, members };
+    const { regionId, peerId, joins } = replica;
+    // The options never change once the replica exists, however stale they become.
+    if (!replica.isCreated) {
+      const others = [...this.#handler.hosts.keys()].filter((id) => id !== this.id);
+      replica.members = (joins ? others : this.#initialMembers)
+        .map((nodeId) => ({ peerId: this.#handler.peerOn(regionId, nodeId, !joins), nodeId }));
+    }
+    return { regionId, peerId, join: joins, members: replica.members };
   }
 
   /** Creates or reopens this node's replicas, and destroys those marked for destruction. */
@@ -282,10 +293,10 @@ export class Host {
     return this.#changing.size > 0;
   }
 
-  /** Returns the number of open client sessions in a region. */
-  sessionsOf(regionId: number): number {
+  /** Returns the status of a region's replica, or undefined if it is not running. */
+  status(regionId: number): NodeStatus | undefined {
     const isOpen = this.isUp && this.replicas.get(regionId)?.peer !== undefined;
-    return isOpen ? this.#node!.status(regionId).sessions : 0;
+    return isOpen ? this.#node!.status(regionId) : undefined;
   }
 
   #clockOf(enter: Enter): Clock {
@@ -496,11 +507,6 @@ export class Host {
     this.#machineSlowUntil = this.#world.now + durationUs;
   }
 
-  /** Returns the region's peers that this node can route messages to. */
-  peersKnown(regionId: number): PeerId[] {
-    return this.#node!.members(regionId).map(({ peerId }) => peerId);
-  }
-
   /** Calls a method of the node, after any pause. A call gets no response if the process crashes. */
   call<Value>(call: NodeCall<Value>): void {
     if (!this.isUp) return;
@@ -519,10 +525,27 @@ export class Host {
     this.calls.add(call);
     this.#enter(() => {
       world.requestFlush();
+      const wasAborted = signal?.aborted === true;
+      const checkAborted = (mayHaveTakenEffect: boolean): void => {
+        if (!wasAborted) return;
+        world.coverage.add("calls aborted before they began");
+        if (mayHaveTakenEffect) violated("exactly-once", `${call.name} ignored its aborted signal`);
+      };
       call.run(this.#node!, { regionId, deadlineMs, signal }).then(
-        (value) => respond(() => call.resolve?.(value)),
+        (value) =>
+          respond(() => {
+            checkAborted(true);
+            call.resolve?.(value);
+          }),
         (error) =>
-          respond(() => error instanceof RequestError ? call.reject?.(error) : world.fail(error)),
+          respond(() => {
+            if (!(error instanceof RequestError)) throw error;
+            checkAborted(error.mayHaveTakenEffect);
+            if (error.code === "CANCELLED" && !wasAborted) {
+              world.coverage.add("calls aborted in flight");
+            }
+            call.reject?.(error);
+          }),
       );
     });
   }

@@ -5,6 +5,7 @@
  * @module
  */
 
+import { SnapshotStoreError } from "../../node/mod.ts";
 import {
   MemorySnapshotStore,
   type SnapshotWriter,
@@ -16,6 +17,7 @@ import type { NodeStorage, RaftStorage, RegionInit } from "../../storage/mod.ts"
 import type { LogImage } from "../../storage/log_image.ts";
 import { violated } from "../errors.ts";
 import type { Replica } from "./replica.ts";
+import type { SnapshotFaults } from "./snapshot_faults.ts";
 
 /** Submits a write to the virtual disk, which calls `commit` when the write becomes durable. */
 export type Write = (commit: () => void) => Promise<void>;
@@ -156,9 +158,11 @@ export class HostSnapshots extends MemorySnapshotStore {
   override readonly isDurable = true;
   readonly #files: Set<StoredSnapshot>;
   readonly #write: Write;
+  readonly #faults: SnapshotFaults;
 
-  constructor({ snapshots }: DiskContents, write: Write) {
+  constructor({ snapshots }: DiskContents, write: Write, faults: SnapshotFaults) {
     super();
+    this.#faults = faults;
     this.#files = snapshots;
     this.#write = write;
   }
@@ -167,8 +171,11 @@ export class HostSnapshots extends MemorySnapshotStore {
     const writer = await super.create(regionId, metadata);
     const seal = async (): Promise<StoredSnapshot> => {
       const file = await writer.seal();
-      await this.#write(() => this.#files.add(file));
-      return this.#removable(file);
+      await this.#write(() => {
+        this.#files.add(file);
+        this.#faults.stored(file);
+      });
+      return this.#open(file);
     };
     return { ...writer, seal };
   }
@@ -176,7 +183,7 @@ export class HostSnapshots extends MemorySnapshotStore {
   override list(regionId?: number): Promise<StoredSnapshots> {
     const files = [...this.#files].filter((file) => file.regionId === regionId);
     files.sort((a, b) => b.metadata.index - a.metadata.index);
-    return Promise.resolve({ valid: files.map((file) => this.#removable(file)), corrupt: [] });
+    return Promise.resolve({ valid: files.map((file) => this.#open(file)), corrupt: [] });
   }
 
   override clean(
@@ -192,7 +199,15 @@ export class HostSnapshots extends MemorySnapshotStore {
     });
   }
 
-  #removable(file: StoredSnapshot): StoredSnapshot {
-    return { ...file, remove: () => this.#write(() => this.#files.delete(file)) };
+  #open(file: StoredSnapshot): StoredSnapshot {
+    const faults = this.#faults;
+    return {
+      ...file,
+      async *read() {
+        yield* file.read();
+        if (faults.failsChecksum(file)) throw new SnapshotStoreError("the checksum does not match");
+      },
+      remove: () => this.#write(() => this.#files.delete(file)),
+    };
   }
 }

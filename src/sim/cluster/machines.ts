@@ -24,6 +24,8 @@ export interface MachineOptions {
   readonly write: (commit: () => void) => Promise<void>;
   /** Resolves after the simulated apply delay. */
   readonly idle: () => Promise<void>;
+  /** Called before a snapshot is taken. Throws if it is to fail. */
+  readonly snapshotting: () => void;
 }
 
 /** Creates a replica's state machine from its recovered state. */
@@ -84,6 +86,7 @@ class OnDisk implements DurableStateMachine {
   }
 
   snapshot(): SnapshotChunks {
+    this.#options.snapshotting();
     const { sessionRows, machine } = this.#options.replica.state;
     return chunksOf([encodeRows(sessionRows), machine.save()]);
   }
@@ -116,7 +119,10 @@ class InMemory extends MemoryMachine {
         if (Array.isArray(results)) return results[0];
         throw new TypeError("apply() returned a promise: set inMemory to false in the environment");
       },
-      snapshot: () => state.machine.save(),
+      snapshot: () => {
+        if (options.replica.state === state) options.snapshotting();
+        return state.machine.save();
+      },
       restore: (bytes) => void (restored.bytes = bytes.slice()),
     });
     this.#restored = restored;

@@ -57,6 +57,8 @@ export class Network {
   readonly #handler: NetworkHandler;
   readonly #links = new Map<number, Link>();
   readonly #streams = new Set<Stream>();
+  /** Time until which snapshots to each node make no progress. */
+  readonly #hungUntil = new Map<number, number>();
   /** Ring buffer of recent packets, for replay faults. */
   readonly #archive: Packet[] = [];
   #archived = 0;
@@ -153,6 +155,11 @@ export class Network {
     for (const stream of [...this.#streams]) this.cut(stream);
   }
 
+  /** Makes snapshots to a node hang without an error, as if it had died, for `durationUs`. */
+  hangSnapshots(to: number, durationUs: number): void {
+    this.#hungUntil.set(to, this.#world.now + durationUs);
+  }
+
   /** Buffers the packets arriving on a link until `release` is called. */
   hold(from: number, to: number): void {
     this.link(from, to).held ??= [];
@@ -169,6 +176,7 @@ export class Network {
   /** Heals all links and disables random network faults. */
   heal(): void {
     this.#healed = true;
+    this.#hungUntil.clear();
     for (const link of this.#links.values()) {
       link.cuts = 0;
       link.delayFactor = 1;
@@ -239,10 +247,14 @@ export class Network {
       });
     proceed(environment.delayMaxUs, stream.begin);
     if (isCut) proceed(this.#random.below(durationUs), () => this.cut(stream));
-    proceed(durationUs, () => {
+    const isHung = (): boolean => this.#world.now < (this.#hungUntil.get(stream.to) ?? 0);
+    if (isHung()) coverage.add("snapshots to a dead receiver");
+    const finish = (): void => {
+      if (isHung()) return proceed(environment.tickUs, finish);
       this.#streams.delete(stream);
       stream.arrive();
-    });
+    };
+    proceed(durationUs, finish);
   }
 
   /** Interrupts an in-flight snapshot. */

@@ -5,7 +5,7 @@
  * @module
  */
 
-import { type ApplyBatch, INITIAL_INDEX, type Peer } from "../../node/mod.ts";
+import { type ApplyBatch, INITIAL_INDEX, type Member, type Peer } from "../../node/mod.ts";
 import type { ConfState, PeerId } from "../../raft/mod.ts";
 import type { RandomStream } from "../world/random.ts";
 import { violated } from "../errors.ts";
@@ -54,7 +54,9 @@ export class Replica {
   /** Whether the operator has decided to destroy the replica although it is a member. */
   isDoomed = false;
   /** Whether the node's options list the replica. */
-  isConfigured: boolean;
+  readonly isConfigured: boolean;
+  /** The member list with which the replica was created. */
+  members: readonly Member[] = [];
   /** Whether the replica joins a running region. */
   readonly joins: boolean;
   /** Applied state: the state machine and client sessions. */
@@ -73,6 +75,8 @@ export class Replica {
   wasTerm = 0;
   /** Whether the replica stopped after its removal from the group. */
   isRetired = false;
+  /** Whether the replica has read a damaged snapshot, and so may lack its state. */
+  hasReadDamage = false;
   /** Last term in which this replica was leader. */
   ledTerm = 0;
   /** Initial log for an empty disk. */
@@ -125,8 +129,12 @@ export class Replica {
   begin(peer: Peer): void {
     const { currentTerm, commitIndex } = this.durable.state.hardState;
     const { truncatedIndex } = this.written;
-    const applied = Math.max(this.state.lastApplied(), Math.min(truncatedIndex, INITIAL_INDEX));
+    const lacksState = this.hasReadDamage && peer.lacksState;
+    const applied = lacksState
+      ? 0
+      : Math.max(this.state.lastApplied(), Math.min(truncatedIndex, INITIAL_INDEX));
     const { coverage } = this.world;
+    if (lacksState) coverage.add("replicas started without state");
     if (commitIndex > applied) coverage.add("entries applied again after a restart");
     if (commitIndex < applied) coverage.add("commit index behind the applied one at a restart");
     this.confState = this.confBefore = this.written.state.confState;
@@ -138,7 +146,7 @@ export class Replica {
     this.peer = peer;
     if (
       peer.term === currentTerm && peer.commitIndex >= this.seenCommit &&
-      peer.lastApplied === applied && applied >= truncatedIndex
+      peer.lastApplied === applied && (lacksState || applied >= truncatedIndex)
     ) return;
     violated(
       "monotonicity",

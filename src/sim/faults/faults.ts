@@ -11,7 +11,7 @@ import { type Cluster, type SimRegion, STREAMS } from "../cluster/cluster.ts";
 import { FAULT_KINDS, type FaultKind } from "../world/environment.ts";
 import { traceFault } from "../world/fingerprint.ts";
 import type { CrashPoint, Host } from "../cluster/host.ts";
-import type { Membership } from "./membership.ts";
+import { type Membership, randomSignal } from "./membership.ts";
 import { cutLinks, type Links, randomSplit } from "../cluster/network.ts";
 import type { Replica } from "../cluster/replica.ts";
 import { FaultContext, type Script, SCRIPTS } from "./targeted/mod.ts";
@@ -93,6 +93,22 @@ export class Faults {
     "reset": ({ host, others, random }) =>
       this.#cluster.network.reset(host.id, random.pick(others)),
     "cut-snapshots": () => this.#cluster.network.cutSnapshots(),
+    "slow-snapshots": ({ host, random }) =>
+      void (host.snapshotFaults.slowUntil = this.#world.now + randomDuration(random)),
+    "failing-snapshots": ({ host, random }) =>
+      void (host.snapshotFaults.failingUntil = this.#world.now + 2 * randomDuration(random)),
+    "damaged-snapshots": ({ host, random }) => {
+      if (!this.#membership.canLoseState(host.id)) return;
+      host.snapshotFaults.damage(random.hits(500) ? 0 : randomDuration(random));
+      if (random.hits(500)) this.#crash(host, false, random.skewed(1_000, 400_000));
+    },
+    "dead-snapshot-receiver": ({ host, random }) => {
+      // The node lags, requests a snapshot, and dies again.
+      const downUs = randomDuration(random);
+      this.#cluster.network.hangSnapshots(host.id, downUs + 2 * randomDuration(random));
+      this.#crash(host, true, downUs);
+      this.#later(downUs + 50_000, () => this.#crash(host, true, downUs));
+    },
     "disk-stall": ({ host, random }) =>
       host.disk.stallUntil(this.#world.now + random.between(50_000, 500_000)),
     "disk-slow": ({ host, random }) => {
@@ -173,7 +189,7 @@ export class Faults {
     },
     "transfer": (target) => {
       const [to, through] = [this.#randomReplica(target), this.#randomReplica(target)];
-      if (to !== undefined) this.#transfer(target.region, to, through!);
+      if (to !== undefined) this.#transfer(target, to, through!);
     },
     "campaign": (target) => {
       const replica = this.#randomReplica(target);
@@ -216,13 +232,7 @@ export class Faults {
   end(): void {
     this.#isOver = true;
     for (const { context } of this.#scripts.values()) context.clear();
-    this.#cluster.network.heal();
-    for (const host of this.#cluster.hosts.values()) {
-      host.crashPoint = undefined;
-      host.clock.rate = 1;
-      host.disk.repair();
-      if (!host.isLost) host.start();
-    }
+    this.#cluster.heal();
   }
 
   #scheduleNext(number: number): void {
@@ -329,11 +339,11 @@ export class Faults {
     return live.length === 0 ? undefined : random.pick(live);
   }
 
-  #transfer(region: SimRegion, to: Replica, through: Replica): void {
+  #transfer({ region, random }: Target, to: Replica, through: Replica): void {
     const { coverage } = this.#world;
     coverage.add("leadership transfers requested");
     const before = this.#cluster.leaderOf(region);
-    this.#cluster.transfer(through, to.peerId);
+    this.#cluster.transfer(through, to.peerId, randomSignal(this.#cluster.hostOf(through), random));
     this.#later(100_000, () => {
       if (before !== to && this.#cluster.leaderOf(region) === to) {
         coverage.add("leadership passed to the transferee");

@@ -1,7 +1,6 @@
 /**
- * A simulated operator that requests membership changes from the current leader, keeping
- * permanently lost voters a minority. Requests are not awaited and may be lost, rejected or
- * superseded.
+ * A simulated operator that requests membership changes from any member, keeping permanently lost
+ * voters a minority. Requests are not awaited and may be aborted, lost, rejected or superseded.
  *
  * Changes that `Node` supports use its methods. The others (demotions and explicit joint
  * configurations) reach the leader as proposals forwarded by another member, as from raft-rs.
@@ -19,20 +18,21 @@ import {
   createMessage,
   encodeConfChange,
   encodeConfChangeV2,
-  NO_PEER,
   type PeerId,
 } from "../../raft/mod.ts";
 import type { MemberChangeResult, Node, RequestOptions } from "../../node/mod.ts";
 import { encodeChangeContext } from "../../node/simulation.ts";
 import type { RandomStream } from "../world/random.ts";
 import type { Cluster, SimRegion } from "../cluster/cluster.ts";
+import type { Host } from "../cluster/host.ts";
 import type { RoleChange } from "../checks/membership_oracle.ts";
-import { isQuorum } from "../checks/quorums.ts";
 import type { Replica } from "../cluster/replica.ts";
 
 const VOTERS_MAX = 6;
 const LEARNERS_MAX = 2;
 const REQUEST_TIMEOUT_MS = 400;
+/** Time for which a request with an unknown outcome may still reach a paused leader. */
+const REQUEST_LIFETIME_US = 1_200_000;
 const TRANSITIONS: readonly ConfChangeTransition[] = ["auto", "joint-implicit", "joint-explicit"];
 
 const ROLES = { "add-node": "voter", "add-learner": "learner", "remove-node": "removed" } as const;
@@ -43,17 +43,44 @@ interface MemberCall {
   /** The role changes that the call may cause. It succeeds once the last has taken effect. */
   readonly changes: readonly RoleChange[];
   readonly run: (node: Node, options: RequestOptions) => Promise<MemberChangeResult>;
+  readonly signal?: AbortSignal | undefined;
+  /** Called if the call fails. */
+  readonly failed?: () => void;
+}
+
+/** A request that may not have reached the log yet. */
+interface OpenRequest {
+  readonly until: number;
+  /** Whether it would reduce the number of voters. */
+  readonly shrinks: boolean;
+}
+
+/** Returns no signal, one that is already aborted, or one that aborts soon. */
+export function randomSignal(host: Host, random: RandomStream): AbortSignal | undefined {
+  if (!random.hits(200)) return undefined;
+  return host.abortAfter(random.hits(400) ? 0 : random.skewed(1, 50_000));
 }
 
 /** Kinds of membership change that the simulator injects. */
 export type MembershipChange = "add-learner" | "promote" | "demote" | "remove" | "replace";
 
+/** Returns the role changes that replacing a voter involves. */
+export function replacement(removed: PeerId, added: PeerId): RoleChange[] {
+  return [[added, "learner"], [added, "voter"], [removed, "removed"]];
+}
+
 /** Changes the members of regions. */
 export class Membership {
   readonly #cluster: Cluster;
+  readonly #open = new Set<OpenRequest>();
 
   constructor(cluster: Cluster) {
     this.#cluster = cluster;
+  }
+
+  /** Whether no earlier request can still reach the log. */
+  get isIdle(): boolean {
+    return [...this.#open].every(({ until }) => until < this.#cluster.world.now);
   }
 
   /** Requests a change of this kind, if the current configuration allows it. */
@@ -62,53 +89,80 @@ export class Membership {
     if (this.#reusesId(region, kind, random)) return;
     const steps = this.#steps(region, confState, kind, random);
     if (steps === undefined) return;
-    const leader = this.#cluster.leaderOf(region);
-    if (leader === undefined) return;
+    const through = this.#randomMember(region, random);
+    if (through === undefined) return;
     const [{ peerId }] = steps;
+    const signal = randomSignal(this.#cluster.hostOf(through), random);
     switch (kind) {
       case "add-learner":
-        return this.#addLearner(leader, peerId);
+        return this.addLearner(through, peerId, signal);
       case "promote":
-        return this.#call(leader, {
+        return this.#call(through, {
           name: `promote(${peerId})`,
           changes: [[peerId, "voter"]],
+          signal,
           run: (node, options) => node.promote(peerId, options),
         });
       case "demote":
+        this.#opened(true);
         return this.#propose(region, steps, random);
       case "remove":
-        return this.remove(leader, peerId, false);
-      case "replace":
-        return this.#replaceVoter(leader, steps[1].peerId, confState.learners[0] ?? peerId);
+        return this.remove(through, peerId, false, signal);
+      case "replace": {
+        const [removed, [added = peerId]] = [steps[1].peerId, confState.learners];
+        return this.#replaceVoter(through, removed, added, signal, () => {
+          const again = this.#randomMember(region, random);
+          if (again === undefined || this.#lost(region, region.oracle.configuration).length > 0) {
+            return;
+          }
+          this.#cluster.world.coverage.add("replacements retried");
+          this.#replaceVoter(again, removed, added);
+        });
+      }
     }
   }
 
+  /** Returns the leader or, at times, any running replica. */
+  #randomMember(region: SimRegion, random: RandomStream): Replica | undefined {
+    const live = [...region.replicas.values()].filter((each) => this.#cluster.isLive(each));
+    if (live.length > 0 && random.hits(300)) return random.pick(live);
+    return this.#cluster.leaderOf(region);
+  }
+
   /** Calls `Node.remove` on a replica's node. */
-  remove(through: Replica, peerId: PeerId, force: boolean): void {
+  remove(through: Replica, peerId: PeerId, force: boolean, signal?: AbortSignal): void {
     this.#call(through, {
       name: `remove(${peerId})`,
       changes: [[peerId, "removed"]],
+      signal,
       run: (node, options) => node.remove(peerId, { ...options, force }),
     });
   }
 
-  #addLearner(through: Replica, peerId: PeerId): void {
+  /** Calls `Node.addLearner` on a replica's node. */
+  addLearner(through: Replica, peerId: PeerId, signal?: AbortSignal): void {
     const nodeId = this.#cluster.nodeOf(through.regionId, peerId);
     this.#call(through, {
       name: `addLearner(${peerId})`,
       changes: [[peerId, "learner"]],
+      signal,
       run: (node, options) => node.addLearner({ peerId, nodeId }, options),
     });
   }
 
-  #replaceVoter(through: Replica, removed: PeerId, peerId: PeerId): void {
-    if (!through.oracle.configuration.learners.includes(peerId)) {
-      return this.#addLearner(through, peerId);
-    }
+  #replaceVoter(
+    through: Replica,
+    removed: PeerId,
+    peerId: PeerId,
+    signal?: AbortSignal,
+    failed?: () => void,
+  ): void {
     const nodeId = this.#cluster.nodeOf(through.regionId, peerId);
     this.#call(through, {
       name: `replace(${removed}, ${peerId})`,
-      changes: [[peerId, "voter"], [removed, "removed"]],
+      changes: replacement(removed, peerId),
+      signal,
+      failed,
       run: (node, options) => node.replace(removed, { peerId, nodeId }, options),
     });
   }
@@ -135,31 +189,16 @@ export class Membership {
     const peerId = random.pick(removed);
     const leader = this.#cluster.leaderOf(region);
     if (leader !== undefined && random.hits(300)) {
-      this.#addLearner(leader, peerId);
+      this.addLearner(leader, peerId);
     } else {
       this.#propose(region, [{ type: random.pick(["add-node", "add-learner"]), peerId }], random);
     }
     return true;
   }
 
-  /**
-   * Performs operator repairs: restarts stranded members with the current member list, leaves
-   * explicit joint configurations, and replaces lost members.
-   */
+  /** Performs operator repairs: leaves explicit joint configurations and replaces lost members. */
   repair(region: SimRegion): void {
     const { configuration } = region.oracle;
-    for (const id of [...configuration.voters, ...configuration.learners]) {
-      const replica = region.replicas.get(id);
-      if (replica === undefined || !this.#isStranded(region, replica)) continue;
-      const host = this.#cluster.hostOf(replica);
-      if (this.#cluster.world.trace.verbose) {
-        this.#cluster.world.line(`operator restarts node ${host.id} with the current members`);
-      }
-      // A restart supplies the current member list, like the `--members` flag.
-      host.crash(true);
-      replica.isConfigured = true;
-      host.start();
-    }
     if (configuration.votersOutgoing.length > 0) {
       if (!configuration.autoLeave) {
         this.#sendToLeader(region, { transition: "auto", changes: [], context: undefined });
@@ -170,38 +209,33 @@ export class Membership {
     if (lost !== undefined) this.#replace(region, lost);
   }
 
-  /**
-   * Whether a member has no leader and cannot discover one. This happens if it lagged while others
-   * were replaced, so the peers it knows, directly or transitively, no longer form a quorum.
-   */
-  #isStranded({ oracle, allReplicas }: SimRegion, replica: Replica): boolean {
-    if (!this.#cluster.isLive(replica) || replica.peer!.leader !== NO_PEER) return false;
-    const found = new Set([replica]);
-    for (const each of found) {
-      const { voters, learners, votersOutgoing } = each.confState;
-      const isLive = this.#cluster.isLive(each);
-      const known = isLive ? this.#cluster.hostOf(each).peersKnown(each.regionId) : [];
-      for (const id of [...voters, ...learners, ...votersOutgoing, ...known]) {
-        const other = allReplicas.get(id);
-        if (other === undefined || other.isDestroyed) continue;
-        if (!this.#cluster.hostOf(other).isLost) found.add(other);
-      }
-    }
-    return !isQuorum(oracle.configuration, (id) => found.has(allReplicas.get(id)!));
-  }
-
   #replace(region: SimRegion, lost: PeerId): void {
     const { voters, learners } = region.oracle.configuration;
     const leader = this.#cluster.leaderOf(region);
     if (leader === undefined) return;
     if (!voters.includes(lost)) return this.remove(leader, lost, true);
     this.#cluster.world.coverage.add("replacements of lost voters requested");
-    const [learner = this.#fresh(region).peerId] = this.#healthy(region, learners);
+    const [learner = this.fresh(region).peerId] = this.#healthy(region, learners);
     this.#replaceVoter(leader, lost, learner);
+  }
+
+  /** Whether a node may lose its state machines: all other disks and states must be intact. */
+  canLoseState(nodeId: number): boolean {
+    return this.canLoseDisk(nodeId) && this.#cluster.regions.every((region) => {
+      const { configuration } = region.oracle;
+      return configuration.voters.length >= 3 && this.#lost(region, configuration).length === 0;
+    });
+  }
+
+  get #mayLoseState(): boolean {
+    return [...this.#cluster.hosts.values()].some((host) => host.snapshotFaults.mayLoseState);
   }
 
   /** Whether a node's disk may be lost without endangering the group. */
   canLoseDisk(nodeId: number): boolean {
+    const { now } = this.#cluster.world;
+    const mayShrink = [...this.#open].some(({ shrinks, until }) => shrinks && until >= now);
+    if (mayShrink || this.#mayLoseState) return false;
     return this.#cluster.regions.every((region) => {
       const { configuration } = region.oracle;
       const { voters, votersOutgoing, learners } = configuration;
@@ -247,11 +281,12 @@ export class Membership {
   ): ConfChangeSingle[] | undefined {
     const { voters, learners, votersOutgoing } = confState;
     if (votersOutgoing.length > 0) return undefined;
-    const mayShrink = voters.length >= 3 && this.#lost(region, confState).length === 0;
+    const mayShrink = voters.length >= 3 && !this.#mayLoseState &&
+      this.#lost(region, confState).length === 0;
     switch (kind) {
       case "add-learner":
         if (learners.length >= LEARNERS_MAX || voters.length >= VOTERS_MAX) return undefined;
-        return [{ type: "add-learner", peerId: this.#fresh(region).peerId }];
+        return [{ type: "add-learner", peerId: this.fresh(region).peerId }];
       case "promote":
         if (learners.length === 0) return undefined;
         return [{ type: "add-node", peerId: random.pick(learners) }];
@@ -266,7 +301,7 @@ export class Membership {
       case "replace":
         if (this.#lost(region, confState).length > 0) return undefined;
         return [
-          { type: "add-node", peerId: this.#fresh(region).peerId },
+          { type: "add-node", peerId: this.fresh(region).peerId },
           { type: "remove-node", peerId: random.pick(voters) },
         ];
     }
@@ -293,7 +328,14 @@ export class Membership {
     return encodeChangeContext({ id: [0, 0, 0], members });
   }
 
-  #call(through: Replica, { name, changes, run }: MemberCall): void {
+  #opened(shrinks: boolean): OpenRequest {
+    const request = { shrinks, until: this.#cluster.world.now + REQUEST_LIFETIME_US };
+    this.#open.add(request);
+    return request;
+  }
+
+  #call(through: Replica, { name, changes, run, signal, failed }: MemberCall): void {
+    const open = this.#opened(changes[0][1] === "removed");
     const { regionId, oracle: { requests }, world } = through;
     world.coverage.add("membership changes requested");
     if (world.trace.verbose) world.line(`operator calls ${name} on ${through.name}`);
@@ -302,15 +344,21 @@ export class Membership {
       name,
       regionId,
       deadlineMs: REQUEST_TIMEOUT_MS,
+      signal,
       run,
       resolve: ({ index }) => {
+        this.#open.delete(open);
         world.coverage.add("membership changes applied");
         requests.checkResponse(changes.at(-1)!, index);
       },
       reject: ({ message, mayHaveTakenEffect }) => {
         world.coverage.add("membership changes rejected");
         if (world.trace.verbose) world.line(`${name} fails: ${message}`);
-        if (!mayHaveTakenEffect) requests.dropped(changes);
+        if (!mayHaveTakenEffect) {
+          this.#open.delete(open);
+          requests.dropped(changes);
+        }
+        failed?.();
       },
     });
   }
@@ -363,7 +411,7 @@ export class Membership {
   }
 
   /** Returns a replica that was never a member, starting a new node if none is waiting to join. */
-  #fresh(region: SimRegion): Replica {
+  fresh(region: SimRegion): Replica {
     const { voters, learners } = region.oracle.configuration;
     for (const replica of region.replicas.values()) {
       const { peerId, durable } = replica;

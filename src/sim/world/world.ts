@@ -25,7 +25,7 @@ const MICROTASK_ROUNDS = 10;
 
 /** Virtual time, event queue, trace and coverage of one run. */
 export class World {
-  readonly environment: Environment;
+  environment: Environment;
   readonly coverage: Coverage = new Coverage();
   readonly trace: Trace;
   readonly #queue: EventQueue = new EventQueue();
@@ -54,6 +54,13 @@ export class World {
   /** Number of events run so far. */
   get steps(): number {
     return this.#steps;
+  }
+
+  /** Makes the network, disks and state machines fast, so that checks can set tight deadlines. */
+  speedUp(): void {
+    const { delayMinUs, diskMinUs } = this.environment;
+    const latencies = { delayMaxUs: delayMinUs + 300, diskMaxUs: diskMinUs + 300 };
+    this.environment = { ...this.environment, ...latencies, applyMaxUs: 300, turnMaxUs: 0 };
   }
 
   /** Schedules an action after `delayUs` microseconds of virtual time. */

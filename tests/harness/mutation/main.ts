@@ -8,6 +8,7 @@
 import process from "node:process";
 import { Argument } from "commander";
 import { integer, task } from "../../../scripts/options.ts";
+import { AVAILABILITY_MUTANTS } from "./availability_mutants.ts";
 import { CORE_MUTANTS, SAFETY_MUTANTS } from "./core_mutants.ts";
 import type { Mutant } from "./mutant.ts";
 import { checkMutants, runMutant, runMutants } from "./runner.ts";
@@ -26,6 +27,7 @@ const BASELINE_SEEDS = 100;
 export const SIM_MUTANTS: readonly Mutant[] = [
   ...SAFETY_MUTANTS,
   ...NODE_MUTANTS,
+  ...AVAILABILITY_MUTANTS,
   ...REGION_MUTANTS,
   ...SESSION_MUTANTS,
   ...STORE_MUTANTS,

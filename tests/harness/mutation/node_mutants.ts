@@ -171,8 +171,8 @@ export const NODE_MUTANTS: readonly Mutant[] = [
   ...mutantsOf("node/peer/peer.ts", [
     [
       "labels a snapshot with the wrong configuration",
-      "|| index < this.#applies.confStateIndex",
-      "",
+      "index < this.#applies.confStateIndex",
+      "false",
     ],
   ]),
   ...mutantsOf("node/peer/core_output.ts", [
@@ -249,8 +249,8 @@ export const NODE_MUTANTS: readonly Mutant[] = [
     ],
     [
       "restores the state machine while it applies a batch",
-      "    await this.#applying;\n    try {",
-      "    try {",
+      "    await this.#applying;\n",
+      "",
     ],
     [
       "relies on writes that follow a snapshot before it is installed",

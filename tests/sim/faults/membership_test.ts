@@ -66,7 +66,7 @@ test("a replaced voter keeps running until its vote is no longer needed", async 
   const { oracle } = region;
   const leader = await find(cluster, () => cluster.leaderOf(region));
   await find(cluster, () => leader.peer!.lastApplied > 1);
-  membership.change(region, "add-learner", new RandomStream(SEED, 1));
+  membership.addLearner(cluster.leaderOf(region)!, membership.fresh(region).peerId);
   const [learner] = await find(cluster, () => {
     const { learners } = oracle.configuration;
     return learners.length > 0 && region.replicas.get(learners[0])!.durable.lastIndex > 0 &&
@@ -92,7 +92,7 @@ test("a replaced voter keeps running until its vote is no longer needed", async 
   assert.equal(oracle.configuration.votersOutgoing.length, 0);
 });
 
-test("a member that was down while all others were replaced gets the current member list", async () => {
+test("a member that was down while all others were replaced catches up without a restart", async () => {
   const cluster = quietCluster();
   const membership = new Membership(cluster);
   const region = cluster.region(1);
@@ -109,7 +109,7 @@ test("a member that was down while all others were replaced gets the current mem
   };
   cutFrom([first.nodeId, other.nodeId]);
   for (const leaving of [other, first]) {
-    membership.change(region, "add-learner", new RandomStream(SEED, 1));
+    membership.addLearner(cluster.leaderOf(region)!, membership.fresh(region).peerId);
     cutFrom([cluster.hosts.size]);
     const learner = await find(cluster, () => {
       const [id] = oracle.configuration.learners;
@@ -122,7 +122,7 @@ test("a member that was down while all others were replaced gets the current mem
   for (const [from, to] of cuts) cluster.network.link(from, to).cuts--;
   await converge(cluster, createWorkload(), WRITE);
   assert.equal(oracle.configuration.voters.includes(away.peerId), true);
-  assert.equal(cutOff.incarnation > incarnation, true);
+  assert.equal(cutOff.incarnation, incarnation);
 });
 
 test("a change is open until it is committed, replaced, or a later term has committed anything", () => {

@@ -12,6 +12,7 @@ import type { AutoCompactionOptions } from "../../../../src/etcd/member/options.
 import { encodeCommand, MEMBER, putRequest, type WatchLimits } from "../../../../src/kv/mod.ts";
 import { RandomStream } from "../../../../src/sim/world/random.ts";
 import { STREAMS } from "../../../../src/sim/cluster/cluster.ts";
+import { checkBareMajority } from "../../../../src/sim/checks/majority.ts";
 import { converge } from "../../../../src/sim/checks/convergence.ts";
 import type { Environment, FaultKind } from "../../../../src/sim/world/environment.ts";
 import { drawEnvironment } from "../../../../src/sim/world/random_environment.ts";
@@ -64,6 +65,8 @@ const WEIGHTS: Partial<Readonly<Record<FaultKind, number>>> = {
   "asymmetric-partition": 4,
   "loss-burst": 3,
   "replay": 3,
+  "failing-snapshots": 2,
+  "damaged-snapshots": 2,
   "disk-stall": 4,
   "crash": 4,
   "crash-leader": 4,
@@ -215,6 +218,8 @@ class StoreRun {
     await world.run(() => world.now >= endUs);
     this.#faults.end();
     this.#store.isOver = true;
+    const random = new RandomStream(this.#options.seed, STREAMS.majority);
+    await checkBareMajority(this.#cluster, NO_WORKLOAD.encode(undefined), random);
     await converge(this.#cluster, NO_WORKLOAD, { kind: "write", input: undefined });
     await this.#expectWithin(TTL_MAX + LEASE_LATE_MAX, () => {
       const [id] = this.#store.oracle.reference.leases.keys();

@@ -1,0 +1,278 @@
+/**
+ * Availability drills. Each disturbs a fast, converged cluster through a stale member list, a
+ * snapshot fault or a membership call, and requires a specific outcome.
+ *
+ * @module
+ */
+
+import type { MemberChangeResult, Node, RequestOptions } from "../../node/mod.ts";
+import type { Cluster } from "../cluster/cluster.ts";
+import type { Replica } from "../cluster/replica.ts";
+import { type Membership, replacement } from "../faults/membership.ts";
+import { hasEntries } from "../faults/targeted/context.ts";
+import type { Environment } from "../world/environment.ts";
+import type { RandomStream } from "../world/random.ts";
+import { convergenceDeadline, divergence, membersOf, waitFor } from "./convergence.ts";
+import { Drill, type Drills, type Outcome } from "./drill.ts";
+import { expectProgress } from "./majority.ts";
+
+/** Maximum writes with which a drill tries to make the leader compact its log. */
+const COMPACTING_WRITES_MAX = 80;
+/** Exceeds the lag at which a learner is promoted without waiting. */
+const BACKLOG_ENTRIES = 1_100;
+const UNUSED_PEER_ID = 999;
+
+/** Runs one drill in a single-region cluster. `command` is a write for its state machine. */
+export async function runAvailabilityDrill(
+  cluster: Cluster,
+  membership: Membership,
+  command: Uint8Array,
+  random: RandomStream,
+): Promise<void> {
+  const { world, regions: [region] } = cluster;
+  const isComplete = (): boolean => {
+    const { voters, learners } = region.oracle.configuration;
+    return voters.length >= 3 && [...voters, ...learners].every((id) => region.replicas.has(id));
+  };
+  const isDamaged = [...cluster.hosts.values()].some((host) => host.snapshotFaults.mayLoseState);
+  if (!isComplete() || isDamaged || !membership.isIdle) return;
+  world.speedUp();
+  // Let slow messages, writes and pauses end.
+  const { electionTick, tickUs } = world.environment;
+  const calmAt = world.now + 2 * electionTick * tickUs;
+  await waitFor(cluster, convergenceDeadline(cluster), () => {
+    const isCalm = world.now >= calmAt && [...cluster.hosts.values()].every((host) => host.isCalm);
+    return isCalm ? divergence(cluster, region) : "a node is paused";
+  });
+  if (!isComplete()) return;
+  const [name, run] = random.pick(drillsFor(world.environment, random));
+  if (world.trace.verbose) world.line(`drill: ${name}`);
+  world.coverage.add("availability drills");
+  await run(new Drill({ cluster, membership, region, command, random, name }));
+  cluster.heal();
+}
+
+function drillsFor({ compaction, inMemory }: Environment, random: RandomStream) {
+  if (compaction.entriesMax === undefined) return Object.entries(MEMBER_DRILLS);
+  if (inMemory && random.hits(700)) return Object.entries(STORED_SNAPSHOT_DRILLS);
+  return Object.entries({ ...MEMBER_DRILLS, ...SNAPSHOT_DRILLS });
+}
+
+/** Drills for a log that is compacted. */
+const SNAPSHOT_DRILLS: Drills = {
+  async "a follower's disk damages the snapshot that it receives"(drill) {
+    const { cluster, follower } = drill;
+    if (!await outrun(drill, [follower])) return;
+    cluster.hostOf(follower).snapshotFaults.damage(5 * cluster.world.environment.tickUs);
+    await catchesUp(drill, follower);
+  },
+  async "two followers need snapshots, and one never receives it"(drill) {
+    const { cluster, follower: dead } = drill;
+    const other = await addLearner(drill);
+    if (!await outrun(drill, [dead, other])) return;
+    cluster.network.hangSnapshots(dead.nodeId, Infinity);
+    cluster.hostOf(dead).start();
+    await drill.ticks(drill.electionTick);
+    await catchesUp(drill, other);
+  },
+};
+
+/** Drills for the stored snapshots of an in-memory state machine. */
+const STORED_SNAPSHOT_DRILLS: Drills = {
+  async "a follower needs a snapshot, and taking one is slow"(drill) {
+    const { cluster, leader, follower, region: { oracle } } = drill;
+    if (!await outrun(drill, [follower])) return;
+    await write(drill);
+    await drill.ticks(drill.electionTick);
+    const faults = cluster.hostOf(leader).snapshotFaults;
+    const [{ attempts }, { commitIndex }] = [faults, oracle];
+    faults.slowUntil = Infinity;
+    cluster.hostOf(follower).start();
+    await drill.until("it does not catch up", () => {
+      // New entries may make a snapshot due for compaction.
+      if (oracle.commitIndex > commitIndex) return true;
+      if (faults.attempts > attempts) drill.fail("the leader does not send its stored snapshot");
+      return follower.state.lastApplied() >= commitIndex;
+    });
+  },
+  async "a follower needs a snapshot, and the leader's is damaged"(drill) {
+    const { cluster, leader, follower } = drill;
+    if (!await outrun(drill, [follower])) return;
+    cluster.hostOf(leader).snapshotFaults.damage(0);
+    await catchesUp(drill, follower);
+  },
+  async "the longest log of the majority has lost its state"(drill) {
+    const { cluster, leader, follower, region } = drill;
+    const { voters } = region.oracle.configuration;
+    if (follower.durable.truncatedIndex <= 1) return;
+    const others = drill.followers.filter((replica) =>
+      replica !== follower && voters.includes(replica.peerId)
+    );
+    const lagging = others.slice(0, Math.floor(voters.length / 2));
+    drill.filter([leader], lagging, (message) => !hasEntries(message));
+    drill.write();
+    await drill.ticks(1);
+    const down = membersOf(region).filter((replica) => !lagging.includes(replica))
+      .map((replica) => cluster.hostOf(replica));
+    for (const host of down) host.crash(true);
+    const damaged = cluster.hostOf(follower);
+    damaged.snapshotFaults.damage(0);
+    damaged.start();
+    cluster.network.heal();
+    await expectProgress(cluster, down.filter((host) => host !== damaged), drill.command);
+  },
+};
+
+/** Drills for any cluster. */
+const MEMBER_DRILLS: Drills = {
+  async "the majority consists of a stale voter and members that it does not know"(drill) {
+    const { cluster, region, follower } = drill;
+    const { voters } = region.oracle.configuration;
+    cluster.hostOf(follower).crash(true);
+    const added: Replica[] = [];
+    for (const removed of voters.filter((id) => id !== follower.peerId)) {
+      if (added.length === Math.floor(voters.length / 2)) break;
+      added.push(drill.membership.fresh(region));
+      const through = await leaderOf(drill);
+      await drill.succeeds("replace", replace(drill, through, removed, added.at(-1)!));
+    }
+    await drill.ticks(drill.random.below(3));
+    const down = [...cluster.hosts.values()]
+      .filter(({ id, isRunning }) => isRunning && !added.some(({ nodeId }) => nodeId === id));
+    for (const host of down) host.crash(true);
+    cluster.hostOf(follower).start();
+    await expectProgress(cluster, down, drill.command);
+  },
+  async "calls that cannot complete are aborted"(drill) {
+    const { cluster, leader, follower, followers, region: { oracle } } = drill;
+    const through = drill.random.pick([leader, follower]);
+    const to = through === leader ? follower : through;
+    const peerId = UNUSED_PEER_ID;
+    const calls: Record<string, (node: Node, options: RequestOptions) => Promise<unknown>> = {
+      read: (node, options) => node.read(options),
+      remove: (node, options) => node.remove(peerId, options),
+      promote: (node, options) => node.promote(peerId, options),
+      replace: (node, options) => node.replace(peerId + 1, { peerId }, options),
+      transferLeader: (node, options) => node.transferLeader(to.peerId, options),
+      propose: (node, options) => node.propose(oracle.propose(drill.command).command, options),
+    };
+    drill.filter([leader, ...followers], [leader, ...followers], () => false);
+    await drill.until("a leader remains", () => through.peer!.leader === 0);
+    for (const [name, run] of Object.entries(calls)) {
+      const signal = cluster.hostOf(through).abortAfter(drill.random.between(1, 15_000));
+      await drill.fails(`an aborted ${name}`, drill.call(through, run, { signal }), 3);
+    }
+  },
+  async "replace is repeated after a timeout, and after it took effect"(drill) {
+    const { cluster, region, leader, follower } = drill;
+    const { voters } = region.oracle.configuration;
+    const added = drill.membership.fresh(region);
+    const through = drill.random.pick(membersOf(region).filter((each) => each !== follower));
+    const removed = follower.peerId;
+    cluster.hostOf(added).crash(true);
+    await drill.fails("replace", replace(drill, leader, removed, added, { deadlineMs: 30 }), 6);
+    cluster.hostOf(added).start();
+    for (const name of ["the second replace", "the third replace"]) {
+      const result = await drill.succeeds(name, replace(drill, through, removed, added));
+      if (result.voters.length === voters.length && !result.voters.includes(removed)) continue;
+      drill.fail(`${name} leaves voters ${result.voters}`);
+    }
+  },
+  async "leadership is transferred to a member that cannot lead"(drill) {
+    const { cluster, region, leader, follower, followers } = drill;
+    const through = drill.random.pick([leader, ...followers.filter((each) => each !== follower)]);
+    cluster.hostOf(follower).crash(true);
+    await drill.ticks(2 * drill.electionTick);
+    for (const to of [UNUSED_PEER_ID, ...region.oracle.configuration.learners, follower.peerId]) {
+      const name = `transferLeader(${to})`;
+      const outcome = drill.call(through, (node, options) => node.transferLeader(to, options));
+      const { mayHaveTakenEffect } = await drill.fails(name, outcome, 4);
+      if (mayHaveTakenEffect) drill.fail(`${name} has an unknown outcome`);
+    }
+  },
+  async "a write is forwarded during a transfer that fails"(drill) {
+    const { cluster, leader, follower } = drill;
+    let hasBegun = false;
+    drill.filter([leader], [follower], ({ type }) => type !== "timeout-now" || !(hasBegun = true));
+    cluster.transfer(leader, follower.peerId);
+    await cluster.world.run(() => hasBegun || cluster.hostOf(leader).calls.size === 0);
+    await drill.until("the write is lost", drill.write(follower));
+  },
+  async "the leader is removed"(drill) {
+    const { leader: { peerId }, region: { oracle } } = drill;
+    const through = drill.random.pick([drill.leader, drill.follower]);
+    oracle.requests.requested([[peerId, "removed"]]);
+    const outcome = drill.call(through, (node, options) => node.remove(peerId, options));
+    const { index } = await drill.succeeds("remove", outcome);
+    if (oracle.committedTerm(index) === drill.term) drill.fail("it does not hand over first");
+  },
+  async "a learner is promoted behind a backlog of uncommitted writes"(drill) {
+    const { cluster, leader, region: { oracle } } = drill;
+    if (Object.keys(cluster.world.environment.limits).length > 0) return;
+    const { peerId } = await addLearner(drill);
+    drill.filter([leader], membersOf(drill.region), (message) => !hasEntries(message));
+    for (let count = 0; count < BACKLOG_ENTRIES; count++) drill.write();
+    await drill.ticks(1);
+    oracle.requests.requested([[peerId, "voter"]]);
+    const outcome = drill.call(leader, (node, options) => node.promote(peerId, options));
+    await drill.ticks(drill.electionTick + 2);
+    cluster.network.heal();
+    await drill.succeeds("promote", outcome);
+  },
+};
+
+async function leaderOf(drill: Drill): Promise<Replica> {
+  const find = () => membersOf(drill.region).find(({ peer }) => peer?.state === "leader");
+  await drill.until("no leader is elected", () => find() !== undefined);
+  return find()!;
+}
+
+/** Adds a learner and waits until it has caught up. */
+async function addLearner(drill: Drill): Promise<Replica> {
+  const { cluster, region, leader } = drill;
+  const learner = drill.membership.fresh(region);
+  const { peerId, nodeId } = learner;
+  region.oracle.requests.requested([[peerId, "learner"]]);
+  const call = drill.call(leader, (node, options) => node.addLearner({ peerId, nodeId }, options));
+  await drill.succeeds("addLearner", call);
+  await waitFor(cluster, convergenceDeadline(cluster), () => divergence(cluster, region));
+  return learner;
+}
+
+function replace(
+  drill: Drill,
+  through: Replica,
+  removed: number,
+  { peerId, nodeId }: Replica,
+  options?: RequestOptions,
+): Outcome<MemberChangeResult> {
+  drill.region.oracle.requests.requested(replacement(removed, peerId));
+  const by = { peerId, nodeId };
+  return drill.call(through, (node, options) => node.replace(removed, by, options), options);
+}
+
+function write(drill: Drill): Promise<void> {
+  return drill.until("a write is not committed", drill.write());
+}
+
+/** Crashes followers and writes until they need a snapshot. Returns false if they never do. */
+async function outrun(drill: Drill, followers: readonly Replica[]): Promise<boolean> {
+  const { cluster, leader } = drill;
+  for (const follower of followers) cluster.hostOf(follower).crash(true);
+  const { lastIndex } = leader.written;
+  for (let writes = 0; writes < COMPACTING_WRITES_MAX; writes++) {
+    if (leader.written.truncatedIndex > lastIndex) return true;
+    await write(drill);
+  }
+  return false;
+}
+
+/** Restarts a follower, which must then apply all committed entries. */
+function catchesUp(drill: Drill, follower: Replica): Promise<void> {
+  const { commitIndex } = drill.region.oracle;
+  drill.cluster.hostOf(follower).start();
+  return drill.until(
+    `${follower.name} does not catch up`,
+    () => follower.state.lastApplied() >= commitIndex,
+  );
+}

@@ -1,0 +1,96 @@
+/**
+ * Mutants that cost availability: stale member lists, snapshot faults and membership calls.
+ *
+ * @module
+ */
+
+import { type Mutant, mutantsOf } from "./mutant.ts";
+
+/** Mutants that keep a live majority from making progress, or break a membership call. */
+export const AVAILABILITY_MUTANTS: readonly Mutant[] = [
+  ...mutantsOf("node/membership/unknown_peers.ts", [
+    ["an unknown candidate is never admitted", "directory.admit(regionId, peerId, nodeId);", ""],
+  ]),
+  ...mutantsOf("node/snapshots/sender.ts", [
+    ["a stored snapshot is never sent", "isUsable ? stored.index : current.index", "current.index"],
+    [
+      "all snapshot receivers share one limit",
+      "countOf(nodeId) >= this.#sendsMax",
+      "inFlight.size >= this.#sendsMax",
+    ],
+  ]),
+  ...mutantsOf("node/snapshots/failures.ts", [
+    ["a failed snapshot is retried at once", "this.#last.at + this.#backoffMs", "this.#last.at"],
+  ]),
+  ...mutantsOf("node/snapshots/retention.ts", [
+    ["a corrupt snapshot is never replaced", "this.#isCorrupt = true;", "return;"],
+  ]),
+  ...mutantsOf("node/assembly.ts", [
+    ["the status hides a failed snapshot", " ?? region.snapshotProblem", ""],
+  ]),
+  ...mutantsOf("node/region/recovery.ts", [
+    [
+      "a corrupt received snapshot stops the node",
+      "if (failure === undefined) throw restorationError(stored, cause);",
+      "throw restorationError(stored, cause);",
+    ],
+  ]),
+  ...mutantsOf("node/peer/snapshot_request.ts", [
+    [
+      "a replica without state never campaigns",
+      "if (this.#silentTicks > CAMPAIGN_DELAY_TIMEOUTS * electionTick) core.tick();",
+      "",
+    ],
+  ]),
+  ...mutantsOf("node/region/calls.ts", [
+    [
+      "a membership change ignores its signal",
+      "change, deadline, options.signal)",
+      "change, deadline, undefined)",
+    ],
+    [
+      "a replacement ignores its signal",
+      "member, deadline, options.signal)",
+      "member, deadline, undefined)",
+    ],
+    [
+      "a leadership transfer ignores its signal",
+      "to, deadline, options.signal)",
+      "to, deadline, undefined)",
+    ],
+  ]),
+  ...mutantsOf("node/peer/member_changes.ts", [
+    [
+      "a repeated replacement does not resume",
+      "return record?.nodeId === nodeId &&",
+      "return false &&",
+    ],
+    [
+      "uncommitted entries keep a learner from being promoted",
+      "lag <= PROMOTION_LAG_MAX || matchIndex >= index",
+      "status.lastIndex - matchIndex <= PROMOTION_LAG_MAX",
+    ],
+    [
+      "a transfer to a member that cannot lead waits for its deadline",
+      "return confState.voters.includes(peerId) ? undefined : unknownPeer(peerId);",
+      'return confState.voters.includes(peerId) ? undefined : "wait" as never;',
+    ],
+    [
+      "a transfer to a dead voter begins",
+      'if (hasResponded && state === "replicate" && matchIndex >= index) {',
+      "if (true) {",
+    ],
+    [
+      "a leader removes itself without handing over",
+      "removed === id ? this.#peers.successor() : NO_PEER",
+      "NO_PEER",
+    ],
+  ]),
+  ...mutantsOf("node/peer/core_input.ts", [
+    [
+      "a failed transfer loses forwarded writes",
+      "if (isTransferring && this.#forwarded.hold(fresh)) return;",
+      "",
+    ],
+  ]),
+];
