@@ -130,6 +130,7 @@ export function outcomeOf(stream: ClientHttp2Stream): Promise<Outcome> {
 
 /** A running test server and its clients. */
 export interface ServedMethods {
+  readonly server: GrpcServer;
   readonly address: string;
   /** The default client. `connect` opens additional connections. */
   readonly client: BareClient;
@@ -164,7 +165,14 @@ export async function withMethods<T>(
   };
   try {
     const close = () => server.close(10);
-    return await action({ address, client: connectOne(), connect: connectOne, warnings, close });
+    return await action({
+      server,
+      address,
+      client: connectOne(),
+      connect: connectOne,
+      warnings,
+      close,
+    });
   } finally {
     for (const client of clients) client.session.destroy();
     await server.close(100);

@@ -4,6 +4,12 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { RESPONSE_BYTES_DEFAULT } from "../../src/etcd/member/options.ts";
+import {
+  CONNECTION_BYTES,
+  REFUSAL_BYTES,
+  REFUSED_CALLS_MAX,
+  SLOT_BYTES,
+} from "../../src/grpc/server/admission.ts";
 import { RESERVE_FRACTION } from "../../src/grpc/server/response_budget.ts";
 import { LONG_READS_MAX } from "../../src/etcd/member/read_scheduler.ts";
 import { GRPC_SERVER_LIMITS } from "../../src/grpc/mod.ts";
@@ -49,17 +55,18 @@ function mebibytes(cell: string): number {
 
 test("the documented client memory total matches the default limits", () => {
   const limits = GRPC_SERVER_LIMITS;
-  assert.equal(SUMS.length, 8);
+  assert.equal(SUMS.length, 9);
   const all = SUMS.pop()![2]!;
-  const [connections, streams, requests, responses, reserve, watches, reads] = SUMS;
-  assert.equal(connections![0], limits.connectionsMax);
-  assert.equal(streams![0], limits.streamsMax);
+  const [connections, streams, refused, requests, responses, reserve, watches, reads] = SUMS;
+  assert.deepEqual(connections!.slice(0, 2), [limits.connectionsMax, CONNECTION_BYTES / 2 ** 20]);
+  assert.deepEqual(streams!.slice(0, 2), [limits.streamsMax, SLOT_BYTES / 2 ** 20]);
+  assert.deepEqual(refused!.slice(0, 2), [REFUSED_CALLS_MAX, REFUSAL_BYTES / 2 ** 20]);
   assert.equal(requests![2], 2 * limits.requestsBytesMax / 2 ** 20);
   assert.equal(responses![2], limits.responsesBytesMax / 2 ** 20);
   assert.equal(reserve![2], responses![2]! * RESERVE_FRACTION);
   assert.equal(watches![2], limits.watchesBytesMax / 2 ** 20);
   assert.deepEqual(reads!.slice(0, 2), [LONG_READS_MAX, RESPONSE_BYTES_DEFAULT / 2 ** 20]);
-  for (const [count, each, sum] of [connections!, streams!, reads!]) {
+  for (const [count, each, sum] of [connections!, streams!, refused!, reads!]) {
     assert.equal(sum, count! * each!);
   }
   assert.equal(all, SUMS.reduce((total, [, , sum]) => total + sum!, 0));

@@ -8,7 +8,7 @@ import type { HttpRequest } from "../../src/etcd/mod.ts";
 test("the dashboard is compressed only for clients that accept gzip", async () => {
   const { "/": page } = dashboardRoutes({}, "c", undefined as never, undefined as never);
   const get = (metadata: HttpRequest["metadata"]) =>
-    page({ method: "GET", metadata } as HttpRequest);
+    page({ method: "GET", metadata, reserve: (_) => Promise.resolve() } as HttpRequest);
   const compressed = await get({ "accept-encoding": "br, gzip" });
   assert.equal(compressed.headers?.["content-encoding"], "gzip");
   const plain = await get({});

@@ -17,7 +17,6 @@ import {
   type StatusError,
   type StreamCall,
   type StreamMethod,
-  tooLargeStatus,
   type UnaryMethod,
 } from "../../grpc/mod.ts";
 import { type Codec, WireError } from "../../proto/mod.ts";
@@ -154,17 +153,17 @@ export class JsonGateway {
     if (request.method !== "POST") throw rejection(GrpcStatus.UNIMPLEMENTED, "Method Not Allowed");
     const api = API_METHODS.get(`/${ROUTES[route]}`)!;
     const method = this.#methods.get(api.path)!;
-    const { buffer, byteOffset, length } = request.body;
+    let body: Uint8Array;
     try {
       const bytesMax = JSON_BYTES_PER_MESSAGE_BYTE * (await method.admit?.(request) ?? Infinity);
-      if (length > bytesMax) throw new CallRejection(tooLargeStatus(length, bytesMax));
+      body = await request.readBody(bytesMax);
       if (request.isOver) throw rejection(GrpcStatus.CANCELLED, "context canceled");
     } catch (error) {
       if (api.responseStream) return this.#failedStream(error);
       throw error;
     }
-    const body = Buffer.from(buffer, byteOffset, length).toString();
-    const messages = fromJson(api.request, body, api.requestStream);
+    const text = Buffer.from(body.buffer, body.byteOffset, body.length).toString();
+    const messages = fromJson(api.request, text, api.requestStream);
     if (method.kind === "unary") {
       return jsonResponse(await callOnce(method, messages[0]!, request, api.response));
     }

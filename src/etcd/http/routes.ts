@@ -90,36 +90,54 @@ export function monitoringHandler(
       return handlers.statusOf(error).details;
     }
   };
+  let metricsBytes = METRICS_BYTES;
+  /** The rendering in progress, which concurrent requests share. */
+  let rendering: Promise<Uint8Array> | undefined;
+  const render = async (): Promise<Uint8Array> => {
+    const body = new TextEncoder().encode(await metricsText(state.metrics()));
+    metricsBytes = body.length;
+    return body;
+  };
   return async (request) => {
     const { method, url } = request;
-    const [, endpoint, check, more] = url.pathname.split("/");
-    const group = more === undefined ? CHECKS_BY_ENDPOINT.get(endpoint!) : undefined;
-    const names = group?.filter((name) => check === undefined || name === check) ?? [];
-    const isLeaf = check === undefined && LEAF_ENDPOINTS.includes(endpoint!);
-    if (names.length === 0 && !isLeaf) return textResponse(404, "404 page not found\n");
+    if (!MONITORING_PATHS.includes(url.pathname)) return textResponse(404, "404 page not found\n");
+    const [, endpoint, check] = url.pathname.split("/");
     if (method !== "GET") {
       const response = textResponse(405, "Method Not Allowed\n");
       return { ...response, headers: { ...response.headers, allow: "GET" } };
     }
     if (endpoint === "metrics") {
       const headers = { "content-type": "text/plain; version=0.0.4; charset=utf-8" };
-      return { status: 200, headers, body: await metricsText(state.metrics()) };
+      await request.reserve(metricsBytes);
+      rendering ??= render().finally(() => rendering = undefined);
+      return { status: 200, headers, body: await rendering };
     }
     if (endpoint === "version") return versionOf(options.version);
     const run: Run = (name) => runCheck(name, request);
     if (endpoint === "health") return await health(options, state, run, url.searchParams);
+    const names = check === undefined ? CHECKS_BY_ENDPOINT.get(endpoint!)! : [check];
     return await report(names, run, url.searchParams);
   };
 }
 
-/** Endpoints without subpaths. */
-const LEAF_ENDPOINTS: readonly string[] = ["health", "metrics", "version"];
+/** Estimated size of the first `/metrics` response. */
+const METRICS_BYTES = 64 * 1024;
 
 /** Health checks of each probe. Each check is also served at `/<probe>/<check>`. */
 const CHECKS_BY_ENDPOINT: ReadonlyMap<string, readonly string[]> = new Map(Object.entries({
   livez: ["serializable_read"],
   readyz: ["serializable_read", "linearizable_read", "non_learner", "data_corruption"],
 }));
+
+/** The paths that `monitoringHandler` serves. */
+export const MONITORING_PATHS: readonly string[] = [
+  "/health",
+  "/metrics",
+  "/version",
+  ...[...CHECKS_BY_ENDPOINT].flatMap((
+    [probe, checks],
+  ) => [`/${probe}`, ...checks.map((check) => `/${probe}/${check}`)]),
+];
 
 function checksOf(
   { node, requestTimeoutMs }: MemberOptions,

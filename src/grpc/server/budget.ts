@@ -9,6 +9,8 @@
 export class Share {
   /** Amount currently in use. */
   used = 0;
+  /** Whether the connection has closed. Its later charges and releases are ignored. */
+  isClosed = false;
   /** For a connection's share, the parent share of its client address. */
   readonly address: Share | undefined;
 
@@ -58,6 +60,7 @@ export class Budget {
 
   /** Charges `amount` to a share, even if that exceeds the budget. */
   take(share: Share, amount: number): void {
+    if (share.isClosed) return;
     this.#used += amount;
     share.used += amount;
     if (share.address !== undefined) share.address.used += amount;
@@ -66,6 +69,13 @@ export class Budget {
   /** Releases `amount` and wakes the waiters that now fit. */
   release(share: Share, amount: number): void {
     this.take(share, -amount);
+    if (this.#waiting.length > 0) this.#wake();
+  }
+
+  /** Releases all that a share still holds, and closes it. */
+  close(share: Share): void {
+    this.take(share, -share.used);
+    share.isClosed = true;
     if (this.#waiting.length > 0) this.#wake();
   }
 
@@ -84,7 +94,7 @@ export class Budget {
     const waiting = this.#waiting;
     this.#waiting = [];
     for (const waiter of waiting) {
-      if (waiter.isOver()) continue;
+      if (waiter.share.isClosed || waiter.isOver()) continue;
       if (this.hasCapacity(waiter.share, waiter.amount)) waiter.run();
       else this.#waiting.push(waiter);
     }

@@ -41,7 +41,7 @@ export function rejectStream(stream: ServerHttp2Stream, status: StatusError): vo
 }
 
 /** Time for which a client may keep sending after the response, in milliseconds. */
-const DRAIN_MS_MAX = 1_000;
+export const DRAIN_MS_MAX = 1_000;
 
 /**
  * Discards the rest of a request after the response was sent, and resets the stream if it is still
@@ -69,6 +69,11 @@ export abstract class OpenCall implements Call, MessageSink, TimedCall {
   #endWrite: (() => void) | undefined;
   #isFinished = false;
   #isHandling = false;
+  #isAdmitting = false;
+  /** Call slots held, or 0 once the stream has closed. */
+  #slots: number;
+  /** Releases the slots of a call that closed before its admission or its handler ended. */
+  #releaseSlots: (() => void) | undefined;
   /** Releases the request of a call that ended before its handler did. */
   #releaseRequest: (() => void) | undefined;
   messageBytesMax = 0;
@@ -87,7 +92,9 @@ export abstract class OpenCall implements Call, MessageSink, TimedCall {
     connection: Connection,
     deadline: number,
     counts: CallCounts,
+    slots: number,
   ) {
+    this.#slots = slots;
     this.#counts = counts;
     counts.started++;
     this.stream = stream;
@@ -97,7 +104,7 @@ export abstract class OpenCall implements Call, MessageSink, TimedCall {
     connection.calls.set(this, this);
     stream.on("error", ignore);
     // Use a single `close` listener: a second would add 3% to the cost of a call.
-    stream.on("close", () => this.#closed());
+    stream.on("close", () => this.close());
   }
 
   /**
@@ -122,7 +129,7 @@ export abstract class OpenCall implements Call, MessageSink, TimedCall {
 
   get #isWritable(): boolean {
     const { destroyed, closed, writableEnded } = this.stream;
-    return !destroyed && !closed && !writableEnded;
+    return !destroyed && !closed && !writableEnded && this.#slots > 0;
   }
 
   /** Charges outgoing bytes to the response budget until they are written. */
@@ -180,7 +187,11 @@ export abstract class OpenCall implements Call, MessageSink, TimedCall {
     });
     const admission = admit?.(this) ?? Infinity;
     if (typeof admission === "number") return this.#admit(admission);
-    admission.then((bytesMax) => this.#admit(bytesMax))
+    this.#isAdmitting = true;
+    admission.finally(() => {
+      this.#isAdmitting = false;
+      this.#releaseSlots?.();
+    }).then((bytesMax) => this.#admit(bytesMax))
       .catch((error) => this.reject(this.connection.statusOf(error)));
   }
 
@@ -278,6 +289,7 @@ export abstract class OpenCall implements Call, MessageSink, TimedCall {
   protected handlerEnded(): void {
     this.#isHandling = false;
     this.#releaseRequest?.();
+    this.#releaseSlots?.();
   }
 
   /** Marks the call as finished, counts its status and releases its request memory. */
@@ -286,16 +298,23 @@ export abstract class OpenCall implements Call, MessageSink, TimedCall {
     this.#isFinished = true;
     this.waitedMs = 0;
     if (this.#isHandling && this.requestBytes > SMALL_REQUEST_BYTES) {
-      this.#releaseRequest = this.connection.deferRelease(this.requestBytes);
+      this.#releaseRequest = this.connection.deferRelease("requests", this.requestBytes);
       this.requestBytes = 0;
     }
     this.connection.releaseRequest(this.requestBytes + (this.#reader?.drop() ?? 0));
     this.requestBytes = 0;
   }
 
-  #closed(): void {
+  close(): void {
     const { connection } = this;
-    connection.releaseStream(this.stream);
+    const slots = this.#slots;
+    if (slots === 0) return;
+    this.#slots = 0;
+    // A pending admission retains the whole call. A handler's own queue bounds all but the headers.
+    const held = this.#isAdmitting ? slots : this.#isHandling ? slots - 1 : 0;
+    if (held > 0) this.#releaseSlots = connection.deferRelease("streams", held);
+    connection.releaseSlots(slots - held);
+    connection.countReset(this.stream);
     if (!this.#isFinished) this.finish(GrpcStatus.CANCELLED);
     connection.calls.delete(this);
     connection.responses.release(this.responseBytes);

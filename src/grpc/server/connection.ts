@@ -1,15 +1,19 @@
 /**
  * Server-side state of a client connection: resource usage, in-flight calls and keepalive.
  *
+ * A connection owns every charge of its calls. When it closes, it ends them and releases what they
+ * still hold, whichever events the runtime delivers for their streams.
+ *
  * @module
  */
 
 import { constants, type ServerHttp2Session, type ServerHttp2Stream } from "node:http2";
-import type { ServerResponse } from "node:http";
 import type { Socket } from "node:net";
+import type { Writable } from "node:stream";
 import { clearTimeout, setImmediate, setTimeout } from "node:timers";
 import type { TLSSocket } from "node:tls";
 import { ChurnMap } from "../../base/churn_map.ts";
+import { PIPELINED_REQUESTS_MAX } from "./admission.ts";
 import { type Budget, Share } from "./budget.ts";
 import type { Traffic } from "./call_counts.ts";
 import type { CheckedLimits } from "./limits.ts";
@@ -22,7 +26,10 @@ import type { StatusError } from "../status.ts";
 /** Server-wide resource budgets. */
 export interface Budgets {
   readonly connections: Budget;
+  /** Call slots. */
   readonly streams: Budget;
+  /** Requests that were refused a slot and are still open. */
+  readonly refused: Budget;
   readonly requests: Budget;
   /** Request data that is waiting for admission, for `requests` or for its handler. */
   readonly backlog: Budget;
@@ -50,6 +57,7 @@ export function newShares(address?: Shares): Shares {
   return {
     connections: new Share(address?.connections),
     streams: new Share(address?.streams),
+    refused: new Share(address?.refused),
     requests: new Share(address?.requests),
     backlog: new Share(address?.backlog),
     responses: new Share(address?.responses),
@@ -64,7 +72,12 @@ export interface TimedCall {
   tick(tickMs: number): void;
   /** Fails the call with `status`, unless it has already ended. */
   reject(status: StatusError): void;
+  /** Ends the call because its stream or its connection has closed. Idempotent. */
+  close(): void;
 }
+
+/** Budgets in which a charge can outlive its call. */
+type Deferrable = "requests" | "streams";
 
 /** Bytes that may be sent before the server confirms their receipt with a ping. */
 const UNCONFIRMED_BYTES_MAX = 64 * 1024;
@@ -97,7 +110,10 @@ export class Connection {
   /** Time without an active request. Not tracked for HTTP/2 connections. */
   #idleMs = 0;
   #isHttp1 = false;
-  #http1Requests = 0;
+  /** Functions that start the unanswered HTTP/1 requests. The first one has been called. */
+  readonly #pipeline: (() => void)[] = [];
+  /** Charges of ended calls whose handlers still run. */
+  readonly #deferred = { requests: 0, streams: 0 };
   /** Time since data was last received from the client. */
   #silentMs = 0;
   #bytesRead = 0;
@@ -156,27 +172,56 @@ export class Connection {
     this.#writes?.throttle(stream);
   }
 
-  /** Suspends the idle timeout until an HTTP/1 response closes. */
-  trackHttp1Response(response: ServerResponse): void {
-    this.#http1Requests++;
-    response.once("close", () => {
-      this.#http1Requests--;
-      this.#idleMs = 0;
-    });
+  /**
+   * Calls `start` once the earlier HTTP/1 requests are answered. Closes the connection if too many
+   * are waiting.
+   */
+  enqueueHttp1(start: () => void): void {
+    const count = this.#pipeline.push(start);
+    if (count === 1) start();
+    else if (count > PIPELINED_REQUESTS_MAX) {
+      this.#reject(`pipelined more than ${PIPELINED_REQUESTS_MAX} requests`);
+    }
   }
 
-  /** Acquires a stream slot, or returns false if none is available. See `releaseStream`. */
-  takeStream(): boolean {
+  /** Starts the next HTTP/1 request after a response has ended. */
+  dequeueHttp1(): void {
+    this.#pipeline.shift();
+    this.#idleMs = 0;
+    if (!this.isClosed) this.#pipeline[0]?.();
+  }
+
+  /** Whether the connection can no longer carry a response. */
+  get isClosed(): boolean {
+    return this.#isReleased || this.#socket.destroyed;
+  }
+
+  /** Acquires call slots, or returns false if too few are available. */
+  takeSlots(slots: number): boolean {
     const { streams } = this.#budgets;
-    if (!streams.hasCapacity(this.shares.streams, 1)) return false;
-    streams.take(this.shares.streams, 1);
+    if (!streams.hasCapacity(this.shares.streams, slots)) return false;
+    streams.take(this.shares.streams, slots);
     return true;
   }
 
-  /** Releases the slot of a closed stream. */
-  releaseStream({ rstCode }: ServerHttp2Stream): void {
-    this.#budgets.streams.release(this.shares.streams, 1);
-    if (rstCode !== constants.NGHTTP2_NO_ERROR) this.#countReset();
+  /** Releases call slots. */
+  releaseSlots(slots: number): void {
+    this.#budgets.streams.release(this.shares.streams, slots);
+  }
+
+  /**
+   * Counts a refused request until its response closes. If too many are open, closes the connection
+   * and returns false.
+   */
+  trackRefusal(response: Writable): boolean {
+    const { refused } = this.#budgets;
+    if (!refused.hasCapacity(this.shares.refused, 1)) {
+      this.#reject("kept sending calls that were refused");
+      return false;
+    }
+    refused.take(this.shares.refused, 1);
+    response.once("close", () => refused.release(this.shares.refused, 1));
+    return true;
   }
 
   /** Calls `run` once the request budget has capacity for `bytes`. */
@@ -218,16 +263,20 @@ export class Connection {
   }
 
   /**
-   * Keeps the request of a cancelled call charged while its handler may still hold it. Returns a
-   * function that releases the bytes. Handlers need not respond to a cancelled call, so they are
-   * also released after `receiveTimeoutMs`.
+   * Keeps a charge of a cancelled call while its handler may still hold the memory, even if the
+   * connection closes. Returns a function that releases it. Handlers need not respond to a
+   * cancelled call, so it is also released after `receiveTimeoutMs`.
    */
-  deferRelease(bytes: number): () => void {
+  deferRelease(name: Deferrable, amount: number): () => void {
+    if (this.#isReleased) return () => {};
+    this.#deferred[name] += amount;
     const release = (): void => {
       clearTimeout(timer);
-      const held = bytes;
-      bytes = 0;
-      this.releaseRequest(held);
+      const held = amount;
+      amount = 0;
+      this.#deferred[name] -= held;
+      const share = this.shares[name];
+      this.#budgets[name].release(share.isClosed ? share.address! : share, held);
     };
     const timer = setTimeout(release, this.limits.receiveTimeoutMs).unref();
     return release;
@@ -252,8 +301,7 @@ export class Connection {
    * buffered, so large amounts stay charged until the client acknowledges a subsequent ping.
    */
   responseWritten(bytes: number): void {
-    // Pending writes may complete after the connection has closed, when no ping can confirm them.
-    if (this.#isReleased) return this.responses.release(bytes);
+    if (this.#isReleased) return;
     this.#unconfirmedBytes += bytes;
     if (this.#unconfirmedBytes <= UNCONFIRMED_BYTES_MAX) return this.responses.release(bytes);
     this.#heldBytes += bytes;
@@ -261,10 +309,11 @@ export class Connection {
   }
 
   /**
-   * Counts a stream reset and closes the connection on a reset flood. Bursts are allowed, because
+   * Counts a stream if it was reset, and closes the connection on a flood. Bursts are allowed, because
    * clients legitimately cancel many calls when the server is slow.
    */
-  #countReset(): void {
+  countReset({ rstCode }: ServerHttp2Stream): void {
+    if (rstCode === constants.NGHTTP2_NO_ERROR || this.isClosed) return;
     this.#resets++;
     const { resetsMax } = this.limits;
     if (this.#resets > resetsMax) this.#reject(`cancelled more than ${resetsMax} calls in a burst`);
@@ -279,7 +328,7 @@ export class Connection {
   }
 
   #tickIdle(tickMs: number): void {
-    if (this.#http1Requests > 0) return;
+    if (this.#pipeline.length > 0) return;
     this.#idleMs += tickMs;
     const { firstByteTimeoutMs, receiveTimeoutMs } = this.limits;
     if (this.#idleMs >= (this.#isHttp1 ? receiveTimeoutMs : firstByteTimeoutMs)) this.destroy();
@@ -347,13 +396,21 @@ export class Connection {
     this.#socket.destroy();
   }
 
-  /** Releases the resources of the closed connection. */
+  /** Ends the calls of the closed connection and releases all of its charges. */
   release(): void {
+    this.#socket.destroy();
+    this.#pipeline.length = 0;
+    for (const call of [...this.calls.values()]) call.close();
     this.#isReleased = true;
-    this.responses.release(this.#heldBytes);
-    this.#heldBytes = 0;
+    const { responses: _, ...budgets } = this.#budgets;
+    // The client's address inherits the charges of handlers that are still running.
+    for (const name of ["requests", "streams"] as const) {
+      budgets[name].take(this.shares[name].address!, this.#deferred[name]);
+    }
+    for (const [name, budget] of Object.entries(budgets)) {
+      budget.close(this.shares[name as keyof Budgets]);
+    }
     this.responses.close();
-    this.#budgets.connections.release(this.shares.connections, 1);
   }
 }
 

@@ -9,8 +9,11 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import type { IncomingHttpHeaders, ServerHttp2Stream } from "node:http2";
 import type { Readable, Writable } from "node:stream";
 import { clearTimeout, setTimeout } from "node:timers";
-import { stopReading } from "./call.ts";
-import type { Connection } from "./connection.ts";
+import { CallRejection, GrpcStatus } from "../status.ts";
+import type { Refusal } from "./admission.ts";
+import { DRAIN_MS_MAX, stopReading } from "./call.ts";
+import type { Connection, TimedCall } from "./connection.ts";
+import { HttpBody } from "./http_body.ts";
 import {
   type HttpHandler,
   type HttpRequest,
@@ -28,6 +31,8 @@ interface Exchange {
   readonly headers: IncomingHttpHeaders;
   readonly source: Readable;
   readonly sink: Writable;
+  /** Whether the client must finish sending before it can reliably receive a response. */
+  readonly mustDrain: () => boolean;
   /** Sends the status and the headers. */
   readonly begin: (status: number, headers: Readonly<Record<string, string | number>>) => void;
 }
@@ -45,23 +50,46 @@ export class HttpAdapter {
     this.#isKnown = isKnown;
   }
 
-  /** Serves an HTTP/1 request. */
-  serve(request: IncomingMessage, response: ServerResponse, connection: Connection): void {
-    const { method = "", url = "", headers } = request;
+  /**
+   * Serves an HTTP/1 request once the earlier ones on its connection are answered.
+   *
+   * @param admission The call slots that the request has taken, or the reason to refuse it.
+   */
+  serve(
+    request: IncomingMessage,
+    response: ServerResponse,
+    connection: Connection,
+    admission: number | Refusal,
+  ): void {
+    if (typeof admission !== "number") {
+      request.resume();
+      // The connection closes after this response, so the pipeline does not advance.
+      return connection.enqueueHttp1(() => {
+        const { status, headers, body } = refusalResponse(admission);
+        response.writeHead(status, { ...headers, connection: "close" }).end(body);
+        const timer = setTimeout(() => connection.destroy(), DRAIN_MS_MAX).unref();
+        request.socket.once("close", () => clearTimeout(timer));
+      });
+    }
+    const { method = "", url: path = "", headers } = request;
+    const hasBody = "transfer-encoding" in headers || Number(headers["content-length"]) > 0;
+    const mustDrain = () => hasBody && !request.complete && !request.readableEnded;
     const begin: Exchange["begin"] = (status, more) => {
       // A connection with an unread request body cannot be reused.
-      const close = request.complete ? {} : { connection: "close" };
-      response.writeHead(status, { ...more, ...close });
+      response.writeHead(status, mustDrain() ? { ...more, connection: "close" } : more);
     };
-    const exchange = { method, path: url, headers, source: request, sink: response, begin };
-    void this.#serve(exchange, connection);
+    const exchange = { method, path, headers, source: request, sink: response, mustDrain, begin };
+    const call = new HttpCall(exchange, connection, admission);
+    response.once("close", () => connection.dequeueHttp1());
+    connection.enqueueHttp1(() => void call.serve(() => this.#respond(exchange, call)));
   }
 
-  /** Serves an HTTP/2 request. */
+  /** Serves an HTTP/2 request that has taken `slots` call slots. */
   serveStream(
     stream: ServerHttp2Stream,
     headers: IncomingHttpHeaders,
     connection: Connection,
+    slots: number,
   ): void {
     const { ":method": method = "", ":path": path = "" } = headers;
     connection.throttleWrites(stream);
@@ -69,83 +97,237 @@ export class HttpAdapter {
       stream.respond({ ":status": status, ...more });
       stream.once("finish", () => stopReading(stream));
     };
-    void this.#serve({ method, path, headers, source: stream, sink: stream, begin }, connection);
+    const mustDrain = () => false;
+    const exchange = { method, path, headers, source: stream, sink: stream, mustDrain, begin };
+    const call = new HttpCall(exchange, connection, slots);
+    stream.once("close", () => connection.countReset(stream));
+    void call.serve(() => this.#respond(exchange, call));
   }
 
-  async #serve(exchange: Exchange, connection: Connection): Promise<void> {
-    const { method, sink, begin } = exchange;
-    const ended = new AbortController();
-    sink.on("error", () => {});
-    sink.once("close", () => ended.abort());
-    const { status, headers, body } = await this.#respond(exchange, connection, ended.signal);
-    // Discard an unread body, which would otherwise be buffered outside the request budget.
-    exchange.source.resume();
-    if (ended.signal.aborted) return;
-    if (typeof body === "string" || body instanceof Uint8Array) {
-      begin(status, { ...headers, "content-length": Buffer.byteLength(body) });
-      if (method === "HEAD") sink.end();
-      else sendWhole(sink, body, connection);
-    } else {
-      begin(status, { ...headers });
-      await sendChunks(sink, body, connection);
-    }
-  }
-
-  async #respond(
-    { method, path, headers, source }: Exchange,
-    connection: Connection,
-    signal: AbortSignal,
-  ): Promise<HttpResponse> {
+  #respond({ method, path, headers }: Exchange, call: HttpCall): ReturnType<HttpHandler> {
     const rejection = rejectCrossSite(method, headers, this.#isSecure, this.#isKnown);
     if (rejection !== undefined) return rejection;
     // HTTP/1 also allows an absolute URL as the request target.
     const url = path.startsWith("/") ? `http://localhost${path}` : path;
     const timeoutMs = readTimeoutMs(headers["grpc-timeout"] as string | undefined);
     if (!URL.canParse(url) || timeoutMs === undefined) return textResponse(400, "Bad Request\n");
-    const body = await readBody(source, connection, signal);
-    if (!(body instanceof Uint8Array)) return body;
-    let heldBytes = 0;
-    signal.addEventListener("abort", () => connection.responses.release(heldBytes));
-    const request: HttpRequest = {
-      method,
-      url: new URL(url),
-      body,
+    return this.#handler(call.request(new URL(url), Date.now() + timeoutMs));
+  }
+}
+
+/** Responds to a refused HTTP/2 request. There is no body, which flow control could hold back. */
+export function refuseStream(stream: ServerHttp2Stream, { httpStatus }: Refusal): void {
+  stream.on("error", () => {});
+  stream.respond({ ":status": httpStatus }, { endStream: true });
+  stopReading(stream);
+}
+
+function refusalResponse({ httpStatus, details }: Refusal): HttpResponse {
+  return textResponse(httpStatus, `${details}\n`);
+}
+
+const CANCELLED = new CallRejection({ code: GrpcStatus.CANCELLED, details: "context canceled" });
+
+/** An in-flight HTTP request, from its admission until its response or its connection closes. */
+class HttpCall implements TimedCall {
+  readonly #exchange: Exchange;
+  readonly #connection: Connection;
+  readonly #slots: number;
+  readonly #body: HttpBody;
+  readonly #ended = new AbortController();
+  /** Bytes charged to the response budget, including `#reservedBytes`. */
+  #heldBytes = 0;
+  #reservedBytes = 0;
+  #isHandling = false;
+  /** Releases the charges of a call that closed before its handler ended. */
+  readonly #deferred: (() => void)[] = [];
+  /** Whether written data is waiting for the client. */
+  #isSending = false;
+  #waitedMs = 0;
+  /** Ends the current wait for the client. */
+  #wake = (): void => {};
+
+  constructor(exchange: Exchange, connection: Connection, slots: number) {
+    const { method, source, sink } = exchange;
+    this.#exchange = exchange;
+    this.#connection = connection;
+    this.#slots = slots;
+    this.#body = new HttpBody(source, connection, method === "GET" || method === "HEAD");
+    connection.calls.set(this, this);
+    source.on("error", () => {});
+    sink.on("error", () => {});
+    sink.once("close", () => this.close());
+  }
+
+  get #isOver(): boolean {
+    return this.#ended.signal.aborted || this.#exchange.sink.destroyed;
+  }
+
+  /** Returns the handler's view of the call. */
+  request(url: URL, deadline: number): HttpRequest {
+    const connection = this.#connection;
+    const { signal } = this.#ended;
+    return {
+      method: this.#exchange.method,
+      url,
       signal,
-      deadline: Date.now() + timeoutMs,
+      deadline,
       peer: connection.peer,
-      metadata: metadataOf(headers),
+      metadata: metadataOf(this.#exchange.headers),
       get certificate() {
         return connection.certificate;
       },
       get isOver() {
         return signal.aborted;
       },
-      hold: (bytes) => {
-        if (signal.aborted) return;
-        heldBytes += bytes;
-        if (bytes > 0) connection.responses.take(bytes);
-        else connection.responses.release(-bytes);
-      },
+      readBody: (bytesMax = Infinity) => this.#body.read(bytesMax),
+      reserve: (bytes) => this.#reserve(bytes),
+      hold: (bytes) => this.#hold(bytes),
       whenCapacity: (read, isShort) =>
         connection.responses.whenCapacity(read, () => signal.aborted, isShort),
       hasCapacity: () => connection.responses.hasCapacity(true),
       retain: (bytes) => connection.retain(bytes),
     };
-    // The end of the exchange releases the body, which a running handler still holds.
-    let release: (() => void) | undefined;
-    const keepCharged = (): void => {
-      connection.holdRequest(body.length);
-      release = connection.deferRelease(body.length);
-    };
-    if (body.length > SMALL_REQUEST_BYTES) signal.addEventListener("abort", keepCharged);
+  }
+
+  #hold(bytes: number): void {
+    if (this.#ended.signal.aborted) return;
+    this.#heldBytes += bytes;
+    if (bytes > 0) this.#connection.responses.take(bytes);
+    else this.#connection.responses.release(-bytes);
+  }
+
+  #reserve(bytes: number): Promise<void> {
+    const { signal } = this.#ended;
+    return new Promise((resolve, reject) => {
+      if (signal.aborted) return reject(CANCELLED);
+      signal.addEventListener("abort", () => reject(CANCELLED));
+      const take = (): void => {
+        this.#reservedBytes += bytes;
+        this.#hold(bytes);
+        resolve();
+      };
+      this.#connection.responses.whenCapacity(take, () => signal.aborted, true);
+    });
+  }
+
+  /** Runs the handler and sends its response. */
+  async serve(respond: () => ReturnType<HttpHandler>): Promise<void> {
+    const { method, sink, begin, mustDrain } = this.#exchange;
+    const { status, headers, body } = await this.#handle(respond);
+    if (mustDrain()) await this.#drainRequest();
+    if (this.#isOver) return;
     try {
-      return await this.#handler(request);
-    } catch (error) {
-      return textResponse(500, `${connection.statusOf(error).details}\n`);
-    } finally {
-      signal.removeEventListener("abort", keepCharged);
-      release?.();
+      if (typeof body === "string" || body instanceof Uint8Array) {
+        const bytes = Buffer.byteLength(body);
+        begin(status, { ...headers, "content-length": bytes });
+        if (method === "HEAD") sink.end();
+        else {
+          this.#charge(bytes);
+          sink.end(body);
+        }
+      } else {
+        begin(status, { ...headers });
+        const parts = body[Symbol.asyncIterator]();
+        while (await this.#sendNext(parts));
+        if (!this.#isOver) sink.end();
+      }
+      this.#isSending = true;
+    } catch {
+      // The status was already sent, so aborting is the only way to signal the error.
+      sink.destroy();
     }
+  }
+
+  async #handle(respond: () => ReturnType<HttpHandler>): Promise<HttpResponse> {
+    let response: HttpResponse;
+    this.#isHandling = true;
+    try {
+      response = await respond();
+    } catch (error) {
+      response = textResponse(500, `${this.#connection.statusOf(error).details}\n`);
+    }
+    this.#isHandling = false;
+    this.#waitedMs = 0;
+    for (const release of this.#deferred) release();
+    this.#body.discard();
+    return this.#body.failure ?? response;
+  }
+
+  /** Waits briefly for the end of a discarded body: closing on unread data resets the connection. */
+  async #drainRequest(): Promise<void> {
+    if (this.#isOver) return;
+    const timer = setTimeout(() => this.#wake(), DRAIN_MS_MAX);
+    await this.#until(this.#exchange.source, "end");
+    clearTimeout(timer);
+  }
+
+  /** Resolves on an event of `stream`, or when the call closes. */
+  #until(stream: Readable | Writable, event: string): Promise<void> {
+    return new Promise((resolve) => {
+      const wake = (): void => {
+        stream.off(event, wake);
+        resolve();
+      };
+      stream.on(event, this.#wake = wake);
+    });
+  }
+
+  /** Charges outgoing bytes to the response budget, in place of any reservation. */
+  #charge(bytes: number): void {
+    this.#connection.takeResponse(bytes);
+    this.#heldBytes += bytes;
+    this.#hold(-this.#reservedBytes);
+    this.#reservedBytes = 0;
+  }
+
+  /** Sends one chunk. Unlike `for await`, this does not retain it while the stream is idle. */
+  async #sendNext(parts: AsyncIterator<string | Uint8Array>): Promise<boolean> {
+    const { done, value: part } = await parts.next();
+    if (done) return false;
+    if (this.#isOver) {
+      await parts.return?.();
+      return false;
+    }
+    const { sink } = this.#exchange;
+    const bytes = Buffer.byteLength(part);
+    this.#charge(bytes);
+    this.#isSending = !sink.write(part);
+    if (this.#isSending && !this.#isOver) await this.#until(sink, "drain");
+    this.#isSending = false;
+    this.#waitedMs = 0;
+    this.#hold(-bytes);
+    return true;
+  }
+
+  /** Enforces the timeouts for receiving and sending. Time spent in the handler is not counted. */
+  tick(tickMs: number): void {
+    if (!this.#isSending && !this.#body.isAwaited) return;
+    this.#waitedMs += tickMs;
+    const { receiveTimeoutMs, sendTimeoutMs } = this.#connection.limits;
+    if (!this.#isSending) {
+      if (this.#waitedMs >= receiveTimeoutMs) this.#body.fail(408, "Request Timeout");
+    } else if (this.#waitedMs >= sendTimeoutMs) this.#exchange.sink.destroy();
+  }
+
+  /** HTTP has no status for a response in progress, so the call ends with its connection. */
+  reject(): void {}
+
+  close(): void {
+    if (this.#ended.signal.aborted) return;
+    const connection = this.#connection;
+    connection.calls.delete(this);
+    // A running handler still holds the call, under the same rules as for gRPC.
+    const slots = !this.#isHandling ? 0 : this.#body.isAdmitted ? this.#slots - 1 : this.#slots;
+    if (slots > 0) this.#deferred.push(connection.deferRelease("streams", slots));
+    connection.releaseSlots(this.#slots - slots);
+    const bytes = this.#body.close();
+    if (this.#isHandling && bytes > SMALL_REQUEST_BYTES) {
+      this.#deferred.push(connection.deferRelease("requests", bytes));
+    } else connection.releaseRequest(bytes);
+    this.#hold(-this.#heldBytes);
+    this.#ended.abort();
+    this.#wake();
   }
 }
 
@@ -155,102 +337,4 @@ function metadataOf(headers: IncomingHttpHeaders): IncomingHttpHeaders {
   return Object.fromEntries(
     entries.map(([name, value]) => [name.replace(/^grpc-metadata-/, ""), value]),
   );
-}
-
-/** Size overhead of base64 in JSON bodies. */
-const BODY_BYTES_PER_MESSAGE_BYTE = 4 / 3;
-
-/** Reads a request body. Returns an error response if it exceeds a size or time limit. */
-function readBody(
-  source: Readable,
-  connection: Connection,
-  signal: AbortSignal,
-): Promise<Uint8Array | HttpResponse> {
-  const { messageBytesMax, receiveTimeoutMs } = connection.limits;
-  const bytesMax = messageBytesMax * BODY_BYTES_PER_MESSAGE_BYTE;
-  const chunks: Buffer[] = [];
-  let bytes = 0;
-  signal.addEventListener("abort", () => connection.releaseRequest(bytes));
-  return new Promise((resolve) => {
-    const end = (outcome: Uint8Array | HttpResponse): void => {
-      clearTimeout(timer);
-      source.off("data", onData);
-      source.resume();
-      chunks.length = 0;
-      resolve(outcome);
-    };
-    const onData = (chunk: Buffer): void => {
-      if (bytes + chunk.length > bytesMax) {
-        return end(textResponse(413, "Payload Too Large\n"));
-      }
-      if (bytes + chunk.length > SMALL_REQUEST_BYTES && !connection.requestFits(chunk.length)) {
-        return end(textResponse(503, "Service Unavailable\n"));
-      }
-      connection.takeRequest(chunk.length);
-      bytes += chunk.length;
-      chunks.push(chunk);
-    };
-    const timer = setTimeout(() => end(textResponse(408, "Request Timeout\n")), receiveTimeoutMs);
-    source.on("data", onData);
-    source.once("end", () => end(Buffer.concat(chunks)));
-    // `close` before `end` means that the body was truncated.
-    source.once("close", () => end(textResponse(400, "Bad Request\n")));
-  });
-}
-
-/** Sends a complete body. Aborts the response if the client does not read it in time. */
-function sendWhole(sink: Writable, body: string | Uint8Array, connection: Connection): void {
-  const bytes = Buffer.byteLength(body);
-  connection.takeResponse(bytes);
-  const timer = setTimeout(() => sink.destroy(), connection.limits.sendTimeoutMs);
-  sink.once("close", () => {
-    clearTimeout(timer);
-    connection.responses.release(bytes);
-  });
-  sink.end(body);
-}
-
-/** Streams a response body with backpressure. */
-async function sendChunks(
-  sink: Writable,
-  parts: AsyncIterable<string | Uint8Array>,
-  connection: Connection,
-): Promise<void> {
-  const iterator = parts[Symbol.asyncIterator]();
-  // Unlike `for await`, a function per part does not retain it while the stream is idle.
-  const sendNext = async (): Promise<boolean> => {
-    const { done, value: part } = await iterator.next();
-    if (done) return false;
-    if (sink.destroyed) {
-      await iterator.return?.();
-      return false;
-    }
-    const bytes = Buffer.byteLength(part);
-    connection.takeResponse(bytes);
-    if (!sink.write(part)) await drained(sink, connection.limits.sendTimeoutMs);
-    connection.responses.release(bytes);
-    return true;
-  };
-  try {
-    while (await sendNext());
-    if (!sink.destroyed) sink.end();
-  } catch {
-    // The status was already sent, so aborting is the only way to signal the error.
-    sink.destroy();
-  }
-}
-
-/** Resolves when `sink` drains or closes. Destroys `sink` after `timeoutMs`. */
-function drained(sink: Writable, timeoutMs: number): Promise<void> {
-  return new Promise((resolve) => {
-    const end = (): void => {
-      clearTimeout(timer);
-      sink.off("drain", end);
-      sink.off("close", end);
-      resolve();
-    };
-    const timer = setTimeout(() => sink.destroy(), timeoutMs);
-    sink.once("drain", end);
-    sink.once("close", end);
-  });
 }

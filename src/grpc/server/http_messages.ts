@@ -12,8 +12,21 @@ export interface HttpRequest extends Call {
   readonly method: string;
   /** Request URL. Only the path and query are meaningful. */
   readonly url: URL;
-  /** Complete request body. */
-  readonly body: Uint8Array;
+  /**
+   * Receives the complete body. Call it after routing and authentication; otherwise the body is
+   * discarded. That of a GET or HEAD request is always empty.
+   *
+   * @param bytesMax Maximum size in bytes, if below the server's limit.
+   * @throws CallRejection if the body is too large or does not arrive.
+   */
+  readBody(bytesMax?: number): Promise<Uint8Array>;
+  /**
+   * Waits for the response budget, and charges it `bytes` until the handler has responded. Call it
+   * before building a response of more than a few KiB.
+   *
+   * @throws CallRejection if the request ends first.
+   */
+  reserve(bytes: number): Promise<void>;
   /** Aborted when the response is complete or the client disconnects. */
   readonly signal: AbortSignal;
   /**

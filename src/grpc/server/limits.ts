@@ -26,7 +26,8 @@ export interface GrpcServerLimits {
    */
   readonly streamsPerConnectionMax?: number;
   /**
-   * Maximum concurrent calls. Further calls fail with `RESOURCE_EXHAUSTED`.
+   * Maximum concurrent gRPC calls and HTTP requests. Each counts once more per 4 KiB of headers.
+   * Further ones fail with `RESOURCE_EXHAUSTED` or status 429.
    *
    * @default 16384
    */

@@ -98,6 +98,8 @@ export class ResponseAccount {
   readonly #reserve: Share;
   #short: Waiter[] = [];
   #long: Waiter[] = [];
+  /** Number of waiters at which those of cancelled calls are dropped. */
+  #sweepAt = 0;
   #stalledMs = 0;
   #progressBytes = 0;
 
@@ -141,7 +143,9 @@ export class ResponseAccount {
 
   /** Calls `run` once a response may be built, synchronously if possible. */
   whenCapacity(run: () => void, isOver: () => boolean, isShort = false): void {
+    if (this.#share.isClosed) return;
     if (this.hasCapacity(isShort)) return run();
+    if (this.#short.length + this.#long.length >= this.#sweepAt) this.#sweep();
     (isShort ? this.#short : this.#long).push({ run, isOver });
     this.#budget.waits++;
     this.#budget.waiting.add(this);
@@ -192,15 +196,27 @@ export class ResponseAccount {
   tick(tickMs: number): void {
     if (this.used >= BACKLOG_BYTES) this.#stalledMs += tickMs;
     if (!this.#budget.waiting.has(this)) return;
-    this.#short = this.#short.filter(({ isOver }) => !isOver());
-    this.#long = this.#long.filter(({ isOver }) => !isOver());
+    this.#sweep();
     if (this.#short.length + this.#long.length === 0) this.#budget.waiting.delete(this);
     else this.#budget.wakeSoon();
   }
 
-  /** Unregisters the closed connection. Its calls release their own bytes. */
+  /** Drops the waiters of cancelled calls, which no call slot covers any more. */
+  #sweep(): void {
+    this.#short = this.#short.filter(({ isOver }) => !isOver());
+    this.#long = this.#long.filter(({ isOver }) => !isOver());
+    this.#sweepAt = 2 * (this.#short.length + this.#long.length);
+  }
+
+  /** Releases all response memory and waiters of the closed connection. */
   close(): void {
-    this.#budget.accounts.delete(this);
-    this.#budget.waiting.delete(this);
+    const budget = this.#budget;
+    budget.accounts.delete(this);
+    budget.waiting.delete(this);
+    this.#short = [];
+    this.#long = [];
+    budget.main.close(this.#share);
+    budget.reserve.close(this.#reserve);
+    budget.wakeSoon();
   }
 }

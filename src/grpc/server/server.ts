@@ -4,7 +4,12 @@
  * @module
  */
 
-import { createServer as createHttp1Server, type Server as Http1Server } from "node:http";
+import {
+  createServer as createHttp1Server,
+  type IncomingMessage,
+  type Server as Http1Server,
+  type ServerResponse,
+} from "node:http";
 import {
   createServer as createHttp2Server,
   type Http2Server,
@@ -13,15 +18,28 @@ import {
   type ServerHttp2Stream,
 } from "node:http2";
 import type { Socket } from "node:net";
+import type { Writable } from "node:stream";
 import { clearInterval, clearTimeout, setInterval, setTimeout } from "node:timers";
 import { type Logger, SILENT_LOGGER } from "../../raft/mod.ts";
 import { certificateSource, serverContext } from "../../tls/mod.ts";
 import { Addresses } from "./addresses.ts";
+import {
+  CONNECTION_BYTES,
+  HEADER_BYTES_MAX,
+  headerBytes,
+  HEADERS_TOO_LARGE,
+  type Refusal,
+  REFUSAL_BYTES,
+  REFUSED_CALLS_MAX,
+  SLOT_BYTES,
+  slotsFor,
+  TOO_MANY_CALLS,
+} from "./admission.ts";
 import { Budget } from "./budget.ts";
 import { rejectStream } from "./call.ts";
 import { type CallCounts, newCallCounts, type ServerCounts } from "./call_counts.ts";
 import { Connection, type ServerContext } from "./connection.ts";
-import { HttpAdapter } from "./http.ts";
+import { HttpAdapter, refuseStream } from "./http.ts";
 import { type HttpHandler, textResponse } from "./http_messages.ts";
 import { coalesceWrites } from "./write_coalescing.ts";
 import { type CheckedLimits, checkLimits, type GrpcServerLimits } from "./limits.ts";
@@ -143,6 +161,7 @@ export class GrpcServer {
       budgets: {
         connections: new Budget(limits.connectionsMax),
         streams: new Budget(limits.streamsMax),
+        refused: new Budget(REFUSED_CALLS_MAX),
         requests: new Budget(limits.requestsBytesMax, limits.requestsBytesPerConnectionMax),
         backlog: new Budget(limits.requestsBytesMax),
         responses: new ResponseBudget(limits, (text) => this.#rejections.add("responses", text)),
@@ -172,14 +191,11 @@ export class GrpcServer {
     }
     this.#http = http;
     this.#isKnownAs = isKnownAs;
-    this.#http1 = createHttp1Server((request, response) => {
-      const connection = this.#connections.get(connectionKey(request.socket));
-      if (connection === undefined || connection.rejection !== undefined) {
-        return void request.socket.destroy();
-      }
-      connection.trackHttp1Response(response);
-      this.#ports.get(connection)!.http.serve(request, response, connection);
-    });
+    // The runtime must not answer a request by itself, because that would bypass admission.
+    this.#http1 = createHttp1Server({ maxHeaderSize: HEADER_BYTES_MAX, requireHostHeader: false });
+    for (const event of ["request", "checkExpectation"] as const) {
+      this.#http1.on(event, (request, response) => this.#serveHttp1(request, response));
+    }
     // The HTTP/1 server is handed its sockets and never listens. Deno would therefore close them
     // after each response (denoland/deno#35609).
     Object.defineProperty(this.#http1, "listening", { value: true });
@@ -190,8 +206,21 @@ export class GrpcServer {
   /** Returns the cumulative call and traffic counters. */
   counts(): ServerCounts {
     const calls = [...this.#methods].map(([path, { counts }]) => [path, counts] as const);
-    const { budgets: { requests, responses, watches }, limits, traffic } = this.#context;
+    const { budgets, limits, traffic } = this.#context;
+    const { connections, streams, refused, requests, backlog, responses, watches } = budgets;
     const memory = [
+      {
+        budget: "connections",
+        used: connections.used * CONNECTION_BYTES,
+        limit: limits.connectionsMax * CONNECTION_BYTES,
+      },
+      { budget: "calls", used: streams.used * SLOT_BYTES, limit: limits.streamsMax * SLOT_BYTES },
+      {
+        budget: "refused",
+        used: refused.used * REFUSAL_BYTES,
+        limit: REFUSED_CALLS_MAX * REFUSAL_BYTES,
+      },
+      { budget: "backlog", used: backlog.used, limit: limits.requestsBytesMax },
       { budget: "requests", used: requests.used, limit: limits.requestsBytesMax },
       { budget: "responses", used: responses.main.used, limit: limits.responsesBytesMax },
       { budget: "watches", used: watches.used, limit: limits.watchesBytesMax },
@@ -263,51 +292,85 @@ export class GrpcServer {
     }
     this.#http2.once("session", (session: ServerHttp2Session) => {
       connection.startHttp2(session);
-      session.on("stream", (stream, headers) => {
-        this.#serve(stream as ServerHttp2Stream, headers, connection, port);
+      session.on("stream", (stream, headers, _flags, fields?: string[]) => {
+        this.#serveHttp2(stream as ServerHttp2Stream, headers, fields!, connection, port);
       });
     });
     coalesceWrites(socket, () => this.#http2.emit("connection", socket));
   }
 
-  #serve(
-    stream: ServerHttp2Stream,
-    headers: IncomingHttpHeaders,
+  /**
+   * Admits a request of any protocol. Returns the call slots that it has taken, the reason to
+   * refuse it, or undefined if the connection is closed.
+   *
+   * @param fields Alternating names and values of the request's headers.
+   */
+  #admit(
     connection: Connection,
-    port: Port,
-  ): void {
+    fields: readonly string[],
+    response: Writable,
+  ): number | Refusal | undefined {
+    if (connection.isClosed) return undefined;
     const { rejection } = connection;
+    const bytes = headerBytes(fields);
+    const slots = slotsFor(bytes);
+    let refusal = TOO_MANY_CALLS;
     if (rejection !== undefined) {
-      return rejectStream(stream, { code: GrpcStatus.UNAUTHENTICATED, details: rejection });
-    }
-    if (!connection.takeStream()) {
+      refusal = { code: GrpcStatus.UNAUTHENTICATED, httpStatus: 401, details: rejection };
+    } else if (bytes > HEADER_BYTES_MAX) refusal = HEADERS_TOO_LARGE;
+    else if (connection.takeSlots(slots)) return slots;
+    else {
       const { budgets: { streams }, limits } = this.#context;
       const text =
         `rejected a call from ${connection.peer}: ${streams.used} calls are in flight, ` +
         `and the server limit is ${limits.streamsMax}; the option is --max-calls (streamsMax)`;
       this.#rejections.add("streams", text);
-      return rejectStream(stream, TOO_MANY_CALLS);
     }
-    if (!port.servesGrpc || !headers["content-type"]?.startsWith("application/grpc")) {
-      releaseOnClose(stream, connection);
-      return port.http.serveStream(stream, headers, connection);
+    return connection.trackRefusal(response) ? refusal : undefined;
+  }
+
+  #serveHttp1(request: IncomingMessage, response: ServerResponse): void {
+    const connection = this.#connections.get(connectionKey(request.socket));
+    if (connection === undefined || connection.rejection !== undefined) {
+      return void request.socket.destroy();
+    }
+    const admission = this.#admit(connection, request.rawHeaders, response);
+    if (admission === undefined) return;
+    this.#ports.get(connection)!.http.serve(request, response, connection, admission);
+  }
+
+  #serveHttp2(
+    stream: ServerHttp2Stream,
+    headers: IncomingHttpHeaders,
+    fields: readonly string[],
+    connection: Connection,
+    port: Port,
+  ): void {
+    const slots = this.#admit(connection, fields, stream);
+    if (slots === undefined) return void stream.on("error", () => {});
+    const isGrpc = headers["content-type"]?.startsWith("application/grpc");
+    if (typeof slots !== "number") {
+      return isGrpc ? rejectStream(stream, slots) : refuseStream(stream, slots);
+    }
+    if (!port.servesGrpc || !isGrpc) {
+      return port.http.serveStream(stream, headers, connection, slots);
     }
     const served = this.#methods.get(headers[":path"] ?? "");
     if (served === undefined) {
       const details = `grpc: unknown method ${headers[":path"] ?? ""}`;
-      return rejectCall(stream, connection, { code: GrpcStatus.UNIMPLEMENTED, details });
+      return rejectCall(stream, connection, slots, { code: GrpcStatus.UNIMPLEMENTED, details });
     }
     const encoding = headers["grpc-encoding"];
     if (encoding !== undefined && encoding !== "identity" && encoding !== "gzip") {
-      return rejectCall(stream, connection, unknownEncoding(String(encoding)));
+      return rejectCall(stream, connection, slots, unknownEncoding(String(encoding)));
     }
     const timeoutMs = readTimeoutMs(headers["grpc-timeout"] as string | undefined);
-    if (timeoutMs === undefined) return rejectCall(stream, connection, MALFORMED_TIMEOUT);
+    if (timeoutMs === undefined) return rejectCall(stream, connection, slots, MALFORMED_TIMEOUT);
     const deadline = timeoutMs === Infinity ? Infinity : Date.now() + timeoutMs;
     const { method, counts } = served;
     if (method.kind === "unary") {
-      new UnaryCall(stream, headers, connection, deadline, method, counts);
-    } else new OpenStreamCall(stream, headers, connection, deadline, method, counts);
+      new UnaryCall(stream, headers, connection, deadline, method, counts, slots);
+    } else new OpenStreamCall(stream, headers, connection, deadline, method, counts, slots);
   }
 
   #tick(): void {
@@ -356,20 +419,17 @@ export class GrpcServer {
   }
 }
 
-/**
- * Releases a stream's slot on close. Only for streams without an `OpenCall`, which does the same.
- */
-function releaseOnClose(stream: ServerHttp2Stream, connection: Connection): void {
-  stream.on("close", () => connection.releaseStream(stream));
-}
-
-/** Rejects a call that has already acquired a stream slot. */
+/** Rejects a call that has already acquired its slots. */
 function rejectCall(
   stream: ServerHttp2Stream,
   connection: Connection,
+  slots: number,
   status: StatusError,
 ): void {
-  releaseOnClose(stream, connection);
+  stream.on("close", () => {
+    connection.releaseSlots(slots);
+    connection.countReset(stream);
+  });
   rejectStream(stream, status);
 }
 
@@ -386,11 +446,6 @@ const CALL_FAILED: StatusError = {
 const MALFORMED_TIMEOUT: StatusError = {
   code: GrpcStatus.INTERNAL,
   details: "grpc: grpc-timeout is malformed",
-};
-
-const TOO_MANY_CALLS: StatusError = {
-  code: GrpcStatus.RESOURCE_EXHAUSTED,
-  details: "grpc: too many concurrent calls: retry, or raise --max-calls (streamsMax)",
 };
 
 function unknownEncoding(encoding: string): StatusError {
@@ -410,6 +465,7 @@ function http2Options(limits: CheckedLimits) {
   return {
     settings: {
       maxConcurrentStreams: limits.streamsPerConnectionMax,
+      maxHeaderListSize: HEADER_BYTES_MAX,
       initialWindowSize: WIDE_WINDOW_BYTES,
     },
     // Raise Node's limits, which close the whole connection, so that this server's limits apply

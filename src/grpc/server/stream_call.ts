@@ -50,8 +50,9 @@ export class OpenStreamCall extends OpenCall implements StreamCall<unknown, unkn
     deadline: number,
     method: StreamMethod<unknown, unknown>,
     counts: CallCounts,
+    slots: number,
   ) {
-    super(stream, headers, connection, deadline, counts);
+    super(stream, headers, connection, deadline, counts, slots);
     this.#method = method;
     connection.throttleWrites(stream);
     if (this.deadline - Date.now() <= LONGEST_TIMER_MS) {

@@ -29,8 +29,9 @@ export class UnaryCall extends OpenCall {
     deadline: number,
     method: UnaryMethod<unknown, unknown>,
     counts: CallCounts,
+    slots: number,
   ) {
-    super(stream, headers, connection, deadline, counts);
+    super(stream, headers, connection, deadline, counts, slots);
     this.#method = method;
     this.start(method);
   }

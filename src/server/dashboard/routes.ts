@@ -24,16 +24,19 @@ export function dashboardRoutes(
   transport: ReportingTransport,
 ): Record<string, HttpHandler> {
   let page: Promise<HttpResponse> | undefined;
+  let plainPage: HttpResponse | undefined;
   return {
-    "/": async ({ method, metadata }) => {
+    "/": async ({ method, metadata, reserve }) => {
       if (method !== "GET" && method !== "HEAD") return { status: 405, body: "" };
       const compressed = await (page ??= loadPage(control));
-      return /\bgzip\b/.test(String(metadata["accept-encoding"]))
-        ? compressed
-        : decompress(compressed);
+      const acceptsGzip = /\bgzip\b/.test(String(metadata["accept-encoding"]));
+      const response = acceptsGzip ? compressed : plainPage ??= decompress(compressed);
+      await reserve((response.body as Uint8Array).length);
+      return response;
     },
-    "/ui/members": async () => {
+    "/ui/members": async ({ reserve }) => {
       const members = node.members();
+      await reserve(members.length * REPORT_BYTES);
       const reports = await transport.reports(members.map(({ nodeId }) => nodeId), node.nodeId);
       const voters = members.filter(({ voter }) => voter).map(({ nodeId }) => nodeId);
       const body = JSON.stringify({ clusterId, nodeId: node.nodeId, voters, control, reports });
@@ -41,6 +44,9 @@ export function dashboardRoutes(
     },
   };
 }
+
+/** Estimated size of one member's report. */
+const REPORT_BYTES = 8 * 1024;
 
 const HEADERS = { "x-content-type-options": "nosniff", "cache-control": "no-store" };
 

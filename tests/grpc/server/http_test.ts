@@ -36,8 +36,8 @@ async function post(
 }
 
 test("a handler receives the whole body, and an oversized body is rejected", () => {
-  const http = ({ method, url, body }: HttpRequest): HttpResponse =>
-    textResponse(200, `${method} ${url.searchParams.get("a")} ${Buffer.from(body)}`);
+  const http = async ({ method, url, readBody }: HttpRequest) =>
+    textResponse(200, `${method} ${url.searchParams.get("a")} ${Buffer.from(await readBody())}`);
   return withMethods(
     {},
     async (served) => {
@@ -109,9 +109,10 @@ test("a streamed response closes its source when the client disconnects", () => 
   );
 });
 
-test("a request with a truncated body does not reach the handler", () => {
+test("a request with a truncated body is not served", () => {
   const paths: string[] = [];
-  const http = ({ url }: HttpRequest): HttpResponse => {
+  const http = async ({ url, readBody }: HttpRequest) => {
+    await readBody();
     paths.push(url.pathname);
     return textResponse(200, "");
   };

@@ -54,6 +54,7 @@ for (const kind of ["unary", "streaming", "HTTP"] as const) {
       }),
     };
     const http = async (request: HttpRequest) => {
+      await request.readBody();
       if (request.url.pathname === "/test/HTTP") await hold(request);
       return textResponse(200, "");
     };
