@@ -185,8 +185,10 @@ export type PeerEvent =
      */
     readonly blockedMs?: number;
   }
-  /** The snapshot of the `appended` event directly before could not be restored. */
+  /** The last snapshot could not be restored. Directly follows its `appended` event, if any. */
   | { readonly type: "state-lost" }
+  /** The snapshot that `Peer.beginRestore` accepted has been restored. */
+  | { readonly type: "state-restored"; readonly index: number }
   /** The outstanding configuration is durable. */
   | { readonly type: "configuration-saved" }
   /** Messages to a peer were lost, or its node cannot be reached. */

@@ -160,8 +160,9 @@ export interface DurableStateMachine<Result = unknown, Command = unknown> {
   /**
    * Streams the whole state, including `sessionRows()`, as of `lastApplied()` at the time of the
    * call. Chunks may have any size and must not be modified afterwards. Batches are applied while
-   * the stream is read. The node calls `return` to cancel it. Neither the call nor a chunk may
-   * block for an election timeout, because a transfer ends when its sender loses leadership.
+   * the stream is read. The node calls `return` to cancel it. If the call or the first read blocks
+   * for an election timeout, the snapshot is written to disk and sent in a later term. Later reads
+   * must not block that long, because a transfer ends when its sender loses leadership.
    */
   snapshot(): SnapshotChunks;
   /**

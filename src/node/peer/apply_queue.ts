@@ -152,6 +152,18 @@ export class ApplyQueue {
     return this.#takeResponses();
   }
 
+  /** While the state is lost, the index up to which entries have been skipped. */
+  get skippedIndex(): number {
+    return this.#lastApplied;
+  }
+
+  /** Resumes applying after a state at `index` was restored. `skipped` are the entries after it. */
+  replay(index: number, skipped: readonly RaftLogEntry[]): void {
+    this.#entries = skipped.concat(this.#entries);
+    this.#lastApplied = index;
+    this.#lacksState = false;
+  }
+
   /** Records that the state machine could not be restored from the last snapshot. */
   loseState(): void {
     this.#lacksState = true;

@@ -32,6 +32,8 @@ export interface CoreOutputDeps {
   readonly lostLog: LogLossDetector;
   /** Whether a disk stall suppresses all messages except `timeout-now`. See `disk_watchdog.ts`. */
   readonly isSilent: () => boolean;
+  /** Returns the index before the first log entry. */
+  readonly logBase: () => number;
   /** Passes a message to the Raft core. */
   readonly step: (message: Message, effects: PeerEffects) => void;
 }
@@ -117,10 +119,15 @@ export class CoreOutput {
   }
 
   #send(message: Message, effects: PeerEffects): void {
-    const { lostLog, commitNotifier } = this.#deps;
+    const { lostLog, commitNotifier, logBase } = this.#deps;
     if (!lostLog.maySend(message)) return;
     if (message.type === "snapshot") effects.snapshots.push(message);
-    else commitNotifier.send(message, effects.messages);
+    else if (message.requestSnapshot === 0) commitNotifier.send(message, effects.messages);
+    else {
+      // The core asks for its last index, but any snapshot that the log continues is enough.
+      const requestSnapshot = Math.max(1, logBase());
+      commitNotifier.send(createMessage({ ...message, requestSnapshot }), effects.messages);
+    }
   }
 }
 

@@ -202,6 +202,7 @@ export class Peer {
       changes: this.#changes,
       lostLog: this.#lostLog,
       isSilent: () => this.#isSilent(),
+      logBase: () => storage.firstIndex() - 1,
       step: (message, effects) => this.#input.step(message, effects),
     });
     this.#quiescence = options.liveness && new Quiescence({
@@ -516,7 +517,10 @@ export class Peer {
         return this.#applied(event.results, effects);
       case "state-lost":
         this.#logger.error(`${this.#name} ${LOST_STATE_PROBLEM}`);
+        this.#snapshotRequests.isRestoring = false;
         return this.#applies.loseState();
+      case "state-restored":
+        return this.#replayAfter(event.index);
       case "configuration-saved":
         return this.#applies.configurationSaved();
       case "unreachable":
@@ -565,6 +569,28 @@ export class Peer {
     this.#counters.diskStalls++;
     const { successor } = this;
     if (successor !== NO_PEER) this.#core.transferLeader(successor);
+  }
+
+  /**
+   * Returns whether to restore a snapshot that the core has ignored, because the state is lost and
+   * the log continues from the snapshot. If so, `state-restored` or `state-lost` must follow.
+   */
+  beginRestore({ index, term }: SnapshotMetadata): boolean {
+    const isUsable = this.lacksState && !this.#stopped && !this.#output.installsSnapshot &&
+      index >= this.#storage.firstIndex() - 1 && index <= this.#applies.skippedIndex &&
+      this.#storage.term(index) === term;
+    if (!isUsable) return false;
+    this.#snapshotRequests.isRestoring = true;
+    this.#core.withdrawSnapshotRequest();
+    return true;
+  }
+
+  #replayAfter(index: number): void {
+    const end = this.#applies.skippedIndex + 1;
+    const skipped = index + 1 < end ? this.#storage.entries(index + 1, end, Infinity) : [];
+    this.#applies.replay(index, skipped);
+    this.#snapshotRequests.isRestoring = false;
+    this.#proposals.disableRetries();
   }
 
   /** Returns an error if this replica must not accept an offered snapshot. */

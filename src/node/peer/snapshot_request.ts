@@ -3,6 +3,9 @@
  * leader, as in tikv/raft-rs. It still votes and stores entries, since the others may need it for a
  * quorum.
  *
+ * Any snapshot that the log continues is enough: the replica restores it and replays the rest. A
+ * leader that had to take a new one could lose its leadership each time, and never send it.
+ *
  * If its log is the longest, no other member may be electable. It therefore campaigns as a last
  * resort, replicates its log, and transfers leadership to a voter that has state. This is an
  * ordinary election: Raft's safety depends on logs, votes and configurations, which the replica
@@ -46,6 +49,8 @@ export interface SnapshotRequestsDeps {
 
 /** Requests a snapshot for a replica without state, and declines requests that it cannot serve. */
 export class SnapshotRequests {
+  /** Whether a snapshot that leaves the log in place is being restored. */
+  isRestoring = false;
   readonly #deps: SnapshotRequestsDeps;
   /** Ticks since the leader's last message. */
   #silentTicks = 0;
@@ -76,6 +81,8 @@ export class SnapshotRequests {
         this.#offered = { index: message.index + message.entries.length, ticks: 0 };
       }
       if (type === "timeout-now") return false;
+      // The core would answer with its request instead of confirming the leader's reads.
+      if (type === "heartbeat" && message.context?.length) core.withdrawSnapshotRequest();
       // Without responses, the leader steps down at its next quorum check.
       const isResponse = type === "append-response" || type === "heartbeat-response";
       if (isResponse && this.#isResigning) return false;
@@ -147,7 +154,9 @@ export class SnapshotRequests {
     this.#offered.ticks++;
     if (++this.#silentTicks > electionTick) core.forgetLeader();
     if (this.#silentTicks > CAMPAIGN_DELAY_TIMEOUTS * electionTick) core.tick();
-    if (isSnapshotFailing() || this.#mayBlockCommit()) return core.withdrawSnapshotRequest();
+    if (this.isRestoring || isSnapshotFailing() || this.#mayBlockCommit()) {
+      return core.withdrawSnapshotRequest();
+    }
     try {
       core.requestSnapshot();
     } catch (error) {
@@ -156,8 +165,8 @@ export class SnapshotRequests {
   }
 
   /**
-   * Returns whether to pause the request and acknowledge entries instead. The snapshot must cover
-   * this replica's whole log, and the leader may need its acknowledgement to commit that far. A
+   * Returns whether to pause the request and acknowledge entries instead. The leader's state must
+   * cover this replica's whole log, and it may need an acknowledgement to commit that far. A
    * leader that keeps sending entries has declined the request.
    */
   #mayBlockCommit(): boolean {

@@ -11,6 +11,7 @@ import type { PeerDirectory } from "../common/peer_directory.ts";
 import { EPOCH_BOUND } from "../common/integers.ts";
 import type { NodeOptions } from "../contract/options.ts";
 import type { NodeLiveness } from "../contract/peer_options.ts";
+import { ELECTION_TICK_DEFAULT } from "../peer/core.ts";
 import { Random } from "../common/random.ts";
 import { MemoryMachine } from "./memory_machine.ts";
 import {
@@ -92,22 +93,23 @@ export async function hostRegion(
   });
   const { compaction, clock } = checked;
   const describe = (index: number) => peer.snapshotMetadata(index);
-  const retention = memory &&
-    new SnapshotRetention({
-      regionId,
-      store: snapshots,
-      machine: stateMachine,
-      describe,
-      failures,
-      logger,
-      ...memory,
-    });
+  const stored = new SnapshotRetention({
+    regionId,
+    store: snapshots,
+    machine: stateMachine,
+    describe,
+    failures,
+    logger,
+    newest: memory?.newest,
+  });
   return new Region({
     peer,
     storage,
     stateMachine,
     sessions,
-    retention,
+    stored,
+    isInMemory: memory !== undefined,
+    electionTimeoutMs: (options.electionTick ?? ELECTION_TICK_DEFAULT) * checked.tickMs,
     snapshots,
     snapshotFailures: failures,
     receiveFailures,

@@ -31,7 +31,7 @@ import type { ReceivingRegion } from "../snapshots/receiver.ts";
 import type { SendingRegion } from "../snapshots/sender.ts";
 import type { SessionMachine } from "../sessions/machine.ts";
 import type { SnapshotRetention } from "../snapshots/retention.ts";
-import { observeChunks } from "../snapshots/chunks.ts";
+import { observeChunks, prefetch } from "../snapshots/chunks.ts";
 import type { SnapshotFailures } from "../snapshots/failures.ts";
 import type { SnapshotStore, StoredSnapshot } from "../snapshots/store.ts";
 import type {
@@ -50,8 +50,10 @@ export interface RegionDeps {
   readonly stateMachine: DurableStateMachine;
   /** The client session layer. Present if the state machine has a `resultCodec`. */
   readonly sessions: SessionMachine | undefined;
-  /** Stores the snapshots of an in-memory state machine. */
-  readonly retention: SnapshotRetention | undefined;
+  readonly stored: SnapshotRetention;
+  /** Whether the state machine depends on its stored snapshot to survive a restart. */
+  readonly isInMemory: boolean;
+  readonly electionTimeoutMs: number;
   readonly snapshots: SnapshotStore;
   /** Failures to take a snapshot. */
   readonly snapshotFailures: SnapshotFailures;
@@ -81,11 +83,14 @@ export class Region implements ReceivingRegion, SendingRegion {
   readonly inbox: Inbox;
   readonly stateMachine: DurableStateMachine;
   readonly sessions: SessionMachine | undefined;
+  /** Stores the snapshots of an in-memory state machine. */
   readonly retention: SnapshotRetention | undefined;
   /** Number of snapshot installations that have been started. */
   installs = 0;
   readonly snapshotFailures: SnapshotFailures;
   readonly receiveFailures: SnapshotFailures;
+  readonly #stored: SnapshotRetention;
+  readonly #electionTimeoutMs: number;
   readonly #snapshots: SnapshotStore;
   readonly #logger: Logger;
   readonly #storage: RaftStorage;
@@ -100,6 +105,8 @@ export class Region implements ReceivingRegion, SendingRegion {
   #install: { readonly appendId: number; readonly stored: StoredSnapshot } | undefined;
   /** A snapshot that could not be restored. It tells the next start why the state is missing. */
   #unrestored: StoredSnapshot | undefined;
+  /** A snapshot that is being restored without replacing the log. */
+  #restoring: StoredSnapshot | undefined;
   #installing: Promise<void> = Promise.resolve();
   /** A snapshot install, or the last write queued behind it. Later writes complete after this. */
   #writeBarrier: Promise<void> | undefined;
@@ -114,7 +121,9 @@ export class Region implements ReceivingRegion, SendingRegion {
     this.inbox = new Inbox(deps.wake.bind(undefined, this));
     this.stateMachine = deps.stateMachine;
     this.sessions = deps.sessions;
-    this.retention = deps.retention;
+    this.#stored = deps.stored;
+    this.retention = deps.isInMemory ? deps.stored : undefined;
+    this.#electionTimeoutMs = deps.electionTimeoutMs;
     this.snapshotFailures = deps.snapshotFailures;
     this.receiveFailures = deps.receiveFailures;
     this.#snapshots = deps.snapshots;
@@ -124,7 +133,7 @@ export class Region implements ReceivingRegion, SendingRegion {
     this.#compactor = new Compactor(
       deps.peer,
       deps.storage,
-      deps.retention ?? deps.stateMachine,
+      this.retention ?? deps.stateMachine,
       deps.compaction,
       deps.logger,
     );
@@ -177,12 +186,16 @@ export class Region implements ReceivingRegion, SendingRegion {
   }
 
   get installing(): boolean {
-    return this.#received !== undefined || this.#install !== undefined;
+    return this.#incoming !== undefined;
+  }
+
+  get #incoming(): StoredSnapshot | undefined {
+    return this.#received ?? this.#install?.stored ?? this.#restoring;
   }
 
   /** The index of the snapshot that is being installed, or 0. */
   get installingIndex(): number {
-    return (this.#received ?? this.#install?.stored)?.metadata.index ?? 0;
+    return this.#incoming?.metadata.index ?? 0;
   }
 
   leadsIn(term: number): boolean {
@@ -197,7 +210,12 @@ export class Region implements ReceivingRegion, SendingRegion {
     return this.peer.progress?.get(peerId)?.recentActive ?? false;
   }
 
+  hasAcknowledged(peerId: PeerId, index: number): boolean {
+    return (this.peer.progress?.get(peerId)?.matchIndex ?? 0) >= index;
+  }
+
   sent(peerId: PeerId, ok: boolean): void {
+    if (ok && this.retention === undefined) this.#stored.replace(undefined);
     this.inbox.push({ type: "snapshot-sent", peerId, ok });
   }
 
@@ -212,19 +230,27 @@ export class Region implements ReceivingRegion, SendingRegion {
   }
 
   storedSnapshotFor(peerId: PeerId): SnapshotMetadata | undefined {
-    const stored = this.retention?.newest?.metadata;
+    const stored = this.#stored.newest?.metadata;
     const replica = this.peer.progress?.get(peerId);
     if (stored === undefined || replica === undefined) return undefined;
     const base = this.#storage.firstIndex() - 1;
-    const indexMin = Math.max(base, replica.matchIndex, replica.pendingRequestSnapshot);
+    const indexMin = Math.max(base, replica.pendingRequestSnapshot || replica.matchIndex);
     return stored.index >= indexMin ? stored : undefined;
   }
 
   openSnapshot(index: number): { metadata: SnapshotMetadata; chunks: SnapshotChunks } | undefined {
     if (this.installing || this.#stopped) return undefined;
-    if (this.retention !== undefined) return this.retention.open(index);
+    const stored = this.#stored;
+    const isStored = (stored.newest?.metadata.index ?? -1) >= index;
+    if (this.retention !== undefined || isStored) return stored.open(index);
     const metadata = this.peer.snapshotMetadata(this.stateMachine.lastApplied());
-    return metadata && { metadata, chunks: this.#streamState() };
+    if (metadata === undefined || stored.saving !== undefined) return undefined;
+    const start = this.#clock.now();
+    const chunks = prefetch(this.#streamState());
+    if (this.#clock.now() - start < this.#electionTimeoutMs) return { metadata, chunks };
+    // An election is likely, which would end the transfer. Keep the snapshot for a later term.
+    stored.save(metadata, chunks);
+    return undefined;
   }
 
   /** Streams a durable state machine. Its files may grow for as long as the stream is open. */
@@ -289,15 +315,37 @@ export class Region implements ReceivingRegion, SendingRegion {
       write.snapshot?.metadata.index === stored.metadata.index &&
       write.snapshot.metadata.term === stored.metadata.term
     );
-    if (work === undefined) void stored.remove();
-    else this.#install = { appendId: work.id, stored };
+    if (work !== undefined) this.#install = { appendId: work.id, stored };
+    else if (this.peer.beginRestore(stored.metadata)) this.#restoreBehindLog(stored);
+    else void stored.remove();
+  }
+
+  /** Restores a lost state from a snapshot that the log continues. */
+  #restoreBehindLog(stored: StoredSnapshot): void {
+    this.#restoring = stored;
+    this.installs++;
+    this.#installing = this.#restore(stored).then((isRestored) => {
+      this.#restoring = undefined;
+      if (isRestored) this.inbox.push({ type: "state-restored", index: stored.metadata.index });
+      else void stored.remove();
+      this.#settleRestored(stored, isRestored);
+    });
+    this.#installing.catch(() => {});
+  }
+
+  /** Reports a failed restore, or keeps or deletes the restored snapshot. */
+  #settleRestored(stored: StoredSnapshot, isRestored: boolean): void {
+    this.sessions?.reload();
+    if (!isRestored) this.inbox.push({ type: "state-lost" });
+    else if (this.retention === undefined) void stored.remove();
+    else this.retention.replace(stored);
   }
 
   /** Stops the peer. The returned effects reject all pending requests. */
   stop(cause: RaftError | undefined, now: number): PeerEffects {
     this.#stopped = true;
     this.#cancelWake?.();
-    this.#retentionStopped ??= this.retention?.stop();
+    this.#retentionStopped ??= this.#stored.stop();
     const requests = this.inbox.take().filter(({ type }) => REQUEST_EVENTS.has(type));
     return this.peer.handle([{ type: "stop", cause }, ...requests], now);
   }
@@ -317,8 +365,9 @@ export class Region implements ReceivingRegion, SendingRegion {
     const snapshots = [
       this.#received,
       this.#install?.stored,
+      this.#restoring,
       this.#unrestored,
-      this.retention?.newest,
+      this.#stored.newest,
     ];
     await Promise.all(snapshots.map((stored) => stored?.remove()));
   }
@@ -336,13 +385,21 @@ export class Region implements ReceivingRegion, SendingRegion {
     if (session !== undefined) this.inbox.push({ type: "session-clock", term, session });
     if (this.installing || this.#stopped) return;
     try {
-      this.retention?.tick();
+      if (this.retention !== undefined) this.retention.tick();
+      else this.#dropObsoleteSnapshot();
       const index = this.#compactor.tick(outgoingIndex);
       if (index !== undefined) void this.#compact(index);
     } catch (error) {
       if (error instanceof RaftError) this.#fail(error);
       else this.#stateMachineFailed(error);
     }
+  }
+
+  /** Deletes the stored snapshot of a durable state machine once the log has moved past it. */
+  #dropObsoleteSnapshot(): void {
+    const index = this.#stored.newest?.metadata.index;
+    if (index === undefined || index >= this.#storage.firstIndex() - 1) return;
+    this.#stored.replace(undefined);
   }
 
   async #compact(index: number): Promise<void> {
@@ -364,11 +421,8 @@ export class Region implements ReceivingRegion, SendingRegion {
       this.#installing = this.#setWriteBarrier(this.#installSnapshot(work, stored));
       this.#installing.then(() => {
         this.#install = undefined;
-        this.sessions?.reload();
         this.inbox.push(done);
-        if (this.#unrestored === stored) this.inbox.push({ type: "state-lost" });
-        else if (this.retention === undefined) void stored.remove();
-        else this.retention.replace(stored);
+        this.#settleRestored(stored, this.#unrestored !== stored);
       }, () => {});
       return;
     }
@@ -399,6 +453,13 @@ export class Region implements ReceivingRegion, SendingRegion {
       this.#storageFailed(error);
       throw error;
     }
+    if (await this.#restore(stored)) return;
+    void this.#unrestored?.remove();
+    this.#unrestored = stored;
+  }
+
+  /** Restores the state machine. Returns false if another snapshot is needed. */
+  async #restore(stored: StoredSnapshot): Promise<boolean> {
     await this.#applying;
     const checkRunning = (): void => {
       if (this.#stopped) throw new SnapshotStoreError("the node is stopping");
@@ -410,14 +471,18 @@ export class Region implements ReceivingRegion, SendingRegion {
         if (!this.#stopped) this.#fail(error);
         throw error;
       });
-    if (failure !== undefined) checkRunning();
-    void this.#unrestored?.remove();
-    this.#unrestored = failure === undefined ? undefined : stored;
-    if (failure === undefined) return this.receiveFailures.succeeded();
+    if (failure === undefined) {
+      void this.#unrestored?.remove();
+      this.#unrestored = undefined;
+      this.receiveFailures.succeeded();
+      return true;
+    }
+    checkRunning();
     this.receiveFailures.failed(failure);
     this.#logger.error(
       `region ${this.regionId}: cannot restore from ${stored.location}: ${failure}`,
     );
+    return false;
   }
 
   /** Applies a batch or saves a configuration; the completion comes back as an event. */

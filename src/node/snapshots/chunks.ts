@@ -15,6 +15,20 @@ export interface ChunkObserver {
   readonly ended?: () => void;
 }
 
+/** Starts the first read of a stream, which is when a generator begins its work. */
+export function prefetch(chunks: SnapshotChunks): SnapshotChunks {
+  const source = chunks[Symbol.asyncIterator]();
+  const first = [source.next()];
+  first[0].catch(() => {});
+  return {
+    [Symbol.asyncIterator]: () => ({
+      next: () => first.pop() ?? source.next(),
+      return: async () => await source.return?.() ?? { done: true, value: undefined },
+    }),
+    recycle: (chunk) => chunks.recycle?.(chunk),
+  };
+}
+
 /** Wraps a stream. Unlike a generator, it cancels the source even before the first read. */
 export function observeChunks(chunks: SnapshotChunks, observer: ChunkObserver): SnapshotChunks {
   return {

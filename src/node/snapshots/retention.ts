@@ -3,6 +3,8 @@
  * log outgrows the previous one or a follower needs one. It is restored at startup and lets the log
  * be compacted up to its index. If it turns out to be corrupt, a new one is taken.
  *
+ * A durable state machine has a stored snapshot only if taking it blocked; see `Region`.
+ *
  * @module
  */
 
@@ -93,7 +95,7 @@ export class SnapshotRetention {
   }
 
   /** Makes `stored` the newest snapshot and deletes the previous one. */
-  replace(stored: StoredSnapshot): void {
+  replace(stored: StoredSnapshot | undefined): void {
     void this.#newest?.remove();
     this.#newest = stored;
     this.#isCorrupt = false;
@@ -115,12 +117,17 @@ export class SnapshotRetention {
   }
 
   #make(): void {
-    const { regionId, machine, describe, failures, logger } = this.#deps;
+    const { machine, describe, failures } = this.#deps;
     if (this.#making !== undefined || this.#stopped || failures.isBackingOff) return;
     const metadata = describe(machine.lastApplied());
-    if (metadata === undefined) return;
+    if (metadata !== undefined) this.save(metadata, machine.snapshot());
+  }
+
+  /** Stores a snapshot in the background. Requires that none is `saving`. */
+  save(metadata: SnapshotMetadata, chunks: SnapshotChunks): void {
+    const { regionId, failures, logger } = this.#deps;
     const name = `region ${regionId}: the snapshot of index ${metadata.index}`;
-    this.#making = this.#write(metadata, machine.snapshot()).then(
+    this.#making = this.#write(metadata, chunks).then(
       () => {
         failures.succeeded();
         return void logger.debug(`${name} was saved`);

@@ -23,6 +23,8 @@ export interface SendingRegion {
   hasPeer(peerId: PeerId): boolean;
   /** Returns whether the peer was recently active. */
   isActive(peerId: PeerId): boolean;
+  /** Returns whether the peer's log is known to reach `index`. */
+  hasAcknowledged(peerId: PeerId, index: number): boolean;
   /** Describes the stored snapshot, if it is recent enough for the peer and the log continues it. */
   storedSnapshotFor(peerId: PeerId): SnapshotMetadata | undefined;
   /**
@@ -242,7 +244,8 @@ export class SnapshotSender {
     const { region, index, message: { to: peerId } } = queued;
     this.#failures.delete(keyOf(region, peerId));
     const ticks = Math.min(Math.floor(bytes / INSTALLED_BYTES_PER_TICK), INSTALL_TICKS_MAX);
-    if (ticks === 0) region.sent(peerId, true);
+    // The response of a peer that only lacked its state would not end the leader's wait.
+    if (ticks === 0 || region.hasAcknowledged(peerId, index)) region.sent(peerId, true);
     else this.#reports.push({ region, peerId, ok: true, index, ticks, silentTicks: 0 });
     this.start();
   }

@@ -290,3 +290,80 @@ fullTest("a snapshot found corrupt while it is restored is sent again", () => {
     assert.equal(node.status().problem, undefined);
   }, { machine: (state) => new Observed(state) });
 });
+
+fullTest(
+  "a member without state replays its log on top of the leader's stored snapshot",
+  () =>
+    Scenario.run(async (scenario) => {
+      const { cluster } = scenario;
+      await scenario.compact(1, 2, 3);
+      await scenario.add(1, 2);
+      await cluster.complete(cluster.node(1).addLearner({ peerId: 4, address: "memory:1" }));
+      await scenario.add(1, 2);
+      await cluster.ticks(5);
+      const { snapshots } = scenario.counters.get(1)!;
+      await scenario.restartCorrupt(2);
+      await scenario.untilHealthy(44);
+      assert.equal(scenario.counters.get(1)!.snapshots, snapshots);
+      assert.equal(await scenario.add(2, 1), 45);
+      await cluster.crash(2);
+      const { problem, learners } = (await cluster.start(2)).status();
+      assert.deepEqual({ problem, learners }, { problem: undefined, learners: [4] });
+      await scenario.untilHealthy(45);
+    }),
+);
+
+fullTest(
+  "a member without state confirms reads while the leader has no snapshot to send",
+  () =>
+    Scenario.run(async (scenario) => {
+      const { cluster } = scenario;
+      await scenario.compact(1, 2, 3);
+      scenario.counters.get(1)!.isFailing = true;
+      scenario.corrupt(1);
+      await scenario.restartCorrupt(2);
+      await cluster.crash(3);
+      await cluster.ticks(30);
+      await cluster.complete(cluster.node(1).readIndex());
+    }),
+);
+
+fullTest("a durable state machine whose snapshot always costs an election is transferred", () => {
+  let block = (_nodeId: number): void => {};
+  class Blocking extends ListMachine {
+    nodeId = 0;
+    override snapshot(): AsyncIterable<Uint8Array> {
+      const chunks = super.snapshot();
+      const { nodeId } = this;
+      return (async function* () {
+        block(nodeId);
+        yield* chunks;
+      })();
+    }
+  }
+  return Scenario.run(async ({ cluster, directory }) => {
+    await leaveBehind(cluster, 3);
+    const { clock } = cluster;
+    const now = clock.now.bind(clock);
+    const blocked: number[] = [];
+    let blockedMs = 0;
+    clock.now = () => now() + blockedMs;
+    block = (nodeId) => {
+      blockedMs += 3_000;
+      blocked.push(nodeId);
+    };
+    // Stands for the election, which begins before the transfer can end.
+    const depose = (nodeId: number) => cluster.node(nodeId).transferLeader(3 - nodeId);
+    await cluster.start(3);
+    await cluster.until("the first leader blocks", () => blocked.length === 1);
+    await cluster.crash(3);
+    await cluster.complete(depose(1));
+    const files = () => readdirSync(join(directory, "1", "snapshots"));
+    await cluster.until("the snapshot is stored", () => files().length === 1);
+    await cluster.complete(depose(2));
+    await cluster.start(3);
+    await cluster.until("node 3 has caught up", () => cluster.machine(3).texts.length === 40);
+    assert.deepEqual(blocked, [1]);
+    await cluster.until("the snapshot is deleted", () => files().length === 0);
+  }, { machine: (state, nodeId) => Object.assign(new Blocking(state), { nodeId }) });
+});

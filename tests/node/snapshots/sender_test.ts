@@ -38,6 +38,7 @@ function sendTo(isActive: () => boolean, bytes: number) {
     leadsIn: () => true,
     hasPeer: () => true,
     isActive,
+    hasAcknowledged: () => false,
     storedSnapshotFor: () => undefined,
     openSnapshot: () => ({ metadata: METADATA, chunks: (async function* () {})() }),
     sent: (_peerId, ok) => void reports.push(ok),
