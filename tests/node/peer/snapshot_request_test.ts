@@ -72,7 +72,7 @@ test("a replica without state alternates snapshot requests and acknowledgements 
         commit: 50,
       })
     ) {
-      if (reject && requestSnapshot === 52) requests++;
+      if (reject && requestSnapshot === 50) requests++;
       if (!reject && index === 52) acknowledgements++;
     }
   }
@@ -83,7 +83,7 @@ test("a replica without state alternates snapshot requests and acknowledgements 
   for (let tick = 0; tick < 3 * ELECTION_TICK; tick++) {
     replica.handle({ type: "tick" });
     const [response] = replica.receive({ type: "heartbeat", commit: 52 });
-    assert.equal(response.requestSnapshot, 52);
+    assert.equal(response.requestSnapshot, 50);
   }
 });
 
@@ -95,7 +95,7 @@ test("a replica without state votes once its leader is gone, but lets others cam
   assert.equal(requestVote(), undefined, "its leader is alive");
   for (let tick = 0; tick < 3 * ELECTION_TICK; tick++) {
     const sent = replica.handle({ type: "tick" });
-    assert.ok(sent.every(({ requestSnapshot }) => requestSnapshot === 52));
+    assert.ok(sent.every(({ requestSnapshot }) => requestSnapshot === 50));
   }
   assert.deepEqual([requestVote()?.type, requestVote()?.reject], ["pre-vote-response", false]);
   assert.deepEqual(replica.receive({ type: "timeout-now" }), []);

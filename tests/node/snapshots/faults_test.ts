@@ -324,7 +324,7 @@ fullTest(
       await scenario.restartCorrupt(2);
       await cluster.crash(3);
       await cluster.ticks(30);
-      await cluster.complete(cluster.node(1).readIndex());
+      await cluster.complete(cluster.node(1).read());
     }),
 );
 
