@@ -10,6 +10,7 @@ import {
 import { checkCompaction } from "../../../src/node/log_compaction/policy.ts";
 import { SnapshotFailures } from "../../../src/node/snapshots/failures.ts";
 import { MemorySnapshotStore } from "../../../src/node/snapshots/memory_store.ts";
+import type { SnapshotRetention } from "../../../src/node/snapshots/retention.ts";
 import { Region } from "../../../src/node/region/region.ts";
 import { createConfState, createMessage, SILENT_LOGGER } from "../../../src/raft/mod.ts";
 import { MemoryStorage } from "../../../src/storage/memory.ts";
@@ -48,7 +49,9 @@ test("writes complete in order when one waits for a snapshot install", async () 
       restore: () => new Promise((resolve) => restored = resolve),
     },
     sessions: undefined,
-    retention: undefined,
+    stored: {} as SnapshotRetention,
+    isInMemory: false,
+    electionTimeoutMs: 1_000,
     snapshots: new MemorySnapshotStore(),
     snapshotFailures: new SnapshotFailures(SYSTEM_CLOCK, "take a snapshot"),
     receiveFailures: new SnapshotFailures(SYSTEM_CLOCK, "install a snapshot"),
