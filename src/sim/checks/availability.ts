@@ -89,10 +89,11 @@ const STORED_SNAPSHOT_DRILLS: Drills = {
     faults.slowUntil = Infinity;
     cluster.hostOf(follower).start();
     await drill.until("it does not catch up", () => {
-      // New entries may make a snapshot due for compaction.
-      if (oracle.commitIndex > commitIndex) return true;
-      if (faults.attempts > attempts) drill.fail("the leader does not send its stored snapshot");
-      return follower.state.lastApplied() >= commitIndex;
+      if (faults.attempts === attempts) return follower.state.lastApplied() >= commitIndex;
+      // Log compaction also takes snapshots, but no transfer waits for those.
+      const { outgoingSnapshots } = cluster.hostOf(leader).status(leader.regionId)!;
+      if (!outgoingSnapshots.some(({ waiting }) => waiting)) return true;
+      return drill.fail("the leader does not send its stored snapshot");
     });
   },
   async "a follower needs a snapshot, and the leader's is damaged"(drill) {
