@@ -10,7 +10,7 @@ import { EMBEDDED_SUFFIX } from "./api/embedded.ts";
 import { METHODS } from "./api/methods.ts";
 import { API_METHODS } from "./api/services.ts";
 import { memberMetrics } from "./http/metrics.ts";
-import { isHostName, monitoringHandler } from "./http/routes.ts";
+import { isServedAs, monitoringHandler } from "./http/routes.ts";
 import { MemberMethods } from "./member/async_methods.ts";
 import { unimplementedMethod } from "./member/grpc_methods.ts";
 import { MemberHandlers } from "./member/handlers.ts";
@@ -61,7 +61,7 @@ export async function serveAdmin(given: AdminServerOptions): Promise<() => Promi
       alarms: () => [],
       metrics: () => memberMetrics(options, server.counts()),
     }),
-    isKnownAs: (name) => isHostName(name, options),
+    isKnownAs: (name, path) => isServedAs(name, path, options),
     statusOf: (error) => handlers.statusOf(error),
     limits: { messageBytesMax: SMALL_REQUEST_BYTES },
     logger: options.logger,

@@ -19,7 +19,7 @@ import {
 } from "./member/grpc_methods.ts";
 import { EtcdHandlers } from "./services/kv.ts";
 import { HEALTH_METHODS } from "./services/health.ts";
-import { httpHandlers, isHostName } from "./http/routes.ts";
+import { httpHandlers, isServedAs } from "./http/routes.ts";
 import { Lessor } from "./member/lessor.ts";
 import { METHODS } from "./api/methods.ts";
 import { AsyncMethods } from "./member/async_methods.ts";
@@ -67,7 +67,7 @@ export class EtcdServer {
       tls: serverTls(this.#options),
       methods,
       http: http.client,
-      isKnownAs: (name) => isHostName(name, this.#options),
+      isKnownAs: (name, path) => isServedAs(name, path, this.#options),
       statusOf: (error) => handlers.statusOf(error),
       limits: { ...limits, messageBytesMax: requestBytesMax + FRAME_OVERHEAD_BYTES },
       logger,

@@ -6,20 +6,45 @@
 
 import { setTimeout } from "node:timers/promises";
 import type { Node } from "../node/mod.ts";
-import { ConfigError } from "../raft/mod.ts";
+import { ConfigError, type Logger } from "../raft/mod.ts";
 import { endpointsOf, isWildcard, withPort } from "../transport/address.ts";
 
 /** Delay between attempts to publish the name and addresses, in milliseconds. */
 const RETRY_MS = 100;
 
-/**
- * Returns an address without its wildcards. Yields undefined, which keeps the stored address, if
- * nothing remains or a port is not bound yet.
- */
+/** Returns an address without its wildcards, or undefined if nothing remains. */
+export function withoutWildcards(address: string | readonly string[] = []): string | undefined {
+  const usable = endpointsOf(address).filter(({ host }) => !isWildcard(host));
+  return usable.map(({ text }) => text).join(",") || undefined;
+}
+
+/** Returns an address, or undefined, which keeps the stored one, if a port is not bound yet. */
+export function ifBound(address: string | undefined): string | undefined {
+  return endpointsOf(address ?? []).some(({ port }) => port === 0) ? undefined : address;
+}
+
+/** Returns the peer address to store. Other members dial it, so it has no wildcards. */
 export function advertised(address: string | undefined): string | undefined {
-  const usable = endpointsOf(address ?? []).filter(({ host }) => !isWildcard(host));
-  if (usable.length === 0 || usable.some(({ port }) => port === 0)) return undefined;
-  return usable.map(({ text }) => text).join(",");
+  return ifBound(withoutWildcards(address));
+}
+
+/** Warns if the member list gives other machines no way to reach this member. */
+export function warnOfUnreachable(
+  { client, peer }: { client?: string; peer?: string },
+  logger: Logger,
+): void {
+  const flags = { "--advertise-client-urls": client, "--initial-advertise-peer-urls": peer };
+  for (const [flag, address] of Object.entries(flags)) {
+    for (const { text, host } of endpointsOf(address ?? [])) {
+      if (!isWildcard(host)) continue;
+      logger.warn(
+        `advertising the wildcard address ${text}, which other machines cannot connect to: ` +
+          `set ${flag} to a reachable host`,
+      );
+    }
+  }
+  if (client !== undefined) return;
+  logger.warn("advertising no client URL, as all are wildcards: set --advertise-client-urls");
 }
 
 /**

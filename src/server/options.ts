@@ -10,7 +10,7 @@ import { type CompactionOptions, NAME_LENGTH_MAX } from "../node/mod.ts";
 import { checkInteger, ConfigError, type Logger, SILENT_LOGGER } from "../raft/mod.ts";
 import type { WriterOption } from "../storage/sqlite/mod.ts";
 import { endpointsOf, isLocal } from "../transport/address.ts";
-import { withBoundPorts } from "./advertised.ts";
+import { withBoundPorts, withoutWildcards } from "./advertised.ts";
 import type { DashboardOptions } from "./dashboard/routes.ts";
 import { REQUEST_BYTES_BOUND, SERVER_DEFAULTS } from "./defaults.ts";
 import { checkSecurity, type SecurityOptions, type ServerTls } from "./security.ts";
@@ -249,9 +249,9 @@ export function resolveOptions(options: ServerOptions): ResolvedOptions {
   checkSecurity({ ...options, ...listen });
   const { requestBytesMax = SERVER_DEFAULTS.requestBytesMax } = options;
   checkInteger("requestBytesMax", requestBytesMax, 1, REQUEST_BYTES_BOUND);
-  const { client = listen.clientListen.join(",") } = self;
+  const { client = withoutWildcards(listen.clientListen) } = self;
   withBoundPorts(self.peer ?? [], listen.peerListen, listen.peerListen);
-  withBoundPorts(client, listen.clientListen, listen.clientListen);
+  withBoundPorts(client ?? [], listen.clientListen, listen.clientListen);
   return {
     ...options,
     ...listen,

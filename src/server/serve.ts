@@ -17,7 +17,7 @@ import type { Logger, RaftError } from "../raft/mod.ts";
 import { SqliteNodeStorage } from "../storage/sqlite/mod.ts";
 import { urlsOf } from "../transport/address.ts";
 import type { TlsOptions } from "../transport/grpc/mod.ts";
-import { advertised, publish, withBoundPorts } from "./advertised.ts";
+import { advertised, ifBound, publish, warnOfUnreachable, withBoundPorts } from "./advertised.ts";
 import { type OpenCertificates, openCertificates } from "./certificates.ts";
 import { ElectionLog, ReportingTransport, reportOf } from "./dashboard/member_reports.ts";
 import { dashboardRoutes } from "./dashboard/routes.ts";
@@ -89,8 +89,11 @@ export async function serve(serverOptions: ServerOptions): Promise<RunningServer
     const stopping = new AbortController();
     void node.stopped.then(() => stopping.abort());
     logListeners(options, bound);
-    const { name } = options.members.find(({ nodeId }) => nodeId === options.nodeId)!;
-    const ready = publish(node, { name, ...own }, stopping.signal);
+    const { name, peer, client } = options.members.find(({ nodeId }) => nodeId === options.nodeId)!;
+    const stored = node.members().find(({ nodeId }) => nodeId === options.nodeId);
+    warnOfUnreachable({ peer, client: client ?? stored?.clientAddress }, logger);
+    const published = { name, ...own, address: advertised(own.address) };
+    const ready = publish(node, published, stopping.signal);
     // Tools that launch etcd wait for this log message.
     void ready.then((isReady) => isReady && logger.info("ready to serve client requests"));
     const stop = async () => {
@@ -140,21 +143,25 @@ interface OwnAddresses {
 function boundAddresses(options: ResolvedOptions, bound: BoundAddresses): OwnAddresses {
   const { peer, client } = options.members.find(({ nodeId }) => nodeId === options.nodeId)!;
   return {
-    address: advertised(withBoundPorts(peer ?? [], options.peerListen, bound.peer)),
-    clientAddress: advertised(withBoundPorts(client!, options.clientListen, bound.client)),
+    address: withBoundPorts(peer ?? [], options.peerListen, bound.peer),
+    clientAddress: withBoundPorts(client ?? [], options.clientListen, bound.client),
   };
 }
 
 /** Lists the members, with this node's bound addresses even before they are replicated. */
 function listMembers(node: Node, options: ResolvedOptions, own: OwnAddresses): ClusterMember[] {
   const { peer, client } = options.tls;
-  return membersOf(node, options).map((member) =>
-    member.nodeId !== options.nodeId ? member : {
+  return membersOf(node, options).map((member) => {
+    if (member.nodeId !== options.nodeId) return member;
+    // A wildcard peer address is listed, but never stored.
+    const given = options.members.find(({ nodeId }) => nodeId === options.nodeId)!.peer;
+    const address = own.address ?? (member.peerUrls.length === 0 ? given : undefined);
+    return {
       ...member,
-      ...(own.address && { peerUrls: urlsOf(own.address, peer !== undefined) }),
+      ...(address && { peerUrls: urlsOf(address, peer !== undefined) }),
       ...(own.clientAddress && { clientUrls: urlsOf(own.clientAddress, client !== undefined) }),
-    }
-  );
+    };
+  });
 }
 
 function logListeners(options: ResolvedOptions, bound: BoundAddresses): void {
@@ -211,7 +218,7 @@ async function openNode(
   const members = options.members.map(({ nodeId, peer, client }) => ({
     peerId: nodeId,
     address: advertised(peer),
-    clientAddress: advertised(client),
+    clientAddress: ifBound(client),
   }));
   const elections = new ElectionLog();
   const tracing = await openTracing(logger);

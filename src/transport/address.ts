@@ -141,9 +141,9 @@ function malformed(name: string, text: string, portMin: number, allowsUrl: boole
 /**
  * Validates a member address that others will connect to.
  *
- * @throws ConfigError if the address is malformed, has port 0, or is a wildcard.
+ * @throws ConfigError if the address is malformed, has port 0, or is a wildcard that is not allowed.
  */
-export function checkReachable(name: string, address: string): void {
+export function checkReachable(name: string, address: string, allowsWildcard = false): void {
   const parts = String(address).split(",");
   if (parts.length > ENDPOINTS_MAX) {
     throw new ConfigError(`${name} must have at most ${ENDPOINTS_MAX} URLs: found ${parts.length}`);
@@ -151,7 +151,7 @@ export function checkReachable(name: string, address: string): void {
   for (const text of parts) {
     const endpoint = parseEndpoint(text);
     if (endpoint === undefined || endpoint.port === 0) throw malformed(name, text, 1, true);
-    if (!isWildcard(endpoint.host)) continue;
+    if (allowsWildcard || !isWildcard(endpoint.host)) continue;
     throw new ConfigError(
       `${name} must be an address that others can connect to: ${text} is a wildcard address`,
     );

@@ -164,7 +164,7 @@ fullTest(
       }
       assert.deepEqual(statuses, [200, 415], path);
     }
-    assert.equal(await statusOf(`${http}/health`), 421, "an unknown host name");
+    assert.equal(await statusOf(`${http}/v3/kv/range`), 421, "an unknown host name");
   }),
 );
 

@@ -11,6 +11,7 @@ import {
   saveBackup,
 } from "../../src/backup/mod.ts";
 import { runCommandLine } from "../../src/cli/mod.ts";
+import { EtcdClient } from "../../src/etcd/mod.ts";
 import { memberRecords, resolveInitialCluster } from "../../src/server/initial_cluster.ts";
 import { type EtcdOptions, type RunningEtcd, startEtcd } from "../../src/server/mod.ts";
 import { FakeTerminal } from "../cli/fake_terminal.ts";
@@ -346,3 +347,25 @@ fullTest(
       );
     }),
 );
+
+test("wildcard URLs are listed as given, with a warning", async () => {
+  const logger = new Lines();
+  const [clientUrls, peerUrls] = [["http://0.0.0.0:2379"], ["http://0.0.0.0:2380"]];
+  const etcd = await startEtcd({
+    clientListen: "127.0.0.1:0",
+    peerListen: "127.0.0.1:0",
+    advertiseClientUrls: clientUrls,
+    initialAdvertisePeerUrls: peerUrls,
+    logger,
+  });
+  const client = new EtcdClient({ endpoints: etcd.endpoints });
+  try {
+    assert.ok(await etcd.ready);
+    const [member] = (await client.memberList()).members;
+    assert.deepEqual([member.clientUrls, member.peerUrls], [clientUrls, peerUrls]);
+    assert.equal(logger.warnings.filter((line) => line.includes("wildcard address")).length, 2);
+  } finally {
+    client.close();
+    await etcd.stop();
+  }
+});

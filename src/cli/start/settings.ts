@@ -363,8 +363,8 @@ const SECURITY = {
   "cipher-suites": { type: list("list"), help: "TLS 1.2 cipher suites to allow, by IANA name" },
   "host-whitelist": {
     type: list("list"),
-    help: "Host headers to accept in plaintext HTTP requests besides IP addresses, localhost " +
-      "and advertised client hosts (DNS rebinding protection); * accepts all",
+    help: "Host headers to accept in plaintext HTTP requests besides IP addresses, localhost, " +
+      "--name and advertised hosts (DNS rebinding protection); * accepts all",
   },
   "open-client": {
     type: BOOLEAN,

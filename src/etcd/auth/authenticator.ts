@@ -79,6 +79,9 @@ export class Authenticator {
         await this.require(call, privilege);
         return Infinity;
       } catch (error) {
+        // As in etcd, an invalid token cancels each new watch and leaves the stream open.
+        const isWatch = access === "optional" && method.kind === "stream";
+        if (isWatch && error instanceof CallRejection) return SMALL_REQUEST_BYTES;
         if (!(error instanceof KvAccessError)) throw error;
         if (access === "optional") return SMALL_REQUEST_BYTES;
         // As in etcd, the Lock and Election services report errors with code UNKNOWN.

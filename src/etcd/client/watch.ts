@@ -217,7 +217,7 @@ export class EtcdWatch implements AsyncIterable<WatchEvent> {
     const revision = header?.revision ?? 0;
     if (created) {
       this.#next ||= revision + 1;
-      this.#resolveCreated(revision);
+      this.#resolveCreated(this.#next - 1);
     } else if (events.length > 0) this.#next = events[events.length - 1].kv.modRevision + 1;
     else this.#next = Math.max(this.#next, revision + 1);
   }

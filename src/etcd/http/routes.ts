@@ -154,7 +154,7 @@ function checksOf(
     },
     non_learner: () => {
       const { learners, peerId } = node.status();
-      return learners.includes(peerId) ? "this member is a learner" : undefined;
+      return learners.includes(peerId) ? "not supported for learner" : undefined;
     },
     data_corruption: () => {
       const isCorrupt = state.alarms().includes("CORRUPT");
@@ -217,10 +217,22 @@ function versionOf(reported: string): HttpResponse {
   };
 }
 
-/** Whether a lowercase host name is in `hostNames` or in a member's client URLs. */
-export function isHostName(name: string, { members, hostNames }: MemberOptions): boolean {
-  if (hostNames.some((known) => known === "*" || known.toLowerCase() === name)) return true;
-  return members().some(({ clientUrls }) =>
-    clientUrls.some((url) => URL.canParse(url) && new URL(url).hostname === name)
+/** Request targets of the monitoring endpoints. Excludes dot segments, which could leave them. */
+const MONITORING_TARGET = /^\/(health|livez|metrics|readyz|version)(\/\w+)?(\?|$)/;
+
+/**
+ * Whether a request target is served under a lowercase host name. Monitoring answers under any name.
+ * The rest needs a name in `hostNames` or in a member's client URLs, or this member's name or peer
+ * host.
+ */
+export function isServedAs(name: string, path: string, options: MemberOptions): boolean {
+  if (MONITORING_TARGET.test(path)) return true;
+  if (options.hostNames.some((known) => known === "*" || known.toLowerCase() === name)) return true;
+  const isHostOf = (url: string) => URL.parse(url)?.hostname === name;
+  const { nodeId } = options.node.status();
+  return options.members().some((member) =>
+    member.clientUrls.some(isHostOf) ||
+    member.nodeId === nodeId &&
+      (member.name.toLowerCase() === name || member.peerUrls.some(isHostOf))
   );
 }

@@ -295,8 +295,8 @@ export interface EtcdServerOptions {
    */
   readonly limits?: Omit<GrpcServerLimits, "messageBytesMax">;
   /**
-   * Additional `Host` names to accept in plaintext HTTP requests. The machine's own names and those
-   * in the members' client URLs are always accepted.
+   * Additional `Host` names to accept in plaintext HTTP requests. IP addresses, `localhost`, the
+   * members' client hosts, and this member's name and peer host are always accepted.
    *
    * @default []
    */

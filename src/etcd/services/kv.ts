@@ -30,6 +30,7 @@ import { type Call, CallRejection, type Respond, type StatusError } from "../../
 import type { SessionPosition } from "../../node/mod.ts";
 import { type Encoded, encodeResponse } from "../api/codec.ts";
 import { Authenticator } from "../auth/authenticator.ts";
+import { CatchUp } from "../member/catch_up.ts";
 import { MemberHandlers } from "../member/handlers.ts";
 import { type LargeResponse, measureDeletion, readOrderedRange } from "./large_range.ts";
 import type { StatusResponse } from "../api/messages.ts";
@@ -57,6 +58,8 @@ export class EtcdHandlers extends MemberHandlers {
   readonly quota: Quota;
   /** Identifies the user of each call. */
   readonly authenticator: Authenticator;
+  /** Bounds the staleness of watches and serializable reads. */
+  readonly catchUp: CatchUp;
   /** Number of client proposals that have failed. */
   proposalsFailed = 0;
 
@@ -65,6 +68,7 @@ export class EtcdHandlers extends MemberHandlers {
     this.#options = options;
     this.quota = new Quota(options);
     this.authenticator = new Authenticator(options);
+    this.catchUp = new CatchUp(options.node, options.requestTimeoutMs);
   }
 
   /** `KV.Range`: linearizable, unless the request sets `serializable`. */
@@ -114,7 +118,7 @@ export class EtcdHandlers extends MemberHandlers {
   isLocal({ serializable, revision }: RangeRequest): boolean {
     const { store } = this.#options;
     // The STM clients for Go and Node may request a revision that this member has not applied yet.
-    if (!serializable || revision > store.revision) return false;
+    if (!serializable || revision > store.revision || !this.catchUp.isRecovered) return false;
     store.expectReads();
     return true;
   }

@@ -37,6 +37,7 @@ export function registerServices(
   const watches = new WatchHandlers({
     store,
     header: (revision) => handlers.header(undefined, revision),
+    refresh: () => handlers.catchUp.refresh(),
     fragmentBytesMax: requestBytesMax + FRAME_OVERHEAD_BYTES,
     progressIntervalMs: watchProgressMs,
     largeRevisions: new LargeRevisionSender(handlers.reads),

@@ -9,14 +9,8 @@
 
 import { Buffer } from "node:buffer";
 import { clearInterval, setInterval } from "node:timers";
-import { GrpcStatus } from "../../grpc/status.ts";
-import {
-  KvAccessError,
-  type KvEvent,
-  type StoreView,
-  type Watch,
-  type WatchSink,
-} from "../../kv/mod.ts";
+import { CallRejection, GrpcStatus, type StatusError } from "../../grpc/mod.ts";
+import { KvAccessError, type KvEvent, type Watch, type WatchSink } from "../../kv/mod.ts";
 import { AUTH_STATUS } from "../api/auth_statuses.ts";
 import type { DuplexCall, DuplexHandler } from "../member/duplex.ts";
 import { readStreamed } from "../member/grpc_methods.ts";
@@ -53,6 +47,8 @@ export interface WatchOptions {
   readonly store: ReadableStore;
   /** Builds a response header for the given revision, or for the current revision. */
   readonly header: (revision?: number) => ResponseHeader;
+  /** See `CatchUp.refresh`. */
+  readonly refresh: () => Promise<unknown> | undefined;
   /** Size in bytes above which a response is fragmented, if the client allows fragments. */
   readonly fragmentBytesMax: number;
   /** Interval between progress notifications to idle watches that requested them. */
@@ -127,6 +123,7 @@ class WatchStream implements DuplexHandler {
   #nextId = 0n;
   /** Whether a progress request is waiting for unsynced watches to catch up. */
   #isProgressPending = false;
+  #isClosed = false;
 
   constructor(
     call: DuplexCall,
@@ -140,10 +137,10 @@ class WatchStream implements DuplexHandler {
     this.#onClose = onClose;
   }
 
-  message(bytes: Uint8Array): void {
+  message(bytes: Uint8Array): void | Promise<void> {
     const request = readStreamed(METHODS.watch.request, bytes);
-    if (request.createRequest) this.#create(watchFromProto(request.createRequest));
-    else if (request.cancelRequest) this.#cancel(request.cancelRequest.watchId);
+    if (request.createRequest) return this.#open(watchFromProto(request.createRequest));
+    if (request.cancelRequest) this.#cancel(request.cancelRequest.watchId);
     else if (request.progressRequest) this.#requestProgress();
   }
 
@@ -158,6 +155,7 @@ class WatchStream implements DuplexHandler {
   halfClosed(): void {}
 
   closed(): void {
+    this.#isClosed = true;
     for (const watchId of this.#watches.keys()) this.#remove(watchId);
     this.#onClose();
   }
@@ -177,11 +175,20 @@ class WatchStream implements DuplexHandler {
     this.#call.send(encodeWatchResponse(head));
   }
 
+  /** Creates a watch, after catching up with the leader if this member may be behind. */
+  #open(request: WatchCreateRequest): void | Promise<void> {
+    const { store, refresh } = this.#options;
+    // The leader announces commits promptly to a member that has watches.
+    const mayBeBehind = this.#watches.size === 0 || request.startRevision > store.revision + 1;
+    const refreshed = mayBeBehind ? refresh() : undefined;
+    if (refreshed === undefined) return this.#create(request);
+    return refreshed.then(() => this.#isClosed ? undefined : this.#create(request));
+  }
+
   #create(given: WatchCreateRequest): void {
     const { store, header } = this.#options;
     const key = given.key.length === 0 ? SMALLEST_KEY : given.key;
-    const view = store.as(this.#call.caller);
-    const rejection = this.#rejectionOf({ ...given, key }, view) ?? this.#charge({ ...given, key });
+    const rejection = this.#rejectionOf({ ...given, key }) ?? this.#charge({ ...given, key });
     if (rejection !== undefined) {
       const cancelReason = rejection;
       const head = { watchId: NO_WATCH, created: true, canceled: true, cancelReason };
@@ -198,18 +205,21 @@ class WatchStream implements DuplexHandler {
     this.#watches.set(watchId, watch);
     // Some clients, such as etcd3 for Node, resume after this header's revision if they disconnect
     // before the first event. Using the store's revision would make them skip or repeat events.
-    const revision = given.startRevision > 0 ? given.startRevision - 1 : undefined;
+    // They also detect a restored store by a revision below the one that they asked for.
+    const revision = Math.min((given.startRevision || Infinity) - 1, store.revision);
     this.#send({ watchId, created: true, header: header(revision) });
-    watch.watch = view.watch(request, this.#sinkOf(watchId, watch));
+    watch.watch = store.as(this.#call.caller).watch(request, this.#sinkOf(watchId, watch));
   }
 
-  #rejectionOf(request: WatchCreateRequest, view: StoreView): string | undefined {
+  #rejectionOf(request: WatchCreateRequest): string | undefined {
     const { key, rangeEnd, startRevision, watchId } = request;
     if (startRevision < 0) return EtcdStatus.compacted.details;
     try {
-      view.requireWatch(request);
+      this.#options.store.as(this.#call.caller).requireWatch(request);
     } catch (error) {
-      if (error instanceof KvAccessError) return denialOf(error);
+      if (error instanceof KvAccessError) return denialOf(AUTH_STATUS[error.reason]);
+      // The token is invalid. jetcd logs in again only if the stream stays open.
+      if (error instanceof CallRejection) return denialOf(error.status);
       throw error;
     }
     const isUnbounded = rangeEnd.length === 1 && rangeEnd[0] === 0;
@@ -292,7 +302,7 @@ class WatchStream implements DuplexHandler {
         // Remove a denied watch, so that it does not block progress responses on the stream.
         this.#remove(watchId);
         if (error.reason === "user-name-empty") return call.end(AUTH_ENABLED);
-        const cancelReason = denialOf(error);
+        const cancelReason = denialOf(AUTH_STATUS[error.reason]);
         this.#send({ watchId, canceled: true, cancelReason, header: this.#options.header() });
         this.#flushProgress();
       },
@@ -333,8 +343,7 @@ function watchBytes({ key, rangeEnd }: WatchCreateRequest): number {
 }
 
 /** Formats an auth error as etcd's watch cancel reason. The Go client matches on this text. */
-function denialOf({ reason }: KvAccessError): string {
-  const { code, details } = AUTH_STATUS[reason];
+function denialOf({ code, details }: StatusError): string {
   return `rpc error: code = ${GO_CODES[code] ?? "Unknown"} desc = ${details}`;
 }
 

@@ -20,7 +20,7 @@ import {
   type HttpResponse,
   textResponse,
 } from "./http_messages.ts";
-import { rejectCrossSite } from "./http_origin.ts";
+import { type HostPolicy, rejectCrossSite } from "./http_origin.ts";
 import { SMALL_REQUEST_BYTES } from "./request_reader.ts";
 import { readTimeoutMs } from "../metadata.ts";
 
@@ -41,13 +41,12 @@ interface Exchange {
 export class HttpAdapter {
   readonly #handler: HttpHandler;
   readonly #isSecure: boolean;
-  readonly #isKnown: (name: string) => boolean;
+  readonly #hosts: HostPolicy;
 
-  /** @param isKnown Returns whether a lowercase host name belongs to this server. */
-  constructor(handler: HttpHandler, isSecure: boolean, isKnown: (name: string) => boolean) {
+  constructor(handler: HttpHandler, isSecure: boolean, hosts: HostPolicy) {
     this.#handler = handler;
     this.#isSecure = isSecure;
-    this.#isKnown = isKnown;
+    this.#hosts = hosts;
   }
 
   /**
@@ -105,7 +104,7 @@ export class HttpAdapter {
   }
 
   #respond({ method, path, headers }: Exchange, call: HttpCall): ReturnType<HttpHandler> {
-    const rejection = rejectCrossSite(method, headers, this.#isSecure, this.#isKnown);
+    const rejection = rejectCrossSite(method, path, headers, this.#isSecure, this.#hosts);
     if (rejection !== undefined) return rejection;
     // HTTP/1 also allows an absolute URL as the request target.
     const url = path.startsWith("/") ? `http://localhost${path}` : path;

@@ -8,6 +8,9 @@ import type { IncomingHttpHeaders } from "node:http2";
 import { isIP } from "node:net";
 import { type HttpResponse, textResponse } from "./http_messages.ts";
 
+/** Maximum number of characters of a rejected host to quote. */
+const HOST_LENGTH_SHOWN = 260;
+
 /** Returns the lowercase host of `host[:port]`, or undefined if the input is malformed. */
 function hostOf(authority: string): string | undefined {
   const match = /^(?:\[([0-9A-Fa-f:.]+)\]|([^:[\]/@\s]+))(?::\d{1,5})?$/.exec(authority);
@@ -19,6 +22,14 @@ function isLoopback(host: string): boolean {
     isIP(host) === 4 && host.startsWith("127.");
 }
 
+/** Decides which host names a listener accepts without TLS. */
+export interface HostPolicy {
+  /** Returns whether a request target, such as `/health?a=b`, is served under a lowercase name. */
+  isKnown(name: string, path: string): boolean;
+  /** Logs a rejection. */
+  log(text: string): void;
+}
+
 /**
  * Returns an error response for a cross-site request, or undefined if the request is allowed.
  *
@@ -28,15 +39,22 @@ function isLoopback(host: string): boolean {
  */
 export function rejectCrossSite(
   method: string,
+  path: string,
   headers: IncomingHttpHeaders,
   isSecure: boolean,
-  isKnown: (name: string) => boolean,
+  hosts: HostPolicy,
 ): HttpResponse | undefined {
+  const isKnown = (name: string) => hosts.isKnown(name, path);
   const authority = headers[":authority"] ?? headers.host ?? "";
   const host = hostOf(authority);
   if (authority !== "" && !isSecure) {
     const isOurs = host !== undefined && (isIP(host) !== 0 || isLoopback(host) || isKnown(host));
-    if (!isOurs) return textResponse(421, `Host ${authority} is not a known name of this server\n`);
+    if (!isOurs) {
+      const text = `Host ${JSON.stringify(authority.slice(0, HOST_LENGTH_SHOWN))} is not a ` +
+        "known name of this server: add it to --host-whitelist";
+      hosts.log(`rejected an HTTP request: ${text}`);
+      return textResponse(421, `${text}\n`);
+    }
   }
   const { origin } = headers;
   if (origin === undefined) return undefined;

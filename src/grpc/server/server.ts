@@ -66,11 +66,11 @@ export interface GrpcServerOptions {
    */
   readonly http?: HttpHandler;
   /**
-   * Returns whether a lowercase host name belongs to this server. Used to prevent DNS rebinding.
+   * Returns whether a request target is served under a lowercase host name. Prevents DNS rebinding.
    *
    * @default () => false
    */
-  readonly isKnownAs?: (name: string) => boolean;
+  readonly isKnownAs?: (name: string, path: string) => boolean;
   /**
    * Maps a handler error other than `CallRejection` to a gRPC status.
    *
@@ -133,7 +133,7 @@ export class GrpcServer {
   readonly #ports = new WeakMap<Connection, Port>();
   readonly #listeners: Listener[] = [];
   readonly #http: HttpHandler;
-  readonly #isKnownAs: (name: string) => boolean;
+  readonly #isKnownAs: (name: string, path: string) => boolean;
   readonly #http1: Http1Server;
   readonly #http2: Http2Server;
   readonly #tickMs: number;
@@ -238,7 +238,8 @@ export class GrpcServer {
     const handler = only === "grpc" ? onlyGrpc : only === "http" ? undefined : only;
     // DNS rebinding cannot reach a Unix socket.
     const isKnown = handler || address.startsWith("unix://") ? () => true : this.#isKnownAs;
-    const http = new HttpAdapter(handler ?? this.#http, tls !== "insecure", isKnown);
+    const hosts = { isKnown, log: (text: string) => this.#rejections.add("host", text) };
+    const http = new HttpAdapter(handler ?? this.#http, tls !== "insecure", hosts);
     const port: Port = { tls, http, servesGrpc: only === undefined || only === "grpc" };
     const listener = new Listener(tls, this.#context.limits.firstByteTimeoutMs, {
       accepted: (socket) => this.#accept(socket, port),

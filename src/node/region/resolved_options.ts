@@ -252,7 +252,8 @@ export function checkMemberAddresses(
   localOnly: boolean | undefined,
 ): void {
   if (address !== undefined) checkReachable(`${prefix}address`, address);
-  if (clientAddress !== undefined) checkReachable(`${prefix}clientAddress`, clientAddress);
+  // Nodes never dial a client address, and a wildcard works for clients on the same machine.
+  if (clientAddress !== undefined) checkReachable(`${prefix}clientAddress`, clientAddress, true);
   if (!localOnly || address === undefined || isLocal(address)) return;
   throw new ConfigError(
     `${prefix}address must be a loopback address without TLS: current ` +

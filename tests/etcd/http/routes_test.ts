@@ -12,6 +12,7 @@ import { TimedOutError } from "../../../src/node/contract/errors.ts";
 import { BareClient, framed, outcomeOf } from "../../grpc/support.ts";
 import { createTestCa, issue } from "../../tls/support.ts";
 import { AlarmAction, AlarmType, encodeCommand } from "../../../src/kv/mod.ts";
+import { Lines } from "../../transport/support.ts";
 import { withServer } from "../support.ts";
 import { until } from "../../harness/wait.ts";
 
@@ -99,7 +100,7 @@ test("requests with a foreign Host or Origin are rejected", () =>
   withServer(async ({ address }) => {
     const port = address.split(":")[1]!;
     const statusFor = async (headers: Record<string, string>) =>
-      (await send(address, "/version", headers)).status;
+      (await send(address, "/page", headers)).status;
     for (const host of ["localhost", `localhost:${port}`, "10.1.2.3:2379", "[::1]:2379"]) {
       assert.equal(await statusFor({ host }), 200, host);
     }
@@ -119,6 +120,7 @@ test("requests with a foreign Host or Origin are rejected", () =>
       assert.equal(await statusFor({ origin }), 403, origin);
     }
   }, {
+    paths: { "/page": () => ({ status: 200, headers: {}, body: "" }) },
     hostNames: ["db.example"],
     members: () => [{
       nodeId: 2,
@@ -127,6 +129,32 @@ test("requests with a foreign Host or Origin are rejected", () =>
       clientUrls: ["http://db1.internal:2379"],
     }],
   }));
+
+test("monitoring answers under any host name, and the API under the member's own names", () => {
+  const logger = new Lines();
+  const member = (nodeId: number, name: string) => (
+    { nodeId, name, peerUrls: [`http://${name}.peers:2380`], clientUrls: [] }
+  );
+  return withServer(async ({ address }) => {
+    const get = (path: string, host: string) => send(address, path, { host });
+    const probes = ["/health?serializable=true", "/livez", "/readyz/non_learner", "/metrics"];
+    for (const path of [...probes, "/version"]) {
+      assert.equal((await get(path, "any.example")).status, 200, path);
+    }
+    for (const host of ["two:2379", "two.peers"]) {
+      assert.equal((await get("/unknown", host)).status, 404, host);
+    }
+    for (const path of ["/v3/kv/range", "/health/../v3/kv/range", "/healthy"]) {
+      const { status, body } = await get(path, "one:2379");
+      assert.equal(status, 421, path);
+      assert.match(body, /"one:2379".*--host-whitelist/);
+    }
+    assert.equal(
+      logger.warnings.filter((line) => /one:2379.*--host-whitelist/.test(line)).length,
+      1,
+    );
+  }, { logger, members: () => [member(1, "One"), member(2, "Two")] });
+});
 
 test("HTTP/1.1 and HTTP/2 work over TLS with any name in the certificate", async () => {
   const authority = await createTestCa();
