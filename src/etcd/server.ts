@@ -61,7 +61,13 @@ export class EtcdServer {
       new CorruptionCheck(this.#options),
     ];
     const methods = allMethods(handlers, this.#options, lessor);
-    const http = httpHandlers(this.#options, handlers, methods, () => this.#server.counts());
+    const http = httpHandlers(
+      this.#options,
+      handlers,
+      lessor,
+      methods,
+      () => this.#server.counts(),
+    );
     this.#probes = http.probes;
     this.#server = new GrpcServer({
       tls: serverTls(this.#options),
@@ -122,7 +128,7 @@ function allMethods(
   }
   for (const [path, method] of HEALTH_METHODS) methods.set(path, method);
   for (const [path, method] of methods) {
-    const guarded = handlers.authenticator.guard(path, method);
+    const guarded = handlers.authenticator.guard(path, handlers.calls.timed(path, method));
     methods.set(path, options.tracing?.method(path, guarded) ?? guarded);
   }
   options.requestLatency?.observe(methods);

@@ -8,7 +8,12 @@
 export { addressKey } from "./server/addresses.ts";
 export * from "./server/http_messages.ts";
 export { GRPC_SERVER_LIMITS, type GrpcServerLimits } from "./server/limits.ts";
-export type { CallCounts, ServerCounts, Traffic } from "./server/call_counts.ts";
+export {
+  type CallCounts,
+  newCallCounts,
+  type ServerCounts,
+  type Traffic,
+} from "./server/call_counts.ts";
 export type { ServerTls } from "./server/listener.ts";
 export * from "./server/methods.ts";
 export { SMALL_REQUEST_BYTES, tooLargeStatus } from "./server/request_reader.ts";

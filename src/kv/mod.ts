@@ -22,3 +22,4 @@ export type { EncodedPairs, RangeChunks, RangeSize } from "./store/range_chunks.
 export { type Privilege, StoreView } from "./store/view.ts";
 export { type IncrementalRead, PAIR_BYTES } from "./mvcc/range_cursor.ts";
 export { type StoreReport, verifyStore } from "./verify/verify.ts";
+export type { StoreCounts } from "./store/counts.ts";

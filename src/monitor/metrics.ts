@@ -27,37 +27,48 @@ export interface MetricFamily {
   readonly values: readonly Sample[];
 }
 
+/** A value, with or without labels. Undefined adds no sample. */
+type Value = number | undefined | readonly [Labels, number];
+
 /** The metrics of one scrape. */
 export class Metrics {
   /** Metrics by name. Includes those that have no samples. */
   readonly families: Map<string, MetricFamily> = new Map();
 
   /** Adds a metric. Names that end in `_total` are counters. */
-  add(
-    name: string,
-    help: string,
-    ...samples: readonly (number | undefined | readonly [Labels, number])[]
-  ): void {
+  add(name: string, help: string, ...samples: readonly Value[]): void {
+    this.addAs(name.endsWith("_total") ? "counter" : "gauge", name, help, ...samples);
+  }
+
+  /** Adds a metric whose type in etcd does not follow from its name. */
+  addAs(type: "counter" | "gauge", name: string, help: string, ...samples: readonly Value[]): void {
     const known = samples.filter((sample) => sample !== undefined);
     const values = known.map((sample) => {
       const [labels, value] = typeof sample === "number" ? [{}, sample] : sample;
       return { labels, value };
     });
-    this.#register(name, name.endsWith("_total") ? "counter" : "gauge", help, values);
+    this.#register(name, type, help, values);
   }
 
-  /** Adds a histogram of durations in seconds. */
-  addHistogram(name: string, help: string, { bounds, counts, sum }: Histogram): void {
-    let total = 0;
-    const buckets = counts.map((count, at) => {
-      const labels = { le: String(bounds[at] ?? "+Inf") };
-      return { metricName: `${name}_bucket`, labels, value: total += count };
+  /** Adds histograms of durations in seconds. */
+  addHistogram(
+    name: string,
+    help: string,
+    ...series: readonly (readonly [Labels, Histogram])[]
+  ): void {
+    const values = series.flatMap(([labels, { bounds, counts, sum }]) => {
+      let total = 0;
+      const buckets = counts.map((count, at) => {
+        const le = String(bounds[at] ?? "+Inf");
+        return { metricName: `${name}_bucket`, labels: { ...labels, le }, value: total += count };
+      });
+      return [
+        ...buckets,
+        { metricName: `${name}_sum`, labels, value: sum },
+        { metricName: `${name}_count`, labels, value: total },
+      ];
     });
-    this.#register(name, "histogram", help, [
-      ...buckets,
-      { metricName: `${name}_sum`, labels: {}, value: sum },
-      { metricName: `${name}_count`, labels: {}, value: total },
-    ]);
+    this.#register(name, "histogram", help, values);
   }
 
   #register(name: string, type: string, help: string, values: Sample[]): void {
@@ -89,7 +100,7 @@ export function raftMetrics(
     if (known.length > 0) metrics.add(name, help, known.reduce((a, b) => a + b));
   }
   for (const [name, histogram] of Object.entries(durations)) {
-    metrics.addHistogram(name, DURATIONS[name as keyof typeof DURATIONS], histogram);
+    metrics.addHistogram(name, DURATIONS[name as keyof typeof DURATIONS], [{}, histogram]);
   }
   addInternalCounters(metrics, counters);
   return metrics;
@@ -127,7 +138,7 @@ function addStatus(metrics: Metrics, status: Status): void {
     ["applied", "Last Raft log index applied to the state machine.", status.lastApplied],
   ] as const;
   for (const [what, help, index] of indexes) {
-    metrics.add(`etcd_server_proposals_${what}_total`, help, index);
+    metrics.addAs("gauge", `etcd_server_proposals_${what}_total`, help, index);
   }
   metrics.add("etcd_server_proposals_pending", "Proposals in flight.", status.pendingProposals);
   if (firstIndex === undefined || lastIndex === undefined) return;

@@ -26,6 +26,7 @@ import { ServerError } from "./errors.ts";
 import { checkJoining } from "./join.ts";
 import { repeatedBootstrapError, toServerError } from "./membership.ts";
 import { type ResolvedOptions, resolveOptions, type ServerOptions } from "./options.ts";
+import { PeerProbe } from "./peer_probe.ts";
 import { describeListeners, describeTrust, unprotectedListeners } from "./security.ts";
 import { requireRestored } from "../node/backup/data_directory.ts";
 import { walCorruption } from "../backup/verify.ts";
@@ -96,6 +97,7 @@ export async function serve(serverOptions: ServerOptions): Promise<RunningServer
     const ready = publish(node, published, stopping.signal);
     // Tools that launch etcd wait for this log message.
     void ready.then((isReady) => isReady && logger.info("ready to serve client requests"));
+    void ready.then(() => opened.probe.run(stopping.signal));
     const stop = async () => {
       stopping.abort();
       space.stop();
@@ -194,6 +196,7 @@ interface Components {
   readonly storage: SqliteNodeStorage;
   readonly transport: ReportingTransport;
   readonly elections: ElectionLog;
+  readonly probe: PeerProbe;
   readonly requestLatency: RequestLatency;
   readonly tracing: Tracing | undefined;
   /** Resolves with the ID of the first caller from another cluster with the same ID. */
@@ -240,7 +243,7 @@ async function openNode(
   const components = { node, store, storage, transport, elections, requestLatency, tracing };
   transport.report = () => reportOf(components);
   transport.serveDiscovery(() => describeCluster(node, clusterId));
-  return { ...components, foreignMember };
+  return { ...components, foreignMember, probe: new PeerProbe(node, transport) };
 }
 
 /**
@@ -334,6 +337,7 @@ async function openApi(
       etcd_disk_wal_fsync_duration_seconds: components.storage.commitDurations(),
       etcd_disk_backend_commit_duration_seconds: store.commitDurations,
     }),
+    peers: () => components.probe.peers(),
     requestLatency,
     ...(options.ui && { paths: dashboardRoutes(options.ui, options.clusterId, node, transport) }),
     clusterId: options.clusterId,

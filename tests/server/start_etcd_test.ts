@@ -369,3 +369,24 @@ test("wildcard URLs are listed as given, with a warning", async () => {
     await etcd.stop();
   }
 });
+
+fullTest(
+  "metrics report the round-trip time, traffic and loss of each peer",
+  () =>
+    withMembers(async ({ bootstrap }) => {
+      const [a, b] = await bootstrap(["a", "b"]);
+      const has = (pattern: RegExp) =>
+        until(
+          `a metric matches ${pattern}`,
+          async () => pattern.test(await (await fetch(`${a.endpoints[0]}/metrics`)).text()),
+        );
+      await has(/^etcd_network_peer_round_trip_time_seconds_count\{To="\w+"\} [1-9]/m);
+      await has(/^etcd_network_peer_received_bytes_total\{From="\w+"\} [1-9]/m);
+      await has(/^etcd_network_peer_sent_bytes_total\{To="\w+"\} [1-9]/m);
+      await has(/^etcd_network_active_peers\{.*\} 1/m);
+      await b.stop();
+      await has(/^etcd_network_active_peers\{.*\} 0/m);
+      await has(/^etcd_network_disconnected_peers_total\{.*\} [1-9]/m);
+      await has(/^etcd_network_peer_sent_failures_total\{To="\w+"\} [1-9]/m);
+    }),
+);

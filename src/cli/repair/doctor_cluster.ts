@@ -194,7 +194,7 @@ function checkStatus(
 ): Check[] {
   const promote = `\`flaredb member promote ${memberName(member)}\``;
   const lag = newestIndex - raftAppliedIndex;
-  const usedFraction = dbSizeQuotaBytes === 0 ? 0 : dbSizeBytes / dbSizeQuotaBytes;
+  const usedFraction = dbSizeQuotaBytes <= 0 ? 0 : dbSizeBytes / dbSizeQuotaBytes;
   const used = `${Math.floor(100 * usedFraction)} %`;
   return [
     [member.isLearner, `is a learner and cannot vote: run ${promote} once it has caught up.`],

@@ -13,7 +13,15 @@ import { type Labels, type Metrics, raftMetrics } from "../../monitor/mod.ts";
 import { API_METHODS } from "../api/services.ts";
 import type { EtcdHandlers } from "../services/kv.ts";
 import { formatMemberId, memberIdOf } from "../api/member_id.ts";
-import { type MemberOptions, type ReadableStore, STORAGE_VERSION } from "../member/options.ts";
+import { METHODS } from "../api/methods.ts";
+import type { Lessor } from "../member/lessor.ts";
+import {
+  type CheckedServerOptions,
+  type MemberOptions,
+  type PeerMetrics,
+  type ReadableStore,
+  STORAGE_VERSION,
+} from "../member/options.ts";
 
 /** Renders metrics in Prometheus text format. */
 export async function metricsText({ families }: Metrics): Promise<string> {
@@ -43,31 +51,116 @@ export function memberMetrics(options: MemberOptions, counts: ServerCounts): Met
   return metrics;
 }
 
-/** Adds the metrics of the key-value store. */
-export function addStoreMetrics(
-  metrics: Metrics,
-  store: ReadableStore,
+/** Collects the metrics of an etcd server. */
+export function serverMetrics(
+  options: CheckedServerOptions,
+  grpc: ServerCounts,
   handlers: EtcdHandlers,
-): void {
-  const { proposalsFailed, quota: { bytesMax } } = handlers;
+  lessor: Lessor,
+): Metrics {
+  // As in etcd, JSON calls count as gRPC calls.
+  const calls = new Map([...grpc.calls].map(([path, { started, ended }]) => {
+    const json = handlers.calls.jsonCalls.get(path)!;
+    const sum = ended.map((count, code) => count + json.ended[code]);
+    return [path, { started: started + json.started, ended: sum }];
+  }));
+  const metrics = memberMetrics(options, { ...grpc, calls });
+  const watch = calls.get(METHODS.watch.path)!;
+  const streams = watch.ended.reduce((open, count) => open - count, watch.started);
+  metrics.addAs("gauge", "etcd_debugging_mvcc_watch_stream_total", "Open watch streams.", streams);
+  addStore(metrics, options.store, handlers);
+  addOperations(metrics, options.store, lessor);
+  addDurations(metrics, handlers);
+  addPeers(metrics, options);
+  return metrics;
+}
+
+function addStore(metrics: Metrics, store: ReadableStore, handlers: EtcdHandlers): void {
+  const { proposalsFailed, quotaBytes, defragments } = handlers;
   metrics.add(
     "etcd_server_proposals_failed_total",
     "Client proposals that failed.",
     proposalsFailed,
   );
   const { bytes, inUseBytes } = store.size();
-  const size = "etcd_mvcc_db_total_size";
-  metrics.add(`${size}_in_bytes`, "Database size on disk, in bytes.", bytes);
-  metrics.add(`${size}_in_use_in_bytes`, "Database bytes in use.", inUseBytes);
-  const quota = bytesMax === Infinity ? 0 : bytesMax;
-  metrics.add("etcd_server_quota_backend_bytes", "Storage quota in bytes; 0 if unlimited.", quota);
-  const revision = "etcd_debugging_mvcc";
-  metrics.add(`${revision}_current_revision`, "Current store revision.", store.revision);
-  const { compactedRevision } = store;
-  metrics.add(
-    `${revision}_compact_revision`,
-    "Revision of the last compaction.",
-    compactedRevision,
+  const { keys, watchers, slowWatchers } = store.usage();
+  const gauges = [
+    ["mvcc_db_total_size_in_bytes", "Database size on disk, in bytes.", bytes],
+    ["mvcc_db_total_size_in_use_in_bytes", "Database bytes in use.", inUseBytes],
+    ["server_quota_backend_bytes", "Storage quota in bytes; negative if disabled.", quotaBytes],
+    ["disk_defrag_inflight", "1 during a defragmentation.", Math.sign(defragments.inFlight)],
+    ["debugging_auth_revision", "Current auth revision.", store.authState.revision],
+    ["debugging_mvcc_current_revision", "Current store revision.", store.revision],
+    ["debugging_mvcc_compact_revision", "Last compacted revision.", store.compactedRevision],
+    ["debugging_mvcc_keys_total", "Keys at the current revision.", keys],
+    ["debugging_mvcc_watcher_total", "Open watches.", watchers],
+    ["debugging_mvcc_slow_watcher_total", "Watches that are behind the store.", slowWatchers],
+  ] as const;
+  for (const [name, help, value] of gauges) metrics.addAs("gauge", `etcd_${name}`, help, value);
+}
+
+function addOperations(metrics: Metrics, { counts }: ReadableStore, lessor: Lessor): void {
+  const { renewed, expired } = lessor.expiry.counts;
+  const counters = [
+    ["mvcc_put", "Puts applied.", counts.puts],
+    ["mvcc_delete", "Range deletions applied.", counts.deletes],
+    ["mvcc_range", "Range requests served, and ranges in applied transactions.", counts.ranges],
+    ["mvcc_txn", "Transactions applied or, if read-only, served.", counts.transactions],
+    ["server_slow_apply", "Batches that took over 100 ms to apply.", counts.slowApplies],
+    ["debugging_lease_granted", "Leases granted.", counts.leasesGranted],
+    ["debugging_lease_revoked", "Leases revoked or expired.", counts.leasesRevoked],
+    ["debugging_lease_renewed", "Leases renewed by this member as leader.", renewed],
+    ["debugging_server_lease_expired", "Leases expired by this member as leader.", expired],
+  ] as const;
+  for (const [name, help, count] of counters) metrics.add(`etcd_${name}_total`, help, count);
+}
+
+function addDurations(metrics: Metrics, { calls, defragments }: EtcdHandlers): void {
+  metrics.addHistogram(
+    "grpc_server_handling_seconds",
+    "Time to handle a unary call, in seconds.",
+    ...[...calls.handling].map(([path, times]) => [callLabels(path), times] as const),
+  );
+  metrics.addHistogram(
+    "etcd_server_request_duration_seconds",
+    "Time to execute a store request, in seconds.",
+    ...Object.entries(calls.requests).flatMap(([success, byType]) =>
+      [...byType].map(([type, times]) => [{ success, type }, times] as const)
+    ),
+  );
+  metrics.addHistogram(
+    "etcd_disk_backend_defrag_duration_seconds",
+    "Time to defragment the store, in seconds.",
+    [{}, defragments.durations],
+  );
+}
+
+/** Adds the metrics of each peer. They replace the totals that `raftMetrics` has added. */
+function addPeers(metrics: Metrics, options: CheckedServerOptions): void {
+  const idOf = (nodeId: number) => formatMemberId(memberIdOf(options.clusterId, nodeId));
+  const Local = idOf(options.node.status().nodeId);
+  const known = options.members().map(({ nodeId }) =>
+    [{ Local, Remote: idOf(nodeId) }, 1] as const
+  );
+  metrics.add("etcd_network_known_peers", "1 for each member of the cluster.", ...known);
+  const peers = options.peers();
+  if (peers.length === 0) return;
+  const add = (name: string, help: string, label: string, field: keyof PeerMetrics) => {
+    const samples = peers.map((peer): [Labels, number] => [
+      { ...(label === "Remote" && { Local }), [label]: idOf(peer.nodeId) },
+      Number(peer[field]),
+    ]);
+    metrics.add(`etcd_network_${name}`, help, ...samples);
+  };
+  add("active_peers", "1 if the peer is connected, otherwise 0.", "Remote", "isActive");
+  add("disconnected_peers_total", "Connections to a peer that were lost.", "Remote", "disconnects");
+  add("peer_sent_bytes_total", "Bytes sent to a peer.", "To", "sentBytes");
+  add("peer_received_bytes_total", "Bytes received from a peer.", "From", "receivedBytes");
+  add("peer_sent_failures_total", "Peer messages dropped before sending.", "To", "sendFailures");
+  metrics.addHistogram(
+    "etcd_network_peer_round_trip_time_seconds",
+    "Round-trip time to a peer, in seconds.",
+    ...peers.map(({ nodeId, roundTrips }) => [{ To: idOf(nodeId) }, roundTrips] as const),
   );
 }
 
@@ -76,8 +169,7 @@ function addCalls(metrics: Metrics, counts: ServerCounts): void {
   const started: [Labels, number][] = [];
   const handled: [Labels, number][] = [];
   for (const [path, { started: begun, ended }] of calls) {
-    const [grpc_service, grpc_method] = path.slice(1).split("/") as [string, string];
-    const labels = { grpc_method, grpc_service, grpc_type: callType(path) };
+    const labels = callLabels(path);
     started.push([labels, begun]);
     for (const [code, count] of ended.entries()) {
       // Dashboards subtract handled from started calls, so export the OK series even at zero.
@@ -105,6 +197,11 @@ const CODES = GRPC_STATUS_NAMES.map((name) =>
   name === "OK" ? name : name === "CANCELLED" ? "Canceled" : name.toLowerCase()
     .replace(/(?:^|_)(.)/g, (_, letter: string) => letter.toUpperCase())
 );
+
+function callLabels(path: string): Labels {
+  const [grpc_service, grpc_method] = path.slice(1).split("/") as [string, string];
+  return { grpc_method, grpc_service, grpc_type: callType(path) };
+}
 
 function callType(path: string): string {
   const method = API_METHODS.get(path);

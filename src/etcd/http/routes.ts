@@ -19,7 +19,8 @@ import { alarmName, type EtcdHandlers } from "../services/kv.ts";
 import { isJsonPath, JsonGateway } from "./json_gateway.ts";
 import type { Metrics } from "../../monitor/mod.ts";
 import type { MemberHandlers } from "../member/handlers.ts";
-import { addStoreMetrics, memberMetrics, metricsText } from "./metrics.ts";
+import type { Lessor } from "../member/lessor.ts";
+import { metricsText, serverMetrics } from "./metrics.ts";
 import type { CheckedServerOptions, MemberOptions } from "../member/options.ts";
 
 /** A health check. Returns undefined on success; returns a reason or throws on failure. */
@@ -29,6 +30,7 @@ type Check = () => Promise<string | undefined> | string | undefined;
 export function httpHandlers(
   options: CheckedServerOptions,
   handlers: EtcdHandlers,
+  lessor: Lessor,
   methods: Methods,
   counts: () => ServerCounts,
 ): { client: HttpHandler; probes: HttpHandler } {
@@ -36,13 +38,10 @@ export function httpHandlers(
   const monitoring = monitoringHandler(options, handlers, {
     read: () => store.as(MEMBER).range(rangeRequest({ key: Uint8Array.of(0), limit: 1 })),
     alarms: () => store.alarms.map(({ type }) => alarmName(type)),
-    metrics: () => {
-      const metrics = memberMetrics(options, counts());
-      addStoreMetrics(metrics, store, handlers);
-      return metrics;
-    },
+    metrics: () => serverMetrics(options, counts(), handlers, lessor),
   });
-  const gateway = new JsonGateway(methods, (error) => handlers.statusOf(error));
+  const statusOf = (error: unknown) => handlers.statusOf(error);
+  const gateway = new JsonGateway(handlers.calls.counted(methods, statusOf), statusOf);
   const client: HttpHandler = async (request) => {
     const { url } = request;
     if (isJsonPath(url.pathname)) return await gateway.respond(request);
@@ -90,11 +89,17 @@ export function monitoringHandler(
       return handlers.statusOf(error).details;
     }
   };
+  const healthChecks = { success: 0, failures: 0 };
   let metricsBytes = METRICS_BYTES;
   /** The rendering in progress, which concurrent requests share. */
   let rendering: Promise<Uint8Array> | undefined;
   const render = async (): Promise<Uint8Array> => {
-    const body = new TextEncoder().encode(await metricsText(state.metrics()));
+    const metrics = state.metrics();
+    for (const [outcome, count] of Object.entries(healthChecks)) {
+      const help = `Requests to /health, by outcome: ${outcome}.`;
+      metrics.addAs("counter", `etcd_server_health_${outcome}`, help, count);
+    }
+    const body = new TextEncoder().encode(await metricsText(metrics));
     metricsBytes = body.length;
     return body;
   };
@@ -114,7 +119,11 @@ export function monitoringHandler(
     }
     if (endpoint === "version") return versionOf(options.version);
     const run: Run = (name) => runCheck(name, request);
-    if (endpoint === "health") return await health(options, state, run, url.searchParams);
+    if (endpoint === "health") {
+      const response = await health(options, state, run, url.searchParams);
+      healthChecks[response.status === 200 ? "success" : "failures"]++;
+      return response;
+    }
     const names = check === undefined ? CHECKS_BY_ENDPOINT.get(endpoint!)! : [check];
     return await report(names, run, url.searchParams);
   };
@@ -217,16 +226,13 @@ function versionOf(reported: string): HttpResponse {
   };
 }
 
-/** Request targets of the monitoring endpoints. Excludes dot segments, which could leave them. */
-const MONITORING_TARGET = /^\/(health|livez|metrics|readyz|version)(\/\w+)?(\?|$)/;
-
 /**
  * Whether a request target is served under a lowercase host name. Monitoring answers under any name.
  * The rest needs a name in `hostNames` or in a member's client URLs, or this member's name or peer
  * host.
  */
 export function isServedAs(name: string, path: string, options: MemberOptions): boolean {
-  if (MONITORING_TARGET.test(path)) return true;
+  if (MONITORING_PATHS.includes(path.split("?")[0])) return true;
   if (options.hostNames.some((known) => known === "*" || known.toLowerCase() === name)) return true;
   const isHostOf = (url: string) => URL.parse(url)?.hostname === name;
   const { nodeId } = options.node.status();

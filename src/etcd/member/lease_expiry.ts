@@ -42,6 +42,8 @@ export type LeaseStore = Pick<ReadableStore, "leases" | "lastApplied" | "onLease
 /** Tracks lease deadlines on one member and proposes expiries. */
 export class LeaseExpiry {
   readonly #node: ReplicatedNode;
+  /** Leases that this member has renewed or expired as leader, for metrics. */
+  readonly counts: { renewed: number; expired: number } = { renewed: 0, expired: 0 };
   readonly #store: LeaseStore;
   /** Expiry time of each lease on the `#now()` clock. */
   readonly #deadlines = new Map<bigint, number>();
@@ -215,6 +217,7 @@ export class LeaseExpiry {
         const command = encodeCommand("lease-expire", { id, term, index });
         this.#proposed.add(id);
         await this.#node.propose(command, { deadlineMs: DEADLINE_MS });
+        if (!this.#store.leases.has(id)) this.counts.expired++;
         // Earlier expiry proposals precede this one in the log, and an alarm may have blocked them
         // all.
         this.#proposed.delete(id);

@@ -83,6 +83,7 @@ export class LeaseLeader {
     const isExpiring = renew && !this.#expiry.renew(id);
     const ttl = this.#store.leases.get(id)?.ttl ?? 0;
     const pendingIndex = this.#scan.pending.get(id) ?? 0;
+    if (renew && !isExpiring && ttl > 0 && pendingIndex === 0) this.#expiry.counts.renewed++;
     return { ttl, remaining: this.#expiry.remaining(id) ?? ttl, pendingIndex, isExpiring };
   }
 }

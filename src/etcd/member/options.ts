@@ -95,6 +95,8 @@ export type ReadableStore = Pick<
   | "authState"
   | "revision"
   | "size"
+  | "counts"
+  | "usage"
   | "valueBytes"
   | "isIndexFull"
   | "logBytes"
@@ -183,6 +185,24 @@ export interface EtcdServerTls extends Omit<ServerTls, "checkClient"> {
 export type DurationName =
   | "etcd_disk_wal_fsync_duration_seconds"
   | "etcd_disk_backend_commit_duration_seconds";
+
+/** The connection to another member, for `/metrics`. Counts are cumulative. */
+export interface PeerMetrics {
+  /** The other member's node ID. */
+  readonly nodeId: number;
+  /** Whether this member is connected to it. */
+  readonly isActive: boolean;
+  /** Bytes of Raft messages and snapshots sent to it. */
+  readonly sentBytes: number;
+  /** Bytes of Raft messages and snapshots received from it. */
+  readonly receivedBytes: number;
+  /** Messages that could not be sent to it. */
+  readonly sendFailures: number;
+  /** Connections to it that were lost. */
+  readonly disconnects: number;
+  /** Round-trip times in seconds. */
+  readonly roundTrips: Histogram;
+}
 
 /** Retention policy for automatic history compaction. */
 export type AutoCompactionOptions =
@@ -353,6 +373,12 @@ export interface EtcdServerOptions {
    */
   readonly durations?: () => Partial<Readonly<Record<DurationName, Histogram>>>;
   /**
+   * Returns the connections to the other members, for `/metrics`.
+   *
+   * @default only the totals from `counters`
+   */
+  readonly peers?: () => readonly PeerMetrics[];
+  /**
    * OpenTelemetry tracing of client calls.
    *
    * @default no tracing
@@ -450,6 +476,7 @@ export function checkServerOptions(options: EtcdServerOptions): CheckedServerOpt
     closeGraceMs: options.closeGraceMs ?? TIMEOUT_DEFAULTS.closeGraceMs,
     counters: options.counters ?? (() => ({})),
     durations: options.durations ?? (() => ({})),
+    peers: options.peers ?? (() => []),
     paths: options.paths ?? {},
     logger: options.logger ?? SILENT_LOGGER,
     version: options.version ?? SERVER_VERSION,

@@ -6,6 +6,7 @@
  */
 
 import pLimit from "p-limit";
+import { Histogram } from "../../base/histogram.ts";
 import {
   AlarmType,
   type Caller,
@@ -30,6 +31,7 @@ import { type Call, CallRejection, type Respond, type StatusError } from "../../
 import type { SessionPosition } from "../../node/mod.ts";
 import { type Encoded, encodeResponse } from "../api/codec.ts";
 import { Authenticator } from "../auth/authenticator.ts";
+import { CallMetrics } from "../member/call_metrics.ts";
 import { CatchUp } from "../member/catch_up.ts";
 import { MemberHandlers } from "../member/handlers.ts";
 import { type LargeResponse, measureDeletion, readOrderedRange } from "./large_range.ts";
@@ -62,6 +64,13 @@ export class EtcdHandlers extends MemberHandlers {
   readonly catchUp: CatchUp;
   /** Number of client proposals that have failed. */
   proposalsFailed = 0;
+  /** Durations of all unary calls, and counts of the JSON calls. */
+  readonly calls: CallMetrics = new CallMetrics();
+  /** Defragmentations in progress, and the durations of the completed ones in etcd's buckets. */
+  readonly defragments: { inFlight: number; readonly durations: Histogram } = {
+    inFlight: 0,
+    durations: new Histogram(Array.from({ length: 13 }, (_, i) => 2 ** i / 10)),
+  };
 
   constructor(options: CheckedServerOptions) {
     super(options, options.store);
@@ -78,6 +87,7 @@ export class EtcdHandlers extends MemberHandlers {
     const { store, responseBytesMax } = this.#options;
     const isSingle = request.rangeEnd.length === 0;
     const read = (): void => {
+      store.counts.ranges++;
       const view = store.as(this.authenticator.of(call));
       if (isSingle || request.countOnly || !isPlainRange(request)) {
         return this.#read(() => view.readRange(request, responseBytesMax), isSingle, call, respond);
@@ -163,10 +173,16 @@ export class EtcdHandlers extends MemberHandlers {
   #readTransaction(request: TxnRequest, call: Call, respond: Respond<Encoded>): void {
     const { store, responseBytesMax } = this.#options;
     this.#afterBarrier(call, respond, () => {
+      store.counts.transactions++;
       const view = store.as(this.authenticator.of(call));
       const reading = () => view.readTransaction(request, responseBytesMax);
       this.#read(reading, false, call, respond);
     });
+  }
+
+  /** The quota to report. As in etcd, a disabled quota is the negative value that was set. */
+  get quotaBytes(): number {
+    return this.#options.quotaBackendBytes || this.quota.bytesMax;
   }
 
   /** `Maintenance.Status`, with the store's quota and alarms. */
@@ -174,7 +190,7 @@ export class EtcdHandlers extends MemberHandlers {
     const status = super.status();
     return {
       ...status,
-      dbSizeQuotaBytes: this.quota.bytesMax === Infinity ? 0 : this.quota.bytesMax,
+      dbSizeQuotaBytes: this.quotaBytes,
       errors: [...status.errors, ...alarmsOf(this.#options.store)],
     };
   }

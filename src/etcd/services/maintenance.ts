@@ -34,7 +34,11 @@ export function addMaintenanceMethods(methods: AsyncMethods, options: CheckedSer
     return handleAlarm(methods, store, request, call);
   });
   methods.add(METHODS.defragment, async (_request, call) => {
-    await methods.storeOf(call).defragment();
+    const { defragments } = methods.handlers;
+    const [view, startedAt] = [methods.storeOf(call), performance.now()];
+    defragments.inFlight++;
+    await view.defragment().finally(() => defragments.inFlight--);
+    defragments.durations.observe((performance.now() - startedAt) / 1000);
     return {};
   });
   methods.add(METHODS.downgrade, (request) => {

@@ -53,6 +53,8 @@ export class HistoryIndex {
   sum = 0;
   /** Limit on {@linkcode bytes}. */
   bytesMax: number;
+  /** Number of keys whose latest version is not a tombstone. */
+  liveKeys = 0;
   readonly #byKey = new OrderedIds<Counts>();
   readonly #bySequence = new OrderedIds();
   /** Position of the last lookup. Writes often target the same key or the next one. */
@@ -96,6 +98,7 @@ export class HistoryIndex {
     this.sum = (this.sum + sequenceHash(row.sequence)) | 0;
     const change = Number(pair.version > 0) - Number(this.versions.isLive(head));
     if (change !== 0) {
+      this.liveKeys += change;
       const block = this.#byKey.blockAt(this.#hint);
       block.changedAt = row.sequence;
       if (block.summary !== undefined) block.summary.live += change;

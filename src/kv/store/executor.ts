@@ -10,6 +10,7 @@ import type { AuthFailureReason } from "../model/auth_messages.ts";
 import { ANONYMOUS } from "../model/caller.ts";
 import type { CommandRejection, CommandWithCaller } from "../model/command_codec.ts";
 import { KvAccessError, KvReadError } from "../model/errors.ts";
+import type { StoreCounts } from "./counts.ts";
 import { evaluateCompare } from "../mvcc/comparison.ts";
 import { type KeyRange, keyRangeOf, successor } from "../model/key_range.ts";
 import { checkRevision } from "../mvcc/range.ts";
@@ -71,6 +72,7 @@ export class Executor {
   readonly #alarms: AlarmTable;
   readonly #access: Access;
   readonly #listener: ExecutorListener;
+  readonly #counts: StoreCounts;
   /** Whether the current command has modified a key, and so needs a new revision. */
   #changed = false;
 
@@ -82,7 +84,9 @@ export class Executor {
     alarms: AlarmTable,
     access: Access,
     listener: ExecutorListener,
+    counts: StoreCounts,
   ) {
+    this.#counts = counts;
     this.#access = access;
     this.#listener = listener;
     this.#versions = versions;
@@ -179,6 +183,7 @@ export class Executor {
     if (this.#leases.all.has(id)) {
       return this.#failure("lease-exists", `Cannot grant lease ${id}: it already exists`);
     }
+    this.#counts.leasesGranted++;
     this.#leases.write(id, { ttl, grantedIndex });
     return this.#done();
   }
@@ -196,6 +201,7 @@ export class Executor {
     if (!this.#leases.all.has(id)) return this.#noLease(id);
     yield* this.#deleteAttached(id);
     this.#leases.delete(id);
+    this.#counts.leasesRevoked++;
     return this.#done();
   }
 
@@ -227,6 +233,7 @@ export class Executor {
   }
 
   #put(request: PutRequest): PutOutcome {
+    this.#counts.puts++;
     const { key } = request;
     const revision = this.#meta.revision + 1;
     // The key may be missing if an earlier operation in this transaction deleted it.
@@ -246,6 +253,7 @@ export class Executor {
   *#deleteRange(
     { key, rangeEnd, prevKv }: DeleteRangeRequest,
   ): Execution<DeleteRangeOutcome> {
+    this.#counts.deletes++;
     const before = this.#readPoint();
     const range = keyRangeOf(key, rangeEnd);
     const deleted = range === undefined ? this.#deleteOne(key) : yield* this.#deleteWithin(range);
@@ -314,6 +322,7 @@ export class Executor {
    * transaction. Operations are validated before anything is written.
    */
   *#transaction(request: TxnRequest, keptBytesMax = IGNORE_VALUE_BYTES_DEFAULT): Execution {
+    this.#counts.transactions++;
     const path: boolean[] = [];
     yield* this.#compareAll(request, path);
     const failure = yield* this.#checkBranch(request, path.values(), { bytesLeft: keptBytesMax });
@@ -395,6 +404,7 @@ export class Executor {
   ): Execution<OutcomeSuccess> {
     switch (operation.kind) {
       case "range": {
+        this.#counts.ranges++;
         return { kind: "range", ...this.#readPoint(), request: operation.request };
       }
       case "put":

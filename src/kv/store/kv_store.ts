@@ -32,6 +32,7 @@ import { checkStored, loadIndex } from "../verify/consistency.ts";
 import { Database, databaseError, withKvErrors } from "../sqlite/database.ts";
 import { KvUsageError } from "../model/errors.ts";
 import { EventReader } from "../mvcc/event_reader.ts";
+import { StoreCounts } from "./counts.ts";
 import type { Execution } from "./executor.ts";
 import { BatchEstimate } from "./write_estimate.ts";
 import { LiveDatabase } from "./live_database.ts";
@@ -65,6 +66,9 @@ const APPLY_WEIGHT = 3;
 /** Time after which a long batch yields in any case, so that heartbeats and renewals are served. */
 const APPLY_SLICE_MS_MAX = 40;
 
+/** Time to apply a batch above which it counts as slow, as in etcd. */
+const SLOW_APPLY_MS = 100;
+
 /** The replicated key-value store of one member. */
 export class KvStore implements DurableStateMachine<KvOutcome> {
   /** Path of the database file. */
@@ -84,6 +88,8 @@ export class KvStore implements DurableStateMachine<KvOutcome> {
   onHash: ((expected: KvHash) => void) | undefined;
   /** Commit latency since open, in seconds. Most commits do not include a sync. */
   readonly commitDurations: Histogram = new Histogram();
+  /** Operations since open. The server adds the reads that it serves. */
+  readonly counts: StoreCounts = new StoreCounts();
   /**
    * Resolves with the cause when the store fails permanently, because a read or write hit a
    * database error or corruption. Never rejects.
@@ -95,6 +101,7 @@ export class KvStore implements DurableStateMachine<KvOutcome> {
   readonly #maintenance: Maintenance;
   readonly #watchers: WatchDispatcher;
   #readsUntil = -Infinity;
+  #applyStartedAt = 0;
 
   private constructor(options: KvStoreOptions) {
     this.#limits = checkStoreOptions(options);
@@ -153,7 +160,14 @@ export class KvStore implements DurableStateMachine<KvOutcome> {
     try {
       prepareSchema(database);
       index ??= loadIndex(database, this.#limits.indexBytesMax);
-      const tables = new StoreTables(database, index, this.#limits, this.commitDurations, listener);
+      const tables = new StoreTables(
+        database,
+        index,
+        this.#limits,
+        this.commitDurations,
+        listener,
+        this.counts,
+      );
       this.#database.tables = tables;
       const { versions, meta } = tables;
       this.#watchers.attach(new EventReader(versions, meta), meta);
@@ -255,6 +269,11 @@ export class KvStore implements DurableStateMachine<KvOutcome> {
     return this.#tables.database.size();
   }
 
+  /** Returns the number of keys, of watchers, and of the watchers that are behind the store. */
+  usage(): { keys: number; watchers: number; slowWatchers: number } {
+    return { keys: this.#tables.versions.index.liveKeys, ...this.#watchers.count() };
+  }
+
   /**
    * Whether the key index uses half of {@linkcode KvStoreOptions.indexBytesMax}. The other half is
    * reserved for writes in flight and for the tombstones of deletions.
@@ -281,6 +300,7 @@ export class KvStore implements DurableStateMachine<KvOutcome> {
   apply(batch: ApplyBatch): KvOutcome[] | Promise<KvOutcome[]> {
     this.#expectIdle("apply");
     this.#checkOrder(batch);
+    this.#applyStartedAt = performance.now();
     return this.#guardApply(() => {
       const { versions, commitPolicy } = this.#tables;
       const { decoded, isSmall } = new BatchEstimate(versions, batch.commands);
@@ -288,9 +308,14 @@ export class KvStore implements DurableStateMachine<KvOutcome> {
       if (!isSmall) return this.#applyIncrementally(execution);
       commitPolicy.begin();
       const results = readAll(execution);
-      this.#maintenance.wake();
+      this.#finishApply();
       return results;
     });
+  }
+
+  #finishApply(): void {
+    this.#maintenance.wake();
+    if (performance.now() - this.#applyStartedAt > SLOW_APPLY_MS) this.counts.slowApplies++;
   }
 
   /** Runs part of a batch. Any error fails the store, since the index cannot be rolled back. */
@@ -348,7 +373,7 @@ export class KvStore implements DurableStateMachine<KvOutcome> {
     if (step.done !== true) return undefined;
     this.#tables.versions.index.leases.release();
     this.#watchers.release();
-    this.#maintenance.wake();
+    this.#finishApply();
     return step.value;
   }
 

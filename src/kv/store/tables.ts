@@ -23,6 +23,7 @@ import type { StoreLimits } from "./options.ts";
 import type { KvOutcome } from "../model/types.ts";
 import { VersionTable } from "../mvcc/version_table.ts";
 import { WorkMeter } from "../mvcc/work_meter.ts";
+import type { StoreCounts } from "./counts.ts";
 import { CommitPolicy } from "./commit_policy.ts";
 
 /** Listener for applied changes. Its methods must not throw. */
@@ -61,6 +62,7 @@ export class StoreTables {
     limits: StoreLimits,
     commits: Histogram,
     listener: StoreListener,
+    counts: StoreCounts,
   ) {
     this.database = database;
     this.meta = readMeta(database).meta;
@@ -87,6 +89,7 @@ export class StoreTables {
       this.alarms,
       this.access,
       listener,
+      counts,
     );
   }
 

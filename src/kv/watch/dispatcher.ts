@@ -127,6 +127,12 @@ export class WatchDispatcher {
     return this.#watchers.size > 0;
   }
 
+  /** Returns the number of watchers, and of those that are behind the store. */
+  count(): { watchers: number; slowWatchers: number } {
+    const watchers = this.#watchers.size;
+    return { watchers, slowWatchers: watchers - this.#synced.size };
+  }
+
   /** Registers a watcher. Delivery starts in a later event loop turn. */
   add(request: WatchRequest, sink: WatchSink, caller: Caller): Watcher {
     const revision = request.startRevision || this.#meta.revision + 1;

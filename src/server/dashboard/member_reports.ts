@@ -108,7 +108,7 @@ function bucketsOf({ bounds, counts }: Histogram) {
   return { bounds, counts };
 }
 
-/** Peer transport that also exchanges dashboard reports. */
+/** Peer transport that also exchanges dashboard reports and answers pings. */
 export class ReportingTransport extends GrpcTransport {
   /** Builds the local member's report. Assigned once the node is open. */
   report: () => MemberReport = () => {
@@ -119,6 +119,8 @@ export class ReportingTransport extends GrpcTransport {
   override start(handler: TransportHandler): Promise<void> {
     const respond = handler.respond?.bind(handler);
     handler.respond = async (fromNodeId, request) => {
+      // An empty request is a ping; see `PeerProbe`.
+      if (request.length === 0) return request;
       if (PeerRequest.decode(request).request === "dashboard") {
         return DashboardReport.encode(this.report());
       }

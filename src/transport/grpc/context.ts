@@ -23,6 +23,15 @@ export interface Flushable {
   flush(): void;
 }
 
+/** Traffic with one node since it was added, including snapshots. */
+export class NodeTraffic {
+  sentBytes = 0;
+  receivedBytes = 0;
+  /** Messages dropped because the node was unreachable or its queue was full. */
+  sendFailures = 0;
+  disconnects = 0;
+}
+
 /** State shared by a transport and its inbound and outbound streams. */
 export class Context {
   readonly options: CheckedOptions;
@@ -32,6 +41,8 @@ export class Context {
   readonly slots: ConnectionSlots;
   /** Index of the endpoint to dial for each node. See `PeerClient`. */
   readonly dialCursors: Map<number, number> = new Map();
+  /** Traffic by node ID, for the nodes that were registered with `addNode`. */
+  readonly traffic: Map<number, NodeTraffic> = new Map();
   /** Cluster identity; empty until this node has bootstrapped or joined. */
   identity = "";
   /** The transport handler. Only set between `start` and `close`. */
@@ -79,6 +90,12 @@ export class Context {
       messageBytesMax,
       windowBytes,
     };
+  }
+
+  /** Adds to a traffic counter of a node, unless the node is unknown. */
+  countTraffic(nodeId: number, counter: keyof NodeTraffic, amount: number): void {
+    const traffic = this.traffic.get(nodeId);
+    if (traffic !== undefined) traffic[counter] += amount;
   }
 
   /** Counts and logs rejected inbound traffic. */

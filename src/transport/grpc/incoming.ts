@@ -154,6 +154,7 @@ class IncomingStream {
     const { counters, options } = this.context;
     counters.framesReceived++;
     counters.bytesReceived += bytes.length;
+    this.context.countTraffic(nodeId, "receivedBytes", bytes.length);
     try {
       const { messages, rejected } = decodeFrame(bytes, options);
       for (const error of rejected) this.rejectMessage(error);

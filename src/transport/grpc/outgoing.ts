@@ -156,9 +156,11 @@ export class OutgoingLink {
       this.dropOversized(item);
     } else if (this.state !== "connected" && this.state !== "connecting") {
       this.context.counters.droppedUnreachable++;
+      this.context.countTraffic(this.nodeId, "sendFailures", 1);
       this.context.reportUnsent(this.nodeId, [item]);
     } else if (!this.queue.push(item, messageBytes)) {
       this.drop(item, "droppedQueueFull", "the send queue is full");
+      this.context.countTraffic(this.nodeId, "sendFailures", 1);
       if (!this.fullReported) this.context.reportUnreachable(this.nodeId);
       this.fullReported = true;
     }
@@ -242,6 +244,7 @@ export class OutgoingLink {
     counters.framesSent++;
     counters.messagesSent += frame.items.length;
     counters.bytesSent += bytes.length;
+    this.context.countTraffic(this.nodeId, "sentBytes", bytes.length);
     this.sentBytes += bytes.length;
     this.pendingWrites++;
     const end = this.sentBytes;
@@ -274,6 +277,7 @@ export class OutgoingLink {
     const lost = this.state === "connected";
     if (lost) counters.connectionsLost++;
     else counters.connectionsFailed++;
+    if (lost) this.context.countTraffic(this.nodeId, "disconnects", 1);
     if (lost) this.backoff.lost(options.nowMs() - this.sinceMs);
     this.state = "backoff";
     this.release();
@@ -302,6 +306,7 @@ export class OutgoingLink {
   private dropQueued(): void {
     const items = this.queue.clear();
     this.context.counters.droppedUnreachable += items.length;
+    this.context.countTraffic(this.nodeId, "sendFailures", items.length);
     this.context.reportUnsent(this.nodeId, items);
     this.fullReported = false;
   }

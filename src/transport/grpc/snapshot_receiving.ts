@@ -208,6 +208,7 @@ class SnapshotStream {
     const bytes = chunk.data.length;
     const result = transfer.intake.take(chunk, () => {
       this.context.counters.snapshotBytesReceived += bytes;
+      this.context.countTraffic(this.nodeId!, "receivedBytes", bytes);
       this.respond(transfer);
     }, (reason) => this.fail(transfer, reason));
     if (result === "accepted") return;

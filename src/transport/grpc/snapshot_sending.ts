@@ -209,6 +209,7 @@ export class SnapshotSender implements SnapshotTransfer {
       if (start < attempt.sentBytes) continue;
       attempt.sentBytes = end;
       this.context.counters.snapshotBytesSent += end - start;
+      this.context.countTraffic(this.nodeId, "sentBytes", end - start);
       attempt.call.write(frame);
     }
     const { end } = this.window;

@@ -15,7 +15,7 @@ import type {
 import { checkReachable } from "../address.ts";
 import type { TransportCounters } from "../counters.ts";
 import { NoResponseError, TransportError } from "../errors.ts";
-import { ANY_NODE, Context } from "./context.ts";
+import { ANY_NODE, Context, NodeTraffic } from "./context.ts";
 import { IncomingStreams } from "./incoming.ts";
 import { checkOptions, type GrpcTransportOptions } from "./options.ts";
 import { OutgoingLink } from "./outgoing.ts";
@@ -117,6 +117,7 @@ export class GrpcTransport implements Transport {
     const known = this.links.get(nodeId);
     if (this.closing !== undefined || known?.address === address) return;
     known?.link.close();
+    if (known === undefined) this.context.traffic.set(nodeId, new NodeTraffic());
     this.links.set(nodeId, { address, link: new OutgoingLink(this.context, nodeId, address) });
     this.connect();
   }
@@ -138,6 +139,7 @@ export class GrpcTransport implements Transport {
   removeNode(nodeId: number): void {
     this.links.get(nodeId)?.link.close();
     this.links.delete(nodeId);
+    this.context.traffic.delete(nodeId);
   }
 
   /** Sends messages to a node. */
@@ -220,6 +222,18 @@ export class GrpcTransport implements Transport {
   /** Returns the age of the connection to a node in milliseconds, or undefined if there is none. */
   connectedMs(nodeId: number): number | undefined {
     return this.links.get(nodeId)?.link.connectedMs;
+  }
+
+  /**
+   * Returns the bytes exchanged with a node since `addNode`, the messages dropped because it was
+   * unreachable or slow, and the connections lost. Undefined for an unknown node.
+   */
+  traffic(
+    nodeId: number,
+  ):
+    | Readonly<Record<"sentBytes" | "receivedBytes" | "sendFailures" | "disconnects", number>>
+    | undefined {
+    return this.context.traffic.get(nodeId);
   }
 
   /** Returns the features from a node's latest handshake. */
