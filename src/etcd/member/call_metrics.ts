@@ -14,6 +14,7 @@ import {
   type Methods,
   newCallCounts,
   type StatusError,
+  type StreamCall,
 } from "../../grpc/mod.ts";
 import { isReadOnly, type TxnRequest } from "../../kv/mod.ts";
 
@@ -122,7 +123,7 @@ function counted(
     return {
       ...method,
       admit,
-      handle: async (call) => {
+      handle: async (call: StreamCall<unknown, unknown>) => {
         const end = start(call);
         try {
           await method.handle(call);

@@ -5,6 +5,7 @@ import { spawnSync } from "node:child_process";
 import { test } from "node:test";
 import { Histogram } from "../../../src/base/histogram.ts";
 import { memberIdOf } from "../../../src/etcd/mod.ts";
+import { MEMBER } from "../../../src/kv/mod.ts";
 import { hasProgram } from "../../process/support.ts";
 import { until } from "../../harness/wait.ts";
 import { withUsers } from "../users.ts";
@@ -162,6 +163,21 @@ test("keys, operations, leases and watches are counted", () =>
     for (const name of ["server_proposals_applied_total", "debugging_mvcc_keys_total"]) {
       assert.ok(text.includes(`# TYPE etcd_${name} gauge`), name);
     }
+  }));
+
+test("slow watchers and slow applies are counted", () =>
+  withServer(async ({ address, store }) => {
+    const request = { key: Uint8Array.of(97), rangeEnd: new Uint8Array(), startRevision: 1 };
+    const filters = { prevKv: false, noPut: false, noDelete: false };
+    store.as(MEMBER).watch({ ...request, ...filters }, { isFull: true, take() {}, compacted() {} });
+    store.onLeaseChange = () => {
+      for (const end = performance.now() + 101; performance.now() < end;);
+    };
+    await (await fetch(`http://${address}/v3/lease/grant`, { method: "POST", body: "{}" })).text();
+    await assertMetrics(address, {
+      etcd_debugging_mvcc_slow_watcher_total: 1,
+      etcd_server_slow_apply_total: 1,
+    });
   }));
 
 test("a disabled quota is reported as the negative value that was set", () =>
