@@ -35,8 +35,15 @@ function statusHeaders({ code, details }: StatusError): OutgoingHttpHeaders {
 
 /** Sends a trailers-only response with an error status. */
 export function rejectStream(stream: ServerHttp2Stream, status: StatusError): void {
+  respondWithoutBody(stream, { ...RESPONSE_HEADERS, ...statusHeaders(status), ...ENCODINGS });
+}
+
+/** Sends a response that consists of headers only, which flow control cannot hold back. */
+export function respondWithoutBody(stream: ServerHttp2Stream, headers: OutgoingHttpHeaders): void {
   stream.on("error", ignore);
-  stream.respond({ ...RESPONSE_HEADERS, ...statusHeaders(status), ...ENCODINGS }, WITHOUT_BODY);
+  // The client may have cancelled the stream already, and responding would then throw.
+  if (stream.destroyed || stream.closed) return;
+  stream.respond(headers, WITHOUT_BODY);
   stopReading(stream);
 }
 

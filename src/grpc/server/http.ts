@@ -64,7 +64,10 @@ export class HttpAdapter {
       request.resume();
       // The connection closes after this response, so the pipeline does not advance.
       return connection.enqueueHttp1(() => {
-        const { status, headers, body } = refusalResponse(admission);
+        const { status, headers, body } = textResponse(
+          admission.httpStatus,
+          `${admission.details}\n`,
+        );
         response.writeHead(status, { ...headers, connection: "close" }).end(body);
         const timer = setTimeout(() => connection.destroy(), DRAIN_MS_MAX).unref();
         request.socket.once("close", () => clearTimeout(timer));
@@ -112,17 +115,6 @@ export class HttpAdapter {
     if (!URL.canParse(url) || timeoutMs === undefined) return textResponse(400, "Bad Request\n");
     return this.#handler(call.request(new URL(url), Date.now() + timeoutMs));
   }
-}
-
-/** Responds to a refused HTTP/2 request. There is no body, which flow control could hold back. */
-export function refuseStream(stream: ServerHttp2Stream, { httpStatus }: Refusal): void {
-  stream.on("error", () => {});
-  stream.respond({ ":status": httpStatus }, { endStream: true });
-  stopReading(stream);
-}
-
-function refusalResponse({ httpStatus, details }: Refusal): HttpResponse {
-  return textResponse(httpStatus, `${details}\n`);
 }
 
 const CANCELLED = new CallRejection({ code: GrpcStatus.CANCELLED, details: "context canceled" });

@@ -36,10 +36,10 @@ import {
   TOO_MANY_CALLS,
 } from "./admission.ts";
 import { Budget } from "./budget.ts";
-import { rejectStream } from "./call.ts";
+import { rejectStream, respondWithoutBody } from "./call.ts";
 import { type CallCounts, newCallCounts, type ServerCounts } from "./call_counts.ts";
 import { Connection, type ServerContext } from "./connection.ts";
-import { HttpAdapter, refuseStream } from "./http.ts";
+import { HttpAdapter } from "./http.ts";
 import { type HttpHandler, textResponse } from "./http_messages.ts";
 import { coalesceWrites } from "./write_coalescing.ts";
 import { type CheckedLimits, checkLimits, type GrpcServerLimits } from "./limits.ts";
@@ -351,7 +351,8 @@ export class GrpcServer {
     if (slots === undefined) return void stream.on("error", () => {});
     const isGrpc = headers["content-type"]?.startsWith("application/grpc");
     if (typeof slots !== "number") {
-      return isGrpc ? rejectStream(stream, slots) : refuseStream(stream, slots);
+      if (isGrpc) return rejectStream(stream, slots);
+      return respondWithoutBody(stream, { ":status": slots.httpStatus });
     }
     if (!port.servesGrpc || !isGrpc) {
       return port.http.serveStream(stream, headers, connection, slots);
