@@ -5,12 +5,7 @@
  */
 
 import { ConfigError } from "../raft/errors.ts";
-import {
-  certificateDnsNames,
-  certificateHasName,
-  certificateNames,
-  nameInCluster,
-} from "./node_name.ts";
+import { certificateDnsNames, certificateNames, nameInCluster } from "./node_name.ts";
 
 const CLIENT = /^[a-z0-9_](?:[a-z0-9_-]{0,54}[a-z0-9_])?$/;
 const ALLOWED = /^(?:\*\.)?[a-z0-9_-]{1,63}(?:\.[a-z0-9_-]{1,63})*$/;
@@ -56,8 +51,7 @@ export function clientCheck(clusterId: string, allowed?: readonly string[]): Cli
   );
   return (certificate) => {
     const isAllowed = (name: string): boolean => patterns.some((pattern) => pattern.test(name));
-    const found = certificateDnsNames(certificate).filter(isAllowed);
-    if (found.some((name) => certificateHasName(certificate, name))) return undefined;
+    if (certificateDnsNames(certificate).some(isAllowed)) return undefined;
     return `the client certificate must have a name matching ${names.join(" or ")}: found ` +
       certificateNames(certificate);
   };

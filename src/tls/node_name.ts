@@ -1,5 +1,6 @@
 /**
- * Names in node certificates, and certificate name matching.
+ * Names in node certificates, and certificate name matching. Names are read from the DER, because
+ * the text that `X509Certificate` formats is ambiguous and differs between runtimes.
  *
  * @module
  */
@@ -7,11 +8,24 @@
 import { Buffer } from "node:buffer";
 import { X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
+import {
+  type AsnType,
+  BaseStringBlock,
+  Constructed,
+  fromBER,
+  ObjectIdentifier,
+  OctetString,
+  Primitive,
+} from "asn1js";
 import { ConfigError } from "../raft/errors.ts";
 
 const LABEL = /^[a-z0-9_](?:[a-z0-9_-]{0,61}[a-z0-9_])?$/;
-const SAN_DNS = "DNS:";
 const NAME_LENGTH_MAX = 253;
+
+/** Object identifiers and context-specific tags of RFC 5280. */
+const [COMMON_NAME, SUBJECT_ALT_NAME] = ["2.5.4.3", "2.5.29.17"];
+const [VERSION_TAG, DNS_NAME_TAG, EXTENSIONS_TAG] = [0, 2, 3];
+const CONTEXT_SPECIFIC = 3;
 
 /**
  * Returns a node's DNS subject alternative name: `node-<ID>.<cluster ID>.flaredb`.
@@ -48,28 +62,53 @@ export function nameInCluster(label: string, clusterId: string): string {
  * @param bytes The certificate in DER or PEM.
  */
 export function certificateHasName(bytes: string | Uint8Array, name: string): boolean {
-  const certificate = new X509Certificate(Buffer.from(bytes as Uint8Array));
-  // `checkHost` differs between runtimes, so both checks are required.
-  const host = certificate.checkHost(name, { subject: "never", wildcards: false });
-  if (host === undefined) return false;
-  return dnsNames(certificate).includes(name);
+  return certificateDnsNames(bytes).includes(name);
 }
 
 /** Returns the common name of a DER certificate, or undefined if it is missing or ambiguous. */
 export function certificateCommonName(der: Uint8Array): string | undefined {
-  const { subject = "" } = new X509Certificate(Buffer.from(der));
-  const [name, ...more] = subject.split("\n").filter((line) => line.startsWith("CN="));
-  return more.length > 0 || name === "CN=" || name?.includes("\\") ? undefined : name?.slice(3);
+  // The serial number, signature algorithm, issuer and validity precede the subject.
+  const subject = fieldsOf(der).filter((field) => !hasTag(field, VERSION_TAG))[4];
+  const [name, ...more] = valuesOf(childrenOf(subject).flatMap(childrenOf), COMMON_NAME);
+  return more.length === 0 && name instanceof BaseStringBlock && name.getValue() || undefined;
 }
 
-/** Lists a certificate's DNS subject alternative names. Use `certificateHasName` to verify one. */
+/** Lists the DNS subject alternative names of a certificate in DER or PEM. */
 export function certificateDnsNames(bytes: string | Uint8Array): string[] {
-  return dnsNames(new X509Certificate(Buffer.from(bytes as Uint8Array)));
+  const [extensions] = childrenOf(fieldsOf(bytes).find((field) => hasTag(field, EXTENSIONS_TAG)));
+  const [names] = valuesOf(childrenOf(extensions), SUBJECT_ALT_NAME);
+  if (!(names instanceof OctetString)) return [];
+  return childrenOf(parse(names.valueBlock.valueHexView)).flatMap((name) =>
+    name instanceof Primitive && hasTag(name, DNS_NAME_TAG)
+      ? Buffer.from(name.valueBlock.valueHexView).toString("latin1")
+      : []
+  );
 }
 
-function dnsNames({ subjectAltName = "" }: X509Certificate): string[] {
-  return subjectAltName.split(", ").filter((name) => name.startsWith(SAN_DNS))
-    .map((name) => name.slice(SAN_DNS.length));
+/** Returns the fields of a certificate's `TBSCertificate`. */
+function fieldsOf(bytes: string | Uint8Array): AsnType[] {
+  const { raw } = new X509Certificate(Buffer.from(bytes as Uint8Array));
+  return childrenOf(childrenOf(parse(new Uint8Array(raw)))[0]);
+}
+
+function parse(der: Uint8Array): AsnType | undefined {
+  const { offset, result } = fromBER(der);
+  return offset === -1 ? undefined : result;
+}
+
+function childrenOf(node: AsnType | undefined): AsnType[] {
+  return node instanceof Constructed ? node.valueBlock.value : [];
+}
+
+function hasTag({ idBlock }: AsnType, tag: number): boolean {
+  return idBlock.tagClass === CONTEXT_SPECIFIC && idBlock.tagNumber === tag;
+}
+
+/** Returns the values of the attributes or extensions with an object identifier. */
+function valuesOf(items: AsnType[], oid: string): AsnType[] {
+  return items.map(childrenOf)
+    .filter(([id]) => id instanceof ObjectIdentifier && id.getValue() === oid)
+    .map((parts) => parts.at(-1)!);
 }
 
 /**
@@ -81,11 +120,7 @@ export function certificateIsForHost(bytes: string | Uint8Array, host: string): 
   if (isIP(host) !== 0) return certificate.checkIP(host) !== undefined;
   const name = host.toLowerCase().replace(/\.$/, "");
   const patterns = [name, name.replace(/^[^.]+\./, "*.")];
-  const has = (text: string) => certificate.checkHost(text, { subject: "never" }) !== undefined;
-  // Deno's `checkHost` compares literally, without wildcards or case folding, so the match is made
-  // here. `checkHost` confirms that the SAN exists, because the list is parsed from text.
-  return dnsNames(certificate)
-    .some((san) => patterns.includes(san.toLowerCase()) && (has(name) || has(san)));
+  return certificateDnsNames(bytes).some((san) => patterns.includes(san.toLowerCase()));
 }
 
 /** Formats a certificate's subject alternative names, or else its subject, for error messages. */

@@ -37,6 +37,8 @@ export type Style = keyof typeof STYLES;
 /** The names and usage of a certificate. */
 export interface Profile {
   readonly commonName?: string;
+  /** An organizational unit in the subject. */
+  readonly unit?: string;
   /** DNS names and IPv4 addresses. */
   readonly hosts?: readonly string[];
   /** Restricts the extended key usage, which otherwise allows both. */
@@ -131,7 +133,7 @@ export function pem(label: string, der: Buffer): string {
 }
 
 function certify(
-  { commonName, hosts = [], only }: Profile,
+  { commonName, unit, hosts = [], only }: Profile,
   key: KeyObject,
   signer: Signer,
   serialNumber: number,
@@ -153,7 +155,7 @@ function certify(
     serialNumber: Integer.fromBigInt(serialNumber),
     signature: algorithmOf(signer.key),
     issuer: nameOf(signer.name),
-    subject: nameOf(commonName),
+    subject: nameOf(commonName, unit),
     notBefore: new pki.Time({ value: new Date(Date.now() - 60_000) }),
     notAfter: new pki.Time({ value: tomorrow() }),
     subjectPublicKeyInfo: pki.PublicKeyInfo.fromBER(spki),
@@ -180,10 +182,11 @@ function certify(
 }
 
 /** Returns a distinguished name, which is empty without a common name. */
-function nameOf(commonName: string | undefined): pki.RelativeDistinguishedNames {
+function nameOf(commonName: string | undefined, unit?: string): pki.RelativeDistinguishedNames {
   const attributes = commonName === undefined
     ? []
     : [["2.5.4.10", "etcd"], ["2.5.4.3", commonName]];
+  if (unit !== undefined) attributes.push(["2.5.4.11", unit]);
   const value = attributes.map(([type, text]) => {
     const pair = new pki.AttributeTypeAndValue({ type, value: new Utf8String({ value: text }) });
     return new Asn1Set({ value: [pair.toSchema()] });

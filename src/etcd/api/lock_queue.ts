@@ -41,12 +41,17 @@ export interface QueueStore {
   txn(request: TxnRequest): Promise<TxnResponse>;
   /** Reads a key range. */
   range(request: RangeRequest): Promise<RangeResponse>;
-  /** Streams events from `startRevision` until `signal` aborts. The stream may end early. */
+  /**
+   * Streams events from `startRevision` until `signal` aborts. The stream may end early.
+   *
+   * @param noPut Whether the caller only waits for a deletion, so that puts may be omitted.
+   */
   watch(
     key: Uint8Array,
     rangeEnd: Uint8Array,
     startRevision: number,
     signal: AbortSignal,
+    noPut?: boolean,
   ): AsyncIterable<KeyChange>;
 }
 
@@ -62,8 +67,8 @@ export interface QueueSlot {
 export interface Entry extends QueueSlot {
   /** Response header of the transaction that joined the queue. */
   readonly header: ResponseHeader;
-  /** The value of the key. */
-  readonly value: Uint8Array;
+  /** Whether the key was created. Otherwise it keeps its earlier value. */
+  readonly isNew: boolean;
   /** Whether the slot is at the head of the queue. */
   readonly isFirst: boolean;
 }
@@ -103,17 +108,17 @@ export async function enterQueue(
   );
   const revision = own?.createRevision ?? header.revision;
   const isFirst = holder?.createRevision === revision;
-  return { key, revision, header, value: own?.value ?? value, isFirst };
+  return { key, revision, header, isNew: own === undefined, isFirst };
 }
 
-/** Builds the transaction that creates or reads a lease's slot, and reads the queue's head. */
+/** Builds the transaction that creates or finds a lease's slot and the head. Reads no values. */
 export function entryTxn(name: Uint8Array, lease: bigint, value: Uint8Array): TxnRequest {
   const key = Buffer.concat([prefixOf(name), Buffer.from(lease.toString(16))]);
-  const first: TxnOperation = { kind: "range", request: firstOf(name) };
+  const first: TxnOperation = { kind: "range", request: { ...firstOf(name), keysOnly: true } };
   return {
     compare: [createdAt({ key, revision: 0 })],
     success: [{ kind: "put", request: putRequest({ key, value, lease }) }, first],
-    failure: [{ kind: "range", request: rangeRequest({ key }) }, first],
+    failure: [{ kind: "range", request: rangeRequest({ key, keysOnly: true }) }, first],
   };
 }
 
@@ -161,7 +166,7 @@ async function eitherDeleted(
   const done = new AbortController();
   const either = AbortSignal.any([signal, done.signal]);
   const deleted = async (key: Uint8Array): Promise<void> => {
-    for await (const { type } of store.watch(key, NO_BYTES, revision + 1, either)) {
+    for await (const { type } of store.watch(key, NO_BYTES, revision + 1, either, true)) {
       if (type === "delete") return;
     }
   };
@@ -220,6 +225,16 @@ export async function proclaim(
     failure: [],
   });
   return succeeded ? header : undefined;
+}
+
+/** Whether a slot's key has this value. Does not load the stored value into a response. */
+export async function hasValue(
+  store: QueueStore,
+  slot: QueueSlot,
+  value: Uint8Array,
+): Promise<boolean> {
+  const compare = [{ ...createdAt(slot), target: CompareTarget.value, operand: value }];
+  return (await store.txn({ compare, success: [], failure: [] })).succeeded;
 }
 
 /** Reads the head of a queue. `kvs` is empty if the queue is empty. */

@@ -24,6 +24,11 @@ export const ETCD_STATUS_TEXTS = {
   RESOURCE_EXHAUSTED: {
     tooMuchKept: "flaredb: the transaction rewrites too much data with ignore_value: split it, " +
       "or raise --max-ignore-value-bytes (ignoreValueBytesMax)",
+    tooMuchCompared: "flaredb: the transaction compares too much data: compare fewer keys, or " +
+      "revisions instead of values",
+    tooManyLeases: "flaredb: too many leases: revoke unused ones, or attach several keys to one",
+    tooManyAlarms: "flaredb: too many alarms: disarm some first",
+    authFull: "flaredb: too many users, roles and permissions: delete unused ones",
     responseTooLarge: "flaredb: the response is too large: use limit, or raise " +
       "--max-response-bytes (responseBytesMax); any writes in the request were applied",
     noSpace: "etcdserver: mvcc: database space exceeded",

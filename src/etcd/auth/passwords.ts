@@ -3,8 +3,9 @@
  * direction. The member that receives a request hashes the password, so plaintext never reaches the
  * log or the store. Concurrency is limited so that password guessing cannot monopolize the CPU.
  *
- * The queue is LIFO: under overload some logins still finish in time, whereas with FIFO all would
- * time out while queued. Identical concurrent logins share one hash computation.
+ * Client addresses take turns, so a flood from one does not lock out the others. The queue of each
+ * is LIFO: under overload some logins still finish in time, whereas with FIFO all would time out
+ * while queued. Identical concurrent logins share one hash computation.
  *
  * @module
  */
@@ -27,11 +28,11 @@ export const PASSWORD_BYTES_MAX = 72;
 /** Maximum number of passwords hashed concurrently. Further passwords are queued. */
 export const CONCURRENT_HASHES_MAX = 2;
 
-/** Maximum number of passwords queued for hashing. On overflow, the oldest is rejected. */
+/** Maximum number of passwords queued for hashing. Beyond it, the busiest address loses one. */
 export const PASSWORDS_WAITING_MAX = 256;
 
-/** The fields of a call that show whether its client still waits for the hash. */
-export type PasswordCall = Pick<Call, "isOver" | "deadline">;
+/** The fields of a call that show who its client is, and whether it still waits for the hash. */
+export type PasswordCall = Pick<Call, "isOver" | "deadline"> & Partial<Pick<Call, "peer">>;
 
 /** User name and password of a login attempt. */
 export interface LoginCredentials {
@@ -41,6 +42,8 @@ export interface LoginCredentials {
 
 /** A queued or running hash computation, and the calls that wait for it. */
 interface HashJob {
+  /** Address of the first caller, without the port. */
+  readonly address: string;
   readonly calls: PasswordCall[];
   readonly result: Promise<string>;
   readonly begin: () => void;
@@ -50,6 +53,8 @@ interface HashJob {
 /** Queued hash jobs by input, with the most recently requested job last. */
 const waiting = new Map<string, HashJob>();
 const running = new Map<string, HashJob>();
+/** Addresses with queued jobs, in the order of their next turn. */
+const turns = new Set<string>();
 
 /**
  * Hashes a password. The result includes the salt and the cost.
@@ -87,11 +92,12 @@ async function derive(
   // The key includes the user name. Otherwise logins of two unknown users would share a job, and
   // timing would reveal that they do not exist.
   const key = JSON.stringify([name, password, salt]);
-  const job = running.get(key) ?? waiting.get(key) ?? createJob(password, salt);
+  const job = running.get(key) ?? waiting.get(key) ?? createJob(password, salt, call);
   job.calls.push(call);
   if (!running.has(key)) {
     waiting.delete(key);
     waiting.set(key, job);
+    turns.add(job.address);
     beginNext();
   }
   const hash = await job.result;
@@ -99,16 +105,20 @@ async function derive(
   return hash;
 }
 
-function createJob(password: string, salt: string): HashJob {
+function createJob(password: string, salt: string, { peer = "" }: PasswordCall): HashJob {
   const { promise: result, resolve, reject } = Promise.withResolvers<string>();
   const begin = (): void => resolve(bcrypt(password, salt));
-  return { calls: [], result, begin, reject };
+  return { address: peer.replace(/:\d+$/, ""), calls: [], result, begin, reject };
 }
 
 function beginNext(): void {
   while (waiting.size > 0 && running.size < CONCURRENT_HASHES_MAX) {
-    const [key, job] = [...waiting].at(-1)!;
+    const [address] = turns;
+    const queue = queueOf(address);
+    const [key, job] = queue.at(-1)!;
     waiting.delete(key);
+    turns.delete(address);
+    if (queue.length > 1) turns.add(address);
     if (job.calls.every(isAbandoned)) job.reject(new CallRejection(EtcdStatus.timedOut));
     else {
       running.set(key, job);
@@ -122,9 +132,17 @@ function beginNext(): void {
   }
   if (waiting.size <= PASSWORDS_WAITING_MAX) return;
   const all = [...waiting];
-  const [key, { reject }] = all.find(([, { calls }]) => calls.every(isAbandoned)) ?? all[0]!;
+  const [key, { address, reject }] = all.find(([, { calls }]) => calls.every(isAbandoned)) ??
+    [...Map.groupBy(all, ([, job]) => job.address).values()]
+      .reduce((longest, queue) => queue.length > longest.length ? queue : longest)[0];
   waiting.delete(key);
+  if (queueOf(address).length === 0) turns.delete(address);
   reject(new CallRejection(EtcdStatus.tooManyRequests));
+}
+
+/** Returns the queued jobs of an address, oldest first. */
+function queueOf(address: string): [string, HashJob][] {
+  return [...waiting].filter(([, job]) => job.address === address);
 }
 
 function isAbandoned({ isOver, deadline }: PasswordCall): boolean {

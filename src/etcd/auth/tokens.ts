@@ -6,6 +6,7 @@
  */
 
 import { createHash, randomBytes } from "node:crypto";
+import { memoryBudget } from "../../base/memory.ts";
 import { type Caller, CERTIFICATE_REVISION, type Login } from "../../kv/mod.ts";
 
 /** Issues auth tokens and resolves them to users. */
@@ -32,11 +33,22 @@ export interface Tokens {
 /** Length of a simple token: 128 random bits. */
 const TOKEN_BYTES = 16;
 
+/** Maximum number of simple tokens, of about 600 bytes each. Less with under 2 GiB of memory. */
+export const SIMPLE_TOKENS_MAX = 131_072;
+
+/** The token hashes of one user, least recently used first. */
+interface Holder {
+  readonly user: string;
+  readonly hashes: Set<string>;
+}
+
 /** Random tokens. Only their hashes are kept, and only in memory. */
 export class SimpleTokens implements Tokens {
   readonly mayBeStale = true;
   /** Tokens by hash, least recently used first. */
   readonly #known = new Map<string, { readonly caller: Caller; readonly usedAt: number }>();
+  readonly #holders = new Map<string, Holder>();
+  readonly #tokensMax = memoryBudget(SIMPLE_TOKENS_MAX);
   readonly #ttlMs: number;
   readonly #now: () => number;
 
@@ -59,10 +71,24 @@ export class SimpleTokens implements Tokens {
     return token;
   }
 
-  /** Registers the token of a login on any member. */
+  /**
+   * Registers the token of a login on any member. At the limit, the user with the most tokens loses
+   * the least recently used one, so that one user cannot log out the others.
+   */
   learn({ user, revision, tokenHash }: Login): void {
     this.#evictExpired();
-    this.#known.set(tokenHash, { caller: { user, revision }, usedAt: this.#now() });
+    const holder = this.#holders.get(user) ?? { user, hashes: new Set() };
+    this.#holders.set(user, holder);
+    holder.hashes.add(tokenHash);
+    // All tokens of a user share one copy of the name.
+    this.#known.set(tokenHash, { caller: { user: holder.user, revision }, usedAt: this.#now() });
+    if (this.#known.size <= this.#tokensMax) return;
+    let largest = holder;
+    for (const other of this.#holders.values()) {
+      if (other.hashes.size > largest.hashes.size) largest = other;
+    }
+    const [oldest] = largest.hashes;
+    this.#evict(oldest, largest.user);
   }
 
   find(token: string): Caller | undefined {
@@ -73,15 +99,25 @@ export class SimpleTokens implements Tokens {
     // Reinsert the token to mark it as most recently used.
     this.#known.delete(hash);
     this.#known.set(hash, { ...found, usedAt: this.#now() });
+    const { hashes } = this.#holders.get(found.caller.user)!;
+    hashes.delete(hash);
+    hashes.add(hash);
     return found.caller;
   }
 
   #evictExpired(): void {
     const last = this.#now() - this.#ttlMs;
-    for (const [hash, { usedAt }] of this.#known) {
+    for (const [hash, { caller, usedAt }] of this.#known) {
       if (usedAt > last) return;
-      this.#known.delete(hash);
+      this.#evict(hash, caller.user);
     }
+  }
+
+  #evict(hash: string, user: string): void {
+    this.#known.delete(hash);
+    const { hashes } = this.#holders.get(user)!;
+    hashes.delete(hash);
+    if (hashes.size === 0) this.#holders.delete(user);
   }
 }
 

@@ -29,6 +29,10 @@ const FAILURES: Readonly<Partial<Record<KvFailure["reason"], StatusError>>> = {
   "compacted": EtcdStatus.compacted,
   "future-revision": EtcdStatus.futureRevision,
   "too-much-kept": EtcdStatus.tooMuchKept,
+  "too-much-compared": EtcdStatus.tooMuchCompared,
+  "too-many-leases": EtcdStatus.tooManyLeases,
+  "too-many-alarms": EtcdStatus.tooManyAlarms,
+  "auth-full": EtcdStatus.authFull,
 };
 
 /**

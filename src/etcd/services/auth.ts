@@ -7,7 +7,7 @@
 
 import { Buffer } from "node:buffer";
 import { type Call, CallRejection, GrpcStatus } from "../../grpc/mod.ts";
-import { type AuthChange, encodeCommand, MEMBER } from "../../kv/mod.ts";
+import { type AuthChange, encodeCommand, MEMBER, withLimit } from "../../kv/mod.ts";
 import type { Logger } from "../../raft/mod.ts";
 import { AUTH_STATUS } from "../api/auth_statuses.ts";
 import { METHODS } from "../api/methods.ts";
@@ -18,6 +18,7 @@ import {
   verifyPassword,
 } from "../auth/passwords.ts";
 import type { AsyncMethods } from "../member/async_methods.ts";
+import { authLimit } from "../member/command_limits.ts";
 import type { CheckedServerOptions, ReadableStore } from "../member/options.ts";
 
 /** Maximum size of a user name, which must fit in an unauthenticated request. */
@@ -36,7 +37,7 @@ export function addAuthMethods(
     methods.add(method, async (request, call) => {
       const change = await withoutPassword({ method: name, request } as AuthChange, call);
       return {
-        header: await methods.propose(encodeCommand("auth", change), call),
+        header: await methods.propose(withLimit(encodeCommand("auth", change), authLimit()), call),
       };
     });
   }

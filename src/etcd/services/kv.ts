@@ -26,6 +26,7 @@ import {
   type TxnRequest,
   withCaller,
   withIgnoreValueLimit,
+  withLimit,
 } from "../../kv/mod.ts";
 import { type Call, CallRejection, type Respond, type StatusError } from "../../grpc/mod.ts";
 import type { SessionPosition } from "../../node/mod.ts";
@@ -33,6 +34,7 @@ import { type Encoded, encodeResponse } from "../api/codec.ts";
 import { Authenticator } from "../auth/authenticator.ts";
 import { CallMetrics } from "../member/call_metrics.ts";
 import { CatchUp } from "../member/catch_up.ts";
+import { COMPARED_BYTES_MAX } from "../member/command_limits.ts";
 import { MemberHandlers } from "../member/handlers.ts";
 import { type LargeResponse, measureDeletion, readOrderedRange } from "./large_range.ts";
 import type { StatusResponse } from "../api/messages.ts";
@@ -301,6 +303,7 @@ export class EtcdHandlers extends MemberHandlers {
     const { node, store, ignoreValueBytesMax } = this.#options;
     const caller = this.authenticator.of(call);
     const costly = isCostly(write);
+    if (write.kind === "txn") command = withLimit(command, COMPARED_BYTES_MAX);
     if (costly && write.kind === "txn") {
       command = withIgnoreValueLimit(command, ignoreValueBytesMax);
     }

@@ -7,7 +7,8 @@
 
 import { type Call, CallRejection } from "../../grpc/mod.ts";
 import * as pb from "../../proto/generated/etcd.ts";
-import { encodeCommand, type IncrementalRead } from "../../kv/mod.ts";
+import { encodeCommand, type IncrementalRead, withLimit } from "../../kv/mod.ts";
+import { leaseLimit } from "../member/command_limits.ts";
 import type { DuplexCall, DuplexHandler } from "../member/duplex.ts";
 import type { Encoded } from "../api/codec.ts";
 import { ENCODED, readStreamed } from "../member/grpc_methods.ts";
@@ -71,7 +72,7 @@ function* listLeases(methods: AsyncMethods, lessor: Lessor, call: Call): Increme
 /**
  * Grants a lease, with a random ID if the requested ID is 0.
  *
- * @throws CallRejection if the TTL is too large, the quota is exceeded or the ID is in use.
+ * @throws CallRejection if the TTL is too large, a limit is exceeded or the ID is in use.
  */
 export async function grantLease(
   methods: AsyncMethods,
@@ -82,7 +83,8 @@ export async function grantLease(
   for (;;) {
     const id = requestedId === 0n ? randomId() : requestedId;
     try {
-      const propose = () => methods.propose(encodeCommand("lease-grant", { id, ttl }), call);
+      const command = withLimit(encodeCommand("lease-grant", { id, ttl }), leaseLimit());
+      const propose = () => methods.propose(command, call);
       const header = await methods.handlers.quota.charge(ROW_OVERHEAD_BYTES, propose);
       return { header, id, ttl, error: "" };
     } catch (error) {

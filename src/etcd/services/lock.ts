@@ -21,6 +21,7 @@ import {
   enterQueue,
   type Entry,
   entryTxn,
+  hasValue,
   leaveQueue,
   observeFirst,
   proclaim,
@@ -41,6 +42,12 @@ const LEASE_TTL = 60;
 /** Number of attempts to delete a disconnected client's lock key, and the delay between them. */
 const LEAVE_ATTEMPTS = 10;
 const LEAVE_PAUSE_MS = 1_000;
+
+/** Memory of a waiting call, besides its name, its value and its two watches. */
+const WAITER_BYTES = 4096;
+
+/** Number of copies of the lock name that a waiting call keeps in keys and ranges. */
+const NAME_COPIES = 4;
 
 type AnyCall = StreamCall<unknown, unknown>;
 
@@ -150,6 +157,22 @@ export class LockHandlers {
     };
   }
 
+  /** Like `#queue`, but charges the call's memory to `watchesBytesMax` while it waits. */
+  async #awaitTurn(
+    request: RequestOf<"lock">,
+    value: Uint8Array | undefined,
+    call: AnyCall,
+    lostMessage: string,
+  ): Promise<Turn> {
+    const bytes = WAITER_BYTES + NAME_COPIES * request.name.length + (value?.length ?? 0);
+    if (!call.retain(bytes)) throw new CallRejection(EtcdStatus.tooManyRequests);
+    try {
+      return await this.#queue(request, value, call, lostMessage);
+    } finally {
+      call.retain(-bytes);
+    }
+  }
+
   /**
    * Joins a lock queue and waits to reach its head. A client that disconnects loses its slot,
    * unless it supplied the lease and the slot is already at the head: the client may have retried
@@ -158,7 +181,7 @@ export class LockHandlers {
    * @param value the value for the key, or undefined to keep the existing value.
    * @param lostMessage the error message to return if the slot is lost.
    */
-  async #awaitTurn(
+  async #queue(
     { name, lease: given }: RequestOf<"lock">,
     value: Uint8Array | undefined,
     call: AnyCall,
@@ -172,7 +195,7 @@ export class LockHandlers {
     let isAcquired = false;
     try {
       entry = await enterQueue(queue, name, lease, value ?? NO_BYTES);
-      if (value !== undefined && Buffer.compare(entry.value, value) !== 0) {
+      if (value !== undefined && !entry.isNew && !await hasValue(queue, entry, value)) {
         await proclaim(queue, entry, value);
       }
       const turnHeader = entry.isFirst

@@ -18,11 +18,15 @@ import {
 } from "../../kv/mod.ts";
 import { type MessageCodec, METHODS } from "../api/methods.ts";
 import type { Encoded } from "../api/codec.ts";
+import { EtcdStatus } from "../api/statuses.ts";
 import type { EtcdHandlers } from "./kv.ts";
 import type { KeyChange, QueueStore } from "../api/lock_queue.ts";
 import type { RangeResponse, ResponseHeader, TxnResponse } from "../api/messages.ts";
 import { SHORT_MESSAGE_BYTES } from "../member/grpc_methods.ts";
 import type { ReadableStore } from "../member/options.ts";
+
+/** Memory of a watch for a deletion, besides the copies of its key. */
+const WATCH_BYTES = 1024;
 
 /**
  * Copies a call without its deadline and cancellation. A lock operation must complete even if the
@@ -38,6 +42,7 @@ export class ServerQueueStore implements QueueStore {
   readonly #handlers: EtcdHandlers;
   readonly #store: ReadableStore;
   readonly #call: Call;
+  readonly #retain: (bytes: number) => boolean;
   /** The call whose response budget applies to ranges and watches, if any. */
   readonly #reader: StreamCall<unknown, unknown> | undefined;
 
@@ -53,6 +58,7 @@ export class ServerQueueStore implements QueueStore {
   ) {
     this.#handlers = handlers;
     this.#store = store;
+    this.#retain = (bytes) => call.retain(bytes);
     this.#reader = isReadOnly ? call : undefined;
     this.#call = this.#reader ?? detached(call);
   }
@@ -94,6 +100,7 @@ export class ServerQueueStore implements QueueStore {
     rangeEnd: Uint8Array,
     startRevision: number,
     signal: AbortSignal,
+    noPut = false,
   ): AsyncGenerator<KeyChange> {
     let events: Iterable<KvEvent | undefined> | undefined;
     let [isOver, isBlocked, heldBytes, wake] = [false, false, 0, () => {}];
@@ -105,7 +112,7 @@ export class ServerQueueStore implements QueueStore {
       isOver = true;
       wake();
     };
-    const request = { key, rangeEnd, startRevision, prevKv: false, noPut: false, noDelete: false };
+    const request = { key, rangeEnd, startRevision, prevKv: false, noPut, noDelete: false };
     const caller = this.#handlers.authenticator.of(this.#call);
     const watch = this.#store.as(caller).watch(request, {
       get isFull() {
@@ -133,7 +140,14 @@ export class ServerQueueStore implements QueueStore {
       denied: end,
     });
     signal.addEventListener("abort", end);
+    let retainedBytes = 0;
     try {
+      if (noPut) {
+        // A waiter watches its predecessor, whose key may be much longer than the lock name.
+        const bytes = WATCH_BYTES + 3 * key.length;
+        if (!this.#retain(bytes)) throw new CallRejection(EtcdStatus.tooManyRequests);
+        retainedBytes = bytes;
+      }
       while (!isOver && !signal.aborted) {
         for (const event of events ?? []) {
           if (event === undefined) await setImmediate();
@@ -151,6 +165,7 @@ export class ServerQueueStore implements QueueStore {
     } finally {
       signal.removeEventListener("abort", end);
       watch.end();
+      this.#retain(-retainedBytes);
       hold(0);
     }
   }

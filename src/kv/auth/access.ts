@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { AuthChange, AuthFailureReason, Login, Role } from "../model/auth_messages.ts";
+import type { AuthChange, AuthFailureReason, Login } from "../model/auth_messages.ts";
 import { changeAuth, ROOT } from "./changes.ts";
 import { type Caller, CERTIFICATE_REVISION } from "../model/caller.ts";
 import type { AuthTable } from "./table.ts";
@@ -24,6 +24,17 @@ import {
 } from "../model/types.ts";
 import type { VersionTable } from "../mvcc/version_table.ts";
 
+/** Number of merged permissions at which their cache is cleared. Users may share large roles. */
+const CACHED_PERMISSIONS = 100_000;
+
+/** Changes that add to the users and roles. */
+const ADDITIONS: ReadonlySet<AuthChange["method"]> = new Set<AuthChange["method"]>([
+  "UserAdd",
+  "UserGrantRole",
+  "RoleAdd",
+  "RoleGrantPermission",
+]);
+
 /** Listener for authentication events. Its methods must not throw. */
 export interface AccessListener {
   /** Called after users or roles change, or authentication is enabled or disabled. */
@@ -39,6 +50,7 @@ export class Access {
   readonly #listener: AccessListener;
   /** Cache of merged permissions by user name, cleared whenever users or roles change. */
   readonly #permissions = new Map<string, KeyPermissions>();
+  #cachedPermissions = 0;
 
   constructor(auth: AuthTable, versions: VersionTable, listener: AccessListener) {
     this.#auth = auth;
@@ -49,6 +61,11 @@ export class Access {
   /** Whether authentication is enabled. If it is not, all operations are allowed. */
   get isEnabled(): boolean {
     return this.#auth.state.isEnabled;
+  }
+
+  /** Whether a change adds nothing, or the users and roles are still smaller than `bytesMax`. */
+  hasRoomFor({ method }: AuthChange, bytesMax: number): boolean {
+    return !ADDITIONS.has(method) || this.#auth.bytes < bytesMax;
   }
 
   /** Applies a user or role change. Returns the rejection reason, or undefined on success. */
@@ -85,6 +102,13 @@ export class Access {
     if (!isKnown || caller.revision < Math.max(since, state.since)) {
       throw new KvAccessError("invalid-token");
     }
+  }
+
+  /** Like `requireUser`, but also rejects a certificate that names an unknown or deleted user. */
+  #requireExistingUser(caller: Caller): void {
+    this.requireUser(caller);
+    if (this.hasFullAccess(caller) || this.#auth.users.has(caller.user)) return;
+    throw new KvAccessError("permission-denied");
   }
 
   /** Requires the root role. */
@@ -128,7 +152,7 @@ export class Access {
     keysOf: AttachedKeys["ofLease"] = (...args) =>
       this.#versions.index.leases.latest.ofLease(...args),
   ): void {
-    this.requireUser(caller);
+    this.#requireExistingUser(caller);
     if (this.hasFullAccess(caller)) return;
     const permissions = this.#permissionsOf(caller.user);
     for (let first: Uint8Array | undefined = NO_BYTES; first !== undefined;) {
@@ -163,7 +187,7 @@ export class Access {
       case "txn":
         return this.requireTransaction(caller, command.request);
       case "lease-grant":
-        return this.requireUser(caller);
+        return this.#requireExistingUser(caller);
       case "lease-revoke":
         return this.requireLease(caller, "write", command.request.id);
       case "compact":
@@ -257,11 +281,13 @@ export class Access {
       const roles = (this.#auth.users.get(user)?.roles ?? []).map((name) =>
         this.#auth.roles.get(name)
       );
-      found = new KeyPermissions(
-        roles.filter((role): role is Role => role !== undefined).flatMap((role) =>
-          role.permissions
-        ),
-      );
+      const granted = roles.flatMap((role) => role?.permissions ?? []);
+      if (this.#cachedPermissions > CACHED_PERMISSIONS) {
+        this.#permissions.clear();
+        this.#cachedPermissions = 0;
+      }
+      this.#cachedPermissions += 1 + granted.length;
+      found = new KeyPermissions(granted);
       this.#permissions.set(user, found);
     }
     return found;

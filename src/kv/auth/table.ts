@@ -22,6 +22,9 @@ export const ROLES = "role/";
 /** Initial auth state. As in etcd, the auth revision starts at 1. */
 const NEW_STATE: AuthState = { isEnabled: false, revision: 1, since: 0 };
 
+/** Cost of a user, role, grant or permission. Changing it changes the result of log entries. */
+const ITEM_BYTES = 128;
+
 /** The users and roles of one database. */
 export class AuthTable {
   readonly #users = new Map<string, User>();
@@ -29,6 +32,7 @@ export class AuthTable {
   readonly #write: Statement;
   readonly #delete: Statement;
   #state = NEW_STATE;
+  #bytes = 0;
 
   /** @throws KvCorruptError if a row is corrupt. */
   constructor(database: Database) {
@@ -39,6 +43,13 @@ export class AuthTable {
       else if (key.startsWith(ROLES)) this.#roles.set(key.slice(ROLES.length), ROLE.decode(value));
       else this.#state = AuthState.decode(value);
     }
+    for (const [name, user] of this.#users) this.#bytes += userBytes(name, user);
+    for (const [name, role] of this.#roles) this.#bytes += roleBytes(name, role);
+  }
+
+  /** Approximate memory of all users and roles. The same on every member. */
+  get bytes(): number {
+    return this.#bytes;
   }
 
   /** Whether authentication is enabled, and the auth revision. */
@@ -65,6 +76,7 @@ export class AuthTable {
   /** Creates or replaces a user, or deletes it if `user` is undefined. */
   writeUser(name: string, user: User | undefined): void {
     this.#store(USERS + name, User, user);
+    this.#bytes += userBytes(name, user) - userBytes(name, this.#users.get(name));
     if (user === undefined) this.#users.delete(name);
     else this.#users.set(name, user);
   }
@@ -72,6 +84,7 @@ export class AuthTable {
   /** Creates or replaces a role, or deletes it if `role` is undefined. */
   writeRole(name: string, role: Role | undefined): void {
     this.#store(ROLES + name, Role, role);
+    this.#bytes += roleBytes(name, role) - roleBytes(name, this.#roles.get(name));
     if (role === undefined) this.#roles.delete(name);
     else this.#roles.set(name, role);
   }
@@ -80,6 +93,19 @@ export class AuthTable {
     if (record === undefined) return this.#delete.run(key);
     this.#write.run(...recordRow(key, codec.encode(record)));
   }
+}
+
+function userBytes(name: string, user: User | undefined): number {
+  if (user === undefined) return 0;
+  const own = ITEM_BYTES + name.length + user.password.length;
+  return user.roles.reduce((sum, role) => sum + ITEM_BYTES + role.length, own);
+}
+
+function roleBytes(name: string, role: Role | undefined): number {
+  return role?.permissions.reduce(
+    (sum, { key, rangeEnd }) => sum + ITEM_BYTES + key.length + rangeEnd.length,
+    ITEM_BYTES + name.length,
+  ) ?? 0;
 }
 
 /** Sorts names by their UTF-8 bytes, as etcd lists them. */

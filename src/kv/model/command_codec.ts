@@ -95,6 +95,15 @@ export function withIgnoreValueLimit(command: Uint8Array, ignoreValueLimit: numb
   return joinBytes([command, ENVELOPE.encode({ ignoreValueLimit })]);
 }
 
+/**
+ * Attaches a limit to an encoded command: on the bytes that a transaction compares, the number of
+ * leases or alarms, or the size of all users and roles in bytes. It is part of the log entry, so
+ * members with different memory or versions reach the same result. There is no limit by default.
+ */
+export function withLimit(command: Uint8Array, limit: number): Uint8Array {
+  return joinBytes([command, ENVELOPE.encode({ limit })]);
+}
+
 /** A malformed or unsupported command. All members of the same version reject it identically. */
 export interface CommandRejection {
   /** Union discriminant. */
@@ -110,6 +119,8 @@ export type CommandWithCaller = KvCommand & {
   readonly caller?: Caller;
   /** See {@linkcode withIgnoreValueLimit}. */
   readonly ignoreValueLimit?: number;
+  /** See {@linkcode withLimit}. */
+  readonly limit?: number;
 };
 
 /** Decodes a command. Invalid input yields a {@linkcode CommandRejection} instead of throwing. */
@@ -143,7 +154,7 @@ function decodeEnvelope(bytes: Uint8Array): CommandWithCaller | CommandRejection
     if (version === COMMAND_VERSION) throw error;
     return unknownVersion(version);
   }
-  const { version, caller, ignoreValueLimit, request: field } = envelope;
+  const { version, caller, ignoreValueLimit, limit, request: field } = envelope;
   if (version !== COMMAND_VERSION) return unknownVersion(version);
   if (field === undefined) {
     return {
@@ -153,7 +164,9 @@ function decodeEnvelope(bytes: Uint8Array): CommandWithCaller | CommandRejection
     };
   }
   const command = fromEnvelope(envelope, field, bytes);
-  if (ignoreValueLimit !== undefined) return { ...command, caller, ignoreValueLimit };
+  if (ignoreValueLimit !== undefined || limit !== undefined) {
+    return { ...command, caller, ignoreValueLimit, limit };
+  }
   return caller === undefined ? command : { ...command, caller };
 }
 

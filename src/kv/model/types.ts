@@ -201,6 +201,10 @@ export type KvFailureReason =
   | "compacted"
   | "future-revision"
   | "too-much-kept"
+  | "too-much-compared"
+  | "too-many-leases"
+  | "too-many-alarms"
+  | "auth-full"
   | AuthFailureReason;
 
 /** Result of a rejected command. It changes nothing and is identical on every member. */

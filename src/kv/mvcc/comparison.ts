@@ -15,41 +15,72 @@ import {
   NO_BYTES,
   NO_LEASE,
 } from "../model/types.ts";
-import { pairOf } from "./version.ts";
 import type { VersionTable } from "./version_table.ts";
 
-/** Whether a comparison loads the stored value. */
-export function needsValue({ target }: Compare): boolean {
-  return target === CompareTarget.value;
+/** Cost of comparing a key, besides its bytes. Changing it changes the result of log entries. */
+const COMPARED_KEY_BYTES = 64;
+
+/** Bytes that the comparisons of a transaction may still visit. Negative once exceeded. */
+export interface Allowance {
+  bytesLeft: number;
 }
 
 /**
- * Evaluates a comparison as of `history` row `last`, stopping at the first key that fails.
- * Only a comparison of values reads rows; the index answers the others.
+ * Evaluates a comparison as of `history` row `last`, stopping at the first key that fails. Values
+ * are read only if the index cannot decide.
+ *
+ * @param allowance Charged for each live key up to the first that fails, so the charge does not
+ * depend on page sizes or purge progress. The result is false if it runs out.
  */
 export function* evaluateCompare(
   versions: VersionTable,
   compare: Compare,
   last: number,
+  allowance: Allowance = { bytesLeft: Infinity },
 ): IncrementalRead<boolean> {
+  const slots = versions.index.versions;
+  const holds = (id: VersionId, read: () => Uint8Array): boolean => {
+    const isRead = needsValue(compare, slots, id);
+    allowance.bytesLeft -= COMPARED_KEY_BYTES + slots.recordBytes(id) -
+      (isRead ? 0 : slots.valueBytes(id));
+    if (allowance.bytesLeft < 0) return false;
+    if (isRead) return pairHolds(compare, { ...ABSENT, value: read() });
+    if (compare.target === CompareTarget.value) return compare.result === CompareResult.notEqual;
+    return pairHolds(compare, indexedPair(slots, id));
+  };
   let range = keyRangeOf(compare.key, compare.rangeEnd);
   if (range === undefined) {
     versions.meter.add(1, compare.key.length);
-    const version = versions.find(compare.key, last, needsValue(compare));
-    return version === undefined ? absentHolds(compare) : pairHolds(compare, pairOf(version));
+    const id = slots.asOf(versions.index.head(compare.key), last);
+    if (!slots.isLive(id)) return absentHolds(compare);
+    return holds(id, () => versions.find(compare.key, last, true)!.value!);
   }
   let isEmpty = true;
   for (;;) {
-    const { found, rest } = versions.scan(range, last, PAGE_ROWS, needsValue(compare));
-    const holds = needsValue(compare)
-      ? versions.pairs(found).every((pair) => pairHolds(compare, pair))
-      : found.every((id) => pairHolds(compare, indexedPair(versions.index.versions, id)));
+    const withValues = compare.target === CompareTarget.value;
+    const { found, rest } = versions.scan(range, last, PAGE_ROWS, withValues);
+    const unread = found.filter((id) => needsValue(compare, slots, id));
+    const pairs = unread.length === 0 ? [] : versions.pairs(unread);
+    let at = 0;
+    const nextValue = () => pairs[at++].value;
+    if (!found.every((id) => holds(id, nextValue))) return false;
     isEmpty &&= found.length === 0;
-    if (!holds || rest === undefined) return holds && (!isEmpty || absentHolds(compare));
+    if (rest === undefined) return !isEmpty || absentHolds(compare);
     versions.meter.add(1, rest.key.length);
     range = rest;
     yield;
   }
+}
+
+/** Whether a comparison must load a version's value. Values of different lengths are unequal. */
+function needsValue(
+  { target, result, operand }: Compare,
+  versions: VersionSlots,
+  id: VersionId,
+): boolean {
+  if (target !== CompareTarget.value) return false;
+  const isEquality = result === CompareResult.equal || result === CompareResult.notEqual;
+  return !isEquality || versions.valueBytes(id) === (operand as Uint8Array).length;
 }
 
 /** Returns a version without its key and value. */

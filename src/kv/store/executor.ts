@@ -11,13 +11,14 @@ import { ANONYMOUS } from "../model/caller.ts";
 import type { CommandRejection, CommandWithCaller } from "../model/command_codec.ts";
 import { KvAccessError, KvReadError } from "../model/errors.ts";
 import type { StoreCounts } from "./counts.ts";
-import { evaluateCompare } from "../mvcc/comparison.ts";
+import { type Allowance, evaluateCompare } from "../mvcc/comparison.ts";
 import { type KeyRange, keyRangeOf, successor } from "../model/key_range.ts";
 import { checkRevision } from "../mvcc/range.ts";
 import { PAGE_ROWS } from "../mvcc/range_cursor.ts";
 import type { AlarmTable, LeaseTable } from "../mvcc/lease_table.ts";
 import type { Meta } from "../sqlite/schema.ts";
 import {
+  AlarmAction,
   type DeleteRangeOutcome,
   type DeleteRangeRequest,
   type KvFailure,
@@ -123,13 +124,14 @@ export class Executor {
   }
 
   *#dispatch(command: CommandWithCaller, entry: { term: number; index: number }): Execution {
+    const { limit = Infinity } = command;
     switch (command.kind) {
       case "put":
         return this.#checkPut(command.request) ?? this.#put(command.request);
       case "delete-range":
         return this.#checkKey(command.request.key) ?? (yield* this.#deleteRange(command.request));
       case "txn":
-        return yield* this.#transaction(command.request, command.ignoreValueLimit);
+        return yield* this.#transaction(command.request, limit, command.ignoreValueLimit);
       case "compact":
         return this.#compact(command.request.revision);
       case "bump-revision":
@@ -137,7 +139,7 @@ export class Executor {
         this.#listener.bumped(this.#meta.revision);
         return this.#done();
       case "lease-grant":
-        return this.#grantLease(command.request, entry.index);
+        return this.#grantLease(command.request, entry.index, limit);
       case "lease-revoke":
         return yield* this.#revokeLease(command.request.id);
       case "lease-expire":
@@ -146,9 +148,15 @@ export class Executor {
         this.#listener.hashed(command.request);
         return this.#done();
       case "alarm":
+        if (command.request.action === AlarmAction.activate && this.#alarms.all.length >= limit) {
+          return this.#failure("too-many-alarms", `Cannot raise more than ${limit} alarms`);
+        }
         this.#alarms.change(command.request);
         return this.#done();
       case "auth":
+        if (!this.#access.hasRoomFor(command.request, limit)) {
+          return this.#failure("auth-full", `Cannot exceed ${limit} bytes of users and roles`);
+        }
         return this.#authOutcome(this.#access.change(command.request));
       case "login":
         return this.#authOutcome(this.#access.login(command.request));
@@ -179,9 +187,16 @@ export class Executor {
     return this.#done();
   }
 
-  #grantLease({ id, ttl }: KvRequests["lease-grant"], grantedIndex: number): KvOutcome {
+  #grantLease(
+    { id, ttl }: KvRequests["lease-grant"],
+    grantedIndex: number,
+    leasesMax: number,
+  ): KvOutcome {
     if (this.#leases.all.has(id)) {
       return this.#failure("lease-exists", `Cannot grant lease ${id}: it already exists`);
+    }
+    if (this.#leases.all.size >= leasesMax) {
+      return this.#failure("too-many-leases", `Cannot grant more than ${leasesMax} leases`);
     }
     this.#counts.leasesGranted++;
     this.#leases.write(id, { ttl, grantedIndex });
@@ -321,27 +336,37 @@ export class Executor {
    * Executes a transaction. All comparisons, including nested ones, see the state before the
    * transaction. Operations are validated before anything is written.
    */
-  *#transaction(request: TxnRequest, keptBytesMax = IGNORE_VALUE_BYTES_DEFAULT): Execution {
+  *#transaction(
+    request: TxnRequest,
+    comparedBytesMax: number,
+    keptBytesMax = IGNORE_VALUE_BYTES_DEFAULT,
+  ): Execution {
     this.#counts.transactions++;
     const path: boolean[] = [];
-    yield* this.#compareAll(request, path);
+    const compared = { bytesLeft: comparedBytesMax };
+    yield* this.#compareAll(request, path, compared);
+    if (compared.bytesLeft < 0) {
+      const message = `Cannot compare more than ${comparedBytesMax} bytes in one transaction`;
+      return this.#failure("too-much-compared", message);
+    }
     const failure = yield* this.#checkBranch(request, path.values(), { bytesLeft: keptBytesMax });
     return failure ?? (yield* this.#runBranch(request, path.values()));
   }
 
   /** Evaluates the comparisons depth-first and appends each branch decision to `path`. */
-  *#compareAll(request: TxnRequest, path: boolean[]): Execution<void> {
+  *#compareAll(request: TxnRequest, path: boolean[], compared: Allowance): Execution<void> {
     // Decoding and authorization have visited both branches.
     this.#meter.add(request.compare.length + request.success.length + request.failure.length);
     let succeeded = true;
     for (const compare of request.compare) {
       if (this.#meter.isSpent) yield;
-      succeeded = yield* evaluateCompare(this.#versions, compare, this.#meta.sequence);
+      succeeded = yield* evaluateCompare(this.#versions, compare, this.#meta.sequence, compared);
       if (!succeeded) break;
     }
     path.push(succeeded);
     for (const operation of succeeded ? request.success : request.failure) {
-      if (operation.kind === "txn") yield* this.#compareAll(operation.request, path);
+      if (compared.bytesLeft < 0) return;
+      if (operation.kind === "txn") yield* this.#compareAll(operation.request, path, compared);
     }
   }
 
@@ -349,7 +374,7 @@ export class Executor {
   *#checkBranch(
     request: TxnRequest,
     path: Iterator<boolean>,
-    kept: { bytesLeft: number },
+    kept: Allowance,
   ): Execution<KvFailure | undefined> {
     const operations = path.next().value === true ? request.success : request.failure;
     for (const operation of operations) {
@@ -362,7 +387,7 @@ export class Executor {
     return undefined;
   }
 
-  #checkKept(operation: TxnOperation, kept: { bytesLeft: number }): KvFailure | undefined {
+  #checkKept(operation: TxnOperation, kept: Allowance): KvFailure | undefined {
     if (operation.kind !== "put" || !operation.request.ignoreValue) return undefined;
     kept.bytesLeft -= this.#versions.valueBytes(operation.request.key);
     if (kept.bytesLeft >= 0) return undefined;

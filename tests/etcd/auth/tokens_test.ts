@@ -4,6 +4,7 @@ import { generateKeyPairSync } from "node:crypto";
 import { test } from "node:test";
 import { setImmediate } from "node:timers";
 import { type Credentials, EtcdClient, type EtcdError } from "../../../src/etcd/mod.ts";
+import { memoryBudget } from "../../../src/base/memory.ts";
 import { JwtTokens } from "../../../src/etcd/auth/jwt.ts";
 import {
   CONCURRENT_HASHES_MAX,
@@ -11,7 +12,7 @@ import {
   PASSWORDS_WAITING_MAX,
   verifyPassword,
 } from "../../../src/etcd/auth/passwords.ts";
-import { SimpleTokens } from "../../../src/etcd/auth/tokens.ts";
+import { SIMPLE_TOKENS_MAX, SimpleTokens } from "../../../src/etcd/auth/tokens.ts";
 import { createTestCa, issue, trusting } from "../../tls/support.ts";
 import { ReferenceClient } from "../reference_client.ts";
 import { permit, withUsers } from "../users.ts";
@@ -33,6 +34,50 @@ test("a simple token expires after five idle minutes", async () => {
   assert.equal(tokens.find(issued[1]!)?.user, "bob");
   now += 2_000;
   assert.deepEqual(usersOf(), [undefined, "bob"]);
+});
+
+test("at the token limit, the user with the most loses the least recently used", async () => {
+  const tokens = new SimpleTokens(300_000, () => 0);
+  const logIn = (user: string) =>
+    tokens.issue(user, 1, (login) => Promise.resolve(tokens.learn(login)));
+  const issued = [await logIn("ann"), await logIn("bob"), await logIn("bob")];
+  tokens.find(issued[1]);
+  for (let count = issued.length; count < memoryBudget(SIMPLE_TOKENS_MAX); count++) {
+    tokens.learn({ user: "bob", revision: 1, tokenHash: `${count}` });
+  }
+  issued.push(await logIn("eve"));
+  assert.deepEqual(issued.map((token) => tokens.find(token)?.user), [
+    "ann",
+    "bob",
+    undefined,
+    "eve",
+  ]);
+});
+
+test("a flood of logins from one address does not displace another address", async () => {
+  const call = { ...CALL };
+  let hashed = 0;
+  const flood = (name: string, count: number) =>
+    Array.from({ length: count }, (_, at) => {
+      const from = {
+        ...CALL,
+        peer: `10.0.0.1:${at}`,
+        get isOver() {
+          return call.isOver;
+        },
+      };
+      return verifyPassword({ name, password: `${at}` }, undefined, from).then(
+        () => hashed++,
+        () => {},
+      );
+    });
+  const before = flood("a", 2 * CONCURRENT_HASHES_MAX);
+  const other = { ...CALL, peer: "10.0.0.2:1" };
+  const login = verifyPassword({ name: "ann", password: "" }, undefined, other);
+  const after = flood("b", PASSWORDS_WAITING_MAX + 1);
+  await login.finally(() => call.isOver = true);
+  assert.ok(hashed < 16, `${hashed} guesses went first`);
+  await Promise.all([...before, ...after]);
 });
 
 test("password hashes are salted and verify only the correct password", async () => {

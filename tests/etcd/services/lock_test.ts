@@ -3,9 +3,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setTimeout } from "node:timers/promises";
-import type { Plain, ReferenceClient } from "../reference_client.ts";
+import { type Plain, ReferenceClient } from "../reference_client.ts";
 import type { ReplicatedNodeCall } from "../../../src/etcd/mod.ts";
-import { SingleNode } from "../support.ts";
+import { SingleNode, withServer } from "../support.ts";
+import { entryTxn } from "../../../src/etcd/api/lock_queue.ts";
 import { pairOf, relative, withReference } from "../oracle.ts";
 import { until } from "../../harness/wait.ts";
 
@@ -250,3 +251,31 @@ test("observers receive each leader and each value it proclaims", () =>
     assert.equal(await next(), "B+4 e/102=y1 c3 m3 v1 L258");
     observer.cancel();
   }));
+
+test("joining a lock queue reads no values", () => {
+  const { success, failure } = entryTxn(Uint8Array.of(1), 1n, new Uint8Array());
+  const reads = [...success, ...failure].filter((operation) => operation.kind === "range");
+  assert.deepEqual(reads.map(({ request }) => request.keysOnly), [true, true, true]);
+});
+
+test("a waiter is charged for its name, its value and its predecessor's key", () =>
+  withServer(async ({ address }) => {
+    const client = new ReferenceClient(address);
+    try {
+      const long = "x".repeat(100_000);
+      await grant(client, 1);
+      await client.call("KV/Put", { key: `m/${long}` });
+      const calls = [
+        ["Lock/Lock", { name: "m", lease: 1 }],
+        ["Lock/Lock", { name: long, lease: 1 }],
+        ["Election/Campaign", { name: "e", lease: 1, value: long }],
+      ] as const;
+      for (const [method, request] of calls) {
+        await assert.rejects(client.call(method, request), /too many requests/);
+      }
+      // Each call releases its charge.
+      for (let at = 0; at < 20; at++) await client.call("Lock/Lock", { name: "n", lease: 1 });
+    } finally {
+      client.close();
+    }
+  }, { limits: { watchesBytesMax: 64 * 1024 } }));

@@ -23,6 +23,7 @@ import {
   SortTarget,
   type TxnOperation,
   withIgnoreValueLimit,
+  withLimit,
 } from "../../../src/kv/mod.ts";
 import { readAll } from "../../../src/kv/mvcc/range_cursor.ts";
 import { STEP_PAUSE_MS } from "../../../src/kv/mvcc/work_meter.ts";
@@ -57,6 +58,11 @@ const differs = (target: number, operand: Compare["operand"]) => (key: Uint8Arra
   operand,
 });
 
+const exceedsEmpty = (key: Uint8Array): Compare => ({
+  ...differs(CompareTarget.value, NO_BYTES)(key),
+  result: CompareResult.greater,
+});
+
 const deletion = { kind: "delete-range", request: deleteRangeRequest(ALL) } as const;
 const comparison = txn([], [{ ...differs(CompareTarget.version, 9)(ALL.key), ...ALL }]);
 const grant = encodeCommand("lease-grant", { id: LEASE, ttl: 60 });
@@ -81,6 +87,9 @@ const CHEAP_APPLIES: Applies = {
   "a deletion over tombstones": [TOMBSTONES, [encode(deletion)]],
   "a deletion over long deleted keys": [[...LONG_KEYS, encode(deletion)], [encode(deletion)]],
   "a range comparison of large leased values": [LARGE_VALUES, [encode(comparison)]],
+  "a list of comparisons with values of another length": [LARGE_VALUES, [
+    encode(txn([], KEYS.map(differs(CompareTarget.value, NO_BYTES)))),
+  ]],
   "a list of lease comparisons": [LARGE_VALUES, [
     encode(txn([], KEYS.map(differs(CompareTarget.lease, 1n)))),
   ]],
@@ -93,11 +102,11 @@ const APPLIES: Applies = {
     encode(comparison),
   ]],
   "a range comparison of values": [LARGE_VALUES, [
-    encode(txn([], [{ ...differs(CompareTarget.value, NO_BYTES)(ALL.key), ...ALL }])),
+    encode(txn([], [{ ...exceedsEmpty(ALL.key), ...ALL }])),
   ]],
   "a revocation of long keys": [LONG_KEYS, [encodeCommand("lease-revoke", { id: LEASE })]],
   "a list of value comparisons": [LARGE_VALUES, [
-    encode(txn([], KEYS.map(differs(CompareTarget.value, NO_BYTES)))),
+    encode(txn([], KEYS.map(exceedsEmpty))),
   ]],
   "a transaction of ignoreValue puts": [LARGE_VALUES, [encode(txn([txn(keeping)]))]],
   "a batch of ignoreValue puts": [LARGE_VALUES, keeping.map(encode)],
@@ -331,3 +340,29 @@ test("reads, comparisons and deletions continue after a page that has only tombs
     assert.ok(compared.kind === "txn" && compared.succeeded);
     assert.ok(deleted.kind === "delete-range" && deleted.deleted === 1);
   }));
+
+test("the limit on compared bytes gives the same result at every step size", async () => {
+  const all = { ...exceedsEmpty(ALL.key), ...ALL };
+  const write = putsOf([bytes("z")]);
+  const limit = 1.5 * STEPS * STEP_BYTES;
+  const commands = [
+    txn(write, [all]),
+    txn(write, [all, all]),
+    txn([txn(write, KEYS.map(exceedsEmpty))], [all]),
+    // Only the first key counts, although its page has more.
+    txn(write, [all, { ...all, result: CompareResult.less }]),
+    txn(write, Array(2000).fill(comparison.request.compare[0])),
+  ].map((command) => withLimit(encode(command), limit));
+  for (const stepBytes of [STEP_BYTES, 64 * STEP_BYTES]) {
+    await withStore(async (store) => {
+      await apply(store, LARGE_VALUES);
+      const before = store.revision;
+      const outcomes = await apply(store, commands);
+      assert.deepEqual(
+        outcomes.map((outcome) => outcome.kind === "failure" ? outcome.reason : outcome.kind),
+        ["txn", "too-much-compared", "too-much-compared", "txn", "too-much-compared"],
+      );
+      assert.equal(store.revision, before + 1);
+    }, { stepBytes });
+  }
+});
