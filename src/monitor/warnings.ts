@@ -24,6 +24,11 @@ export const PROCESS_WARNINGS: Logger = {
 export function warnOfEnvironment(privatePaths: readonly string[], logger: Logger): void {
   const warning = runtimeWarning();
   if (warning !== undefined) logger.warn(warning);
+  warnOfOpenPaths(privatePaths, logger);
+}
+
+/** Warns about private paths that all local users can access. */
+export function warnOfOpenPaths(privatePaths: readonly string[], logger: Logger): void {
   for (const path of new Set(privatePaths)) {
     if (isOpenToOthers(path)) logger.warn(`${path} is accessible to all local users: run chmod o=`);
   }

@@ -4,6 +4,7 @@
  * @module
  */
 
+import type { KvStore } from "../kv/mod.ts";
 import { type Node, wasBootstrappedAlone } from "../node/mod.ts";
 import type { RaftError } from "../raft/mod.ts";
 import type { NodeStorage } from "../storage/mod.ts";
@@ -31,14 +32,15 @@ export function toServerError(
  * Called when a member of another cluster with the same ID connects. Returns a fatal error if this
  * shows that the node lost its data and bootstrapped again. The first member of a cluster that grew
  * lists no peers, so it bootstraps again if its disk is lost and its settings are unchanged. A
- * restored or recovered node is exempt, because members of the old cluster may still be running.
+ * restored or recovered node is exempt, because members of the old cluster may still be running. So is a
+ * store that clients have written to: any holder of a node certificate could otherwise stop it.
  */
 export function repeatedBootstrapError(
-  node: Node,
-  storage: NodeStorage,
+  { node, storage, store }: { node: Node; storage: NodeStorage; store: KvStore },
   foreignNodeId: number,
   { nodeId, clusterId, data }: ServerOptions,
 ): ServerError | undefined {
+  if (store.revision > 1 || store.authState.revision > 1 || store.leases.size > 0) return undefined;
   if (node.members().length !== 1 || !wasBootstrappedAlone(storage.bootstrapRecord())) {
     return undefined;
   }

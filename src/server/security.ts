@@ -351,7 +351,12 @@ export function describeListeners(
 }
 
 /** Describes which certificates are accepted, for the startup log. Undefined without TLS. */
-export function describeTrust(tls: ServerTls, clusterId: string): string | undefined {
+export function describeTrust(
+  tls: ServerTls,
+  clusterId: string,
+  peerListen: readonly string[],
+  clientListen: readonly string[],
+): string | undefined {
   if (tls.peer === undefined && tls.client === undefined) return undefined;
   const { trust = "flaredb", peerCommonNames, peerNames, clientNames } = tls;
   const oneOf = (text: string, names?: readonly string[]) =>
@@ -363,10 +368,15 @@ export function describeTrust(tls: ServerTls, clusterId: string): string | undef
   const issuedName = trust === "flaredb" ? ` for client-NAME.${clusterId}.flaredb` : "";
   const clientRule = (oneOf("for", clientNames) || issuedName) +
     oneOf("with the common name", tls.clientCommonNames);
-  const describe = (port: "peer" | "client", rule: string) =>
-    protectionOf(tls, port).isMutual
-      ? `${port}s need a certificate from the CA${rule}`
-      : `${port}s need no certificate`;
+  const describe = (port: "peer" | "client", rule: string): string => {
+    const endpoints = endpointsOf(port === "peer" ? peerListen : clientListen);
+    const plaintext = endpoints.filter(({ isSecure }) => isSecure === false);
+    if (!protectionOf(tls, port).isMutual || plaintext.length === endpoints.length) {
+      return `${port}s need no certificate`;
+    }
+    const except = oneOf("except on", plaintext.map(({ text }) => text));
+    return `${port}s need a certificate from the CA${rule}${except && `,${except}`}`;
+  };
   return `${trust}: ${describe("peer", peerRule)}; ${describe("client", clientRule)}`;
 }
 

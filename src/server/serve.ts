@@ -108,7 +108,7 @@ export async function serve(serverOptions: ServerOptions): Promise<RunningServer
     let lostData: ServerError | undefined;
     void opened.foreignMember.then(async (nodeId) => {
       if (stopping.signal.aborted) return;
-      lostData = repeatedBootstrapError(opened.node, opened.storage, nodeId, options);
+      lostData = repeatedBootstrapError(opened, nodeId, options);
       // Clients must not mistake the empty store for their data. The owner's `stop()` reports errors.
       if (lostData !== undefined) await stop().catch(() => {});
     });
@@ -175,7 +175,7 @@ function logListeners(options: ResolvedOptions, bound: BoundAddresses): void {
   };
   const exposed = unprotectedListeners({ ...options, ...listen, metricsListen: bound.metrics });
   for (const text of exposed) logger.warn(`${text}: anyone who can reach it can connect`);
-  const trust = describeTrust(tls, options.clusterId);
+  const trust = describeTrust(tls, options.clusterId, bound.peer, [...bound.client, ...bound.http]);
   if (trust !== undefined) logger.info(`TLS trust model ${trust}`);
   if (bound.http.length > 0) {
     logger.info(`serving HTTP clients on ${describeListeners(bound.http, tls, "client")}`);
@@ -364,6 +364,7 @@ async function openApi(
     corruptCheckMs: options.corruptCheckMs,
     watchProgressMs: options.watchProgressMs,
     authToken: options.authToken,
+    clusterIdentity: () => transport.identity,
     authTokenTtlMs: options.authTokenTtlMs,
     tracing,
     // A lease must outlast an election, as in etcd.

@@ -24,6 +24,7 @@ export { protocolOptions, type TlsProtocol } from "./protocol.ts";
 export { certificateExpiryMs, EXPIRY_WARNING_DAYS, ExpiryMonitor } from "./expiry.ts";
 export {
   certificateCommonName,
+  certificateDnsNames,
   certificateHasName,
   certificateIsForHost,
   certificateNames,

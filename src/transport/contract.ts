@@ -42,6 +42,13 @@ export interface TransportHandler {
    * error message. Without this method, all requests fail.
    */
   respond?(fromNodeId: number, request: Uint8Array): Promise<Uint8Array>;
+  /**
+   * Returns whether a node is a member of the cluster. A transport may accept only small messages
+   * from a node that is neither a member nor registered with `addNode`.
+   *
+   * @default every node is a member
+   */
+  isMember?(nodeId: number): boolean;
 }
 
 /** Snapshot data as chunks of any size. The consumer owns each chunk until it recycles it. */

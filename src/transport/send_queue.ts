@@ -5,7 +5,7 @@
  */
 
 import type { RegionMessage } from "../wire/mod.ts";
-import { frameItemSize, MESSAGES_PER_FRAME_MAX } from "../wire/mod.ts";
+import { ENTRIES_PER_MESSAGE_MAX, frameItemSize, MESSAGES_PER_FRAME_MAX } from "../wire/mod.ts";
 
 /** A batch of messages to send as one frame. */
 export interface OutgoingFrame {
@@ -54,10 +54,12 @@ export class SendQueue {
     const start = this.head;
     const limit = Math.min(this.items.length, start + MESSAGES_PER_FRAME_MAX);
     let bytes = 0;
+    let entries = 0;
     let end = start;
     while (end < limit) {
       const size = frameItemSize(this.items[end]!.regionId, this.messageBytes[end]!);
-      if (end > start && bytes + size > frameBytesMax) break;
+      entries += this.items[end]!.message.entries.length;
+      if (end > start && (bytes + size > frameBytesMax || entries > ENTRIES_PER_MESSAGE_MAX)) break;
       bytes += size;
       this.bytes -= this.messageBytes[end]!;
       end++;

@@ -12,7 +12,7 @@
 import * as pb from "../proto/generated/raft.ts";
 import { WireError } from "../proto/mod.ts";
 import type { Message } from "../raft/mod.ts";
-import { decodeMessage, messageToProto } from "./message.ts";
+import { decodeMessage, ENTRIES_PER_MESSAGE_MAX, messageToProto } from "./message.ts";
 import { lengthFieldSize, uintFieldSize } from "./sizes.ts";
 
 /** A message and the region it belongs to. */
@@ -94,7 +94,8 @@ export function encodeFrame<Bytes extends Uint8Array = Uint8Array>(
  * Decodes a frame of messages. The result holds views of `bytes`, which must not be modified.
  *
  * @throws WireError if the frame is malformed, contains a hello, or exceeds {@linkcode
- * MESSAGES_PER_FRAME_MAX} or {@linkcode REJECTED_PER_FRAME_MAX}.
+ * MESSAGES_PER_FRAME_MAX} or {@linkcode REJECTED_PER_FRAME_MAX}, or if its messages together exceed
+ * {@linkcode ENTRIES_PER_MESSAGE_MAX}.
  */
 export function decodeFrame(bytes: Uint8Array, limits: FrameLimits = {}): DecodedFrame {
   const messageBytesMax = limits.messageBytesMax ?? Infinity;
@@ -102,13 +103,19 @@ export function decodeFrame(bytes: Uint8Array, limits: FrameLimits = {}): Decode
   const rejected: WireError[] = [];
   const frame = FRAME.decode(bytes);
   if (frame.hello !== undefined) throw unexpectedHello();
+  let entries = 0;
   for (const item of frame.messages) {
     const copy = item.length >= COPY_BYTES_MIN && item.length < item.buffer.byteLength / VIEW_SHARE;
     try {
       messages.push(decodeRegionMessage(copy ? item.slice() : item, messageBytesMax));
+      entries += messages[messages.length - 1].message.entries.length;
     } catch (error) {
       if (!(error instanceof WireError) || rejected.length >= REJECTED_PER_FRAME_MAX) throw error;
       rejected.push(error);
+    }
+    if (entries > ENTRIES_PER_MESSAGE_MAX) {
+      const text = `Cannot decode a frame of more than ${ENTRIES_PER_MESSAGE_MAX} entries`;
+      throw new WireError("WIRE_LIMIT", text);
     }
   }
   return { messages, rejected };

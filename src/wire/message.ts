@@ -13,7 +13,7 @@ import { bytesFieldSize, lengthFieldSize, outOfRange, uintFieldSize, varintSize 
 import { snapshotFromProto } from "./snapshot.ts";
 
 /**
- * Maximum number of entries in one message. Prevents a small message from decoding into gigabytes
+ * Maximum number of entries in a message or frame. Prevents a small message from decoding into gigabytes
  * of objects. An append of up to 6 MiB never reaches this limit.
  */
 export const ENTRIES_PER_MESSAGE_MAX = 1_048_576;

@@ -289,3 +289,19 @@ test("an empty backup is not saved, and a file that changes after verification i
     await save(3);
     await assert.rejects(Array.fromAsync(backup.state()), /changed while it was read/);
   }));
+
+test("a backup with an invalid description is rejected before anything is written", () =>
+  withSite(async ({ path }) => {
+    const valid = { clusterId: "a", index: 2, regionId: 1, format: "custom", hasSessions: false };
+    const invalid = { clusterId: 1, index: -1, regionId: "one", format: "", hasSessions: "no" };
+    for (const [field, value] of Object.entries(invalid)) {
+      const chunks = backupChunks({ ...valid, [field]: value }, new ListMachine().snapshot());
+      const file = path(field);
+      for await (const { bytes } of chunks) writeFileSync(file, bytes, { flag: "a" });
+      await assert.rejects(
+        restoreBackup({ file, data: path("new"), nodeId: 1, clusterId: "new", voters: [1] }),
+        new RegExp(`its ${field} is invalid`),
+      );
+      assert.throws(() => readdirSync(path("new")), { code: "ENOENT" });
+    }
+  }));

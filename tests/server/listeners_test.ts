@@ -13,7 +13,12 @@ import { EtcdClient, type EtcdClientTls } from "../../src/etcd/mod.ts";
 import { SILENT_LOGGER } from "../../src/raft/mod.ts";
 import { type RunningServer, serve, type ServerOptions } from "../../src/server/mod.ts";
 import { resolveOptions } from "../../src/server/options.ts";
-import { unprotectedListeners } from "../../src/server/security.ts";
+import { describeTrust, unprotectedListeners } from "../../src/server/security.ts";
+import { restoreBackup, saveBackup } from "../../src/backup/mod.ts";
+import { PeerRequest } from "../../src/proto/generated/raft.ts";
+import { encodeHello } from "../../src/wire/mod.ts";
+import { ReferenceClient } from "../etcd/reference_client.ts";
+import { HELLO, RawClient, withTransports } from "../transport/grpc/support.ts";
 import { reservePorts } from "../harness/reserved_ports.ts";
 import { fullTest } from "../harness/tiers.ts";
 import { DEADLINE_MS, until } from "../harness/wait.ts";
@@ -394,3 +399,67 @@ test("resolveOptions() rejects malformed URLs and TLS settings that would have n
     assert.throws(() => resolveOptions({ ...SINGLE, data: "unused", ...options }), message);
   }
 });
+
+test("the trust line accounts for plaintext listeners", () => {
+  const client = { ca: "ca", certificate: "c", privateKey: "k" };
+  const line = (...urls: string[]) => describeTrust({ trust: "etcd", client }, "a", [HTTP], urls)!;
+  assert.match(line(HTTP), /clients need no certificate$/);
+  assert.match(line(HTTP, HTTPS), /clients need a certificate from the CA, except on \S*127/);
+});
+
+test(
+  "a non-member gets no report, and cannot stop a member that has data",
+  withSite(async (site) => {
+    const server = await site.serve({});
+    const client = site.client(server.clientUrls[0]);
+    await client.put("k", "v");
+    const address = new URL(server.peerUrls[0]).host;
+    await withTransports(async (start) => {
+      const { transport } = await start(9, { clusterId: "shop" });
+      transport.addNode(1, address);
+      const report = transport.request(1, PeerRequest.encode({ dashboard: {} }), DEADLINE_MS);
+      await assert.rejects(report, /node 9 is not a member/);
+    });
+    const foreign = new RawClient(address);
+    try {
+      foreign.send(encodeHello({ ...HELLO, clusterId: "shop", identity: "other" }));
+      assert.match((await foreign.ended()).details, /its identity is other$/);
+    } finally {
+      foreign.close();
+    }
+    await client.put("k", "w");
+  }),
+);
+
+fullTest(
+  "a JWT survives a restart, but not a second restore under the same cluster ID",
+  withSite(async (site) => {
+    const authToken = { signMethod: "HS256", privateKey: "k".repeat(32) };
+    const call = async (data: string, method: string, request: object, token?: string) => {
+      const server = await site.serve({ data, clusterId: "restored", authToken });
+      await server.ready;
+      const client = new ReferenceClient(new URL(server.clientUrls[0]).host, token);
+      try {
+        return await client.call(method, request);
+      } finally {
+        client.close();
+        await server.stop();
+      }
+    };
+    const original = site.client((await site.serve({})).clientUrls[0]);
+    const file = join(site.directory, "backup");
+    await original.put("k", "v");
+    await saveBackup(original, file);
+    const [first, second] = ["first", "second"].map((name) => join(site.directory, name));
+    const root = { name: "root", password: "secret" };
+    for (const data of [first, second]) {
+      await restoreBackup({ file, data, nodeId: 1, clusterId: "restored", voters: [1] });
+      await call(data, "Auth/UserAdd", root);
+      await call(data, "Auth/UserGrantRole", { user: "root", role: "root" });
+      await call(data, "Auth/AuthEnable", {});
+    }
+    const { token } = await call(first, "Auth/Authenticate", root);
+    await call(first, "KV/Range", { key: "k" }, token);
+    await assert.rejects(call(second, "KV/Range", { key: "k" }, token), { message: /invalid auth token/ });
+  }),
+);

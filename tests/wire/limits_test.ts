@@ -1,7 +1,15 @@
 import assert from "node:assert/strict";
+import { Buffer } from "node:buffer";
 import { test } from "node:test";
-import { createMessage } from "../../src/raft/mod.ts";
-import { decodeMessage, encodeMessage, ENTRIES_PER_MESSAGE_MAX } from "../../src/wire/mod.ts";
+import { createEntry, createMessage } from "../../src/raft/mod.ts";
+import {
+  decodeFrame,
+  decodeMessage,
+  encodeFrame,
+  encodeMessage,
+  ENTRIES_PER_MESSAGE_MAX,
+} from "../../src/wire/mod.ts";
+import { fullTest } from "../harness/tiers.ts";
 
 const HEARTBEAT = encodeMessage(createMessage({ type: "heartbeat", to: 2, from: 1, term: 1 }));
 
@@ -17,4 +25,12 @@ test("a message may have 1,048,576 entries, and no more", () => {
   assert.equal(decodeMessage(withEntries(ENTRIES_PER_MESSAGE_MAX)).entries.length, 1_048_576);
   const rejected = { code: "WIRE_LIMIT" };
   assert.throws(() => decodeMessage(withEntries(ENTRIES_PER_MESSAGE_MAX + 1)), rejected);
+});
+
+fullTest("the messages of a frame share the limit on entries", () => {
+  const entries = Array(ENTRIES_PER_MESSAGE_MAX / 16).fill(createEntry({}));
+  const message = createMessage({ type: "propose", to: 2, from: 1, entries });
+  const frame = encodeFrame([{ regionId: 1, message }]);
+  // Concatenated frames are one frame.
+  assert.throws(() => decodeFrame(Buffer.concat(Array(17).fill(frame))), { code: "WIRE_LIMIT" });
 });

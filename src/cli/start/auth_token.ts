@@ -47,6 +47,11 @@ export function parseAuthToken(text: string): "simple" | JwtOptions {
   };
 }
 
+/** Returns the private key files that an `--auth-token` value names. */
+export function privateKeyFiles(text: string): string[] {
+  return text.split(",").flatMap((part) => /^priv-key=(.+)/.exec(part)?.[1] ?? []);
+}
+
 function contentsOf(path: string | undefined): Uint8Array | undefined {
   return path === undefined ? undefined : attempt(`cannot read ${path}`, () => readFileSync(path));
 }

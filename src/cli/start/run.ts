@@ -8,6 +8,7 @@ import { openSync, writeSync } from "node:fs";
 import process from "node:process";
 import { runtimeName } from "../../base/runtime.ts";
 import { VERSION } from "../../base/version.ts";
+import { warnOfOpenPaths } from "../../monitor/warnings.ts";
 import { type Logger, RaftError } from "../../raft/mod.ts";
 import { type EtcdOptions, type RunningEtcd, ServerError, startEtcd } from "../../server/mod.ts";
 import {
@@ -19,6 +20,7 @@ import {
   makeDataDirectory,
 } from "../common/errors.ts";
 import { jsonFormat, lineLogger, textFormat } from "../common/log.ts";
+import { privateKeyFiles } from "./auth_token.ts";
 import type { Terminal } from "../common/terminal.ts";
 import { etcdOptions } from "./etcd_options.ts";
 import { explainServerError } from "./server_errors.ts";
@@ -38,6 +40,7 @@ export async function runStart(
   try {
     logger.info(`flaredb ${VERSION} on ${runtimeName()}, process ${process.pid}`);
     for (const warning of warnings) logger.warn(warning);
+    warnOfOpenPaths(privateKeyFiles(settings["auth-token"]), logger);
     makeDataDirectory(options.data);
     const { signal } = terminal;
     return await run({ ...options, logger, signal }, settings["stop-with-stdin"] ?? false);

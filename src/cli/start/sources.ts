@@ -16,6 +16,9 @@ import {
 } from "./settings.ts";
 import { BOOLEAN, DURATION } from "./value_types.ts";
 
+/** Keys that etcd accepts for the client port, although they restrict nothing there. */
+const UNUSED_TLS_KEY = /\.(client-(cert|key)-file|skip-client-san-verification)$/i;
+
 /** One spelling of a supported or unsupported setting. */
 export interface Flag {
   /** Canonical name. */
@@ -139,6 +142,10 @@ async function readFile(path: string, warnings: string[]): Promise<Value[]> {
     const items = [value ?? []].flat();
     if (items.join() === "") continue;
     if (flag === undefined) {
+      // Ignoring a misspelled restriction would leave a port open.
+      if (/transport-security/i.test(key) && !UNUSED_TLS_KEY.test(key)) {
+        throw new UsageError(`${source} is an unknown key: correct or remove it`);
+      }
       warnings.push(`ignoring ${source}: unknown key`);
       continue;
     }

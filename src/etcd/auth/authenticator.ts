@@ -15,7 +15,7 @@ import {
 import { ANONYMOUS, type Caller, KvAccessError, type Privilege } from "../../kv/mod.ts";
 import { certificateCommonName } from "../../tls/mod.ts";
 import { AUTH_STATUS } from "../api/auth_statuses.ts";
-import { JwtTokens } from "./jwt.ts";
+import { clusterClaim, JwtTokens } from "./jwt.ts";
 import type { CheckedServerOptions } from "../member/options.ts";
 import { accessLevelOf } from "./method_policy.ts";
 import { certificateCaller, SimpleTokens, type Tokens } from "./tokens.ts";
@@ -39,7 +39,10 @@ export class Authenticator {
       const tokens = new SimpleTokens(options.authTokenTtlMs);
       options.store.onLogin = (login) => tokens.learn(login);
       this.tokens = tokens;
-    } else this.tokens = new JwtTokens(options.authToken, options.clusterId);
+    } else {
+      const { authToken, clusterId, clusterIdentity } = options;
+      this.tokens = new JwtTokens(authToken, () => clusterClaim(clusterId, clusterIdentity()));
+    }
   }
 
   /**

@@ -9,7 +9,13 @@
  */
 
 import { Buffer } from "node:buffer";
-import { createPrivateKey, createPublicKey, createSecretKey, type KeyObject } from "node:crypto";
+import {
+  createHash,
+  createPrivateKey,
+  createPublicKey,
+  createSecretKey,
+  type KeyObject,
+} from "node:crypto";
 import { LRUCache } from "lru-cache";
 import type { Caller } from "../../kv/mod.ts";
 import { ConfigError } from "../../raft/mod.ts";
@@ -70,11 +76,17 @@ interface Keys {
   readonly verifying: KeyObject;
 }
 
+/** Returns the `cluster` claim. The identity is hashed, because it is part of the peer handshake. */
+export function clusterClaim(clusterId: string, identity: string): string {
+  if (identity === "") return clusterId;
+  return `${clusterId}/${createHash("sha256").update(identity).digest("hex").slice(0, 16)}`;
+}
+
 /** Issues and verifies JWTs. */
 export class JwtTokens implements Tokens {
   readonly mayBeStale = false;
   readonly #algorithm: string;
-  readonly #clusterId: string;
+  readonly #cluster: () => string;
   readonly #keys: Keys;
   readonly #ttlMs: number;
   readonly #now: () => number;
@@ -83,12 +95,13 @@ export class JwtTokens implements Tokens {
   });
 
   /**
+   * @param cluster returns the `cluster` claim.
    * @param now returns the time, like `Date.now`.
    * @throws ConfigError if the algorithm is unknown or a key does not suit it.
    */
-  constructor(options: JwtOptions, clusterId: string, now: () => number = () => Date.now()) {
+  constructor(options: JwtOptions, cluster: () => string, now: () => number = () => Date.now()) {
     this.#algorithm = options.signMethod;
-    this.#clusterId = clusterId;
+    this.#cluster = cluster;
     this.#keys = parseKeys(options);
     this.#ttlMs = options.ttlMs ?? TTL_MS_DEFAULT;
     this.#now = now;
@@ -102,7 +115,7 @@ export class JwtTokens implements Tokens {
     }
     const { SignJWT } = await import("jose/jwt/sign");
     const exp = Math.floor((this.#now() + this.#ttlMs) / 1000);
-    const token = await new SignJWT({ username: user, revision, exp, cluster: this.#clusterId })
+    const token = await new SignJWT({ username: user, revision, exp, cluster: this.#cluster() })
       .setProtectedHeader({ alg: this.#algorithm, typ: "JWT" })
       .sign(this.#keys.signing);
     if (token.length > TOKEN_LENGTH_MAX) {
@@ -122,7 +135,7 @@ export class JwtTokens implements Tokens {
   async verify(token: string): Promise<Caller | undefined> {
     if (token.length > TOKEN_LENGTH_MAX || !isCanonical(token)) return undefined;
     const { username, revision, exp, cluster } = await this.#verifiedClaims(token) ?? {};
-    if (cluster !== undefined && cluster !== this.#clusterId) return undefined;
+    if (cluster !== undefined && cluster !== this.#cluster()) return undefined;
     if (typeof username !== "string" || username === "") return undefined;
     if (!Number.isSafeInteger(revision) || typeof exp !== "number") return undefined;
     const caller = { user: username, revision: revision as number };

@@ -355,6 +355,13 @@ export interface EtcdServerOptions {
    */
   readonly authTokenTtlMs?: number;
   /**
+   * Returns a value that all members share and that changes with each bootstrap or restore. A JWT
+   * is valid only while it and `clusterId` are unchanged.
+   *
+   * @default only `clusterId` counts
+   */
+  readonly clusterIdentity?: () => string;
+  /**
    * Time in milliseconds that calls in flight may continue after `close()`.
    *
    * @default 500
@@ -471,6 +478,7 @@ export function checkServerOptions(options: EtcdServerOptions): CheckedServerOpt
     corruptCheckMs: options.corruptCheckMs ?? 0,
     watchProgressMs: options.watchProgressMs ?? 600_000,
     leaseTtlMin: options.leaseTtlMin ?? 2,
+    clusterIdentity: options.clusterIdentity ?? (() => ""),
     authToken: options.authToken ?? "simple",
     authTokenTtlMs: options.authTokenTtlMs ?? 300_000,
     closeGraceMs: options.closeGraceMs ?? TIMEOUT_DEFAULTS.closeGraceMs,

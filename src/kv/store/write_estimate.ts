@@ -10,8 +10,7 @@ import {
   type CommandWithCaller,
   decodeCommand,
 } from "../model/command_codec.ts";
-import type { Compare, KvCommand, TxnOperation } from "../model/types.ts";
-import { needsValue } from "../mvcc/comparison.ts";
+import { type Compare, CompareTarget, type KvCommand, type TxnOperation } from "../model/types.ts";
 import type { VersionTable } from "../mvcc/version_table.ts";
 import { ROW_BYTES } from "../mvcc/work_meter.ts";
 
@@ -73,7 +72,7 @@ export class BatchEstimate {
   #addCompare(compare: Compare): void {
     this.#bytesLeft -= ROW_BYTES;
     if (compare.rangeEnd.length > 0) this.#addScan();
-    else if (needsValue(compare)) this.#addValue(compare.key);
+    else if (compare.target === CompareTarget.value) this.#addValue(compare.key);
   }
 
   /** Adds the cost of reading a value, which an earlier command of the batch may have replaced. */

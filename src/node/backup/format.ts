@@ -148,6 +148,18 @@ async function readBackup(
   const start = head.length + descriptionBytes;
   if (start + stateBytes + LENGTH_BYTES + SHA256_BYTES > size) throw corruptionError(path);
   const { clusterId, index, regionId, format, hasSessions } = description;
+  const validity = {
+    clusterId: typeof clusterId === "string" && clusterId !== "",
+    index: Number.isSafeInteger(index) && index >= 0,
+    regionId: Number.isSafeInteger(regionId) && regionId >= 1,
+    format: typeof format === "string" && format !== "",
+    hasSessions: typeof hasSessions === "boolean",
+  };
+  for (const [field, isValid] of Object.entries(validity)) {
+    if (isValid) continue;
+    const found = JSON.stringify(description[field])?.slice(0, 64);
+    throw new BackupError("BACKUP", `Cannot read ${path}: its ${field} is invalid: found ${found}`);
+  }
   if (index === 0) {
     throw new BackupError(
       "BACKUP",

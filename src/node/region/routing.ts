@@ -21,6 +21,7 @@ import type { Region } from "./region.ts";
 import type { SnapshotReceiver } from "../snapshots/receiver.ts";
 import { NODE_REGION_ID, QUIESCENCE_FEATURE } from "../scheduling/liveness.ts";
 import type { Scheduler } from "../scheduling/scheduler.ts";
+import type { NodeMembers } from "./node_members.ts";
 import type { NodeContext } from "./node_context.ts";
 
 /**
@@ -34,6 +35,7 @@ const FORWARDED_TYPES: ReadonlySet<MessageType> = new Set<MessageType>([
 /** Dependencies of a `Router`. */
 export interface RouterDeps extends NodeContext {
   readonly regions: ReadonlyMap<number, Region>;
+  readonly members: NodeMembers;
   readonly unknownPeers: UnknownPeers;
   /** Raft messages are dropped until bootstrap completes. */
   readonly bootstrap: { readonly isComplete: boolean };
@@ -119,6 +121,11 @@ export class Router implements TransportHandler {
   /** Handles an RPC from another node. */
   respond(fromNodeId: number, request: Uint8Array): Promise<Uint8Array> {
     return this.#deps.respond(fromNodeId, request);
+  }
+
+  /** Whether a node hosts a known peer, or was added by the application. */
+  isMember(nodeId: number): boolean {
+    return this.#deps.directory.hosts(nodeId) || this.#deps.members.hasNode(nodeId);
   }
 
   /** Requeues a forwarded proposal that the transport never sent. */

@@ -116,12 +116,21 @@ export class ReportingTransport extends GrpcTransport {
   };
   readonly #latest = new Map<number, { report?: MemberReport; at: number; requestedAt: number }>();
 
+  /** The cluster identity; empty until this node has bootstrapped or joined. */
+  identity = "";
+
+  override identify(identity: string): void {
+    this.identity = identity;
+    super.identify(identity);
+  }
+
   override start(handler: TransportHandler): Promise<void> {
     const respond = handler.respond?.bind(handler);
     handler.respond = async (fromNodeId, request) => {
       // An empty request is a ping; see `PeerProbe`.
       if (request.length === 0) return request;
       if (PeerRequest.decode(request).request === "dashboard") {
+        if (!handler.isMember?.(fromNodeId)) throw new Error(`node ${fromNodeId} is not a member`);
         return DashboardReport.encode(this.report());
       }
       return await respond!(fromNodeId, request);

@@ -89,8 +89,9 @@ function identityRejection(hello: Hello, identity: string): StreamRejection | un
     : hello.identity === ""
     ? `node ${hello.fromNode} has not bootstrapped or joined a cluster yet`
     : `node ${hello.fromNode} belongs to another cluster named ${quoted(hello.clusterId)}: ` +
-      `its identity is ${hello.identity}, expected ${identity}`;
-  return { counter: "rejectedCluster", reason };
+      `its identity is ${hello.identity}`;
+  const expected = identity !== "" && hello.identity !== "" ? `, expected ${identity}` : "";
+  return { counter: "rejectedCluster", reason: reason + expected, publicReason: reason };
 }
 
 /** Prevents impersonation: a peer's certificate must have the name of the node it claims to be. */

@@ -1,5 +1,6 @@
 /**
- * Limits on inbound calls that depend on whether the peer has completed the handshake.
+ * Limits on inbound calls that depend on whether the peer is a member that has completed the
+ * handshake. All other calls share one small budget for the data that grpc-js buffers for them.
  *
  * A grpc-js server has one message size limit, does not report when it is exceeded, and has no
  * option for the flow-control window. This interceptor therefore reads one private field of
@@ -12,15 +13,29 @@ import { ServerInterceptingCall, type ServerInterceptor, status } from "@grpc/gr
 import { Buffer } from "node:buffer";
 import type { Http2Session, ServerHttp2Stream } from "node:http2";
 import { clearTimeout, setTimeout } from "node:timers";
+import { Budget, Share } from "../../grpc/server/budget.ts";
 import type { StatusError } from "../../grpc/status.ts";
 import { ASK_BYTES_MAX } from "../../wire/mod.ts";
-import { type CheckedOptions, receiveBytesMax } from "./options.ts";
+import type { Context } from "./context.ts";
+import { receiveBytesMax } from "./options.ts";
 
 /** Maximum size of a call's first message: a request, and a hello with all its features. */
 export const FIRST_MESSAGE_BYTES_MAX: number = ASK_BYTES_MAX + 16 * 1024;
 
 /** Maximum bytes of a call before its handshake completes, including messages behind the hello. */
 export const HANDSHAKE_BYTES_MAX: number = 2 * FIRST_MESSAGE_BYTES_MAX;
+
+/** Memory for the buffered data of all calls before their handshake, and of non-members. */
+export const HANDSHAKES_BYTES_MAX: number = 16 * 1024 * 1024;
+
+/** Maximum size of the header names and values of a call. */
+export const PEER_HEADER_BYTES_MAX = 4096;
+
+/** Memory of a buffered chunk besides its bytes. */
+export const CHUNK_OVERHEAD_BYTES = 512;
+
+/** Size up to which a whole first message is admitted even if the budget is exhausted. */
+const SHORT_HELLO_BYTES = 4096;
 
 /** The default and the maximum flow-control window of HTTP/2 (RFC 9113, section 6.9). */
 const WINDOW_BYTES_DEFAULT = 65_535;
@@ -30,18 +45,41 @@ const WINDOW_BYTES_MAX = 2 ** 31 - 1;
 export type LimitListener = (peer: string, status: StatusError) => void;
 
 /** Returns the interceptor. It must be the server's first. */
-export function callLimits(options: CheckedOptions, onRejected: LimitListener): ServerInterceptor {
+export function callLimits(context: Context, onRejected: LimitListener): ServerInterceptor {
+  const { options, slots } = context;
+  const budget = new HandshakeBudget();
   const widened = new WeakSet<Http2Session>();
   return (method, call) => {
     const { stream } = call as unknown as { stream: ServerHttp2Stream };
-    const meter = new MessageMeter(receiveBytesMax(options));
-    const inspect = (chunk: Buffer): void => {
-      const violation = meter.check(chunk);
-      if (violation === undefined) return;
+    const peer = call.getPeer();
+    const isMember = (): boolean => {
+      const nodeId = slots.nodeOf(peer);
+      return nodeId !== undefined && context.isMember(nodeId);
+    };
+    const meter = new MessageMeter(receiveBytesMax(options), isMember);
+    const charge = budget.open(peer);
+    const reject = (violation: StatusError): void => {
       stream.off("data", inspect);
-      onRejected(call.getPeer(), violation);
+      charge.release();
+      onRejected(peer, violation);
       call.sendStatus(violation);
     };
+    const inspect = (chunk: Buffer): void => {
+      const { messages } = meter;
+      const violation = meter.check(chunk);
+      if (violation !== undefined) return reject(violation);
+      if (meter.isAccepted) {
+        // An accepted stream consumes each message as soon as it is complete.
+        if (meter.messages > messages) charge.release();
+        if (meter.isAtBoundary || isMember()) return;
+      }
+      // A flood must not keep a member from connecting.
+      const isShortHello = meter.isAtBoundary && meter.messages === 1 &&
+        meter.receivedBytes <= SHORT_HELLO_BYTES;
+      if (isShortHello || charge.add(chunk)) return;
+      reject({ code: status.RESOURCE_EXHAUSTED, details: "too many unfinished handshakes" });
+    };
+    stream.once("close", charge.release);
     // Runs before grpc-js buffers the chunk. It discards the data of a call that has ended.
     stream.prependListener("data", inspect);
 
@@ -54,6 +92,13 @@ export function callLimits(options: CheckedOptions, onRejected: LimitListener): 
     return new ServerInterceptingCall(call, {
       start: (next) =>
         next({
+          onReceiveMetadata(metadata, next) {
+            const bytes = Object.entries(metadata.toJSON()).flat(2)
+              .reduce((sum, { length }) => sum + length, 0);
+            if (bytes <= PEER_HEADER_BYTES_MAX) return next(metadata);
+            const details = `the headers are too large: ${bytes} of ${PEER_HEADER_BYTES_MAX} bytes`;
+            reject({ code: status.RESOURCE_EXHAUSTED, details });
+          },
           onReceiveHalfClose(next) {
             clearTimeout(timer);
             next();
@@ -61,11 +106,13 @@ export function callLimits(options: CheckedOptions, onRejected: LimitListener): 
           onCancel() {
             clearTimeout(timer);
             stream.off("data", inspect);
+            charge.release();
           },
         }),
       // Headers precede the first response of a stream, which is the welcome.
       sendMetadata(metadata, next) {
         meter.isAccepted = method.requestStream;
+        charge.release();
         const { session } = stream;
         if (meter.isAccepted && session !== undefined && !widened.has(session)) {
           widened.add(session);
@@ -78,6 +125,48 @@ export function callLimits(options: CheckedOptions, onRejected: LimitListener): 
         next({ ...result, details: Buffer.from(result.details).toString() }),
     });
   };
+}
+
+/** The part of a {@linkcode HandshakeBudget} that one call uses. */
+interface Charge {
+  /** Charges a buffered chunk, or returns false if it does not fit. */
+  add(chunk: Uint8Array): boolean;
+  /** Releases all chunks. */
+  release(): void;
+}
+
+/** Shares {@linkcode HANDSHAKES_BYTES_MAX} fairly between source addresses. */
+export class HandshakeBudget {
+  readonly #budget = new Budget(HANDSHAKES_BYTES_MAX);
+  /** Shares of the addresses that have a charge. */
+  readonly #shares = new Map<string, Share>();
+
+  /** Starts accounting for a call from `peer` (`address:port`). */
+  open(peer: string): Charge {
+    const address = peer.replace(/:\d+$/, "");
+    let charged = 0;
+    let lastBuffer: ArrayBufferLike | undefined;
+    return {
+      add: ({ buffer }) => {
+        // A chunk is a view, which retains the whole buffer of its socket read.
+        const bytes = CHUNK_OVERHEAD_BYTES + (buffer === lastBuffer ? 0 : buffer.byteLength);
+        const share = this.#shares.get(address) ?? new Share();
+        if (!this.#budget.hasCapacity(share, bytes)) return false;
+        this.#shares.set(address, share);
+        this.#budget.take(share, bytes);
+        charged += bytes;
+        lastBuffer = buffer;
+        return true;
+      },
+      release: () => {
+        if (charged === 0) return;
+        const share = this.#shares.get(address)!;
+        this.#budget.release(share, charged);
+        if (share.used === 0) this.#shares.delete(address);
+        [charged, lastBuffer] = [0, undefined];
+      },
+    };
+  }
 }
 
 /** Widens the stream and connection windows. The default allows only 64 KiB per round trip. */
@@ -93,16 +182,36 @@ export class MessageMeter {
   /** Whether the handshake is complete. */
   isAccepted = false;
   readonly #messageBytesMax: number;
+  readonly #isMember: () => boolean;
   /** The compression flag and the 32-bit length. */
   readonly #prefix = Buffer.alloc(5);
-  #nextMessageBytesMax = FIRST_MESSAGE_BYTES_MAX;
+  #prefixes = 0;
   /** Stream offset of the first message whose prefix is incomplete. */
   #prefixOffset = 0;
   #receivedBytes = 0;
 
-  /** @param messageBytesMax Maximum size of each message after the first. */
-  constructor(messageBytesMax: number) {
+  /**
+   * @param messageBytesMax Maximum size of each message after the first.
+   * @param isMember Whether the sender is a member now. If not, the first message's limit remains.
+   */
+  constructor(messageBytesMax: number, isMember: () => boolean = () => true) {
     this.#messageBytesMax = messageBytesMax;
+    this.#isMember = isMember;
+  }
+
+  /** Total size of the chunks so far. */
+  get receivedBytes(): number {
+    return this.#receivedBytes;
+  }
+
+  /** Number of complete messages. */
+  get messages(): number {
+    return this.#prefixes - (this.#prefixOffset > this.#receivedBytes ? 1 : 0);
+  }
+
+  /** Whether no message is incomplete. */
+  get isAtBoundary(): boolean {
+    return this.#prefixOffset === this.#receivedBytes;
   }
 
   /** Accounts for the next chunk. Returns the status to end the call with if it breaks a limit. */
@@ -123,13 +232,18 @@ export class MessageMeter {
         return { code: status.UNIMPLEMENTED, details: "compressed messages are not supported" };
       }
       const length = prefix.readUInt32BE(1);
-      const max = this.#nextMessageBytesMax;
+      const max = this.#prefixes === 0 ? FIRST_MESSAGE_BYTES_MAX : this.#messageBytesMax;
       if (length > max) {
         const details = `a message is larger than max: ${length} of ${max} bytes`;
         return { code: status.RESOURCE_EXHAUSTED, details };
       }
+      if (length > FIRST_MESSAGE_BYTES_MAX && !this.#isMember()) {
+        const details = `the sender is not a known member, so its message is too large: ` +
+          `${length} of ${FIRST_MESSAGE_BYTES_MAX} bytes`;
+        return { code: status.RESOURCE_EXHAUSTED, details };
+      }
       this.#prefixOffset += prefix.length + length;
-      this.#nextMessageBytesMax = this.#messageBytesMax;
+      this.#prefixes++;
     }
     return undefined;
   }

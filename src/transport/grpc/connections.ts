@@ -85,6 +85,11 @@ export class ConnectionSlots {
     slot.nodeId = nodeId;
   }
 
+  /** Returns the node that completed a handshake on the connection from `peer`, if any. */
+  nodeOf(peer: string): number | undefined {
+    return this.#slots.get(peer)?.nodeId;
+  }
+
   /** Closes all connections. */
   close(): void {
     for (const { socket } of [...this.#slots.values()]) socket.destroy();

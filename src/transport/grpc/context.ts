@@ -54,10 +54,12 @@ export class Context {
   private readonly waiting = new Set<Flushable>();
   private reports: ((handler: TransportHandler) => void)[] = [];
   private scheduled = false;
+  private readonly isKnown: (nodeId: number) => boolean;
 
   /** @param isKnown Returns whether a node was registered with `addNode`. */
   constructor(options: CheckedOptions, isKnown: (nodeId: number) => boolean) {
     this.options = options;
+    this.isKnown = isKnown;
     this.slots = new ConnectionSlots({
       connectionsMax: options.connectionsMax,
       // Longer than the stream handshake timeout, so that the peer receives an error status first.
@@ -70,6 +72,11 @@ export class Context {
   /** Optional protocol features that this node supports. */
   get features(): readonly string[] {
     return this.handler?.features ?? [];
+  }
+
+  /** Whether a node is registered, or a member according to the handler. */
+  isMember(nodeId: number): boolean {
+    return this.isKnown(nodeId) || (this.handler?.isMember?.(nodeId) ?? true);
   }
 
   /** Builds the handshake request for an outbound call. */

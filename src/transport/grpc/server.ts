@@ -58,7 +58,7 @@ export class PeerServer {
         receiveBytesMax(options),
         FIRST_MESSAGE_BYTES_MAX,
       ),
-      interceptors: [callLimits(options, onRejected)],
+      interceptors: [callLimits(context, onRejected)],
     });
     this.#server.addService(RAFT_SERVICE, handlers);
     // The listener terminates TLS and reloads certificates.

@@ -11,6 +11,7 @@ import { ConfigError } from "../../raft/mod.ts";
 import {
   type AllowedNames,
   allowListRejection,
+  certificateDnsNames,
   CertificateError,
   certificateHasName,
   certificateIsForHost,
@@ -94,6 +95,9 @@ export interface TlsOptions {
   readonly allowPlaintext?: boolean;
 }
 
+/** Matches the default name of any node. The handshake checks the node and the cluster. */
+const NODE_NAME = /^node-\d+\..+\.flaredb$/;
+
 /** Applies validated `TlsOptions` to connections. */
 export class PeerTrust {
   /** Settings of the TLS listeners. */
@@ -160,15 +164,20 @@ export class PeerTrust {
 
   /** Whether inbound TLS connections must pass `inboundRejection` before they are served. */
   get checksConnections(): boolean {
+    if (this.#peerName !== undefined) return this.#options.peerName === undefined;
     return this.#options.trust === "etcd" && this.listener.clientCertificates === "required";
   }
 
-  /** Returns the reason to close an inbound TLS connection under etcd's rules, if any. */
+  /** Returns the reason to close an inbound TLS connection before its handshake, if any. */
   async inboundRejection(socket: Socket): Promise<string | undefined> {
     const { allowed = {}, skipAddressCheck } = this.#options;
     const { remoteAddress } = socket;
     const certificate = (socket as TLSSocket).getPeerCertificate()?.raw;
     if (certificate === undefined || remoteAddress === undefined) return "certificate is missing";
+    if (this.#peerName !== undefined) {
+      if (certificateDnsNames(certificate).some((name) => NODE_NAME.test(name))) return undefined;
+      return `certificate must carry the name of a node: it has ${certificateNames(certificate)}`;
+    }
     const rejection = allowListRejection(certificate, allowed);
     if (rejection !== undefined || skipAddressCheck || remoteAddress === UNIX_ADDRESS) {
       return rejection;

@@ -152,7 +152,7 @@ client-transport-security:
   client-cert-auth: true
   trusted-ca-file: /a
   allowed-hostname: [x, y]
-  typo: 1
+typo: 1
 peer-transport-security:
   auto-tls: true
 `,
@@ -166,7 +166,7 @@ peer-transport-security:
   assert.deepEqual([tls?.clientNames, tls?.client?.ca], [["x", "y"], resolve("/a")]);
   assert.equal(warnings.length, 2);
   assert.match(warnings[0], /^ignoring ETCD_NAME, ETCD_MAX_TXN_OPS, --name: /);
-  assert.match(warnings[1], /^ignoring client-transport-security\.typo in .*: unknown key/);
+  assert.match(warnings[1], /^ignoring typo in .*: unknown key/);
 });
 
 test("the file's restrictions apply through merge keys and in any letter case", async () => {
@@ -270,3 +270,10 @@ test("a server started with etcd's syntax reports readiness and lists its name",
     node.kill("SIGTERM");
     assert.equal(await node.exitCode(), 0, node.transcript());
   }));
+
+test("an unknown key in a transport security section is an error", async () => {
+  for (const section of ["client", "peer"]) {
+    const reading = readFile(`${section}-transport-security:\n  alowed-cn: a\n`);
+    await assert.rejects(reading, /alowed-cn in .* is an unknown key/);
+  }
+});

@@ -57,9 +57,13 @@ function referenceToken(alg: string, claims: unknown, key = KEYS[alg].privateKey
 for (const [signMethod, { privateKey, publicKey }] of Object.entries(KEYS)) {
   test(`${signMethod} tokens interoperate, resist tampering and expire`, async () => {
     let now = 1_000_000;
-    const issuer = new JwtTokens({ signMethod, privateKey, ttlMs: 60_000 }, "test", () => now);
+    const issuer = new JwtTokens(
+      { signMethod, privateKey, ttlMs: 60_000 },
+      () => "test",
+      () => now,
+    );
     const verifier = publicKey
-      ? new JwtTokens({ signMethod, publicKey }, "test", () => now)
+      ? new JwtTokens({ signMethod, publicKey }, () => "test", () => now)
       : issuer;
     const token = await issuer.issue("ann", 7);
     const reference = referenceToken(signMethod, { ...CLAIMS, exp: 1060, cluster: "test" });
@@ -88,7 +92,7 @@ for (const [signMethod, { privateKey, publicKey }] of Object.entries(KEYS)) {
 }
 
 test("only the configured algorithm is accepted", async () => {
-  const tokens = new JwtTokens({ signMethod: "PS256", publicKey: RSA.publicKey }, "test");
+  const tokens = new JwtTokens({ signMethod: "PS256", publicKey: RSA.publicKey }, () => "test");
   const others = [
     `${part({ alg: "none" })}.${part(CLAIMS)}.`,
     referenceToken("RS256", CLAIMS),
@@ -99,7 +103,7 @@ test("only the configured algorithm is accepted", async () => {
 });
 
 test("a token with invalid claims or excessive length is rejected", async () => {
-  const tokens = new JwtTokens(HS256, "test");
+  const tokens = new JwtTokens(HS256, () => "test");
   const long = "u".repeat(TOKEN_LENGTH_MAX);
   const changes = [{ username: "" }, { username: long }, { revision: "7" }, { exp: undefined }];
   for (const change of changes) {
@@ -109,7 +113,7 @@ test("a token with invalid claims or excessive length is rejected", async () => 
 });
 
 test("a token has exactly one accepted encoding", async () => {
-  const tokens = new JwtTokens(HS256, "test");
+  const tokens = new JwtTokens(HS256, () => "test");
   const token = await tokens.issue("ann", 7);
   for (let code = 0; code < 128; code++) {
     for (const prefix of [token, token.slice(0, -1)]) {
@@ -120,7 +124,7 @@ test("a token has exactly one accepted encoding", async () => {
 });
 
 fullTest("a token that was evicted from the cache is verified again", async () => {
-  const tokens = new JwtTokens(HS256, "test");
+  const tokens = new JwtTokens(HS256, () => "test");
   const tokenAt = (revision: number) => referenceToken("HS256", { ...CLAIMS, revision });
   await tokens.verify(tokenAt(0));
   await Promise.all(Array.from({ length: KNOWN_TOKENS_MAX }, async (_, at) => {
@@ -145,12 +149,12 @@ test("missing, weak and mismatched keys are rejected", () => {
     ["ES256", { ...KEYS.ES256, publicKey: ec("P-256").publicKey }, /does not match/],
   ] as const;
   for (const [signMethod, keys, message] of cases) {
-    assert.throws(() => new JwtTokens({ signMethod, ...keys }, "test"), message);
+    assert.throws(() => new JwtTokens({ signMethod, ...keys }, () => "test"), message);
   }
 });
 
 test("a token is rejected by another cluster with the same key", async () => {
-  const token = await new JwtTokens(HS256, "test").issue("ann", 7);
-  assert.deepEqual(await new JwtTokens(HS256, "test").verify(token), ANN);
-  assert.equal(await new JwtTokens(HS256, "restored").verify(token), undefined);
+  const token = await new JwtTokens(HS256, () => "test").issue("ann", 7);
+  assert.deepEqual(await new JwtTokens(HS256, () => "test").verify(token), ANN);
+  assert.equal(await new JwtTokens(HS256, () => "restored").verify(token), undefined);
 });

@@ -161,7 +161,7 @@ test("a JWT stays valid until its own user changes", () => {
   const authToken = { signMethod: "EdDSA", privateKey };
   return withUsers({}, async ({ address, change, store, node }) => {
     const makeToken = (ahead: number) =>
-      new JwtTokens(authToken, "test").issue("root", store.authState.revision + ahead);
+      new JwtTokens(authToken, () => "test").issue("root", store.authState.revision + ahead);
     const root = new ReferenceClient(address, await makeToken(0));
     // A token with a newer auth revision makes the member catch up first.
     const ahead = new ReferenceClient(address, await makeToken(1));

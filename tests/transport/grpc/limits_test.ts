@@ -7,9 +7,13 @@ import { test } from "node:test";
 import { setTimeout } from "node:timers";
 import { ConnectionSlots } from "../../../src/transport/grpc/connections.ts";
 import {
+  CHUNK_OVERHEAD_BYTES,
   FIRST_MESSAGE_BYTES_MAX,
   HANDSHAKE_BYTES_MAX,
+  HandshakeBudget,
+  HANDSHAKES_BYTES_MAX,
   MessageMeter,
+  PEER_HEADER_BYTES_MAX,
 } from "../../../src/transport/grpc/call_limits.ts";
 import { frameOf } from "../../../src/grpc/server/frame.ts";
 import { encodeFrame, encodeHello } from "../../../src/wire/mod.ts";
@@ -55,12 +59,14 @@ function startCall(
   session: http2.ClientHttp2Session,
   method: string,
   bytes: Uint8Array,
+  headers: Record<string, string> = {},
 ): http2.ClientHttp2Stream {
   const stream = session.request({
     ":method": "POST",
     ":path": `/flaredb.raft.v1.RaftService/${method}`,
     "content-type": "application/grpc",
     te: "trailers",
+    ...headers,
   });
   stream.on("error", () => {}).resume().write(bytes);
   return stream;
@@ -247,3 +253,78 @@ test("ConnectionSlots closes a connection through its replacement socket", () =>
   slots.close();
   assert.deepEqual(closed, ["replacement"]);
 });
+
+test("the handshake budget charges each chunk, and leaves room for another address", () => {
+  const budget = new HandshakeBudget();
+  const chunk = new Uint8Array(1);
+  const flood = budget.open("10.0.0.1:1");
+  let chunks = 0;
+  while (flood.add(chunk)) chunks++;
+  assert.ok(chunks < HANDSHAKES_BYTES_MAX / CHUNK_OVERHEAD_BYTES);
+  assert.equal(budget.open("10.0.0.1:2").add(chunk), false);
+  assert.equal(budget.open("10.0.0.2:1").add(chunk), true);
+  flood.release();
+  assert.equal(budget.open("10.0.0.1:2").add(chunk), true);
+});
+
+test("unfinished handshakes share one budget, and a short hello still passes", () =>
+  withTransports(async (start) => {
+    const { transport } = await start(1, { connectTimeoutMs: 60_000 });
+    const unfinished = frameOf(new Uint8Array(60_000), 1);
+    const sessions = Array.from(
+      { length: Math.ceil(HANDSHAKES_BYTES_MAX / unfinished.length / 16) },
+      () => http2.connect(`http://${transport.address()}`).on("error", () => {}),
+    );
+    const client = new RawClient(transport.address());
+    try {
+      for (const session of sessions) {
+        await once(session, "remoteSettings");
+        for (let at = 0; at < 16; at++) startCall(session, "Deliver", unfinished);
+      }
+      await until("a rejection", () => transport.counters().rejectedOversized > 0);
+      await client.open();
+    } finally {
+      client.close();
+      for (const session of sessions) session.destroy();
+    }
+  }));
+
+test("a call with large headers is rejected", () =>
+  withTransports(async (start) => {
+    const { transport } = await start(1);
+    const session = http2.connect(`http://${transport.address()}`);
+    try {
+      const headers = { padding: "x".repeat(PEER_HEADER_BYTES_MAX) };
+      assert.equal(await statusOf(startCall(session, "Deliver", Uint8Array.of(0), headers)), "8");
+    } finally {
+      session.destroy();
+    }
+  }));
+
+test("a node can send large frames only while it is a member or registered", () =>
+  withTransports(async (start) => {
+    const { transport, recorder } = await start(1);
+    let isMember = false;
+    Object.assign(recorder, { isMember: () => isMember });
+    const client = new RawClient(transport.address());
+    const large = encodeFrame([proposal(FIRST_MESSAGE_BYTES_MAX)]);
+    const delivers = async (frame: Uint8Array): Promise<void> => {
+      const before = recorder.items.length;
+      client.send(frame);
+      await until("the message", () => recorder.items.length > before);
+    };
+    try {
+      await client.open();
+      await delivers(encodeFrame([proposal(60_000)]));
+      isMember = true;
+      await delivers(large);
+      isMember = false;
+      transport.addNode(HELLO.fromNode, "127.0.0.1:1");
+      await delivers(large);
+      transport.removeNode(HELLO.fromNode);
+      client.send(large);
+      assert.match((await client.ended()).details, /not a known member/);
+    } finally {
+      client.close();
+    }
+  }));

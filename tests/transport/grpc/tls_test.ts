@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import * as grpc from "@grpc/grpc-js";
 import { Buffer } from "node:buffer";
 import { connect } from "node:net";
+import { connect as connectTls } from "node:tls";
 import { createMessage } from "../../../src/raft/mod.ts";
 import type { CertificateAuthority, KeyPair } from "../../../src/tls/ca.ts";
 import type { Certificates, CertificateSource } from "../../../src/tls/mod.ts";
@@ -70,7 +71,10 @@ test("discovery is refused where certificates must carry node names", () =>
       const address = transport.address().replace("127.0.0.1", "localhost");
       const response = outsider.transport.discover(address, 60_000);
       if (trust === "etcd") assert.deepEqual([...await response], [7]);
-      else await assert.rejects(response, /certificate is not valid/);
+      else {
+        await assert.rejects(response);
+        assert.ok(transport.counters().rejectedCertificate > 0);
+      }
     }
   }));
 
@@ -296,4 +300,27 @@ test("nodes that trust both CAs can communicate during a CA rotation", () =>
     const b = await start(2, await both(newer, 2));
     await delivers(a, b, 2);
     await delivers(b, a, 1);
+  }));
+
+test("a connection with a client certificate is closed before it sends anything", () =>
+  withTransports(async (start) => {
+    const authority = await createTestCa();
+    const { transport } = await start(1, {
+      ...await secured(authority, 1),
+      connectTimeoutMs: 60_000,
+    });
+    const { certificate, privateKey } = await issue(authority, ["client-ann.test.flaredb"]);
+    const socket = connectTls({
+      host: "127.0.0.1",
+      port: Number(transport.address().split(":")[1]),
+      cert: certificate,
+      key: privateKey,
+      ALPNProtocols: ["h2"],
+      rejectUnauthorized: false,
+    }).on("error", () => {}).resume();
+    try {
+      await until("the rejection", () => transport.counters().rejectedCertificate === 1);
+    } finally {
+      socket.destroy();
+    }
   }));
