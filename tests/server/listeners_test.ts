@@ -460,6 +460,8 @@ fullTest(
     }
     const { token } = await call(first, "Auth/Authenticate", root);
     await call(first, "KV/Range", { key: "k" }, token);
-    await assert.rejects(call(second, "KV/Range", { key: "k" }, token), { message: /invalid auth token/ });
+    await assert.rejects(call(second, "KV/Range", { key: "k" }, token), {
+      text: /invalid auth token/,
+    });
   }),
 );

@@ -31,8 +31,8 @@ async function withLowLimit(limit: number, action: (client: ReferenceClient) => 
   return [...attached];
 }
 
-function exhausted(call: Promise<Plain>, message: RegExp): Promise<void> {
-  return assert.rejects(call, { code: 8, message });
+function exhausted(call: Promise<Plain>, text: RegExp): Promise<void> {
+  return assert.rejects(call, { code: 8, text });
 }
 
 test("a transaction that compares too much is rejected", async () => {
@@ -53,7 +53,7 @@ test("a lease beyond the limit is rejected until another is revoked", async () =
     await grant(1);
     await grant(2);
     await exhausted(grant(3), /too many leases/);
-    await assert.rejects(client.call("Lock/Lock", { name: "m" }), { message: /too many leases/ });
+    await assert.rejects(client.call("Lock/Lock", { name: "m" }), { text: /too many leases/ });
     await client.call("Lease/LeaseRevoke", { ID: 1 });
     await grant(3);
   });

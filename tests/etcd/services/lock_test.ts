@@ -271,7 +271,7 @@ test("a waiter is charged for its name, its value and its predecessor's key", ()
         ["Election/Campaign", { name: "e", lease: 1, value: long }],
       ] as const;
       for (const [method, request] of calls) {
-        await assert.rejects(client.call(method, request), { message: /too many requests/ });
+        await assert.rejects(client.call(method, request), { text: /too many requests/ });
       }
       // Each call releases its charge.
       for (let at = 0; at < 20; at++) await client.call("Lock/Lock", { name: "n", lease: 1 });

@@ -278,7 +278,6 @@ test("unfinished handshakes share one budget, and a short hello still passes", (
     const client = new RawClient(transport.address());
     try {
       for (const session of sessions) {
-        await once(session, "remoteSettings");
         for (let at = 0; at < 16; at++) startCall(session, "Deliver", unfinished);
       }
       await until("a rejection", () => transport.counters().rejectedOversized > 0);

@@ -81,7 +81,7 @@ test("a stream from another cluster with the same name is rejected", () =>
   withTransports(async (start) => {
     const { transport } = await start(1);
     transport.identify("one");
-    for (const [identity, reason] of [["two", /is two, expected one/], ["", /not bootstrapped/]]) {
+    for (const [identity, reason] of [["two", /its identity is two$/], ["", /not bootstrapped/]]) {
       const client = new RawClient(transport.address());
       client.send(encodeHello({ ...HELLO, identity: identity as string }));
       const { code, details } = await client.ended();
