@@ -14,4 +14,4 @@ const node = await open({
     restore: (state) => sum = Number(new TextDecoder().decode(state)),
   },
 });
-console.log((await node.propose(Uint8Array.of(5), { deadlineMs: 60_000 })).result);
+console.log((await node.propose(Uint8Array.of(5), { timeoutMs: 60_000 })).result);

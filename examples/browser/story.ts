@@ -10,7 +10,7 @@
 import type { Cluster, ReplicaView } from "./cluster.ts";
 
 const STEP_MS = 20;
-const DEADLINE_MS = 120_000;
+const TIMEOUT_MS = 120_000;
 
 /** Outcome of the scripted scenario. */
 export interface StoryResult {
@@ -28,7 +28,7 @@ export interface StoryResult {
 export function play(cluster: Cluster, render: () => void): StoryResult {
   const leaders: { id: number; term: number }[] = [];
   const until = (what: string, condition: (replicas: ReplicaView[]) => boolean): void => {
-    const endMs = cluster.nowMs + DEADLINE_MS;
+    const endMs = cluster.nowMs + TIMEOUT_MS;
     while (!condition(cluster.view())) {
       if (cluster.nowMs > endMs) throw new Error(`Timed out waiting for ${what}`);
       cluster.advance(STEP_MS);

@@ -24,7 +24,7 @@ function account() {
 
 /** Moves a replica to node `to`. `via` is a member that stays. */
 async function move(regionId: number, from: number, to: TenantNode, via: TenantNode) {
-  const options = { regionId, deadlineMs: 60_000 };
+  const options = { regionId, timeoutMs: 60_000 };
   const members = via.members(regionId);
   const leaving = members.find(({ nodeId }) => nodeId === from)!;
   const peerId = via.nextPeerId(regionId);
@@ -56,7 +56,7 @@ export async function main(ports: readonly number[], print: (line: string) => vo
     print(`regions per node: ${nodes.map((node) => node.regionIds().length).join(", ")}`);
 
     const [, second, , fourth] = nodes;
-    const options = { regionId: 1, deadlineMs: 60_000 };
+    const options = { regionId: 1, timeoutMs: 60_000 };
     let [deposits, isMoving] = [0, true];
     const load = async () => {
       for (; isMoving; deposits++) await second.propose(1, options);

@@ -19,7 +19,7 @@ import { findRuntime, runArguments, type Runtime, RUNTIMES } from "./runtimes.ts
 
 const PUBLINT = "publint@0.3.25";
 const ARE_THE_TYPES_WRONG = "@arethetypeswrong/cli@0.18.5";
-const DEADLINE_MS = 180_000;
+const TIMEOUT_MS = 180_000;
 
 /** Runtimes to test the package on, including the oldest supported Node. */
 const RUN_ON: readonly Runtime[] = [
@@ -145,7 +145,7 @@ async function run(
 }
 
 async function ended(child: ChildProcess): Promise<number | null> {
-  const timer = setTimeout(() => signalGroup(child, "SIGKILL"), DEADLINE_MS);
+  const timer = setTimeout(() => signalGroup(child, "SIGKILL"), TIMEOUT_MS);
   try {
     return await new Promise((resolve, reject) => {
       child.once("error", reject);
@@ -160,7 +160,7 @@ async function firstLine(child: ChildProcess): Promise<string> {
   let errors = "";
   child.stderr?.setEncoding("utf8").on("data", (text) => errors += text);
   const lines = createInterface({ input: child.stdout! });
-  const timer = setTimeout(() => signalGroup(child, "SIGKILL"), DEADLINE_MS);
+  const timer = setTimeout(() => signalGroup(child, "SIGKILL"), TIMEOUT_MS);
   try {
     for await (const line of lines) return line;
     throw new Error(`flaredb dev exited without printing JSON:\n${errors}`);

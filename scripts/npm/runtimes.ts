@@ -29,7 +29,7 @@ export const RUNTIMES = {
 export const RUNTIME_NAMES: Runtime["name"][] = ["deno", "node", "bun"];
 
 /** Timeout for downloading a runtime. */
-const FETCH_DEADLINE_MS = 120_000;
+const FETCH_TIMEOUT_MS = 120_000;
 
 const PRINT_PATH: Readonly<Record<Runtime["name"], readonly string[]>> = {
   node: ["-p", "process.execPath"],
@@ -47,7 +47,7 @@ export function findRuntime(runtime: Runtime): { path: string } | { missing: str
   const args = ["--yes", `--package=${name}@${version}`, "--", name, ...PRINT_PATH[name]];
   const { status, stdout, stderr, error } = spawnSync("npx", args, {
     encoding: "utf8",
-    timeout: FETCH_DEADLINE_MS,
+    timeout: FETCH_TIMEOUT_MS,
     env: { ...process.env, NO_COLOR: "1", npm_config_update_notifier: "false" },
   });
   const path = (stdout ?? "").trim();

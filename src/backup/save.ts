@@ -19,7 +19,7 @@ export interface BackupClient {
   /** The members' addresses. A download that fails with a `retryable` error tries the next. */
   readonly endpoints: readonly unknown[];
   /** Streams a backup file. */
-  snapshot(options: { deadlineMs: number; signal?: AbortSignal }): AsyncIterable<Uint8Array>;
+  snapshot(options: { timeoutMs: number; signal?: AbortSignal }): AsyncIterable<Uint8Array>;
 }
 
 /** Result of {@linkcode saveBackup}. */
@@ -120,7 +120,7 @@ function syncParent(file: string): void {
 }
 
 /** Download deadline: long enough for a large store, but finite in case a member hangs. */
-const SAVE_DEADLINE_MS = 86_400_000;
+const SAVE_TIMEOUT_MS = 86_400_000;
 
 /** Downloads a snapshot, restarting on the next endpoint after a retryable failure. */
 async function saveFromAny(
@@ -130,7 +130,7 @@ async function saveFromAny(
 ): Promise<number> {
   for (let left = client.endpoints.length - 1;; left--) {
     try {
-      return await saveTo(path, () => client.snapshot({ deadlineMs: SAVE_DEADLINE_MS, signal }));
+      return await saveTo(path, () => client.snapshot({ timeoutMs: SAVE_TIMEOUT_MS, signal }));
     } catch (error) {
       if (left === 0 || !(error as { retryable?: boolean }).retryable) throw error;
     }

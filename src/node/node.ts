@@ -154,7 +154,7 @@ export class Node<Command = Uint8Array, Result = unknown> extends Membership
    * const machine = { apply: () => 1, snapshot: () => new Uint8Array(), restore() {} };
    * const options = { id: 1, cluster: "a", data: Deno.makeTempDirSync(), machine };
    * await using node = await open({ ...options, members: { 1: "127.0.0.1:17391" } });
-   * const { result } = await node.propose(Uint8Array.of(5), { deadlineMs: 10_000 });
+   * const { result } = await node.propose(Uint8Array.of(5), { timeoutMs: 10_000 });
    * if (result !== 1) throw new Error(`found ${result}`);
    * ```
    */
@@ -452,7 +452,7 @@ export class Node<Command = Uint8Array, Result = unknown> extends Membership
    * Sends a request to another member's `serveRequests` handler, outside the Raft log. Request and
    * response are limited to 63 KiB each.
    *
-   * @throws NoResponseError if the request fails or takes more than `deadlineMs` milliseconds.
+   * @throws NoResponseError if the request fails or takes more than `timeoutMs` milliseconds.
    *
    * @example
    * ```ts
@@ -466,8 +466,8 @@ export class Node<Command = Uint8Array, Result = unknown> extends Membership
    * }
    * ```
    */
-  request(nodeId: number, request: Uint8Array, deadlineMs: number): Promise<Uint8Array> {
-    return this.#components.requests.send(nodeId, request, deadlineMs);
+  request(nodeId: number, request: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
+    return this.#components.requests.send(nodeId, request, timeoutMs);
   }
 
   /**

@@ -40,7 +40,7 @@ export interface ClusterDescription {
 
 /** Encodes the response to a discovery request. */
 export async function describeCluster(node: Node, clusterId: string): Promise<Uint8Array> {
-  const current = await node.read({ deadlineMs: READ_MS }).then(() => true, () => false);
+  const current = await node.read({ timeoutMs: READ_MS }).then(() => true, () => false);
   const members = node.members();
   const voters = members.filter(({ voter }) => voter).map(({ nodeId }) => nodeId);
   return pb.ClusterDescription.encode({ clusterId, members, voters, current });

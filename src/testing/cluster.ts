@@ -24,7 +24,7 @@ import { checkInteger, ConfigError, type RaftError } from "../raft/mod.ts";
 import { MemoryNetwork } from "../transport/mod.ts";
 
 const TICK_MS_DEFAULT = 20;
-const DEADLINE_MS_DEFAULT = 30_000;
+const TIMEOUT_MS_DEFAULT = 30_000;
 const POLL_MS = 5;
 
 /** A state machine that `open` accepts. */
@@ -98,7 +98,7 @@ export interface TestClusterOptions<Machine> extends
    * Milliseconds that `open`, `leader` and `add` wait for the cluster.
    * @default 30000
    */
-  readonly deadlineMs?: number | undefined;
+  readonly timeoutMs?: number | undefined;
   /**
    * Sets up a member's services, such as leader tasks, at every start. Must not wait for a quorum,
    * because members start one at a time.
@@ -135,7 +135,7 @@ export class TestCluster<Machine extends TestMachine> implements AsyncDisposable
 
   readonly #options: TestClusterOptions<Machine>;
   readonly #directory = mkdtempSync(join(tmpdir(), "flaredb-test-"));
-  readonly #deadlineMs: number;
+  readonly #timeoutMs: number;
   readonly #size: number;
   /** The latest incarnation of each member, running or not. */
   readonly #members = new Map<number, TestMember<Machine>>();
@@ -149,7 +149,7 @@ export class TestCluster<Machine extends TestMachine> implements AsyncDisposable
 
   private constructor(options: TestClusterOptions<Machine>, size: number) {
     this.#options = options;
-    this.#deadlineMs = options.deadlineMs ?? DEADLINE_MS_DEFAULT;
+    this.#timeoutMs = options.timeoutMs ?? TIMEOUT_MS_DEFAULT;
     this.#size = size;
   }
 
@@ -169,7 +169,7 @@ export class TestCluster<Machine extends TestMachine> implements AsyncDisposable
     const cluster = new TestCluster(options, size);
     try {
       for (const id of idsUpTo(size)) await cluster.#start(id);
-      await cluster.#waitForLeader(cluster.#deadlineMs, true);
+      await cluster.#waitForLeader(cluster.#timeoutMs, true);
     } catch (error) {
       await cluster.close();
       throw error;
@@ -199,12 +199,12 @@ export class TestCluster<Machine extends TestMachine> implements AsyncDisposable
    * Waits for a leader that a quorum confirms, and that has applied all acknowledged writes. Never
    * returns a leader that is in the minority of a partition.
    *
-   * @param deadlineMs Maximum wait in milliseconds. Defaults to the cluster's `deadlineMs`.
+   * @param timeoutMs Maximum wait in milliseconds. Defaults to the cluster's `timeoutMs`.
    * @throws TimedOutError if there is no such leader in time. It names the members that failed.
    * @throws StoppedError if the cluster is closed.
    */
-  leader(deadlineMs: number = this.#deadlineMs): Promise<TestMember<Machine>> {
-    return this.#waitForLeader(deadlineMs, false);
+  leader(timeoutMs: number = this.#timeoutMs): Promise<TestMember<Machine>> {
+    return this.#waitForLeader(timeoutMs, false);
   }
 
   /**
@@ -234,7 +234,7 @@ export class TestCluster<Machine extends TestMachine> implements AsyncDisposable
     this.network.partition(...this.#groups);
     const member = await this.#start(id);
     const learner = { peerId: id, address: addressOf(id), becomesVoter: true };
-    const end = performance.now() + this.#deadlineMs;
+    const end = performance.now() + this.#timeoutMs;
     for (;;) {
       await throwIfStopped(member);
       const { node } = await this.leader();
@@ -336,8 +336,8 @@ export class TestCluster<Machine extends TestMachine> implements AsyncDisposable
   }
 
   /** @param needsAll Whether a member's failure ends the wait. */
-  async #waitForLeader(deadlineMs: number, needsAll: boolean): Promise<TestMember<Machine>> {
-    const end = performance.now() + deadlineMs;
+  async #waitForLeader(timeoutMs: number, needsAll: boolean): Promise<TestMember<Machine>> {
+    const end = performance.now() + timeoutMs;
     const { tickMs = TICK_MS_DEFAULT, electionTick = 10 } = this.#options;
     do {
       this.#checkOpen();
@@ -385,12 +385,12 @@ function isRunning({ node }: { readonly node: Pick<Node, "status"> }): boolean {
 
 async function isConfirmedLeader(
   { node }: { readonly node: Pick<Node, "status" | "read"> },
-  deadlineMs: number,
+  timeoutMs: number,
 ): Promise<boolean> {
   try {
     const before = node.status();
     if (before.role !== "leader") return false;
-    await node.read({ deadlineMs });
+    await node.read({ timeoutMs });
     const { role, term } = node.status();
     return role === "leader" && term === before.term;
   } catch (error) {

@@ -155,7 +155,7 @@ export interface Transport {
    * Sends a non-Raft request. Request and response are limited to 64 KiB each. The
    * receiver's `respond` is called at most once.
    *
-   * @param deadlineMs Timeout for the response, in milliseconds.
+   * @param timeoutMs Timeout for the response, in milliseconds.
    * @param options `reuseConnection` is a hint for frequent requests. On a reused connection, an
    * unreachable node may be reported as an unknown outcome.
    * @throws NoResponseError on failure. Its `mayHaveArrived` is true if the outcome is unknown.
@@ -163,7 +163,7 @@ export interface Transport {
   request(
     nodeId: number,
     request: Uint8Array,
-    deadlineMs: number,
+    timeoutMs: number,
     options?: { readonly reuseConnection?: boolean },
   ): Promise<Uint8Array>;
   /** Returns the features from a node's latest handshake; undefined if it never connected. */

@@ -164,14 +164,14 @@ export class MemoryNode implements Transport {
   }
 
   /** Sends a request. A one-way partition drops either the request or its response. */
-  async request(nodeId: number, request: Uint8Array, deadlineMs: number): Promise<Uint8Array> {
+  async request(nodeId: number, request: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
     checkBody("request", nodeId, request);
     await new Promise<void>((resolve) => this.network.report(resolve));
     const mismatch = this.identity === "" ? undefined : this.mismatch(nodeId);
     const linkError = this.linkError(nodeId) ?? mismatch;
     if (linkError !== undefined) throw new NoResponseError(nodeId, linkError, false);
     const response = this.network.find(nodeId)!.handleRequest(this.nodeId, request.slice());
-    const body = await withinDeadline(nodeId, response, deadlineMs);
+    const body = await withinDeadline(nodeId, response, timeoutMs);
     await new Promise<void>((resolve) => this.network.report(resolve));
     if (this.closed || this.network.isCut(nodeId, this.nodeId)) {
       throw new NoResponseError(nodeId, "the response was lost", true);

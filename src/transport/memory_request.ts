@@ -22,18 +22,18 @@ export function checkBody(what: string, nodeId: number, body: Uint8Array): void 
 /**
  * Awaits `response` with a timeout.
  *
- * @throws NoResponseError after `deadlineMs`.
+ * @throws NoResponseError after `timeoutMs`.
  */
 export async function withinDeadline<T>(
   nodeId: number,
   response: Promise<T>,
-  deadlineMs: number,
+  timeoutMs: number,
 ): Promise<T> {
   let timer: ReturnType<typeof setTimeout> | undefined;
   const timeout = new Promise<never>((_, reject) => {
     timer = setTimeout(
-      () => reject(new NoResponseError(nodeId, `timed out after ${deadlineMs} ms`, true)),
-      deadlineMs,
+      () => reject(new NoResponseError(nodeId, `timed out after ${timeoutMs} ms`, true)),
+      timeoutMs,
     );
   });
   try {

@@ -63,7 +63,7 @@ for (
       const message = /nodes \d and \d start region 1 from different states/;
       for (const { node } of members) {
         await until("the mismatch", () => message.test(node.status().waitsFor ?? ""));
-        await assert.rejects(node.read({ deadlineMs: 1 }), { message });
+        await assert.rejects(node.read({ timeoutMs: 1 }), { message });
       }
       await stop(members[0]);
       assert.deepEqual(await read(await start(empty, "a", 1, [1, 2])), []);
@@ -224,7 +224,7 @@ fullTest(
       const { index } = await survivor.node.propose(command("a"), LONG);
       await stop(lost);
       const save = (stale: boolean) =>
-        saveBackup(survivor.node, path("backup"), { stale, deadlineMs: 100 });
+        saveBackup(survivor.node, path("backup"), { stale, timeoutMs: 100 });
       await assert.rejects(save(false), { code: "TIMED_OUT" });
       assert.ok((await save(true)).index >= index);
       await stop(survivor);

@@ -14,7 +14,7 @@ import { reservePorts } from "../harness/reserved_ports.ts";
 import { withDirectory } from "../kv/support.ts";
 import { command, ListMachine } from "../node/support/machines.ts";
 
-export const LONG = { deadlineMs: 60_000 };
+export const LONG = { timeoutMs: 60_000 };
 
 /** A running member. */
 export interface Member {

@@ -59,7 +59,7 @@ test("start applies the request limit and watch progress flags", () =>
       ...["--max-request-bytes", `${3 * 1024 * 1024}`, "--max-txn-ops", "200"],
       ...["--max-response-bytes", `${4 * 1024 * 1024}`],
     ], terminal);
-    const etcd = new EtcdClient({ endpoints: [address], deadlineMs: 60_000 });
+    const etcd = new EtcdClient({ endpoints: [address], timeoutMs: 60_000 });
     const reference = new ReferenceClient(address);
     try {
       await etcd.put("long", new Uint8Array(2.9 * 1024 * 1024));

@@ -14,7 +14,7 @@ import { fullTest } from "../harness/tiers.ts";
 import { until } from "../harness/wait.ts";
 import { withDirectory } from "../tls/support.ts";
 
-const options = { regionId: 7, deadlineMs: 60_000 };
+const options = { regionId: 7, timeoutMs: 60_000 };
 
 /** Returns the options of a node of a cluster whose only initial node is 1. */
 function nodeOptions(directory: string, ports: readonly number[], id: number) {

@@ -9,7 +9,7 @@ import { json, type LogCommand, type Node, open } from "../../mod.ts";
 import { SqliteMachine } from "../../src/sqlite/mod.ts";
 import { reservePorts } from "../harness/reserved_ports.ts";
 
-const LONG = { deadlineMs: 60_000 };
+const LONG = { timeoutMs: 60_000 };
 
 test("open() and addLearner() reject non-loopback members without TLS or insecure", async () => {
   const directory = await mkdtemp(join(tmpdir(), "flaredb-open-"));
@@ -35,7 +35,7 @@ test("open() and addLearner() reject non-loopback members without TLS or insecur
     });
     const node = await open({ ...options, members: { 1: `127.0.0.1:${port}` } });
     try {
-      assert.equal((await node.propose("first", { deadlineMs: 60_000 })).result, 1);
+      assert.equal((await node.propose("first", { timeoutMs: 60_000 })).result, 1);
       await assert.rejects(node.addLearner({ peerId: 2, address: "10.1.2.3:7002" }), rejected);
     } finally {
       await node.stop();

@@ -7,7 +7,7 @@ import { FakeTerminal } from "../cli/fake_terminal.ts";
 import { reservePorts } from "../harness/reserved_ports.ts";
 import { withDirectory } from "../tls/support.ts";
 
-export const LONG = { deadlineMs: 60_000 };
+export const LONG = { timeoutMs: 60_000 };
 
 /** Addresses and a factory for the nodes 1 to 4 of the cluster `shop`. */
 export interface Nodes {

@@ -13,9 +13,9 @@ import { withServer } from "./support.ts";
 import { until } from "../harness/wait.ts";
 
 /** Reads a key and returns `"OK"` or the error code. */
-async function read(client: EtcdClient, deadlineMs = 20_000): Promise<string> {
+async function read(client: EtcdClient, timeoutMs = 20_000): Promise<string> {
   try {
-    await client.get("a", { serializable: true, deadlineMs });
+    await client.get("a", { serializable: true, timeoutMs });
     return "OK";
   } catch (error) {
     return (error as EtcdError).code;
@@ -45,7 +45,7 @@ test("calls are queued when a connection reaches its HTTP/2 stream limit", () =>
   withServer(async ({ address, node }) => {
     const waiting: (() => void)[] = [];
     node.read = () => new Promise((resolve) => waiting.push(() => resolve()));
-    const client = new EtcdClient({ endpoints: [address], deadlineMs: 20_000 });
+    const client = new EtcdClient({ endpoints: [address], timeoutMs: 20_000 });
     try {
       // The first call opens the connection and receives the server's stream limit.
       const first = client.get("a");
@@ -108,9 +108,9 @@ test("server limits must be positive integers", () => {
 
 test("requestTimeoutMs caps the client's deadline", () =>
   withServer(async ({ client, node }) => {
-    for (const deadlineMs of [600_000, 60_000]) {
-      await client.get("a", { deadlineMs });
-      const given = node.lastCall?.deadlineMs ?? Infinity;
+    for (const timeoutMs of [600_000, 60_000]) {
+      await client.get("a", { timeoutMs });
+      const given = node.lastCall?.timeoutMs ?? Infinity;
       assert.ok(given > 0 && given <= 1234, `${given}`);
     }
   }, { requestTimeoutMs: 1234 }));

@@ -178,7 +178,7 @@ test("node errors map to etcd's errors and set mayHaveTakenEffect", () =>
     for (const [failure, code, reason, mayHaveTakenEffect] of outcomes) {
       node.failure = failure;
       node.leaderNodeId = reason === "no leader" ? 0 : 2;
-      assert.deepEqual(await statusOf(client.put("a", "1", { deadlineMs: 400 })), [
+      assert.deepEqual(await statusOf(client.put("a", "1", { timeoutMs: 400 })), [
         code,
         `etcdserver: ${reason}`,
         mayHaveTakenEffect,
@@ -188,11 +188,11 @@ test("node errors map to etcd's errors and set mayHaveTakenEffect", () =>
 
 test("the client's deadline reaches the node", () =>
   withServer(async ({ client, node }) => {
-    await client.get("a", { deadlineMs: 2_000 });
-    const deadlineMs = node.lastCall!.deadlineMs!;
-    assert.ok(deadlineMs > 0 && deadlineMs <= 2_000, `found ${deadlineMs}`);
-    await client.get("a", { deadlineMs: 60_000 });
-    assert.equal(node.lastCall!.deadlineMs, 7_000);
+    await client.get("a", { timeoutMs: 2_000 });
+    const timeoutMs = node.lastCall!.timeoutMs!;
+    assert.ok(timeoutMs > 0 && timeoutMs <= 2_000, `found ${timeoutMs}`);
+    await client.get("a", { timeoutMs: 60_000 });
+    assert.equal(node.lastCall!.timeoutMs, 7_000);
   }));
 
 test("calls on a closed store fail with etcd's server stopped error", () => {
@@ -325,7 +325,7 @@ test("close() does not wait for idle connections and rejects new calls", () =>
     await new Promise((resolve) => idle.once("connect", resolve));
     await server.close();
     await server.close();
-    const closed = new EtcdClient({ endpoints: [address], deadlineMs: 300 });
+    const closed = new EtcdClient({ endpoints: [address], timeoutMs: 300 });
     assert.equal((await statusOf(closed.get("a")))[0], "UNAVAILABLE");
     closed.close();
     idle.destroy();

@@ -114,7 +114,7 @@ export async function withServer<T>(
     ...options,
   });
   address = await server.start();
-  const client = new EtcdClient({ endpoints: [address], deadlineMs: 10_000 });
+  const client = new EtcdClient({ endpoints: [address], timeoutMs: 10_000 });
   try {
     return await action({ client, node, store, server, address });
   } finally {

@@ -31,11 +31,11 @@ async function makeCertificates() {
 async function put(
   endpoint: string,
   tls: EtcdClientTls | undefined,
-  deadlineMs: number,
+  timeoutMs: number,
 ): Promise<string> {
   const client = new EtcdClient({ endpoints: [endpoint], ...(tls && { tls }) });
   try {
-    await client.put("a", "1", { deadlineMs });
+    await client.put("a", "1", { timeoutMs });
     return "OK";
   } catch (error) {
     return (error as EtcdError).code;
@@ -123,7 +123,7 @@ test("the error for a missing client certificate says that one is required", asy
   const { authority, ca, server } = await makeCertificates();
   await withServer(async ({ address }) => {
     const client = new EtcdClient({ endpoints: [address], tls: { ca } });
-    const rejection = client.put("a", "1", { deadlineMs: 1_000 });
+    const rejection = client.put("a", "1", { timeoutMs: 1_000 });
     await assert.rejects(rejection, /the server requires a client certificate/);
     client.close();
   }, { tls: { certificates: trusting(authority, server) } });

@@ -7,7 +7,7 @@ import process from "node:process";
 import { type Browser, chromium } from "playwright-core";
 
 const NAMES = ["chromium", "chromium-browser", "google-chrome", "google-chrome-stable"];
-const DEADLINE_MS = 60_000;
+const TIMEOUT_MS = 60_000;
 
 const program = (process.env.PATH ?? "").split(delimiter)
   .flatMap((directory) => NAMES.map((name) => join(directory, name))).find(existsSync);
@@ -15,7 +15,7 @@ const program = (process.env.PATH ?? "").split(delimiter)
 /** Options for a test that needs Chromium. */
 export const IN_CHROMIUM: { readonly skip: string | false; readonly timeout: number } = {
   skip: program === undefined ? "Chromium is not installed (Debian: chromium)" : false,
-  timeout: 2 * DEADLINE_MS,
+  timeout: 2 * TIMEOUT_MS,
 };
 
 /** Starts a browser. The caller must close it. */
@@ -56,7 +56,7 @@ async function dump(url: string, profile: string): Promise<{ html: string; log: 
   let [html, log] = ["", ""];
   child.stdout.setEncoding("utf8").on("data", (text) => html += text);
   child.stderr.setEncoding("utf8").on("data", (text) => log += text);
-  const timer = setTimeout(() => child.kill("SIGKILL"), DEADLINE_MS);
+  const timer = setTimeout(() => child.kill("SIGKILL"), TIMEOUT_MS);
   const code = await new Promise((resolve, reject) => {
     child.once("error", reject);
     child.once("close", resolve);

@@ -11,7 +11,7 @@ import { createInterface } from "node:readline";
 import { within } from "./wait.ts";
 
 const TAIL_CHARACTERS = 4_000;
-const STOP_DEADLINE_MS = 20_000;
+const STOP_TIMEOUT_MS = 20_000;
 
 /** Signals that tests send. */
 export type Signal = "SIGINT" | "SIGTERM" | "SIGKILL" | "SIGSTOP" | "SIGCONT";
@@ -104,7 +104,7 @@ export class TestProcess {
   /** Sends `signal` and waits for the process to exit. Falls back to SIGKILL after 20 s. */
   async stop(signal: "SIGTERM" | "SIGKILL"): Promise<void> {
     this.kill(signal);
-    const timer = setTimeout(() => this.kill("SIGKILL"), STOP_DEADLINE_MS);
+    const timer = setTimeout(() => this.kill("SIGKILL"), STOP_TIMEOUT_MS);
     await this.exitCode().finally(() => clearTimeout(timer));
   }
 

@@ -169,7 +169,7 @@ export async function withClient<T>(
   body: (client: EtcdClient) => Promise<T>,
   options: Partial<EtcdClientOptions> = {},
 ): Promise<T> {
-  const client = new EtcdClient({ endpoints, deadlineMs: 10_000, ...options });
+  const client = new EtcdClient({ endpoints, timeoutMs: 10_000, ...options });
   try {
     return await body(client);
   } finally {

@@ -7,7 +7,7 @@
 import { setImmediate, setTimeout as sleep } from "node:timers/promises";
 
 /** Default deadline, long enough for an overloaded machine. */
-export const DEADLINE_MS = 120_000;
+export const TIMEOUT_MS = 120_000;
 
 const INTERVAL_MS_MAX = 25;
 
@@ -20,7 +20,7 @@ const INTERVAL_MS_MAX = 25;
 export async function until<T>(
   description: string | (() => string),
   condition: () => T | undefined | false | Promise<T | undefined | false>,
-  deadlineMs: number = DEADLINE_MS,
+  timeoutMs: number = TIMEOUT_MS,
   intervalMs?: number,
 ): Promise<T> {
   const start = performance.now();
@@ -28,8 +28,8 @@ export async function until<T>(
     const value = await condition();
     if (value !== undefined && value !== false) return value;
     const elapsedMs = performance.now() - start;
-    if (elapsedMs > deadlineMs) {
-      throw timeoutError(typeof description === "string" ? description : description(), deadlineMs);
+    if (elapsedMs > timeoutMs) {
+      throw timeoutError(typeof description === "string" ? description : description(), timeoutMs);
     }
     const delayMs = intervalMs ?? Math.min(INTERVAL_MS_MAX, elapsedMs / 20);
     await (delayMs < 1 ? setImmediate() : sleep(delayMs));
@@ -40,11 +40,11 @@ export async function until<T>(
 export async function within<T>(
   description: string,
   promise: Promise<T>,
-  deadlineMs: number = DEADLINE_MS,
+  timeoutMs: number = TIMEOUT_MS,
 ): Promise<T> {
   let timer: ReturnType<typeof setTimeout> | undefined;
   const timeout = new Promise<never>((_, reject) => {
-    timer = setTimeout(() => reject(timeoutError(description, deadlineMs)), deadlineMs);
+    timer = setTimeout(() => reject(timeoutError(description, timeoutMs)), timeoutMs);
   });
   try {
     return await Promise.race([promise, timeout]);
@@ -53,6 +53,6 @@ export async function within<T>(
   }
 }
 
-function timeoutError(description: string, deadlineMs: number): Error {
-  return new Error(`timed out after ${deadlineMs} ms waiting for: ${description}`);
+function timeoutError(description: string, timeoutMs: number): Error {
+  return new Error(`timed out after ${timeoutMs} ms waiting for: ${description}`);
 }

@@ -12,7 +12,7 @@ import { RecordingLogger, withResource } from "./support/cluster.ts";
 import { command, emptyState, ListMachine, type ListState } from "./support/machines.ts";
 import { until } from "../harness/wait.ts";
 
-const DEADLINE_MS = 60_000;
+const TIMEOUT_MS = 60_000;
 /** Allows for a loaded machine. The test usually takes two seconds. */
 const LONG = { timeout: 300_000 };
 const REGIONS = [1, 2];
@@ -50,7 +50,7 @@ class RealCluster implements AsyncDisposable {
         stateMachine: this.#machine(nodeId, regionId),
       })),
       tickMs: 30,
-      requestTimeoutMs: DEADLINE_MS,
+      requestTimeoutMs: TIMEOUT_MS,
       logger: this.logger,
     });
     this.nodes.set(nodeId, node);

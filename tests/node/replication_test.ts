@@ -126,7 +126,7 @@ test("an isolated leader serves no reads", async () => {
   await withResource(await TestCluster.open(), async (cluster) => {
     const old = await cluster.leader();
     cluster.isolate(old);
-    const stale = cluster.node(old).read({ deadlineMs: 60_000 });
+    const stale = cluster.node(old).read({ timeoutMs: 60_000 });
     let completed = false;
     stale.then(() => completed = true);
     const leader = await cluster.leader(cluster.others(old));

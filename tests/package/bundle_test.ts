@@ -42,8 +42,8 @@ async function main(directory, first, second, admin, peer, client) {
     machine: machines[id - 1],
     admin: id === 1 ? adminPort({ address: admin }) : undefined,
   })));
-  await nodes[0].propose("hello", { deadlineMs: 60000 });
-  await nodes[1].read({ deadlineMs: 60000 });
+  await nodes[0].propose("hello", { timeoutMs: 60000 });
+  await nodes[1].read({ timeoutMs: 60000 });
   console.log("replicated", machines[1].db.get("SELECT text FROM notes").text);
   const store = await serve({
     ...common,

@@ -13,7 +13,7 @@ import { until, within } from "../harness/wait.ts";
 
 const RECORD_COUNT = 40_000;
 const PAGE_KEYS = 10_000;
-const READ_DEADLINE_MS = 30_000;
+const READ_TIMEOUT_MS = 30_000;
 
 /** Returns words from the system dictionary, or generated words if none is installed. */
 function words(): string[] {
@@ -38,7 +38,7 @@ function acknowledgedRecords(file: string): Map<string, string> {
 
 /** Reads all keys and values from one member, linearizably. */
 async function readAll(endpoint: string): Promise<Map<string, string>> {
-  const client = new EtcdClient({ endpoints: [endpoint], deadlineMs: READ_DEADLINE_MS });
+  const client = new EtcdClient({ endpoints: [endpoint], timeoutMs: READ_TIMEOUT_MS });
   const found = new Map<string, string>();
   const text = (bytes: Uint8Array) => Buffer.from(bytes).toString("utf8");
   try {
@@ -69,7 +69,7 @@ async function assertHolds(nodes: readonly DevNode[], records: Map<string, strin
 async function currentLeader(nodes: readonly DevNode[]): Promise<DevNode> {
   return await until("a leader", async () => {
     for (const node of nodes) {
-      const client = new EtcdClient({ endpoints: [node.client], deadlineMs: 1000 });
+      const client = new EtcdClient({ endpoints: [node.client], timeoutMs: 1000 });
       try {
         const { leader, header } = await client.status();
         if (leader !== 0n && leader === header.memberId) return node;

@@ -15,7 +15,7 @@ fullTest(
       const dev = await sandbox.dev();
       const endpoints = dev.nodes.map(({ client }) => client);
       const all = ["--endpoints", endpoints.join(","), "--ttl", "60"];
-      const client = new EtcdClient({ endpoints, deadlineMs: 30_000 });
+      const client = new EtcdClient({ endpoints, timeoutMs: 30_000 });
       const untilQueued = (prefix: string, count: number) =>
         until(`${count} keys below ${prefix}`, async () => {
           return (await client.get(prefix, { prefix: true })).count === count;

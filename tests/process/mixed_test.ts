@@ -17,7 +17,7 @@ import {
 } from "../harness/process_cluster.ts";
 
 const LONG = { timeout: 300_000 };
-const CLIENT = { deadlineMs: 30_000 };
+const CLIENT = { timeoutMs: 30_000 };
 const WRITES = 20;
 const MIX: readonly Runtime[] = [RUNTIMES.deno, RUNTIMES.node24, RUNTIMES.bun];
 const MAIN = join(PROJECT_ROOT, "src/cli/main.ts");

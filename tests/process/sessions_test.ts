@@ -11,7 +11,7 @@ fullTest(
       const { nodes } = await sandbox.dev();
       const endpoints = nodes.map(({ client }) => client);
       const session = new EtcdSession();
-      const client = new EtcdClient({ endpoints, session, deadlineMs: 30_000 });
+      const client = new EtcdClient({ endpoints, session, timeoutMs: 30_000 });
       const write = await session.begin();
       try {
         const revisions = new Set<number>();

@@ -36,7 +36,7 @@ function withSmallMember(
         ...main,
         ...flaredbArguments("small", member, members),
       ]));
-    const client = new EtcdClient({ endpoints: cluster.endpoints, deadlineMs: 300_000 });
+    const client = new EtcdClient({ endpoints: cluster.endpoints, timeoutMs: 300_000 });
     try {
       await cluster.leader();
       await action(client, `http://${members[0].client}`, cluster);

@@ -44,7 +44,7 @@ test("a restored cluster has the same keys and revisions", LONG, async () => {
   try {
     const old = await freeMembers(1);
     running.push(await start(old, 1, "old", join(directory, "old")));
-    const client = new EtcdClient({ endpoints: [old[0].client], deadlineMs: 30_000 });
+    const client = new EtcdClient({ endpoints: [old[0].client], timeoutMs: 30_000 });
     for (let at = 0; at < 50; at++) await client.put(`key/${at % 20}`, `value ${at}`);
     const before = await client.get("key/", { prefix: true });
     client.close();
@@ -93,7 +93,7 @@ test("a restored cluster has the same keys and revisions", LONG, async () => {
       running.push(await start(members, nodeId, "new", join(directory, `new-${nodeId}`)));
     }
     for (const member of members) {
-      const reader = new EtcdClient({ endpoints: [member.client], deadlineMs: 60_000 });
+      const reader = new EtcdClient({ endpoints: [member.client], timeoutMs: 60_000 });
       const after = await reader.get("key/", { prefix: true });
       assert.deepEqual(after.kvs, before.kvs);
       assert.equal(after.header.revision, before.header.revision);
@@ -125,7 +125,7 @@ fullTest("nodes restored with different member lists do not form a cluster", LON
       assert.equal(restored.code, 0, restored.errors);
       running.push(await start(members, Number(id), "new", data));
     }
-    const client = new EtcdClient({ endpoints: [members[0].client], deadlineMs: 30_000 });
+    const client = new EtcdClient({ endpoints: [members[0].client], timeoutMs: 30_000 });
     const reason = await until("the bootstrap mismatch", async () => {
       const { errors } = await client.status();
       return errors.find((error) => error.includes("disagree"));
@@ -181,7 +181,7 @@ fullTest(
       const members = await freeMembers(1);
       const server = await start(members, 1, "old", join(directory, "old"));
       try {
-        const client = new EtcdClient({ endpoints: [members[0].client], deadlineMs: 30_000 });
+        const client = new EtcdClient({ endpoints: [members[0].client], timeoutMs: 30_000 });
         await client.put("a", "1");
         client.close();
         const file = join(directory, "etcdctl.db");

@@ -13,7 +13,7 @@ import { torture } from "../harness/torture/run.ts";
 import { EtcdClient } from "../../src/etcd/mod.ts";
 import { fullTest } from "../harness/tiers.ts";
 import { withSandbox } from "./support.ts";
-import { DEADLINE_MS, until } from "../harness/wait.ts";
+import { TIMEOUT_MS, until } from "../harness/wait.ts";
 
 const LONG = { timeout: 300_000 };
 
@@ -40,7 +40,7 @@ fullTest(
       const { endpoints, network, ids } = cluster;
       const client = new EtcdClient({ endpoints });
       try {
-        await untilAllServe({ endpoints, deadlineMs: DEADLINE_MS, check: () => cluster.check() });
+        await untilAllServe({ endpoints, timeoutMs: TIMEOUT_MS, check: () => cluster.check() });
         const recorder = new Recorder();
         const request = async (
           input: KeyInput,
@@ -48,7 +48,7 @@ fullTest(
           serializable: boolean,
         ): Promise<number> => {
           const open = recorder.call(id, input);
-          const call = { endpoint: endpoints[id - 1], deadlineMs: 5_000, serializable };
+          const call = { endpoint: endpoints[id - 1], timeoutMs: 5_000, serializable };
           const response = await perform(client, input, call);
           recorder.completed(open, response);
           return response.output.value;
@@ -71,7 +71,7 @@ fullTest(
         network.apply(others.flatMap((id) => [held(id, stale), held(stale, id)]));
         await request(put(2), leader, false);
         await assert.rejects(
-          client.get("k", { endpoint: endpoints[stale - 1], deadlineMs: 500 }),
+          client.get("k", { endpoint: endpoints[stale - 1], timeoutMs: 500 }),
           { name: "EtcdError" },
         );
         const problem = async (): Promise<string | undefined> =>

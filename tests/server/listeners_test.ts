@@ -21,7 +21,7 @@ import { ReferenceClient } from "../etcd/reference_client.ts";
 import { HELLO, RawClient, withTransports } from "../transport/grpc/support.ts";
 import { reservePorts } from "../harness/reserved_ports.ts";
 import { fullTest } from "../harness/tiers.ts";
-import { DEADLINE_MS, until } from "../harness/wait.ts";
+import { TIMEOUT_MS, until } from "../harness/wait.ts";
 import { ForeignCa, type Issued } from "../tls/foreign_pki.ts";
 import { withDirectory } from "../tls/support.ts";
 
@@ -57,7 +57,7 @@ class Site {
   }
 
   client(endpoint: string, tls?: EtcdClientTls): EtcdClient {
-    const client = new EtcdClient({ endpoints: [endpoint], tls, deadlineMs: DEADLINE_MS });
+    const client = new EtcdClient({ endpoints: [endpoint], tls, timeoutMs: TIMEOUT_MS });
     this.#clients.push(client);
     return client;
   }
@@ -146,7 +146,7 @@ fullTest(
     for (const path of ["/", "/version", "/v3/kv/range"]) {
       assert.equal(await statusOf(url + path), 404, path);
     }
-    await assert.rejects(site.client(url).get("a", { deadlineMs: 500 }));
+    await assert.rejects(site.client(url).get("a", { timeoutMs: 500 }));
   }),
 );
 
@@ -158,7 +158,7 @@ fullTest(
     const client = site.client(grpc);
     await client.put("a", "1");
     assert.deepEqual((await client.memberList()).members[0].clientUrls, [grpc]);
-    await assert.rejects(site.client(http).get("a", { deadlineMs: 500 }));
+    await assert.rejects(site.client(http).get("a", { timeoutMs: 500 }));
     const range = { method: "POST", body: '{"key":"YQ=="}' };
     for (const path of ["/health", "/readyz", "/metrics", "/version", "/v3/kv/range"]) {
       const statuses: number[] = [];
@@ -417,7 +417,7 @@ test(
     await withTransports(async (start) => {
       const { transport } = await start(9, { clusterId: "shop" });
       transport.addNode(1, address);
-      const report = transport.request(1, PeerRequest.encode({ dashboard: {} }), DEADLINE_MS);
+      const report = transport.request(1, PeerRequest.encode({ dashboard: {} }), TIMEOUT_MS);
       await assert.rejects(report, /node 9 is not a member/);
     });
     const foreign = new RawClient(address);

@@ -21,7 +21,7 @@ export async function withSingleServer<T>(
     storageWriter: "direct",
     tickMs: 20,
   });
-  const etcd = new EtcdClient({ endpoints: [`127.0.0.1:${clientPort}`], deadlineMs: 60_000 });
+  const etcd = new EtcdClient({ endpoints: [`127.0.0.1:${clientPort}`], timeoutMs: 60_000 });
   try {
     return await use(etcd);
   } finally {

@@ -68,7 +68,7 @@ function withMembers(body: (members: Members) => Promise<void>, scheme = "http")
   });
 }
 
-const OPTIONS = { deadlineMs: 60_000 };
+const OPTIONS = { timeoutMs: 60_000 };
 const call: typeof withClient = (endpoints, body) => withClient(endpoints, body, OPTIONS);
 
 async function listed({ endpoints }: RunningEtcd) {

@@ -49,7 +49,7 @@ test("rows, migrations and cached results reach a member by snapshot", () =>
       assert.equal(await cluster.complete(machines[2].migrate(member(cluster, 2))), 1);
       await compact(cluster, 1);
       await cluster.start(3);
-      await cluster.complete(cluster.node(3).read({ deadlineMs: 60_000 }));
+      await cluster.complete(cluster.node(3).read({ timeoutMs: 60_000 }));
       assert.deepEqual(await add(3, 1), first);
       await assert.rejects(add(3, 2), { code: "APPLY", message: /UNIQUE/ });
       assert.deepEqual(machines[3].db.get("SELECT * FROM users"), { name: "ada", age: 7 });
@@ -106,7 +106,7 @@ for (const [name, create] of Object.entries(MACHINES)) {
         assert.equal(await time(1), 5_000, "after the leader's clock went back");
         await compact(cluster, 1);
         await start(3);
-        await cluster.complete(cluster.node(3).read({ deadlineMs: 60_000 }));
+        await cluster.complete(cluster.node(3).read({ timeoutMs: 60_000 }));
         await lead(3);
         assert.equal(await time(3), 5_000, "on a new leader that installed a snapshot");
         for (const id of IDS) await cluster.crash(id);

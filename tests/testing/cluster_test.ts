@@ -11,11 +11,11 @@ import {
   type TestMember,
 } from "../../src/testing/mod.ts";
 import { fullTest } from "../harness/tiers.ts";
-import { DEADLINE_MS, until } from "../harness/wait.ts";
+import { TIMEOUT_MS, until } from "../harness/wait.ts";
 import { withResource } from "../node/support/cluster.ts";
 import { FileNames, MemoryNames, sqliteNames } from "./machines.ts";
 
-const OPTIONS = { requestTimeoutMs: DEADLINE_MS, deadlineMs: DEADLINE_MS };
+const OPTIONS = { requestTimeoutMs: TIMEOUT_MS, timeoutMs: TIMEOUT_MS };
 const MEMORY = { ...OPTIONS, machine: () => new MemoryNames(), commands: json<string>() };
 
 async function survivesFaults<Machine extends TestMachine>(
@@ -111,7 +111,7 @@ test("leader times out without a quorum, and invalid members are rejected", asyn
 test("open reports why the cluster does not start, and cleans up", async () => {
   const directories: string[] = [];
   const differing = TestCluster.open({
-    deadlineMs: 50,
+    timeoutMs: 50,
     machine({ id, data }) {
       directories.push(data);
       return Object.assign(new MemoryNames(), { names: [`${id}`] });
@@ -132,7 +132,7 @@ fullTest("a member added during a partition cannot reach the isolated member", a
   await withResource(await TestCluster.open(MEMORY), async (cluster) => {
     cluster.partition([1], [2, 3]);
     const { node } = await cluster.add();
-    await assert.rejects(node.request(1, Uint8Array.of(1), DEADLINE_MS), /partitioned/);
+    await assert.rejects(node.request(1, Uint8Array.of(1), TIMEOUT_MS), /partitioned/);
   });
 });
 

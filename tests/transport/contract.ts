@@ -290,9 +290,9 @@ export function transportContract(
     {},
     async (factory, start) => {
       const [a, b] = [await start(1), await start(2)];
-      const failedRequest = async (deadlineMs = 10_000): Promise<NoResponseError> => {
+      const failedRequest = async (timeoutMs = 10_000): Promise<NoResponseError> => {
         try {
-          await a.transport.request(2, Uint8Array.of(1), deadlineMs);
+          await a.transport.request(2, Uint8Array.of(1), timeoutMs);
         } catch (error) {
           assert.ok(error instanceof NoResponseError, String(error));
           assert.equal(error.code, "NO_RESPONSE");

@@ -10,7 +10,7 @@ import { pageModule } from "../../scripts/generate/dashboard.ts";
 import { IN_CHROMIUM, openBrowser } from "../harness/chromium.ts";
 import { type DevCluster, Sandbox, withSandbox } from "../process/support.ts";
 import { FULL_TIER, fullTest } from "../harness/tiers.ts";
-import { DEADLINE_MS, until } from "../harness/wait.ts";
+import { TIMEOUT_MS, until } from "../harness/wait.ts";
 
 const PAGE_BYTES_MAX = 100 * 1024;
 
@@ -45,7 +45,7 @@ async function reportsOfNode3(): Promise<{ nodeId: number; ageMs: number }[]> {
 function testDashboard(name: string, run: (page: Page) => Promise<void>): void {
   fullTest(name, IN_CHROMIUM, async () => {
     const page = await browser!.newPage();
-    page.setDefaultTimeout(DEADLINE_MS / 2);
+    page.setDefaultTimeout(TIMEOUT_MS / 2);
     const errors: Error[] = [];
     const hosts = new Set<string>();
     page.on("pageerror", (error) => errors.push(error));
@@ -280,7 +280,7 @@ fullTest(
 
       const context = await browser!.newContext({ ignoreHTTPSErrors: true });
       const page = await context.newPage();
-      page.setDefaultTimeout(DEADLINE_MS / 2);
+      page.setDefaultTimeout(TIMEOUT_MS / 2);
       await page.goto(`https://${client}/#keys/secret`);
       await page.getByText("Log in to see this.").first().waitFor();
       const dialog = page.getByRole("dialog");

@@ -285,7 +285,7 @@ async function verify(
 ): Promise<number> {
   let verified = 0;
   for (const endpoint of endpoints) {
-    const client = new EtcdClient({ endpoints: [endpoint], deadlineMs: 30_000 });
+    const client = new EtcdClient({ endpoints: [endpoint], timeoutMs: 30_000 });
     try {
       const found = await readAll(client);
       for (const work of workloads) {

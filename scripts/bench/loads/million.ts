@@ -18,7 +18,7 @@ import type { LoadOptions, Rows } from "./types.ts";
 
 const CALLS_IN_FLIGHT = 256;
 const POLL_MS = 20;
-const DEADLINE_MS = 600_000;
+const TIMEOUT_MS = 600_000;
 
 /** A value small enough that a million entries do not trigger size-based log compaction. */
 const VALUE = Buffer.alloc(24, "value ");
@@ -89,7 +89,7 @@ async function secondsUntil(cluster: Cluster, condition: () => Promise<boolean>)
   const begun = performance.now();
   while (!await condition().catch(() => false)) {
     cluster.members.checkRunning();
-    if (performance.now() > begun + DEADLINE_MS) {
+    if (performance.now() > begun + TIMEOUT_MS) {
       throw new Error("timed out waiting for the restarted member");
     }
     await setTimeout(POLL_MS);
@@ -106,7 +106,7 @@ function readsLastKey(endpoint: string, keys: number): Promise<boolean> {
 }
 
 async function query<T>(endpoint: string, work: (client: EtcdClient) => Promise<T>): Promise<T> {
-  const client = new EtcdClient({ endpoints: [endpoint], deadlineMs: 2_000 });
+  const client = new EtcdClient({ endpoints: [endpoint], timeoutMs: 2_000 });
   try {
     return await work(client);
   } finally {

@@ -62,10 +62,10 @@ async function measure(
     const first = at % endpoints.length;
     return new EtcdClient({
       endpoints: [...endpoints.slice(first), ...endpoints.slice(0, first)],
-      deadlineMs: LATE_MS,
+      timeoutMs: LATE_MS,
     });
   });
-  const writer = new EtcdClient({ endpoints, deadlineMs: LATE_MS });
+  const writer = new EtcdClient({ endpoints, timeoutMs: LATE_MS });
   const watches = Array.from(
     { length: watchers },
     (_, at) => clients[at % clients.length].watch(keyOf(at)),

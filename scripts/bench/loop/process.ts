@@ -138,7 +138,7 @@ async function openNode(
 async function measureLoop(parent: string, seconds: number): Promise<void> {
   const transport = new MemoryNetwork().transport(1);
   const { node, storage } = await openNode(1, parent, [1], transport, 100, "auto");
-  await node.read({ deadlineMs: 60_000 });
+  await node.read({ timeoutMs: 60_000 });
   const probe = new LoopProbe();
   await sleep(300);
   const idle = probe.take();
@@ -183,7 +183,7 @@ function watchHeartbeats(transport: Transport, gaps: number[]): Transport {
       transport.send(nodeId, batch);
     },
     sendSnapshot: (nodeId, snapshot) => transport.sendSnapshot(nodeId, snapshot),
-    request: (nodeId, question, deadlineMs) => transport.request(nodeId, question, deadlineMs),
+    request: (nodeId, question, timeoutMs) => transport.request(nodeId, question, timeoutMs),
     counters: () => transport.counters(),
     close: () => transport.close(),
   };
@@ -205,7 +205,7 @@ async function measureHeartbeats(
   }
   const { node, storage, store } = opened[0];
   node.campaign();
-  await node.read({ deadlineMs: 60_000 });
+  await node.read({ timeoutMs: 60_000 });
   await propose(node, 200, 1);
   const [term] = opened.map(({ node }) => node.status().term);
   gaps.length = 0;

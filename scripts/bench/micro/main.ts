@@ -16,7 +16,7 @@ import { runArguments, type Runtime, RUNTIME_NAMES } from "../../npm/runtimes.ts
 import { runProcess } from "../../../tests/harness/sweeps/sweep.ts";
 
 const PROCESS = fileURLToPath(new URL("process.ts", import.meta.url));
-const DEADLINE_MS = 300_000;
+const TIMEOUT_MS = 300_000;
 
 const { only: parts, runtime: runtimes } = task("bench micro")
   .option(
@@ -45,7 +45,7 @@ for (const part of parts) {
   for (const { name, path, title } of programs) {
     console.error(`${part} on ${title}`);
     const command = [path, ...runArguments(name, PROCESS), part];
-    const { code, lines, errors } = await runProcess(command, {}, DEADLINE_MS);
+    const { code, lines, errors } = await runProcess(command, {}, TIMEOUT_MS);
     if (errors !== "") console.error(errors.trimEnd());
     if (code !== 0) throw new Error(`${part} on ${title} exited with code ${code}`);
     columns.push(JSON.parse(lines[0]));

@@ -29,7 +29,7 @@ import {
 import { BULK_PREFIX, enableAuth, fill, ROOT } from "./setup.ts";
 
 const CALM_SECONDS_MAX = 30;
-const LONG_DEADLINE = { deadlineMs: 60_000 };
+const LONG_DEADLINE = { timeoutMs: 60_000 };
 
 interface RunOptions {
   readonly seconds: number;

@@ -85,7 +85,7 @@ export const NOISES: Readonly<Record<string, Noise>> = {
   snapshots: oneCall(async (client) => {
     for await (const _ of client.snapshot()) await setTimeout(1_000);
   }),
-  cancelled: oneCall((client) => client.range(rangeRequest(preloaded), { deadlineMs: 50 })),
+  cancelled: oneCall((client) => client.range(rangeRequest(preloaded), { timeoutMs: 50 })),
   abandoned: (context) => leaveUnread(context, [rangeCall(pb.KVService.Range)]),
   unread: (context) => {
     const method = pb.KVService.RangeStream;
@@ -194,7 +194,7 @@ export function startNoise(options: NoiseOptions): { child: ChildProcess; outcom
 }
 
 async function repeat(name: string, endpoint: string, bulkKeys: number): Promise<never> {
-  const client = new EtcdClient({ endpoints: [endpoint], credentials: ROOT, deadlineMs: 60_000 });
+  const client = new EtcdClient({ endpoints: [endpoint], credentials: ROOT, timeoutMs: 60_000 });
   const record = (outcome: string) => console.log(JSON.stringify([name, outcome]));
   for (;;) {
     try {

@@ -73,7 +73,7 @@ export async function observe(
 export async function holdLock(client: EtcdClient, name: string): Promise<() => Promise<boolean>> {
   const lock = await client.lock(name, { ttl: LOCK_TTL_SECONDS });
   return async () => {
-    const { kvs } = await client.get(lock.key, { deadlineMs: 60_000 });
+    const { kvs } = await client.get(lock.key, { timeoutMs: 60_000 });
     await lock.release();
     return lock.lost.aborted || kvs.length === 0;
   };

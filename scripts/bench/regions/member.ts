@@ -74,7 +74,7 @@ const operations = {
     return done * 1000 / (performance.now() - start);
   },
   async propose(regionId: number) {
-    await node.propose(command, { regionId, deadlineMs: 60_000 });
+    await node.propose(command, { regionId, timeoutMs: 60_000 });
     return true;
   },
 };

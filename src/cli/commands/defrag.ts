@@ -23,7 +23,7 @@ export function defineDefrag(command: Command, terminal: Terminal): void {
     .action((flags) =>
       withClient(flags, terminal, async (client) => {
         for (const endpoint of client.endpoints) {
-          await client.defragment({ endpoint, deadlineMs: flags.timeoutMs });
+          await client.defragment({ endpoint, timeoutMs: flags.timeoutMs });
           terminal.out(`finished defragmenting ${endpoint}\n`);
         }
       })

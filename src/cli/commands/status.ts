@@ -35,11 +35,11 @@ export function defineStatus(command: Command, terminal: Terminal, setExitCode: 
 type EndpointReport = Awaited<ReturnType<typeof fetchStatus>>;
 
 async function runStatus(flags: CallFlags & OutputFlags, terminal: Terminal): Promise<number> {
-  const deadlineMs = flags.timeoutMs;
+  const timeoutMs = flags.timeoutMs;
   const { endpoints, ...security } = await connectionOf(flags, terminal);
   const reports = await Promise.all(
     endpoints.map((endpoint) =>
-      fetchStatus(endpoint, new EtcdClient({ ...security, endpoints: [endpoint], deadlineMs }))
+      fetchStatus(endpoint, new EtcdClient({ ...security, endpoints: [endpoint], timeoutMs }))
     ),
   );
   const plain = reports.map((report) =>

@@ -132,7 +132,7 @@ export async function withClient<Result>(
 ): Promise<Result> {
   const connection = await connectionOf(flags, terminal);
   const session = use.exactlyOnce === true ? new EtcdSession() : undefined;
-  const client = new EtcdClient({ ...connection, deadlineMs: flags.timeoutMs, session });
+  const client = new EtcdClient({ ...connection, timeoutMs: flags.timeoutMs, session });
   const close = (): void => client.close();
   if (use.handlesInterrupt !== true) {
     terminal.signal.addEventListener("abort", close, { once: true });
@@ -140,7 +140,7 @@ export async function withClient<Result>(
   try {
     const result = await call(client);
     // Best effort: a session that is not closed expires on the server.
-    await client.endSession({ deadlineMs: SESSION_END_MS_MAX }).catch(() => {});
+    await client.endSession({ timeoutMs: SESSION_END_MS_MAX }).catch(() => {});
     return result;
   } catch (error) {
     if (error instanceof EtcdError) {
@@ -157,9 +157,7 @@ export async function withClient<Result>(
 async function withReason(error: EtcdError, client: EtcdClient): Promise<EtcdError> {
   if (error.reason !== EtcdStatus.noLeader.details) return error;
   const { endpoint } = error;
-  const status = await client.status({ endpoint, deadlineMs: STATUS_MS_MAX }).catch(() =>
-    undefined
-  );
+  const status = await client.status({ endpoint, timeoutMs: STATUS_MS_MAX }).catch(() => undefined);
   const reason = status?.errors.find((text) => text.startsWith("flaredb: ")) ?? error.reason;
   return new EtcdError({ ...error, reason });
 }

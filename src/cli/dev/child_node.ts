@@ -81,11 +81,11 @@ export class ChildNode {
     return this.running;
   }
 
-  /** Sends SIGTERM, then SIGKILL if the process is still running after `deadlineMs`. */
-  async stop(deadlineMs: number): Promise<void> {
+  /** Sends SIGTERM, then SIGKILL if the process is still running after `timeoutMs`. */
+  async stop(timeoutMs: number): Promise<void> {
     if (!this.running) return;
     this.signal("SIGTERM");
-    const timer = setTimeout(() => this.signal("SIGKILL"), deadlineMs);
+    const timer = setTimeout(() => this.signal("SIGKILL"), timeoutMs);
     await this.ended;
     clearTimeout(timer);
   }

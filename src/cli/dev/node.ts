@@ -6,7 +6,7 @@
 
 import { ChildNode, type ChildNodeOptions } from "./child_node.ts";
 
-const STOP_DEADLINE_MS = 10_000;
+const STOP_TIMEOUT_MS = 10_000;
 
 /** Tracks one node across restarts of its process. */
 export class DevNode {
@@ -54,7 +54,7 @@ export class DevNode {
   /** Shuts the node down and waits for its process to exit. */
   async stop(): Promise<void> {
     this.#isStopped = true;
-    const ended = this.#child.stop(STOP_DEADLINE_MS);
+    const ended = this.#child.stop(STOP_TIMEOUT_MS);
     // A suspended process cannot handle SIGTERM until it is resumed.
     if (this.#isPaused) this.#child.signal("SIGCONT");
     this.#isPaused = false;

@@ -90,7 +90,7 @@ interface LoadFlags extends ConnectionFlags, OutputFlags {
 
 async function runLoad(file: string, flags: LoadFlags, terminal: Terminal): Promise<number> {
   const { format = detectFormat(file), inFlight, stallTimeoutMs } = flags;
-  const deadlineMs = Math.min(ATTEMPT_MS, stallTimeoutMs);
+  const timeoutMs = Math.min(ATTEMPT_MS, stallTimeoutMs);
   const input = openInput(file, terminal);
   const acknowledgedFile = openAcknowledged(flags.acknowledged);
   const session = new EtcdSession();
@@ -111,7 +111,7 @@ async function runLoad(file: string, flags: LoadFlags, terminal: Terminal): Prom
         const write = attempt === 0 ? await session.begin() : writes.get(record)!;
         writes.set(record, write);
         const client = clients[(line + attempt) % clients.length];
-        await client.put(key, value, { deadlineMs, write });
+        await client.put(key, value, { timeoutMs, write });
       },
       ended: (record) => {
         writes.get(record)?.end();
@@ -129,7 +129,7 @@ async function runLoad(file: string, flags: LoadFlags, terminal: Terminal): Prom
     stopShowing();
     terminal.error(progress.summary(state, performance.now()) + "\n");
     acknowledgedFile.close();
-    await clients[0].endSession({ deadlineMs: SESSION_END_MS_MAX }).catch(() => {});
+    await clients[0].endSession({ timeoutMs: SESSION_END_MS_MAX }).catch(() => {});
     for (const client of clients) client.close();
   }
   if (flags.json) terminal.out(JSON.stringify(state) + "\n");

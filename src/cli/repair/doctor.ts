@@ -60,10 +60,10 @@ async function cluster(target: string, flags: CallFlags, terminal: Terminal) {
     throw new UsageError(`no such directory: ${target}`);
   }
   const endpoints = parseEndpoints("the endpoint", target);
-  const deadlineMs = flags.timeoutMs;
+  const timeoutMs = flags.timeoutMs;
   return await examineCluster({
     ...await connectionOf(flags, terminal),
     endpoints,
-    deadlineMs,
+    timeoutMs,
   });
 }

@@ -27,7 +27,7 @@ import { explainServerError } from "./server_errors.ts";
 import type { Settings } from "./settings.ts";
 import { notifySystemd } from "./systemd.ts";
 
-const STOP_DEADLINE_MS = 8_000;
+const STOP_TIMEOUT_MS = 8_000;
 
 /** Logs the warnings, and runs a server until shutdown or failure. Returns the exit code. */
 export async function runStart(
@@ -94,7 +94,7 @@ async function run(
     shutdown.then((reason) => logger.info(reason)),
     server.stopped,
   ]);
-  await stopWithin(server, STOP_DEADLINE_MS);
+  await stopWithin(server, STOP_TIMEOUT_MS);
   if (failure instanceof ServerError) throw explainServerError(failure, options.nodeId);
   if (failure instanceof Error) {
     throw new CommandFailedError(`the node has stopped: ${failure.message}`, { cause: failure });
@@ -133,12 +133,12 @@ function shutdownRequested(signal: AbortSignal, withStandardInput: boolean): Pro
 }
 
 /** Stops the server with a deadline, so that a hung disk cannot block process exit. */
-async function stopWithin(server: RunningEtcd, deadlineMs: number): Promise<void> {
+async function stopWithin(server: RunningEtcd, timeoutMs: number): Promise<void> {
   let timer: ReturnType<typeof setTimeout> | undefined;
   const timeout = new Promise<never>((_, reject) => {
     timer = setTimeout(
-      () => reject(new CommandFailedError(`shutdown timed out after ${deadlineMs} ms`)),
-      deadlineMs,
+      () => reject(new CommandFailedError(`shutdown timed out after ${timeoutMs} ms`)),
+      timeoutMs,
     );
   });
   try {

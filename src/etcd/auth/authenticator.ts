@@ -184,8 +184,8 @@ export class Authenticator {
   /** Waits until this member has applied all acknowledged logins and auth changes. */
   async #catchUp(call: Pick<Call, "deadline">): Promise<void> {
     const { node, requestTimeoutMs } = this.#options;
-    const deadlineMs = Math.max(0, Math.min(call.deadline - Date.now(), requestTimeoutMs));
-    await node.read({ deadlineMs });
+    const timeoutMs = Math.max(0, Math.min(call.deadline - Date.now(), requestTimeoutMs));
+    await node.read({ timeoutMs });
   }
 }
 

@@ -20,21 +20,21 @@ import type { EtcdSession, SessionWrite } from "./session.ts";
 /** Backoff bounds between rounds of attempts on all endpoints. */
 const RETRY_WAIT_MS_MIN = 50;
 const RETRY_WAIT_MS_MAX = 500;
-const DEADLINE_MS_DEFAULT = 5_000;
+const TIMEOUT_MS_DEFAULT = 5_000;
 
 /** Executes the unary calls of one client. */
 export class ClientCalls {
   /** Default timeout of a call, in milliseconds. */
-  readonly deadlineMs: number;
+  readonly timeoutMs: number;
   readonly #endpoints: EndpointPool;
   readonly #session: EtcdSession | undefined;
 
-  /** @throws ConfigError if `deadlineMs` is not a positive integer. */
+  /** @throws ConfigError if `timeoutMs` is not a positive integer. */
   constructor(
     endpoints: EndpointPool,
-    { deadlineMs = DEADLINE_MS_DEFAULT, session }: EtcdClientOptions,
+    { timeoutMs = TIMEOUT_MS_DEFAULT, session }: EtcdClientOptions,
   ) {
-    this.deadlineMs = checkDeadline(deadlineMs);
+    this.timeoutMs = checkTimeout(timeoutMs);
     this.#endpoints = endpoints;
     this.#session = session;
   }
@@ -42,10 +42,10 @@ export class ClientCalls {
   /**
    * Returns the deadline, on the `steadyNow()` clock, of a call that starts now.
    *
-   * @throws ConfigError if `deadlineMs` is not a positive integer.
+   * @throws ConfigError if `timeoutMs` is not a positive integer.
    */
-  deadlineOf({ deadlineMs = this.deadlineMs }: CallOptions): number {
-    return steadyNow() + checkDeadline(deadlineMs);
+  deadlineOf({ timeoutMs = this.timeoutMs }: CallOptions): number {
+    return steadyNow() + checkTimeout(timeoutMs);
   }
 
   /**
@@ -76,12 +76,12 @@ export class ClientCalls {
     const write = options.write ?? await beginWrite(session, signal);
     try {
       return await writeExactlyOnce(write, this.deadlineOf(options), {
-        open: async (deadlineMs) => {
+        open: async (timeoutMs) => {
           // Other writes wait for the same session, so this one must not cancel it.
-          const opening = { endpoint: options.endpoint, deadlineMs };
+          const opening = { endpoint: options.endpoint, timeoutMs };
           return (await this.call(METHODS.sessionOpen, { timeoutMs: 0 }, opening)).id;
         },
-        plain: (deadlineMs) => this.call(plain, request, { ...options, deadlineMs }),
+        plain: (timeoutMs) => this.call(plain, request, { ...options, timeoutMs }),
         attempt: (position, until) =>
           this.#attempt(once, { position, request }, options, until, until),
         hasLoggedInAgain: ({ reason }) => this.#endpoints.login?.mayHelp(reason) === true,
@@ -173,9 +173,9 @@ async function beginWrite(session: EtcdSession, signal?: AbortSignal): Promise<S
   }
 }
 
-function checkDeadline(deadlineMs: number): number {
-  if (Number.isSafeInteger(deadlineMs) && deadlineMs > 0) return deadlineMs;
+function checkTimeout(timeoutMs: number): number {
+  if (Number.isSafeInteger(timeoutMs) && timeoutMs > 0) return timeoutMs;
   throw new ConfigError(
-    `deadlineMs must be a positive integer: found ${deadlineMs}`,
+    `timeoutMs must be a positive integer: found ${timeoutMs}`,
   );
 }

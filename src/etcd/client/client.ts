@@ -109,9 +109,9 @@ export class EtcdClient {
    * @throws EtcdError if the call fails.
    */
   get(key: Bytes, options: GetOptions = {}): Promise<RangeResponse> {
-    const { prefix, rangeEnd, deadlineMs, endpoint, signal, ...rest } = options;
+    const { prefix, rangeEnd, timeoutMs, endpoint, signal, ...rest } = options;
     const request = rangeRequest({ ...rest, ...keyRange(key, prefix, rangeEnd) });
-    return this.#calls.call(METHODS.range, request, { deadlineMs, endpoint, signal });
+    return this.#calls.call(METHODS.range, request, { timeoutMs, endpoint, signal });
   }
 
   /**
@@ -129,10 +129,10 @@ export class EtcdClient {
    * @throws EtcdError if the call fails.
    */
   put(key: Bytes, value: Bytes, options: PutOptions = {}): Promise<PutResponse> {
-    const { deadlineMs, endpoint, signal, write, ...rest } = options;
+    const { timeoutMs, endpoint, signal, write, ...rest } = options;
     const request = putRequest({ ...rest, key: toBytes(key), value: toBytes(value) });
     return this.#calls.write(METHODS.put, METHODS.sessionPut, request, {
-      deadlineMs,
+      timeoutMs,
       endpoint,
       signal,
       write,
@@ -371,7 +371,7 @@ export class EtcdClient {
     const { prevKv = false, noPut = false, noDelete = false } = options;
     const range = { rangeEnd: NO_BYTES, ...keyRange(key, prefix, rangeEnd) };
     const request = { ...range, startRevision, prevKv, noPut, noDelete };
-    return new EtcdWatch(this.#endpoints, request, this.#calls.deadlineMs, signal);
+    return new EtcdWatch(this.#endpoints, request, this.#calls.timeoutMs, signal);
   }
 
   /**
@@ -430,7 +430,7 @@ export class EtcdClient {
 
   /**
    * Streams a backup from the member at `options.endpoint`, or from any reachable member. The
-   * caller must consume or cancel the stream, or abort `signal`. `deadlineMs` covers the whole
+   * caller must consume or cancel the stream, or abort `signal`. `timeoutMs` covers the whole
    * transfer.
    *
    * @throws EtcdError during iteration if the transfer fails.

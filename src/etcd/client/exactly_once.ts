@@ -16,9 +16,9 @@ import { EtcdStatus } from "../api/statuses.ts";
 /** The calls that an exactly-once write needs. Each rejects with an `EtcdError` on failure. */
 export interface ExactlyOnceCalls<Response> {
   /** Opens a session. */
-  readonly open: (deadlineMs: number) => Promise<string>;
+  readonly open: (timeoutMs: number) => Promise<string>;
   /** Sends the write through the standard etcd API, without a session. */
-  readonly plain: (deadlineMs: number) => Promise<Response>;
+  readonly plain: (timeoutMs: number) => Promise<Response>;
   /** Makes one write attempt, which times out at `until` on the `steadyNow()` clock. */
   readonly attempt: (position: SessionPosition, until: number) => Promise<Response>;
   /** Whether the error came from an invalid auth token that has since been replaced. */

@@ -100,12 +100,12 @@ export class HeldLease {
 
   async #renew(): Promise<void> {
     const requestedAt = this.#monotonicMs();
-    const deadlineMs = Math.ceil(this.#validUntil - requestedAt);
-    if (deadlineMs <= 0) {
+    const timeoutMs = Math.ceil(this.#validUntil - requestedAt);
+    if (timeoutMs <= 0) {
       return this.#lose(this.#failure ?? lostError("the lease was not renewed in time"));
     }
     try {
-      const ttl = await this.#client.leaseKeepAlive(this.id, { deadlineMs });
+      const ttl = await this.#client.leaseKeepAlive(this.id, { timeoutMs });
       if (ttl === 0) return this.#lose(lostError(EtcdStatus.leaseNotFound.details));
       this.#validUntil = requestedAt + ttl * 1000;
       this.#failure = undefined;

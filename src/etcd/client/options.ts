@@ -63,7 +63,7 @@ export interface EtcdClientOptions {
    *
    * @default 5_000
    */
-  readonly deadlineMs?: number;
+  readonly timeoutMs?: number;
   /**
    * Session for exactly-once writes. With a session, a write whose outcome is unknown is retried
    * safely. Without one, such a write fails.
@@ -78,9 +78,9 @@ export interface CallOptions {
   /**
    * Timeout of the call, including retries, in milliseconds.
    *
-   * @default the client's `deadlineMs`
+   * @default the client's `timeoutMs`
    */
-  readonly deadlineMs?: number;
+  readonly timeoutMs?: number;
   /**
    * Restricts the call to one of the client's endpoints.
    *

@@ -42,7 +42,7 @@ export type WatchedKeys = Omit<WatchCreateRequest, "progressNotify" | "watchId" 
 export class EtcdWatch implements AsyncIterable<WatchEvent> {
   readonly #endpoints: EndpointPool;
   readonly #keys: WatchedKeys;
-  readonly #deadlineMs: number;
+  readonly #timeoutMs: number;
   readonly #ended = new AbortController();
   readonly #events: AsyncGenerator<WatchEvent>;
   readonly #created: Promise<number>;
@@ -54,17 +54,17 @@ export class EtcdWatch implements AsyncIterable<WatchEvent> {
   /**
    * Starts the watch.
    *
-   * @param deadlineMs timeout for creating the watch on a server.
+   * @param timeoutMs timeout for creating the watch on a server.
    */
   constructor(
     endpoints: EndpointPool,
     keys: WatchedKeys,
-    deadlineMs: number,
+    timeoutMs: number,
     signal: AbortSignal | undefined,
   ) {
     this.#endpoints = endpoints;
     this.#keys = keys;
-    this.#deadlineMs = deadlineMs;
+    this.#timeoutMs = timeoutMs;
     this.#next = keys.startRevision;
     this.#created = new Promise((resolve, reject) => {
       this.#resolveCreated = resolve;
@@ -136,11 +136,11 @@ export class EtcdWatch implements AsyncIterable<WatchEvent> {
   /** Yields the responses of successive streams until the watch is cancelled. */
   async *#responses(): AsyncGenerator<WatchResponse> {
     let isCreated = false;
-    const startBy = steadyNow() + this.#deadlineMs;
+    const startBy = steadyNow() + this.#timeoutMs;
     while (!this.#ended.signal.aborted) {
       const { login, token } = this.#endpoints;
       try {
-        const deadline = isCreated ? steadyNow() + this.#deadlineMs : startBy;
+        const deadline = isCreated ? steadyNow() + this.#timeoutMs : startBy;
         const endpoint = await this.#endpoints.connected(undefined, deadline, this.#ended.signal);
         for await (const response of this.#stream(endpoint)) {
           isCreated = true;
@@ -149,7 +149,7 @@ export class EtcdWatch implements AsyncIterable<WatchEvent> {
       } catch (error) {
         if (!(error instanceof EtcdError)) throw error;
         if (login?.mayHelp(error.reason)) {
-          const renewed = login.renew(token, steadyNow() + this.#deadlineMs);
+          const renewed = login.renew(token, steadyNow() + this.#timeoutMs);
           await unlessCancelled(renewed, this.#ended.signal).catch((failed) => {
             // After a transient failure, the next stream is rejected too and triggers a new login.
             if (!(failed instanceof EtcdError && isTransient(failed))) throw failed;
@@ -173,7 +173,7 @@ export class EtcdWatch implements AsyncIterable<WatchEvent> {
         readWatchResponse,
         {
           deadline: Infinity,
-          headersDeadline: steadyNow() + this.#deadlineMs,
+          headersDeadline: steadyNow() + this.#timeoutMs,
           silenceMs: IDLE_MS,
           mayIdle: true,
           // A partitioned member then ends the stream, and the watch resumes on the next endpoint.

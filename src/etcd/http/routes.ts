@@ -158,7 +158,7 @@ function checksOf(
       return undefined;
     },
     linearizable_read: async () => {
-      await node.read({ deadlineMs: requestTimeoutMs });
+      await node.read({ timeoutMs: requestTimeoutMs });
       return undefined;
     },
     non_learner: () => {

@@ -47,7 +47,7 @@ export class MemberMethods<Handlers extends MemberHandlers = MemberHandlers> {
 
   /** Linearizable read barrier: waits until the local store has all acknowledged writes. */
   async barrier(call: Call): Promise<void> {
-    await this.#options.node.read({ deadlineMs: this.handlers.remaining(call) });
+    await this.#options.node.read({ timeoutMs: this.handlers.remaining(call) });
   }
 }
 
@@ -72,9 +72,9 @@ export class AsyncMethods extends MemberMethods<EtcdHandlers> {
     caller: Caller = this.handlers.authenticator.of(call),
   ): Promise<ResponseHeader> {
     await this.handlers.authorize(command, call, caller);
-    const deadlineMs = this.handlers.remaining(call);
+    const timeoutMs = this.handlers.remaining(call);
     const called = withCaller(command, caller);
-    const { term, result } = await this.#options.node.propose(called, { deadlineMs });
+    const { term, result } = await this.#options.node.propose(called, { timeoutMs });
     if (result.kind === "failure") throw new CallRejection(statusOfFailure(result));
     return this.handlers.header(term, result.kind === "none" ? undefined : result.revision);
   }

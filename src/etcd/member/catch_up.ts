@@ -43,11 +43,11 @@ export class CatchUp {
   refresh(): Promise<unknown> | undefined {
     if (!this.isRecovered) {
       // A new leader may have truncated the log below `recoveryIndex`.
-      const barrier = this.#node.read({ deadlineMs: this.#timeoutMs });
+      const barrier = this.#node.read({ timeoutMs: this.#timeoutMs });
       return barrier.then(() => this.#recoveryIndex = undefined);
     }
     const { leaderNodeId, nodeId } = this.#node.status();
     if (leaderNodeId === 0 || leaderNodeId === nodeId) return undefined;
-    return this.#node.read({ deadlineMs: REFRESH_MS_MAX }).catch(() => {});
+    return this.#node.read({ timeoutMs: REFRESH_MS_MAX }).catch(() => {});
   }
 }

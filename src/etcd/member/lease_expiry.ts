@@ -34,7 +34,7 @@ const EXPIRY_BATCH_SIZE = 100;
 const LIST_CHUNK_SIZE = 1_000;
 
 /** Timeout of lease expiry proposals. */
-const DEADLINE_MS = 7_000;
+const TIMEOUT_MS = 7_000;
 
 /** The part of the store that holds leases. */
 export type LeaseStore = Pick<ReadableStore, "leases" | "lastApplied" | "onLeaseChange">;
@@ -216,7 +216,7 @@ export class LeaseExpiry {
       await Promise.allSettled(ending.map(async (id) => {
         const command = encodeCommand("lease-expire", { id, term, index });
         this.#proposed.add(id);
-        await this.#node.propose(command, { deadlineMs: DEADLINE_MS });
+        await this.#node.propose(command, { timeoutMs: TIMEOUT_MS });
         if (!this.#store.leases.has(id)) this.counts.expired++;
         // Earlier expiry proposals precede this one in the log, and an alarm may have blocked them
         // all.

@@ -45,12 +45,12 @@ export class LeaseLeader {
    *
    * @throws the node's error if the ReadIndex round fails.
    */
-  async serve(queries: readonly LeaseQuery[], deadlineMs: number): Promise<LeaseReport[]> {
+  async serve(queries: readonly LeaseQuery[], timeoutMs: number): Promise<LeaseReport[]> {
     const term = this.#expiry.observeLeadership();
     if (term === 0) return [];
     // A request that arrived in time must not lose its lease while it waits for the quorum.
     for (const { id, renew } of queries) if (renew) this.#expiry.renew(id);
-    await this.#node.read({ deadlineMs, waitForApply: false });
+    await this.#node.read({ timeoutMs, waitForApply: false });
     const { lastIndex } = this.#node.status();
     // A ReadIndex request survives leader changes, so another leader may have confirmed it.
     while (termAsLeader(this.#node) === term) {

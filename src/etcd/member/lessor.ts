@@ -21,7 +21,7 @@ export const RENEWALS_MAX = 100_000;
 const BATCH_SIZE = 2_000;
 
 /** Default time after which a query is no longer retried. */
-const DEADLINE_MS = 7_000;
+const TIMEOUT_MS = 7_000;
 
 /** Timeout of one request to the leader. */
 const ATTEMPT_MS = 2_000;
@@ -86,21 +86,21 @@ export class Lessor {
    * @throws the node's error if no leader confirms the renewal. It may still have taken effect.
    */
   async renew(id: bigint): Promise<number> {
-    return (await this.#query(id, true, DEADLINE_MS)).ttl;
+    return (await this.#query(id, true, TIMEOUT_MS)).ttl;
   }
 
   /** Returns a lease's remaining and granted TTL in seconds: -1 and 0 if it does not exist. */
   async timeToLive(
     id: bigint,
-    deadlineMs = DEADLINE_MS,
+    timeoutMs = TIMEOUT_MS,
   ): Promise<{ ttl: number; grantedTtl: number }> {
-    const { ttl, remaining } = await this.#query(id, false, deadlineMs);
+    const { ttl, remaining } = await this.#query(id, false, timeoutMs);
     return { ttl: ttl === 0 ? -1 : remaining, grantedTtl: ttl };
   }
 
-  async #query(id: bigint, renew: boolean, deadlineMs: number): Promise<pb.LeaseReport> {
+  async #query(id: bigint, renew: boolean, timeoutMs: number): Promise<pb.LeaseReport> {
     if (this.#pending === RENEWALS_MAX) throw new CallRejection(EtcdStatus.tooManyRequests);
-    const deadline = this.#clock.now() + deadlineMs;
+    const deadline = this.#clock.now() + timeoutMs;
     this.#pending++;
     try {
       return await new Promise((resolve, reject) => {

@@ -48,7 +48,7 @@ export interface ReplicatedNodeStatus {
 /** Options common to all calls on the node. */
 export interface ReplicatedNodeCall {
   /** Timeout in milliseconds. */
-  readonly deadlineMs?: number;
+  readonly timeoutMs?: number;
 }
 
 /** A node that replicates the store's commands. `Node` implements this interface. */
@@ -66,7 +66,7 @@ export interface ReplicatedNode {
   /** Returns log entries from `index` on, within `bytesMax` but at least one if any exists. */
   logEntries(index: number, bytesMax: number): readonly RaftLogEntry[];
   /** Sends a request to another member's `serveRequests` handler. */
-  request(nodeId: number, request: Uint8Array, deadlineMs: number): Promise<Uint8Array>;
+  request(nodeId: number, request: Uint8Array, timeoutMs: number): Promise<Uint8Array>;
   /** Sets the handler for the requests of other members. The server calls this when it starts. */
   serveRequests(handler: (request: Uint8Array) => Promise<Uint8Array>): void;
   /**
@@ -78,7 +78,7 @@ export interface ReplicatedNode {
   status(): ReplicatedNodeStatus;
   /** Opens a client session for `owner`. If absent, the Sessions service is disabled. */
   openSessionId?(
-    options?: ReplicatedNodeCall & { readonly timeoutMs?: number; readonly owner?: number },
+    options?: ReplicatedNodeCall & { readonly idleTimeoutMs?: number; readonly owner?: number },
   ): Promise<string>;
   /** Closes a client session if it belongs to `owner`. */
   closeSessionId?(

@@ -76,7 +76,7 @@ export class Quota {
       if (!(error instanceof RequestError && error.mayHaveTakenEffect)) return release();
       // The entry may outlive the client's deadline, so wait for the apply backlog.
       const { node, requestTimeoutMs } = this.#options;
-      node.read({ deadlineMs: requestTimeoutMs }).then(release, release);
+      node.read({ timeoutMs: requestTimeoutMs }).then(release, release);
     });
     return proposal;
   }
@@ -124,7 +124,7 @@ export class Quota {
       encodeCommand("alarm", { action: AlarmAction.activate, ...alarm }),
       MEMBER,
     );
-    node.propose(command, { deadlineMs: requestTimeoutMs })
+    node.propose(command, { timeoutMs: requestTimeoutMs })
       .catch(() => {})
       .finally(() => this.#isRaising = false);
   }

@@ -149,16 +149,16 @@ class ClusterHandlers {
    * @throws KvAccessError if the caller no longer has the root role.
    */
   async #currentMembers(call: Call): Promise<Member[]> {
-    await this.#options.node.read({ deadlineMs: this.#handlers.remaining(call) });
+    await this.#options.node.read({ timeoutMs: this.#handlers.remaining(call) });
     this.#authorize?.(call);
     return listMembers(this.#options);
   }
 
   /** Lists the members after a change. The list is stale if this member cannot catch up in time. */
   async #membersAfter(call: Call): Promise<Member[]> {
-    const deadlineMs = Math.min(CATCH_UP_MS_MAX, this.#handlers.remaining(call));
+    const timeoutMs = Math.min(CATCH_UP_MS_MAX, this.#handlers.remaining(call));
     try {
-      await this.#options.node.read({ deadlineMs });
+      await this.#options.node.read({ timeoutMs });
     } catch {
       // The membership change has succeeded even if this read fails.
     }
@@ -168,11 +168,11 @@ class ClusterHandlers {
   /** Performs a membership change, retrying while another change is in progress. */
   async #change<Result>(
     call: Call,
-    change: (limits: { deadlineMs: number }) => Promise<Result>,
+    change: (limits: { timeoutMs: number }) => Promise<Result>,
   ): Promise<Result> {
     for (;;) {
       try {
-        return await change({ deadlineMs: this.#handlers.remaining(call) });
+        return await change({ timeoutMs: this.#handlers.remaining(call) });
       } catch (error) {
         if (!isInFlight(error) || this.#handlers.remaining(call) <= RETRY_WAIT_MS) throw error;
       }

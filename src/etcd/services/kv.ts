@@ -247,7 +247,7 @@ export class EtcdHandlers extends MemberHandlers {
     respond: Respond<Response>,
     action: () => void,
   ): void {
-    this.#options.node.read({ deadlineMs: this.remaining(call) }).then(
+    this.#options.node.read({ timeoutMs: this.remaining(call) }).then(
       () => {
         this.#awaitingNode--;
         this.#guard(respond, action);
@@ -288,7 +288,7 @@ export class EtcdHandlers extends MemberHandlers {
     try {
       return void view.requireCommand(command);
     } catch {
-      const barrier = node.read({ deadlineMs: this.remaining(call) });
+      const barrier = node.read({ timeoutMs: this.remaining(call) });
       return barrier.then(() => view.requireCommand(command));
     }
   }
@@ -308,10 +308,10 @@ export class EtcdHandlers extends MemberHandlers {
       command = withIgnoreValueLimit(command, ignoreValueBytesMax);
     }
     const called = withCaller(command, caller);
-    const propose = (deadlineMs: number) =>
+    const propose = (timeoutMs: number) =>
       this.quota.charge(
         storedBytes(write, store, ignoreValueBytesMax),
-        () => node.propose(called, { deadlineMs, session }),
+        () => node.propose(called, { timeoutMs, session }),
       );
     (costly ? this.#enqueue(call, propose) : propose(this.remaining(call))).then(
       ({ term, result }) => {
@@ -351,7 +351,7 @@ export class EtcdHandlers extends MemberHandlers {
   }
 
   /** Proposes a costly write once a slot is free, unless its call has ended by then. */
-  #enqueue<Result>(call: Call, propose: (deadlineMs: number) => Promise<Result>): Promise<Result> {
+  #enqueue<Result>(call: Call, propose: (timeoutMs: number) => Promise<Result>): Promise<Result> {
     const until = Date.now() + this.remaining(call);
     return this.#costlyWrites(() => {
       if (call.isOver || Date.now() >= until) throw new CallRejection(EtcdStatus.timedOut);

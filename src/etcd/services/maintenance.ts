@@ -83,7 +83,7 @@ export function addMemberMethods(methods: MemberMethods, options: MemberOptions)
 async function moveLeader(
   options: MemberOptions,
   targetId: bigint,
-  deadlineMs: number,
+  timeoutMs: number,
 ): Promise<void> {
   const { node } = options;
   if (node.transferLeader === undefined) {
@@ -94,7 +94,7 @@ async function moveLeader(
   if (target === undefined || target.isLearner) {
     throw new CallRejection(EtcdStatus.badLeaderTransferee);
   }
-  await node.transferLeader(target.nodeId, { deadlineMs });
+  await node.transferLeader(target.nodeId, { timeoutMs });
 }
 
 /** Actions of a `DowngradeRequest`. */

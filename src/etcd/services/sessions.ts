@@ -32,9 +32,9 @@ export function addSessionMethods(
     return caller.user === "" ? undefined : ownerOf(call, caller);
   };
   methods.add(METHODS.sessionOpen, async (request, call) => {
-    const timeout = request.timeoutMs === 0 ? {} : { timeoutMs: request.timeoutMs };
+    const timeout = request.timeoutMs === 0 ? {} : { idleTimeoutMs: request.timeoutMs };
     const limits = {
-      deadlineMs: handlers.remaining(call),
+      timeoutMs: handlers.remaining(call),
       owner: ownerOf(call, handlers.authenticator.of(call)),
       ...timeout,
     };
@@ -43,7 +43,7 @@ export function addSessionMethods(
   methods.add(METHODS.sessionClose, async ({ id }, call) => {
     if (id === "") throw new CallRejection(EtcdStatus.sessionExpired);
     const owner = userOf(call);
-    await closeSessionId.call(node, id, { deadlineMs: handlers.remaining(call), owner });
+    await closeSessionId.call(node, id, { timeoutMs: handlers.remaining(call), owner });
     return {};
   });
   const once = <Request>(handle: Write<Request>): Write<Positioned<Request>> => {

@@ -128,7 +128,7 @@ export interface ReplicaFactory {
   destroy?(replica: ReplicaId): void | Promise<void>;
 }
 
-/** Options for `Node.createRegion`. `deadlineMs` and `signal` limit only the wait for bootstrap. */
+/** Options for `Node.createRegion`. `timeoutMs` and `signal` limit only the wait for bootstrap. */
 export interface CreateRegionOptions
   extends Pick<RegionOptions, "peerId" | "members" | "join">, RequestOptions {
   /** Region ID, from 1 to 2^53-2. */
@@ -258,7 +258,7 @@ export interface RequestOptions {
    * Milliseconds until the request fails with `TimedOutError`. Checked once per tick.
    * @default `NodeOptions.requestTimeoutMs`
    */
-  readonly deadlineMs?: number | undefined;
+  readonly timeoutMs?: number | undefined;
 }
 
 /** Options of `Node.read`. */
@@ -304,7 +304,7 @@ export interface SessionOptions extends RequestOptions {
    * and pauses while there is no leader.
    * @default 300000
    */
-  readonly timeoutMs?: number;
+  readonly idleTimeoutMs?: number;
   /**
    * Milliseconds to wait for one attempt of a command before retrying.
    * @default two election timeouts
@@ -320,10 +320,10 @@ export interface SessionOptions extends RequestOptions {
 /** Options for opening a session on behalf of a remote client. */
 export interface SessionIdOptions extends RequestOptions {
   /**
-   * Idle timeout in milliseconds. See `SessionOptions.timeoutMs`.
+   * Idle timeout in milliseconds. See `SessionOptions.idleTimeoutMs`.
    * @default 300000
    */
-  readonly timeoutMs?: number;
+  readonly idleTimeoutMs?: number;
   /**
    * Client identity, from 0 to 2^48-1. When the session table is full, the owner with the most
    * sessions has one evicted.
@@ -357,7 +357,7 @@ export interface StopOptions {
   readonly handoverMs?: number;
 }
 
-/** Options for `Node.backup`. `deadlineMs` limits the wait to catch up, not the stream. */
+/** Options for `Node.backup`. `timeoutMs` limits the wait to catch up, not the stream. */
 export interface BackupOptions extends RequestOptions {
   /**
    * Backs up the local state without contacting the leader. Works without a quorum, but may miss

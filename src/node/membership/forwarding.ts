@@ -238,7 +238,7 @@ export class MemberForwarding {
       return encodeChangeOutcome(new MembershipError("NOT_ACCEPTED", text, false));
     }
     try {
-      const deadline = clock.now() + request.deadlineMs;
+      const deadline = clock.now() + request.timeoutMs;
       const call = { operation: operationOf(request.change), region, deadline };
       return encodeChangeOutcome(await this.#changeLocally(call, request.change));
     } catch (error) {
@@ -279,10 +279,10 @@ export class MemberForwarding {
   ): Promise<MemberChangeResult> {
     const { transport, clock } = this.#deps;
     const { regionId } = region;
-    const deadlineMs = Math.max(1, Math.ceil(deadline - clock.now()));
-    const request = encodeMemberRequest({ kind: "change", regionId, change, deadlineMs });
+    const timeoutMs = Math.max(1, Math.ceil(deadline - clock.now()));
+    const request = encodeMemberRequest({ kind: "change", regionId, change, timeoutMs });
     try {
-      return decodeChangeOutcome(await transport.request(nodeId, request, deadlineMs));
+      return decodeChangeOutcome(await transport.request(nodeId, request, timeoutMs));
     } catch (error) {
       if (!(error instanceof NoResponseError || error instanceof NodeRequestError)) throw error;
       if (error instanceof NoResponseError && !error.mayHaveArrived) {

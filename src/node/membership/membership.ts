@@ -214,7 +214,7 @@ export abstract class Membership {
    * await using node = await open({ ...options, id: 1, data: Deno.makeTempDirSync() });
    * const address = "127.0.0.1:17392";
    * await using _other = await open({ ...options, id: 2, address, data: Deno.makeTempDirSync() });
-   * const { voters } = await node.replace(1, { peerId: 2, address }, { deadlineMs: 60_000 });
+   * const { voters } = await node.replace(1, { peerId: 2, address }, { timeoutMs: 60_000 });
    * if (`${voters}` !== "2") throw new Error(`found ${voters}`);
    * ```
    */

@@ -40,7 +40,7 @@ export interface MemberRole {
 /**
  * Queries a node for a replica's role in its region.
  *
- * @param deadlineMs Timeout in milliseconds.
+ * @param timeoutMs Timeout in milliseconds.
  * @param address The replica's current address, in case it has changed.
  * @throws NoResponseError if no response arrives.
  * @throws NodeRequestError if the response is malformed.
@@ -50,11 +50,11 @@ export async function requestMemberRole(
   nodeId: number,
   regionId: number,
   peerId: PeerId,
-  deadlineMs: number,
+  timeoutMs: number,
   address?: string,
 ): Promise<MemberRole> {
   const request = encodeMemberRequest({ kind: "role", regionId, peerId, address });
-  return decodeMemberRole(await transport.request(nodeId, request, deadlineMs));
+  return decodeMemberRole(await transport.request(nodeId, request, timeoutMs));
 }
 
 /** A forwarded membership change, a query for a replica's role, or the sender's address. */
@@ -65,7 +65,7 @@ export type MemberRequest =
     readonly regionId: number;
     readonly change: MemberChange;
     /** Timeout of the change, in milliseconds. */
-    readonly deadlineMs: number;
+    readonly timeoutMs: number;
   }
   | {
     readonly kind: "role";
@@ -79,8 +79,8 @@ export type MemberRequest =
 export function encodeMemberRequest(request: MemberRequest): Uint8Array {
   if (request.kind === "introduction") return pb.PeerRequest.encode({ introduction: request });
   if (request.kind === "role") return pb.PeerRequest.encode({ memberRole: request });
-  const { regionId, deadlineMs, change } = request;
-  const timeoutMs = Math.min(deadlineMs, Number.MAX_SAFE_INTEGER);
+  const { regionId, change } = request;
+  const timeoutMs = Math.min(request.timeoutMs, Number.MAX_SAFE_INTEGER);
   return pb.PeerRequest.encode({ memberChange: { regionId, timeoutMs, ...changeField(change) } });
 }
 
@@ -106,7 +106,7 @@ export function decodeMemberRequest(bytes: Uint8Array): MemberRequest {
   if (request === "memberChange") {
     const { regionId, timeoutMs } = memberChange!;
     positive({ regionId, timeoutMs });
-    return { kind: "change", regionId, deadlineMs: timeoutMs, change: readChange(memberChange!) };
+    return { kind: "change", regionId, timeoutMs, change: readChange(memberChange!) };
   }
   throw new NodeRequestError(`unsupported kind of PeerRequest: ${request ?? "unknown"}`);
 }

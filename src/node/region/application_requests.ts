@@ -27,9 +27,9 @@ export class ApplicationRequests {
     this.#deps = deps;
   }
 
-  send(nodeId: number, application: Uint8Array, deadlineMs: number): Promise<Uint8Array> {
+  send(nodeId: number, application: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
     const request = PeerRequest.encode({ application });
-    return this.#deps.transport.request(nodeId, request, deadlineMs, { reuseConnection: true });
+    return this.#deps.transport.request(nodeId, request, timeoutMs, { reuseConnection: true });
   }
 
   /**

@@ -79,12 +79,12 @@ export class Calls {
   /**
    * Returns a request's deadline on the monotonic clock.
    *
-   * @throws ConfigError if `deadlineMs` is invalid.
+   * @throws ConfigError if `timeoutMs` is invalid.
    */
-  deadline({ deadlineMs = this.#deps.requestTimeoutMs }: RequestOptions): number {
-    if (typeof deadlineMs === "number" && deadlineMs >= 0) return this.now() + deadlineMs;
+  deadline({ timeoutMs = this.#deps.requestTimeoutMs }: RequestOptions): number {
+    if (typeof timeoutMs === "number" && timeoutMs >= 0) return this.now() + timeoutMs;
     throw new ConfigError(
-      `deadlineMs must be a number of milliseconds >= 0: current value is ${String(deadlineMs)}`,
+      `timeoutMs must be a number of milliseconds >= 0: current value is ${String(timeoutMs)}`,
     );
   }
 
@@ -182,8 +182,8 @@ export class Calls {
       const deadline = this.deadline(options);
       if (bootstrap.isComplete) return begin(region, deadline);
       return bootstrap.wait(name, deadline, options.signal).then(() => {
-        const deadlineMs = Math.max(0, deadline - this.now());
-        return this.#run(name, { ...options, deadlineMs }, begin);
+        const timeoutMs = Math.max(0, deadline - this.now());
+        return this.#run(name, { ...options, timeoutMs }, begin);
       });
     } catch (error) {
       return Promise.reject(error);

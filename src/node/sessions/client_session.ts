@@ -53,7 +53,7 @@ interface ClientSessionDeps {
   readonly node: SessionNode;
   readonly regionId: number | undefined;
   readonly attemptMs: number;
-  readonly timeoutMs: number;
+  readonly idleTimeoutMs: number;
   /** Stops the session's keep-alives. */
   readonly closed: () => void;
 }
@@ -130,9 +130,9 @@ export class ClientSession<Command = Uint8Array, Result = unknown> {
 
   /** Sends a keep-alive if the session has been idle for a third of its timeout. */
   tick(): void {
-    const { node, timeoutMs } = this.#deps;
+    const { node, idleTimeoutMs } = this.#deps;
     if (this.#ended !== undefined || this.#numbers.inUse > 0) return;
-    if (node.now() - this.#usedAt < timeoutMs / KEEP_ALIVES_PER_TIMEOUT) return;
+    if (node.now() - this.#usedAt < idleTimeoutMs / KEEP_ALIVES_PER_TIMEOUT) return;
     this.#usedAt = node.now();
     // A lost keep-alive needs no retry: the next keep-alive or command detects any expiry.
     this.#run({ kind: "keep-alive", session: this.#key }, {}).catch((error) => {
@@ -152,11 +152,11 @@ export class ClientSession<Command = Uint8Array, Result = unknown> {
     let isInDoubt = false;
     for (;;) {
       const now = this.#usedAt = node.now();
-      const deadlineMs = Math.max(0, Math.min(deadline - now, attemptMs));
+      const timeoutMs = Math.max(0, Math.min(deadline - now, attemptMs));
       const { acknowledged } = this.#numbers;
       const operation = { kind: "command", session: this.#key, sequence, acknowledged } as const;
       try {
-        return await node.propose<Outcome>(command, { regionId, signal, deadlineMs }, operation);
+        return await node.propose<Outcome>(command, { regionId, signal, timeoutMs }, operation);
       } catch (error) {
         this.#detectExpiry(error);
         if (!(error instanceof RequestError)) throw error;
@@ -207,12 +207,12 @@ export class ClientSessions {
   /** Opens a session for callers on this node. */
   async open<Command, Result>(options: SessionOptions): Promise<ClientSession<Command, Result>> {
     const { regionId, attemptMs = this.#attemptMs, keepsAlive = true } = options;
-    const timeoutMs = checkSessionTimeout(options.timeoutMs);
+    const idleTimeoutMs = checkSessionTimeout(options.idleTimeoutMs);
     const session = new ClientSession<Command, Result>(await this.#open(options), {
       node: this.#node,
       regionId,
       attemptMs,
-      timeoutMs,
+      idleTimeoutMs,
       closed: () => void this.#keptAlive.delete(session),
     });
     if (keepsAlive) this.#keptAlive.add(session);
@@ -245,12 +245,12 @@ export class ClientSessions {
     for (const session of this.#keptAlive) session.tick();
   }
 
-  async #open({ timeoutMs, owner = 0, ...options }: SessionIdOptions): Promise<SessionKey> {
+  async #open({ idleTimeoutMs, owner = 0, ...options }: SessionIdOptions): Promise<SessionKey> {
     const { result } = await this.#node.propose<SessionKey>(NO_COMMAND, options, {
       kind: "open",
       nonce: this.#entropy() % EPOCH_BOUND,
       owner,
-      timeoutMs: checkSessionTimeout(timeoutMs),
+      timeoutMs: checkSessionTimeout(idleTimeoutMs),
     });
     return result;
   }

@@ -118,7 +118,7 @@ function checkOperation(operation: SessionOperation): void {
   if (operation.kind === "open") {
     checkInteger("session nonce", operation.nonce, 0, EPOCH_BOUND - 1);
     checkInteger("session owner", operation.owner, 0, EPOCH_BOUND - 1);
-    checkInteger("session timeoutMs", operation.timeoutMs, 1, SESSION_TIMEOUT_MS_MAX);
+    checkInteger("idleTimeoutMs", operation.timeoutMs, 1, SESSION_TIMEOUT_MS_MAX);
     return;
   }
   checkInteger("session index", operation.session.index, 1);
@@ -135,7 +135,7 @@ function checkOperation(operation: SessionOperation): void {
  * @throws ConfigError if it is out of range.
  */
 export function checkSessionTimeout(timeoutMs: number = SESSION_TIMEOUT_MS_DEFAULT): number {
-  checkInteger("session timeoutMs", timeoutMs, 1, SESSION_TIMEOUT_MS_MAX);
+  checkInteger("idleTimeoutMs", timeoutMs, 1, SESSION_TIMEOUT_MS_MAX);
   return timeoutMs;
 }
 

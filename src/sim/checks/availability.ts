@@ -171,7 +171,7 @@ const MEMBER_DRILLS: Drills = {
     const through = drill.random.pick(membersOf(region).filter((each) => each !== follower));
     const removed = follower.peerId;
     cluster.hostOf(added).crash(true);
-    await drill.fails("replace", replace(drill, leader, removed, added, { deadlineMs: 30 }), 6);
+    await drill.fails("replace", replace(drill, leader, removed, added, { timeoutMs: 30 }), 6);
     cluster.hostOf(added).start();
     for (const name of ["the second replace", "the third replace"]) {
       const result = await drill.succeeds(name, replace(drill, through, removed, added));

@@ -27,7 +27,7 @@ export async function converge(
   const { electionTick, tickUs } = world.environment;
   const end = convergenceDeadline(cluster);
   const pending = [...cluster.hosts.values()].flatMap((host) =>
-    [...host.calls].filter(({ deadlineMs }) => deadlineMs !== Infinity)
+    [...host.calls].filter(({ timeoutMs }) => timeoutMs !== Infinity)
       .map((call) => ({ host, call }))
   );
   for (const region of cluster.regions) {

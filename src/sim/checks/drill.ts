@@ -104,7 +104,7 @@ export class Drill {
     this.cluster.hostOf(through).call({
       name: `a call of the drill "${this.#options.name}"`,
       regionId: through.regionId,
-      deadlineMs: Infinity,
+      timeoutMs: Infinity,
       ...options,
       run,
       resolve: (value) => Object.assign(outcome, { isSettled: true, value }),

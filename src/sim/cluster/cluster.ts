@@ -154,13 +154,13 @@ export class Cluster implements HostHandler, NetworkHandler {
   }
 
   /** Proposes a command that is not recorded in the client history. */
-  propose(replica: Replica, command: Uint8Array, deadlineMs: number): Attempt {
+  propose(replica: Replica, command: Uint8Array, timeoutMs: number): Attempt {
     const { regionId, oracle } = replica;
     const attempt = oracle.propose(command);
     this.hostOf(replica).call({
       name: "propose",
       regionId,
-      deadlineMs,
+      timeoutMs,
       run: (node, options) => node.propose(attempt.command, options),
     });
     return attempt;

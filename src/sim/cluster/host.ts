@@ -92,7 +92,7 @@ export class Host {
   readonly snapshotFaults: SnapshotFaults;
   readonly replicas = new Map<number, Replica>();
   /** Calls that the running process has not answered yet. */
-  readonly calls = new Set<Pick<NodeCall<unknown>, "name" | "deadlineMs" | "signal">>();
+  readonly calls = new Set<Pick<NodeCall<unknown>, "name" | "timeoutMs" | "signal">>();
   /** Transport of the running process. */
   transport: HostTransport | undefined;
   /** Whether the node's process is running. */
@@ -511,7 +511,7 @@ export class Host {
   call<Value>(call: NodeCall<Value>): void {
     if (!this.isUp) return;
     const { incarnation } = this;
-    const { regionId, deadlineMs, signal } = call;
+    const { regionId, timeoutMs, signal } = call;
     const world = this.#world;
     const respond = (action: () => void): void => {
       if (this.incarnation !== incarnation) return;
@@ -531,7 +531,7 @@ export class Host {
         world.coverage.add("calls aborted before they began");
         if (mayHaveTakenEffect) violated("exactly-once", `${call.name} ignored its aborted signal`);
       };
-      call.run(this.#node!, { regionId, deadlineMs, signal }).then(
+      call.run(this.#node!, { regionId, timeoutMs, signal }).then(
         (value) =>
           respond(() => {
             checkAborted(true);

@@ -163,14 +163,14 @@ export class HostTransport implements Transport {
     };
   }
 
-  request(to: number, request: Uint8Array, deadlineMs: number): Promise<Uint8Array> {
+  request(to: number, request: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
     const { nodeId: from, network, world, transportOf } = this.#options;
     return new Promise((resolve, reject) => {
       if (!this.#options.isRunning()) return;
       const fail = (reason: string): void =>
         this.deliver(() => reject(new NoResponseError(to, reason, true)));
       const timeoutUs = Math.min(
-        deadlineMs * 1_000,
+        timeoutMs * 1_000,
         RESPONSE_TIMEOUT_TICKS * world.environment.tickUs,
       );
       world.schedule(timeoutUs, () => fail("timed out waiting for a response"));

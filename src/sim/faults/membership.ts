@@ -343,7 +343,7 @@ export class Membership {
     this.#cluster.hostOf(through).call({
       name,
       regionId,
-      deadlineMs: REQUEST_TIMEOUT_MS,
+      timeoutMs: REQUEST_TIMEOUT_MS,
       signal,
       run,
       resolve: ({ index }) => {

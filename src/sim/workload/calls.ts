@@ -57,12 +57,12 @@ export class ProbeRead {
   /** Whether the read failed. */
   isRejected = false;
 
-  constructor(host: Host, replica: Replica, deadlineMs: number) {
+  constructor(host: Host, replica: Replica, timeoutMs: number) {
     const floor = replica.oracle.commitIndex;
     host.call({
       name: "read",
       regionId: replica.regionId,
-      deadlineMs,
+      timeoutMs,
       run: (node, options) => node.read(options),
       resolve: ({ index }) => {
         this.isServed = true;

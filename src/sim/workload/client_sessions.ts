@@ -70,7 +70,7 @@ export class ClientSessions {
     host.call({
       name: "openSessionId",
       regionId,
-      run: (node, options) => node.openSessionId({ ...options, timeoutMs }),
+      run: (node, options) => node.openSessionId({ ...options, idleTimeoutMs: timeoutMs }),
       resolve: (id) => {
         const key = parseSessionId(id);
         oracle.sessions.checkOpened(key, timeoutMs);
@@ -109,7 +109,7 @@ export class ClientSessions {
     host.call({
       name: "openSession",
       regionId,
-      run: (node, options) => node.openSession({ ...options, timeoutMs }),
+      run: (node, options) => node.openSession({ ...options, idleTimeoutMs: timeoutMs }),
       resolve: (session) =>
         world.schedule(idleUs, () => {
           if (host.incarnation !== incarnation) return;

@@ -186,7 +186,7 @@ export class Clients {
     const { attempt, host, pending } = call;
     const request = {
       regionId,
-      deadlineMs: random.between(20, world.environment.requestTimeoutMs),
+      timeoutMs: random.between(20, world.environment.requestTimeoutMs),
       signal: random.hits(INTERRUPT_PER_MILLE) ? this.#interruptLater(call) : undefined,
       reject: (error: RequestError) => this.#rejected(call, error),
     };

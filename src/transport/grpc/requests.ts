@@ -53,11 +53,11 @@ export class RequestClient {
     nodeId: number,
     address: string,
     body: Uint8Array,
-    deadlineMs: number,
+    timeoutMs: number,
     reuse = false,
   ): Promise<Uint8Array> {
     const request = this.#encode(nodeId, body);
-    const response = await this.#call(nodeId, address, request, deadlineMs, reuse);
+    const response = await this.#call(nodeId, address, request, timeoutMs, reuse);
     try {
       return decodeAskResponse(response);
     } catch (cause) {
@@ -102,7 +102,7 @@ export class RequestClient {
     nodeId: number,
     address: string,
     request: Uint8Array,
-    deadlineMs: number,
+    timeoutMs: number,
     reuse: boolean,
   ): Promise<Uint8Array> {
     return new Promise((resolve, reject) => {
@@ -121,7 +121,7 @@ export class RequestClient {
       const timer = setTimeout(
         () =>
           fail(client.hasConnected ? "timed out waiting for the response" : "timed out connecting"),
-        deadlineMs,
+        timeoutMs,
       );
       const cancel = (): void => fail("the local node is shutting down");
       this.#open.add(cancel);

@@ -180,7 +180,7 @@ export class GrpcTransport implements Transport {
   request(
     nodeId: number,
     request: Uint8Array,
-    deadlineMs: number,
+    timeoutMs: number,
     options?: { readonly reuseConnection?: boolean },
   ): Promise<Uint8Array> {
     const address = this.links.get(nodeId)?.address;
@@ -189,7 +189,7 @@ export class GrpcTransport implements Transport {
         nodeId,
         address,
         request,
-        deadlineMs,
+        timeoutMs,
         options?.reuseConnection,
       );
     }
@@ -200,10 +200,10 @@ export class GrpcTransport implements Transport {
    * Requests the cluster ID and member list from the node at `address`, without naming a cluster or
    * node ID. The transport need not be started. Fails if certificates must carry node names.
    *
-   * @throws NoResponseError if the request fails or takes more than `deadlineMs` milliseconds.
+   * @throws NoResponseError if the request fails or takes more than `timeoutMs` milliseconds.
    */
-  discover(address: string, deadlineMs: number): Promise<Uint8Array> {
-    return this.requestClient.request(ANY_NODE, address, new Uint8Array(), deadlineMs);
+  discover(address: string, timeoutMs: number): Promise<Uint8Array> {
+    return this.requestClient.request(ANY_NODE, address, new Uint8Array(), timeoutMs);
   }
 
   /** Sets the function that responds to other transports' `discover` calls. */

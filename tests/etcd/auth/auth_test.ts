@@ -203,7 +203,7 @@ test("a client with credentials keeps its watches and leases when authentication
     await admin.auth.addUser("root", "secret");
     await admin.auth.grantRole("root", "root");
     const credentials = { user: "root", password: "secret" };
-    const client = new EtcdClient({ endpoints: [address], credentials, deadlineMs: 30_000 });
+    const client = new EtcdClient({ endpoints: [address], credentials, timeoutMs: 30_000 });
     try {
       const watch = client.watch("a");
       await watch.created;
@@ -393,7 +393,7 @@ test("the client logs in automatically, and again when its token becomes invalid
     await root.call("Auth/UserAdd", { name: "ann", password: "secret" });
     await root.call("Auth/UserGrantRole", { user: "ann", role: "root" });
     const credentials = { user: "ann", password: "secret" };
-    const client = new EtcdClient({ endpoints: [address], credentials, deadlineMs: 30_000 });
+    const client = new EtcdClient({ endpoints: [address], credentials, timeoutMs: 30_000 });
     await Promise.all([client.put("a", "1"), client.put("b", "1"), client.status()]);
     const watched = client.watch("a");
     await watched.created;

@@ -199,7 +199,7 @@ test("a certificate's common name identifies the user, unless the call has a tok
     const open = (pair: typeof ann, credentials?: Credentials) => {
       const options = {
         endpoints: [address],
-        deadlineMs: 30_000,
+        timeoutMs: 30_000,
         ...(credentials && { credentials }),
       };
       return new EtcdClient({ ...options, tls: { ca, ...pair } });

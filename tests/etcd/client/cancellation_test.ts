@@ -11,7 +11,7 @@ import { withListener } from "../listener.ts";
 import { withServer } from "../support.ts";
 
 /** Longer than any test, so that only an abort ends a call. */
-const deadlineMs = 3_600_000;
+const timeoutMs = 3_600_000;
 
 const UNSENT = { code: "CANCELLED", mayHaveTakenEffect: false, retryable: false };
 
@@ -19,7 +19,7 @@ for (const [kind, hasSession] of [["plain", false], ["session", true]] as const)
   const connect = (address: string) =>
     new EtcdClient({
       endpoints: [address],
-      deadlineMs,
+      timeoutMs,
       session: hasSession ? new EtcdSession() : undefined,
     });
 

@@ -27,7 +27,7 @@ async function withClient<T>(
   endpoints: string[],
   action: (client: EtcdClient) => Promise<T>,
 ): Promise<T> {
-  const client = new EtcdClient({ endpoints, deadlineMs: 10_000 });
+  const client = new EtcdClient({ endpoints, timeoutMs: 10_000 });
   try {
     return await action(client);
   } finally {
@@ -113,7 +113,7 @@ test("a call that names an endpoint does not fail over", () =>
     const dead = await deadAddress();
     await withClient([dead, address], async (client) => {
       assert.equal((await client.status({ endpoint: address })).leaderNodeId, 2);
-      await assert.rejects(client.status({ endpoint: dead, deadlineMs: 300 }), {
+      await assert.rejects(client.status({ endpoint: dead, timeoutMs: 300 }), {
         code: "UNAVAILABLE",
         mayHaveTakenEffect: false,
       });
@@ -123,7 +123,7 @@ test("a call that names an endpoint does not fail over", () =>
 
 test("a write that reaches no endpoint fails with mayHaveTakenEffect false", async () => {
   await withClient([await deadAddress()], async (client) => {
-    await assert.rejects(client.put("a", "1", { deadlineMs: 300 }), (error: EtcdError) => {
+    await assert.rejects(client.put("a", "1", { timeoutMs: 300 }), (error: EtcdError) => {
       assert.equal(error.mayHaveTakenEffect, false);
       return true;
     });
@@ -134,14 +134,14 @@ test("invalid endpoints and deadlines are rejected", () => {
   for (const endpoints of [[], ["localhost"], ["ftp://a:1"], ["http://a"], [""]]) {
     assert.throws(() => new EtcdClient({ endpoints }), { code: "INVALID_CONFIG" });
   }
-  assert.throws(() => new EtcdClient({ endpoints: ["a:1"], deadlineMs: 0 }), {
+  assert.throws(() => new EtcdClient({ endpoints: ["a:1"], timeoutMs: 0 }), {
     code: "INVALID_CONFIG",
   });
 });
 
 test("close() cancels pending retries and later calls", async () => {
   const client = new EtcdClient({ endpoints: [await deadAddress()] });
-  const trying = client.put("a", "1", { deadlineMs: 60_000 });
+  const trying = client.put("a", "1", { timeoutMs: 60_000 });
   const retried = assert.rejects(trying, { name: "EtcdError" });
   await new Promise((resolve) => setImmediate(resolve));
   client.close();

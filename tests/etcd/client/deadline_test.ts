@@ -25,11 +25,11 @@ for (const [name, path, options] of SHARED_CALLS) {
     await withMethods(methods, async ({ address }) => {
       const client = new EtcdClient({ endpoints: [address], ...options });
       let hasSlowCallEnded = false;
-      const slow = client.put("a", "1", { deadlineMs: 20_000 })
+      const slow = client.put("a", "1", { timeoutMs: 20_000 })
         .catch(() => hasSlowCallEnded = true);
       try {
         await started.promise;
-        await assert.rejects(client.put("b", "1", { deadlineMs: 200 }), {
+        await assert.rejects(client.put("b", "1", { timeoutMs: 200 }), {
           code: "DEADLINE_EXCEEDED",
         });
         assert.equal(hasSlowCallEnded, false);
@@ -44,7 +44,7 @@ for (const [name, path, options] of SHARED_CALLS) {
 test("a write with an invalid deadline releases its sequence number", async () => {
   const session = new EtcdSession();
   const client = new EtcdClient({ endpoints: ["127.0.0.1:1"], session });
-  await assert.rejects(client.put("a", "1", { deadlineMs: 0.5 }), /must be a positive integer/);
+  await assert.rejects(client.put("a", "1", { timeoutMs: 0.5 }), /must be a positive integer/);
   client.close();
   const next = (await (await session.begin()).position(() => Promise.resolve("id")))!;
   const first = (await (await new EtcdSession().begin()).position(() => Promise.resolve("id")))!;

@@ -14,8 +14,8 @@ const LATE = new EtcdError({
 
 test("a write past its deadline uses a 1 ms timeout and reports the timeout", async () => {
   const deadlines: number[] = [];
-  const late = (deadlineMs: number): Promise<never> => {
-    deadlines.push(deadlineMs);
+  const late = (timeoutMs: number): Promise<never> => {
+    deadlines.push(timeoutMs);
     return Promise.reject(LATE);
   };
   const calls = { open: late, plain: late, attempt: () => Promise.reject(LATE), moveOn: () => {} };

@@ -12,10 +12,10 @@ import { withServer } from "../support.ts";
 const hang = (): void => {};
 
 /** Makes each kind of call, including a session write. */
-async function useAll(endpoints: string[], deadlineMs: number): Promise<void> {
+async function useAll(endpoints: string[], timeoutMs: number): Promise<void> {
   const session = new EtcdSession();
   const [plain, once] = [undefined, session].map((session) =>
-    new EtcdClient({ endpoints, deadlineMs, session })
+    new EtcdClient({ endpoints, timeoutMs, session })
   );
   try {
     await plain!.put("a", "1");
@@ -43,13 +43,13 @@ test("calls succeed although the first endpoint accepts connections and never re
 test("an endpoint that hangs after connecting uses only part of a read's timeout", () =>
   withServer(async ({ address }) => {
     const proxy = await LoopbackProxy.start(address);
-    const client = new EtcdClient({ endpoints: [proxy.address, address], deadlineMs: 3_000 });
+    const client = new EtcdClient({ endpoints: [proxy.address, address], timeoutMs: 3_000 });
     try {
       await client.put("a", "1");
       proxy.backward.hold();
       assert.equal((await client.get("a")).count, 1);
       // The client now uses the second endpoint.
-      await client.put("a", "2", { deadlineMs: 1_000 });
+      await client.put("a", "2", { timeoutMs: 1_000 });
     } finally {
       client.close();
       await proxy.close();
@@ -61,7 +61,7 @@ test("a client that reaches no endpoint reports the cause for each", () =>
     withListener((socket) => socket.destroy(), async (full) => {
       const [port] = await reservePorts(1);
       const endpoints = [`127.0.0.1:${port}`, hung, full];
-      const client = new EtcdClient({ endpoints, deadlineMs: 1_000 });
+      const client = new EtcdClient({ endpoints, timeoutMs: 1_000 });
       try {
         await assert.rejects(client.put("a", "1"), (error: EtcdError) => {
           const found = error.unreachable.map(({ endpoint, kind }) => [endpoint, kind]);
@@ -83,7 +83,7 @@ test("a call times out even if the system clock is set back", {
   // A deadline based on the wall clock would expire a day late.
   const setBack = (): void => void (Date.now = () => now() - 86_400_000);
   await withListener(setBack, async (hung) => {
-    const client = new EtcdClient({ endpoints: [hung], deadlineMs: 200 });
+    const client = new EtcdClient({ endpoints: [hung], timeoutMs: 200 });
     try {
       await assert.rejects(client.get("a"), { code: "UNAVAILABLE" });
     } finally {

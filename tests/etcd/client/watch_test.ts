@@ -52,7 +52,7 @@ test("a watch ends when its signal is aborted, or the iteration is left", () =>
   }));
 
 test("a watch that is cancelled before its creation rejects its creation promise", async () => {
-  const client = new EtcdClient({ endpoints: ["127.0.0.1:1"], deadlineMs: 300 });
+  const client = new EtcdClient({ endpoints: ["127.0.0.1:1"], timeoutMs: 300 });
   const watches = [client.watch("a", { signal: AbortSignal.abort() }), client.watch("a")];
   for (const watch of watches) {
     watch.end();
@@ -81,7 +81,7 @@ test("a watch backs off and times out if the server ends each stream with OK", a
     }),
   };
   await withMethods(methods, async ({ address }) => {
-    const client = new EtcdClient({ endpoints: [address], deadlineMs: 500 });
+    const client = new EtcdClient({ endpoints: [address], timeoutMs: 500 });
     await client.watch("a").created.catch(() => {});
     client.close();
     assert.ok(streams <= 6, `${streams} streams`);
@@ -99,7 +99,7 @@ test("a watch on a compacted revision fails with OUT_OF_RANGE", () =>
   }));
 
 test("a watch that reaches no server rejects both its creation promise and its iterator", async () => {
-  const client = new EtcdClient({ endpoints: ["127.0.0.1:1"], deadlineMs: 300 });
+  const client = new EtcdClient({ endpoints: ["127.0.0.1:1"], timeoutMs: 300 });
   const watch = client.watch("a");
   await assert.rejects(watch.created, { code: "UNAVAILABLE" });
   await assert.rejects(take(watch, 1), { code: "UNAVAILABLE" });
@@ -117,7 +117,7 @@ test("a watch resumes on another server without gaps or duplicates", () =>
       tls: "insecure",
     });
     const endpoints = [address, await other.start()];
-    const client = new EtcdClient({ endpoints, deadlineMs: 5_000 });
+    const client = new EtcdClient({ endpoints, timeoutMs: 5_000 });
     try {
       const watch = client.watch("a");
       await watch.created;
@@ -159,7 +159,7 @@ test("a watch survives a transient login failure", async () => {
   };
   await withMethods(methods, async ({ address }) => {
     const credentials = { user: "ann", password: "secret" };
-    const client = new EtcdClient({ endpoints: [address], credentials, deadlineMs: 30_000 });
+    const client = new EtcdClient({ endpoints: [address], credentials, timeoutMs: 30_000 });
     try {
       await client.watch("a").created;
       assert.equal(logins.length, 3);

@@ -130,7 +130,7 @@ test("a lease is not renewed while its expiry is on the way to the log", () =>
 test("a leader without a quorum confirms no renewal", () =>
   withCluster(async ([{ node, lessor, advance }], network) => {
     const read = node.read.bind(node);
-    node.read = (options) => read({ ...options, deadlineMs: 20 });
+    node.read = (options) => read({ ...options, timeoutMs: 20 });
     network.partition([1], [2, 3]);
     const renewal = lessor.renew(1n);
     advance(8);

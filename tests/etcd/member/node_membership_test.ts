@@ -20,7 +20,7 @@ async function accepts(change: "add" | "replace" | number, ...ages: (number | un
   const connectedMs = (nodeId: number) => nodeId === LEARNER ? OLD : ages[nodeId - 2];
   const membership = membershipOf(node as unknown as Node, { tls: {}, members: [], connectedMs });
   const replaces = change === "replace" ? 3 : undefined;
-  const call = { deadlineMs: 1 };
+  const call = { timeoutMs: 1 };
   try {
     if (typeof change === "number") await membership.remove(change, call);
     else await membership.add({ peerAddress: "http://h:1", isLearner: true, replaces }, call);

@@ -175,6 +175,6 @@ test("a membership change waits for a change in progress, up to its deadline", (
     await client.memberPromote(ids[1]!);
     assert.equal(membership.calls.length, 3);
     membership.failures = Array.from({ length: 1_000 }, busy);
-    const [code] = await rejectionOf(client.memberPromote(ids[1]!, { deadlineMs: 300 }));
+    const [code] = await rejectionOf(client.memberPromote(ids[1]!, { timeoutMs: 300 }));
     assert.ok(code === "UNAVAILABLE" || code === "DEADLINE_EXCEEDED", code);
   }));

@@ -20,7 +20,7 @@ test("maintenance calls fail with UNAVAILABLE during an installation", () =>
     }
     const restored = store.restore(delayed(), store.lastApplied());
     try {
-      const options = { deadlineMs: 500 };
+      const options = { timeoutMs: 500 };
       await Promise.all([
         assert.rejects(client.hashKv(0, options), UNAVAILABLE),
         assert.rejects(client.defragment(options), UNAVAILABLE),

@@ -33,7 +33,7 @@ test("range-comparing transactions have limited concurrency, and other writes by
     const count = COSTLY_WRITES_MAX + 3;
     const ranges = Array.from({ length: count }, () => client.txn(comparing("b")));
     // A transaction that times out in the queue is never proposed.
-    const late = assert.rejects(client.txn(comparing("b"), { deadlineMs: 200 }));
+    const late = assert.rejects(client.txn(comparing("b"), { timeoutMs: 200 }));
     await until("the first range comparisons", () => held.length === COSTLY_WRITES_MAX);
     const single = client.txn(comparing(""));
     await until("the single-key comparison", () => held.length === COSTLY_WRITES_MAX + 1);

@@ -53,7 +53,7 @@ function read(handle: Handler, limits = {}): Promise<[string[], CallFailure | un
 
 function put(handle: Handler): Promise<unknown> {
   return withServer(handle, (address) => {
-    const client = new EtcdClient({ endpoints: [address], deadlineMs: 30_000 });
+    const client = new EtcdClient({ endpoints: [address], timeoutMs: 30_000 });
     return client.put("key", "value").finally(() => client.close());
   });
 }

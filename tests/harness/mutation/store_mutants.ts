@@ -178,7 +178,7 @@ export const STORE_MUTANTS: readonly Mutant[] = [
   ...mutantsOf("etcd/member/lease_leader.ts", [
     [
       "confirms lease renewals without a quorum",
-      "await this.#node.read({ deadlineMs, waitForApply: false });",
+      "await this.#node.read({ timeoutMs, waitForApply: false });",
       "",
     ],
     [

@@ -38,7 +38,7 @@ const PUTS_MIN = 10;
 const WRITING_MS_MAX = 150;
 
 /** Timeout for node startup. Generous, to allow for busy machines. */
-const DEADLINE_MS = 180_000;
+const TIMEOUT_MS = 180_000;
 
 /** Minimum fraction of restarts that must encounter each case in {@linkcode COVERAGE}. */
 const COVERAGE_FRACTION_MIN = 0.2;
@@ -225,7 +225,7 @@ class CrashingNode {
         child.kill("SIGKILL");
         reject(new Error(`the node did not start: ${this.#errors}`));
       };
-      const timer = setTimeout(fail, DEADLINE_MS);
+      const timer = setTimeout(fail, TIMEOUT_MS);
       this.#exited.then(() => {
         clearTimeout(timer);
         fail();

@@ -39,7 +39,7 @@ const LOG_LIMITS = { cacheBytesMax: 1024, checkpointBytes: 48 * 1024 };
 const STORE_LIMITS = { commitRows: 2, checkpointRows: 5, cacheBytes: 16 * 1024 };
 
 /** Timeout for one step. */
-const DEADLINE_MS = 60_000;
+const TIMEOUT_MS = 60_000;
 
 /** Maximum attempts to send a snapshot. */
 const SNAPSHOT_ATTEMPTS = 3;
@@ -253,7 +253,7 @@ export class Follower {
   }
 
   async #until(holds: () => boolean): Promise<void> {
-    const deadline = performance.now() + DEADLINE_MS;
+    const deadline = performance.now() + TIMEOUT_MS;
     while (!holds()) {
       if (this.#ended !== undefined) throw this.#reason();
       if (performance.now() > deadline) throw new Error("timed out waiting for the follower");

@@ -46,7 +46,7 @@ const FIRST_PUTS = 1500;
 const ROUND_PUTS = 60;
 
 /** Timeout for the follower to catch up. */
-const DEADLINE_MS = 120_000;
+const TIMEOUT_MS = 120_000;
 
 /** The phases of snapshot installation, in order. */
 const PHASES = ["arriving", "restoring"] as const;
@@ -204,7 +204,7 @@ class Leader {
       // Compact aggressively, so that any lagging follower needs a snapshot.
       compaction: { entriesMax: 30, keepEntries: 1, laggingEntriesMax: 1, laggingBytesMax: 1 },
     });
-    await node.read({ deadlineMs: DEADLINE_MS });
+    await node.read({ timeoutMs: TIMEOUT_MS });
     return new Leader(node, store, transport);
   }
 
@@ -232,7 +232,7 @@ class Leader {
 
   /** Writes until the entry after `index` has been compacted. */
   async putUntilCompacted(index: number): Promise<void> {
-    const deadline = performance.now() + DEADLINE_MS;
+    const deadline = performance.now() + TIMEOUT_MS;
     do {
       if (performance.now() > deadline) throw new Error("the leader's log is not compacted");
       await this.put(ROUND_PUTS);
@@ -352,7 +352,7 @@ class Follower {
         if (holds()) end(resolve);
         else if (this.#ended) fail();
       };
-      const timer = setTimeout(fail, DEADLINE_MS);
+      const timer = setTimeout(fail, TIMEOUT_MS);
       this.#waiting.add(poll);
       poll();
     });

@@ -61,11 +61,11 @@ export interface ProcessResult {
   readonly errors: string;
 }
 
-/** Runs a process with extra environment variables. Kills the process after `deadlineMs`. */
+/** Runs a process with extra environment variables. Kills the process after `timeoutMs`. */
 export function runProcess(
   command: readonly string[],
   environment: Readonly<Record<string, string>> = {},
-  deadlineMs = 120_000,
+  timeoutMs = 120_000,
 ): Promise<ProcessResult> {
   const [file, ...args] = command;
   const child = spawn(file, args, {
@@ -75,7 +75,7 @@ export function runProcess(
   let [output, errors] = ["", ""];
   child.stdout.setEncoding("utf8").on("data", (text: string) => output += text);
   child.stderr.setEncoding("utf8").on("data", (text: string) => errors += text);
-  const timer = setTimeout(() => child.kill("SIGKILL"), deadlineMs);
+  const timer = setTimeout(() => child.kill("SIGKILL"), timeoutMs);
   return new Promise((resolve, reject) => {
     child.once("error", reject);
     child.once("close", (code, signal) => {

@@ -233,11 +233,11 @@ export class TortureCluster {
   }
 
   /**
-   * Waits up to `deadlineMs` for a removed node to exit, kills it if needed, and deletes its data.
+   * Waits up to `timeoutMs` for a removed node to exit, kills it if needed, and deletes its data.
    */
-  async retire(id: number, deadlineMs: number): Promise<Member> {
+  async retire(id: number, timeoutMs: number): Promise<Member> {
     let timer: ReturnType<typeof setTimeout> | undefined;
-    const late = new Promise((resolve) => timer = setTimeout(resolve, deadlineMs));
+    const late = new Promise((resolve) => timer = setTimeout(resolve, timeoutMs));
     await Promise.race([this.#process(id)!.ended, late]);
     clearTimeout(timer);
     return await this.lose(id);

@@ -12,14 +12,14 @@ import { promisify } from "node:util";
 import { selfCommand } from "../../../src/cli/common/self_command.ts";
 import { type Credentials, EtcdClient, EtcdError } from "../../../src/etcd/mod.ts";
 
-const CALL_DEADLINE_MS = 2_000;
+const CALL_TIMEOUT_MS = 2_000;
 const PAUSE_MS = 50;
 const PAGE_KEYS = 1_000;
 
 /** Options for waiting on a cluster. */
 export interface Wait {
   readonly endpoints: readonly string[];
-  readonly deadlineMs: number;
+  readonly timeoutMs: number;
   /** Called between attempts. Throws to abort the wait. */
   readonly check: () => void;
   /** Required if authentication is enabled. */
@@ -115,7 +115,7 @@ async function withClients<T>(
   { endpoints, credentials }: Wait,
   body: (clients: readonly EtcdClient[]) => Promise<T>,
 ): Promise<T> {
-  const options = { deadlineMs: CALL_DEADLINE_MS, credentials };
+  const options = { timeoutMs: CALL_TIMEOUT_MS, credentials };
   const clients = endpoints.map((endpoint) =>
     new EtcdClient({ ...options, endpoints: [endpoint] })
   );
@@ -128,11 +128,11 @@ async function withClients<T>(
 
 /** Polls `condition` until it returns a value, retrying on `EtcdError`. */
 export async function untilDone<T>(
-  { deadlineMs, check }: Wait,
+  { timeoutMs, check }: Wait,
   what: () => string,
   condition: () => Promise<T | undefined>,
 ): Promise<T> {
-  const end = performance.now() + deadlineMs;
+  const end = performance.now() + timeoutMs;
   for (;;) {
     let last = "";
     try {
@@ -143,7 +143,7 @@ export async function untilDone<T>(
       last = `: ${error.message}`;
     }
     check();
-    if (performance.now() > end) throw new Error(`after ${deadlineMs} ms ${what()}${last}`);
+    if (performance.now() > end) throw new Error(`after ${timeoutMs} ms ${what()}${last}`);
     await new Promise((resolve) => setTimeout(resolve, PAUSE_MS));
   }
 }

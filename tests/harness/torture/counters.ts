@@ -24,7 +24,7 @@ export async function countDuring(
     withClient([endpoint], async (client) => {
       let previous = Infinity;
       while (!isDone) {
-        const counters = await client.counters({ deadlineMs: INTERVAL_MS }).catch(() => undefined);
+        const counters = await client.counters({ timeoutMs: INTERVAL_MS }).catch(() => undefined);
         if (counters !== undefined) {
           total += Math.max(0, counters[name] - previous);
           previous = counters[name];

@@ -47,7 +47,7 @@ export const FAULT_KINDS = [
 
 export type FaultKind = (typeof FAULT_KINDS)[number];
 
-const TRANSFER_DEADLINE_MS = 1_000;
+const TRANSFER_TIMEOUT_MS = 1_000;
 const NOTHING: Heal = () => {};
 
 /** Creates a fault of the given kind with random targets and duration. */
@@ -159,7 +159,7 @@ function resetAfter(fault: Fault, [victim, others]: [number, readonly number[]])
 async function transfer(cluster: TortureCluster, target: number): Promise<Heal> {
   const client = new EtcdClient({
     endpoints: cluster.endpoints,
-    deadlineMs: TRANSFER_DEADLINE_MS,
+    timeoutMs: TRANSFER_TIMEOUT_MS,
   });
   try {
     await client.moveLeader(cluster.memberId(target));

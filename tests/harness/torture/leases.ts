@@ -33,7 +33,7 @@ export class LeaseWorkload {
 
   constructor(seed: number, endpoints: readonly string[], counts: LeaseCounts) {
     this.#endpoints = endpoints;
-    this.#client = new EtcdClient({ endpoints, deadlineMs: 1_000 });
+    this.#client = new EtcdClient({ endpoints, timeoutMs: 1_000 });
     this.#counts = counts;
     this.#loops = Promise.allSettled(Array.from({ length: CLIENTS }, async (_, client) => {
       const random = new RandomStream(seed, FIRST_STREAM + client);

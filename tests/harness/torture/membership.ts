@@ -11,7 +11,7 @@ import type { Member, TortureCluster } from "./cluster.ts";
 import { untilDone, type Wait } from "./convergence.ts";
 import { until } from "../wait.ts";
 
-const CALL_DEADLINE_MS = 2_000;
+const CALL_TIMEOUT_MS = 2_000;
 const PAUSE_MS = 100;
 
 /** Time allowed for a removed member to learn of its removal. */
@@ -59,7 +59,7 @@ export async function removeAndAdd(cluster: TortureCluster, id: number): Promise
  */
 export async function settleMembers(cluster: TortureCluster, wait: Wait): Promise<void> {
   const { ids, endpoints, credentials } = cluster;
-  const client = new EtcdClient({ endpoints, credentials, deadlineMs: CALL_DEADLINE_MS });
+  const client = new EtcdClient({ endpoints, credentials, timeoutMs: CALL_TIMEOUT_MS });
   try {
     await untilDone(wait, () => `the membership is not exactly the voters ${ids}`, async () => {
       const members = await listMembers(client);
@@ -97,7 +97,7 @@ async function retry(
   step: (client: EtcdClient) => Promise<boolean>,
 ): Promise<void> {
   const { endpoints, credentials } = cluster;
-  const client = new EtcdClient({ endpoints, credentials, deadlineMs: CALL_DEADLINE_MS });
+  const client = new EtcdClient({ endpoints, credentials, timeoutMs: CALL_TIMEOUT_MS });
   try {
     const attempt = () =>
       cluster.problems.length > 0 || step(client).catch((error) => {

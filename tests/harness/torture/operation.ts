@@ -33,7 +33,7 @@ export interface OperationResult {
 export interface Call {
   /** The member to call. Defaults to the client's current endpoint. */
   readonly endpoint?: string;
-  readonly deadlineMs: number;
+  readonly timeoutMs: number;
   /** Whether to read the member's local, possibly stale, state. */
   readonly serializable?: boolean;
 }
@@ -49,22 +49,22 @@ export async function perform(
   call: Call,
 ): Promise<OperationResult> {
   const { key, compare, then } = input;
-  const { endpoint, deadlineMs, serializable = false } = call;
+  const { endpoint, timeoutMs, serializable = false } = call;
   if (compare !== undefined) return txnResult(await performTxn(client, input, call));
   switch (then.type) {
     case "get": {
-      const { kvs, header } = await client.get(key, { endpoint, deadlineMs, serializable });
+      const { kvs, header } = await client.get(key, { endpoint, timeoutMs, serializable });
       return toResult(true, kvs[0], header.revision);
     }
     case "put": {
-      const options = { prevKv: true, endpoint, deadlineMs };
+      const options = { prevKv: true, endpoint, timeoutMs };
       const { prevKv, header } = await client.put(key, String(then.value), options);
       return toResult(true, prevKv, header.revision);
     }
     case "delete": {
       const { prevKvs, header } = await client.delete(key, {
         endpoint,
-        deadlineMs,
+        timeoutMs,
         prevKv: true,
       });
       return toResult(true, prevKvs[0], header.revision);

@@ -21,7 +21,7 @@ import { Recorder } from "./recorder.ts";
 import { Workload } from "./workload.ts";
 
 const NODES = 3;
-const DEADLINE_MS = 120_000;
+const TIMEOUT_MS = 120_000;
 const KEYS_MS = 10_000;
 
 /** Runs at least this long fail if no lagging member ever needed a snapshot. */
@@ -233,10 +233,10 @@ class Run {
     this.#note("no calls in flight");
     await settleMembers(cluster, waitFor(cluster));
     this.#note("the member list matches the running nodes");
-    await until("abandoned leases to expire", () => haveAllExpired(endpoints), DEADLINE_MS, 250);
+    await until("abandoned leases to expire", () => haveAllExpired(endpoints), TIMEOUT_MS, 250);
     const [state] = await untilEqual(waitFor(cluster));
     this.#note("all members are in the same state");
-    const { problem, steps, milliseconds } = await workload.check(DEADLINE_MS);
+    const { problem, steps, milliseconds } = await workload.check(TIMEOUT_MS);
     this.#add(nemesis, workload, recorder);
     const { elections, snapshotsToNew, snapshotsToLagging, snapshotsResumed } = cluster;
     const snapshots = { snapshotsToNew, snapshotsToLagging, snapshotsResumed };
@@ -278,5 +278,5 @@ class Run {
 }
 
 function waitFor(cluster: TortureCluster): Wait {
-  return { endpoints: cluster.endpoints, deadlineMs: DEADLINE_MS, check: () => cluster.check() };
+  return { endpoints: cluster.endpoints, timeoutMs: TIMEOUT_MS, check: () => cluster.check() };
 }

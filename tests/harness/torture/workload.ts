@@ -82,17 +82,17 @@ export class Workload {
    *
    * @throws EtcdError if a call fails.
    */
-  async check(deadlineMs: number): Promise<Verdict> {
+  async check(timeoutMs: number): Promise<Verdict> {
     const { endpoints, recorder } = this.#options;
-    const client = new EtcdClient({ endpoints, deadlineMs });
+    const client = new EtcdClient({ endpoints, timeoutMs });
     try {
       for (const endpoint of endpoints) {
         for (const key of this.#seen.keys()) {
           const open = recorder.call(-1, { key, then: GET, else: GET });
-          recorder.completed(open, await perform(client, open.input, { endpoint, deadlineMs }));
+          recorder.completed(open, await perform(client, open.input, { endpoint, timeoutMs }));
         }
       }
-      await this.#checkDeduplication(client, deadlineMs);
+      await this.#checkDeduplication(client, timeoutMs);
       return await recorder.check((key, revision) => readVersion(client, key, revision));
     } finally {
       client.close();
@@ -100,11 +100,11 @@ export class Workload {
   }
 
   /** Checks that a session write sent to every member takes effect exactly once. */
-  async #checkDeduplication(client: EtcdClient, deadlineMs: number): Promise<void> {
+  async #checkDeduplication(client: EtcdClient, timeoutMs: number): Promise<void> {
     const { endpoints, prefix } = this.#options;
     const key = `${prefix}-once`;
     const session = new EtcdSession();
-    const writer = new EtcdClient({ endpoints, deadlineMs, session });
+    const writer = new EtcdClient({ endpoints, timeoutMs, session });
     const write = await session.begin();
     try {
       for (const endpoint of endpoints) await writer.put(key, "once", { endpoint, write });
@@ -144,9 +144,9 @@ export class Workload {
   ): Promise<boolean> {
     const { recorder } = this.#options;
     const open = recorder.call(number, this.#next(random));
-    const deadlineMs = random.pick(DEADLINES_MS);
+    const timeoutMs = random.pick(DEADLINES_MS);
     try {
-      const response = await perform(client, open.input, { endpoint, deadlineMs });
+      const response = await perform(client, open.input, { endpoint, timeoutMs });
       this.#observe(open.input.key, recorder.completed(open, response));
       this.counts.succeeded++;
       this.#recordUnavailability();

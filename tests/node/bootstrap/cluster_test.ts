@@ -18,8 +18,8 @@ test("an initial member waits for all others and reports which are missing", asy
     assert.equal(cluster.node(1).status().waitsFor, waits);
     const cancel = new AbortController();
     const cancelled = cluster.node(2).propose(command("never"), { signal: cancel.signal });
-    const late = cluster.node(1).read({ deadlineMs: 1_000 });
-    const proposed = cluster.node(1).propose(command("a"), { deadlineMs: 60_000 });
+    const late = cluster.node(1).read({ timeoutMs: 1_000 });
+    const proposed = cluster.node(1).propose(command("a"), { timeoutMs: 60_000 });
     cancel.abort();
     await assert.rejects(cancelled, { code: "CANCELLED", mayHaveTakenEffect: false });
     await assert.rejects(

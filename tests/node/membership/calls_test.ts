@@ -9,7 +9,7 @@ import { settle, TestCluster, withResource } from "../support/cluster.ts";
 import { join } from "../support/join.ts";
 import { command, ListMachine } from "../support/machines.ts";
 
-const LONG = { deadlineMs: 30_000 };
+const LONG = { timeoutMs: 30_000 };
 const member = (peerId: number) => ({ peerId, address: "memory:1" });
 const noEffect = (code: string) => ({ code, mayHaveTakenEffect: false });
 
@@ -80,7 +80,7 @@ test("finished calls leave no listener on their signal", () =>
   withVoters(async (cluster, leader, follower, target) => {
     const { signal } = new AbortController();
     for (const node of [leader, follower]) {
-      const calls = callsOf(node, target.nodeId, { signal, deadlineMs: 300 });
+      const calls = callsOf(node, target.nodeId, { signal, timeoutMs: 300 });
       await cluster.complete(Promise.allSettled(calls));
     }
     await cluster.complete(follower.transferLeader(follower.nodeId, { signal }));
@@ -90,7 +90,7 @@ test("finished calls leave no listener on their signal", () =>
 test("replace() can be repeated after a timeout, an abort and its success", () =>
   withVoters(async (cluster, leader, follower, { nodeId: old }) => {
     const by = { ...member(5), becomesVoter: true };
-    await assert.rejects(cluster.complete(leader.replace(old, by, { deadlineMs: 300 })), {
+    await assert.rejects(cluster.complete(leader.replace(old, by, { timeoutMs: 300 })), {
       code: "TIMED_OUT",
       mayHaveTakenEffect: true,
     });

@@ -15,7 +15,7 @@ import type { MemberStatus } from "../../../src/node/mod.ts";
 import { until } from "../../harness/wait.ts";
 import { fullTest } from "../../harness/tiers.ts";
 
-const DEADLINE_MS = 60_000;
+const TIMEOUT_MS = 60_000;
 
 class RealCluster {
   readonly running = new Map<number, RunningMember>();
@@ -62,7 +62,7 @@ class RealCluster {
 
   async equal(): Promise<void> {
     const { node } = await this.leader();
-    const { index } = await node.read({ deadlineMs: DEADLINE_MS });
+    const { index } = await node.read({ timeoutMs: TIMEOUT_MS });
     await until(
       "all members have applied the writes",
       () => [...this.running.values()].every(({ store }) => store.lastApplied() >= index),
@@ -87,7 +87,7 @@ fullTest(
       let leader = await cluster.leader();
       await fill(leader.put, 2 * 1024 * 1024, 8 * 1024);
 
-      const options = { deadlineMs: DEADLINE_MS };
+      const options = { timeoutMs: TIMEOUT_MS };
       await leader.node.addLearner(cluster.member(4), options);
       await cluster.start(4, true);
       const fourth = cluster.running.get(4)!;

@@ -247,7 +247,7 @@ test("replace() swaps a voter atomically, and the result survives restarts", asy
     const by = { peerId: 5, address: "memory:1" };
     await join(cluster, by, "replacing/5");
     const result = await cluster.complete(
-      cluster.node(leader).replace(replaced, by, { deadlineMs: 60_000 }),
+      cluster.node(leader).replace(replaced, by, { timeoutMs: 60_000 }),
     );
     assert.deepEqual([...result.voters], [leader, kept, 5].sort((a, b) => a - b));
 

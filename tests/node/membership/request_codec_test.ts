@@ -40,7 +40,7 @@ test("membership requests round-trip", () => {
   ];
   const requests: MemberRequest[] = [
     { kind: "role", regionId: 7, peerId: 4 },
-    ...changes.map((change) => ({ kind: "change", regionId: 7, change, deadlineMs: 9 }) as const),
+    ...changes.map((change) => ({ kind: "change", regionId: 7, change, timeoutMs: 9 }) as const),
   ];
   for (const request of requests) {
     assert.deepEqual(decodeMemberRequest(encodeMemberRequest(request)), request);
@@ -83,7 +83,7 @@ test("an oversized address is dropped from responses and rejected in requests", 
   const decoded = decodeMemberRole(encodeMemberRole({ role: "voter", members }));
   assert.deepEqual(decoded.members, [{ peerId: 1, nodeId: 1 }, members[1]]);
   const change = { kind: "update", member: members[0] } as const;
-  const request = encodeMemberRequest({ kind: "change", regionId: 1, deadlineMs: 1, change });
+  const request = encodeMemberRequest({ kind: "change", regionId: 1, timeoutMs: 1, change });
   assert.throws(() => decodeMemberRequest(request), /addresses must be host:port/);
 });
 

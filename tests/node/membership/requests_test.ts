@@ -12,7 +12,7 @@ import { type ClusterOptions, TestCluster, withResource } from "../support/clust
 import { command, emptyState, ListMachine } from "../support/machines.ts";
 import { join } from "../support/join.ts";
 
-const LONG = { deadlineMs: 60_000 };
+const LONG = { timeoutMs: 60_000 };
 
 async function withCluster(
   body: (cluster: TestCluster) => Promise<void>,
@@ -71,7 +71,7 @@ test("a membership change without a leader times out with no effect", () =>
       "no leader is known",
       () => cluster.node(follower).status().leaderNodeId === 0,
     );
-    const change = cluster.node(follower).remove(leader, { deadlineMs: 2_000 });
+    const change = cluster.node(follower).remove(leader, { timeoutMs: 2_000 });
     const error = await cluster.complete(change.catch((error) => error));
     assert.ok(error instanceof TimedOutError, String(error));
     assert.equal(error.mayHaveTakenEffect, false);
@@ -250,7 +250,7 @@ test("a non-member cannot change the membership", () =>
     const leader = await cluster.leader();
     const stranger = await cluster.stranger(9);
     const change = { kind: "remove", peerId: leader, force: true } as const;
-    const request = { kind: "change", regionId: 1, change, deadlineMs: 1_000 } as const;
+    const request = { kind: "change", regionId: 1, change, timeoutMs: 1_000 } as const;
     const pending = stranger.request(leader, encodeMemberRequest(request), 10_000);
     const response = await cluster.complete(pending);
     assert.throws(() => decodeChangeOutcome(response), { code: "NOT_ACCEPTED" });

@@ -30,7 +30,7 @@ async function overwritten(cluster: TestCluster) {
   const old = await cluster.leader();
   await cluster.complete(cluster.node(old).propose(command("before")));
   cluster.isolate(old);
-  const lost = cluster.node(old).propose<number>(command("lost"), { deadlineMs: 60_000 });
+  const lost = cluster.node(old).propose<number>(command("lost"), { timeoutMs: 60_000 });
   lost.catch(() => {});
   await settle();
   const leader = await cluster.leader(cluster.others(old));
@@ -53,7 +53,7 @@ test("a lost forwarded proposal times out with an unknown outcome", async () => 
   await withResource(await TestCluster.open(), async (cluster) => {
     const [follower] = cluster.others(await cluster.leader());
     cluster.network.setDeliveryPolicy(({ item }) => item.message.type === "propose" ? [] : [0]);
-    const pending = cluster.node(follower).propose(command("lost"), { deadlineMs: 500 });
+    const pending = cluster.node(follower).propose(command("lost"), { timeoutMs: 500 });
     const error = await failure(cluster, pending);
     assert.ok(error instanceof TimedOutError);
     assert.equal(error.mayHaveTakenEffect, true);
@@ -66,7 +66,7 @@ test("a proposal never sent to a stopped leader times out with no effect", async
     const leader = await cluster.leader();
     const [follower] = cluster.others(leader);
     await cluster.crash(leader);
-    const pending = cluster.node(follower).propose(command("late"), { deadlineMs: 300 });
+    const pending = cluster.node(follower).propose(command("late"), { timeoutMs: 300 });
     const error = await failure(cluster, pending);
     assert.ok(error instanceof TimedOutError);
     assert.equal(error.mayHaveTakenEffect, false);
@@ -77,7 +77,7 @@ test("a lost forwarded proposal is retried after a leader change", async () => {
   await withResource(await TestCluster.open(), async (cluster) => {
     const [first, second] = cluster.others(await cluster.leader());
     cluster.network.setDeliveryPolicy(({ item }) => item.message.type === "propose" ? [] : [0]);
-    const pending = cluster.node(first).propose(command("lost"), { deadlineMs: 60_000 });
+    const pending = cluster.node(first).propose(command("lost"), { timeoutMs: 60_000 });
     await cluster.ticks(5);
     cluster.network.setDeliveryPolicy(() => [0]);
     await cluster.complete(cluster.node(first).transferLeader(second));
@@ -115,7 +115,7 @@ test("acknowledged proposals survive a network that loses a fifth of all message
     for (let at = 0; at < 60; at++) {
       const node = cluster.node(at % 3 + 1);
       const text = `${at}`;
-      const acknowledged = node.propose(command(text), { deadlineMs: 20_000 });
+      const acknowledged = node.propose(command(text), { timeoutMs: 20_000 });
       proposals.push(acknowledged.then(() => text, () => ""));
       await cluster.ticks(1);
     }
@@ -140,11 +140,11 @@ test("a proposal that finds no leader times out without effect", async () => {
     await cluster.until("no leader is known", () => cluster.node(node).status().leaderNodeId === 0);
     const error = await failure(
       cluster,
-      cluster.node(node).propose(command("a"), { deadlineMs: 300 }),
+      cluster.node(node).propose(command("a"), { timeoutMs: 300 }),
     );
     assert.ok(error instanceof TimedOutError);
     assert.equal(error.mayHaveTakenEffect, false);
-    const readError = await failure(cluster, cluster.node(node).read({ deadlineMs: 300 }));
+    const readError = await failure(cluster, cluster.node(node).read({ timeoutMs: 300 }));
     assert.ok(readError instanceof TimedOutError);
     assert.equal(readError.mayHaveTakenEffect, false);
     assert.equal(cluster.node(node).status().pendingReads, 0);
@@ -155,7 +155,7 @@ test("a leader without a quorum leaves the outcome of a proposal unknown", async
   await withResource(await TestCluster.open(), async (cluster) => {
     const leader = await cluster.leader();
     cluster.isolate(leader);
-    const pending = cluster.node(leader).propose(command("a"), { deadlineMs: 300 });
+    const pending = cluster.node(leader).propose(command("a"), { timeoutMs: 300 });
     const error = await failure(cluster, pending);
     assert.ok(error instanceof TimedOutError);
     assert.equal(error.mayHaveTakenEffect, true);
@@ -328,14 +328,14 @@ test("requests with invalid arguments are rejected", async () => {
     assert.throws(() => node.status(9), UnknownRegionError);
     const text = "a text" as unknown as Uint8Array;
     await assert.rejects(node.propose(text), /command must be a Uint8Array/);
-    await assert.rejects(node.propose(command("a"), { deadlineMs: -1 }), ConfigError);
+    await assert.rejects(node.propose(command("a"), { timeoutMs: -1 }), ConfigError);
   });
 });
 
 test("a transfer to an unknown peer fails and the leader keeps serving", async () => {
   await withResource(await TestCluster.open(), async (cluster) => {
     const leader = await cluster.leader();
-    const transfer = cluster.node(leader).transferLeader(9, { deadlineMs: 500 });
+    const transfer = cluster.node(leader).transferLeader(9, { timeoutMs: 500 });
     assert.equal((await failure(cluster, transfer)).code, "UNKNOWN_PEER");
     await cluster.complete(cluster.node(leader).propose(command("a")));
   });

@@ -102,7 +102,7 @@ test("a replica moves to another node and back, and the old ones are destroyed",
       await cluster.crash(to);
       await cluster.start(to);
       await cluster.complete(
-        via.replace(from, { peerId, nodeId: to }, { regionId, deadlineMs: 30_000 }),
+        via.replace(from, { peerId, nodeId: to }, { regionId, timeoutMs: 30_000 }),
       );
       await cluster.until("the old replica is destroyed", () => !app.states.has(from));
       assert.deepEqual(cluster.node(from).regionIds(), []);
@@ -408,7 +408,7 @@ test("a session stops its keep-alives once its replica is destroyed", async () =
   await withResource(await TestCluster.open(options), async (cluster) => {
     const node = cluster.node(1);
     await node.createRegion(ALONE);
-    await node.openSession({ regionId, timeoutMs: 1_500 });
+    await node.openSession({ regionId, idleTimeoutMs: 1_500 });
     await node.destroyRegion(regionId);
     await cluster.ticks(6);
     await node.createRegion(SUCCESSOR);

@@ -104,7 +104,7 @@ test("an isolated quiesced leader serves no read, and its leader task ends", asy
     cluster.isolate(old);
     await cluster.until("the task is aborted", () => signal.aborted);
     await cluster.leader(cluster.others(old));
-    const read = cluster.node(old).read({ deadlineMs: 500 });
+    const read = cluster.node(old).read({ timeoutMs: 500 });
     await assert.rejects(cluster.complete(read), { code: "TIMED_OUT" });
   });
 });
@@ -115,7 +115,7 @@ test("a leadership transfer that cannot complete times out in an idle region", a
     const leader = await cluster.leader();
     cluster.network.setDeliveryPolicy(({ item }) => item.message.type === "timeout-now" ? [] : [0]);
     const [to] = cluster.others(leader);
-    const transfer = cluster.node(leader).transferLeader(to, { deadlineMs: 500 });
+    const transfer = cluster.node(leader).transferLeader(to, { timeoutMs: 500 });
     await assert.rejects(cluster.complete(transfer), { code: "TIMED_OUT" });
   });
 });

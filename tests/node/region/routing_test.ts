@@ -110,7 +110,7 @@ test("a member follows a leader added during its downtime once a known member co
 async function replace(cluster: TestCluster, via: number, removed: number, peerId: number) {
   const by = { peerId, address: "memory:1" };
   await join(cluster, by, `${crypto.randomUUID()}/${peerId}`);
-  await cluster.complete(cluster.node(via).replace(removed, by, { deadlineMs: 60_000 }));
+  await cluster.complete(cluster.node(via).replace(removed, by, { timeoutMs: 60_000 }));
   await cluster.crash(removed);
 }
 

@@ -223,7 +223,7 @@ test("a session retries a command after a leader change", () =>
     const session = await cluster.complete(cluster.node(other).openSession({ attemptMs: 500 }));
     await cluster.complete(session.propose(command("before")));
     // The leader is isolated just after receiving the request, so its entry is lost.
-    const proposed = session.propose<number>(command("a"), { deadlineMs: 20_000 });
+    const proposed = session.propose<number>(command("a"), { timeoutMs: 20_000 });
     await settle(1);
     cluster.isolate(leader);
     const { result } = await cluster.complete(proposed);
@@ -292,8 +292,8 @@ test("an idle session expires on all members by the leader's clock", () =>
   withCluster({ node: { sessionClockMs: 500 } }, async (cluster) => {
     const leader = await cluster.leader();
     const node = cluster.node(leader);
-    const used = await cluster.complete(node.openSession({ timeoutMs: 2_000 }));
-    const unused = await cluster.complete(node.openSessionId({ timeoutMs: 2_000 }));
+    const used = await cluster.complete(node.openSession({ idleTimeoutMs: 2_000 }));
+    const unused = await cluster.complete(node.openSessionId({ idleTimeoutMs: 2_000 }));
     await cluster.ticks(60);
     for (const nodeId of cluster.nodes.keys()) {
       assert.equal(cluster.node(nodeId).status().sessions, 1);
@@ -318,7 +318,7 @@ test("an expired session rejects every command with no effect", () =>
   withCluster({ nodes: 1, node: { sessionClockMs: 200 } }, async (cluster) => {
     await cluster.leader();
     const session = await cluster.complete(
-      cluster.node(1).openSession({ timeoutMs: 1_000, keepsAlive: false }),
+      cluster.node(1).openSession({ idleTimeoutMs: 1_000, keepsAlive: false }),
     );
     await cluster.ticks(20);
     for (let call = 0; call < 2; call++) {
@@ -370,14 +370,14 @@ test("a timed-out command has an unknown outcome but cannot be applied after a l
     const other = cluster.others(leader)[0];
     const session = await cluster.complete(cluster.node(other).openSession({ attemptMs: 300 }));
     cluster.isolate(other);
-    const proposed = session.propose(command("a"), { deadlineMs: 1_000 });
+    const proposed = session.propose(command("a"), { timeoutMs: 1_000 });
     await assert.rejects(cluster.complete(proposed), (error: TimedOutError) => {
       assert.ok(error instanceof TimedOutError);
       return error.mayHaveTakenEffect;
     });
     cluster.network.heal();
     const { result } = await cluster.complete(
-      session.propose<number>(command("b"), { deadlineMs: 20_000 }),
+      session.propose<number>(command("b"), { timeoutMs: 20_000 }),
     );
     assert.equal(result, cluster.machine(other).texts.length);
     await cluster.ticks(30);
@@ -398,7 +398,7 @@ test("concurrent session commands are each applied once across partitions", () =
     for (let round = 0; round < 20; round++) {
       for (const [at, session] of sessions.entries()) {
         wanted.push(`${at}/${round}`);
-        all.push(session.propose(command(`${at}/${round}`), { deadlineMs: 60_000 }));
+        all.push(session.propose(command(`${at}/${round}`), { timeoutMs: 60_000 }));
       }
       if (round % 7 === 3) cluster.isolate(await cluster.leader());
       await cluster.ticks(round % 7 === 3 ? 25 : 2);
@@ -473,12 +473,12 @@ test("invalid session positions and timeouts are rejected", () =>
     ) {
       await assert.rejects(node.propose(command("a"), { session }), { code: "INVALID_CONFIG" });
     }
-    await assert.rejects(node.openSession({ timeoutMs: 0 }), { code: "INVALID_CONFIG" });
+    await assert.rejects(node.openSession({ idleTimeoutMs: 0 }), { code: "INVALID_CONFIG" });
     const timeoutMs = SESSION_TIMEOUT_MS_MAX;
-    await assert.rejects(node.openSession({ timeoutMs: timeoutMs + 1 }), {
+    await assert.rejects(node.openSession({ idleTimeoutMs: timeoutMs + 1 }), {
       code: "INVALID_CONFIG",
     });
-    await cluster.complete(node.openSession({ timeoutMs }));
+    await cluster.complete(node.openSession({ idleTimeoutMs: timeoutMs }));
   }));
 
 test("a batch without session entries reaches the state machine unchanged", () => {

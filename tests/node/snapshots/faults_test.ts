@@ -71,7 +71,7 @@ class Scenario {
   /** Adds 1 `count` times, and returns the total. */
   async add(nodeId: number, count: number): Promise<number> {
     const node = this.cluster.node(nodeId) as unknown as Node<number, number>;
-    const proposals = Array.from({ length: count }, () => node.propose(1, { deadlineMs: 50_000 }));
+    const proposals = Array.from({ length: count }, () => node.propose(1, { timeoutMs: 50_000 }));
     return (await this.cluster.complete(Promise.all(proposals))).at(-1)!.result;
   }
 

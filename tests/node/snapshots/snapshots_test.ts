@@ -143,7 +143,7 @@ test("reads stay linearizable on a follower that catches up by snapshot", async 
           cluster.node(leader).status().firstIndex > cluster.node(behind).status().lastIndex + 1,
       );
       cluster.network.heal();
-      const read = cluster.node(behind).read({ deadlineMs: 60_000 });
+      const read = cluster.node(behind).read({ timeoutMs: 60_000 });
       const { index } = await cluster.complete(read);
       assert.ok(cluster.machine(behind).lastApplied() >= index);
       assert.ok(cluster.machine(behind).texts.length >= 80);

@@ -11,7 +11,7 @@ import { fileURLToPath } from "node:url";
 const SCRIPT = fileURLToPath(new URL("./storage_process.ts", import.meta.url));
 
 /** Timeout for expected child output, in milliseconds. */
-const DEADLINE_MS = 120_000;
+const TIMEOUT_MS = 120_000;
 
 /** A running `storage_process.ts`. */
 export class StorageChild {
@@ -44,7 +44,7 @@ export class StorageChild {
     const deadline = new Promise<never>((_, reject) => {
       const timer = setTimeout(
         () => reject(new Error(`the child printed ${this.lines.length} of ${count} lines`)),
-        DEADLINE_MS,
+        TIMEOUT_MS,
       );
       this.#exited.then(() => clearTimeout(timer));
       timer.unref?.();

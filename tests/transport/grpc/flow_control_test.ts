@@ -282,8 +282,7 @@ test("a request that never connects reports that it has not arrived", () =>
     withTransports(async (start) => {
       const { transport } = await start(1);
       transport.addNode(2, address);
-      const sendRequest = (deadlineMs: number) =>
-        transport.request(2, Uint8Array.of(1), deadlineMs);
+      const sendRequest = (timeoutMs: number) => transport.request(2, Uint8Array.of(1), timeoutMs);
       await assert.rejects(sendRequest(50), {
         mayHaveArrived: false,
         message: /timed out connecting/,

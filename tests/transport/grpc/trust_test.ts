@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { SILENT_LOGGER } from "../../../src/raft/mod.ts";
 import { GrpcTransport, type TlsOptions } from "../../../src/transport/grpc/mod.ts";
-import { DEADLINE_MS } from "../../harness/wait.ts";
+import { TIMEOUT_MS } from "../../harness/wait.ts";
 import { ForeignCa, type Issued } from "../../tls/foreign_pki.ts";
 import { withDirectory } from "../../tls/support.ts";
 
@@ -42,7 +42,7 @@ async function dial(
     from.addNode(2, target);
     let failure = "";
     for (const _ of target.split(",")) {
-      failure = await from.request(2, Uint8Array.of(1), DEADLINE_MS).then(() => "", String);
+      failure = await from.request(2, Uint8Array.of(1), TIMEOUT_MS).then(() => "", String);
       if (failure === "") return "ok";
     }
     return [failure, ...warnings].join("\n");

@@ -44,7 +44,7 @@ export async function runRound(
   { programs, target, directory, name, isFaultFree, reader, meanwhile }: RoundOptions,
 ): Promise<{ problems: string[]; lines: string[] }> {
   const connect = (endpoints: readonly string[]): EtcdClient =>
-    new EtcdClient({ endpoints, deadlineMs: 30_000, ...reader && { credentials: reader } });
+    new EtcdClient({ endpoints, timeoutMs: 30_000, ...reader && { credentials: reader } });
   const client = connect(target.endpoints);
   try {
     const from = Number((await client.get("any")).header.revision) + 1;
@@ -174,13 +174,13 @@ class RunningClient {
   }
 
   /** Stops the client. Resolves with its journal and, if it did not exit cleanly, the reason. */
-  async finish(deadlineMs: number): Promise<{ journal: Journal; problem: string | undefined }> {
+  async finish(timeoutMs: number): Promise<{ journal: Journal; problem: string | undefined }> {
     this.#child.stdin!.end();
     let problem: string | undefined;
     const timer = setTimeout(() => {
       problem = "the client did not exit in time";
       this.#child.kill();
-    }, deadlineMs);
+    }, timeoutMs);
     const ended = await this.#ended;
     clearTimeout(timer);
     return { journal: this.#journal, problem: problem ?? ended };

@@ -17,7 +17,7 @@ import { allocateMembers, etcdArguments, ProcessCluster } from "../../process_cl
 import { TestProcess } from "../../process.ts";
 
 const MEMBERS = 3;
-const DEADLINE_MS = 120_000;
+const TIMEOUT_MS = 120_000;
 const AWAY_MS = 2_000;
 const BETWEEN_MS = 3_000;
 
@@ -43,7 +43,7 @@ export async function startFlaredb(directory: string, credentials?: Credentials)
   cluster.credentials = credentials;
   const { endpoints } = cluster;
   const check = (): void => cluster.check();
-  const wait: Wait = { endpoints, deadlineMs: DEADLINE_MS, check, credentials };
+  const wait: Wait = { endpoints, timeoutMs: TIMEOUT_MS, check, credentials };
   const log = (text: string): void =>
     appendFileSync(join(directory, "faults.log"), `${new Date().toISOString()} ${text}\n`);
   await untilAllServe(wait);
@@ -72,7 +72,7 @@ export async function startEtcd(
   });
   const { endpoints } = cluster;
   const check = (): void => cluster.checkRunning();
-  const wait: Wait = { endpoints, deadlineMs: DEADLINE_MS, check, credentials };
+  const wait: Wait = { endpoints, timeoutMs: TIMEOUT_MS, check, credentials };
   await untilAllServe(wait);
   return {
     endpoints,

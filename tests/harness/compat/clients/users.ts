@@ -25,7 +25,7 @@ export async function withUsers<T>(
   prefixOf: (name: string) => string,
   action: () => Promise<T>,
 ): Promise<T> {
-  const root = new EtcdClient({ endpoints, deadlineMs: 30_000, credentials: ROOT });
+  const root = new EtcdClient({ endpoints, timeoutMs: 30_000, credentials: ROOT });
   const { auth } = root;
   try {
     for (const name of names) await addUser(root, name, prefixOf(name));
@@ -63,7 +63,7 @@ export async function churnUsers(
   { endpoints }: Target,
   meanwhile: Promise<unknown>,
 ): Promise<void> {
-  const root = new EtcdClient({ endpoints, deadlineMs: 10_000, credentials: ROOT });
+  const root = new EtcdClient({ endpoints, timeoutMs: 10_000, credentials: ROOT });
   let isOver = false;
   const over = meanwhile.finally(() => isOver = true);
   const changes = [

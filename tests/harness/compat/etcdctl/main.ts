@@ -17,7 +17,7 @@ import { installGo } from "../clients/programs.ts";
 import { startEtcd, startFlaredb, type Target } from "../clients/targets.ts";
 import { CALLS, type EtcdctlCall, FOUND } from "./calls.ts";
 
-const DEADLINE_MS = 30_000;
+const TIMEOUT_MS = 30_000;
 
 /** etcd rejects membership changes until all members have been connected for this long. */
 const HEALTHY_AFTER_MS = 6_000;
@@ -53,7 +53,7 @@ async function outputOf(
   const env = { ...process.env, ...!hasEndpoints && { ETCDCTL_ENDPOINTS: endpoints.join() } };
   const child = spawn(program, args, { env, stdio: ["pipe", "pipe", "pipe"] });
   const interrupt = (): void => void child.kill("SIGINT");
-  const timer = setTimeout(interrupt, lines === 0 ? 1_000 : DEADLINE_MS);
+  const timer = setTimeout(interrupt, lines === 0 ? 1_000 : TIMEOUT_MS);
   let [output, stderr] = ["", ""];
   child.stdout.on("data", (chunk) => {
     output += chunk;

@@ -21,8 +21,8 @@ export const EVENT_TTL_MS = 20_000;
 export const COMPACTION_INTERVAL_MS = 45_000;
 
 const TOKEN = "scenario";
-const READY_DEADLINE_MS = 240_000;
-const CALL_DEADLINE_MS = 40_000;
+const READY_TIMEOUT_MS = 240_000;
+const CALL_TIMEOUT_MS = 40_000;
 const POLL_MS = 300;
 
 /** JSON of a Kubernetes object, list or error status. */
@@ -98,7 +98,7 @@ export class ApiServer {
   }
 
   async untilReady(): Promise<void> {
-    const end = performance.now() + READY_DEADLINE_MS;
+    const end = performance.now() + READY_TIMEOUT_MS;
     for (;;) {
       this.#process.checkRunning();
       const { code, body } = await this.call("GET", "/readyz");
@@ -125,7 +125,7 @@ export class ApiServer {
   /** Sends a request; never rejects. */
   async call(method: string, path: string, body?: Json): Promise<ApiResponse> {
     try {
-      const signal = AbortSignal.timeout(CALL_DEADLINE_MS);
+      const signal = AbortSignal.timeout(CALL_TIMEOUT_MS);
       const response = await this.#send(method, path, body, signal);
       let text = "";
       for await (const part of response.setEncoding("utf8")) text += part;

@@ -67,7 +67,7 @@ export async function startMembers(
   }, tls);
   await untilCaughtUp(cluster);
   const endpoints = configs.map(({ client }) => `https://${client}`);
-  const client = new EtcdClient({ endpoints, deadlineMs: 10_000, tls });
+  const client = new EtcdClient({ endpoints, timeoutMs: 10_000, tls });
   return {
     cluster,
     endpoints,

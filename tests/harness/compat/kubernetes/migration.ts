@@ -72,7 +72,7 @@ export async function migrate(options: MigrationOptions): Promise<void> {
         new TestProcess(program, [...args, ...flags[id - 1]], { logFile: `${data}.log` }),
       tls,
     );
-  const client = new EtcdClient({ endpoints, deadlineMs: 60_000, tls });
+  const client = new EtcdClient({ endpoints, timeoutMs: 60_000, tls });
   let cluster = start(etcd);
 
   const move = async (from: System, to: System): Promise<void> => {

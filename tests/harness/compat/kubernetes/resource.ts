@@ -19,8 +19,8 @@ const OBJECTS = 60;
 const PAUSE_MS = 20;
 const LIST_PAUSE_MS = 250;
 const PAGE = 25;
-const UNKNOWN_DEADLINE_MS = 240_000;
-const CATCH_UP_DEADLINE_MS = 120_000;
+const UNKNOWN_TIMEOUT_MS = 240_000;
+const CATCH_UP_TIMEOUT_MS = 120_000;
 
 /** Time after which the API server ends a watch and the client reconnects. */
 const WATCH_SECONDS = 25;
@@ -76,7 +76,7 @@ export class Resource {
     await this.#deleteAll();
     await this.#create("last", "last");
     const last = this.#history.lastRevision;
-    const end = performance.now() + CATCH_UP_DEADLINE_MS;
+    const end = performance.now() + CATCH_UP_TIMEOUT_MS;
     const isBehind = (watcher: Watcher): boolean => (watcher.at(-1)?.reached ?? 0) < last;
     while (this.#watchers.some(isBehind)) {
       if (performance.now() > end) throw new Error("a watch did not receive the last event");
@@ -165,7 +165,7 @@ export class Resource {
   async #findDeletion(object: Json, presentAt: number): Promise<void> {
     const last = writeOf("DELETED", object);
     const key = `/registry/${this.#plural}/default/${last.name}`;
-    const options = { countOnly: true, deadlineMs: UNKNOWN_DEADLINE_MS };
+    const options = { countOnly: true, timeoutMs: UNKNOWN_TIMEOUT_MS };
     let absentAt = Number((await this.#store.get(key, options)).header.revision);
     while (absentAt - presentAt > 1) {
       const revision = Math.floor((presentAt + absentAt) / 2);
@@ -197,7 +197,7 @@ export class Resource {
     done: number,
     repeated?: number,
   ): Promise<Json> {
-    const end = performance.now() + UNKNOWN_DEADLINE_MS;
+    const end = performance.now() + UNKNOWN_TIMEOUT_MS;
     for (;;) {
       const response = await this.#server.call(method, path, body);
       if (response.code === done) return response.body;

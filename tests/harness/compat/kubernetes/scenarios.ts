@@ -20,8 +20,8 @@ const WIDGETS = 100;
 const POLL_MS = 100;
 
 /** Maximum delay of an event's expiry. Each leader change restarts all lease TTLs. */
-const EXPIRY_DEADLINE_MS = 180_000;
-const KUBECTL_DEADLINE_MS = 300_000;
+const EXPIRY_TIMEOUT_MS = 180_000;
+const KUBECTL_TIMEOUT_MS = 300_000;
 
 /** Runs kubectl with some standard input, and returns its output. */
 export type Kubectl = (args: readonly string[], input?: Json) => Promise<string>;
@@ -32,7 +32,7 @@ export function kubectlAt(path: string, options: readonly string[], home: string
     new Promise((resolve, reject) => {
       const child = execFile(path, [...options, ...args], {
         env: { HOME: home },
-        timeout: KUBECTL_DEADLINE_MS,
+        timeout: KUBECTL_TIMEOUT_MS,
         maxBuffer: 2 ** 26,
       }, (error, stdout, stderr) => {
         if (error === null) resolve(stdout);
@@ -82,7 +82,7 @@ export async function expireEvents(server: ApiServer): Promise<string> {
     created.set(name, performance.now());
     await create(server, path, event);
   }
-  const end = performance.now() + EVENT_TTL_MS + EXPIRY_DEADLINE_MS;
+  const end = performance.now() + EVENT_TTL_MS + EXPIRY_TIMEOUT_MS;
   while (created.size > 0) {
     const requestedAt = performance.now();
     const { code, body } = await server.call("GET", path);

@@ -143,7 +143,7 @@ export class MixedCluster {
   async elect(id: number): Promise<void> {
     const nodes = [...this.#nodes.values()];
     await until(`node ${id} leads`, async () => {
-      await nodes[0].transferLeader(id, { deadlineMs: 500 }).catch((error) => {
+      await nodes[0].transferLeader(id, { timeoutMs: 500 }).catch((error) => {
         if (error.code !== "TIMED_OUT" && error.code !== "CANNOT_LEAD") throw error;
       });
       return (this.#rust === undefined || (await this.rust()).leader === id) &&

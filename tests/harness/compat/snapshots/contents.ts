@@ -18,7 +18,7 @@ const bytes = (text: string) => Buffer.from(text, "latin1");
 /** Runs `body` with a client of the root user. */
 export function asRoot<T>(endpoint: string, body: (client: EtcdClient) => Promise<T>): Promise<T> {
   const credentials = { user: "root", password: PASSWORDS.root };
-  return withClient([endpoint], body, { credentials, deadlineMs: 60_000 });
+  return withClient([endpoint], body, { credentials, timeoutMs: 60_000 });
 }
 
 /** Writes `count` keys in one transaction. */
@@ -109,7 +109,7 @@ export function describeStore(endpoint: string): Promise<string[]> {
 async function accessOf(endpoint: string, user: string, password?: string): Promise<string> {
   if (password === undefined) return "no password";
   const read = (client: EtcdClient) => client.get("a/0").then(() => "may read");
-  return await withClient([endpoint], read, { credentials: { user, password }, deadlineMs: 60_000 })
+  return await withClient([endpoint], read, { credentials: { user, password }, timeoutMs: 60_000 })
     .catch((error) => /permission denied|authentication failed/.exec(error.message)?.[0] ?? error);
 }
 

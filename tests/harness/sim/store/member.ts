@@ -28,7 +28,7 @@ import type { StoreEvent } from "./store_events.ts";
 import type { StoreOracle } from "./store_oracle.ts";
 
 /** Default request timeout, in milliseconds. */
-const DEADLINE_MS = 5_000;
+const TIMEOUT_MS = 5_000;
 
 /** Thrown when the server process exits during a request. The request may have taken effect. */
 export class ConnectionLostError extends Error {}
@@ -153,11 +153,11 @@ export class Member implements ReplicatedNode {
     this.#respond = handler;
   }
 
-  request(nodeId: number, request: Uint8Array, deadlineMs: number): Promise<Uint8Array> {
+  request(nodeId: number, request: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
     const { host, clock, network, world } = this.#deps;
     world.count("lease requests forwarded");
     return new Promise((resolve, reject) => {
-      clock.after(deadlineMs, () => reject(new ConnectionLostError()));
+      clock.after(timeoutMs, () => reject(new ConnectionLostError()));
       const reply = (response: Uint8Array): void =>
         network.carry(nodeId, host.id, () => clock.after(0, () => resolve(response)));
       network.carry(host.id, nodeId, () => {
@@ -172,7 +172,7 @@ export class Member implements ReplicatedNode {
     });
   }
 
-  propose(command: Uint8Array, { deadlineMs = DEADLINE_MS } = {}): Promise<ProposalResult> {
+  propose(command: Uint8Array, { timeoutMs = TIMEOUT_MS } = {}): Promise<ProposalResult> {
     const { host, replica, world } = this.#deps;
     const { oracle, regionId } = replica;
     const decoded = decodeCommand(command);
@@ -186,7 +186,7 @@ export class Member implements ReplicatedNode {
         host.call({
           name: "propose",
           regionId,
-          deadlineMs: deadlineMs / PACE,
+          timeoutMs: timeoutMs / PACE,
           run: (node, options) => node.propose<KvOutcome>(attempt.command, options),
           resolve: (value) => {
             oracle.checkResponse(attempt, value.index, value.result);
@@ -206,7 +206,7 @@ export class Member implements ReplicatedNode {
     });
   }
 
-  read({ deadlineMs = DEADLINE_MS, waitForApply = true } = {}): Promise<void> {
+  read({ timeoutMs = TIMEOUT_MS, waitForApply = true } = {}): Promise<void> {
     const { host, replica, world } = this.#deps;
     const { regionId, oracle } = replica;
     const floor = oracle.commitIndex;
@@ -214,7 +214,7 @@ export class Member implements ReplicatedNode {
       host.call({
         name: "read",
         regionId,
-        deadlineMs: deadlineMs / PACE,
+        timeoutMs: timeoutMs / PACE,
         run: (node, options) => node.read({ ...options, waitForApply }),
         resolve: ({ index }) => {
           if (waitForApply || index < floor) inspectRead(replica, index, floor);

@@ -64,7 +64,7 @@ if (Number(run) % LARGE_RUNS === LARGE_RUNS - 1) {
     for (let i = 0; i < LARGE_COMMANDS; i++) await node.propose(largeCommand());
   });
 }
-await node.read({ deadlineMs: 20_000 });
+await node.read({ timeoutMs: 20_000 });
 const everything = new Uint8Array([0]);
 const { pairs } = store.as(MEMBER).range(rangeRequest({ key: everything, rangeEnd: everything }));
 const keys = pairs.map(({ key }) => text.decode(key));

@@ -54,7 +54,7 @@ export async function runCompactionEndurance(
       ...["--auto-compaction-retention", String(KEYS)],
     ],
   }, (line) => output = `${output}${line}\n`.slice(-4_000));
-  const etcd = new EtcdClient({ endpoints: [formatAddress(client)], deadlineMs: 60_000 });
+  const etcd = new EtcdClient({ endpoints: [formatAddress(client)], timeoutMs: 60_000 });
   const start = performance.now();
   let [written, baselineBytes, nextSampleMs] = [0, 0, SAMPLE_MS];
   const checkSize = async (): Promise<void> => {

@@ -14,7 +14,7 @@ const WRITERS = 256;
 
 const PREFIX = "watched/";
 const LAST = `${PREFIX}last`;
-const SERVING_DEADLINE_MS = 300_000;
+const SERVING_TIMEOUT_MS = 300_000;
 
 /** Options for {@linkcode watchThroughKills}. */
 export interface WatchRun {
@@ -33,10 +33,10 @@ export async function watchThroughKills(
 ): Promise<{ revisions: number; kills: number }> {
   const cluster = await TortureCluster.start(directory, 3, false);
   const { endpoints } = cluster;
-  const client = new EtcdClient({ endpoints, deadlineMs: 10_000 });
-  const watcher = new EtcdClient({ endpoints, deadlineMs: SERVING_DEADLINE_MS });
+  const client = new EtcdClient({ endpoints, timeoutMs: 10_000 });
+  const watcher = new EtcdClient({ endpoints, timeoutMs: SERVING_TIMEOUT_MS });
   const check = () => cluster.check();
-  const serving = { endpoints, deadlineMs: SERVING_DEADLINE_MS, check };
+  const serving = { endpoints, timeoutMs: SERVING_TIMEOUT_MS, check };
   let isOver = false;
   try {
     await untilAllServe(serving);

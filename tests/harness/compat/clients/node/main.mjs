@@ -10,12 +10,12 @@ import { setTimeout as pause } from "node:timers/promises";
 const require = createRequire(`${process.env.PACKAGES}/`);
 const { Etcd3 } = require("etcd3");
 const { ExponentialBackoff, noop } = require("cockatiel");
-const CALL_DEADLINE_MS = 5_000;
+const CALL_TIMEOUT_MS = 5_000;
 const HANG_TIMEOUT_MS = 15_000;
 
 const [prefix, from, ...hosts] = process.argv.slice(2);
 const user = process.env.ETCD_USER;
-const callOptions = () => ({ deadline: Date.now() + CALL_DEADLINE_MS });
+const callOptions = () => ({ deadline: Date.now() + CALL_TIMEOUT_MS });
 const client = new Etcd3({
   hosts,
   auth: user && { username: user, password: user, callOptions },
