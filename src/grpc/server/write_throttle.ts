@@ -3,7 +3,8 @@
  *
  * Node and Bun complete a write once flow control lets it through. Older Deno versions buffer the
  * data and complete the write immediately. They pass each frame to the socket separately, so this
- * module counts outgoing DATA frames and delays write callbacks until the data is sent.
+ * module counts outgoing DATA frames and delays write callbacks until the data is sent and the
+ * socket has drained.
  *
  * @module
  */
@@ -31,6 +32,9 @@ interface Unsent {
 /** Delays the write callbacks of a connection's streams until the data reaches the socket. */
 export class WriteThrottle {
   readonly #streams = new Map<number, Unsent>();
+  readonly #socket: Socket;
+  /** Streams whose data is in the socket's buffer, which a client that does not read keeps full. */
+  readonly #buffered = new Set<Unsent>();
 
   /** Creates a throttle for an HTTP/2 socket, or returns undefined if the runtime needs none. */
   static of(socket: Socket): WriteThrottle | undefined {
@@ -38,6 +42,10 @@ export class WriteThrottle {
   }
 
   private constructor(socket: Socket) {
+    this.#socket = socket;
+    socket.on("drain", () => {
+      for (const unsent of [...this.#buffered]) this.#complete(unsent);
+    });
     const write = socket.write.bind(socket) as (frame: Uint8Array) => boolean;
     socket.write = (frame: Uint8Array | string) => {
       this.#onFrameSent(frame as Uint8Array);
@@ -50,15 +58,18 @@ export class WriteThrottle {
     const id = stream.id!;
     const unsent: Unsent = { bytes: 0, end: undefined };
     this.#streams.set(id, unsent);
-    stream.once("close", () => this.#streams.delete(id));
+    stream.once("close", () => {
+      this.#streams.delete(id);
+      this.#buffered.delete(unsent);
+    });
     const write = stream._write.bind(stream);
     const writeMany = stream._writev!.bind(stream);
     stream._write = (chunk, encoding, end) => {
-      write(chunk, encoding, endLater(unsent, Buffer.byteLength(chunk), end));
+      write(chunk, encoding, this.#endLater(unsent, Buffer.byteLength(chunk), end));
     };
     stream._writev = (chunks, end) => {
       const bytes = chunks.reduce((sum, { chunk }) => sum + Buffer.byteLength(chunk), 0);
-      writeMany(chunks, endLater(unsent, bytes, end));
+      writeMany(chunks, this.#endLater(unsent, bytes, end));
     };
   }
 
@@ -68,17 +79,26 @@ export class WriteThrottle {
     const unsent = this.#streams.get(id);
     if (unsent === undefined) return;
     unsent.bytes -= frame.length - FRAME_HEADER_BYTES;
-    if (unsent.bytes > 0 || unsent.end === undefined) return;
     // Defer the callback, because Deno is still processing frames.
-    queueMicrotask(unsent.end);
-    unsent.end = undefined;
+    if (unsent.bytes <= 0) queueMicrotask(() => this.#complete(unsent));
   }
-}
 
-function endLater(unsent: Unsent, bytes: number, end: WriteCallback): WriteCallback {
-  unsent.bytes += bytes;
-  return (error) => {
-    if (error || unsent.bytes === 0) end(error);
-    else unsent.end = end;
-  };
+  #endLater(unsent: Unsent, bytes: number, end: WriteCallback): WriteCallback {
+    unsent.bytes += bytes;
+    return (error) => {
+      if (error) return end(error);
+      unsent.end = end;
+      this.#complete(unsent);
+    };
+  }
+
+  /** Completes the pending write, if all of its data has left. */
+  #complete(unsent: Unsent): void {
+    const { bytes, end } = unsent;
+    if (bytes > 0 || end === undefined) return;
+    if (this.#socket.writableNeedDrain) return void this.#buffered.add(unsent);
+    this.#buffered.delete(unsent);
+    unsent.end = undefined;
+    end();
+  }
 }
