@@ -35,15 +35,21 @@ export function http1Bytes(requests: readonly RawRequest[]): Buffer {
   );
 }
 
-const [DATA, HEADERS, RST_STREAM, SETTINGS] = [0, 1, 3, 4];
+const [DATA, HEADERS, RST_STREAM, SETTINGS, WINDOW_UPDATE] = [0, 1, 3, 4, 8];
+const INITIAL_WINDOW_SIZE = Uint8Array.of(0, 4);
 const [END_STREAM, END_HEADERS] = [1, 4];
-const CANCEL = Uint8Array.of(0, 0, 0, 8);
+const CANCEL = uint32(8);
 
-/** Sets the initial window to 0, so that the server can send no response body. */
-const CLOSED_WINDOW = Uint8Array.of(0, 4, 0, 0, 0, 0);
-
-/** Encodes requests for one HTTP/2 connection that accepts no response bodies. */
-export function http2Bytes(requests: readonly RawRequest[], isCancelled: boolean): Buffer {
+/**
+ * Encodes requests for one HTTP/2 connection.
+ *
+ * @param windowBytes Response bytes that flow control lets through.
+ */
+export function http2Bytes(
+  requests: readonly RawRequest[],
+  isCancelled: boolean,
+  windowBytes = 0,
+): Buffer {
   const frames = requests.flatMap(({ method, path, headers, pieces, isFinished }, index) => {
     const id = 2 * index + 1;
     const pseudo = {
@@ -62,7 +68,18 @@ export function http2Bytes(requests: readonly RawRequest[], isCancelled: boolean
     ];
   });
   const preface = Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n");
-  return Buffer.concat([preface, frame(SETTINGS, 0, 0, CLOSED_WINDOW), ...frames]);
+  return Buffer.concat([
+    preface,
+    frame(SETTINGS, 0, 0, Buffer.concat([INITIAL_WINDOW_SIZE, uint32(windowBytes)])),
+    frame(WINDOW_UPDATE, 0, 0, uint32(windowBytes + 1)),
+    ...frames,
+  ]);
+}
+
+function uint32(value: number): Buffer {
+  const bytes = Buffer.alloc(4);
+  bytes.writeUInt32BE(value);
+  return bytes;
 }
 
 function frame(type: number, flags: number, id: number, payload: Uint8Array): Buffer {

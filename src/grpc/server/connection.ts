@@ -82,6 +82,9 @@ type Deferrable = "requests" | "streams";
 /** Bytes that may be sent before the server confirms their receipt with a ping. */
 const UNCONFIRMED_BYTES_MAX = 64 * 1024;
 
+/** Approximate memory overhead of each write in a socket's buffer, in bytes. */
+const SOCKET_WRITE_BYTES = 200;
+
 /** An accepted client connection. */
 export class Connection {
   readonly limits: CheckedLimits;
@@ -123,6 +126,8 @@ export class Connection {
   #unconfirmedBytes = 0;
   /** Unconfirmed bytes that are still charged to the response budget. */
   #heldBytes = 0;
+  /** Memory of the socket's write buffer beyond the charges of the calls. */
+  #socketBytes = 0;
   #isReleased = false;
   #resets = 0;
 
@@ -336,6 +341,7 @@ export class Connection {
 
   #tickSession(tickMs: number): void {
     this.window!.tick();
+    this.#chargeSocket();
     const { bytesRead } = this.#socket;
     this.#silentMs = bytesRead === this.#bytesRead ? this.#silentMs + tickMs : 0;
     this.#bytesRead = bytesRead;
@@ -348,6 +354,25 @@ export class Connection {
     if (Math.min(this.#pingMs, this.#silentMs) >= keepaliveTimeoutMs) this.destroy();
     else if (this.#pingMs >= sendTimeoutMs) {
       this.#reject(`did not read its responses within ${sendTimeoutMs} ms`);
+    }
+  }
+
+  /**
+   * Charges frames that have outlived their streams, such as responses without a body. Deno and Bun
+   * leave them in the socket's buffer, which grows for as long as the client does not read.
+   */
+  #chargeSocket(): void {
+    const { responses } = this;
+    const { writableLength, writableBuffer } = this.#socket as Socket & { writableBuffer?: [] };
+    if (writableLength === 0 && this.#socketBytes === 0) return;
+    const buffered = writableLength + (writableBuffer?.length ?? 0) * SOCKET_WRITE_BYTES;
+    const growth = Math.max(-this.#socketBytes, buffered - responses.used);
+    this.#socketBytes += growth;
+    if (growth > 0) responses.take(growth);
+    else responses.release(-growth);
+    // These frames are not subject to backpressure, so only a disconnect stops their growth.
+    if (this.#socketBytes > responses.used / 2 && responses.isStalled && !responses.hasCapacity()) {
+      this.#reject(`left ${responses.used} bytes unread while response memory was exhausted`);
     }
   }
 

@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { connect, Socket } from "node:net";
+import process from "node:process";
 import { Writable } from "node:stream";
 import { test } from "node:test";
 import { type HttpRequest, textResponse } from "../../../src/grpc/mod.ts";
@@ -16,6 +17,8 @@ import { Budget } from "../../../src/grpc/server/budget.ts";
 import { Connection, newShares } from "../../../src/grpc/server/connection.ts";
 import { checkLimits } from "../../../src/grpc/server/limits.ts";
 import { ResponseBudget } from "../../../src/grpc/server/response_budget.ts";
+import { fullTest } from "../../harness/tiers.ts";
+import { http2Bytes } from "../raw_requests.ts";
 import { until } from "../../harness/wait.ts";
 import { echo, framed, type ServedMethods, withMethods } from "../support.ts";
 
@@ -170,6 +173,68 @@ test("a closed connection releases what its handlers never do", () => {
       await until("the charge", () => used(served, "watches") === 100);
       socket.destroy();
       await until("the release", () => used(served, "watches") === 0);
+    },
+    {},
+    { http },
+  );
+});
+
+/** Sends HTTP/2 requests with wide windows on a connection that is never read. */
+function sendUnread({ address }: ServedMethods, paths: string[], contentType: string): Socket {
+  const headers = { "content-type": contentType };
+  const requests = paths.map((path) => ({
+    method: "POST",
+    path,
+    headers,
+    pieces: [],
+    isFinished: true,
+  }));
+  const socket = new Socket().on("error", () => {}).pause();
+  socket.connect(Number(address.split(":")[1]), "127.0.0.1").write(
+    http2Bytes(requests, false, 2 ** 30),
+  );
+  return socket;
+}
+
+test("a response that flow control allows still waits for the socket", () => {
+  let chunks = 0;
+  async function* body() {
+    for (; chunks < 256; chunks++) yield new Uint8Array(256 * 1024);
+  }
+  return withMethods(
+    METHODS,
+    async (served) => {
+      const socket = sendUnread(served, ["/"], "text/plain");
+      await until("the response to stop", async () => {
+        const before = chunks;
+        for (let i = 0; i < 3; i++) await served.client.call("/test/Echo", MESSAGE);
+        return chunks > 0 && chunks === before;
+      });
+      socket.destroy();
+      assert.ok(chunks < 256, `${chunks} chunks were built`);
+    },
+    {},
+    { http: () => ({ status: 200, body: body() }) },
+  );
+});
+
+const IS_NODE = (process.versions.deno ?? process.versions.bun) === undefined;
+const skip = IS_NODE && "Node stops reading requests while a write is pending";
+
+fullTest("unread responses without a body stay charged", { skip }, () => {
+  let count = 0;
+  const http = () => ({
+    status: 204,
+    headers: { padding: `${count++}`.padEnd(32 * 1024, "~") },
+    body: "",
+  });
+  return withMethods(
+    {},
+    async (served) => {
+      const socket = sendUnread(served, Array(512).fill("/"), "text/plain");
+      await until("the responses", () => count === 512);
+      await until("the charge", () => used(served, "calls") + used(served, "responses") > 2 ** 21);
+      socket.destroy();
     },
     {},
     { http },
