@@ -93,8 +93,15 @@ export function monitoringHandler(
   let metricsBytes = METRICS_BYTES;
   /** The rendering in progress, which concurrent requests share. */
   let rendering: Promise<Uint8Array> | undefined;
-  const render = async (): Promise<Uint8Array> => {
-    const metrics = state.metrics();
+  const render = async ({ hold }: HttpRequest, reservedBytes: number): Promise<Uint8Array> => {
+    let metrics: Metrics;
+    // Exclude the request's own reservation from the reported memory.
+    hold(-reservedBytes);
+    try {
+      metrics = state.metrics();
+    } finally {
+      hold(reservedBytes);
+    }
     for (const [outcome, count] of Object.entries(healthChecks)) {
       const help = `Requests to /health, by outcome: ${outcome}.`;
       metrics.addAs("counter", `etcd_server_health_${outcome}`, help, count);
@@ -113,8 +120,9 @@ export function monitoringHandler(
     }
     if (endpoint === "metrics") {
       const headers = { "content-type": "text/plain; version=0.0.4; charset=utf-8" };
-      await request.reserve(metricsBytes);
-      rendering ??= render().finally(() => rendering = undefined);
+      const reservedBytes = metricsBytes;
+      await request.reserve(reservedBytes);
+      rendering ??= render(request, reservedBytes).finally(() => rendering = undefined);
       return { status: 200, headers, body: await rendering };
     }
     if (endpoint === "version") return versionOf(options.version);
