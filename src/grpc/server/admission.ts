@@ -25,6 +25,9 @@ export const PIPELINED_REQUESTS_MAX = 32;
 /** Maximum number of refused requests whose clients have not read the refusal or still send. */
 export const REFUSED_CALLS_MAX = 8_192;
 
+/** Maximum number of monitoring responses that may exceed an exhausted response budget. */
+export const OVERDRAFTS_MAX = 8;
+
 /** Overhead of a header field in bytes (RFC 9113, section 6.5.2). */
 const FIELD_BYTES = 32;
 

@@ -34,6 +34,8 @@ export interface Budgets {
   /** Request data that is waiting for admission, for `requests` or for its handler. */
   readonly backlog: Budget;
   readonly responses: ResponseBudget;
+  /** Monitoring responses that did not wait for `responses`. */
+  readonly overdrafts: Budget;
   readonly watches: Budget;
 }
 
@@ -62,6 +64,7 @@ export function newShares(address?: Shares): Shares {
     backlog: new Share(address?.backlog),
     responses: new Share(address?.responses),
     reserve: new Share(address?.reserve),
+    overdrafts: new Share(address?.overdrafts),
     watches: new Share(address?.watches),
   };
 }
@@ -227,6 +230,14 @@ export class Connection {
     refused.take(this.shares.refused, 1);
     response.once("close", () => refused.release(this.shares.refused, 1));
     return true;
+  }
+
+  /** Lets one response exceed the budget, if few others do. Returns the function that ends this. */
+  takeOverdraft(): (() => void) | undefined {
+    const { overdrafts } = this.#budgets;
+    if (!overdrafts.hasCapacity(this.shares.overdrafts, 1)) return undefined;
+    overdrafts.take(this.shares.overdrafts, 1);
+    return () => overdrafts.release(this.shares.overdrafts, 1);
   }
 
   /** Calls `run` once the request budget has capacity for `bytes`. */

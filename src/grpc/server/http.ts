@@ -198,7 +198,12 @@ class HttpCall implements TimedCall {
         this.#hold(bytes);
         resolve();
       };
-      this.#connection.responses.whenCapacity(take, () => signal.aborted, true);
+      const { responses } = this.#connection;
+      // Metrics matter most while the budget is exhausted.
+      const release = responses.hasCapacity(true) ? undefined : this.#connection.takeOverdraft();
+      if (release === undefined) return responses.whenCapacity(take, () => signal.aborted, true);
+      signal.addEventListener("abort", release);
+      take();
     });
   }
 

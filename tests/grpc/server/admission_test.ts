@@ -246,6 +246,7 @@ test("a connection is closed once too many of its refused requests are open", ()
   const budget = () => new Budget(REFUSED_CALLS_MAX);
   const budgets = {
     ...{ connections: budget(), streams: budget(), refused: budget(), requests: budget() },
+    overdrafts: budget(),
     ...{ backlog: budget(), watches: budget(), responses: new ResponseBudget(limits, () => {}) },
   };
   const socket = new Socket();
