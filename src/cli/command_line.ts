@@ -193,7 +193,7 @@ function createProgram(terminal: Terminal, setExitCode: SetExitCode): Command {
 
 /**
  * Rejects two mistakes that commander accepts: a repeated option, and an omitted value that
- * consumes the next option. `--data --join` must not bootstrap a cluster in `./--join`.
+ * consumes the next option. `--data-dir --ui` must not bootstrap a cluster in `./--ui`.
  */
 function rejectAmbiguousOptions(
   command: CommandUnknownOpts,

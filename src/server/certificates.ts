@@ -10,17 +10,27 @@ import { createPrivateFile, makePrivateDirectory } from "../base/files.ts";
 import type { EtcdServerTls } from "../etcd/mod.ts";
 import type { Logger } from "../raft/mod.ts";
 import {
+  certificateDnsNames,
+  CertificateError,
   certificateExpiryMs,
   CertificateFiles,
   certificateIsForHost,
+  certificateNames,
   checkCertificates,
   EXPIRY_WARNING_DAYS,
+  type NamedMember,
+  parseNodeName,
   type Revocations,
 } from "../tls/mod.ts";
 import { endpointsOf, isWildcard } from "../transport/address.ts";
 import type { TlsOptions } from "../transport/grpc/mod.ts";
 import type { ResolvedOptions } from "./options.ts";
-import { peerAddresses, requiresClientCertificates, type TlsFiles } from "./security.ts";
+import {
+  peerAddresses,
+  requiresClientCertificates,
+  type ServerTls,
+  type TlsFiles,
+} from "./security.ts";
 
 const DAY_MS = 86_400_000;
 
@@ -28,6 +38,8 @@ const DAY_MS = 86_400_000;
 export interface OpenCertificates {
   readonly peer: CertificateFiles | undefined;
   readonly client: CertificateFiles | undefined;
+  /** Cluster name that remote certificates must carry under the `"flaredb"` trust model. */
+  readonly cluster: string | undefined;
   /** TLS options of the peer transport; undefined for plaintext. */
   readonly peerTls: TlsOptions | undefined;
   /** TLS options of the client and metrics listeners. */
@@ -38,9 +50,13 @@ export interface OpenCertificates {
 /**
  * Opens the TLS files of a server.
  *
+ * @param members Returns the current members, to whose names certificates may be bound.
  * @throws CertificateError if a file is missing or invalid.
  */
-export async function openCertificates(options: ResolvedOptions): Promise<OpenCertificates> {
+export async function openCertificates(
+  options: ResolvedOptions,
+  members: () => readonly NamedMember[],
+): Promise<OpenCertificates> {
   const { tls, logger } = options;
   const self = options.members.find(({ nodeId }) => nodeId === options.nodeId)!;
   if (tls.peerAuto) {
@@ -54,10 +70,12 @@ export async function openCertificates(options: ResolvedOptions): Promise<OpenCe
   const clientRevocations = await openRevocations(tls.client, logger);
   const opened: (CertificateFiles | undefined)[] = [];
   const close = () => opened.forEach((files) => files?.close());
+  let cluster: string | undefined;
   try {
     for (const files of [tls.peer, tls.peerClient, tls.client]) {
       opened.push(files && new CertificateFiles({ ...files, logger }));
     }
+    cluster = clusterOf(tls, opened[0], opened[2], self.name);
   } catch (error) {
     close();
     throw error;
@@ -68,11 +86,13 @@ export async function openCertificates(options: ResolvedOptions): Promise<OpenCe
   return {
     peer,
     client,
+    cluster,
     close,
     peerTls: peer && {
       certificates: peer,
       dialCertificates: peerClient,
       trust: tls.peerAuto ? "none" : trust,
+      names: cluster === undefined ? undefined : { cluster, members },
       allowed: { commonNames: tls.peerCommonNames, hostNames: tls.peerNames },
       skipAddressCheck: tls.peerSkipAddressCheck,
       revocations: peerRevocations,
@@ -84,12 +104,38 @@ export async function openCertificates(options: ResolvedOptions): Promise<OpenCe
       clientCertificates: requiresClientCertificates(tls) ? "required" : "none",
       certificateUsers: clientCertificates,
       trust,
+      cluster,
       clientNames: tls.clientNames,
       clientCommonNames: tls.clientCommonNames,
       revocations: clientRevocations,
       protocol,
     },
   };
+}
+
+/**
+ * Returns the cluster name in this member's own certificate, if the trust model needs one. The
+ * cluster ID cannot serve: it is unknown when certificates are issued, and a restore changes it.
+ */
+function clusterOf(
+  tls: ServerTls,
+  peer: CertificateFiles | undefined,
+  client: CertificateFiles | undefined,
+  name: string | undefined,
+): string | undefined {
+  const checksClients = tls.clientCertificates && tls.clientNames === undefined;
+  const own = (tls.peerAuto ? undefined : peer) ?? (checksClients ? client : undefined);
+  if (tls.trust !== "flaredb" || own === undefined) return undefined;
+  const { certificate } = own.current();
+  const found = certificateDnsNames(certificate).map(parseNodeName)
+    .find((parsed) => parsed !== undefined && parsed.name === name);
+  if (found !== undefined) return found.cluster;
+  throw new CertificateError(
+    `The certificate of the member "${name}" must carry the name node-${name}.CLUSTER.flaredb: ` +
+      `it has ${
+        certificateNames(certificate)
+      }. Issue one with \`flaredb cert node --name ${name}\``,
+  );
 }
 
 async function openRevocations(

@@ -62,7 +62,7 @@ export async function discoverCluster(
   const { clusterId, nodeId, peerListen: listen } = options;
   const peers = options.members.flatMap((member) => member.nodeId === nodeId ? [] : member.peer!);
   makePrivateDirectory(options.data);
-  const certificates = await openCertificates(options);
+  const certificates = await openCertificates(options, () => options.members);
   let transport: GrpcTransport | undefined;
   try {
     const { peerTls: tls } = certificates;

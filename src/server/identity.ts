@@ -1,6 +1,5 @@
 /**
- * Determines the cluster ID, node ID and members of a server that is configured with etcd's
- * settings, which contain no IDs.
+ * Determines the cluster ID, node ID and members of a server. etcd's settings contain no IDs.
  *
  * - A used data directory is the only source of its IDs. As in etcd, the `initial…` settings may be
  *   stale or absent by then.
@@ -23,27 +22,16 @@ import { ServerError } from "./errors.ts";
 import {
   DEFAULT_NAME,
   type InitialCluster,
-  type InitialClusterOptions,
   resolveInitialCluster,
   sharesEndpoint,
 } from "./initial_cluster.ts";
 import { lostDataError } from "./membership.ts";
-import type { ServerMember, ServerOptions } from "./options.ts";
+import type { EtcdOptions, Identity, ServerMember } from "./options.ts";
 
 /** Default listener: a free port on loopback. */
 export const FREE_PORT = "127.0.0.1:0";
 
-/** The IDs and members, which etcd's settings do not specify. */
-export type Identity = Pick<
-  ServerOptions,
-  "nodeId" | "clusterId" | "members" | "join" | "peerListen"
->;
-
-/** Options for {@linkcode resolveIdentity}. */
-export type IdentityOptions =
-  & InitialClusterOptions
-  & Omit<ServerOptions, "nodeId" | "clusterId" | "members">
-  & { readonly signal?: AbortSignal };
+type IdentityOptions = EtcdOptions & { readonly data: string };
 
 /**
  * Returns the IDs and members to start with.
@@ -53,13 +41,17 @@ export type IdentityOptions =
  * @throws StorageError if the data directory is locked or corrupt.
  */
 export async function resolveIdentity(options: IdentityOptions): Promise<Identity> {
+  const { initialClusterState: state = "new" } = options;
+  if (state !== "new" && state !== "existing") {
+    throw new ConfigError(`initialClusterState must be "new" or "existing": got "${state}"`);
+  }
   requireRestored(options.data);
   const stored = readStoredNode(options.data);
   if (stored?.isUsed) {
     return fromRecords(stored, options) ?? await withoutRecords(stored, options);
   }
   const initial = initialClusterOf(options);
-  const identity = options.join ? await asNewMember(initial, options) : identityOf(initial);
+  const identity = state === "existing" ? await asNewMember(initial, options) : identityOf(initial);
   if (stored !== undefined) discardUnusedStorage(options.data);
   return identity;
 }
@@ -101,11 +93,18 @@ function identityOf({ clusterId, nodeId, members }: InitialCluster): Identity {
 function fromRecords(
   { identity, regions }: StoredNode,
   options: IdentityOptions,
-): Identity | undefined {
+): Identity & Pick<EtcdOptions, "peerListen"> | undefined {
   if (regions.length === 0) return undefined;
   const { members: { records }, confState: { voters } } = regions[0].state;
   const own = records.find(({ nodeId }) => nodeId === identity.nodeId);
   if (own === undefined && `${voters}` !== `${identity.nodeId}`) return undefined;
+  const { name = own?.name, tls } = options;
+  if (tls?.trust === "flaredb" && tls.peer && own?.name !== undefined && name !== own.name) {
+    throw new ConfigError(
+      `cannot rename the member "${own.name}" to "${name}", as its peers require the certificate ` +
+        "for its name: keep the name, or replace the member",
+    );
+  }
   // Announcing the stored address would undo a `member update` made while this member was down.
   // It is replaced only if there is none, or if it has a port that is chosen at each start.
   const urls = options.initialAdvertisePeerUrls ?? listedUrls(options) ?? listenerUrls(options);
@@ -127,7 +126,7 @@ async function withoutRecords(
   const { clusterId, nodeId } = identity;
   const initial = initialClusterOf(options);
   if (initial.clusterId === clusterId && initial.nodeId === nodeId) return identityOf(initial);
-  if (!options.join) {
+  if (options.initialClusterState !== "existing") {
     throw new ServerError(
       "PEER_ADDRESS_UNKNOWN",
       `${options.data} belongs to node ${nodeId} of the cluster "${clusterId}" and has no member ` +
@@ -161,9 +160,6 @@ function discover(
   options: IdentityOptions,
   accepts: (cluster: ClusterDescription) => boolean,
 ): Promise<ClusterDescription> {
-  if (options.tls?.peer !== undefined && options.tls.trust !== "etcd") {
-    throw new ConfigError("joining under the flaredb trust model requires the node ID: set it");
-  }
   if (initial.members.length === 1) {
     throw new ServerError("MEMBERS_REQUIRED", "cannot join a cluster: no other member is listed");
   }

@@ -66,6 +66,9 @@ export interface InitialCluster {
 /** Default member name, as in etcd. */
 export const DEFAULT_NAME = "default";
 
+/** Maximum number of members in `initialCluster`. */
+export const MEMBERS_MAX = 31;
+
 /** Default peer URL, as in etcd. */
 const DEFAULT_PEER_URL = "http://localhost:2380";
 
@@ -133,6 +136,11 @@ function parseInitialCluster(list: string): InitialMember[] {
   }).sort((a, b) => a.socket < b.socket ? -1 : 1);
   if (entries.length === 0) throw new ConfigError("--initial-cluster must list a member");
   const names = [...new Set(entries.map(({ name }) => name))];
+  if (names.length > MEMBERS_MAX) {
+    throw new ConfigError(
+      `--initial-cluster must list at most ${MEMBERS_MAX} members: got ${names.length}`,
+    );
+  }
   for (const [at, { socket, endpoint: { host, port } }] of entries.entries()) {
     if (socket === entries[at - 1]?.socket) {
       throw new ConfigError(`--initial-cluster contains duplicate address ${socket}`);

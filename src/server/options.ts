@@ -5,15 +5,16 @@
  */
 
 import { join } from "node:path";
-import type { AutoCompactionOptions, EtcdServerOptions } from "../etcd/mod.ts";
+import type { EtcdApiOptions } from "../etcd/member/options.ts";
 import { type CompactionOptions, NAME_LENGTH_MAX } from "../node/mod.ts";
-import { checkInteger, ConfigError, type Logger, SILENT_LOGGER } from "../raft/mod.ts";
+import { checkInteger, ConfigError, SILENT_LOGGER } from "../raft/mod.ts";
 import type { WriterOption } from "../storage/sqlite/mod.ts";
 import { endpointsOf, isLocal } from "../transport/address.ts";
 import { withBoundPorts, withoutWildcards } from "./advertised.ts";
 import type { DashboardOptions } from "./dashboard/routes.ts";
 import { REQUEST_BYTES_BOUND, SERVER_DEFAULTS } from "./defaults.ts";
-import { checkSecurity, type SecurityOptions, type ServerTls } from "./security.ts";
+import type { InitialClusterOptions } from "./initial_cluster.ts";
+import { checkSecurity, type ServerTls } from "./security.ts";
 
 /** ID and advertised addresses of a cluster member. */
 export interface ServerMember {
@@ -38,30 +39,39 @@ export interface ServerMember {
   readonly client?: string;
 }
 
-/** Options for {@linkcode serve}. */
-export interface ServerOptions extends SecurityOptions {
-  /** ID of this node. Must be listed in `members`. */
-  readonly nodeId: number;
-  /** Cluster ID, 1 to 128 bytes of UTF-8, identical on all members. */
-  readonly clusterId: string;
-  /** Data directory, created if missing. Holds `raft.db`, `kv.db`, `lock.db` and `snapshots/`. */
-  readonly data: string;
+/** Options for {@linkcode startEtcd}. */
+export interface EtcdOptions extends InitialClusterOptions, EtcdApiOptions {
   /**
-   * Members, including this node. All initial members must bootstrap with the same list. After
-   * bootstrap, and with `join`, the list only supplies addresses.
-   */
-  readonly members: readonly ServerMember[];
-  /**
-   * Joins an existing cluster instead of bootstrapping one. The node must have been added as a
-   * member first. Ignored if the node has data.
+   * Data directory, created if missing. Holds `raft.db`, `kv.db`, `lock.db` and `snapshots/`.
    *
-   * @default {false}
+   * @default a temporary directory, which `stop()` deletes
    */
-  readonly join?: boolean;
+  readonly data?: string;
+  /**
+   * Whether to bootstrap a new cluster, or to join an existing one after `member add`. Ignored if
+   * the member has data.
+   *
+   * @default {"new"}
+   */
+  readonly initialClusterState?: "new" | "existing";
+  /**
+   * Client URLs of this member in the member list.
+   *
+   * @default those of the client listeners
+   */
+  readonly advertiseClientUrls?: readonly string[];
+  /**
+   * TLS configuration. Without it, a non-loopback address must be an `http://` URL.
+   *
+   * @default both ports use plaintext
+   */
+  readonly tls?: ServerTls;
+  /** Interrupts the search for the cluster to join. Has no effect once the server has started. */
+  readonly signal?: AbortSignal;
   /**
    * Peer listeners, in the forms of `clientListen`.
    *
-   * @default this node's address in `members`
+   * @default this member's peer URLs, or a free port on loopback
    */
   readonly peerListen?: string | readonly string[];
   /**
@@ -72,7 +82,7 @@ export interface ServerOptions extends SecurityOptions {
    *   `unix://a.sock`, `unix:a.sock` and `unix://localhost:2379` are in the working directory.
    * - `host:port`, which uses TLS if it is configured.
    *
-   * @default this node's address in `members`, or 127.0.0.1:2379
+   * @default `advertiseClientUrls`, or a free port on loopback
    */
   readonly clientListen?: string | readonly string[];
   /**
@@ -127,86 +137,26 @@ export interface ServerOptions extends SecurityOptions {
    */
   readonly compaction?: CompactionOptions;
   /**
-   * Maximum size of a write request in bytes, at most 32 MiB, identical on all members.
-   *
-   * @default {1572864}
-   */
-  readonly requestBytesMax?: number;
-  /**
-   * Maximum size in bytes of a sorted or filtered range, transaction or `prevKv` response.
-   *
-   * @default 64 MiB, or less if the process has less than 2 GiB
-   */
-  readonly responseBytesMax?: number;
-  /**
-   * Maximum total size in bytes of the values that one transaction rewrites with `ignoreValue`.
-   *
-   * @default {33554432}
-   */
-  readonly ignoreValueBytesMax?: number;
-  /**
-   * Size in bytes of the store's write-ahead log at which a client's backup is aborted.
-   *
-   * @default {268435456}
-   */
-  readonly backupWalBytesMax?: number;
-  /** Limits on client connections, calls and their memory. */
-  readonly limits?: EtcdServerOptions["limits"];
-  /**
-   * Maximum number of operations per transaction.
-   *
-   * @default {128}
-   */
-  readonly txnOperationsMax?: number;
-  /**
-   * Store size in bytes above which writes are rejected; 0 for 2 GiB, negative for no limit.
-   *
-   * @default {0}
-   */
-  readonly quotaBackendBytes?: number;
-  /**
-   * Automatic compaction of the key history.
-   *
-   * @default all revisions are kept
-   */
-  readonly autoCompaction?: AutoCompactionOptions;
-  /**
-   * Interval between cross-member corruption checks in milliseconds; 0 disables them.
-   *
-   * @default {0}
-   */
-  readonly corruptCheckMs?: number;
-  /**
-   * Interval between progress notifications on idle watches in milliseconds.
-   *
-   * @default {600000}
-   */
-  readonly watchProgressMs?: number;
-  /**
-   * Type of authentication token: `"simple"` or JWT settings.
-   *
-   * @default {"simple"}
-   */
-  readonly authToken?: EtcdServerOptions["authToken"];
-  /**
-   * Idle timeout of simple tokens in milliseconds.
-   *
-   * @default {300000}
-   */
-  readonly authTokenTtlMs?: number;
-  /**
    * Serves the dashboard at `/` on the client port if set, for example to `{}`.
    *
    * @default no dashboard
    */
   readonly ui?: DashboardOptions;
-  /**
-   * Destination of log messages.
-   *
-   * @default no logging
-   */
-  readonly logger?: Logger;
 }
+
+/** The IDs and members, which `identity.ts` determines from the options and the data directory. */
+export interface Identity {
+  /** ID of this node, which is listed in `members`. */
+  readonly nodeId: number;
+  readonly clusterId: string;
+  /** Members, including this node. After bootstrap, and with `join`, they only supply addresses. */
+  readonly members: readonly ServerMember[];
+  /** Whether a node without data joins an existing cluster. */
+  readonly join?: boolean;
+}
+
+/** The options of a member whose identity and data directory are known. */
+export type ServerOptions = EtcdOptions & Identity & { readonly data: string };
 
 type DefaultedOption = keyof typeof SERVER_DEFAULTS | "tls" | "logger";
 type ListenOption = "peerListen" | "clientListen" | "clientHttpListen" | "metricsListen";
@@ -218,7 +168,8 @@ type ListenOption = "peerListen" | "clientListen" | "clientHttpListen" | "metric
 export type ResolvedOptions =
   & Omit<ServerOptions, ListenOption>
   & Required<Pick<ServerOptions, DefaultedOption>>
-  & Record<ListenOption, readonly string[]>;
+  & Record<ListenOption, readonly string[]>
+  & { readonly insecurePeer: boolean };
 
 /**
  * Applies defaults and validates the addresses. Each component validates its remaining options.
@@ -237,9 +188,9 @@ export function resolveOptions(options: ServerOptions): ResolvedOptions {
     endpointsOf(options[name] ?? fallback, name).map(({ text }) => text);
   const peers = endpointsOf(
     options.members.flatMap(({ peer }) => peer ?? []),
-    "A peer address in members",
+    "A peer URL",
   );
-  endpointsOf(options.members.flatMap(({ client }) => client ?? []), "A client address in members");
+  endpointsOf(options.members.flatMap(({ client }) => client ?? []), "advertiseClientUrls");
   const listen = {
     peerListen: listeners("peerListen", self.peer ?? []),
     clientListen: listeners("clientListen", self.client ?? "127.0.0.1:2379"),
@@ -259,7 +210,7 @@ export function resolveOptions(options: ServerOptions): ResolvedOptions {
       .map((member) => member === self ? { ...self, client } : member)
       .sort((a, b) => a.nodeId - b.nodeId),
     // Choosing plaintext with an `http` URL also permits it for members that are added later.
-    insecurePeer: options.insecurePeer || [...peers, ...endpointsOf(listen.peerListen)]
+    insecurePeer: [...peers, ...endpointsOf(listen.peerListen)]
       .some(({ text, isSecure }) => isSecure === false && !isLocal(text)),
     tls: resolveAutoTls(options),
     logger: options.logger ?? SILENT_LOGGER,
@@ -272,7 +223,7 @@ export function resolveOptions(options: ServerOptions): ResolvedOptions {
 
 /** Names the files of auto-TLS. As in etcd, configured files take precedence. */
 function resolveAutoTls({ tls = {}, data, logger }: ServerOptions): ServerTls {
-  const resolved = { ...tls };
+  const resolved = { ...tls, trust: tls.trust ?? "etcd" };
   for (const port of ["peer", "client"] as const) {
     if (!tls[`${port}Auto`]) continue;
     if (tls[port] !== undefined) {

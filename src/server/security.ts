@@ -1,6 +1,5 @@
 /**
- * TLS options of a server, and the rule that non-loopback traffic requires mutual TLS unless the
- * operator opts out.
+ * TLS options of a server, and the rule that non-loopback traffic requires TLS or an `http://` URL.
  *
  * @module
  */
@@ -34,14 +33,14 @@ export interface ServerTls {
   /**
    * Rules for accepting a remote certificate that the CA has signed.
    *
-   * - `"flaredb"`: it must carry the name that `flaredb cert` issues for that node, or for a client
-   *   of this cluster.
+   * - `"flaredb"`: it must carry the name that `flaredb cert` issues for that member's `name`, or
+   *   for a client. The cluster name in it must be the one in this member's own certificate.
    * - `"etcd"`: etcd 3.7's rules. A dialed peer's certificate must be valid for the dialed host,
    *   and a connecting peer's for its source address. Any client certificate is accepted. A `ca`
    *   makes certificates mandatory on its port. TLS without `ca` authenticates no caller, which
-   *   logs a warning beyond loopback and needs no `openClient`.
+   *   logs a warning beyond loopback.
    *
-   * @default {"flaredb"}
+   * @default {"etcd"}
    */
   readonly trust?: "flaredb" | "etcd";
   /**
@@ -162,38 +161,9 @@ export interface ServerTls {
   readonly hostNames?: readonly string[];
 }
 
-/** Transport security options of a server. */
-export interface SecurityOptions {
-  /**
-   * TLS configuration.
-   *
-   * @default both ports use plaintext
-   */
-  readonly tls?: ServerTls;
-  /**
-   * Allows plaintext peer traffic on non-loopback addresses. Anyone who can connect can modify
-   * data. An `http://` URL needs no such option, but logs a warning.
-   *
-   * @default {false}
-   */
-  readonly insecurePeer?: boolean;
-  /**
-   * Allows plaintext client traffic on a non-loopback address. An `http://` URL needs no such
-   * option, but logs a warning.
-   *
-   * @default {false}
-   */
-  readonly insecureClient?: boolean;
-  /**
-   * Allows TLS without client certificates on a non-loopback address.
-   *
-   * @default {false}
-   */
-  readonly openClient?: boolean;
-}
-
-/** Addresses that a server listens on or connects to. */
+/** Addresses that a server listens on or connects to, and their TLS configuration. */
 export interface ServerAddresses {
+  readonly tls?: ServerTls;
   readonly members: readonly { readonly peer?: string }[];
   readonly peerListen: string | readonly string[];
   readonly clientListen: string | readonly string[];
@@ -202,7 +172,6 @@ export interface ServerAddresses {
 }
 
 const OPTION_NAMES = {
-  members: "members",
   peerListen: "peerListen",
   clientListen: "clientListen",
   clientHttpListen: "clientHttpListen",
@@ -220,9 +189,6 @@ const OPTION_NAMES = {
   clientCommonNames: "tls.clientCommonNames",
   clientNames: "tls.clientNames",
   autoValidityYears: "tls.autoValidityYears",
-  insecurePeer: "insecurePeer",
-  insecureClient: "insecureClient",
-  openClient: "openClient",
 };
 
 type OptionNames = typeof OPTION_NAMES;
@@ -233,14 +199,13 @@ export function peerAddresses({ peerListen, members }: ServerAddresses): string[
 }
 
 /**
- * Validates the TLS options, and requires mutual TLS or an explicit opt-out for every non-loopback
- * address. An `http://` URL, auto-TLS and the `"etcd"` trust model are such opt-outs.
+ * Validates the TLS options, and requires TLS or an `http://` URL for every non-loopback address.
  *
  * @param optionNames Option names to use in error messages, such as command-line flags.
  * @throws ConfigError if an address is malformed or unprotected, or the options conflict.
  */
 export function checkSecurity(
-  options: SecurityOptions & ServerAddresses,
+  options: ServerAddresses,
   optionNames: Partial<OptionNames> = {},
 ): void {
   const names = { ...OPTION_NAMES, ...optionNames };
@@ -248,7 +213,7 @@ export function checkSecurity(
   checkTls(tls, names);
   const hasPeerTls = tls.peer !== undefined || tls.peerAuto === true;
   const hasClientTls = tls.client !== undefined || tls.clientAuto === true;
-  const inMembers = `a peer address in ${names.members}`;
+  const inMembers = "a peer URL";
   const peers = [
     [names.peerListen, listenEndpoints(names.peerListen, options.peerListen, hasPeerTls)],
     [
@@ -264,29 +229,19 @@ export function checkSecurity(
     ],
   ] as const;
   for (const address of metricsListen) listenEndpoints(names.metricsListen, address, hasClientTls);
-  for (const [name, endpoints] of peers) {
-    const peer = endpoints.find(needsProtection);
-    if (peer === undefined || hasPeerTls || options.insecurePeer) continue;
-    throw new ConfigError(
-      `peer traffic on a non-loopback address requires TLS: ${name} is ${peer.text}. ` +
-        `Use ${names.peerTls}, or ${names.insecurePeer} on a trusted network`,
-    );
-  }
-  const [listener] = clients.flatMap(([name, endpoints]) =>
-    endpoints.filter(needsProtection).map(({ text }) => `${name} is ${text}`)
-  );
-  if (listener === undefined) return;
-  if (!hasClientTls && !options.insecureClient) {
-    throw new ConfigError(
-      `client traffic on a non-loopback address requires TLS: ${listener}. ` +
-        `Use ${names.clientTls}, or ${names.insecureClient} on a trusted network`,
-    );
-  }
-  if (tls.client && tls.trust !== "etcd" && !tls.clientCertificates && !options.openClient) {
-    throw new ConfigError(
-      `a non-loopback address requires client certificates: ${listener}. ` +
-        `Use ${names.clientCertificates}, or ${names.openClient} on a trusted network`,
-    );
+  const ports = [
+    ["peer", peers, hasPeerTls, names.peerTls],
+    ["client", clients, hasClientTls, names.clientTls],
+  ] as const;
+  for (const [port, addresses, hasTls, option] of ports) {
+    for (const [name, endpoints] of hasTls ? [] : addresses) {
+      const { text } = endpoints.find(needsProtection) ?? {};
+      if (text === undefined) continue;
+      throw new ConfigError(
+        `${port} traffic on a non-loopback address requires TLS: ${name} is ${text}. ` +
+          `Use ${option}, or http://${text} on a trusted network`,
+      );
+    }
   }
 }
 
@@ -300,7 +255,7 @@ function needsProtection({ text, isSecure }: Endpoint): boolean {
 
 /** Rejects a setting that would have no effect, so that no restriction is silently dropped. */
 function checkTls(tls: ServerTls, names: OptionNames): void {
-  const { trust = "flaredb", peer, client, peerCommonNames, peerNames } = tls;
+  const { trust = "etcd", peer, client, peerCommonNames, peerNames } = tls;
   if (trust !== "flaredb" && trust !== "etcd") {
     throw new ConfigError(`tls.trust must be "flaredb" or "etcd": current value is "${trust}"`);
   }
@@ -329,7 +284,8 @@ function checkTls(tls: ServerTls, names: OptionNames): void {
 
 /** Whether the TLS client listeners require a certificate. */
 export function requiresClientCertificates(tls: ServerTls): boolean {
-  return tls.clientCertificates === true || (tls.trust === "etcd" && tls.client?.ca !== undefined);
+  return tls.clientCertificates === true ||
+    (tls.trust !== "flaredb" && tls.client?.ca !== undefined);
 }
 
 /** Whether a port has TLS, and whether it then authenticates callers. */
@@ -353,19 +309,19 @@ export function describeListeners(
 /** Describes which certificates are accepted, for the startup log. Undefined without TLS. */
 export function describeTrust(
   tls: ServerTls,
-  clusterId: string,
+  cluster: string,
   peerListen: readonly string[],
   clientListen: readonly string[],
 ): string | undefined {
   if (tls.peer === undefined && tls.client === undefined) return undefined;
-  const { trust = "flaredb", peerCommonNames, peerNames, clientNames } = tls;
+  const { trust = "etcd", peerCommonNames, peerNames, clientNames } = tls;
   const oneOf = (text: string, names?: readonly string[]) =>
     names?.length ? ` ${text} ${names.join(" or ")}` : "";
   const peerRule = trust === "flaredb"
-    ? ` for node-ID.${clusterId}.flaredb`
+    ? ` for node-NAME.${cluster}.flaredb`
     : (tls.peerSkipAddressCheck ? "" : " for their address") +
       oneOf("with the common name", peerCommonNames) + oneOf("that is valid for", peerNames);
-  const issuedName = trust === "flaredb" ? ` for client-NAME.${clusterId}.flaredb` : "";
+  const issuedName = trust === "flaredb" ? ` for client-NAME.${cluster}.flaredb` : "";
   const clientRule = (oneOf("for", clientNames) || issuedName) +
     oneOf("with the common name", tls.clientCommonNames);
   const describe = (port: "peer" | "client", rule: string): string => {
@@ -383,7 +339,7 @@ export function describeTrust(
 /**
  * Returns the non-loopback listeners that accept unauthenticated connections, each with the reason.
  */
-export function unprotectedListeners(options: SecurityOptions & ServerAddresses): string[] {
+export function unprotectedListeners(options: ServerAddresses): string[] {
   const { tls = {}, clientHttpListen = [], metricsListen = [] } = options;
   const ports = [
     ["peer", options.peerListen, protectionOf(tls, "peer")],

@@ -12,9 +12,10 @@ import { type ClusterMember, EtcdServer, RequestLatency, Tracing } from "../etcd
 import { membershipOf, membersOf } from "../etcd/member/node_membership.ts";
 import { KV_FILE, type KvOutcome, KvStore } from "../kv/mod.ts";
 import { countersOf, DiskSpaceMonitor, warnOfEnvironment } from "../monitor/mod.ts";
-import { Node } from "../node/mod.ts";
+import { Node, StoppedError } from "../node/mod.ts";
 import type { Logger, RaftError } from "../raft/mod.ts";
 import { SqliteNodeStorage } from "../storage/sqlite/mod.ts";
+import type { NamedMember } from "../tls/mod.ts";
 import { urlsOf } from "../transport/address.ts";
 import type { TlsOptions } from "../transport/grpc/mod.ts";
 import { advertised, ifBound, publish, warnOfUnreachable, withBoundPorts } from "./advertised.ts";
@@ -23,7 +24,6 @@ import { ElectionLog, ReportingTransport, reportOf } from "./dashboard/member_re
 import { dashboardRoutes } from "./dashboard/routes.ts";
 import { describeCluster } from "./discovery.ts";
 import { ServerError } from "./errors.ts";
-import { checkJoining } from "./join.ts";
 import { repeatedBootstrapError, toServerError } from "./membership.ts";
 import { type ResolvedOptions, resolveOptions, type ServerOptions } from "./options.ts";
 import { PeerProbe } from "./peer_probe.ts";
@@ -34,7 +34,7 @@ import { walCorruption } from "../backup/verify.ts";
 /** Maximum bytes added to a client request when it is encoded as a Raft command. */
 const COMMAND_OVERHEAD_BYTES = 4096;
 
-/** Handle of a server started by {@linkcode serve}. */
+/** Addresses and lifecycle of a running server. */
 export interface RunningServer {
   /**
    * Resolves with true once this member has caught up with a quorum and published its name, or with
@@ -59,14 +59,8 @@ export interface RunningServer {
 }
 
 /**
- * Starts an etcd-compatible server. Resolves once it is listening, possibly before a leader is
- * elected.
- *
- * @throws ConfigError if an option is invalid.
- * @throws ServerError if the node cannot take part in its cluster.
- * @throws BackupError `RESTORE_REQUIRED` if the data directory belongs to etcd.
- * @throws RaftError if the data directory is locked, corrupted or belongs to another node, a
- * certificate is unusable, or an address is in use.
+ * Starts a member whose identity is known. Resolves once it is listening, possibly before a leader
+ * is elected. Throws the errors of `startEtcd`.
  */
 export async function serve(serverOptions: ServerOptions): Promise<RunningServer> {
   const options = resolveOptions(serverOptions);
@@ -76,9 +70,9 @@ export async function serve(serverOptions: ServerOptions): Promise<RunningServer
   const { tls } = options;
   const keys = [tls.peer, tls.peerClient, tls.client].flatMap((files) => files?.privateKey ?? []);
   warnOfEnvironment([options.data, ...keys], logger);
-  const certificates = await openCertificates(options);
-  const space = new DiskSpaceMonitor(options.data, logger);
   let node: Node | undefined;
+  const certificates = await openCertificates(options, namedMembers(options, () => node));
+  const space = new DiskSpaceMonitor(options.data, logger);
   try {
     const opened = await openNode(options, certificates.peerTls, logger);
     node = opened.node;
@@ -89,7 +83,7 @@ export async function serve(serverOptions: ServerOptions): Promise<RunningServer
     Object.assign(own, boundAddresses(options, bound));
     const stopping = new AbortController();
     void node.stopped.then(() => stopping.abort());
-    logListeners(options, bound);
+    logListeners(options, bound, certificates.cluster);
     const { name, peer, client } = options.members.find(({ nodeId }) => nodeId === options.nodeId)!;
     const stored = node.members().find(({ nodeId }) => nodeId === options.nodeId);
     warnOfUnreachable({ peer, client: client ?? stored?.clientAddress }, logger);
@@ -133,6 +127,26 @@ export async function serve(serverOptions: ServerOptions): Promise<RunningServer
   }
 }
 
+/** Returns a function that lists the members, with configured names until theirs are replicated. */
+function namedMembers(
+  { members: configured }: ResolvedOptions,
+  nodeOf: () => Node | undefined,
+): () => readonly NamedMember[] {
+  let stored: readonly NamedMember[] = [];
+  return () => {
+    try {
+      stored = nodeOf()?.members() ?? stored;
+    } catch (error) {
+      if (!(error instanceof StoppedError)) throw error;
+    }
+    if (stored.length === 0) return configured;
+    return stored.map(({ nodeId, name, replaces }) => {
+      name ??= configured.find((member) => member.nodeId === nodeId)?.name;
+      return { nodeId, name, replaces };
+    });
+  };
+}
+
 /** Listen addresses with their bound ports. */
 type BoundAddresses = Readonly<Record<"peer" | "client" | "http" | "metrics", readonly string[]>>;
 
@@ -166,7 +180,7 @@ function listMembers(node: Node, options: ResolvedOptions, own: OwnAddresses): C
   });
 }
 
-function logListeners(options: ResolvedOptions, bound: BoundAddresses): void {
+function logListeners(options: ResolvedOptions, bound: BoundAddresses, cluster = "CLUSTER"): void {
   const { tls, logger } = options;
   const listen = {
     peerListen: bound.peer,
@@ -175,7 +189,7 @@ function logListeners(options: ResolvedOptions, bound: BoundAddresses): void {
   };
   const exposed = unprotectedListeners({ ...options, ...listen, metricsListen: bound.metrics });
   for (const text of exposed) logger.warn(`${text}: anyone who can reach it can connect`);
-  const trust = describeTrust(tls, options.clusterId, bound.peer, [...bound.client, ...bound.http]);
+  const trust = describeTrust(tls, cluster, bound.peer, [...bound.client, ...bound.http]);
   if (trust !== undefined) logger.info(`TLS trust model ${trust}`);
   if (bound.http.length > 0) {
     logger.info(`serving HTTP clients on ${describeListeners(bound.http, tls, "client")}`);
@@ -258,7 +272,7 @@ async function openTracing(logger: Logger): Promise<Tracing | undefined> {
   }
 }
 
-/** Opens the Raft log and the store. A joining node without data first checks its membership. */
+/** Opens the Raft log and the store. */
 async function openData(
   options: ResolvedOptions,
   transport: ReportingTransport,
@@ -274,9 +288,6 @@ async function openData(
       checkpointBytes: checkpointLimits(nodeId).checkpointBytes,
       logger,
     });
-    if (options.join && storage.bootstrapRecord() === undefined) {
-      await checkJoining(options, transport, logger);
-    }
     return { storage, store: openStore(data, nodeId, logger) };
   } catch (error) {
     await storage?.close();
@@ -329,6 +340,7 @@ async function openApi(
   const { node, store, transport, requestLatency, tracing } = components;
   const { hostNames } = options.tls;
   const etcd = new EtcdServer({
+    ...options,
     // The store is the node's only state machine, so every proposal yields a KvOutcome.
     node: node as Node<Uint8Array, KvOutcome>,
     store,
@@ -340,7 +352,6 @@ async function openApi(
     peers: () => components.probe.peers(),
     requestLatency,
     ...(options.ui && { paths: dashboardRoutes(options.ui, options.clusterId, node, transport) }),
-    clusterId: options.clusterId,
     members: () => listMembers(node, options, own),
     membership: membershipOf(node, {
       ...options,
@@ -350,26 +361,12 @@ async function openApi(
     }),
     listen: options.clientListen,
     httpListen: options.clientHttpListen,
-    metricsListen: options.metricsListen,
     tls: certificates.clientTls,
     ...(hostNames && { hostNames }),
-    requestBytesMax: options.requestBytesMax,
-    txnOperationsMax: options.txnOperationsMax,
-    responseBytesMax: options.responseBytesMax,
-    ignoreValueBytesMax: options.ignoreValueBytesMax,
-    backupWalBytesMax: options.backupWalBytesMax,
-    limits: options.limits,
-    quotaBackendBytes: options.quotaBackendBytes,
-    autoCompaction: options.autoCompaction,
-    corruptCheckMs: options.corruptCheckMs,
-    watchProgressMs: options.watchProgressMs,
-    authToken: options.authToken,
     clusterIdentity: () => transport.identity,
-    authTokenTtlMs: options.authTokenTtlMs,
     tracing,
     // A lease must outlast an election, as in etcd.
     leaseTtlMin: Math.max(2, Math.ceil(1.5 * options.electionTicks * options.tickMs / 1000)),
-    logger: options.logger,
   });
   await etcd.start();
   return etcd;

@@ -7,32 +7,9 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { ConfigError } from "../raft/mod.ts";
 import { FREE_PORT, resolveIdentity } from "./identity.ts";
-import type { InitialClusterOptions } from "./initial_cluster.ts";
-import type { ServerOptions } from "./options.ts";
+import type { EtcdOptions, ServerOptions } from "./options.ts";
 import { type RunningServer, serve } from "./serve.ts";
-
-/**
- * Options for {@linkcode startEtcd}: etcd's cluster settings, and those of {@linkcode serve} with
- * these differences:
- *
- * - `nodeId`, `clusterId` and `members` are set together or not at all. If omitted, they come from
- *   the data directory, or else from `initialCluster`, and `tls.trust` defaults to `"etcd"`.
- * - `join` is etcd's `--initial-cluster-state existing`.
- * - `data` defaults to a temporary directory, which `stop()` deletes.
- * - The listeners default to the advertised URLs, or else to free ports on loopback.
- */
-export interface EtcdOptions extends InitialClusterOptions, Partial<ServerOptions> {
-  /**
-   * Client URLs of this member in the member list.
-   *
-   * @default those of the client listeners
-   */
-  readonly advertiseClientUrls?: readonly string[];
-  /** Interrupts the search for the cluster to join. Has no effect once the server has started. */
-  readonly signal?: AbortSignal;
-}
 
 /** Handle of a server started by {@linkcode startEtcd}. Disposing of it stops the server. */
 export interface RunningEtcd extends RunningServer, AsyncDisposable {
@@ -47,8 +24,12 @@ export interface RunningEtcd extends RunningServer, AsyncDisposable {
  * loopback ports with temporary data. Resolves once it is listening; requests then wait for a
  * leader, and `ready` reports when there is one.
  *
- * @throws ServerError `CLUSTER_UNREACHABLE` if no member of the cluster to join responds in time.
- * @throws The errors of {@linkcode serve}, and the reason of `signal`.
+ * @throws ConfigError if an option is unknown or invalid.
+ * @throws ServerError if the member cannot find or take part in its cluster.
+ * @throws BackupError `RESTORE_REQUIRED` if the data directory belongs to etcd.
+ * @throws RaftError if the data directory is locked or corrupted, a certificate is unusable, or an
+ * address is in use.
+ * @throws The reason of `signal`.
  *
  * @example A server for one test
  * ```ts
@@ -83,21 +64,10 @@ export async function startEtcd(options: EtcdOptions = {}): Promise<RunningEtcd>
 }
 
 async function serverOptions(options: EtcdOptions & { data: string }): Promise<ServerOptions> {
-  const { nodeId, clusterId, members, name, advertiseClientUrls } = options;
+  const { name, advertiseClientUrls } = options;
   const client = advertiseClientUrls?.join(",");
-  let resolved: ServerOptions;
-  if (nodeId !== undefined && clusterId !== undefined && members !== undefined) {
-    resolved = { ...options, nodeId, clusterId, members };
-  } else if ((nodeId ?? clusterId ?? members) === undefined) {
-    const base = {
-      ...options,
-      clientListen: options.clientListen ?? client ?? FREE_PORT,
-      tls: { ...options.tls, trust: options.tls?.trust ?? "etcd" },
-    };
-    resolved = { ...base, ...await resolveIdentity(base) };
-  } else {
-    throw new ConfigError("nodeId, clusterId and members must be set together, or all omitted");
-  }
+  const base = { ...options, clientListen: options.clientListen ?? client ?? FREE_PORT };
+  const resolved = { ...base, ...await resolveIdentity(base) };
   return {
     ...resolved,
     members: resolved.members.map((member) =>

@@ -20,6 +20,7 @@ export * from "./certificate_files.ts";
 export { clientCertificateName, type ClientCheck, clientCheck } from "./client_name.ts";
 export { CertificateError } from "./errors.ts";
 export { type AllowedNames, allowListRejection, sourceRejection } from "./etcd_trust.ts";
+export { MemberNames, type NamedMember } from "./member_names.ts";
 export { protocolOptions, type TlsProtocol } from "./protocol.ts";
 export { certificateExpiryMs, EXPIRY_WARNING_DAYS, ExpiryMonitor } from "./expiry.ts";
 export {
@@ -29,4 +30,5 @@ export {
   certificateIsForHost,
   certificateNames,
   nodeCertificateName,
+  parseNodeName,
 } from "./node_name.ts";

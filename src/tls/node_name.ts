@@ -28,13 +28,24 @@ const [VERSION_TAG, DNS_NAME_TAG, EXTENSIONS_TAG] = [0, 2, 3];
 const CONTEXT_SPECIFIC = 3;
 
 /**
- * Returns a node's DNS subject alternative name: `node-<ID>.<cluster ID>.flaredb`.
+ * Returns a node's DNS subject alternative name: `node-<name or ID>.<cluster ID>.flaredb`.
  *
- * @throws ConfigError if the cluster ID is not valid in a DNS name. Choose another ID, or set the
- * transport's `peerName` option.
+ * @throws ConfigError if the name or the cluster ID is not valid in a DNS name.
  */
-export function nodeCertificateName(clusterId: string, nodeId: number): string {
-  return nameInCluster(`node-${nodeId}`, clusterId);
+export function nodeCertificateName(clusterId: string, node: number | string): string {
+  if (!LABEL.test(`node-${node}`)) {
+    throw new ConfigError(
+      "A member name in a certificate must be 1 to 58 lower-case letters, digits, _ and -: " +
+        `got "${node}"`,
+    );
+  }
+  return nameInCluster(`node-${node}`, clusterId);
+}
+
+/** Splits a result of {@linkcode nodeCertificateName}. Returns undefined for any other name. */
+export function parseNodeName(dnsName: string): { name: string; cluster: string } | undefined {
+  const [, name, cluster] = /^node-([^.]+)\.(.+)\.flaredb$/.exec(dnsName) ?? [];
+  return name === undefined ? undefined : { name, cluster };
 }
 
 /**

@@ -19,6 +19,8 @@ const DAYS_MAX = 36_500;
 const CA_DAYS_DEFAULT = 3650;
 const DAYS_DEFAULT = 365;
 const HOSTS_DEFAULT = "localhost,127.0.0.1,::1";
+const CLUSTER_HELP = "any name that all certificates of the cluster share, or `cluster` in " +
+  "`open` (required)";
 const KEY_MODE = 0o600;
 const CERTIFICATE_MODE = 0o644;
 
@@ -36,8 +38,8 @@ export function defineCert(command: Command, terminal: Terminal): void {
       "after",
       examples(
         "flaredb cert ca --dir certs",
-        "flaredb cert node --dir certs --id 1 --cluster-id shop --hosts db1.example,10.0.0.1",
-        "flaredb cert client --dir certs --cluster-id shop --name alice",
+        "flaredb cert node --dir certs --name a --cluster shop --hosts db1.example,10.0.0.1",
+        "flaredb cert client --dir certs --cluster shop --name alice",
       ),
     );
   const print = (files: PairFiles) => terminal.out(`${files.certificate}\n${files.privateKey}\n`);
@@ -53,21 +55,25 @@ export function defineCert(command: Command, terminal: Terminal): void {
     );
 
   group.command("node")
-    .description("Issue a node's peer and server certificate (node-ID.pem, node-ID.key)")
-    .requiredOption("--id <id>", "node ID (required)", integer(1))
-    .requiredOption("--cluster-id <name>", "cluster ID (required)", nonEmpty)
+    .description("Issue a node's peer and server certificate (node-NAME.pem, node-NAME.key)")
+    .requiredOption(
+      "--name <name>",
+      "the member's --name, or its `id` in `open` (required)",
+      nonEmpty,
+    )
+    .requiredOption("--cluster <name>", CLUSTER_HELP, nonEmpty)
     .option("--hosts <list>", "host names and IP addresses that clients connect to", HOSTS_DEFAULT)
     .option("--days <days>", "validity period", integer(1, DAYS_MAX), DAYS_DEFAULT)
     .action((flags) => issue(nodeRequest(flags)));
 
   group.command("client")
     .description("Issue a client certificate (NAME.pem, NAME.key)")
-    .requiredOption("--cluster-id <name>", "cluster ID (required)", nonEmpty)
+    .requiredOption("--cluster <name>", CLUSTER_HELP, nonEmpty)
     .option("--name <name>", "client name", "client")
     .option("--days <days>", "validity period", integer(1, DAYS_MAX), DAYS_DEFAULT)
-    .action(({ clusterId, name, days }) => {
+    .action(({ cluster, name, days }) => {
       if (name === "ca") throw new UsageError('--name "ca" is reserved for the CA');
-      const dnsNames = [clientCertificateName(clusterId, name)];
+      const dnsNames = [clientCertificateName(cluster, name)];
       const notAfter = expiryAfter(days);
       return issue({ fileName: name, commonName: name, dnsNames, clientOnly: true, notAfter });
     });
@@ -79,15 +85,14 @@ interface NamedRequest extends CertificateRequest {
 }
 
 function nodeRequest(
-  flags: { id: number; clusterId: string; hosts: string; days: number },
+  flags: { name: string; cluster: string; hosts: string; days: number },
 ): NamedRequest {
-  const nodeId = flags.id;
-  const name = nodeCertificateName(flags.clusterId, nodeId);
+  const name = nodeCertificateName(flags.cluster, flags.name);
   const hosts = flags.hosts.split(",").map((host) => host.trim())
     .filter((host) => host !== "");
   return {
-    fileName: `node-${nodeId}`,
-    commonName: `node-${nodeId}`,
+    fileName: `node-${flags.name}`,
+    commonName: `node-${flags.name}`,
     dnsNames: [name, ...hosts.filter((host) => isIP(host) === 0)],
     ipAddresses: hosts.filter((host) => isIP(host) !== 0),
     notAfter: expiryAfter(flags.days),

@@ -12,8 +12,9 @@ import {
   isEmbedded,
   type Member,
 } from "../../etcd/client/mod.ts";
+import { isWildcard } from "../../transport/address.ts";
 import { type Call, jsonOption, type Output, runCall } from "../common/actions.ts";
-import { formatAddress, parseAddress, rejectWildcard } from "../common/addresses.ts";
+import { formatAddress, parseAddress } from "../common/addresses.ts";
 import { examples } from "../common/command.ts";
 import { addCallOptions } from "../common/endpoints.ts";
 import { CommandFailedError, UsageError } from "../common/errors.ts";
@@ -57,7 +58,7 @@ export function defineMember(command: Command, terminal: Terminal): void {
 
   group.command("add")
     .description("Add a member, which becomes a voter once it has caught up")
-    .argument("<address>", "advertised peer address, HOST:PORT", peerAddress)
+    .argument("<address>", "advertised peer URL or HOST:PORT", peerAddress)
     .option("--learner", "keep the member a learner until it is promoted")
     .action((address, { learner = false }) => run(add(address, "", learner)));
 
@@ -86,13 +87,13 @@ export function defineMember(command: Command, terminal: Terminal): void {
   group.command("replace")
     .description("Atomically replace a running or failed voter once the new member has caught up")
     .argument("<id>", "node ID or member ID", checkMemberName)
-    .argument("<address>", "advertised peer address, HOST:PORT", peerAddress)
+    .argument("<address>", "advertised peer URL or HOST:PORT", peerAddress)
     .action((id, address) => run(add(address, id, false)));
 
   group.command("update")
     .description("Update the peer address of a member")
     .argument("<id>", "node ID or member ID", checkMemberName)
-    .argument("<address>", "advertised peer address, HOST:PORT", peerAddress)
+    .argument("<address>", "advertised peer URL or HOST:PORT", peerAddress)
     .action((id, address) =>
       run(change(id, address, async (client, member, before) => ({
         ...await client.memberUpdate(member.id, `${schemeOf(before)}://${address}`),
@@ -103,8 +104,12 @@ export function defineMember(command: Command, terminal: Terminal): void {
 
 function peerAddress(text: string): string {
   const address = parseAddress("the peer address", text);
-  const problem = rejectWildcard(address, "--peer-listen");
-  if (problem !== undefined) throw new UsageError(problem);
+  if (isWildcard(address.host)) {
+    throw new UsageError(
+      `cannot advertise wildcard address ${text}: specify a reachable host here and start the ` +
+        `member with --listen-peer-urls ${text}`,
+    );
+  }
   if (address.port !== 0) return formatAddress(address);
   throw new UsageError("the port of the peer address must be from 1 to 65535: got 0");
 }
@@ -155,28 +160,6 @@ function requireVoter(replaced: Member): void {
 
 /** Returns the command that starts a new member, with uppercase placeholders for unknown values. */
 function startCommandOf(added: Member, members: readonly Member[]): string {
-  if (members.some(({ name, nodeId }) => name !== "" && name !== `node-${nodeId}`)) {
-    return namedStartCommandOf(added, members);
-  }
-  const list = members.map((member) => {
-    const [peer, client] = [member.peerUrls[0], member.clientUrls[0]];
-    const clients = client === undefined ? "" : `/${withoutScheme(client)}`;
-    return `${memberName(member)}=${withoutScheme(peer ?? "HOST:PORT")}${clients}`;
-  });
-  const id = memberName(added);
-  const fileName = `node-${id}`;
-  const peerTls = isSecure(added.peerUrls)
-    ? ` \\\n    --peer-trusted-ca-file ca.pem --peer-cert-file ${fileName}.pem --peer-key-file ${fileName}.key`
-    : "";
-  const clientTls = members.some(({ clientUrls }) => isSecure(clientUrls))
-    ? ` \\\n    --cert-file ${fileName}.pem --key-file ${fileName}.key --trusted-ca-file ca.pem --client-cert-auth`
-    : "";
-  return `  ${displayedCommand()} start --join --id ${id} --cluster-id NAME --data DIR \\\n` +
-    `    --client-listen HOST:PORT --members ${list.join(",")}${peerTls}${clientTls}`;
-}
-
-/** Returns the start command for a cluster whose members are configured with etcd's flags. */
-function namedStartCommandOf(added: Member, members: readonly Member[]): string {
   const list = members.flatMap(({ id, name, peerUrls }) =>
     id !== added.id && name === "" ? [] : peerUrls.map((url) => `${name || "NAME"}=${url}`)
   );

@@ -1,11 +1,11 @@
 /**
- * Parsing of address and member list arguments, and free port lookup.
+ * Parsing of address arguments, and free port lookup.
  *
  * @module
  */
 
 import { createServer } from "node:net";
-import { isHostPort, isWildcard, parseEndpoint } from "../../transport/address.ts";
+import { isHostPort, parseEndpoint } from "../../transport/address.ts";
 import { toInteger } from "./command.ts";
 import { UsageError } from "./errors.ts";
 
@@ -16,19 +16,6 @@ export interface Address {
   /** TCP port, 0 to 65,535. Listening on port 0 selects a free port. */
   readonly port: number;
 }
-
-/** One entry of `--members`. */
-export interface MemberAddress {
-  readonly nodeId: number;
-  /** Advertised peer address. */
-  readonly peer: Address;
-  /** Advertised client address, if specified. */
-  readonly client: Address | undefined;
-}
-
-/** Maximum number of entries in `--members`. */
-export const MEMBERS_MAX = 31;
-const NODE_ID_MAX = Number.MAX_SAFE_INTEGER;
 
 /**
  * Parses `host:port` or `[IPv6]:port`. An `http://` or `https://` prefix is ignored, because the
@@ -44,18 +31,6 @@ export function parseAddress(name: string, text: string): Address {
     throw new UsageError(`${name} must be HOST:PORT, such as 127.0.0.1:2379: got "${text}"`);
   }
   return { host: match[1] ?? match[2], port };
-}
-
-/**
- * Returns an error message if an advertised address is a wildcard such as `0.0.0.0:2380`.
- *
- * @param option Listen flag to suggest for the wildcard address.
- */
-export function rejectWildcard(address: Address, option: string): string | undefined {
-  if (!isWildcard(address.host)) return undefined;
-  const text = formatAddress(address);
-  return `cannot advertise wildcard address ${text}: specify a reachable host here and start ` +
-    `the node with ${option} ${text}`;
 }
 
 /** Formats an address as `host:port`, with brackets around an IPv6 host. */
@@ -76,55 +51,10 @@ export function parseEndpoints(name: string, text: string): string[] {
   ];
 }
 
-/**
- * Parses `1=host:peer-port,2=host:peer-port/host:client-port,…` and sorts it by node ID.
- *
- * @throws UsageError if an entry is malformed, or an ID or peer address is duplicated.
- */
-export function parseMembers(text: string): MemberAddress[] {
-  const members: MemberAddress[] = [];
-  for (const part of text.split(",").map((item) => item.trim()).filter((item) => item !== "")) {
-    const match = /^(\d+)=([^/]+)(?:\/(.+))?$/.exec(part);
-    if (match === null) {
-      throw new UsageError(
-        `--members must be ID=HOST:PORT[/CLIENT-HOST:PORT],…: got "${part}"`,
-      );
-    }
-    const peer = parseAddress("an address in --members", match[2]);
-    const client = match[3] === undefined
-      ? undefined
-      : parseAddress("a client address in --members", match[3]);
-    const problem = rejectWildcard(peer, "--peer-listen") ??
-      (client && rejectWildcard(client, "--client-listen"));
-    if (problem !== undefined) throw new UsageError(`in --members, ${problem}`);
-    members.push({
-      nodeId: parseInteger("an ID in --members", match[1], 1, NODE_ID_MAX),
-      peer,
-      client,
-    });
-  }
-  if (members.length === 0 || members.length > MEMBERS_MAX) {
-    throw new UsageError(
-      `--members must list from 1 to ${MEMBERS_MAX} members: got ${members.length}`,
-    );
-  }
-  rejectRepeated("ID", members.map((member) => String(member.nodeId)));
-  rejectRepeated("address", members.map((member) => formatAddress(member.peer)));
-  return members.sort((a, b) => a.nodeId - b.nodeId);
-}
-
 function parseInteger(name: string, text: string, min: number, max: number): number {
   const value = toInteger(text, min, max);
   if (value !== undefined) return value;
   throw new UsageError(`${name} must be an integer from ${min} to ${max}: got "${text}"`);
-}
-
-function rejectRepeated(what: string, values: readonly string[]): void {
-  const seen = new Set<string>();
-  for (const value of values) {
-    if (seen.has(value)) throw new UsageError(`--members contains duplicate ${what} ${value}`);
-    seen.add(value);
-  }
 }
 
 /** Checks whether a TCP port can be bound. */

@@ -14,15 +14,12 @@ import { CONTROL_VARIABLE, selfCommand } from "../common/self_command.ts";
 /** Configuration of a node run as a child process. */
 export interface ChildNodeOptions {
   readonly id: number;
-  readonly clusterId: string;
   /** Data directory. */
   readonly data: string;
   readonly peer: Address;
   readonly client: Address;
-  /** Peer addresses of all members, including this node. */
+  /** Peer addresses of all members, including this node, ascending by node ID. */
   readonly peers: readonly Address[];
-  /** Value of `--members`. */
-  readonly members: string;
   /** URL of the `flaredb dev` control server. If set, the node serves the dashboard. */
   readonly control?: string;
   /** Additional arguments for `flaredb start`. */
@@ -103,12 +100,12 @@ export class ChildNode {
 
 function startArguments(options: ChildNodeOptions): string[] {
   const named = {
-    id: options.id,
-    "cluster-id": options.clusterId,
-    data: options.data,
-    "peer-listen": formatAddress(options.peer),
-    "client-listen": formatAddress(options.client),
-    members: options.members,
+    name: `node-${options.id}`,
+    "data-dir": options.data,
+    "listen-peer-urls": `http://${formatAddress(options.peer)}`,
+    "listen-client-urls": `http://${formatAddress(options.client)}`,
+    "initial-cluster": options.peers
+      .map((peer, at) => `node-${at + 1}=http://${formatAddress(peer)}`).join(","),
   };
   return [
     "start",

@@ -9,6 +9,7 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { type Command, Option } from "@commander-js/extra-typings";
 import { VERSION } from "../../base/version.ts";
+import { endpointsOf } from "../../transport/address.ts";
 import { type Address, formatAddress, freePorts, isPortFree } from "../common/addresses.ts";
 import { examples, integer, type SetExitCode } from "../common/command.ts";
 import { ENDPOINT_DEFAULT, findLeader } from "../common/endpoints.ts";
@@ -25,6 +26,7 @@ import { DevNode } from "./node.ts";
 const HOST = "127.0.0.1";
 const NODE_COUNT = 3;
 const PORT_DEFAULT = 2379;
+const ELECTION_HEARTBEATS = 10;
 const LEADER_POLL_MS = 50;
 
 /** Defines `flaredb dev`. */
@@ -35,15 +37,18 @@ export function defineDev(command: Command, terminal: Terminal, setExitCode: Set
         "can stop and start them. Ctrl-C stops the cluster. Nodes are not restarted " +
         "automatically; if all of them exit, the exit code is 1.",
     )
-    .option("--data <dir>", "persistent data directory (default: temporary, removed on exit)")
+    .option("--data-dir <dir>", "persistent data directory (default: temporary, removed on exit)")
     .option(
       "--port <port>",
       "first of six consecutive ports, alternating client and peer; 0 for any free ports " +
         `(default: ${PORT_DEFAULT}, or free ports if one is in use)`,
       integer(0, 65535 - NODE_COUNT * 2),
     )
-    .option("--cluster-id <name>", "cluster ID", "dev")
-    .option("--tick-ms <ms>", "Raft tick interval, as for `flaredb start`", integer(1, 60_000))
+    .option(
+      "--heartbeat-interval <ms>",
+      `heartbeat interval; the election timeout is ${ELECTION_HEARTBEATS} times as long (default: 100)`,
+      integer(1, 5_000),
+    )
     .addOption(
       new Option("--log-level <level>", "node log level (default: error, or info with --json)")
         .choices(LOG_LEVELS),
@@ -57,7 +62,7 @@ export function defineDev(command: Command, terminal: Terminal, setExitCode: Set
       "after",
       examples(
         "flaredb dev",
-        "flaredb dev --data ./data --log-level info",
+        "flaredb dev --data-dir ./data --log-level info",
         "flaredb dev --port 0 --json",
       ),
     )
@@ -65,28 +70,32 @@ export function defineDev(command: Command, terminal: Terminal, setExitCode: Set
 }
 
 interface DevFlags {
-  readonly data?: string;
+  readonly dataDir?: string;
   readonly port?: number;
-  readonly clusterId: string;
-  readonly tickMs?: number;
+  readonly heartbeatInterval?: number;
   readonly logLevel?: LogLevel;
   readonly json?: boolean;
 }
 
 async function runDev(flags: DevFlags, terminal: Terminal): Promise<number> {
-  const { clusterId, json = false } = flags;
+  const { heartbeatInterval, json = false } = flags;
   const print = (text: string) => json ? terminal.error(text) : terminal.out(text);
   const extraArguments = ["--log-level", flags.logLevel ?? (json ? "info" : "error")];
-  if (flags.tickMs !== undefined) extraArguments.push("--tick-ms", String(flags.tickMs));
+  if (heartbeatInterval !== undefined) {
+    extraArguments.push(
+      `--heartbeat-interval=${heartbeatInterval}`,
+      `--election-timeout=${ELECTION_HEARTBEATS * heartbeatInterval}`,
+    );
+  }
   const ports = await choosePorts(flags, print);
-  const persistentData = flags.data;
+  const persistentData = flags.dataDir;
   const data = persistentData === undefined
     ? mkdtempSync(join(tmpdir(), "flaredb-dev-"))
     : resolve(persistentData);
   try {
-    const nodes = nodeOptions(clusterId, data, ports, extraArguments);
+    const nodes = nodeOptions(data, ports, await peerPorts(data, ports), extraArguments);
     for (const node of nodes) makeDataDirectory(node.data);
-    print(`flaredb ${VERSION} on ${runtimeName()}: starting cluster "${clusterId}"\n`);
+    print(`flaredb ${VERSION} on ${runtimeName()}: starting ${NODE_COUNT} nodes\n`);
     const warning = runtimeWarning();
     if (warning !== undefined) print(`warning: ${warning}\n`);
     return await supervise(nodes, print, terminal, (running, leader) => {
@@ -120,25 +129,34 @@ async function choosePorts(
   return freePorts(HOST, count);
 }
 
+/**
+ * Returns the peer ports by node ID. A cluster keeps those that it was bootstrapped with. A new one
+ * numbers its members in the order of their addresses as text.
+ */
+async function peerPorts(data: string, ports: readonly number[]): Promise<number[]> {
+  const { readStoredNode } = await import("../../storage/sqlite/mod.ts");
+  for (let id = 1; id <= NODE_COUNT; id++) {
+    const records = readStoredNode(join(data, `node-${id}`))?.regions[0]?.state.members.records;
+    const stored = records?.filter(({ nodeId }) => nodeId <= NODE_COUNT)
+      .flatMap(({ address }) => endpointsOf(address ?? [])[0]?.port ?? []);
+    if (stored?.length === NODE_COUNT) return stored;
+  }
+  return ports.filter((_, index) => index % 2 === 1).sort();
+}
+
 function nodeOptions(
-  clusterId: string,
   data: string,
   ports: readonly number[],
+  peerPorts: readonly number[],
   extraArguments: readonly string[],
 ): ChildNodeOptions[] {
-  const at = (index: number): Address => ({ host: HOST, port: ports[index] });
-  const ids = Array.from({ length: NODE_COUNT }, (_, index) => index + 1);
-  const members = ids.map((id) =>
-    `${id}=${formatAddress(at(2 * id - 1))}/${formatAddress(at(2 * id - 2))}`
-  ).join(",");
-  return ids.map((id) => ({
-    id,
-    clusterId,
-    data: join(data, `node-${id}`),
-    client: at(2 * id - 2),
-    peer: at(2 * id - 1),
-    peers: ids.map((peerId) => at(2 * peerId - 1)),
-    members,
+  const peers = peerPorts.map((port): Address => ({ host: HOST, port }));
+  return peers.map((peer, index) => ({
+    id: index + 1,
+    data: join(data, `node-${index + 1}`),
+    client: { host: HOST, port: ports[2 * index] },
+    peer,
+    peers,
     extraArguments,
   }));
 }
@@ -192,7 +210,7 @@ function summary(nodes: readonly DevNode[], leader: number, data: string, flags:
   });
   const endpoint = formatAddress(nodes[0].options.client);
   const option = endpoint === ENDPOINT_DEFAULT ? "" : ` --endpoints ${endpoint}`;
-  const dataHint = flags.data === undefined ? " (temporary; use --data DIR to keep it)" : "";
+  const dataHint = flags.dataDir === undefined ? " (temporary; use --data-dir DIR to keep it)" : "";
   const logHint = flags.logLevel ? "" : " Use --log-level info to show the Raft logs.";
   return [
     "",

@@ -175,7 +175,7 @@ function checkMember(
     return [`${subject} does not respond: ${error}. Start its node.${hasQuorum ? advice : ""}`];
   }
   if (status === undefined) {
-    return [`${subject} was added and never started: start it with --join, or remove it.`];
+    return [`${subject} was added and never started: start it, or remove it.`];
   }
   const checks = [...checkStatus(member, status, newestIndex), ...checkHost(counters)];
   return [

@@ -29,7 +29,7 @@ export function defineRecover(command: Command, terminal: Terminal): void {
     )
     .argument("<dir>", "data directory to recover from; must have the most up-to-date log")
     .argument("[other-dirs...]", "data directories of other survivors, for comparison")
-    .option("--data <dir>", "new data directory; must not contain data", nonEmpty)
+    .option("--data-dir <dir>", "new data directory; must not contain data", nonEmpty)
     .option("--yes", "confirm recovery; acknowledged writes may be lost")
     .addOption(bumpOption())
     .addOption(markCompactedOption())
@@ -38,7 +38,7 @@ export function defineRecover(command: Command, terminal: Terminal): void {
       "after",
       examples(
         "flaredb recover /var/lib/flaredb",
-        "flaredb recover /var/lib/flaredb --data /var/lib/flaredb-recovered --yes \\",
+        "flaredb recover /var/lib/flaredb --data-dir /var/lib/flaredb-recovered --yes \\",
         "    --bump-revision 1000000000 --mark-compacted",
       ),
     )
@@ -47,7 +47,7 @@ export function defineRecover(command: Command, terminal: Terminal): void {
 
 async function runRecover(
   directories: readonly string[],
-  flags: BumpFlags & { data?: string; yes?: boolean; scratch?: string },
+  flags: BumpFlags & { dataDir?: string; yes?: boolean; scratch?: string },
   terminal: Terminal,
 ): Promise<void> {
   const bumpRevision = bumpOf(flags);
@@ -61,11 +61,11 @@ async function runRecover(
   warnWithoutBump(flags, chosen.format, terminal);
   if (!flags.yes) {
     throw new CommandFailedError(
-      "no changes were made. If the other members are permanently lost, add --data NEW-DIR --yes",
+      "no changes were made. If the other members are permanently lost, add --data-dir NEW-DIR --yes",
     );
   }
-  if (flags.data === undefined) throw new UsageError("--data is required with --yes");
-  const target = resolve(flags.data);
+  if (flags.dataDir === undefined) throw new UsageError("--data-dir is required with --yes");
+  const target = resolve(flags.dataDir);
   try {
     await recoverCluster(survivors, target, { bumpRevision });
   } catch (error) {

@@ -11,11 +11,11 @@ import { AlarmType } from "../../kv/model/mod.ts";
 import { ConfigError } from "../../raft/mod.ts";
 import {
   DEFAULT_NAME,
+  type InitialCluster,
   memberRecords,
   resolveInitialCluster,
 } from "../../server/initial_cluster.ts";
-import { parseMembers } from "../common/addresses.ts";
-import { integer, nonEmpty } from "../common/command.ts";
+import { nonEmpty, toInteger } from "../common/command.ts";
 import { failureOf, UsageError } from "../common/errors.ts";
 import { byteSize } from "../common/format.ts";
 import type { Terminal } from "../common/terminal.ts";
@@ -29,48 +29,31 @@ import {
 
 interface RestoreFlags extends BumpFlags {
   readonly dataDir?: string;
-  readonly data?: string;
   readonly name?: string;
   readonly initialCluster?: string;
   readonly initialClusterToken?: string;
   readonly initialAdvertisePeerUrls?: string;
-  readonly id?: number;
-  readonly members?: string;
-  readonly clusterId?: string;
   readonly skipHashCheck?: boolean;
   readonly walDir?: string;
 }
 
-const ETCD_MEMBERSHIP = [
-  "name",
-  "initialCluster",
-  "initialClusterToken",
-  "initialAdvertisePeerUrls",
-];
-
 /** Defines `flaredb snapshot restore`, which takes the options of `etcdutl snapshot restore`. */
 export function defineRestore(command: Command, terminal: Terminal): void {
-  const ownForm = (flags: string, text: string) =>
-    new Option(flags, text).conflicts(ETCD_MEMBERSHIP);
   command
     .summary("Create a data directory from a snapshot")
     .description(
       "Create the data directory for one member of a new cluster, from a snapshot of FlareDB or " +
         "of etcd 3.4 to 3.7. Run this for every member with the same file, member list and " +
-        "revision bump. The state is preserved; membership and the Raft log are reset.",
+        "revision bump. The state is preserved; membership and the Raft log are reset. For a " +
+        "backup of an embedded state machine, the names are the `id` of `open`, and the token is " +
+        "its new `cluster`.",
     )
     .argument("<file>", "snapshot file")
     .option("--data-dir <dir>", "new data directory (default: NAME.etcd)", nonEmpty)
-    .addOption(
-      new Option("--data <dir>", "same as --data-dir").argParser(nonEmpty).conflicts("dataDir"),
-    )
     .option("--name <name>", `member name (default: ${DEFAULT_NAME})`, nonEmpty)
     .option("--initial-cluster <list>", "members as NAME=PEER-URL,… (default: this member)")
     .option("--initial-cluster-token <token>", "distinguishes clusters (default: etcd-cluster)")
     .option("--initial-advertise-peer-urls <urls>", "peer URLs of this member")
-    .addOption(ownForm("--id <id>", "node ID, instead of --name").argParser(integer(1)))
-    .addOption(ownForm("--members <list>", "members as for `flaredb start`; required with --id"))
-    .option("--cluster-id <name>", "new cluster ID; required with --id", nonEmpty)
     .option("--skip-hash-check", "accept an etcd snapshot whose SHA-256 is missing or wrong")
     .addOption(bumpOption())
     .addOption(markCompactedOption())
@@ -90,11 +73,16 @@ async function restore(flags: RestoreFlags, file: string, terminal: Terminal): P
   if (flags.walDir) {
     throw new UsageError("--wal-dir is not supported: remove it; the log is in the data directory");
   }
-  const membership = membershipOf(flags);
-  const data = resolve(flags.dataDir ?? flags.data ?? `${flags.name ?? DEFAULT_NAME}.etcd`);
+  const cluster = initialClusterOf(flags);
+  const data = resolve(flags.dataDir ?? `${flags.name ?? DEFAULT_NAME}.etcd`);
   const bumpRevision = bumpOf(flags);
   // Imported on demand, so that `snapshot save` does not load the storage engine.
-  const { restoreBackup } = await import("../../backup/mod.ts");
+  const { openBackup, restoreBackup } = await import("../../backup/mod.ts");
+  // `restoreBackup` handles etcd snapshots, and reports unreadable files.
+  const backup = await openBackup(file, terminal.signal).catch(() => undefined);
+  const membership = backup === undefined || backup.format === "kv"
+    ? serverMembership(cluster)
+    : embeddedMembership(cluster, flags.initialClusterToken);
   const { clusterId, index, format, alarms } = await restoreBackup({
     ...membership,
     file,
@@ -119,36 +107,39 @@ async function restore(flags: RestoreFlags, file: string, terminal: Terminal): P
   }
 }
 
-function membershipOf(
-  flags: RestoreFlags,
-): Pick<RestoreOptions, "nodeId" | "clusterId" | "voters" | "members"> {
-  const { id: nodeId, members, clusterId } = flags;
-  if (nodeId === undefined && members === undefined) return initialClusterOf(flags);
-  const data = flags.data ?? flags.dataDir;
-  if (nodeId === undefined || members === undefined || !clusterId || !data) {
-    throw new UsageError("--id and --members require each other, --cluster-id and --data");
-  }
-  const voters = parseMembers(members).map((member) => member.nodeId);
-  if (!voters.includes(nodeId)) throw new UsageError(`--id ${nodeId} is not listed in --members`);
-  return { nodeId, clusterId, voters };
-}
+type Membership = Pick<RestoreOptions, "nodeId" | "clusterId" | "voters" | "members">;
 
-function initialClusterOf(flags: RestoreFlags): ReturnType<typeof membershipOf> {
+function initialClusterOf(flags: RestoreFlags): InitialCluster {
   try {
     const initialAdvertisePeerUrls = flags.initialAdvertisePeerUrls?.split(",");
-    const cluster = resolveInitialCluster({ ...flags, initialAdvertisePeerUrls });
-    const id = cluster.clusterId;
-    return {
-      nodeId: cluster.nodeId,
-      // etcdutl allows reusing the original cluster's URLs and token, which would derive the same
-      // cluster ID.
-      clusterId: flags.clusterId ?? ((original) => original === id ? `${id}-restored` : id),
-      voters: cluster.members.map(({ nodeId }) => nodeId),
-      members: memberRecords(cluster),
-    };
+    return resolveInitialCluster({ ...flags, initialAdvertisePeerUrls });
   } catch (error) {
     throw error instanceof ConfigError ? new UsageError(error.message) : error;
   }
+}
+
+function serverMembership(cluster: InitialCluster): Membership {
+  const { clusterId: id, nodeId, members } = cluster;
+  return {
+    nodeId,
+    // etcdutl allows reusing the original cluster's URLs and token, which would derive the same
+    // cluster ID.
+    clusterId: (original) => original === id ? `${id}-restored` : id,
+    voters: members.map(({ nodeId }) => nodeId),
+    members: memberRecords(cluster),
+  };
+}
+
+/** Returns the membership for `open`, whose caller chooses the IDs and supplies the addresses. */
+function embeddedMembership({ nodeId, members }: InitialCluster, token?: string): Membership {
+  const voters = members.flatMap(({ name }) => toInteger(name, 1, Number.MAX_SAFE_INTEGER) ?? []);
+  if (voters.length < members.length || !token) {
+    throw new UsageError(
+      "the backup is of an embedded state machine: name the members by the `id` of `open`, and " +
+        "set --initial-cluster-token to the new `cluster`",
+    );
+  }
+  return { nodeId: voters[nodeId - 1], clusterId: token, voters };
 }
 
 /** Prints the import progress: in place on a TTY, otherwise one line for every 10%. */

@@ -61,9 +61,7 @@ function loggerOf(settings: Settings, terminal: Terminal): Logger {
   return lineLogger(
     level === "panic" || level === "fatal" ? "error" : level,
     (line) => writers.forEach((write) => write(line)),
-    settings["log-format"] === "json"
-      ? jsonFormat(settings.id ?? settings.name ?? "default")
-      : textFormat,
+    settings["log-format"] === "json" ? jsonFormat(settings.name ?? "default") : textFormat,
   );
 }
 
@@ -95,7 +93,7 @@ async function run(
     server.stopped,
   ]);
   await stopWithin(server, STOP_TIMEOUT_MS);
-  if (failure instanceof ServerError) throw explainServerError(failure, options.nodeId);
+  if (failure instanceof ServerError) throw explainServerError(failure);
   if (failure instanceof Error) {
     throw new CommandFailedError(`the node has stopped: ${failure.message}`, { cause: failure });
   }
@@ -109,9 +107,7 @@ async function open(options: EtcdOptions): Promise<RunningEtcd | undefined> {
     return await startEtcd(options);
   } catch (error) {
     if (error instanceof RaftError) {
-      const failure = error instanceof ServerError
-        ? explainServerError(error, options.nodeId)
-        : error;
+      const failure = error instanceof ServerError ? explainServerError(error) : error;
       const exitCode = exitCodeOf(failure);
       throw new CommandFailedError(`cannot start: ${failure.message}`, { cause: error, exitCode });
     }

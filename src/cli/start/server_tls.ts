@@ -7,7 +7,6 @@
 import { resolve } from "node:path";
 import {
   checkSecurity,
-  type SecurityOptions,
   type ServerAddresses,
   type ServerTls,
   type TlsFiles,
@@ -17,9 +16,8 @@ import type { Settings } from "./settings.ts";
 
 /** Flags that correspond to the server's security options, for error messages. */
 const FLAG_NAMES = {
-  members: "--members",
-  peerListen: "--listen-peer-urls or --peer-listen",
-  clientListen: "--listen-client-urls or --client-listen",
+  peerListen: "--listen-peer-urls",
+  clientListen: "--listen-client-urls",
   clientHttpListen: "--listen-client-http-urls",
   metricsListen: "--listen-metrics-urls",
   peerTls: "--peer-cert-file (see `flaredb cert`)",
@@ -35,9 +33,6 @@ const FLAG_NAMES = {
   clientCommonNames: "--client-cert-allowed-cn",
   clientNames: "--client-cert-allowed-hostname",
   autoValidityYears: "--self-signed-cert-validity",
-  insecurePeer: "--insecure-peer",
-  insecureClient: "--insecure-client",
-  openClient: "--open-client",
 };
 
 /**
@@ -45,14 +40,9 @@ const FLAG_NAMES = {
  *
  * @throws UsageError if they are inconsistent or leave a non-loopback address unprotected.
  */
-export function securityOptions(settings: Settings, addresses: ServerAddresses): SecurityOptions {
-  const options = {
-    tls: tlsOf(settings),
-    insecurePeer: settings["insecure-peer"],
-    insecureClient: settings["insecure-client"],
-    openClient: settings["open-client"],
-  };
-  const { trust, peer, client, clientCertificates = false } = options.tls;
+export function tlsOptions(settings: Settings, addresses: ServerAddresses): ServerTls {
+  const tls = tlsOf(settings);
+  const { trust, peer, client, clientCertificates = false } = tls;
   if (trust === "flaredb" && peer !== undefined && peer.ca === undefined) {
     throw new UsageError("--peer-trusted-ca-file is required with --peer-cert-file");
   }
@@ -60,20 +50,17 @@ export function securityOptions(settings: Settings, addresses: ServerAddresses):
   if (clientCertificates ? !hasCa : hasCa && trust === "flaredb") {
     throw new UsageError("--client-cert-auth and --trusted-ca-file must be given together");
   }
-  if (options.openClient && client === undefined) {
-    throw new UsageError("--open-client requires --cert-file; use --insecure-client for plaintext");
-  }
   try {
-    checkSecurity({ ...options, ...addresses }, FLAG_NAMES);
+    checkSecurity({ ...addresses, tls }, FLAG_NAMES);
   } catch (error) {
     throw new UsageError(errorMessage(error));
   }
-  return options;
+  return tls;
 }
 
 function tlsOf(settings: Settings): ServerTls {
   return {
-    trust: settings["tls-trust"] ?? (settings.id === undefined ? "etcd" : "flaredb"),
+    trust: settings["tls-trust"],
     peer: filesOf(settings, "peer-", settings["peer-trusted-ca-file"], settings["peer-crl-file"]),
     peerClient: filesOf(settings, "peer-client-"),
     peerCertificates: settings["peer-client-cert-auth"],

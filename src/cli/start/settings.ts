@@ -23,16 +23,12 @@ export interface Setting {
   readonly help: string;
   /** Default value in flag syntax. Computed defaults are described in `help`. */
   readonly default?: string;
-  /** Short form of the flag. */
-  readonly short?: string;
   /** Key in the configuration file, if etcd nests it in a section: `section.key`. */
   readonly key?: string;
   /** Whether etcd lacks this setting. Its variable then starts with `FLAREDB_`. */
   readonly own?: boolean;
   /** Whether etcd 3.4 and 3.5 know this setting with the prefix `experimental-`. */
   readonly experimental?: boolean;
-  /** Settings that must not be set together with this one. */
-  readonly conflicts?: readonly string[];
 }
 
 type Table = Readonly<Record<string, Setting>>;
@@ -41,7 +37,6 @@ const FILE = optionalText("file");
 const URLS = list("urls");
 const TLS_VERSION = choice("version", "TLS1.2", "TLS1.3", "");
 const [CLIENT, PEER] = ["client-transport-security", "peer-transport-security"];
-const TICKS = ["tick-ms", "election-ticks", "heartbeat-ticks"];
 
 const MEMBER = {
   "config-file": {
@@ -54,14 +49,12 @@ const MEMBER = {
   },
   "data-dir": {
     type: text("dir"),
-    short: "data",
     help: "data directory, created if missing (default: NAME.etcd)",
   },
   "listen-client-urls": {
     type: URLS,
-    short: "client-listen",
-    help: "client listeners: http, https, unix or unixs URLs, or HOST:PORT (default: this " +
-      "node's address in --members, or 127.0.0.1:2379)",
+    help: "client listeners: http, https, unix or unixs URLs, or HOST:PORT " +
+      "(default: 127.0.0.1:2379)",
   },
   "listen-client-http-urls": {
     type: URLS,
@@ -74,8 +67,7 @@ const MEMBER = {
   },
   "listen-peer-urls": {
     type: URLS,
-    short: "peer-listen",
-    help: "peer listeners (default: this node's address in --members, or 127.0.0.1:2380)",
+    help: "peer listeners (default: 127.0.0.1:2380)",
   },
   "listen-metrics-urls": {
     type: URLS,
@@ -87,83 +79,38 @@ const CLUSTER = {
   "initial-cluster": {
     type: optionalText("list"),
     help: "members as NAME=PEER-URL,…; used on first start (default: this member alone)",
-    conflicts: ["id"],
   },
   "initial-advertise-peer-urls": {
     type: URLS,
     help: "peer URLs of this member; used on first start (default: those in --initial-cluster, " +
       "or those of the listeners)",
-    conflicts: ["id"],
   },
   "initial-cluster-state": {
     type: choice("state", "new", "existing"),
     default: "new",
     help: "bootstrap a new cluster, or join an existing one after `member add`",
-    conflicts: ["join"],
   },
   "initial-cluster-token": {
     type: optionalText("token"),
     help: "distinguishes new clusters with the same peer URLs (default: etcd-cluster)",
-    conflicts: ["id"],
   },
   "strict-reconfig-check": {
     type: BOOLEAN,
     default: "true",
     help: "reject a membership change unless the quorum after it has been connected for 5 seconds",
   },
-  id: {
-    type: integer("id", 1),
-    own: true,
-    help:
-      "node ID, instead of one derived from --initial-cluster; requires --cluster-id and --data",
-  },
-  "cluster-id": {
-    type: text("name"),
-    own: true,
-    help: "with --id: cluster ID, up to 128 bytes, identical on all members",
-  },
-  members: {
-    type: text("list"),
-    own: true,
-    help: "with --id: advertised addresses, ID=HOST:PORT[/CLIENT-HOST:PORT],…; required on " +
-      "first start and identical on all initial members. Later it only supplies addresses, " +
-      "and is optional after a membership change",
-  },
-  join: {
-    type: BOOLEAN,
-    own: true,
-    help: "same as --initial-cluster-state existing; ignored if the node has data",
-  },
 } as const satisfies Table;
 
 const RAFT = {
   "heartbeat-interval": {
     type: integer("ms", 1, 60_000),
-    help: "heartbeat interval (default: 100)",
-    conflicts: TICKS,
+    default: `${SERVER_DEFAULTS.tickMs}`,
+    help: "heartbeat interval",
   },
   "election-timeout": {
     type: integer("ms", 5, 50_000),
-    help: "election timeout, at least 5 heartbeat intervals (default: 1000)",
-    conflicts: TICKS,
-  },
-  "tick-ms": {
-    type: integer("ms", 1, 60_000),
-    own: true,
-    default: `${SERVER_DEFAULTS.tickMs}`,
-    help: "tick interval",
-  },
-  "election-ticks": {
-    type: integer("n", 2, 10_000),
-    own: true,
-    default: `${SERVER_DEFAULTS.electionTicks}`,
-    help: "election timeout, randomized between n and 2n ticks",
-  },
-  "heartbeat-ticks": {
-    type: integer("n", 1, 10_000),
-    own: true,
-    default: `${SERVER_DEFAULTS.heartbeatTicks}`,
-    help: "heartbeat interval in ticks",
+    default: `${SERVER_DEFAULTS.tickMs * SERVER_DEFAULTS.electionTicks}`,
+    help: "election timeout, at least 5 heartbeat intervals; randomized up to twice this value",
   },
   "storage-writer": {
     type: choice("mode", "auto", "direct", "worker"),
@@ -174,12 +121,10 @@ const RAFT = {
   },
   "snapshot-count": {
     type: integer("n", 0),
-    short: "compact-entries",
     help: "compact the log when it exceeds n applied entries (default or 0: 50000)",
   },
   "snapshot-catchup-entries": {
     type: integer("n", 0),
-    short: "compact-keep",
     experimental: true,
     help: "applied entries to retain, at most half of --snapshot-count (default: 10000)",
   },
@@ -265,8 +210,9 @@ const SECURITY = {
   "tls-trust": {
     type: choice("model", "flaredb", "etcd"),
     own: true,
-    help: "require the names that `flaredb cert` issues (flaredb), or verify certificates as " +
-      "etcd does (etcd) (default: flaredb with --id, otherwise etcd)",
+    default: "etcd",
+    help: "verify certificates as etcd does (etcd), or require those that `flaredb cert` issues " +
+      "for each member's --name and for clients (flaredb)",
   },
   "cert-file": {
     type: FILE,
@@ -365,27 +311,6 @@ const SECURITY = {
     type: list("list"),
     help: "Host headers to accept in plaintext HTTP requests besides IP addresses, localhost, " +
       "--name and advertised hosts (DNS rebinding protection); * accepts all",
-  },
-  "open-client": {
-    type: BOOLEAN,
-    own: true,
-    help: "allow TLS without client certificates on a non-loopback address; anyone who can " +
-      "connect can read, write and change membership",
-    conflicts: ["client-cert-auth"],
-  },
-  "insecure-peer": {
-    type: BOOLEAN,
-    own: true,
-    help: "allow plaintext peer traffic on a non-loopback HOST:PORT; anyone who can connect " +
-      "can modify data",
-    conflicts: ["peer-cert-file"],
-  },
-  "insecure-client": {
-    type: BOOLEAN,
-    own: true,
-    help: "allow plaintext client traffic on a non-loopback HOST:PORT; anyone who can connect " +
-      "can read and write",
-    conflicts: ["cert-file"],
   },
   "auth-token": {
     type: text("type"),

@@ -25,7 +25,7 @@ export interface Flag {
   readonly name: string;
   /** Name of the flag's value in the help. */
   readonly placeholder: string;
-  /** Environment variable. A short form has none. */
+  /** Environment variable. */
   readonly variable?: string;
   readonly setting?: Setting;
   readonly unsupported?: Unsupported;
@@ -57,7 +57,6 @@ function flags(): Map<string, Flag> {
     const flag = { name, placeholder: setting.type.placeholder, setting };
     add(name, flag, setting.own ? "FLAREDB" : "ETCD");
     if (setting.experimental) add(`experimental-${name}`, flag);
-    if (setting.short !== undefined) all.set(setting.short, flag);
   }
   for (const unsupported of UNSUPPORTED) {
     for (const [name, neutral] of unsupported.flags.map((flag) => flag.split("="))) {
@@ -201,17 +200,11 @@ function checkSupported({ flag, text, source }: Value, warnings: string[]): void
   warnings.push(`ignoring ${source}: ${unsupported.reason}`);
 }
 
-/** Parses the values of supported settings, checks their conflicts and applies the defaults. */
+/** Parses the values of supported settings and applies the defaults. */
 function parse(values: readonly Value[]): Settings {
   const settings: Record<string, unknown> = {};
   for (const { flag: { name, setting }, text, source } of values) {
     if (setting !== undefined) settings[name] = setting.type.parse(text, source);
-  }
-  const set = values.filter(({ flag }) => settings[flag.name]);
-  for (const { flag, source } of set) {
-    const other = set.find((value) => flag.setting!.conflicts?.includes(value.flag.name));
-    if (other === undefined) continue;
-    throw new UsageError(`option '${source}' cannot be used with option '${other.source}'`);
   }
   for (const [name, setting] of Object.entries<Setting>(SETTINGS)) {
     if (setting.default !== undefined) settings[name] ??= setting.type.parse(setting.default, name);

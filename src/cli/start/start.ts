@@ -36,10 +36,10 @@ export function defineStart(command: Command, terminal: Terminal, setExitCode: S
         "flaredb start",
         "flaredb start --name a --listen-peer-urls http://10.0.0.1:2380 --listen-client-urls http://10.0.0.1:2379 \\",
         "    --initial-cluster a=http://10.0.0.1:2380,b=http://10.0.0.2:2380,c=http://10.0.0.3:2380",
-        "flaredb start --id 1 --cluster-id shop --data /var/lib/flaredb \\",
-        "    --members 1=10.0.0.1:2380/10.0.0.1:2379,2=10.0.0.2:2380/10.0.0.2:2379,3=10.0.0.3:2380/10.0.0.3:2379 \\",
-        "    --peer-trusted-ca-file ca.pem --peer-cert-file node-1.pem --peer-key-file node-1.key \\",
-        "    --cert-file node-1.pem --key-file node-1.key --trusted-ca-file ca.pem --client-cert-auth",
+        "flaredb start --name a --listen-peer-urls https://10.0.0.1:2380 --listen-client-urls https://10.0.0.1:2379 \\",
+        "    --initial-cluster a=https://10.0.0.1:2380,b=https://10.0.0.2:2380,c=https://10.0.0.3:2380 --tls-trust flaredb \\",
+        "    --peer-trusted-ca-file ca.pem --peer-cert-file node-a.pem --peer-key-file node-a.key \\",
+        "    --cert-file node-a.pem --key-file node-a.key --trusted-ca-file ca.pem --client-cert-auth",
       ),
     )
     .action(async () => {
@@ -55,9 +55,7 @@ function addFlags(command: Command): [spelling: string, text: string][] {
   const given: [string, string][] = [];
   for (const [spelling, { name, placeholder, setting }] of FLAGS) {
     const option = new Option(`--${spelling} ${placeholder}`);
-    if (spelling === setting?.short) {
-      option.helpGroup("Short forms:").description = `same as --${name}`;
-    } else if (spelling === name && setting !== undefined) {
+    if (spelling === name && setting !== undefined) {
       const section = Object.keys(SECTIONS).find((title) => name in SECTIONS[title]);
       const suffix = setting.default === undefined ? "" : ` (default: ${setting.default})`;
       option.helpGroup(`${section} options:`).description = setting.help + suffix;

@@ -13,9 +13,10 @@ import type { MemberOptions } from "./options.ts";
 /** Builds the TLS settings, including the name check for client certificates. */
 export function serverTls({ tls, clusterId }: MemberOptions): ServerTls | "insecure" {
   if (tls === "insecure") return tls;
-  const { clientNames, clientCommonNames: commonNames, trust, ...common } = tls;
+  const { clientNames, clientCommonNames: commonNames, trust, cluster = clusterId, ...common } =
+    tls;
   if (tls.clientCertificates === "none") return common;
-  const checkName = trust === "etcd" ? undefined : clientCheck(clusterId, clientNames);
+  const checkName = trust === "etcd" ? undefined : clientCheck(cluster, clientNames);
   const allowed = { commonNames, hostNames: trust === "etcd" ? clientNames : undefined };
   const checkClient = (certificate: Uint8Array) => {
     const rejection = allowListRejection(certificate, allowed);

@@ -167,10 +167,16 @@ export interface EtcdServerTls extends Omit<ServerTls, "checkClient"> {
    */
   readonly trust?: "flaredb" | "etcd";
   /**
+   * Cluster name in client certificates.
+   *
+   * @default the cluster ID
+   */
+  readonly cluster?: string;
+  /**
    * DNS subject alternative names to accept when client certificates are required. Names are
    * lowercase, and a leading `*.` matches exactly one label. See also `trust`.
    *
-   * @default `client-<name>.<clusterId>.flaredb` for any name
+   * @default `client-<name>.<cluster>.flaredb` for any name
    */
   readonly clientNames?: readonly string[];
   /**
@@ -211,43 +217,10 @@ export type AutoCompactionOptions =
   /** Retains the latest `retentionRevisions` revisions. */
   | { readonly mode: "revision"; readonly retentionRevisions: number };
 
-/** Options of `EtcdServer`. */
-export interface EtcdServerOptions {
-  /** The Raft node that replicates writes and orders linearizable reads. */
-  readonly node: ReplicatedNode;
-  /** The local store that serves reads. */
-  readonly store: ReadableStore;
-  /** Cluster ID, from which the numeric ID in response headers is derived. */
-  readonly clusterId: string;
-  /** Returns the current cluster members. */
-  readonly members: () => readonly ClusterMember[];
+/** Limits and settings of the etcd API. */
+export interface EtcdApiOptions {
   /**
-   * Handles the Cluster service's membership calls.
-   *
-   * @default those calls return `UNIMPLEMENTED`
-   */
-  readonly membership?: ClusterMembership;
-  /**
-   * Listen addresses: `host:port`, or `http`, `https`, `unix` or `unixs` URLs. Port 0 selects a
-   * free port. An `http` or `unix` URL serves plaintext regardless of `tls`.
-   */
-  readonly listen: string | readonly string[];
-  /**
-   * Addresses that serve all HTTP routes and no gRPC. If there are any, `listen` serves only gRPC.
-   *
-   * @default {[]}
-   */
-  readonly httpListen?: readonly string[];
-  /**
-   * Addresses that serve only `/metrics`, `/health`, `/livez` and `/readyz`.
-   *
-   * @default {[]}
-   */
-  readonly metricsListen?: readonly string[];
-  /** TLS settings, or `"insecure"` for plaintext. */
-  readonly tls: EtcdServerTls | "insecure";
-  /**
-   * Maximum size of a write request in bytes.
+   * Maximum size of a write request in bytes, at most 32 MiB, identical on all members.
    *
    * @default 1.5 MiB, as in etcd
    */
@@ -296,13 +269,6 @@ export interface EtcdServerOptions {
    */
   readonly corruptCheckMs?: number;
   /**
-   * Request timeout in milliseconds, unless the client sets an earlier deadline. Time spent reading
-   * a large response does not count.
-   *
-   * @default 7_000
-   */
-  readonly requestTimeoutMs?: number;
-  /**
    * Maximum number of operations in a transaction.
    *
    * @default 128, as in etcd
@@ -314,6 +280,75 @@ export interface EtcdServerOptions {
    * @default see `GrpcServerLimits`
    */
   readonly limits?: Omit<GrpcServerLimits, "messageBytesMax">;
+  /**
+   * Interval between progress notifications to idle watches that requested them, in milliseconds,
+   * at most 2^31 - 1.
+   *
+   * @default 600_000, as in etcd
+   */
+  readonly watchProgressMs?: number;
+  /**
+   * Auth token type: `"simple"` for random tokens replicated to all members, or JWT settings.
+   *
+   * @default "simple", as in etcd
+   */
+  readonly authToken?: "simple" | JwtOptions;
+  /**
+   * Idle time after which a simple token expires, in milliseconds.
+   *
+   * @default 300_000, as in etcd
+   */
+  readonly authTokenTtlMs?: number;
+  /**
+   * Destination of log messages.
+   *
+   * @default a silent logger
+   */
+  readonly logger?: Logger;
+}
+
+/** The components that `EtcdServer` serves, and its listeners. */
+export interface EtcdServerOptions extends EtcdApiOptions {
+  /** The Raft node that replicates writes and orders linearizable reads. */
+  readonly node: ReplicatedNode;
+  /** The local store that serves reads. */
+  readonly store: ReadableStore;
+  /** Cluster ID, from which the numeric ID in response headers is derived. */
+  readonly clusterId: string;
+  /** Returns the current cluster members. */
+  readonly members: () => readonly ClusterMember[];
+  /**
+   * Handles the Cluster service's membership calls.
+   *
+   * @default those calls return `UNIMPLEMENTED`
+   */
+  readonly membership?: ClusterMembership;
+  /**
+   * Listen addresses: `host:port`, or `http`, `https`, `unix` or `unixs` URLs. Port 0 selects a
+   * free port. An `http` or `unix` URL serves plaintext regardless of `tls`.
+   */
+  readonly listen: string | readonly string[];
+  /**
+   * Addresses that serve all HTTP routes and no gRPC. If there are any, `listen` serves only gRPC.
+   *
+   * @default {[]}
+   */
+  readonly httpListen?: readonly string[];
+  /**
+   * Addresses that serve only `/metrics`, `/health`, `/livez` and `/readyz`.
+   *
+   * @default {[]}
+   */
+  readonly metricsListen?: readonly string[];
+  /** TLS settings, or `"insecure"` for plaintext. */
+  readonly tls: EtcdServerTls | "insecure";
+  /**
+   * Request timeout in milliseconds, unless the client sets an earlier deadline. Time spent reading
+   * a large response does not count.
+   *
+   * @default 7_000
+   */
+  readonly requestTimeoutMs?: number;
   /**
    * Additional `Host` names to accept in plaintext HTTP requests. IP addresses, `localhost`, the
    * members' client hosts, and this member's name and peer host are always accepted.
@@ -330,30 +365,11 @@ export interface EtcdServerOptions {
    */
   readonly snapshotStallMs?: number;
   /**
-   * Interval between progress notifications to idle watches that requested them, in milliseconds,
-   * at most 2^31 - 1.
-   *
-   * @default 600_000, as in etcd
-   */
-  readonly watchProgressMs?: number;
-  /**
    * Minimum lease TTL in seconds; shorter TTLs are raised to it. Must outlast a leader election.
    *
    * @default 2, as in etcd
    */
   readonly leaseTtlMin?: number;
-  /**
-   * Auth token type: `"simple"` for random tokens replicated to all members, or JWT settings.
-   *
-   * @default "simple", as in etcd
-   */
-  readonly authToken?: "simple" | JwtOptions;
-  /**
-   * Idle time after which a simple token expires, in milliseconds.
-   *
-   * @default 300_000, as in etcd
-   */
-  readonly authTokenTtlMs?: number;
   /**
    * Returns a value that all members share and that changes with each bootstrap or restore. A JWT
    * is valid only while it and `clusterId` are unchanged.
@@ -403,12 +419,6 @@ export interface EtcdServerOptions {
    * @default no recording
    */
   readonly requestLatency?: RequestLatency;
-  /**
-   * Destination of log messages.
-   *
-   * @default a silent logger
-   */
-  readonly logger?: Logger;
   /**
    * Version that `Maintenance.Status` reports.
    *

@@ -54,6 +54,8 @@ export interface MemberStatus {
   readonly clientAddress: string | undefined;
   /** Name set by `updateMember`, if any. */
   readonly name?: string;
+  /** Peer ID of the voter that this learner replaces once it has caught up. */
+  readonly replaces?: PeerId;
   /** True for a voter, false for a learner. */
   readonly voter: boolean;
   /** Whether this node believes the member is the leader. */

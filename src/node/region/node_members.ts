@@ -109,6 +109,7 @@ export class NodeMembers {
         address: record?.address,
         clientAddress: record?.clientAddress,
         ...(record?.name !== undefined && { name: record.name }),
+        ...(record?.replaces !== undefined && { replaces: record.replaces }),
         voter: !learners.includes(peerId),
         leader: peerId === leaderPeerId,
       };

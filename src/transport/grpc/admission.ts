@@ -7,7 +7,7 @@
 import { GrpcStatus } from "../../grpc/status.ts";
 import { encodeReply, type Hello } from "../../wire/mod.ts";
 import type { TransportCounters } from "../counters.ts";
-import type { Context } from "./context.ts";
+import { ANY_NODE, type Context } from "./context.ts";
 import { type CheckedOptions, PROTOCOL_VERSION } from "./options.ts";
 import { failStream, type ServerStream } from "./server.ts";
 
@@ -67,7 +67,9 @@ export function callerRejection(
       reason: `protocol version must be ${PROTOCOL_VERSION}: found ${hello.protocolVersion}`,
     };
   }
-  return certificateRejection(hello.fromNode, options, certificate);
+  // A member that discovers its cluster has a name, but no node ID yet.
+  const hasNoId = hello.toNode === ANY_NODE && options.tls?.bindsNames;
+  return certificateRejection(hasNoId ? ANY_NODE : hello.fromNode, options, certificate);
 }
 
 /** Whether a trusted caller is a member of a separately bootstrapped cluster with this one's ID. */
@@ -95,7 +97,7 @@ function identityRejection(hello: Hello, identity: string): StreamRejection | un
 }
 
 /** Prevents impersonation: a peer's certificate must have the name of the node it claims to be. */
-function certificateRejection(
+export function certificateRejection(
   fromNode: number,
   { tls }: CheckedOptions,
   certificate: Uint8Array | undefined,

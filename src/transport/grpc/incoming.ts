@@ -9,7 +9,14 @@ import { clearTimeout, setTimeout } from "node:timers";
 import { GrpcStatus, type StatusError } from "../../grpc/status.ts";
 import { decodeFrame, decodeHello, encodeReply, type Hello, WireError } from "../../wire/mod.ts";
 import { rejectionCounter } from "../counters.ts";
-import { acceptStream, isForeignMember, nameOf, rejectionOf, rejectStream } from "./admission.ts";
+import {
+  acceptStream,
+  certificateRejection,
+  isForeignMember,
+  nameOf,
+  rejectionOf,
+  rejectStream,
+} from "./admission.ts";
 import type { Context } from "./context.ts";
 import { failStream, peerCertificate, type ServerStream } from "./server.ts";
 
@@ -80,6 +87,7 @@ class IncomingStream {
   private readonly peer: string;
   /** The peer's node ID, once the handshake has succeeded. */
   private nodeId: number | undefined;
+  private certificate: Uint8Array | undefined;
   /** Bytes of frames processed. `confirmedBytes` of them have been acknowledged. */
   private receivedBytes = 0;
   private confirmedBytes = 0;
@@ -132,7 +140,7 @@ class IncomingStream {
     // faster peer need not reconnect.
     const waits = identity === "" && hello.identity !== "";
     const expected = waits ? hello.identity : identity;
-    const certificate = peerCertificate(this.call);
+    const certificate = this.certificate = peerCertificate(this.call);
     if (isForeignMember(hello, this.context, certificate)) {
       this.context.onForeignMember?.(hello.fromNode);
     }
@@ -152,6 +160,10 @@ class IncomingStream {
 
   private deliver(nodeId: number, bytes: Uint8Array): void {
     const { counters, options } = this.context;
+    // The node ID may have been assigned to another member since the handshake.
+    const rejection = options.tls?.bindsNames &&
+      certificateRejection(nodeId, options, this.certificate);
+    if (rejection) return rejectStream(this.context, this.call, rejection);
     counters.framesReceived++;
     counters.bytesReceived += bytes.length;
     this.context.countTraffic(nodeId, "receivedBytes", bytes.length);

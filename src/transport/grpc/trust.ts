@@ -21,7 +21,10 @@ import {
   certificateSource,
   checkCertificates,
   isRevoked,
+  MemberNames,
+  type NamedMember,
   nodeCertificateName,
+  parseNodeName,
   pemBytes,
   protocolOptions,
   type Revocations,
@@ -62,6 +65,14 @@ export interface TlsOptions {
    */
   readonly peerName?: (nodeId: number) => string;
   /**
+   * Binds certificates to member names instead of node IDs under the `"flaredb"` trust model: a
+   * member needs `node-<name>.<cluster>.flaredb`. `members` returns the current members, including
+   * this node. Takes precedence over `peerName`.
+   *
+   * @default certificates are bound to node IDs
+   */
+  readonly names?: { readonly cluster: string; readonly members: () => readonly NamedMember[] };
+  /**
    * Allow lists for peer certificates. Requires a CA and the `"etcd"` trust model.
    *
    * @default no restriction
@@ -95,9 +106,6 @@ export interface TlsOptions {
   readonly allowPlaintext?: boolean;
 }
 
-/** Matches the default name of any node. The handshake checks the node and the cluster. */
-const NODE_NAME = /^node-\d+\..+\.flaredb$/;
-
 /** Applies validated `TlsOptions` to connections. */
 export class PeerTrust {
   /** Settings of the TLS listeners. */
@@ -107,6 +115,7 @@ export class PeerTrust {
   readonly #dialSource: CertificateSource;
   /** Defined only under the `"flaredb"` trust model. */
   readonly #peerName: ((nodeId: number) => string) | undefined;
+  readonly #names: MemberNames | undefined;
   readonly #hasPlaintextListener: boolean;
 
   /**
@@ -120,6 +129,7 @@ export class PeerTrust {
     this.#dialSource = certificateSource(options.dialCertificates ?? this.#source);
     if (trust !== "etcd" && trust !== "none") {
       this.#peerName = options.peerName ?? ((peer) => nodeCertificateName(clusterId, peer));
+      this.#names = options.names && new MemberNames(options.names.cluster, options.names.members);
     }
     const plaintext = listen.find(({ isSecure }) => isSecure === false);
     if (plaintext !== undefined && !options.allowPlaintext) {
@@ -149,17 +159,31 @@ export class PeerTrust {
   /**
    * Returns the reason why a certificate is not valid for a node, or undefined if it is valid. The
    * text has no subject: "must carry the name …".
+   *
+   * @param isDialed Whether the certificate was presented at the node's address.
    */
-  nameRejection(nodeId: number, certificate: Uint8Array | undefined): string | undefined {
+  nameRejection(
+    nodeId: number,
+    certificate: Uint8Array | undefined,
+    isDialed = false,
+  ): string | undefined {
     if (this.#peerName === undefined) return undefined;
     // TLS listeners require a certificate, so a caller without one came through plaintext.
     if (certificate === undefined && this.#hasPlaintextListener) return undefined;
+    if (this.#names !== undefined) {
+      return certificate ? this.#names.rejection(nodeId, certificate, isDialed) : "is missing";
+    }
     const name = this.#peerName(nodeId);
     if (certificate !== undefined && certificateHasName(certificate, name)) return undefined;
     const found = certificate === undefined
       ? "no certificate was presented"
       : `it has ${certificateNames(certificate)}`;
     return `must carry the name ${name}: ${found}`;
+  }
+
+  /** Whether certificates are bound to names, so that `nameRejection` follows the membership. */
+  get bindsNames(): boolean {
+    return this.#names !== undefined;
   }
 
   /** Whether inbound TLS connections must pass `inboundRejection` before they are served. */
@@ -175,7 +199,7 @@ export class PeerTrust {
     const certificate = (socket as TLSSocket).getPeerCertificate()?.raw;
     if (certificate === undefined || remoteAddress === undefined) return "certificate is missing";
     if (this.#peerName !== undefined) {
-      if (certificateDnsNames(certificate).some((name) => NODE_NAME.test(name))) return undefined;
+      if (certificateDnsNames(certificate).some(parseNodeName)) return undefined;
       return `certificate must carry the name of a node: it has ${certificateNames(certificate)}`;
     }
     const rejection = allowListRejection(certificate, allowed);
@@ -189,7 +213,7 @@ export class PeerTrust {
   dialOptions(nodeId: number, { host, isSecure }: Endpoint): ConnectionOptions | undefined {
     const { trust, allowed = {}, allowPlaintext, protocol, revocations } = this.#options;
     if (isSecure === false && allowPlaintext) return undefined;
-    const name = this.#peerName?.(nodeId) ?? host;
+    const name = this.bindsNames ? host : this.#peerName?.(nodeId) ?? host;
     const common = {
       ...protocolOptions(protocol),
       host: name,
@@ -205,7 +229,7 @@ export class PeerTrust {
           ? allowListRejection(raw, allowed)
           : `certificate must be for ${host}: it is for ${certificateNames(raw)}`;
       }
-      const rejection = this.nameRejection(nodeId, raw);
+      const rejection = this.nameRejection(nodeId, raw, true);
       return rejection && `certificate ${rejection}`;
     };
     return {
