@@ -2,9 +2,9 @@
 # Build it from the repository root:
 #
 #   docker build --file packaging/Dockerfile --tag flaredb:0.1.0 .
-#   docker run --volume flaredb:/data --publish 127.0.0.1:2379:2379 flaredb:0.1.0 start --id 1 \
-#     --cluster-id shop --data /data/1 --members 1=127.0.0.1:2380/127.0.0.1:2379 \
-#     --client-listen 0.0.0.0:2379 --insecure-client
+#   docker run --volume flaredb:/data --publish 127.0.0.1:2379:2379 flaredb:0.1.0 start \
+#     --data-dir /data/flaredb --listen-client-urls http://0.0.0.0:2379 \
+#     --advertise-client-urls http://127.0.0.1:2379
 
 FROM node:24.24.0-trixie-slim AS build
 WORKDIR /source

@@ -2,7 +2,7 @@
 #
 #   flaredb cert ca --dir certs
 #   for id in 1 2 3; do
-#     flaredb cert node --dir certs --id $id --cluster-id shop \
+#     flaredb cert node --dir certs --name flaredb-$id --cluster shop \
 #       --hosts flaredb,flaredb-client,flaredb-$id.flaredb
 #   done
 #   kubectl create secret generic flaredb --from-file certs
@@ -51,7 +51,7 @@ metadata:
 spec:
   serviceName: flaredb
   replicas: 3
-  # Node IDs start at 1, so the pods are flaredb-1 to flaredb-3.
+  # The pods are flaredb-1 to flaredb-3.
   ordinals: { start: 1 }
   podManagementPolicy: Parallel
   selector:
@@ -77,23 +77,23 @@ spec:
         - name: flaredb
           image: flaredb:0.1.0
           env:
-            - name: ID
+            - name: NAME
               valueFrom:
-                fieldRef: { fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']" }
+                fieldRef: { fieldPath: metadata.name }
           args:
             - start
-            - --id=$(ID)
-            - --cluster-id=shop
-            - --data=/data/flaredb
-            - --members=1=flaredb-1.flaredb:2380/flaredb-1.flaredb:2379,2=flaredb-2.flaredb:2380/flaredb-2.flaredb:2379,3=flaredb-3.flaredb:2380/flaredb-3.flaredb:2379
-            - --peer-listen=0.0.0.0:2380
+            - --name=$(NAME)
+            - --data-dir=/data/flaredb
+            - --initial-cluster=flaredb-1=https://flaredb-1.flaredb:2380,flaredb-2=https://flaredb-2.flaredb:2380,flaredb-3=https://flaredb-3.flaredb:2380
+            - --tls-trust=flaredb
+            - --listen-peer-urls=https://0.0.0.0:2380
             - --peer-trusted-ca-file=/certs/ca.pem
-            - --peer-cert-file=/certs/node-$(ID).pem
-            - --peer-key-file=/certs/node-$(ID).key
-            - --client-listen=0.0.0.0:2379
-            - --cert-file=/certs/node-$(ID).pem
-            - --key-file=/certs/node-$(ID).key
-            - --open-client
+            - --peer-cert-file=/certs/node-$(NAME).pem
+            - --peer-key-file=/certs/node-$(NAME).key
+            - --listen-client-urls=https://0.0.0.0:2379
+            - --advertise-client-urls=https://$(NAME).flaredb:2379
+            - --cert-file=/certs/node-$(NAME).pem
+            - --key-file=/certs/node-$(NAME).key
           ports:
             - { name: client, containerPort: 2379 }
             - { name: peer, containerPort: 2380 }

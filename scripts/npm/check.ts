@@ -83,7 +83,15 @@ async function embed(consumer: string, runtime: Runtime): Promise<void> {
 
 /** Starts `npx flaredb dev`, runs `put` and `get` against it, and stops it with SIGINT. */
 async function dev(consumer: string, node: string): Promise<void> {
-  const child = start("npx", ["flaredb", "dev", "--json", "--port", "0", "--tick-ms", "50"], {
+  const child = start("npx", [
+    "flaredb",
+    "dev",
+    "--json",
+    "--port",
+    "0",
+    "--heartbeat-interval",
+    "50",
+  ], {
     cwd: consumer,
     node,
   });

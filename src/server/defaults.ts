@@ -7,8 +7,8 @@
 /** Default timing and request size limit, matching etcd. */
 export const SERVER_DEFAULTS = {
   tickMs: 100,
-  electionTicks: 10,
-  heartbeatTicks: 1,
+  electionTick: 10,
+  heartbeatTick: 1,
   requestBytesMax: 1_572_864,
 };
 

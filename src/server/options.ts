@@ -118,13 +118,13 @@ export interface EtcdOptions extends InitialClusterOptions, EtcdApiOptions {
    *
    * @default {10}
    */
-  readonly electionTicks?: number;
+  readonly electionTick?: number;
   /**
    * Heartbeat interval in ticks.
    *
    * @default {1}
    */
-  readonly heartbeatTicks?: number;
+  readonly heartbeatTick?: number;
   /**
    * Whether the Raft log is written on the event loop or in a worker thread.
    *
@@ -215,8 +215,8 @@ export function resolveOptions(options: ServerOptions): ResolvedOptions {
     tls: resolveAutoTls(options),
     logger: options.logger ?? SILENT_LOGGER,
     tickMs: options.tickMs ?? SERVER_DEFAULTS.tickMs,
-    electionTicks: options.electionTicks ?? SERVER_DEFAULTS.electionTicks,
-    heartbeatTicks: options.heartbeatTicks ?? SERVER_DEFAULTS.heartbeatTicks,
+    electionTick: options.electionTick ?? SERVER_DEFAULTS.electionTick,
+    heartbeatTick: options.heartbeatTick ?? SERVER_DEFAULTS.heartbeatTick,
     requestBytesMax,
   };
 }

@@ -246,8 +246,8 @@ async function openNode(
     transport: tracing?.transport(transport) ?? transport,
     regions: [{ stateMachine: store, members, join: options.join }],
     tickMs: options.tickMs,
-    electionTick: options.electionTicks,
-    heartbeatTick: options.heartbeatTicks,
+    electionTick: options.electionTick,
+    heartbeatTick: options.heartbeatTick,
     compaction: options.compaction,
     limits: { commandBytesMax: options.requestBytesMax + COMMAND_OVERHEAD_BYTES },
     observer: Object.assign(elections, tracing?.observer),
@@ -366,7 +366,7 @@ async function openApi(
     clusterIdentity: () => transport.identity,
     tracing,
     // A lease must outlast an election, as in etcd.
-    leaseTtlMin: Math.max(2, Math.ceil(1.5 * options.electionTicks * options.tickMs / 1000)),
+    leaseTtlMin: Math.max(2, Math.ceil(1.5 * options.electionTick * options.tickMs / 1000)),
   });
   await etcd.start();
   return etcd;

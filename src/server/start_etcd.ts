@@ -8,6 +8,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { FREE_PORT, resolveIdentity } from "./identity.ts";
+import { checkEtcdOptionNames } from "./option_names.ts";
 import type { EtcdOptions, ServerOptions } from "./options.ts";
 import { type RunningServer, serve } from "./serve.ts";
 
@@ -43,6 +44,7 @@ export interface RunningEtcd extends RunningServer, AsyncDisposable {
  * ```
  */
 export async function startEtcd(options: EtcdOptions = {}): Promise<RunningEtcd> {
+  checkEtcdOptionNames(options);
   const data = options.data ?? mkdtempSync(join(tmpdir(), "flaredb-"));
   const removeTemporary = (): void => {
     if (options.data === undefined) rmSync(data, { recursive: true, force: true });

@@ -44,7 +44,7 @@ for (const [kind, application] of Object.entries({ memory: memory(), sqlite: sql
           const { text } = await flaredb("doctor", survivor);
           assert.doesNotMatch(text, /^! .*(replace|state machine)/m);
           assert.equal(text.includes("Only the log was verified"), kind === "custom");
-          await succeeds("recover", survivor, "--data", data, "--yes");
+          await succeeds("recover", survivor, "--data-dir", data, "--yes");
           await succeeds("storage", "verify", data);
           const recovered = await start(application, "old", source, [1, 2], { data });
           assert.deepEqual(await read(recovered), texts);
@@ -54,9 +54,12 @@ for (const [kind, application] of Object.entries({ memory: memory(), sqlite: sql
           assert.deepEqual(await read(added), [...texts, "0"]);
           await stop(recovered, added);
 
-          const cluster = ["--cluster-id", "new", "--members", `1=${address(1)},2=${address(2)}`];
+          const cluster = [
+            "--initial-cluster-token=new",
+            `--initial-cluster=1=http://${address(1)},2=http://${address(2)}`,
+          ];
           for (const id of [1, 2]) {
-            const member = ["--id", `${id}`, "--data", path(`new-${id}`)];
+            const member = ["--name", `${id}`, "--data-dir", path(`new-${id}`)];
             await succeeds("snapshot", "restore", path("backup"), ...cluster, ...member);
             await succeeds("storage", "verify", path(`new-${id}`));
           }

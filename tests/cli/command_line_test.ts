@@ -77,8 +77,6 @@ test("load --format overrides the detected format", async () => {
 });
 
 test("a usage error exits with 2 and writes only to stderr", async () => {
-  const members = ["--members", "1=127.0.0.1:1,2=127.0.0.1:2"];
-  const data = ["--data", "/nonexistent/data", "--cluster-id", "c"];
   const cases: [string[], RegExp][] = [
     [[], /^Usage: flaredb/],
     [["fly"], /unknown command 'fly'/],
@@ -108,30 +106,14 @@ test("a usage error exits with 2 and writes only to stderr", async () => {
     [["load", "a", "--format", "csv"], /--format .* tsv, jsonl/],
     [["load", "a", "--in-flight", "0"], /--in-flight .* an integer from 1/],
     [["dev", "--log-level", "loud"], /--log-level .* debug, info, warn, error/],
-    [["start", "--id", "1"], /required option '--data/],
-    [["start", "--id", "1", ...data], /--members is required on first start/],
-    [["start", "--id", "1", "--join", ...data], /--members is required with --join/],
-    [["start", "--id", "one", ...members], /--id .* an integer from 1/],
-    [["start", "--id", "3", ...members, ...data], /--id 3 is not listed in .* \(1, 2\).*--join/],
-    [["start", "--id", "3", "--join", ...members, ...data], /--peer-listen is required/],
-    [["start", "--id", "1", ...members, "--data", "d"], /required option '--cluster-id/],
-    [["start", "--data", ""], /--data .* non-empty/],
-    [["start", "--data", "--join"], /'--data <dir>' argument missing/],
+    [["start", "--id", "1"], /unknown option '--id'/],
+    [["start", "--data", "d"], /unknown option '--data'/],
+    [["start", "--data-dir", ""], /--data-dir .* non-empty/],
+    [["start", "--data-dir", "--ui"], /'--data-dir <dir>' argument missing/],
     [["start", "--log-format", "xml"], /--log-format .* text, json/],
     [["put", "a", "--version"], /unknown option '--version'/],
-    [["snapshot", "restore", "f", "--id", "1", "--id", "2"], /cannot be repeated/],
+    [["snapshot", "restore", "f", "--name", "a", "--name", "b"], /cannot be repeated/],
     [["member", "--json", "list", "--json"], /cannot be repeated/],
-    [
-      ["start", "--id", "1", ...members, ...data, "--client-listen", "0.0.0.0:3"],
-      /--client-listen 0\.0\.0\.0:3: add a client address to --members as 1=HOST:PORT\/CLIENT/,
-    ],
-    [
-      ["start", "--id", "4", "--join", ...members, ...data, "--peer-listen", "[::]:4"].concat(
-        ["--client-listen", "[::]:3"],
-      ),
-      /--members as 4=HOST:PORT\/CLIENT/,
-    ],
-    [["start", "--id", "1", ...members, "--cluster-id", "c"], /required option '--data/],
   ];
   for (const [args, message] of cases) {
     const { code, output, errors } = await run(args);

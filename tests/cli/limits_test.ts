@@ -1,21 +1,23 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MEMBERS_MAX, parseMembers } from "../../src/cli/common/addresses.ts";
 import { runCommandLine } from "../../src/cli/command_line.ts";
 import { LINE_BYTES_MAX, readRecords } from "../../src/cli/load/records.ts";
 import { EtcdClient } from "../../src/etcd/mod.ts";
 import { rangeRequest } from "../../src/kv/mod.ts";
+import { MEMBERS_MAX, resolveInitialCluster } from "../../src/server/initial_cluster.ts";
 import { reservePorts } from "../harness/reserved_ports.ts";
 import { ReferenceClient } from "../etcd/reference_client.ts";
 import { withDirectory } from "../kv/support.ts";
 import { FakeTerminal } from "./fake_terminal.ts";
 
-test("--members accepts at most 31 members", () => {
-  const members = (count: number): string =>
-    Array.from({ length: count }, (_, index) => `${index + 1}=a:${index + 1}`).join(",");
+test("--initial-cluster accepts at most 31 members", () => {
+  const resolve = (count: number) => {
+    const members = Array.from({ length: count }, (_, index) => `${index}=http://a:${index + 1}`);
+    return resolveInitialCluster({ name: "0", initialCluster: members.join() });
+  };
   assert.equal(MEMBERS_MAX, 31);
-  assert.equal(parseMembers(members(31)).length, 31);
-  assert.throws(() => parseMembers(members(32)), { code: "USAGE", message: /got 32/ });
+  assert.equal(resolve(31).members.length, 31);
+  assert.throws(() => resolve(32), { code: "INVALID_CONFIG", message: /got 32/ });
 });
 
 test("load allows at most 4,096 writes in flight", async () => {
@@ -49,13 +51,8 @@ test("start applies the request limit and watch progress flags", () =>
     const address = `127.0.0.1:${client}`;
     const terminal = new FakeTerminal();
     const ended = runCommandLine([
-      ...["start", "--id", "1", "--cluster-id", "large", "--data", data],
-      ...[
-        "--members",
-        `1=127.0.0.1:${peer}/${address}`,
-        "--watch-progress-notify-interval",
-        "50ms",
-      ],
+      ...["start", "--data-dir", data, "--watch-progress-notify-interval", "50ms"],
+      ...["--listen-peer-urls", `127.0.0.1:${peer}`, "--listen-client-urls", address],
       ...["--max-request-bytes", `${3 * 1024 * 1024}`, "--max-txn-ops", "200"],
       ...["--max-response-bytes", `${4 * 1024 * 1024}`],
     ], terminal);

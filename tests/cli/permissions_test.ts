@@ -29,8 +29,8 @@ fullTest("a node with a log writer thread needs only its addresses and data", {
   withSandbox(async (sandbox) => {
     const [client, peer] = (await reservePorts(2)).map((port) => `127.0.0.1:${port}`);
     const data = join(sandbox.directory, "data");
-    const start = ["start", "--id", "1", "--cluster-id", "alone", "--data", data];
-    start.push("--members", `1=${peer}/${client}`, "--tick-ms", "50", "--storage-writer", "worker");
+    const start = ["start", "--data-dir", data, "--storage-writer", "worker"];
+    start.push("--listen-peer-urls", peer, "--listen-client-urls", client);
     const [program, args] = selfCommand(start, { net: [client, peer], directories: [data] });
     const flags = process.versions.deno === undefined ? [] : [
       "run",

@@ -56,9 +56,9 @@ export async function flaredb(...args: string[]): Promise<{ code: number; text: 
 
 /** Creates a CA and certificates for node 1, alice and bob. Returns the node's file paths. */
 export async function createCertificates(directory: string, days = 365) {
-  const common = ["--dir", directory, "--cluster-id", "shop", "--days", String(days)];
+  const common = ["--dir", directory, "--cluster", "shop", "--days", String(days)];
   await flaredb("cert", "ca", "--dir", directory);
-  await flaredb("cert", "node", ...common, "--id", "1", "--hosts", "127.0.0.1");
+  await flaredb("cert", "node", ...common, "--name", "1", "--hosts", "127.0.0.1");
   for (const name of ["alice", "bob"]) await flaredb("cert", "client", ...common, "--name", name);
   return {
     ca: join(directory, "ca.pem"),

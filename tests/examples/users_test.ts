@@ -183,7 +183,7 @@ fullTest(
       const diagnosis = await sandbox.run(["doctor", service.path("4")]);
       assert.doesNotMatch(diagnosis.stdout + diagnosis.stderr, /replace|corrupt/i);
       const recovered = service.path("recovered");
-      await service.flaredb("recover", service.path("4"), "--data", recovered, "--yes");
+      await service.flaredb("recover", service.path("4"), "--data-dir", recovered, "--yes");
       service.start(4, { data: recovered });
       assert.deepEqual(await service.assertRows("recovery"), latest);
       await service.join(5, 4, { members: "4" });
@@ -191,10 +191,22 @@ fullTest(
       await service.assertRows("a write after recovery");
       await service.stop("SIGTERM", 4, 5);
 
-      const members = initial.map((id) => `${id}=${service.peer(id)}`).join();
+      const members = initial.map((id) => `${id}=http://${service.peer(id)}`).join();
       for (const id of initial) {
-        const target = ["--data", service.path(`${id}`), "--id", `${id}`, "--members", members];
-        await service.flaredb("snapshot", "restore", backup, ...target, "--cluster-id", "users-2");
+        const target = [
+          "--data-dir",
+          service.path(`${id}`),
+          `--name=${id}`,
+          "--initial-cluster",
+          members,
+        ];
+        await service.flaredb(
+          "snapshot",
+          "restore",
+          backup,
+          ...target,
+          "--initial-cluster-token=users-2",
+        );
         service.start(id, { cluster: "users-2" });
       }
       service.users = backedUp;

@@ -7,6 +7,7 @@
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { EtcdClient, type EtcdClientOptions } from "../../src/etcd/mod.ts";
+import { resolveInitialCluster } from "../../src/server/initial_cluster.ts";
 import type { TestProcess } from "./process.ts";
 import { reservePorts } from "./reserved_ports.ts";
 import { until } from "./wait.ts";
@@ -125,22 +126,36 @@ export async function allocateMembers(directory: string, count: number): Promise
   }));
 }
 
-/** Formats the value of `--members`. */
-export function memberList(members: readonly MemberConfig[]): string {
-  return members.map(({ id, peer, client }) => `${id}=${peer}/${client}`).join(",");
+type Peer = Pick<MemberConfig, "id" | "peer">;
+
+/** Formats `--initial-cluster`. Each member is named by its ID, which must follow address order. */
+export function initialCluster(members: readonly Peer[], scheme = "http"): string {
+  return members.map(({ id, peer }) => `${id}=${scheme}://${peer}`).join(",");
 }
 
-/** Returns the `flaredb` arguments that start a member. */
-export function flaredbArguments(
-  clusterId: string,
-  { id, data }: MemberConfig,
-  members?: readonly MemberConfig[],
-): string[] {
-  const args = ["start", "--id", `${id}`, "--cluster-id", clusterId, "--data", data];
-  // Disable the health check, because tests change members right after startup and during faults.
-  args.push("--strict-reconfig-check=false");
-  return members === undefined ? args : [...args, "--members", memberList(members)];
+/** Returns the ID of the FlareDB cluster that these members bootstrap. */
+export function clusterIdOf(members: readonly Peer[]): string {
+  const name = `${members[0].id}`;
+  return resolveInitialCluster({ name, initialCluster: initialCluster(members) }).clusterId;
 }
+
+/** Returns the `flaredb` arguments that start a member. A restart needs no `members`. */
+export function flaredbArguments(
+  { id, data, peer, client }: MemberConfig,
+  members?: readonly Peer[],
+  scheme = "http",
+): string[] {
+  return [
+    ...["start", "--name", `${id}`, "--data-dir", data],
+    ...["--listen-peer-urls", peer, "--listen-client-urls", client],
+    ...members === undefined ? [] : ["--initial-cluster", initialCluster(members, scheme)],
+    // Disable the health check, because tests change members right after startup and during faults.
+    "--strict-reconfig-check=false",
+  ];
+}
+
+/** Flags that halve the default timeouts. */
+export const FAST_TIMING: readonly string[] = ["--heartbeat-interval=50", "--election-timeout=500"];
 
 /** Returns the `etcd` arguments that start an initial member. */
 export function etcdArguments(

@@ -22,7 +22,7 @@ const PROGRAM = `
 import process from "node:process";
 import { open } from "@flaredb/raft";
 import { adminPort } from "@flaredb/raft/admin";
-import { serve } from "@flaredb/raft/server";
+import { startEtcd } from "@flaredb/raft/server";
 import { SqliteMachine } from "@flaredb/raft/sqlite";
 
 async function main(directory, first, second, admin, peer, client) {
@@ -45,12 +45,11 @@ async function main(directory, first, second, admin, peer, client) {
   await nodes[0].propose("hello", { timeoutMs: 60000 });
   await nodes[1].read({ timeoutMs: 60000 });
   console.log("replicated", machines[1].db.get("SELECT text FROM notes").text);
-  const store = await serve({
+  const store = await startEtcd({
     ...common,
-    nodeId: 1,
-    clusterId: "store",
     data: directory + "/store",
-    members: [{ nodeId: 1, peer, client }],
+    peerListen: peer,
+    clientListen: client,
   });
   for (const address of [admin, client]) {
     console.log(await (await fetch("http://" + address + "/metrics")).text());

@@ -95,10 +95,8 @@ async function followAll(client: EtcdClient, count: number): Promise<void> {
   }
 }
 
-function startArguments(node: DevNode, nodes: readonly DevNode[]): string[] {
-  const members = nodes.map(({ id, peer, client }) => `${id}=${peer}/${client}`).join(",");
-  const { id, data } = node;
-  return ["start", "--id", `${id}`, "--cluster-id", "dev", "--data", data, "--members", members];
+function startArguments({ data, peer, client }: DevNode): string[] {
+  return ["start", "--data-dir", data, "--listen-peer-urls", peer, "--listen-client-urls", client];
 }
 
 fullTest(
@@ -111,7 +109,7 @@ fullTest(
       writeFileSync(input, words().map((word) => `${word}\t${valueOf(word)}\n`).join(""));
       const inputBytes = statSync(input).size;
 
-      const dev = await sandbox.dev(["--data", data]);
+      const dev = await sandbox.dev(["--data-dir", data]);
       const endpoints = dev.nodes.map(({ client }) => client).join(",");
       // Watch through the leader, so that killing it forces the watch to resume elsewhere.
       const leader = await currentLeader(dev.nodes);
@@ -156,7 +154,7 @@ fullTest(
       await assertHolds(living, records);
       assert.notEqual((await currentLeader(living)).id, killed.id);
 
-      const again = sandbox.flaredb(startArguments(killed, dev.nodes));
+      const again = sandbox.flaredb(startArguments(killed));
       await assertHolds([killed], records).catch((error) => {
         throw new Error(`${error.message}\n${again.transcript()}`);
       });
@@ -165,7 +163,7 @@ fullTest(
       for (const { pid } of living) killPid(pid);
       assert.equal(await dev.process.exitCode(), 1, "dev exits when all its nodes have exited");
 
-      const restarted = await sandbox.dev(["--data", data]);
+      const restarted = await sandbox.dev(["--data-dir", data]);
       await assertHolds(restarted.nodes, records);
     }),
 );

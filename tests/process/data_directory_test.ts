@@ -5,6 +5,8 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { reservePorts } from "../harness/reserved_ports.ts";
 import { EtcdClient } from "../../src/etcd/mod.ts";
+import { serve } from "../../src/server/serve.ts";
+import { readStoredNode } from "../../src/storage/sqlite/mod.ts";
 import { fullTest } from "../harness/tiers.ts";
 import { type Sandbox, withSandbox } from "./support.ts";
 import type { TestProcess } from "../harness/process.ts";
@@ -22,11 +24,11 @@ async function oneNode(sandbox: Sandbox): Promise<OneNode> {
   const client = `127.0.0.1:${clientPort}`;
   const data = join(sandbox.directory, "data");
   const options: Record<string, string> = {
-    id: "1",
-    "cluster-id": "shop",
-    data,
-    members: `1=127.0.0.1:${peerPort}/${client}`,
-    "tick-ms": "10",
+    "data-dir": data,
+    "listen-peer-urls": `127.0.0.1:${peerPort}`,
+    "listen-client-urls": client,
+    "heartbeat-interval": "10",
+    "election-timeout": "100",
   };
   return {
     client,
@@ -57,7 +59,10 @@ test("a second process on a data directory is rejected without affecting the fir
     const first = sandbox.flaredb(node.arguments());
     await untilServing(sandbox, node, first);
     const [peerPort, clientPort] = await reservePorts(2);
-    const elsewhere = { members: `1=127.0.0.1:${peerPort}/127.0.0.1:${clientPort}` };
+    const elsewhere = {
+      "listen-peer-urls": `127.0.0.1:${peerPort}`,
+      "listen-client-urls": `127.0.0.1:${clientPort}`,
+    };
     const second = await sandbox.run(node.arguments(elsewhere));
     assert.equal(second.code, 1, second.stderr);
     assert.match(
@@ -79,16 +84,11 @@ fullTest(
       await untilServing(sandbox, node, first);
       await stopCleanly(first);
 
-      const otherCluster = await sandbox.run(node.arguments({ "cluster-id": "bank" }));
-      assert.equal(otherCluster.code, 1, otherCluster.stderr);
-      assert.match(otherCluster.stderr, /cannot start: .*shop/);
-      assert.match(otherCluster.stderr, /cannot start: .*bank/);
-      const [peerPort] = await reservePorts(1);
-      const otherNode = await sandbox.run(
-        node.arguments({ id: "2", members: `2=127.0.0.1:${peerPort}/${node.client}` }),
-      );
-      assert.equal(otherNode.code, 1, otherNode.stderr);
-      assert.match(otherNode.stderr, /cannot start: .*\b1\b.*\b2\b|cannot start: .*\b2\b.*\b1\b/);
+      const { nodeId, clusterId } = readStoredNode(node.data)!.identity;
+      const serveAs = (nodeId: number, clusterId: string) =>
+        serve({ nodeId, clusterId, data: node.data, members: [{ nodeId, peer: "127.0.0.1:0" }] });
+      await assert.rejects(serveAs(nodeId, "bank"), new RegExp(`(?=.*bank).*${clusterId}`));
+      await assert.rejects(serveAs(2, clusterId), /\b1\b.*\b2\b|\b2\b.*\b1\b/);
 
       const again = sandbox.flaredb(node.arguments());
       const get = await until("the node with its data", async () => {
@@ -120,7 +120,9 @@ fullTest("start reports an address that is in use", () =>
     const node = await oneNode(sandbox);
     const first = sandbox.flaredb(node.arguments());
     await untilServing(sandbox, node, first);
-    const second = await sandbox.run(node.arguments({ data: join(sandbox.directory, "other") }));
+    const second = await sandbox.run(
+      node.arguments({ "data-dir": join(sandbox.directory, "other") }),
+    );
     assert.equal(second.code, 1, second.stderr);
     assert.match(second.stderr, /cannot start: .*127\.0\.0\.1:\d+/);
     await stopCleanly(first);
@@ -166,11 +168,15 @@ fullTest(
   () =>
     withSandbox(async (sandbox) => {
       const node = await oneNode(sandbox);
-      const rejected = await sandbox.run(node.arguments({ "compact-entries": "0.5" }));
+      const rejected = await sandbox.run(node.arguments({ "snapshot-count": "0.5" }));
       assert.equal(rejected.code, 2, rejected.stderr);
-      assert.match(rejected.stderr, /--compact-entries .* an integer from 0/);
+      assert.match(rejected.stderr, /--snapshot-count .* an integer from 0/);
 
-      const often = { "compact-entries": "20", "compact-keep": "5", "compact-keep-lagging": "10" };
+      const often = {
+        "snapshot-count": "20",
+        "snapshot-catchup-entries": "5",
+        "compact-keep-lagging": "10",
+      };
       const started = sandbox.flaredb(node.arguments({ ...often, "log-level": "debug" }));
       await untilServing(sandbox, node, started);
       const client = new EtcdClient({ endpoints: [node.client] });

@@ -76,7 +76,7 @@ fullTest(
   () =>
     withSandbox(async (sandbox) => {
       const data = join(sandbox.directory, "data");
-      const first = await sandbox.dev(["--data", data]);
+      const first = await sandbox.dev(["--data-dir", data]);
       const [node1, node2, node3] = first.nodes;
       const put = await sandbox.run(["put", "a", "1", "--endpoints", node1.client]);
       assert.equal(put.code, 0, put.stderr);
@@ -92,7 +92,8 @@ fullTest(
       assert.equal(await first.process.exitCode(), 1);
       assert.ok(!isAlive(node1.pid));
 
-      const second = await sandbox.dev(["--data", data]);
+      // The members keep their peer ports, although the chosen ports differ.
+      const second = await sandbox.dev(["--data-dir", data], 0);
       for (const { client } of second.nodes) {
         const read = await sandbox.run(["get", "a", "--endpoints", client]);
         assert.equal(read.stdout, "a\n1\n", read.stderr);
@@ -106,7 +107,7 @@ fullTest(
   "dev nodes on automatically chosen ports exit when their parent is killed",
   () =>
     withSandbox(async (sandbox) => {
-      const dev = await sandbox.dev(["--data", join(sandbox.directory, "data")], 0);
+      const dev = await sandbox.dev(["--data-dir", join(sandbox.directory, "data")], 0);
       dev.process.kill("SIGKILL");
       await until("all nodes to exit", () => dev.nodes.every(({ pid }) => !isAlive(pid)));
     }),
@@ -150,7 +151,7 @@ fullTest(
   () =>
     withSandbox(async (sandbox) => {
       const outputOf = async (...flags: string[]): Promise<string> => {
-        const dev = sandbox.flaredb(["dev", "--port", "0", "--tick-ms", "50", ...flags]);
+        const dev = sandbox.flaredb(["dev", "--port", "0", "--heartbeat-interval", "50", ...flags]);
         await until("the startup screen", () => dev.standardOutput.includes("Press Ctrl-C"));
         dev.kill("SIGINT");
         assert.equal(await dev.exitCode(), 0, dev.transcript());

@@ -3,7 +3,8 @@ import assert from "node:assert/strict";
 import process from "node:process";
 import { formatMemberId, memberIdOf } from "../../src/etcd/mod.ts";
 import { fullTest } from "../harness/tiers.ts";
-import { hasProgram, type Outcome, withSandbox } from "./support.ts";
+import { type DevNode, hasProgram, type Outcome, withSandbox } from "./support.ts";
+import { clusterIdOf } from "../harness/process_cluster.ts";
 import { killPid } from "../harness/process.ts";
 import { until } from "../harness/wait.ts";
 
@@ -56,8 +57,8 @@ fullTest(
 );
 
 /** Returns a node's member ID in etcdctl's format. */
-function idOf(nodeId: number): string {
-  return formatMemberId(memberIdOf("dev", nodeId));
+function idOf({ nodes }: { nodes: readonly DevNode[] }, nodeId: number): string {
+  return formatMemberId(memberIdOf(clusterIdOf(nodes), nodeId));
 }
 
 fullTest("etcdctl moves the leader", { skip }, () =>
@@ -65,11 +66,11 @@ fullTest("etcdctl moves the leader", { skip }, () =>
     const dev = await sandbox.dev();
     const all = `--endpoints=${dev.nodes.map(({ client }) => client).join(",")}`;
     const target = dev.nodes.find(({ id }) => id !== dev.leader)!;
-    const moved = await sandbox.runProgram("etcdctl", [all, "move-leader", idOf(target.id)]);
+    const moved = await sandbox.runProgram("etcdctl", [all, "move-leader", idOf(dev, target.id)]);
     assert.equal(moved.code, 0, moved.stderr);
     assert.match(
       moved.stdout,
-      new RegExp(`Leadership transferred from ${idOf(dev.leader)} to ${idOf(target.id)}`),
+      new RegExp(`Leadership transferred from ${idOf(dev, dev.leader)} to ${idOf(dev, target.id)}`),
     );
     await until("the transfer target is the leader", async () => {
       const args = [`--endpoints=${target.client}`, "endpoint", "status", "-w", "json"];

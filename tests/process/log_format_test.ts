@@ -12,8 +12,8 @@ test("every JSON log line has the same fields, including the fatal error", () =>
     const other = createServer();
     await new Promise<void>((resolve) => other.listen(client, "127.0.0.1", resolve));
     const { code, stderr } = await sandbox.run([
-      ...["start", "--id", "7", "--cluster-id", "shop", "--data", join(sandbox.directory, "7")],
-      ...["--members", `7=127.0.0.1:${peer}/127.0.0.1:${client}`, "--log-format", "json"],
+      ...["start", "--name", "a", "--data-dir", join(sandbox.directory, "a"), "--log-format=json"],
+      ...[`--listen-peer-urls=127.0.0.1:${peer}`, `--listen-client-urls=127.0.0.1:${client}`],
     ]);
     other.close();
     assert.equal(code, 1, stderr);
@@ -22,7 +22,7 @@ test("every JSON log line has the same fields, including the fatal error", () =>
     const events = lines.map((line) => JSON.parse(line));
     for (const event of events) {
       assert.deepEqual(Object.keys(event), ["time", "level", "node", "message"]);
-      assert.equal(event.node, 7);
+      assert.equal(event.node, "a");
     }
     assert.ok(events.length >= 2);
     const { level, message } = events.at(-1);

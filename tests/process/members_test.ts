@@ -9,8 +9,10 @@ import { EtcdError, formatMemberId, memberIdOf } from "../../src/etcd/mod.ts";
 import { fullTest } from "../harness/tiers.ts";
 import { assertHolds, CLUSTER, HOST, Nodes, Writer } from "./nodes.ts";
 import { hasProgram, withSandbox } from "./support.ts";
-import { memberList, withClient } from "../harness/process_cluster.ts";
+import { withClient } from "../harness/process_cluster.ts";
 import { until } from "../harness/wait.ts";
+
+const JOIN = "--initial-cluster-state=existing";
 
 fullTest(
   "failed nodes are replaced under load without losing acknowledged writes",
@@ -41,7 +43,7 @@ fullTest(
       await nodes.votersAre(left);
       await writer.more(100);
 
-      // A member that has joined restarts from its data, without --members or --join.
+      // A member that has joined restarts from its data, without the --initial-… flags.
       const again = nodes.running.has(4) ? 4 : 5;
       const { peer, client, data } = await nodes.kill(again);
       nodes.run({ id: again, peer, client, data }, []);
@@ -65,20 +67,20 @@ fullTest(
       const removed = nodes.running.get(leader)!;
       await nodes.member("remove", `${leader}`);
       assert.equal(await removed.process.exitCode(), 4, removed.process.transcript());
-      assert.match(removed.process.standardError, /was removed from the cluster "shop"/);
+      assert.match(removed.process.standardError, /was removed from the cluster "etcd-/);
       nodes.running.delete(leader);
       await nodes.votersAre([1, 2, 3].filter((id) => id !== leader));
 
       const again = nodes.run(removed, []);
       nodes.running.delete(leader);
       assert.equal(await again.process.exitCode(), 4, again.process.transcript());
-      assert.match(again.process.standardError, /was removed from the cluster "shop"/);
+      assert.match(again.process.standardError, /was removed from the cluster "etcd-/);
 
       rmSync(removed.data, { recursive: true });
       const empty = nodes.join(removed);
       nodes.running.delete(leader);
-      assert.equal(await empty.process.exitCode(), 4, empty.process.transcript());
-      assert.match(empty.process.standardError, /its ID cannot be reused/);
+      assert.equal(await empty.process.exitCode(), 1, empty.process.transcript());
+      assert.match(empty.process.standardError, /no member .* has the peer URL .*member add/);
 
       // A node that was down during its removal learns of it from its peers.
       const [other] = nodes.running.keys();
@@ -88,10 +90,10 @@ fullTest(
       await nodes.votersAre([...nodes.running.keys()].sort());
       const down = await nodes.kill(other);
       await nodes.member("remove", `${other}`);
-      const late = nodes.run(down, ["--members", memberList([down, ...nodes.running.values()])]);
+      const late = nodes.run(down, []);
       nodes.running.delete(other);
       assert.equal(await late.process.exitCode(), 4, late.process.transcript());
-      assert.match(late.process.standardError, /was removed from the cluster "shop"/);
+      assert.match(late.process.standardError, /was removed from the cluster "etcd-/);
     }),
 );
 
@@ -102,14 +104,14 @@ fullTest(
       const nodes = await Nodes.start(sandbox, 3);
       const leader = await nodes.leader();
       const [id] = [1, 2, 3].filter((nodeId) => nodeId !== leader);
-      const members = memberList([...nodes.running.values()]);
+      const members = nodes.listing([...nodes.running.values()]);
       const place = nodes.running.get(id)!;
       await until("a committed write", async () => {
         const endpoint = nodes.running.get(leader)!.client;
         return await withClient([endpoint], (client) => client.put("a", "1"));
       });
       await nodes.lose(id);
-      for (const options of [["--members", members], ["--join", "--members", members]]) {
+      for (const options of [members, [JOIN, ...members]]) {
         const { process } = nodes.run(place, options);
         nodes.running.delete(id);
         assert.equal(await process.exitCode(), 4, process.transcript());
@@ -125,24 +127,25 @@ fullTest(
   () =>
     withSandbox(async (sandbox) => {
       const nodes = await Nodes.start(sandbox, 1);
-      const members = memberList([...nodes.running.values()]);
       const outsider = nodes.allocate(2);
       const outcome = async (options: readonly string[]) => {
         const { process } = nodes.run(outsider, options);
         nodes.running.delete(2);
         return [await process.exitCode(), process.standardError] as const;
       };
-      const both = memberList([...nodes.running.values(), outsider]);
-      const [notAdded, why] = await outcome(["--join", "--members", members]);
+      const both = nodes.listing([...nodes.running.values(), outsider]);
+      const [notAdded, why] = await outcome([JOIN, ...both]);
       assert.deepEqual(
-        [notAdded, /is not a member of the cluster.*member add/.test(why)],
+        [notAdded, /no member .* has the peer URL .*member add/.test(why)],
         [1, true],
         why,
       );
-      const [notJoining, text] = await outcome(["--members", both]);
-      assert.deepEqual([notJoining, /already bootstrapped.*--join/.test(text)], [1, true], text);
-      const [noList, usage] = await outcome([]);
-      assert.deepEqual([noList, /--members is required/.test(usage)], [2, true], usage);
+      const [noList, usage] = await outcome([JOIN]);
+      assert.deepEqual([noList, /List the members in --initial-cluster/.test(usage)], [2, true]);
+      // Another member list means another cluster, which waits for its own members.
+      const { process } = nodes.run(outsider, both);
+      await until(() => process.transcript(), () => /cluster must be/.test(process.standardError));
+      await nodes.lose(2);
 
       await nodes.member("add", outsider.peer);
       nodes.join(outsider);
@@ -161,7 +164,7 @@ fullTest(
         const dir = ["--dir", directory];
         assert.equal((await sandbox.run(["cert", "ca", ...dir])).code, 0);
         for (const id of ["1", "2"]) {
-          const node = ["cert", "node", "--id", id, "--cluster-id", CLUSTER, ...dir];
+          const node = ["cert", "node", "--name", id, "--cluster", CLUSTER, ...dir];
           assert.equal((await sandbox.run(node)).code, 0);
         }
       }
@@ -185,10 +188,10 @@ fullTest(
       const added = await sandbox.run([...add, "--cacert", ca]);
       assert.match(
         added.stdout,
-        /start --join --id 2 [^]* --peer-key-file node-2.key[^]* --key-file/,
+        /--initial-cluster-state existing [^]* --listen-peer-urls https:[^]*TLS flags/,
       );
 
-      // The node itself rejects a certificate issued for another node ID.
+      // The node itself rejects a certificate issued for another name.
       const own = (name: string): string => join(certificates, name);
       cpSync(own("node-2.pem"), own("kept.pem"));
       cpSync(own("node-2.key"), own("kept.key"));
@@ -197,14 +200,14 @@ fullTest(
       const misnamed = nodes.join(second).process;
       nodes.running.delete(2);
       assert.equal(await misnamed.exitCode(), 1, misnamed.transcript());
-      assert.match(misnamed.standardError, /must carry the name node-2\.shop\.flaredb/);
+      assert.match(misnamed.standardError, /must carry the name node-2\.CLUSTER\.flaredb/);
 
       // Peers reject a certificate from another CA: the node waits, and the cluster is unaffected.
       for (const name of ["node-2.pem", "node-2.key"]) cpSync(join(foreign, name), own(name));
       rmSync(second.data, { recursive: true, force: true });
       const outsider = nodes.join(second).process;
       nodes.running.delete(2);
-      await until("the join warning", () => /cannot reach any member/.test(outsider.standardError));
+      await until("the join warning", () => /waiting for the cluster/.test(outsider.standardError));
       const members = await nodes.members();
       assert.deepEqual(members.map(({ nodeId, clientUrls }) => [nodeId, clientUrls.length]), [
         [1, 1],
@@ -255,7 +258,7 @@ fullTest(
       };
 
       const fourth = nodes.allocate(4);
-      const [first, fourthId] = [1, 4].map((id) => formatMemberId(memberIdOf(CLUSTER, id)));
+      const [first, fourthId] = [1, 4].map((id) => formatMemberId(memberIdOf(nodes.clusterId, id)));
       const added = await succeed(
         "add",
         "fourth",
@@ -292,7 +295,7 @@ fullTest(
       await nodes.votersAre([1, 2, 3, 4]);
       await until("node 4 publishes its client URL", async () =>
         (await succeed("list")).includes(
-          `${fourthId}, started, node-4, http://${fourth.peer}, http://${fourth.client}, false`,
+          `${fourthId}, started, 4, http://${fourth.peer}, http://${fourth.client}, false`,
         ));
 
       const moved = nodes.allocate(4);
@@ -313,7 +316,7 @@ fullTest(
       });
 
       assert.match(
-        await succeed("remove", formatMemberId(memberIdOf(CLUSTER, leader))),
+        await succeed("remove", formatMemberId(memberIdOf(nodes.clusterId, leader))),
         /removed from cluster/,
       );
       assert.equal(await nodes.running.get(leader)!.process.exitCode(), 4);

@@ -11,6 +11,7 @@ import { fullTest } from "../harness/tiers.ts";
 import { withSandbox } from "./support.ts";
 import {
   allocateMembers,
+  FAST_TIMING,
   flaredbArguments,
   ProcessCluster,
   withClient,
@@ -64,8 +65,8 @@ fullTest("nodes on Deno, Node and Bun replicate, fail over and restart as one cl
     const cluster = new ProcessCluster(members, (member) =>
       sandbox.spawn(programs[member.id - 1], [
         ...runArguments(MIX[member.id - 1].name, MAIN),
-        ...flaredbArguments("mixed", member, members),
-        "--tick-ms=50",
+        ...flaredbArguments(member, members),
+        ...FAST_TIMING,
       ]));
     const keys: string[] = [];
     await cluster.leader();

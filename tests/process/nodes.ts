@@ -8,15 +8,17 @@ import type { Sandbox } from "./support.ts";
 import { until } from "../harness/wait.ts";
 import {
   allocateMembers,
+  clusterIdOf,
+  FAST_TIMING,
   flaredbArguments,
+  initialCluster,
   type MemberConfig,
-  memberList,
   ProcessCluster,
   type RunningMember,
   withClient,
 } from "../harness/process_cluster.ts";
 
-/** Cluster ID of the test nodes. */
+/** Cluster name in the test nodes' certificates. */
 export const CLUSTER = "shop";
 export const HOST = "127.0.0.1";
 
@@ -24,6 +26,8 @@ const SPARE_MEMBERS = 6;
 
 /** A process cluster with helpers for membership changes. */
 export class Nodes extends ProcessCluster {
+  /** The derived cluster ID. */
+  clusterId = "";
   readonly #sandbox: Sandbox;
   readonly #spares: MemberConfig[];
   readonly #caFile: string | undefined;
@@ -32,8 +36,9 @@ export class Nodes extends ProcessCluster {
     const caFile = certificates && join(certificates, "ca.pem");
     super([], (member, args) =>
       sandbox.flaredb([
-        ...flaredbArguments(CLUSTER, member),
-        ...["--peer-listen", member.peer, "--client-listen", member.client, "--tick-ms", "50"],
+        ...flaredbArguments(member),
+        ...FAST_TIMING,
+        "--tls-trust=flaredb",
         ...certificates === undefined ? [] : tlsOptions(certificates, member.id),
         ...args,
       ]), caFile === undefined ? undefined : { ca: readFileSync(caFile) });
@@ -46,7 +51,8 @@ export class Nodes extends ProcessCluster {
   static async start(sandbox: Sandbox, count: number, certificates?: string): Promise<Nodes> {
     const members = await allocateMembers(sandbox.directory, count + SPARE_MEMBERS);
     const nodes = new Nodes(sandbox, members.splice(count), certificates);
-    for (const member of members) nodes.run(member, ["--members", memberList(members)]);
+    nodes.clusterId = clusterIdOf(members);
+    for (const member of members) nodes.run(member, nodes.listing(members));
     await nodes.votersAre(members.map(({ id }) => id));
     return nodes;
   }
@@ -56,10 +62,15 @@ export class Nodes extends ProcessCluster {
     return { ...this.#spares.shift()!, id, data: join(this.#sandbox.directory, `node-${id}`) };
   }
 
-  /** Starts a member with `--join`. */
+  /** Returns the flag that lists these members. */
+  listing(members: readonly MemberConfig[]): string[] {
+    return ["--initial-cluster", initialCluster(members, this.#caFile ? "https" : "http")];
+  }
+
+  /** Starts a member that joins the running ones. */
   join(member: MemberConfig, args: readonly string[] = []): RunningMember {
-    const members = memberList([...this.running.values()]);
-    return this.run(member, ["--join", "--members", members, ...args]);
+    const members = this.listing([...this.running.values(), member]);
+    return this.run(member, ["--initial-cluster-state=existing", ...members, ...args]);
   }
 
   /**

@@ -4,7 +4,6 @@ import { join } from "node:path";
 import { fullTest } from "../harness/tiers.ts";
 import { assertHolds, Nodes, Writer } from "./nodes.ts";
 import { withSandbox } from "./support.ts";
-import { memberList } from "../harness/process_cluster.ts";
 import { until } from "../harness/wait.ts";
 
 fullTest(
@@ -12,7 +11,7 @@ fullTest(
   () =>
     withSandbox(async (sandbox) => {
       const nodes = await Nodes.start(sandbox, 3);
-      const members = memberList([...nodes.running.values()]);
+      const members = nodes.listing([...nodes.running.values()]);
       const writer = new Writer(nodes);
       await writer.more(100);
       // Recover from the leader, which has every acknowledged write.
@@ -33,11 +32,11 @@ fullTest(
       assert.match(dryRun.stdout, /^Missing: every write after index \d+/m);
       assert.match(dryRun.stderr, /no changes were made/);
       const data = join(sandbox.directory, "recovered");
-      const recovered = await sandbox.run(["recover", survivor.data, "--data", data, "--yes"]);
+      const recovered = await sandbox.run(["recover", survivor.data, "--data-dir", data, "--yes"]);
       assert.equal(recovered.code, 0, recovered.stderr);
 
       // Restart with the original flags and the recovered data directory.
-      const first = nodes.run({ ...survivor, data }, ["--members", members]);
+      const first = nodes.run({ ...survivor, data }, members);
       await nodes.votersAre([leader]);
       await assertHolds(first, writer.acknowledged);
       for (const id of [4, 5]) {
@@ -47,10 +46,10 @@ fullTest(
       }
       await nodes.votersAre([leader, 4, 5]);
 
-      const { process } = nodes.run(old, ["--members", members]);
+      const { process } = nodes.run(old, members);
       nodes.running.delete(returning);
       const rejection = new RegExp(
-        `node ${returning} belongs to another cluster named "shop"`,
+        `node ${returning} belongs to another cluster named "${nodes.clusterId}"`,
       );
       await until(
         () => `the rejection\n${process.transcript()}\n${nodes.transcripts()}`,

@@ -34,7 +34,7 @@ function withSmallMember(
     const cluster = new ProcessCluster(members, (member) =>
       new TestProcess(process.execPath, [
         ...main,
-        ...flaredbArguments("small", member, members),
+        ...flaredbArguments(member, members),
       ]));
     const client = new EtcdClient({ endpoints: cluster.endpoints, timeoutMs: 300_000 });
     try {

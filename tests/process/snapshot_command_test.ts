@@ -7,8 +7,11 @@ import { join } from "node:path";
 import process from "node:process";
 import { test } from "node:test";
 import { reservePorts } from "../harness/reserved_ports.ts";
+import { restoreBackup } from "../../src/backup/mod.ts";
 import { runCommandLine } from "../../src/cli/command_line.ts";
-import { type RunningServer, serve, type ServerMember } from "../../src/server/mod.ts";
+import { type RunningServer, startEtcd } from "../../src/server/mod.ts";
+import type { ServerMember } from "../../src/server/options.ts";
+import { serve } from "../../src/server/serve.ts";
 import { EtcdClient } from "../../src/etcd/mod.ts";
 import { commandOf, runProcess, straceMissing } from "../harness/sweeps/sweep.ts";
 import { FakeTerminal } from "../cli/fake_terminal.ts";
@@ -56,24 +59,20 @@ test("a restored cluster has the same keys and revisions", LONG, async () => {
     assert.equal(bytes.length % 512, 32, "etcdctl detects the checksum by this length");
 
     const members = await freeMembers(3);
-    const list = members.map(({ nodeId, peer }) => `${nodeId}=${peer}`).join(",");
-    const restore = (id: number, from = file, cluster = "new") =>
+    const list = members.map(({ nodeId, peer }) => `${nodeId}=http://${peer}`).join(",");
+    const restore = (id: number, from = file) =>
       run(
         "snapshot",
         "restore",
         from,
-        "--data",
-        join(directory, `new-${id}`),
-        "--id",
-        `${id}`,
-        "--cluster-id",
-        cluster,
-        "--members",
-        list,
+        `--data-dir=${join(directory, `new-${id}`)}`,
+        `--name=${id}`,
+        `--initial-cluster=${list}`,
       );
     for (const id of [1, 2]) assert.equal((await restore(id)).code, 0);
     assert.match((await restore(1)).errors, /already contains data/);
-    assert.match((await restore(3, file, "old")).errors, /must differ from the ID in the backup/);
+    const same = { file, data: join(directory, "same"), nodeId: 1, clusterId: "old", voters: [1] };
+    await assert.rejects(restoreBackup(same), /must differ from the ID in the backup/);
     for (const length of [3, 300]) {
       const cut = join(directory, `cut-${length}.db`);
       await writeFile(cut, bytes.subarray(0, length));
@@ -89,8 +88,9 @@ test("a restored cluster has the same keys and revisions", LONG, async () => {
     );
 
     assert.equal((await restore(3)).code, 0);
-    for (const { nodeId } of members) {
-      running.push(await start(members, nodeId, "new", join(directory, `new-${nodeId}`)));
+    for (const { nodeId, client } of members) {
+      const data = join(directory, `new-${nodeId}`);
+      running.push(await startEtcd({ data, clientListen: client, tickMs: 20 }));
     }
     for (const member of members) {
       const reader = new EtcdClient({ endpoints: [member.client], timeoutMs: 60_000 });
@@ -118,12 +118,10 @@ fullTest("nodes restored with different member lists do not form a cluster", LON
     const saved = await run("snapshot", "save", file, "--endpoints", old[0].client);
     assert.equal(saved.code, 0, saved.errors);
     const members = await freeMembers(2);
-    for (const [id, list] of [["1", "1=127.0.0.1:1"], ["2", "1=127.0.0.1:1,2=127.0.0.1:2"]]) {
-      const data = join(directory, `new-${id}`);
-      const options = ["--data", data, "--id", id, "--cluster-id", "new", "--members", list];
-      const restored = await run("snapshot", "restore", file, ...options);
-      assert.equal(restored.code, 0, restored.errors);
-      running.push(await start(members, Number(id), "new", data));
+    for (const [nodeId, voters] of [[1, [1]], [2, [1, 2]]] as const) {
+      const data = join(directory, `new-${nodeId}`);
+      await restoreBackup({ file, data, nodeId, clusterId: "new", voters });
+      running.push(await start(members, nodeId, "new", data));
     }
     const client = new EtcdClient({ endpoints: [members[0].client], timeoutMs: 30_000 });
     const reason = await until("the bootstrap mismatch", async () => {
@@ -192,14 +190,8 @@ fullTest(
           "snapshot",
           "restore",
           file,
-          "--data",
+          "--data-dir",
           join(directory, "new"),
-          "--id",
-          "1",
-          "--cluster-id",
-          "new",
-          "--members",
-          "1=127.0.0.1:1",
         );
         assert.equal(restored.code, 0, restored.errors);
       } finally {

@@ -73,7 +73,7 @@ export class Sandbox {
    */
   async dev(args: readonly string[] = [], port?: number): Promise<DevCluster> {
     port ??= (await reservePorts(DEV_PORTS))[0];
-    const own = ["--json", "--port", String(port), "--tick-ms", "50"];
+    const own = ["--json", "--port", String(port), "--heartbeat-interval", "50"];
     const started = this.flaredb(["dev", ...own, ...args]);
     const line = await until("a line of JSON from flaredb dev", () => {
       if (!started.isRunning) throw new Error(`flaredb dev exited early: ${started.transcript()}`);

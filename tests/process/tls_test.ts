@@ -12,7 +12,13 @@ import { heartbeat, Recorder } from "../transport/support.ts";
 import { fullTest } from "../harness/tiers.ts";
 import { hasProgram, type Outcome, type Sandbox, withSandbox } from "./support.ts";
 import { until } from "../harness/wait.ts";
-import { allocateMembers, flaredbArguments, ProcessCluster } from "../harness/process_cluster.ts";
+import {
+  allocateMembers,
+  clusterIdOf,
+  FAST_TIMING,
+  flaredbArguments,
+  ProcessCluster,
+} from "../harness/process_cluster.ts";
 
 const CLUSTER = "shop";
 
@@ -39,15 +45,19 @@ async function startCluster(sandbox: Sandbox, count: number): Promise<ProcessClu
   const members = await allocateMembers(sandbox.directory, count);
   const dir = ["--dir", join(sandbox.directory, "certs")];
   await succeed("cert", "ca", ...dir);
-  await succeed("cert", "client", "--cluster-id", CLUSTER, ...dir);
+  await succeed("cert", "client", "--cluster", CLUSTER, ...dir);
   for (const { id } of members) {
-    await succeed("cert", "node", "--id", `${id}`, "--cluster-id", CLUSTER, ...dir);
+    await succeed("cert", "node", "--name", `${id}`, "--cluster", CLUSTER, ...dir);
   }
   return new ProcessCluster(members, (member) => {
     const { id, client, data } = member;
     const [own, key, ca] = [`node-${id}.pem`, `node-${id}.key`, "ca.pem"]
       .map((name) => certificateFile(sandbox, name));
-    const args = [...flaredbArguments(CLUSTER, member, members), "--tick-ms", "50"];
+    const args = [
+      ...flaredbArguments(member, members, "https"),
+      ...FAST_TIMING,
+      "--tls-trust=flaredb",
+    ];
     args.push("--storage-writer", id === 1 ? "worker" : "direct");
     args.push("--peer-trusted-ca-file", ca, "--peer-cert-file", own, "--peer-key-file", key);
     args.push("--trusted-ca-file", ca, "--cert-file", own, "--key-file", key, "--client-cert-auth");
@@ -80,7 +90,7 @@ async function intrude(
   options: Partial<GrpcTransportOptions>,
 ): Promise<void> {
   const intruder = new GrpcTransport({
-    clusterId: CLUSTER,
+    clusterId: clusterIdOf([...cluster.running.values()]),
     nodeId: 2,
     listen: "127.0.0.1:0",
     ...options,
@@ -113,13 +123,16 @@ fullTest(
       const peer = cluster.running.get(1)!.peer;
       const name = `node-2.${CLUSTER}.flaredb`;
       const third = await issue(ours, [`node-3.${CLUSTER}.flaredb`]);
-      const peerName = (nodeId: number) => `node-${nodeId === 2 ? 3 : nodeId}.${CLUSTER}.flaredb`;
+      const peerName = (nodeId: number) => `node-${nodeId}.${CLUSTER}.flaredb`;
+      const asThird = (nodeId: number) => peerName(nodeId === 2 ? 3 : nodeId);
       const foreign = { ...await issue(theirs, [name]), ca: ours.keyPair.certificate };
       const expired = trusting(ours, await issue(ours, [name], yesterday()));
       await intrude(cluster, peer, { insecure: true });
-      await intrude(cluster, peer, { tls: { certificates: foreign } });
-      await intrude(cluster, peer, { tls: { certificates: expired } });
-      await intrude(cluster, peer, { tls: { certificates: trusting(ours, third), peerName } });
+      await intrude(cluster, peer, { tls: { certificates: foreign, peerName } });
+      await intrude(cluster, peer, { tls: { certificates: expired, peerName } });
+      await intrude(cluster, peer, {
+        tls: { certificates: trusting(ours, third), peerName: asThird },
+      });
       assert.match(cluster.processes[0].standardError, /must carry the name node-2\.shop\.flaredb/);
 
       const [first] = cluster.endpoints;

@@ -51,7 +51,7 @@ fullTest(
       await certify("ca");
       const start = (id: number): TestProcess =>
         sandbox.flaredb(args.map((arg) =>
-          arg.replaceAll("$(ID)", `${id}`)
+          arg.replaceAll("$(NAME)", `flaredb-${id}`)
             .replace(
               /flaredb-(\d)\.flaredb:(\d+)/g,
               (_, pod, port) => `127.0.0.1:${portOf(+pod, port)}`,
@@ -61,7 +61,15 @@ fullTest(
             .replace("/data", join(sandbox.directory, `${id}`))
         ));
       for (const id of IDS) {
-        await certify("node", "--id", `${id}`, "--cluster-id", "shop", "--hosts", "127.0.0.1");
+        await certify(
+          "node",
+          "--name",
+          `flaredb-${id}`,
+          "--cluster",
+          "shop",
+          "--hosts",
+          "127.0.0.1",
+        );
       }
       const statuses = (path: string): Promise<(number | undefined)[]> =>
         Promise.all(IDS.map((id) => probe(portOf(id, "2379"), path)));

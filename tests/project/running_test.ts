@@ -33,10 +33,14 @@ class OneMachine {
 
   /** Adapts the documented arguments of node 1 to a local node. */
   argumentsFor(id: number, args: readonly string[]): string[] {
-    const own = args.map((arg, at) => args[at - 1] === "--id" ? `${id}` : arg);
+    const name = "abc"[id - 1];
+    const own = args.map((arg, at) => args[at - 1] === "--name" && arg === "a" ? name : arg);
     return own.map((arg) =>
-      arg.replace(/10\.0\.0\.(\d):23(79|80)/g, (_, node, kind) => this.#address(+node, kind))
-        .replaceAll("10.0.0.1", "127.0.0.1").replaceAll("node-1.", `node-${id}.`)
+      arg.replace(/^(https:..10\.0\.0\.)1/, `$1${id}`).replace(
+        /10\.0\.0\.(\d):23(79|80)/g,
+        (_, node, kind) => this.#address(+node, kind),
+      )
+        .replaceAll("10.0.0.1", "127.0.0.1").replaceAll("node-a.", `node-${name}.`)
         .replace(/^certs/, join(this.#sandbox.directory, "certs"))
         .replace("/var/lib/flaredb", join(this.#sandbox.directory, `node-${id}`))
     );

@@ -11,8 +11,8 @@ import { connect, type ConnectionOptions } from "node:tls";
 import { X509Certificate } from "node:crypto";
 import { EtcdClient, type EtcdClientTls } from "../../src/etcd/mod.ts";
 import { SILENT_LOGGER } from "../../src/raft/mod.ts";
-import { type RunningServer, serve, type ServerOptions } from "../../src/server/mod.ts";
-import { resolveOptions } from "../../src/server/options.ts";
+import { type RunningServer, serve } from "../../src/server/serve.ts";
+import { resolveOptions, type ServerOptions } from "../../src/server/options.ts";
 import { describeTrust, unprotectedListeners } from "../../src/server/security.ts";
 import { restoreBackup, saveBackup } from "../../src/backup/mod.ts";
 import { PeerRequest } from "../../src/proto/generated/raft.ts";
@@ -355,7 +355,7 @@ fullTest(
   }),
 );
 
-test("plaintext beyond loopback needs an http:// URL or an option, and is reported", () => {
+test("plaintext beyond loopback needs an http:// URL, and is reported", () => {
   const exposed = (options: Partial<ServerOptions>) =>
     unprotectedListeners(resolveOptions({ ...SINGLE, data: "unused", ...options }));
   assert.deepEqual(exposed({ clientListen: [HTTP, "unix:///a"] }), []);

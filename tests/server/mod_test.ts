@@ -1,4 +1,4 @@
-/** The public API of `@flaredb/raft/server`, used without the CLI. */
+/** The server and its backups, used without the CLI. */
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
@@ -10,7 +10,8 @@ import {
   saveBackup,
   verifyDataDirectory,
 } from "../../src/backup/mod.ts";
-import { serve, type ServerOptions } from "../../src/server/mod.ts";
+import type { ServerOptions } from "../../src/server/options.ts";
+import { serve } from "../../src/server/serve.ts";
 import { reservePorts } from "../harness/reserved_ports.ts";
 import { withDirectory } from "../kv/support.ts";
 import { withSingleServer } from "./single_server.ts";
@@ -19,15 +20,13 @@ test("serve() rejects invalid or insecure options before creating the data direc
   withDirectory(async (directory) => {
     const self = { nodeId: 1, peer: "127.0.0.1:1" };
     const base = { nodeId: 1, clusterId: "shop", data: join(directory, "data"), members: [self] };
-    const client = { certificate: "node.pem", privateKey: "node.key" };
     const cases: [Partial<ServerOptions>, RegExp][] = [
       [{ nodeId: 2 }, /nodeId 2 is not listed/],
       [{ members: [{ ...self, name: "n".repeat(254) }] }, /name must have 1 to 253 characters/],
       [{ clientListen: "2379" }, /clientListen must be/],
-      [{ peerListen: "[::]:1" }, /requires TLS.*insecurePeer/],
-      [{ members: [self, { nodeId: 2, peer: "10.0.0.2:1" }] }, /requires TLS.*insecurePeer/],
-      [{ clientListen: "0.0.0.0:2", insecurePeer: true }, /requires TLS.*insecureClient/],
-      [{ clientListen: "0.0.0.0:2", tls: { client } }, /requires client certificates.*openClient/],
+      [{ peerListen: "[::]:1" }, /requires TLS.*tls\.peer/],
+      [{ members: [self, { nodeId: 2, peer: "10.0.0.2:1" }] }, /requires TLS.*tls\.peer/],
+      [{ clientListen: "0.0.0.0:2" }, /requires TLS.*tls\.client/],
       [{ tls: { clientCertificates: true } }, /requires tls.client with a CA/],
     ];
     for (const [options, message] of cases) {

@@ -1,6 +1,6 @@
 /** `startEtcd()`: defaults, and where the IDs come from at bootstrap, restart and join. */
 import assert from "node:assert/strict";
-import { existsSync, rmSync } from "node:fs";
+import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import {
@@ -20,6 +20,7 @@ import { reservePorts } from "../harness/reserved_ports.ts";
 import { fullTest } from "../harness/tiers.ts";
 import { until } from "../harness/wait.ts";
 import { withDirectory } from "../kv/support.ts";
+import { createTestCa, issue } from "../tls/support.ts";
 import { Lines } from "../transport/support.ts";
 
 /** Members named a, b, c and d, each with a peer URL and a data directory. */
@@ -44,7 +45,7 @@ function withMembers(body: (members: Members) => Promise<void>, scheme = "http")
         name,
         data: join(directory, name),
         tickMs: 20,
-        electionTicks: 25,
+        electionTick: 25,
         storageWriter: "direct",
         strictReconfigCheck: false,
         tls: { peerAuto: scheme === "https" },
@@ -146,7 +147,11 @@ test("the signal interrupts the search for an unreachable cluster", () =>
   withMembers(async ({ start, list, url }) => {
     const controller = new AbortController();
     const logger = new Lines();
-    const options = { initialCluster: list("a", "b"), join: true, signal: controller.signal };
+    const options = {
+      initialCluster: list("a", "b"),
+      initialClusterState: "existing" as const,
+      signal: controller.signal,
+    };
     const failure = start("b", { ...options, logger }).catch((error) => error);
     await until("the warning", () => logger.warnings.some((line) => line.includes(url("a"))));
     controller.abort("stop");
@@ -162,7 +167,7 @@ fullTest(
   () =>
     withMembers(async ({ bootstrap }) => {
       // The members share one event loop, so their pauses add up.
-      const options = { requestBytesMax: 2 ** 25, electionTicks: 300 };
+      const options = { requestBytesMax: 2 ** 25, electionTick: 300 };
       const servers = await bootstrap(["a", "b"], options);
       for (const [at, etcd] of servers.entries()) {
         const value = String(at).repeat(2 ** 25 - 1024);
@@ -191,7 +196,7 @@ fullTest(
         await start("c", {
           initialCluster: list("d"),
           initialAdvertisePeerUrls: [url("d")],
-          join: true,
+          initialClusterState: "existing" as const,
         }),
       ];
       for (const etcd of after) {
@@ -212,7 +217,10 @@ for (const scheme of ["http", "https"]) {
       withMembers(async ({ start, bootstrap, list, url }) => {
         const [a] = await bootstrap(["a"]);
         await call(a.endpoints, (client) => client.put("k", "v"));
-        const joining = { initialCluster: list("a", "b"), join: true };
+        const joining = {
+          initialCluster: list("a", "b"),
+          initialClusterState: "existing" as const,
+        };
         await assert.rejects(start("b", joining), { code: "MEMBER_NOT_ADDED" });
         const { member } = await call(a.endpoints, (client) => client.memberAdd(url("b")));
         assert.equal(member.name, "");
@@ -235,9 +243,12 @@ fullTest(
       await c.stop();
       rmSync(c.data, { recursive: true });
       const initialCluster = list("a", "b", "c");
-      await assert.rejects(start("c", { initialCluster, join: true }), {
-        code: "MEMBER_DATA_LOST",
-      });
+      await assert.rejects(
+        start("c", { initialCluster, initialClusterState: "existing" as const }),
+        {
+          code: "MEMBER_DATA_LOST",
+        },
+      );
       const asNew = await start("c", { initialCluster }).then(async (etcd) => {
         const error = await etcd.stopped;
         await etcd.stop();
@@ -247,7 +258,11 @@ fullTest(
 
       await call(a.endpoints, (client) => client.memberRemove(lost.id));
       await call(a.endpoints, (client) => client.memberAdd(url("c")));
-      assert.equal(await (await start("c", { initialCluster, join: true })).ready, true);
+      assert.equal(
+        await (await start("c", { initialCluster, initialClusterState: "existing" as const }))
+          .ready,
+        true,
+      );
       const [, , { name, nodeId }] = await listed(a);
       assert.deepEqual([name, nodeId], ["c", 4]);
     }),
@@ -266,7 +281,10 @@ fullTest(
         await client.memberAdd(url("b"));
       });
       assert.equal(
-        await (await start("b", { initialCluster: list("a", "b"), join: true })).ready,
+        await (await start("b", {
+          initialCluster: list("a", "b"),
+          initialClusterState: "existing" as const,
+        })).ready,
         true,
       );
       await until("b's promotion", async () => !(await listed(a))[1].isLearner);
@@ -276,7 +294,10 @@ fullTest(
       rmSync(a.data, { recursive: true });
       const initialCluster = list("a");
       for (const isJoining of [false, true]) {
-        const empty = await start("a", { initialCluster, join: isJoining });
+        const empty = await start("a", {
+          initialCluster,
+          initialClusterState: isJoining ? "existing" : "new",
+        });
         assert.equal((await empty.stopped)?.code, "MEMBER_DATA_LOST");
         await assert.rejects(fetch(`${empty.endpoints[0]}/version`));
         await empty.stop();
@@ -389,4 +410,77 @@ fullTest(
       await has(/^etcd_network_disconnected_peers_total\{.*\} [1-9]/m);
       await has(/^etcd_network_peer_sent_failures_total\{To="\w+"\} [1-9]/m);
     }),
+);
+
+test("startEtcd() rejects an unknown option, and suggests the right one", async () => {
+  for (
+    const [options, message] of [
+      [{ dataDir: "a" }, /"dataDir": did you mean "data"/],
+      [{ electionTicks: 5 }, /did you mean "electionTick"/],
+      [{ nodeId: 1 }, /unknown option "nodeId"/],
+      [{ tls: { clientCertificate: true } }, /did you mean "tls.clientCertificates"/],
+      [{ tls: { peer: { cA: "a" } } }, /did you mean "tls.peer.ca"/],
+      [{ initialClusterState: "join" }, /must be "new" or "existing"/],
+    ] as const
+  ) await assert.rejects(startEtcd(options as EtcdOptions), { code: "INVALID_CONFIG", message });
+});
+
+fullTest(
+  "with certificates bound to names, members join and are replaced, but only as themselves",
+  () =>
+    withMembers(async ({ directory, start, list, url }) => {
+      const authority = await createTestCa();
+      const write = (name: string, text: string) => {
+        writeFileSync(join(directory, name), text, { mode: 0o600 });
+        return join(directory, name);
+      };
+      const ca = write("ca.pem", authority.keyPair.certificate);
+      const tls: Record<string, EtcdOptions["tls"]> = {};
+      for (const name of "abc") {
+        const pair = await issue(authority, [`node-${name}.shop.flaredb`]);
+        const certificate = write(`${name}.pem`, pair.certificate);
+        const privateKey = write(`${name}.key`, pair.privateKey);
+        tls[name] = { trust: "flaredb", peer: { ca, certificate, privateKey } };
+      }
+      const logger = new Lines();
+      const initialCluster = list("a", "b");
+      await assert.rejects(
+        start("a", { initialCluster, tls: tls.b }),
+        /must carry the name node-a/,
+      );
+      const a = await start("a", { initialCluster, tls: tls.a, logger });
+      const b = await start("b", { initialCluster, tls: tls.b });
+      assert.deepEqual([await a.ready, await b.ready], [true, true]);
+      const joinAs = (name: string, at: string, data: string) =>
+        start(name, {
+          data: join(directory, data),
+          initialCluster: `${list("a")},${name}=${url(at)}`,
+          initialClusterState: "existing",
+          tls: tls[name],
+        });
+      const names = async () => (await listed(a)).map(({ name, nodeId }) => name + nodeId).join();
+
+      await call(a.endpoints, (client) => client.memberAdd(url("c")));
+      const impostor = await joinAs("b", "c", "impostor");
+      await until("the rejection", () => /belongs to the member "b"/.test(logger.warnings.join()));
+      await impostor.stop();
+      assert.equal(await impostor.ready, false);
+      const c = await joinAs("c", "c", "c");
+      assert.equal(await c.ready, true);
+      await until("promotion", async () => (await listed(a)).every(({ isLearner }) => !isLearner));
+      assert.equal(await names(), "a1,b2,c3");
+
+      await b.stop();
+      await assert.rejects(
+        start("c", { data: b.data, tls: tls.c }),
+        /cannot rename the member "b"/,
+      );
+      const { id: replaces } = (await listed(a))[1];
+      await call(a.endpoints, (client) => client.memberAdd(url("d"), { replaces }));
+      assert.equal(await (await joinAs("b", "d", "b2")).ready, true);
+      await until("the replacement", async () => await names() === "a1,b4,c3");
+
+      await c.stop();
+      assert.equal(await (await start("c", { tls: tls.c })).ready, true);
+    }, "https"),
 );

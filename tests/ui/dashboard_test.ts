@@ -263,12 +263,12 @@ fullTest(
         assert.equal(code, 0, stderr);
       };
       await run(["cert", "ca", "--dir", certificates]);
-      const names = ["--id", "1", "--cluster-id", "shop", "--hosts", "127.0.0.1"];
+      const names = ["--name", "1", "--cluster", "shop", "--hosts", "127.0.0.1"];
       await run(["cert", "node", "--dir", certificates, ...names]);
       const file = (name: string): string => join(certificates, name);
       const node = sandbox.flaredb([
-        ...["start", "--ui", "--id", "1", "--cluster-id", "shop", "--data", file("data")],
-        ...["--members", `1=${peer}/${client}`, "--insecure-peer", "--open-client"],
+        ...["start", "--ui", "--data-dir", file("data")],
+        ...["--listen-peer-urls", peer, "--listen-client-urls", client],
         ...["--cert-file", file("node-1.pem"), "--key-file", file("node-1.key")],
       ]);
       await until(() => node.transcript(), () => /peer 1 is leader/.test(node.standardError));

@@ -53,12 +53,12 @@ export function flaredbSystem(
   return {
     name: `FlareDB on ${title}`,
     hasCounters: true,
-    keepLog: ["--compact-entries", "100000000"],
+    keepLog: ["--snapshot-count", "100000000"],
     command: (member, all) => ({
       program: path,
       args: [
         ...run,
-        ...flaredbArguments("bench", member, all),
+        ...flaredbArguments(member, all),
         ...["--log-level", "warn", "--stop-with-stdin"],
       ],
     }),

@@ -77,7 +77,7 @@ function timing(settings: Settings) {
         `got ${electionMs} and ${tickMs}`,
     );
   }
-  return { tickMs, electionTicks: Math.floor(electionMs / tickMs) };
+  return { tickMs, electionTick: Math.floor(electionMs / tickMs) };
 }
 
 function autoCompactionOf(settings: Settings): AutoCompactionOptions | undefined {

@@ -109,7 +109,7 @@ const RAFT = {
   },
   "election-timeout": {
     type: integer("ms", 5, 50_000),
-    default: `${SERVER_DEFAULTS.tickMs * SERVER_DEFAULTS.electionTicks}`,
+    default: `${SERVER_DEFAULTS.tickMs * SERVER_DEFAULTS.electionTick}`,
     help: "election timeout, at least 5 heartbeat intervals; randomized up to twice this value",
   },
   "storage-writer": {

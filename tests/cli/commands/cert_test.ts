@@ -22,7 +22,7 @@ async function cert(directory: string, ...args: string[]): Promise<CommandResult
   return { code, output: terminal.output, errors: terminal.errors };
 }
 
-const CLIENT = ["--cluster-id", "shop"];
+const CLIENT = ["--cluster", "shop"];
 
 const read = (directory: string, name: string): string =>
   readFileSync(join(directory, name), "utf8");
@@ -36,7 +36,7 @@ test("cert creates a CA and signs node and client certificates", () =>
       errors: "",
     });
     const hosts = ["--hosts", "db1.example, 10.0.0.1,::1"];
-    const node = await cert(directory, "node", "--id", "1", "--cluster-id", "shop", ...hosts);
+    const node = await cert(directory, "node", "--name", "1", "--cluster", "shop", ...hosts);
     assert.equal(node.code, 0, node.errors);
     const client = await cert(directory, "client", ...CLIENT, "--name", "alice", "--days", "2");
     assert.equal(client.code, 0, client.errors);
@@ -83,7 +83,7 @@ test("cert never overwrites a file", () =>
     assert.match(again.errors, /ca\.key already exists: remove it/);
     assert.equal(read(root, "ca.key"), key);
     writeFileSync(join(root, "node-1.pem"), "precious");
-    const node = await cert(root, "node", "--id", "1", "--cluster-id", "shop");
+    const node = await cert(root, "node", "--name", "1", "--cluster", "shop");
     assert.equal(node.code, 1);
     assert.match(node.errors, /node-1\.pem already exists/);
     assert.equal(read(root, "node-1.pem"), "precious");
@@ -105,25 +105,26 @@ test("cert reports missing and invalid input", () =>
     );
     await cert(root, "ca");
     await fails(2, /unknown command 'server'/, "server");
-    await fails(2, /required option '--id/, "node", "--cluster-id", "shop");
-    await fails(2, /required option '--cluster-id/, "node", "--id", "1");
+    await fails(2, /required option '--name/, "node", "--cluster", "shop");
+    await fails(2, /required option '--cluster/, "node", "--name", "1");
     await fails(2, /unknown option '--hosts'/, "client", ...CLIENT, "--hosts", "a");
     await fails(2, /--days .* an integer from 1 to 36500/, "client", "--days", "0");
     await fails(1, /A client's name must be/, "client", ...CLIENT, "--name", "../x");
     await fails(2, /"ca" is reserved/, "client", ...CLIENT, "--name", "ca");
-    await fails(2, /required option '--cluster-id/, "client");
-    await fails(1, /must be lower-case/, "node", "--id", "1", "--cluster-id", "Shop");
+    await fails(2, /required option '--cluster/, "client");
+    await fails(1, /must be lower-case/, "node", "--name", "1", "--cluster", "Shop");
     await fails(
       1,
       /cluster ID must be lower-case letters/,
       "node",
-      "--id",
+      "--name",
       "1",
-      "--cluster-id",
+      "--cluster",
       "a b",
     );
+    await fails(1, /member name .* must be/, "node", "--name", "../a", "--cluster", "a");
     const hosts = ["--hosts", "a b"];
-    await fails(1, /must be a DNS name/, "node", "--id", "1", "--cluster-id", "a", ...hosts);
+    await fails(1, /must be a DNS name/, "node", "--name", "1", "--cluster", "a", ...hosts);
     writeFileSync(join(root, "ca.key"), "broken");
     await fails(
       1,

@@ -27,7 +27,7 @@ test("invalid member arguments exit with 2 and an explanation", async () => {
     [["add", "h:70000"], /must be an integer from 0 to 65535/],
     [
       ["add", "0.0.0.0:1"],
-      /cannot advertise wildcard address .* with --peer-listen 0\.0\.0\.0:1/,
+      /cannot advertise wildcard address .* with --listen-peer-urls 0\.0\.0\.0:1/,
     ],
     [["promote"], /missing required argument 'id'/],
     [["promote", "node-4"], /'node-4' is invalid.*Expected a node ID or member ID/],
@@ -154,16 +154,16 @@ test("member add prints the command that starts the new member", () =>
     const added = await member("add", "h4:2380");
     assert.equal(added.code, EXIT_CODE.ok, added.err);
     assert.match(added.out, /^Member 4 added\. It becomes a voter once it has caught up\./);
-    assert.match(added.out, /start --join --id 4 --cluster-id NAME --data DIR/);
+    assert.match(added.out, /start --name NAME --data-dir DIR --initial-cluster-state existing/);
     assert.match(
       added.out,
-      /--members 1=h1:2380\/h1:2379,2=h2:2380\/h2:2379,3=h3:2380,4=h4:2380\n$/,
+      /--initial-cluster node-1=http:..h1:2380,node-2=http:..h2:2380,NAME=http:..h4:2380\n/,
     );
     const learner = await member("add", "h4:2380", "--learner");
     assert.match(learner.out, /It is a learner until `flaredb member promote 4`/);
     const replaced = await member("replace", "2", "h4:2380");
     assert.match(replaced.out, /It replaces member 2 once it has caught up/);
-    assert.match(replaced.out, /--members 1=h1:2380\/h1:2379,3=h3:2380,4=h4:2380\n$/);
+    assert.match(replaced.out, /--initial-cluster node-1=http:..h1:2380,NAME=http:..h4:2380\n/);
     assert.equal(JSON.parse((await member("replace", "2", "h4:1", "--json")).out).nodeId, 4);
   }));
 

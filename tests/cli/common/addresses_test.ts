@@ -8,7 +8,6 @@ import {
   isPortFree,
   parseAddress,
   parseEndpoints,
-  parseMembers,
 } from "../../../src/cli/common/addresses.ts";
 import { UsageError } from "../../../src/cli/common/errors.ts";
 
@@ -36,9 +35,9 @@ test("parseAddress() rejects invalid addresses and names the option", () => {
       `${"a".repeat(254)}:1`,
     ]
   ) {
-    assert.throws(() => parseAddress("--peer-listen", text), (error: Error) => {
+    assert.throws(() => parseAddress("--endpoints", text), (error: Error) => {
       assert.ok(error instanceof UsageError, text);
-      assert.match(error.message, /--peer-listen/);
+      assert.match(error.message, /--endpoints/);
       return true;
     });
   }
@@ -48,30 +47,6 @@ test("parseEndpoints() preserves order and drops duplicates", () => {
   assert.deepEqual(parseEndpoints("x", "b:1, a:2,b:1"), ["b:1", "a:2"]);
   assert.deepEqual(parseEndpoints("x", "https://b:1/, http://a:2"), ["https://b:1", "http://a:2"]);
   assert.throws(() => parseEndpoints("x", " , "), UsageError);
-});
-
-test("parseMembers() sorts by ID and accepts optional client addresses", () => {
-  assert.deepEqual(parseMembers("2=b:2/b:3,1=a:1"), [
-    { nodeId: 1, peer: { host: "a", port: 1 }, client: undefined },
-    { nodeId: 2, peer: { host: "b", port: 2 }, client: { host: "b", port: 3 } },
-  ]);
-});
-
-test("parseMembers() rejects duplicate and malformed entries", () => {
-  for (const text of ["1=a:1,1=b:1", "1=a:1,2=a:1", "", "0=a:1", "a:1", "1=a:1/", "9e9=a:1"]) {
-    assert.throws(() => parseMembers(text), UsageError, text);
-  }
-});
-
-test("parseMembers() rejects wildcard addresses and suggests the listen flag", () => {
-  for (const host of ["0.0.0.0", "[::]", "[0:0:0:0:0:0:0:0]"]) {
-    const text = (option: string): RegExp =>
-      new RegExp(
-        `cannot advertise wildcard address .* start the node with --${option} .*:5`,
-      );
-    assert.throws(() => parseMembers(`1=a:1,2=${host}:5`), text("peer-listen"));
-    assert.throws(() => parseMembers(`1=a:1/${host}:5`), text("client-listen"));
-  }
 });
 
 test("freePorts() returns distinct ports, and isPortFree() detects a bound port", async () => {

@@ -67,7 +67,7 @@ const FAULTS: readonly (readonly [string, Partial<MemberReport>, RegExp])[] = [
   [
     "a member that never started",
     { status: undefined },
-    /^Member 3 was added and never started: start it with --join/,
+    /^Member 3 was added and never started: start it, or/,
   ],
   [
     "a learner",

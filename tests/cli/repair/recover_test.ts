@@ -106,10 +106,13 @@ test("recovery keeps all entries, including uncommitted ones, and drops the old 
     assert.match(dryRun.output, /^In doubt: entries 3 to 4\./m);
     assert.match(dryRun.output, /no changes were made/);
     const target = join(root, "new");
-    const { code, output } = await recover(data, "--data", target, "--yes");
+    const { code, output } = await recover(data, "--data-dir", target, "--yes");
     assert.equal(code, 0, output);
     assert.deepEqual(contentOf(data), before);
-    assert.match((await recover(data, "--data", target, "--yes")).output, /already contains data/);
+    assert.match(
+      (await recover(data, "--data-dir", target, "--yes")).output,
+      /already contains data/,
+    );
 
     assert.deepEqual(await serveAlone(target), ["committed", "doubtful"]);
     assert.match((await recover(target)).output, /the survivors form a quorum/);
@@ -122,14 +125,14 @@ test("the survivor with the most up-to-date log must be listed first", () =>
     const late = [put(2, 2, "a"), put(3, 3, "d")];
     const one = await makeNode(join(root, "1"), 1, long, 2, five);
     const two = await makeNode(join(root, "2"), 2, late, 2, five);
-    const wrong = await recover(one, two, "--data", join(root, "new"), "--yes");
+    const wrong = await recover(one, two, "--data-dir", join(root, "new"), "--yes");
     assert.equal(wrong.code, 1);
     assert.ok(wrong.output.includes(`${two} has a more up-to-date log than ${one}`), wrong.output);
     assert.match(wrong.output, /List that directory first/);
     assert.match((await recover(two, one)).output, /^Missing: every write after index 3\./m);
     const shorter = await makeNode(join(root, "3"), 3, late.slice(0, 1), 2, five);
     assert.match((await recover(shorter, one)).output, /has a more up-to-date log than/);
-    const majority = await recover(one, two, shorter, "--data", join(root, "new"), "--yes");
+    const majority = await recover(one, two, shorter, "--data-dir", join(root, "new"), "--yes");
     assert.match(majority.output, /form a quorum\. Start them normally/);
     assert.equal(majority.code, 1);
   }));
@@ -138,7 +141,7 @@ test("a majority of only one half of a joint configuration is not a quorum", () 
   withDirectory(async (root) => {
     const joint = createConfState({ voters: [1], votersOutgoing: [1, 2, 3] });
     const data = await makeNode(join(root, "old"), 1, [put(2, 2, "a")], 2, joint);
-    const { code, output } = await recover(data, "--data", join(root, "new"), "--yes");
+    const { code, output } = await recover(data, "--data-dir", join(root, "new"), "--yes");
     assert.equal(code, 0, output);
     assert.deepEqual(await serveAlone(join(root, "new")), ["a"]);
   }));
@@ -153,7 +156,7 @@ test("a learner that lost log entries can still lead the recovered cluster", () 
     });
     await storage.region(1)!.append({ lostTerm: 2 });
     await storage.close();
-    const { code, output } = await recover(data, "--data", join(root, "new"), "--yes");
+    const { code, output } = await recover(data, "--data-dir", join(root, "new"), "--yes");
     assert.equal(code, 0, output);
     assert.match(output, /^This member has lost acknowledged log entries/m);
     assert.deepEqual(await serveAlone(join(root, "new")), ["a"]);
@@ -171,7 +174,7 @@ test("recover rejects a locked, corrupted or missing data directory", () =>
     const database = new DatabaseSync(join(data, "raft.db"));
     database.prepare("UPDATE raft_log SET term = 7 WHERE key & 255 = 2").run();
     database.close();
-    const { code, output } = await recover(data, "--data", join(root, "new"), "--yes");
+    const { code, output } = await recover(data, "--data-dir", join(root, "new"), "--yes");
     assert.equal(code, 1);
     assert.match(output, /failed verification: .*fails its checksum/);
   }));
@@ -182,7 +185,7 @@ test("a revision bump follows the unapplied entries, and its absence is warned o
     assert.match((await recover(data)).output, /^warning: .*--bump-revision/m);
     const [target, bump] = [join(root, "new"), ["--bump-revision", "1000", "--mark-compacted"]];
     assert.doesNotMatch(
-      (await recover(data, "--data", target, "--yes", ...bump)).output,
+      (await recover(data, "--data-dir", target, "--yes", ...bump)).output,
       /warning/,
     );
     // The second start must not apply the bump again.

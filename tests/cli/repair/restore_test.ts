@@ -4,7 +4,7 @@ import { existsSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { saveBackup, verifyDataDirectory } from "../../../src/backup/mod.ts";
-import { serve } from "../../../src/server/mod.ts";
+import { serve } from "../../../src/server/serve.ts";
 import * as pb from "../../../src/proto/generated/etcd.ts";
 import { fixture, readBucket, restore, writeBuckets } from "../../backup/etcd/support.ts";
 import { flaredb } from "../../backup/support.ts";
@@ -44,11 +44,16 @@ test("restore rejects inconsistent options before it creates anything", () =>
         [["--bump-revision", `${2 ** 52}`, "--mark-compacted"], /from 1 to 1000000000000/],
         [["--wal-dir", "wal"], /--wal-dir is not supported/],
         [["--name", "a", "--initial-cluster", "b=http://b:1"], /"a" is not listed/],
-        [["--name", "a", "--id", "1"], /cannot be used with/],
-        [["--id", "1"], /--members/],
       ] as const
     ) {
-      const result = await flaredb("snapshot", "restore", path("db"), "--data", path("d"), ...args);
+      const result = await flaredb(
+        "snapshot",
+        "restore",
+        path("db"),
+        "--data-dir",
+        path("d"),
+        ...args,
+      );
       assert.match(result.text, message);
       assert.deepEqual([result.code > 0, existsSync(path("d"))], [true, false]);
     }
@@ -59,12 +64,11 @@ test("restore warns of an alarm in an etcd snapshot, and keeps it", () =>
     const alarm = { memberId: 2n ** 64n - 1n, type: 1 };
     const entry = [pb.AlarmMember.encode(alarm), new Uint8Array()] as const;
     writeBuckets(path("db"), { key: [], meta: [], alarm: [entry] });
-    const member = ["--id", "1", "--cluster-id", "shop", "--members", "1=127.0.0.1:1"];
-    assert.match(await succeeds("restore", path("db"), "--data", path("d"), ...member), /NOSPACE/);
+    assert.match(await succeeds("restore", path("db"), "--data-dir", path("d")), /NOSPACE/);
     await withSingleServer(1, path("d"), async (client) => {
       assert.deepEqual(await client.clearAlarm(alarm), [alarm]);
       await client.put("a", "1");
-    });
+    }, verifyDataDirectory(path("d")).identity!.clusterId);
   }));
 
 test("after a restore with a bump, a watch from a lost revision fails as compacted", () =>

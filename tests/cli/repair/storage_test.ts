@@ -95,8 +95,8 @@ async function startOf(data: string): Promise<string> {
   const [peer, client] = await reservePorts(2);
   const code = await runCommandLine([
     "start",
-    ...["--id", "3", "--cluster-id", "tests", "--data", data],
-    ...["--members", `3=127.0.0.1:${peer}`, "--client-listen", `127.0.0.1:${client}`],
+    ...["--data-dir", data, "--listen-peer-urls", `127.0.0.1:${peer}`],
+    ...["--listen-client-urls", `127.0.0.1:${client}`],
   ], terminal);
   assert.equal(code, 1);
   return terminal.errors;

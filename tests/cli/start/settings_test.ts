@@ -49,8 +49,16 @@ test("the arguments of kubeadm's pod are accepted, for etcd 3.5 and 3.6", async 
     ]
   ) {
     const { options, warnings } = await read(`${KUBEADM} ${extra}`);
-    const { name, join, watchProgressMs, compaction, clientListen, metricsListen, tls } = options;
-    assert.deepEqual([name, join, watchProgressMs], ["cp2", true, 5000]);
+    const {
+      name,
+      initialClusterState,
+      watchProgressMs,
+      compaction,
+      clientListen,
+      metricsListen,
+      tls,
+    } = options;
+    assert.deepEqual([name, initialClusterState, watchProgressMs], ["cp2", "existing", 5000]);
     assert.equal(compaction?.entriesMax, 10_000);
     assert.deepEqual(clientListen, ["https://127.0.0.1:2379", "https://10.0.0.2:2379"]);
     assert.deepEqual(metricsListen, ["http://127.0.0.1:2381"]);
@@ -85,26 +93,27 @@ test("--listen-client-http-urls is accepted as a flag and in the file", async ()
 });
 
 test("without settings, one member listens on loopback", async () => {
-  const { options: { data, clientListen, peerListen, join }, warnings } = await read("");
+  const { options: { data, clientListen, peerListen, initialClusterState }, warnings } = await read(
+    "",
+  );
   assert.deepEqual(
-    [data, clientListen, peerListen, join, warnings],
-    [resolve("default.etcd"), ["127.0.0.1:2379"], ["127.0.0.1:2380"], false, []],
+    [data, clientListen, peerListen, initialClusterState, warnings],
+    [resolve("default.etcd"), ["127.0.0.1:2379"], ["127.0.0.1:2380"], "new", []],
   );
 });
 
-test("explicit IDs keep the stricter trust model unless --tls-trust says otherwise", async () => {
-  const line = "--id=1 --cluster-id=c --data=d --members=1=127.0.0.1:1";
-  assert.equal((await read(line)).options.tls?.trust, "flaredb");
-  assert.equal((await read(`${line} --tls-trust=etcd`)).options.tls?.trust, "etcd");
+test("--tls-trust selects the trust model, which defaults to etcd's", async () => {
+  assert.equal((await read("")).options.tls?.trust, "etcd");
+  assert.equal((await read("--tls-trust=flaredb")).options.tls?.trust, "flaredb");
 });
 
 test("etcd's units are converted, and the last of a repeated flag counts", async () => {
   const { options } = await read(
     "--heartbeat-interval=250 --election-timeout=2600 --quota-backend-bytes=0x100000 " +
-      "--auto-compaction-retention=2 --data-dir=a --data=b --strict-reconfig-check=False",
+      "--auto-compaction-retention=2 --data-dir=a --data-dir=b --strict-reconfig-check=False",
   );
-  const { tickMs, electionTicks, quotaBackendBytes, autoCompaction, data } = options;
-  assert.deepEqual([tickMs, electionTicks, quotaBackendBytes], [250, 10, 2 ** 20]);
+  const { tickMs, electionTick, quotaBackendBytes, autoCompaction, data } = options;
+  assert.deepEqual([tickMs, electionTick, quotaBackendBytes], [250, 10, 2 ** 20]);
   assert.deepEqual(autoCompaction, { mode: "periodic", retentionMs: 7_200_000 });
   assert.deepEqual([data, options.strictReconfigCheck], [resolve("b"), false]);
 });
@@ -124,14 +133,18 @@ test("variables set what flags do not; empty ones set nothing, and unknown ones 
     ETCD_NAME: "n",
     ETCD_DATA_DIR: "",
     ETCD_INITIAL_CLUSTER_STATE: "existing",
-    FLAREDB_TICK_MS: "7",
+    FLAREDB_MAX_CALLS: "7",
     ETCD_ID: "3",
     ETCD_VERSION: "v3.5.0",
   });
-  assert.deepEqual([options.data, options.join, options.tickMs], [resolve("n.etcd"), true, 7]);
+  assert.deepEqual([options.data, options.initialClusterState, options.limits?.streamsMax], [
+    resolve("n.etcd"),
+    "existing",
+    7,
+  ]);
   assert.deepEqual(warnings, ["ignoring ETCD_ID: unknown variable"]);
-  await assert.rejects(read("--data=a", { ETCD_DATA_DIR: "a" }), {
-    message: /ETCD_DATA_DIR conflicts with --data/,
+  await assert.rejects(read("--data-dir=a", { ETCD_DATA_DIR: "a" }), {
+    message: /ETCD_DATA_DIR conflicts with --data-dir/,
   });
 });
 
@@ -156,11 +169,11 @@ typo: 1
 peer-transport-security:
   auto-tls: true
 `,
-    "--name=other --tick-ms=7",
+    "--name=other --max-calls=7",
     { ETCD_NAME: "third", ETCD_MAX_TXN_OPS: "5" },
   );
-  const { name, watchProgressMs, corruptCheckMs, txnOperationsMax, tickMs, tls } = options;
-  assert.deepEqual([name, txnOperationsMax, tickMs], ["007", 128, 7]);
+  const { name, watchProgressMs, corruptCheckMs, txnOperationsMax, limits, tls } = options;
+  assert.deepEqual([name, txnOperationsMax, limits?.streamsMax], ["007", 128, 7]);
   assert.deepEqual([watchProgressMs, corruptCheckMs], [5000, 3_600_000]);
   assert.deepEqual([tls?.clientCertificates, tls?.peerAuto], [true, true]);
   assert.deepEqual([tls?.clientNames, tls?.client?.ca], [["x", "y"], resolve("/a")]);
@@ -228,10 +241,7 @@ test("invalid, conflicting and unsafe flags are usage errors", async () => {
     ["--client-cert-auth=maybe", /must be true or false/],
     ["--heartbeat-interval 500", /at least 5 times/],
     ["--election-timeout 1s", /must be an integer/],
-    ["--election-timeout 900 --tick-ms 5", /cannot be used with option '--tick-ms/],
     ["--corrupt-check-time 5", /must be a duration/],
-    ["--id 1 --initial-cluster a=http://h:1", /cannot be used with option '--id/],
-    ["--members 1=h:1", /--members requires --id/],
     ["--listen-client-urls 10.0.0.1:1", /requires TLS/],
     ["--listen-client-urls https://10.0.0.1:1", /no certificate/],
     ["--peer-cert-allowed-cn a", /requires --peer-trusted-ca-file/],

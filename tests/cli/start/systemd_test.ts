@@ -13,7 +13,13 @@ async function logUntil(sandbox: Sandbox, line: string): Promise<string> {
   const node = sandbox.spawn("env", [
     ...["NOTIFY_SOCKET=@manager", `PATH=${sandbox.directory}`],
     ...selfCommand([
-      ...["start", "--data-dir", join(sandbox.directory, "data"), "--tick-ms", "20"],
+      ...[
+        "start",
+        "--data-dir",
+        join(sandbox.directory, "data"),
+        "--heartbeat-interval=20",
+        "--election-timeout=200",
+      ],
       ...["--listen-client-urls", free, "--listen-peer-urls", free],
     ]).flat(),
   ]);

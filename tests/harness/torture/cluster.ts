@@ -13,16 +13,16 @@ import { type Credentials, memberIdOf } from "../../../src/etcd/mod.ts";
 import { TortureNetwork } from "./network.ts";
 import {
   allocateMembers,
+  clusterIdOf,
   flaredbArguments,
+  initialCluster,
   type MemberConfig,
-  memberList,
   ProcessCluster,
 } from "../process_cluster.ts";
 import { TestProcess } from "../process.ts";
 import { selfCommand } from "../../../src/cli/common/self_command.ts";
 
 const HOST = "127.0.0.1";
-const CLUSTER_ID = "torture";
 const TICK_MS = 50;
 
 /** Log length that triggers compaction. */
@@ -58,7 +58,7 @@ export interface Member {
   readonly data: string;
   /** Whether the member was added after bootstrap. */
   readonly joins: boolean;
-  /** Value of `--members` at every start: the membership when this member was added. */
+  /** Value of `--initial-cluster` at every start: the membership when this member was added. */
   knownMembers: string;
   /** Whether the member has a log, from bootstrap or from its first snapshot. */
   hasLog: boolean;
@@ -90,6 +90,7 @@ export class TortureCluster {
   readonly #slots: readonly Slot[];
   readonly #members = new Map<number, Member>();
   readonly #processes = new ProcessCluster([], (config) => this.#launch(config));
+  #clusterId = "";
   #leader = 0;
   #leaderTerm = 0;
 
@@ -115,7 +116,7 @@ export class TortureCluster {
     count: number,
     hasShortLogs = true,
   ): Promise<TortureCluster> {
-    const network = new TortureNetwork(CLUSTER_ID);
+    const network = new TortureNetwork();
     const slots: Slot[] = [];
     for (const config of await allocateMembers(directory, count)) {
       const [listen, client] = [config.peer, config.client].map((address) =>
@@ -124,9 +125,12 @@ export class TortureCluster {
       const proxies = [await network.listen(listen), await network.listen(listen)] as const;
       slots.push({ listen, client, proxies: [addressOf(proxies[0]), addressOf(proxies[1])] });
     }
+    // A new cluster numbers its members in the order of their peer addresses.
+    slots.sort((a, b) => formatAddress(a.proxies[0]) < formatAddress(b.proxies[0]) ? -1 : 1);
     const cluster = new TortureCluster(directory, slots, network, hasShortLogs);
     slots.forEach((slot, at) => cluster.#enroll(at + 1, slot, slot.proxies[0], false));
     for (const member of cluster.#members.values()) member.knownMembers = cluster.#list();
+    cluster.#clusterId = clusterIdOf([...cluster.#members.values()].map(configOf));
     for (const id of cluster.ids) void cluster.startNode(id);
     return cluster;
   }
@@ -138,7 +142,7 @@ export class TortureCluster {
 
   /** Returns a node's member ID in the etcd API. */
   memberId(id: number): bigint {
-    return memberIdOf(CLUSTER_ID, id);
+    return memberIdOf(this.#clusterId, id);
   }
 
   /** Client addresses, which stay fixed across membership changes. */
@@ -183,11 +187,11 @@ export class TortureCluster {
     const listen = formatAddress(member.slot.listen);
     const proxies = this.#slots.flatMap(({ proxies }) => proxies).map(formatAddress);
     const [program, args] = selfCommand([
-      ...flaredbArguments(CLUSTER_ID, config),
-      ...["--peer-listen", listen, "--client-listen", config.client],
-      ...["--members", member.knownMembers, "--tick-ms", String(TICK_MS), "--stop-with-stdin"],
+      ...flaredbArguments({ ...config, peer: listen }),
+      ...["--initial-cluster", member.knownMembers, "--stop-with-stdin"],
+      ...[`--heartbeat-interval=${TICK_MS}`, `--election-timeout=${10 * TICK_MS}`],
       ...this.#compaction(),
-      ...member.joins ? ["--join"] : [],
+      ...member.joins ? ["--initial-cluster-state=existing"] : [],
     ], { net: [config.client, listen, ...proxies], directories: [member.data] });
     return new TestProcess(program, args, {
       logFile: `${member.data}.log`,
@@ -204,8 +208,8 @@ export class TortureCluster {
     if (!this.#hasShortLogs) return [];
     const kept = Math.max(LOG_ENTRIES_MAX, Math.ceil(this.appliedIndex * KEPT_SHARE));
     return [
-      ...["--compact-entries", String(LOG_ENTRIES_MAX)],
-      ...["--compact-keep", String(LOG_ENTRIES_MAX / 3)],
+      ...["--snapshot-count", String(LOG_ENTRIES_MAX)],
+      ...["--snapshot-catchup-entries", String(LOG_ENTRIES_MAX / 3)],
       ...["--compact-keep-lagging", String(kept)],
     ];
   }
@@ -288,9 +292,9 @@ export class TortureCluster {
     });
   }
 
-  /** Formats the current members for `--members`. */
+  /** Formats the current members for `--initial-cluster`. */
   #list(): string {
-    return memberList([...this.#members.values()].map(configOf));
+    return initialCluster([...this.#members.values()].map(configOf));
   }
 
   #read(member: Member, line: string): void {

@@ -37,16 +37,10 @@ interface Connection {
 
 /** The paths between nodes. */
 export class TortureNetwork {
-  readonly #clusterId: string;
   readonly #servers: Server[] = [];
   readonly #paths = new Map<string, Direction>();
   readonly #faults = new Set<PathFault>();
   readonly #connections = new Set<Connection>();
-
-  /** @param clusterId The cluster ID that the nodes send in their handshakes. */
-  constructor(clusterId: string) {
-    this.#clusterId = clusterId;
-  }
 
   /** Starts a proxy for the node listening at `target` and returns the proxy's port. */
   async listen(target: { readonly port: number }): Promise<number> {
@@ -98,7 +92,7 @@ export class TortureNetwork {
     const passBack = (chunk: Buffer): void => void opener.write(chunk);
     const pass = (chunk: Buffer): void => {
       handshake = Buffer.concat([handshake, chunk]);
-      const ends = readHandshake(handshake, this.#clusterId);
+      const ends = readHandshake(handshake);
       if (ends === undefined) return void target.write(chunk);
       connection.ends = ends;
       opener.off("data", pass).off("close", endBoth);
@@ -134,8 +128,8 @@ export class TortureNetwork {
 const VARINT = "([\\x80-\\xff]*[\\x00-\\x7f])";
 
 /** Parses `from_node` and `to_node` from a `Hello`. Returns undefined if it is incomplete. */
-function readHandshake(bytes: Buffer, clusterId: string): Ends | undefined {
-  const hello = new RegExp(`${clusterId}\\x18${VARINT}\\x20${VARINT}`);
+function readHandshake(bytes: Buffer): Ends | undefined {
+  const hello = new RegExp(`etcd-[0-9a-f]{16}\\x18${VARINT}\\x20${VARINT}`);
   const found = hello.exec(bytes.toString("latin1"));
   return found === null ? undefined : { from: readVarint(found[1]), to: readVarint(found[2]) };
 }

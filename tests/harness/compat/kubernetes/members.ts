@@ -10,7 +10,7 @@ import { join } from "node:path";
 import { EtcdClient } from "../../../../src/etcd/mod.ts";
 import { runArguments, type Runtime } from "../../../../scripts/npm/runtimes.ts";
 import { PROJECT_ROOT } from "../../../../scripts/project_files.ts";
-import { type Certificates, CLUSTER_ID } from "./certificates.ts";
+import type { Certificates } from "./certificates.ts";
 import {
   allocateMembers,
   etcdArguments,
@@ -30,7 +30,11 @@ export interface Store {
 }
 
 /** Keeps the log so short that a restarted member needs a snapshot. */
-const SHORT_LOG = ["--compact-entries=100", "--compact-keep=20", "--compact-keep-lagging=100"];
+const SHORT_LOG = [
+  "--snapshot-count=100",
+  "--snapshot-catchup-entries=20",
+  "--compact-keep-lagging=100",
+];
 
 /** The API server's storage cluster, with a client that uses the API server's certificate. */
 export interface Members {
@@ -54,7 +58,8 @@ export async function startMembers(
   const cluster = new ProcessCluster(configs, (member) => {
     const args = runtime === "etcd" ? etcdCommandLine(member, configs, certificates) : [
       ...runArguments(runtime, join(PROJECT_ROOT, "src/cli/main.ts")),
-      ...flaredbArguments(CLUSTER_ID, member, configs),
+      ...flaredbArguments(member, configs, "https"),
+      "--tls-trust=flaredb",
       ...SHORT_LOG,
       ...tlsArguments(member.id, certificates),
     ];
