@@ -17,10 +17,9 @@ export const SETTINGS_PAGE = "docs/reference/configuration.md";
 const BEGIN = "<!-- `deno task generate settings` writes the rest of this page -->";
 
 function rowOf([name, setting]: [string, Setting]): string[] {
-  const { type, help, short, key, own, experimental } = setting;
+  const { type, help, key, own, experimental } = setting;
   const notes = [
     setting.default && `Default: \`${setting.default}\`.`,
-    short && `Short form: \`--${short}\`.`,
     experimental && "Also with `experimental-`.",
     key && `In the file: \`${key}\`.`,
   ];

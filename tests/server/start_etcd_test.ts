@@ -422,7 +422,12 @@ test("startEtcd() rejects an unknown option, and suggests the right one", async 
       [{ tls: { peer: { cA: "a" } } }, /did you mean "tls.peer.ca"/],
       [{ initialClusterState: "join" }, /must be "new" or "existing"/],
     ] as const
-  ) await assert.rejects(startEtcd(options as EtcdOptions), { code: "INVALID_CONFIG", message });
+  ) {
+    await assert.rejects(startEtcd(options as unknown as EtcdOptions), {
+      code: "INVALID_CONFIG",
+      message,
+    });
+  }
 });
 
 fullTest(

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { test } from "node:test";
-import { reservePorts } from "../../harness/reserved_ports.ts";
+import { serve } from "../../../src/server/serve.ts";
 import { runCommandLine } from "../../../src/cli/mod.ts";
 import { KvStore } from "../../../src/kv/mod.ts";
 import { FileSnapshotStore } from "../../../src/node/snapshots/file_store.ts";
@@ -89,17 +89,13 @@ async function installInLog(data: string, index: number): Promise<void> {
   await storage.close();
 }
 
-/** Runs a `flaredb start` that is expected to fail, and returns its stderr. */
+/** Starts a server that is expected to fail, and returns the error message. */
 async function startOf(data: string): Promise<string> {
-  const terminal = new FakeTerminal();
-  const [peer, client] = await reservePorts(2);
-  const code = await runCommandLine([
-    "start",
-    ...["--data-dir", data, "--listen-peer-urls", `127.0.0.1:${peer}`],
-    ...["--listen-client-urls", `127.0.0.1:${client}`],
-  ], terminal);
-  assert.equal(code, 1);
-  return terminal.errors;
+  const members = [{ nodeId: 3, peer: "127.0.0.1:0", client: "127.0.0.1:0" }];
+  return await serve({ nodeId: 3, clusterId: "tests", data, members }).then(
+    (server) => server.stop().then(() => "started"),
+    (error) => error.message,
+  );
 }
 
 test("storage verify accepts an interrupted snapshot installation that a restart can finish", () =>

@@ -66,7 +66,7 @@ test("a client's trace continues through the called member to the leader", async
       storageWriter: "direct",
       requestBytesMax: 1.5 * 1024 * 1024,
       tickMs: 20,
-      electionTicks: 50,
+      electionTick: 50,
       heartbeatTicks: 1,
     })
   ));

@@ -10,7 +10,19 @@ import { until } from "../wait.ts";
 
 /** Encodes the start of a `Hello` frame, with the cluster ID and both node IDs. */
 const handshake = (from: readonly number[], to: readonly number[]): Buffer =>
-  Buffer.from([0x0a, 0x12, 0x08, 1, 0x12, 4, ...Buffer.from("test"), 0x18, ...from, 0x20, ...to]);
+  Buffer.from([
+    0x0a,
+    0x12,
+    0x08,
+    1,
+    0x12,
+    21,
+    ...Buffer.from("etcd-0123456789abcdef"),
+    0x18,
+    ...from,
+    0x20,
+    ...to,
+  ]);
 
 /** Runs `body` with a proxied server and a function that connects through the proxy. */
 async function withNetwork(
@@ -20,7 +32,7 @@ async function withNetwork(
   const opened: SocketEnd[] = [];
   const server = createServer((socket) => accepted.push(new SocketEnd(socket)));
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-  const network = new TortureNetwork("test");
+  const network = new TortureNetwork();
   const port = await network.listen({ port: (server.address() as { port: number }).port });
   try {
     await body(network, async () => {

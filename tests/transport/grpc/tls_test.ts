@@ -324,3 +324,19 @@ test("a connection with a client certificate is closed before it sends anything"
       socket.destroy();
     }
   }));
+
+test("a stream is closed once its node ID is assigned to a member with another name", () =>
+  withTransports(async (start) => {
+    const authority = await createTestCa();
+    const named = async (name: string, members: () => { nodeId: number; name: string }[]) => {
+      const pair = await issue(authority, [nodeCertificateName("shop", name)]);
+      const names = { cluster: "shop", members };
+      return { tls: { certificates: trusting(authority, pair), names } };
+    };
+    const members = [{ nodeId: 1, name: "a" }, { nodeId: 2, name: "b" }];
+    const a = await start(1, await named("a", () => members));
+    const b = await start(3, await named("b", () => []));
+    await delivers(b, a, 1);
+    members.push({ nodeId: 3, name: "c" });
+    await fails(b, a, 1);
+  }));

@@ -40,15 +40,7 @@ export async function runCompactionEndurance(
   const [peer, client] = (await reservePorts(2)).map((port) => ({ host: "127.0.0.1", port }));
   let output = "";
   const child = new ChildNode({
-    ...{
-      id: 1,
-      clusterId: "endurance",
-      data: join(directory, "node"),
-      peer,
-      client,
-      peers: [peer],
-    },
-    members: `1=${formatAddress(peer)}/${formatAddress(client)}`,
+    ...{ id: 1, data: join(directory, "node"), peer, client, peers: [peer] },
     extraArguments: [
       ...["--auto-compaction-mode", "revision"],
       ...["--auto-compaction-retention", String(KEYS)],
