@@ -67,7 +67,7 @@ test("a client's trace continues through the called member to the leader", async
       requestBytesMax: 1.5 * 1024 * 1024,
       tickMs: 20,
       electionTick: 50,
-      heartbeatTicks: 1,
+      heartbeatTick: 1,
     })
   ));
   const call = async (nodeId: number, path: string, body: object) => {
