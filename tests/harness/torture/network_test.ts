@@ -63,7 +63,7 @@ test("a blocked path holds only its own traffic, starting at the handshake", () 
     await until("the reverse direction is open", () => near.text === "response");
     assert.equal(far.text, "preface");
     heal();
-    await until("the handshake", () => far.text.length === "preface".length + 14);
+    await until("the handshake", () => far.text.length === "preface".length + 31);
   }));
 
 test("cut resets only the connections between two nodes, including multi-byte IDs", () =>
