@@ -17,10 +17,12 @@ export type SqlRow = Record<string, number | bigint | string | Uint8Array | null
  * statement that fails or is not allowed throws `SqlError`.
  */
 export interface SqlReader {
-  /** Returns all rows. */
+  /** Returns all rows. Throws if two result columns have the same name. */
   all<Row = SqlRow>(sql: string, ...args: SqlArgument[]): Row[];
   /** Runs the statement to completion and returns its first row, if any. */
   get<Row = SqlRow>(sql: string, ...args: SqlArgument[]): Row | undefined;
+  /** Returns the column names, which may repeat, and all rows as arrays. For query builders. */
+  raw(sql: string, ...args: SqlArgument[]): { columns: string[]; rows: SqlRow[string][][] };
 }
 
 /** The transaction of one command. Valid only until `apply` returns. */

@@ -6,9 +6,9 @@
 
 import type { DatabaseSync, StatementSync } from "node:sqlite";
 import { type ApplyError, type LogCommand, toApplyError } from "../node/mod.ts";
-import { type SqlArgument, SqlError, type SqlRow, type SqlWriter } from "./contract.ts";
+import { SqlError, type SqlWriter } from "./contract.ts";
 import { Functions } from "./functions.ts";
-import { classify, Query, QueryCache } from "./queries.ts";
+import { classify, Query, QueryCache, sqlReader } from "./queries.ts";
 import { RowidGuard } from "./rowid_guard.ts";
 import { checkReplicated, indexedFunctions, isDefinition, parseScript } from "./statements.ts";
 
@@ -33,12 +33,11 @@ export class Executor {
   #hasVirtualTables = false;
 
   readonly #db: SqlWriter = {
-    all: <Row>(sql: string, ...args: SqlArgument[]) => this.#all(sql, args) as Row[],
-    get: <Row>(sql: string, ...args: SqlArgument[]) => this.#all(sql, args)[0] as Row | undefined,
+    ...sqlReader((sql, read) => this.#attempt(() => this.#execute(this.#queries.get(sql), read))),
     run: (sql, ...args) =>
       this.#attempt(() => {
         const query = this.#queries.get(sql);
-        this.#execute(query, args);
+        this.#execute(query, () => query.rows(args));
         return query.isWrite ? Number(this.#changes.run().changes) : 0;
       }),
   };
@@ -74,10 +73,7 @@ export class Executor {
     let result: Result | ApplyError;
     try {
       result = apply(this.#db);
-      if (result instanceof Promise) {
-        result.catch(() => {});
-        throw new TypeError("apply() must be synchronous, but it returned a promise");
-      }
+      checkSynchronous(result);
       if (this.#failure !== undefined) throw this.#failure;
     } catch (error) {
       if (this.#failure !== undefined && !(this.#failure instanceof SqlError)) throw this.#failure;
@@ -108,7 +104,7 @@ export class Executor {
           else if (!isGuarded) this.#guard.install();
           isGuarded = !isDefinition(statement);
           for (const name of indexedFunctions(statement)) this.#functions.indexed.add(name);
-          this.#execute(new Query(this.#connection, statement), []);
+          this.#execute(new Query(this.#connection, statement), (query) => query.rows([]));
         }
         // A schema that cannot be loaded must fail the script, not the member.
         this.#loadSchema();
@@ -132,13 +128,9 @@ export class Executor {
     this.#hasVirtualTables = definitions.some(({ tokens }) => tokens[1] === "virtual");
   }
 
-  #all(sql: string, args: readonly SqlArgument[]): SqlRow[] {
-    return this.#attempt(() => this.#execute(this.#queries.get(sql), args));
-  }
-
-  #execute(query: Query, args: readonly SqlArgument[]): SqlRow[] {
+  #execute<Value>(query: Query, read: (query: Query) => Value): Value {
     try {
-      return query.all(args);
+      return read(query);
     } finally {
       const error = this.#functions.takeError();
       if (error !== undefined) this.#failure ??= classify(error);
@@ -164,4 +156,18 @@ export class Executor {
       throw error;
     }
   }
+}
+
+/** Rejects a promise, and a query builder that would run only when it is awaited or executed. */
+function checkSynchronous(result: unknown): void {
+  if (result instanceof Promise) {
+    result.catch(() => {});
+    throw new TypeError("apply() must be synchronous, but it returned a promise: remove async");
+  }
+  const { then, execute } = Object(result);
+  if (typeof then !== "function" && typeof execute !== "function") return;
+  throw new TypeError(
+    "apply() must be synchronous, but it returned a thenable or a query that has not run: " +
+      "run it first, for example with Drizzle's run(), get() or all()",
+  );
 }

@@ -26,18 +26,13 @@ import {
   StateMachineError,
 } from "../node/mod.ts";
 import { ConfigError } from "../raft/mod.ts";
-import {
-  type SqlArgument,
-  SqlError,
-  type SqliteMachineOptions,
-  type SqlReader,
-} from "./contract.ts";
+import { SqlError, type SqliteMachineOptions, type SqlReader } from "./contract.ts";
 import { DatabaseFile, removeDatabase, writeSnapshot } from "./database_file.ts";
 import { digestOf } from "./digest.ts";
 import { entryCodec, fingerprint, localBuild, Migration, originOf } from "./entries.ts";
 import { Executor } from "./executor.ts";
 import { type Metadata, METADATA_SCHEMA, MetadataTables } from "./metadata.ts";
-import { classify, QueryCache } from "./queries.ts";
+import { classify, type Query, QueryCache, sqlReader } from "./queries.ts";
 import { checkQuery } from "./statements.ts";
 
 /** The components that a restore replaces. */
@@ -77,10 +72,7 @@ export class SqliteMachine<Command = unknown, Result = unknown>
   /** This runtime's SQLite version and a fingerprint of its compile options. */
   readonly build: string = localBuild();
   /** Read-only access to the applied state. Await `Node.read` first for a linearizable read. */
-  readonly db: SqlReader = {
-    all: <Row>(sql: string, ...args: SqlArgument[]) => this.#query(sql, args) as Row[],
-    get: <Row>(sql: string, ...args: SqlArgument[]) => this.#query(sql, args)[0] as Row | undefined,
-  };
+  readonly db: SqlReader = sqlReader((sql, read) => this.#query(sql, read));
   /** Description for backups and offline tools. */
   readonly descriptor: MachineDescriptor;
   /** Codec for log entries. */
@@ -325,13 +317,13 @@ export class SqliteMachine<Command = unknown, Result = unknown>
     }
   }
 
-  #query(sql: string, args: readonly SqlArgument[]): unknown[] {
+  #query<Value>(sql: string, read: (query: Query) => Value): Value {
     const { executor, reads } = this.#live;
     if (executor.isActive) {
       throw new SqlError("machine.db cannot be used during apply: use the db passed to apply");
     }
     try {
-      return reads.get(sql).all(args);
+      return read(reads.get(sql));
     } catch (error) {
       throw classify(error);
     }

@@ -6,8 +6,15 @@
 
 import type { DatabaseSync, StatementSync } from "node:sqlite";
 import { EMPTY_BLOB, type SqlParameter } from "../base/sqlite.ts";
-import { type SqlArgument, SqlError, type SqlRow } from "./contract.ts";
-import { isWrite, parameterCount, type ParsedStatement, parseScript } from "./statements.ts";
+import { type SqlArgument, SqlError, type SqlReader, type SqlRow } from "./contract.ts";
+import {
+  isWrite,
+  parameterCount,
+  type ParsedStatement,
+  parseScript,
+  returnsData,
+} from "./statements.ts";
+import { escapeResults, truncatesText, unescapeText } from "./text.ts";
 
 const CACHED_STATEMENTS_MAX = 512;
 
@@ -17,26 +24,73 @@ const CACHED_STATEMENTS_MAX = 512;
  */
 const DETERMINISTIC_CODES = new Set([1, 6, 18, 19, 20, 25]);
 
+type SqlValue = SqlRow[string];
+
 /** A prepared statement. */
 export class Query {
   readonly isWrite: boolean;
   readonly #parameters: number;
   readonly #statement: StatementSync;
+  readonly #columns: readonly string[];
+  readonly #duplicateColumn: string | undefined;
+  readonly #isEscaped: boolean;
 
   constructor(connection: DatabaseSync, parsed: ParsedStatement) {
     this.isWrite = isWrite(parsed);
     this.#parameters = parameterCount(parsed);
     this.#statement = connection.prepare(parsed.sql);
+    const columns = this.#columns = this.#statement.columns().map(({ name }) => name);
+    this.#duplicateColumn = columns.find((name, at) => columns.indexOf(name) !== at);
+    this.#isEscaped = columns.length > 0 && returnsData(parsed) && truncatesText();
+    if (this.#isEscaped) {
+      this.#statement = connection.prepare(escapeResults(connection, parsed, columns.length));
+    }
     this.#statement.setReadBigInts(true);
+    this.#statement.setReturnArrays(true);
   }
 
   /** Runs to completion. The driver's `get` and `run` can miss an error after the first row. */
-  all(args: readonly SqlArgument[]): SqlRow[] {
+  rows(args: readonly SqlArgument[]): SqlValue[][] {
     if (args.length !== this.#parameters) {
       throw new SqlError(`the statement takes ${this.#parameters} arguments: found ${args.length}`);
     }
-    return (this.#statement.all(...args.map(toParameter)) as SqlRow[]).map(toRow);
+    const rows = this.#statement.all(...args.map(toParameter)) as unknown as SqlValue[][];
+    return rows.map((row) => row.map((value) => this.#toValue(value)));
   }
+
+  /** Runs to completion and returns the rows as objects. */
+  all(args: readonly SqlArgument[]): SqlRow[] {
+    if (this.#duplicateColumn !== undefined && args.length === this.#parameters) {
+      throw new SqlError(
+        `two result columns are named ${this.#duplicateColumn}: rename one with AS, or use raw()`,
+      );
+    }
+    return this.rows(args)
+      .map((row) => Object.fromEntries(this.#columns.map((name, at) => [name, row[at]])));
+  }
+
+  /** Runs to completion and returns the rows as arrays. */
+  raw(args: readonly SqlArgument[]): ReturnType<SqlReader["raw"]> {
+    return { columns: [...this.#columns], rows: this.rows(args) };
+  }
+
+  #toValue(value: SqlValue): SqlValue {
+    if (typeof value === "string") return this.#isEscaped ? unescapeText(value) : value;
+    return typeof value === "bigint" && Number.isSafeInteger(Number(value)) ? Number(value) : value;
+  }
+}
+
+/** Returns a `SqlReader` that calls `run` to prepare a statement and pass it to `read`. */
+export function sqlReader(
+  run: <Value>(sql: string, read: (query: Query) => Value) => Value,
+): SqlReader {
+  const all = <Row>(sql: string, ...args: SqlArgument[]) =>
+    run(sql, (query) => query.all(args)) as Row[];
+  return {
+    all,
+    get: <Row>(sql: string, ...args: SqlArgument[]) => all<Row>(sql, ...args)[0],
+    raw: (sql, ...args) => run(sql, (query) => query.raw(args)),
+  };
 }
 
 /** The prepared statements of a connection. */
@@ -77,11 +131,6 @@ export function classify(error: unknown): unknown {
   return new SqlError(message, errcode);
 }
 
-/** Quotes an identifier. */
-export function quote(name: unknown): string {
-  return `"${String(name).replaceAll('"', '""')}"`;
-}
-
 function toParameter(value: SqlArgument, at: number): SqlParameter {
   if (typeof value === "string" || value === null) return value;
   // The drivers bind every number as REAL.
@@ -94,13 +143,4 @@ function toParameter(value: SqlArgument, at: number): SqlParameter {
     `argument ${at + 1} must be a number, 64-bit bigint, string, boolean, Uint8Array or null: ` +
       `current value is ${found}`,
   );
-}
-
-function toRow(found: SqlRow): SqlRow {
-  const row = { ...found };
-  for (const name in row) {
-    const value = row[name];
-    if (typeof value === "bigint" && Number.isSafeInteger(Number(value))) row[name] = Number(value);
-  }
-  return row;
 }

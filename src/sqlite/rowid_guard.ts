@@ -7,8 +7,7 @@
 
 import type { DatabaseSync, StatementSync } from "node:sqlite";
 import { SqlError } from "./contract.ts";
-import { quote } from "./queries.ts";
-import { parseScript } from "./statements.ts";
+import { parseScript, quote } from "./statements.ts";
 
 const ROWID_MAX = 2n ** 63n - 1n;
 /** Bound on explicit AUTOINCREMENT keys. It leaves headroom, as ignored rows also consume keys. */

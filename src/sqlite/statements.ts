@@ -42,7 +42,7 @@ export function parseScript(script: string): ParsedStatement[] {
     tokens = [];
   };
   for (const { 0: token, index } of script.matchAll(TOKEN)) {
-    if (token.startsWith("--") || token.startsWith("/*")) continue;
+    if (isComment(token)) continue;
     if (token === ";" && !isOpenTrigger(tokens)) finish();
     else {
       if (tokens.length === 0) start = index;
@@ -54,9 +54,18 @@ export function parseScript(script: string): ParsedStatement[] {
   return statements;
 }
 
+function isComment(token: string): boolean {
+  return token.startsWith("--") || token.startsWith("/*");
+}
+
 function isOpenTrigger(tokens: readonly string[]): boolean {
   if (tokens[0] !== "create" || tokens[1] !== "trigger") return false;
   return tokens.at(-2) !== ";" || tokens.at(-1) !== "end";
+}
+
+/** Quotes an identifier. */
+export function quote(name: unknown): string {
+  return `"${String(name).replaceAll('"', '""')}"`;
 }
 
 function unquote(token: string): string {
@@ -72,6 +81,28 @@ export function isDefinition({ tokens }: ParsedStatement): boolean {
 export function isWrite({ tokens }: ParsedStatement): boolean {
   if (tokens[0] !== "with") return WRITES.has(tokens[0]) || tokens[0] === "replace";
   return tokens.some((token) => WRITES.has(token) || token === "into");
+}
+
+/** Returns whether a statement is a query or a write, whose rows hold the application's data. */
+export function returnsData(statement: ParsedStatement): boolean {
+  return QUERIES.has(statement.tokens[0]) || isWrite(statement);
+}
+
+/** Splits a write into its text up to and including RETURNING, and its result expressions. */
+export function splitReturning({ sql }: ParsedStatement): { head: string; results: string[] } {
+  const spans: number[][] = [[]];
+  let [head, depth] = ["", 0];
+  for (const { 0: token, index } of sql.matchAll(TOKEN)) {
+    if (isComment(token)) continue;
+    if (head === "") {
+      if (token.toLowerCase() === "returning") head = sql.slice(0, index + token.length);
+      continue;
+    }
+    depth += Number(token === "(") - Number(token === ")");
+    if (token === "," && depth === 0) spans.push([]);
+    else spans.at(-1)!.push(index, index + token.length);
+  }
+  return { head, results: spans.map((offsets) => sql.slice(offsets[0], offsets.at(-1))) };
 }
 
 /** Returns the number of arguments that a statement takes. */
@@ -111,7 +142,7 @@ export function checkReplicated(statement: ParsedStatement): void {
     throw new SqlError(`${subject} is not allowed in a replicated database: ${fix}`);
   };
   const defines = isDefinition(statement);
-  if (!QUERIES.has(tokens[0]) && !isWrite(statement) && !defines) {
+  if (!returnsData(statement) && !defines) {
     reject(tokens[0].toUpperCase(), "use SELECT, INSERT, UPDATE or DELETE");
   }
   const isVirtual = defines && tokens[1] === "virtual";
