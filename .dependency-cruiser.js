@@ -42,6 +42,7 @@ const MODULES = {
       "proto",
       "base/error_message.ts",
       "base/free_bytes.ts",
+      "base/option_names.ts",
       "base/timers.ts",
       "wire",
       "tls",
@@ -61,10 +62,19 @@ const MODULES = {
   },
   monitor: { imports: ["raft", "base", "tls", "node"] },
   embed: {
-    imports: ["raft", "storage", "tls", "transport", "node", "base/histogram.ts", "monitor"],
+    imports: [
+      "raft",
+      "storage",
+      "tls",
+      "transport",
+      "node",
+      "base/histogram.ts",
+      "base/option_names.ts",
+      "monitor",
+    ],
     portable: true,
   },
-  testing: { imports: ["raft", "transport", "node", "embed"] },
+  testing: { imports: ["raft", "base/option_names.ts", "transport", "node", "embed"] },
   sqlite: { imports: ["raft", "base", "node"] },
   sim: {
     imports: ["raft", "proto", "wire", "storage", "transport", "node"],
@@ -89,7 +99,17 @@ const MODULES = {
     ],
     packages: ["@grpc/grpc-js", "jose", "lru-cache", "p-limit", "prom-client", "protobufjs"],
   },
-  admin: { imports: ["raft", "tls", "transport/address.ts", "monitor", "embed", "etcd"] },
+  admin: {
+    imports: [
+      "raft",
+      "base/option_names.ts",
+      "tls",
+      "transport/address.ts",
+      "monitor",
+      "embed",
+      "etcd",
+    ],
+  },
   server: {
     imports: [
       "raft",
@@ -134,6 +154,7 @@ const MODULES = {
 const ENTRY_POINTS = [
   "raft/errors.ts",
   "raft/logger.ts",
+  "raft/size.ts",
   "proto",
   "base",
   "storage/contract.ts",
@@ -152,6 +173,7 @@ const ENTRY_POINTS = [
   "transport/grpc/mod.ts",
   "node/contract/clock.ts",
   "node/contract/errors.ts",
+  "node/contract/option_names.ts",
   "node/sessions/sequence_numbers.ts",
   "node/simulation.ts",
   "node/backup",

@@ -33,10 +33,10 @@ export async function main(print: (line: string) => void = console.log): Promise
   const members = [1, 2, 3].map((peerId) => ({ peerId, address: "memory:1" }));
   const nodes = await Promise.all(members.map(({ peerId: nodeId }) =>
     Node.open({
-      nodeId,
-      storage: new MemoryNodeStorage({ clusterId: "counter", nodeId }),
+      id: nodeId,
+      storage: new MemoryNodeStorage({ cluster: "counter", id: nodeId }),
       transport: network.transport(nodeId),
-      regions: [{ members, stateMachine: new Counter() }],
+      regions: [{ members, machine: new Counter() }],
     })
   ));
   for (const node of nodes) {

@@ -28,10 +28,10 @@ export function openReplicas(network: MemoryNetwork, tickMs = 20): Promise<Repli
   return Promise.all(members.map(async ({ peerId: nodeId }) => {
     const machine = new LockMachine();
     const node = await Node.open<LockCommand, number>({
-      nodeId,
-      storage: new MemoryNodeStorage({ clusterId: "locks", nodeId }),
+      id: nodeId,
+      storage: new MemoryNodeStorage({ cluster: "locks", id: nodeId }),
       transport: network.transport(nodeId),
-      regions: [{ members, stateMachine: machine, commands: json() }],
+      regions: [{ members, machine, commands: json() }],
       tickMs,
     });
     return { node, machine, locks: new LockService(node, machine) };

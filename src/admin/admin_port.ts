@@ -6,6 +6,7 @@
 
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
+import { checkOptionNames, type OptionNames } from "../base/option_names.ts";
 import type { AdminPort, AdminTarget } from "../embed/mod.ts";
 import { serveAdmin } from "../etcd/admin_server.ts";
 import { membershipOf, membersOf } from "../etcd/member/node_membership.ts";
@@ -49,6 +50,14 @@ export interface AdminPortOptions {
   readonly insecure?: boolean | undefined;
 }
 
+const OPTION_NAMES: OptionNames<AdminPortOptions> = {
+  address: true,
+  listen: true,
+  certificates: true,
+  clientNames: true,
+  insecure: true,
+};
+
 /**
  * Creates the `admin` option of `open`. The port serves `flaredb status`, `member`, `doctor` and
  * `snapshot save`, and `/metrics`, `/livez` and `/readyz` over HTTP. It closes with the node.
@@ -56,6 +65,7 @@ export interface AdminPortOptions {
  * @throws ConfigError if an address is invalid or unprotected.
  */
 export function adminPort(options: AdminPortOptions): AdminPort {
+  checkOptionNames(options, OPTION_NAMES, "admin");
   const { address, listen = address, certificates, clientNames, insecure } = options;
   checkReachable("admin.address", address);
   checkAddress("admin.listen", listen, 1);

@@ -118,7 +118,7 @@ function requireLostQuorum(survivors: readonly Survivor[]): void {
 /** Requires that all survivors belong to one cluster and the first has the most up-to-date log. */
 function requireMostUpToDate([chosen, ...others]: readonly Survivor[]): void {
   for (const { directory, identity, region } of others) {
-    if (identity.clusterId !== chosen.identity.clusterId) {
+    if (identity.cluster !== chosen.identity.cluster) {
       throw new BackupError(
         "SURVIVOR_UNUSABLE",
         `${directory} and ${chosen.directory} belong to different clusters`,

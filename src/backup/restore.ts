@@ -103,8 +103,12 @@ export async function restoreBackup(options: RestoreOptions): Promise<RestoredBa
       members: options.members,
       command,
     };
-    const identity = { clusterId, nodeId };
-    const storage = await SqliteNodeStorage.open({ directory, identity, writer: "direct" });
+    const identity = { cluster: clusterId, id: nodeId };
+    const storage = await SqliteNodeStorage.open({
+      data: directory,
+      ...identity,
+      storageWriter: "direct",
+    });
     try {
       const index = await seedStorage(storage, seed);
       signal?.throwIfAborted();

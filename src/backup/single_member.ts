@@ -73,7 +73,11 @@ async function becomeSoleMember(
   regionId: number,
   command: Uint8Array | undefined,
 ): Promise<void> {
-  const storage = await SqliteNodeStorage.open({ directory, identity, writer: "direct" });
+  const storage = await SqliteNodeStorage.open({
+    data: directory,
+    ...identity,
+    storageWriter: "direct",
+  });
   try {
     const region = storage.region(regionId)!;
     const { peerId } = region;
@@ -97,7 +101,7 @@ async function becomeSoleMember(
         .sort((a, b) => a - b),
     });
     const machine = recordedMachine(storage.bootstrapRecord());
-    await storage.saveBootstrapRecord(soleBootstrap(identity.nodeId, machine));
+    await storage.saveBootstrapRecord(soleBootstrap(identity.id, machine));
   } finally {
     await storage.close();
   }

@@ -50,12 +50,12 @@ export function checkOptionNames(options: unknown, known: object, path?: string)
 }
 
 /** Returns the properties of `options` that `names` lists. */
-export function pickOptions<Options extends object, Name extends keyof Options>(
+export function pickOptions<Options extends object, Name extends string>(
   options: Options,
   names: Readonly<Record<Name, unknown>>,
-): Pick<Options, Name> {
+): Pick<Options, Name & keyof Options> {
   const entries = Object.entries(options).filter(([name]) => Object.hasOwn(names, name));
-  return Object.fromEntries(entries) as Pick<Options, Name>;
+  return Object.fromEntries(entries) as Pick<Options, Name & keyof Options>;
 }
 
 function closestName(name: string, names: readonly string[]): string | undefined {

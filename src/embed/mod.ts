@@ -6,6 +6,7 @@
 
 export {
   open,
+  OPEN_OPTIONS,
   type OpenDurableOptions,
   openMultiRegion,
   type OpenMultiRegionOptions,

@@ -5,8 +5,10 @@
  * @module
  */
 
+import { checkOptionNames, type OptionNames, pickOptions } from "../base/option_names.ts";
 import type { MetricsRegistry } from "../monitor/mod.ts";
 import { requireRestored } from "../node/backup/data_directory.ts";
+import { SHARED_OPTIONS } from "../node/contract/option_names.ts";
 import {
   type Codec,
   type DurableStateMachine,
@@ -36,8 +38,8 @@ const COMMAND_BYTES_BOUND = 16 * 1024 * 1024;
 export interface OpenNodeOptions extends
   Omit<
     NodeOptions,
-    | "nodeId"
-    | "clusterId"
+    | "id"
+    | "cluster"
     | "localOnly"
     | "storage"
     | "transport"
@@ -123,6 +125,29 @@ export interface OpenDurableOptions<Result = unknown, Command = Uint8Array>
   readonly machine: DurableStateMachine<Result, Command>;
 }
 
+/** The option names of `open`. */
+export const OPEN_OPTIONS: OptionNames<OpenOptions> = {
+  ...SHARED_OPTIONS,
+  data: true,
+  members: true,
+  address: true,
+  listen: true,
+  tls: true,
+  insecure: true,
+  metrics: true,
+  admin: true,
+  storageWriter: true,
+  machine: true,
+  commands: true,
+  results: true,
+};
+
+const { admin: _admin, initialNodes: _initialNodes, ...COMMON_OPTIONS } = OPEN_OPTIONS;
+const MULTI_REGION_OPTIONS: OptionNames<OpenMultiRegionOptions> = {
+  ...COMMON_OPTIONS,
+  destroy: true,
+};
+
 /**
  * Opens one node of a cluster that replicates a state machine.
  *
@@ -169,27 +194,29 @@ export function open<Result, Command = Uint8Array>(
   options: OpenDurableOptions<Result, Command>,
 ): Promise<Node<Command, Result>>;
 export function open(options: AnyOpenOptions): Promise<Node> {
-  return openWith((transport) => new GrpcTransport(transport), options);
+  return openWith(createGrpcTransport, options);
 }
 
 /** The options of either overload of `open`. */
 type AnyOpenOptions = OpenNodeOptions & Pick<RegionOptions, "commands" | "results"> & {
-  readonly machine: RegionOptions["stateMachine"];
+  readonly machine: RegionOptions["machine"];
 };
 
 type TransportFactory = (options: ConstructorParameters<typeof GrpcTransport>[0]) => Transport;
+
+const createGrpcTransport: TransportFactory = (options) => new GrpcTransport(options);
 
 /** Implements `open` on the given transport. */
 export async function openWith(
   createTransport: TransportFactory,
   options: AnyOpenOptions,
 ): Promise<Node> {
-  const { machine: stateMachine, commands, results, ...rest } = options;
-  const prepared = await prepare(createTransport, rest, (members) => ({
-    regions: [{ stateMachine, commands, results, members, join: !(rest.id in rest.members) }],
+  const { machine, commands, results, id } = options;
+  const prepared = await prepare(createTransport, options, OPEN_OPTIONS, (members) => ({
+    regions: [{ machine, commands, results, members, join: !(id in options.members) }],
   })).catch(async (error) => {
     // Close the state machine as `Node.open` would, without masking the error.
-    await Promise.allSettled([Promise.resolve().then(() => stateMachine.close?.())]);
+    await Promise.allSettled([Promise.resolve().then(() => machine.close?.())]);
     throw error;
   });
   return await start(prepared);
@@ -262,28 +289,28 @@ export function openMultiRegion<Result, Command = Uint8Array>(
 export async function openMultiRegion(
   options:
     & Omit<
-      OpenMultiRegionOptions<never, never, RegionOptions["stateMachine"]>,
+      OpenMultiRegionOptions<never, never, RegionOptions["machine"]>,
       "commands" | "results"
     >
     & Pick<RegionOptions, "commands" | "results">,
 ): Promise<Node> {
-  const { machine, commands, results, destroy, ...rest } = options;
+  const { machine, commands, results, destroy } = options;
   if (typeof machine !== "function") {
     throw new ConfigError("machine must be a function that returns a replica's state machine");
   }
-  if ("admin" in rest) {
+  if ("admin" in options) {
     throw new ConfigError("admin describes a single region: remove it, or use open()");
   }
   const open = async (replica: ReplicaId) => ({
-    stateMachine: await machine(replica),
+    machine: await machine(replica),
     commands,
     results,
   });
-  const prepared = await prepare((transport) => new GrpcTransport(transport), rest, (members) => ({
+  const prepared = await prepare(createGrpcTransport, options, MULTI_REGION_OPTIONS, (members) => ({
     regions: [],
     replicas: { open, destroy },
     nodes: Object.fromEntries(members.map(({ peerId, address }) => [peerId, address!])),
-    initialNodes: Object.keys(rest.members).map(Number),
+    initialNodes: Object.keys(options.members).map(Number),
   }));
   return await start(prepared);
 }
@@ -306,18 +333,21 @@ async function start(
 /**
  * Validates the options, creates the transport and opens the storage.
  *
+ * @param names The accepted option names.
  * @param hosted Returns the options for the node's regions.
  */
 async function prepare(
   createTransport: TransportFactory,
   options: OpenNodeOptions,
+  names: object,
   hosted: (
     members: Member[],
   ) => Pick<NodeOptions, "regions" | "replicas" | "nodes" | "initialNodes">,
 ) {
-  const { id, cluster, data, tls, insecure, listen, ...rest } = options;
+  checkOptionNames(options, names);
+  const { id, cluster, data, tls, insecure, listen, logger, storageWriter } = options;
   checkInteger("id", id, 1);
-  const { commandBytesMax = COMMAND_BYTES_BOUND } = rest.limits ?? {};
+  const { commandBytesMax = COMMAND_BYTES_BOUND } = options.limits ?? {};
   checkInteger("limits.commandBytesMax", commandBytesMax, 1, COMMAND_BYTES_BOUND);
   const members = membersOf(options);
   const address = members.find(({ peerId }) => peerId === id)?.address;
@@ -334,26 +364,24 @@ async function prepare(
   // The storage rejects an invalid `data`.
   if (typeof data === "string") requireRestored(data);
   const monitoring = new Monitoring(options);
-  const identity = { clusterId: cluster, nodeId: id };
-  const { logger, storageWriter: writer } = rest;
   const transport = createTransport({
-    ...identity,
+    id,
+    cluster,
     listen: listen ?? address,
     tls,
     insecure: tls === undefined,
     logger,
   });
-  const storage = await SqliteNodeStorage.open({ directory: data, identity, writer, logger });
+  const storage = await SqliteNodeStorage.open({ id, cluster, data, storageWriter, logger });
   const nodeOptions = {
-    ...rest,
-    ...identity,
+    ...pickOptions(options, SHARED_OPTIONS),
     localOnly,
     storage,
     transport,
     ...hosted(members),
     onStop: async () => {
       await monitoring.stop();
-      await rest.onStop?.();
+      await options.onStop?.();
     },
   } satisfies NodeOptions;
   return { monitoring, nodeOptions };

@@ -5,9 +5,9 @@
  */
 
 import { NO_PEER, type PeerId, type RaftError } from "../raft/mod.ts";
-import { ApplicationRequests } from "./region/application_requests.ts";
-import { Calls } from "./region/calls.ts";
-import type { CheckedNodeOptions } from "./region/resolved_options.ts";
+import { ApplicationRequests } from "./requests/application_requests.ts";
+import { Calls } from "./requests/calls.ts";
+import type { CheckedNodeOptions } from "./resolved_options.ts";
 import { ELECTION_TICK_DEFAULT } from "./peer/core.ts";
 import { PeerDirectory } from "./common/peer_directory.ts";
 import { NodeRequestError } from "./contract/errors.ts";
@@ -16,34 +16,33 @@ import { BootstrapCoordinator } from "./bootstrap/coordinator.ts";
 import { MemberForwarding } from "./membership/forwarding.ts";
 import { MemberMonitor } from "./membership/monitor.ts";
 import { UnknownPeers } from "./membership/unknown_peers.ts";
-import { NodeMembers } from "./region/node_members.ts";
+import { NodeMembers } from "./membership/node_members.ts";
 import { Notifier } from "./common/notifier.ts";
 import { Random } from "./common/random.ts";
 import { RegionLifecycle } from "./region/lifecycle.ts";
 import { Scheduler } from "./scheduling/scheduler.ts";
 import type { NodeOptions } from "./contract/options.ts";
 import type { Region } from "./region/region.ts";
-import { Router } from "./region/routing.ts";
+import { Router } from "./routing.ts";
 import { ClientSessions } from "./sessions/client_session.ts";
-import { REGION_SESSIONS_FEATURE, SESSIONS_FEATURE } from "./sessions/operation.ts";
 import { SnapshotReceiver } from "./snapshots/receiver.ts";
 import { SnapshotSender } from "./snapshots/sender.ts";
 import type { SnapshotStore } from "./snapshots/store.ts";
-import type { NodeContext } from "./region/node_context.ts";
+import type { NodeContext } from "./node_context.ts";
 import {
   NodeCounters,
   type NodeStatus,
   type NodeSummary,
   SessionCounters,
 } from "./contract/status.ts";
-import { LeaderTasks } from "./region/leader_tasks.ts";
-import { LeaderTransfers } from "./region/leader_transfers.ts";
+import { LeaderTasks } from "./requests/leader_tasks.ts";
+import { LeaderTransfers } from "./requests/leader_transfers.ts";
 import { EventLoop, rejectEnded } from "./event_loop.ts";
 
 const NO_SESSIONS = { sessions: 0, sessionResultBytes: 0, counters: new SessionCounters() };
 
-/** All components of a running node. */
-export interface NodeComponents extends NodeContext {
+/** The components that `Node` calls, ticks and stops. */
+export interface NodeComponents extends Pick<NodeContext, "transfers" | "notifier" | "counters"> {
   /** Hosted regions by ID. */
   readonly regions: Map<number, Region>;
   readonly members: NodeMembers;
@@ -51,7 +50,6 @@ export interface NodeComponents extends NodeContext {
   readonly checked: CheckedNodeOptions;
   readonly bootstrap: BootstrapCoordinator;
   readonly forwarding: MemberForwarding;
-  readonly monitor: MemberMonitor;
   readonly unknownPeers: UnknownPeers;
   readonly calls: Calls;
   readonly requests: ApplicationRequests;
@@ -83,36 +81,55 @@ export function createComponents(
   const { electionTick = ELECTION_TICK_DEFAULT, heartbeatTick = 1 } = options;
   const directory = new PeerDirectory();
   const counters = new NodeCounters();
-  const shared = {
-    nodeId,
-    regions: new Map<number, Region>(),
-    directory,
-    members: new NodeMembers(nodeId, directory, transport),
-    transport,
-    transfers: new LeaderTransfers(),
-    notifier: new Notifier(nodeId, logger, options.observer ?? {}, counters),
-    counters,
-    clock,
-    logger,
-    fail,
-  };
+  const regions = new Map<number, Region>();
+  const members = new NodeMembers(nodeId, directory, transport);
+  const transfers = new LeaderTransfers();
+  const notifier = new Notifier(nodeId, logger, options.observer ?? {}, counters);
   const nodeOf = (regionId: number, peerId: PeerId) => directory.nodeOf(regionId, peerId);
   const sender = new SnapshotSender(transport, nodeOf, checked.snapshotSendsMax, logger);
   const receiver = new SnapshotReceiver(snapshots, logger);
   const unknownPeers = new UnknownPeers({
-    ...shared,
+    nodeId,
+    directory,
+    transport,
+    logger,
+    regions,
+    members,
     electionTick,
     createsReplicas: replicas !== undefined,
     // A quiesced leader sends nothing that the stranded replica could admit.
     onStranded: (strandedNodeId) => scheduler.recovered(strandedNodeId),
   });
-  const forwarding = new MemberForwarding({ ...shared, unknownPeers });
+  const forwarding = new MemberForwarding({
+    transport,
+    transfers,
+    clock,
+    regions,
+    members,
+    unknownPeers,
+  });
   const change = forwarding.change.bind(forwarding);
   const destroy = replicas &&
     (({ regionId, peerId }: Region) => lifecycle.destroy(regionId, peerId));
-  const monitor = new MemberMonitor({ ...shared, change, electionTick, destroy });
+  const monitor = new MemberMonitor({
+    regions,
+    nodeId,
+    transport,
+    notifier,
+    clock,
+    logger,
+    fail,
+    members,
+    change,
+    electionTick,
+    destroy,
+  });
   const scheduler: Scheduler = new Scheduler({
-    ...shared,
+    nodeId,
+    directory,
+    transport,
+    counters,
+    regions,
     monitor,
     sender,
     incarnation: checked.quiesce ? 1 + checked.entropy() : undefined,
@@ -121,16 +138,20 @@ export function createComponents(
     electionsMax: checked.electionsMax,
     random: new Random(checked.seed),
   });
-  shared.members.onLeft = (regionId, peerId, nodeId) =>
-    scheduler.wakeRemote(shared.regions.get(regionId)!, peerId, nodeId);
+  members.onLeft = (regionId, peerId, nodeId) =>
+    scheduler.wakeRemote(regions.get(regionId)!, peerId, nodeId);
   const bootstrap = new BootstrapCoordinator({
-    ...shared,
+    nodeId,
+    transport,
+    clock,
+    logger,
+    fail,
     options,
     checked,
     roundTicks: electionTick,
     begin,
   });
-  const requests = new ApplicationRequests(shared);
+  const requests = new ApplicationRequests({ transport, regions, members });
   const respond = async (fromNodeId: number, request: Uint8Array): Promise<Uint8Array> => {
     const report = decodeBootstrapRequest(request);
     if (report !== undefined) return await bootstrap.respond(fromNodeId, report);
@@ -140,59 +161,93 @@ export function createComponents(
     }
     throw new NodeRequestError(`the cluster is not bootstrapped: ${bootstrap.waitsFor}`);
   };
-  const { requestTimeoutMs, regions } = checked;
-  const handshakeWaitMs = electionTick * checked.tickMs;
   const calls = new Calls({
-    ...shared,
+    clock,
+    regions,
     bootstrap,
     forwarding,
-    defaultRegionId: regions[0]?.regionId,
+    defaultRegionId: checked.regions[0]?.regionId,
     prioritize: (region) => scheduler.prioritize(region),
-    requestTimeoutMs,
-    handshakeWaitMs,
+    requestTimeoutMs: checked.requestTimeoutMs,
   });
   // The members of a region are created and destroyed at different times.
   const mayBeAbsent = (regionId: number): boolean =>
     replicas !== undefined || options.storage.tombstones().has(regionId);
   const tasks = new LeaderTasks(clock, options.logger);
-  const components = {
-    ...shared,
+  const router = new Router({
+    nodeId,
+    directory,
+    transfers,
+    notifier,
+    counters,
+    regions,
+    members,
+    unknownPeers,
+    bootstrap,
+    receiver,
+    scheduler,
+    respond,
+    mayBeAbsent,
+  });
+  const eventLoop = new EventLoop({
+    nodeId,
+    directory,
+    transport,
+    transfers,
+    notifier,
+    counters,
+    clock,
+    fail,
+    members,
+    sender,
+    tasks,
+    scheduler,
+  });
+  const lifecycle: RegionLifecycle = new RegionLifecycle({
+    nodeId,
+    transfers,
+    notifier,
+    logger,
+    directory,
+    fail,
     options,
     checked,
+    regions,
+    members,
+    snapshots,
+    bootstrap,
+    calls,
+    sender,
+    receiver,
+    eventLoop,
+    scheduler,
+    tasks,
+    monitor,
+  });
+  const sessions = new ClientSessions(calls, 2 * electionTick * checked.tickMs, checked.entropy);
+  return {
+    options,
+    checked,
+    regions,
+    members,
+    transfers,
+    notifier,
+    counters,
     bootstrap,
     forwarding,
-    monitor,
     unknownPeers,
     calls,
     requests,
-    sessions: new ClientSessions(calls, 2 * electionTick * checked.tickMs, checked.entropy),
+    sessions,
     snapshots,
     receiver,
     sender,
-    router: new Router({
-      ...shared,
-      unknownPeers,
-      bootstrap,
-      receiver,
-      scheduler,
-      respond,
-      mayBeAbsent,
-      sessionFeatures: sessionFeaturesOf(options, checked),
-    }),
-    eventLoop: new EventLoop({ ...shared, sender, tasks, scheduler }),
+    router,
+    eventLoop,
     tasks,
     scheduler,
+    lifecycle,
   };
-  const lifecycle: RegionLifecycle = new RegionLifecycle(components);
-  return { ...components, lifecycle };
-}
-
-/** Advertises support for all regions only if all state machines are known to have it. */
-function sessionFeaturesOf({ replicas }: NodeOptions, { regions }: CheckedNodeOptions): string[] {
-  const serving = regions.filter(({ stateMachine }) => stateMachine.resultCodec !== undefined);
-  if (replicas === undefined && serving.length === 0) return [];
-  const servesAll = replicas === undefined && serving.length === regions.length;
-  return [servesAll ? SESSIONS_FEATURE : REGION_SESSIONS_FEATURE];
 }
 
 /** Starts the transport and the tick timer. Returns a function that stops the timer. */
@@ -316,7 +371,7 @@ export async function stopComponents(
 
 /** Closes the transport, state machines and storage after a node fails to open. */
 export async function closeResources({ transport, storage, regions }: NodeOptions): Promise<void> {
-  const machines = Array.isArray(regions) ? regions.map((region) => region.stateMachine) : [];
+  const machines = Array.isArray(regions) ? regions.map((region) => region.machine) : [];
   for (const resource of [transport, ...machines, storage]) {
     try {
       await resource?.close?.();

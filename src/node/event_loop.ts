@@ -10,13 +10,13 @@ import type { Message } from "../raft/mod.ts";
 import type { RegionMessage } from "../transport/contract.ts";
 import { InternalError, RequestError } from "./contract/errors.ts";
 import type { PeerEffects, WaitingCaller } from "./contract/events.ts";
-import type { LeaderTasks } from "./region/leader_tasks.ts";
+import type { LeaderTasks } from "./requests/leader_tasks.ts";
 import type { Region } from "./region/region.ts";
 import type { Scheduler } from "./scheduling/scheduler.ts";
 import { DuplicateResult } from "./sessions/machine.ts";
 import type { SnapshotSender } from "./snapshots/sender.ts";
-import type { NodeMembers } from "./region/node_members.ts";
-import type { NodeContext } from "./region/node_context.ts";
+import type { NodeMembers } from "./membership/node_members.ts";
+import type { NodeContext } from "./node_context.ts";
 
 /** Maximum passes over the regions with input per event-loop tick, when work completes synchronously. */
 const ROUNDS_PER_TICK_MAX = 4;
@@ -25,7 +25,18 @@ const ROUNDS_PER_TICK_MAX = 4;
 const TICK_MS = 10;
 
 /** Dependencies of an `EventLoop`. */
-export interface EventLoopDeps extends NodeContext {
+export interface EventLoopDeps extends
+  Pick<
+    NodeContext,
+    | "nodeId"
+    | "directory"
+    | "transport"
+    | "transfers"
+    | "notifier"
+    | "counters"
+    | "clock"
+    | "fail"
+  > {
   readonly members: NodeMembers;
   readonly sender: SnapshotSender;
   readonly tasks: LeaderTasks;

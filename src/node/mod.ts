@@ -9,16 +9,16 @@
  * import { MemoryNetwork } from "@flaredb/raft/transport";
  *
  * let value = 0;
- * const stateMachine = {
+ * const machine = {
  *   apply: (command: Uint8Array) => value += command[0],
  *   snapshot: () => Uint8Array.of(value),
  *   restore: (state: Uint8Array) => void (value = state[0]),
  * };
  * const node = await Node.open({
- *   nodeId: 1,
- *   storage: new MemoryNodeStorage({ clusterId: "example", nodeId: 1 }),
+ *   id: 1,
+ *   storage: new MemoryNodeStorage({ id: 1, cluster: "example" }),
  *   transport: new MemoryNetwork().transport(1),
- *   regions: [{ stateMachine, members: [{ peerId: 1 }] }],
+ *   regions: [{ machine, members: [{ peerId: 1 }] }],
  *   tickMs: 10,
  * });
  * const { result } = await node.propose<number>(Uint8Array.of(5));
@@ -42,7 +42,6 @@ export { recordedMachine, soleBootstrap, wasBootstrappedAlone } from "./bootstra
 export { type CheckedLimits, checkLimits, type PeerLimits } from "./contract/limits.ts";
 export { PROMOTION_LAG_MAX } from "./peer/member_changes.ts";
 export { type MemberRole, requestMemberRole } from "./membership/request_codec.ts";
-export { Membership } from "./membership/membership.ts";
 export { MemoryMachine } from "./region/memory_machine.ts";
 export { Node } from "./node.ts";
 export * from "./contract/observer.ts";

@@ -11,22 +11,36 @@
  * @module
  */
 
-import { checkInteger, type RaftError, type RaftLogEntry } from "../raft/mod.ts";
+import { checkOptionNames } from "../base/option_names.ts";
+import {
+  checkInteger,
+  ConfigError,
+  type MemberRecord,
+  type PeerId,
+  type RaftError,
+  type RaftLogEntry,
+} from "../raft/mod.ts";
 import {
   type CheckedNodeOptions,
   checkMemberAddresses,
   checkNodeOptions,
-} from "./region/resolved_options.ts";
-import type { ProposalResult, ReadResult } from "./contract/events.ts";
+} from "./resolved_options.ts";
+import type { MemberChangeResult, ProposalResult, ReadResult } from "./contract/events.ts";
 import type { Leadership, LeaderTask, LeaderTaskOptions } from "./contract/leader_task.ts";
-import { Membership } from "./membership/membership.ts";
+import { NAME_LENGTH_MAX } from "./common/member_list.ts";
+import * as names from "./contract/option_names.ts";
 import { streamBackup } from "./backup/stream.ts";
 import type {
   BackupOptions,
   CreateRegionOptions,
+  Member,
+  MemberStatus,
+  NewMember,
   NodeOptions,
   ProposalOptions,
   ReadOptions,
+  RemovalOptions,
+  RequestOptions,
   SessionEndOptions,
   SessionIdOptions,
   SessionOptions,
@@ -46,13 +60,14 @@ import type { ClientSession } from "./sessions/client_session.ts";
 import type { NodeStatus, NodeSummary } from "./contract/status.ts";
 
 /**
- * One process of a cluster.
+ * One process of a cluster. Requests, including membership changes, work on any member and are
+ * forwarded to the leader as needed. On failure, the error's `mayHaveTakenEffect` states whether
+ * the request may still be applied. An unknown option is a `ConfigError`.
  *
  * @typeParam Command Command type: bytes, or the value type of the region's `commands` codec.
  * @typeParam Result The state machine's result for a command.
  */
-export class Node<Command = Uint8Array, Result = unknown> extends Membership
-  implements AsyncDisposable {
+export class Node<Command = Uint8Array, Result = unknown> implements AsyncDisposable {
   /** ID of this node. */
   readonly nodeId: number;
   /**
@@ -67,7 +82,6 @@ export class Node<Command = Uint8Array, Result = unknown> extends Membership
   #reportStopped: (error: RaftError | undefined) => void = () => {};
 
   private constructor(components: NodeComponents) {
-    super(components);
     this.#components = components;
     this.nodeId = components.checked.nodeId;
     this.stopped = new Promise((resolve) => this.#reportStopped = resolve);
@@ -93,12 +107,12 @@ export class Node<Command = Uint8Array, Result = unknown> extends Membership
    * import { MemoryNodeStorage } from "@flaredb/raft/storage";
    * import { MemoryNetwork } from "@flaredb/raft/transport";
    *
-   * const stateMachine = { apply: () => 1, snapshot: () => new Uint8Array(), restore() {} };
+   * const machine = { apply: () => 1, snapshot: () => new Uint8Array(), restore() {} };
    * await using node = await Node.open({
-   *   nodeId: 1,
-   *   storage: new MemoryNodeStorage({ clusterId: "a", nodeId: 1 }),
+   *   id: 1,
+   *   storage: new MemoryNodeStorage({ id: 1, cluster: "a" }),
    *   transport: new MemoryNetwork().transport(1),
-   *   regions: [{ stateMachine, members: [{ peerId: 1 }] }],
+   *   regions: [{ machine, members: [{ peerId: 1 }] }],
    * });
    * await node.propose(Uint8Array.of(5));
    * ```
@@ -142,9 +156,9 @@ export class Node<Command = Uint8Array, Result = unknown> extends Membership
    *
    * @param command The command to apply. Bytes must not be modified afterwards.
    * @returns The command's log position and result, once the local state machine has applied it.
-   * @throws RequestError: `OverloadedError`, `CommandTooLargeError`, `TimedOutError`,
-   * `CancelledError`, `StoppedError`, `UnknownRegionError`, `ApplyError` or `SessionError`. Check
-   * `mayHaveTakenEffect` before retrying.
+   * @throws RequestError: `OverloadedError`, `CommandTooLargeError`, `InvalidCommandError`,
+   * `TimedOutError`, `CancelledError`, `StoppedError`, `UnknownRegionError`, `ApplyError` or
+   * `SessionError`. Check `mayHaveTakenEffect` before retrying.
    * @throws ConfigError if `session` is malformed, or the command is not bytes and no codec is set.
    *
    * @example
@@ -162,6 +176,11 @@ export class Node<Command = Uint8Array, Result = unknown> extends Membership
     command: Command,
     options: ProposalOptions = {},
   ): Promise<ProposalResult<Outcome>> {
+    try {
+      checkOptionNames(options, names.PROPOSAL_OPTIONS);
+    } catch (error) {
+      return Promise.reject(error);
+    }
     const { calls, sessions } = this.#components;
     if (options.session === undefined) return calls.propose(command, options);
     return sessions.propose(command, options, options.session);
@@ -173,21 +192,13 @@ export class Node<Command = Uint8Array, Result = unknown> extends Membership
    *
    * @throws RequestError: `OverloadedError`, `TimedOutError`, `CancelledError`, `StoppedError` or
    * `UnknownRegionError`.
-   *
-   * @example
-   * ```ts
-   * import { open } from "@flaredb/raft";
-   *
-   * let sum = 0;
-   * const machine = { apply: () => sum += 1, snapshot: () => new Uint8Array(), restore() {} };
-   * const options = { id: 1, cluster: "a", data: Deno.makeTempDirSync(), machine };
-   * await using node = await open({ ...options, members: { 1: "127.0.0.1:17391" } });
-   * await node.propose(Uint8Array.of(5));
-   * await node.read();
-   * if (sum !== 1) throw new Error(`found ${sum}`);
-   * ```
    */
   read(options: ReadOptions = {}): Promise<ReadResult> {
+    try {
+      checkOptionNames(options, names.READ_OPTIONS);
+    } catch (error) {
+      return Promise.reject(error);
+    }
     return this.#components.calls.read(options);
   }
 
@@ -201,22 +212,12 @@ export class Node<Command = Uint8Array, Result = unknown> extends Membership
    * can overlap. Use `term` as a fencing token; see `docs/guides/leader-tasks.md`.
    *
    * @throws ConfigError if an argument is invalid. See `status` for other errors.
-   *
-   * @example
-   * ```ts
-   * import { open } from "@flaredb/raft";
-   *
-   * const machine = { apply: () => 1, snapshot: () => new Uint8Array(), restore() {} };
-   * const options = { id: 1, cluster: "a", data: Deno.makeTempDirSync(), machine };
-   * await using node = await open({ ...options, members: { 1: "127.0.0.1:17391" } });
-   * const term = await new Promise((resolve) => node.whileLeader(({ term }) => resolve(term)));
-   * if (term !== node.status().term) throw new Error(`found ${term}`);
-   * ```
    */
   whileLeader(
     task: (leadership: Leadership) => unknown,
     options: LeaderTaskOptions = {},
   ): LeaderTask {
+    checkOptionNames(options, names.LEADER_TASK_OPTIONS);
     const { calls, tasks } = this.#components;
     const { regionId, peer } = calls.region(options.regionId);
     return tasks.add(task, options, regionId, peer.establishedTerm);
@@ -230,20 +231,9 @@ export class Node<Command = Uint8Array, Result = unknown> extends Membership
    * @throws The errors of `read` and of a durable state machine's `snapshot`.
    * @throws BackupError if the snapshot of an in-memory state machine cannot be saved, or
    * `BACKUP_INTERRUPTED` if this member installs a snapshot meanwhile.
-   *
-   * @example
-   * ```ts
-   * import { open } from "@flaredb/raft";
-   *
-   * const machine = { apply: () => 1, snapshot: () => new Uint8Array(), restore() {} };
-   * const options = { id: 1, cluster: "a", data: Deno.makeTempDirSync(), machine };
-   * await using node = await open({ ...options, members: { 1: "127.0.0.1:17391" } });
-   * let bytes = 0;
-   * for await (const chunk of node.backup()) bytes += chunk.length;
-   * if (bytes === 0) throw new Error("the backup is empty");
-   * ```
    */
   backup(options: BackupOptions = {}): AsyncGenerator<Uint8Array, void> {
+    checkOptionNames(options, names.BACKUP_OPTIONS);
     return streamBackup(this.#components, options);
   }
 
@@ -252,8 +242,7 @@ export class Node<Command = Uint8Array, Result = unknown> extends Membership
    * changes and restarts (thesis §6.3). The object is bound to this member, but its ID works on any
    * member through `ProposalOptions.session`. Close it after use.
    *
-   * @throws SessionError `SESSIONS_UNSUPPORTED` if the state machine has no `resultCodec` or a
-   * member has not confirmed session support (see `docs/guides/sessions.md`).
+   * @throws SessionError `SESSIONS_UNSUPPORTED` if the state machine has no `resultCodec`.
    * @throws The errors of `propose`. A session left behind by a failed call expires.
    *
    * @example
@@ -269,8 +258,9 @@ export class Node<Command = Uint8Array, Result = unknown> extends Membership
    * await session.close();
    * ```
    */
-  openSession(options: SessionOptions = {}): Promise<ClientSession<Command, Result>> {
-    return this.#components.sessions.open(options);
+  async openSession(options: SessionOptions = {}): Promise<ClientSession<Command, Result>> {
+    checkOptionNames(options, names.SESSION_OPTIONS);
+    return await this.#components.sessions.open(options);
   }
 
   /**
@@ -278,44 +268,155 @@ export class Node<Command = Uint8Array, Result = unknown> extends Membership
    * it alive. See `openSession` for errors.
    *
    * @returns The session ID, valid on any member.
-   *
-   * @example A command proposed twice is applied once
-   * ```ts
-   * import { json, open } from "@flaredb/raft";
-   *
-   * let sum = 0;
-   * const machine = { apply: () => sum += 1, snapshot: () => new Uint8Array(), restore() {} };
-   * const data = Deno.makeTempDirSync();
-   * const options = { id: 1, cluster: "a", data, machine, results: json() };
-   * await using node = await open({ ...options, members: { 1: "127.0.0.1:17391" } });
-   * const session = { id: await node.openSessionId(), sequence: 1, acknowledged: 0 };
-   * for (let i = 0; i < 2; i++) await node.propose(Uint8Array.of(5), { session });
-   * if (sum !== 1) throw new Error(`found ${sum}`);
-   * ```
    */
-  openSessionId(options: SessionIdOptions = {}): Promise<string> {
-    return this.#components.sessions.openId(options);
+  async openSessionId(options: SessionIdOptions = {}): Promise<string> {
+    checkOptionNames(options, names.SESSION_ID_OPTIONS);
+    return await this.#components.sessions.openId(options);
   }
 
   /**
    * Closes a session by ID. Succeeds if the session does not exist.
    *
    * @throws ConfigError if the ID is malformed. See `propose` for other errors.
+   */
+  async closeSessionId(id: string, options: SessionEndOptions = {}): Promise<void> {
+    checkOptionNames(options, names.SESSION_END_OPTIONS);
+    await this.#components.sessions.closeId(id, options);
+  }
+
+  /**
+   * Returns the members of a region, from this node's local state.
    *
-   * @example
+   * @throws UnknownRegionError or StoppedError.
+   */
+  members(regionId?: number): MemberStatus[] {
+    const { calls, members } = this.#components;
+    return members.list(calls.region(regionId).peer);
+  }
+
+  /**
+   * Returns an unused peer ID for `addLearner`, based on the changes this node has applied.
+   *
+   * @throws UnknownRegionError or StoppedError.
+   */
+  nextPeerId(regionId?: number): PeerId {
+    const { calls, members } = this.#components;
+    return members.nextPeerId(calls.region(regionId).peer);
+  }
+
+  /**
+   * Adds a non-voting member. With `becomesVoter`, the leader promotes it once it catches up. Start
+   * the new node with `join: true`, or with `open` and an ID that is not in `members`.
+   *
+   * @returns The new configuration, once the leader has applied it.
+   * @throws MembershipError, TimedOutError, StoppedError or UnknownRegionError.
+   * @throws ConfigError if an ID or address is malformed.
+   *
+   * @example Add a member that is promoted once it catches up
    * ```ts
-   * import { json, open } from "@flaredb/raft";
+   * import { open } from "@flaredb/raft";
    *
    * const machine = { apply: () => 1, snapshot: () => new Uint8Array(), restore() {} };
-   * const data = Deno.makeTempDirSync();
-   * const options = { id: 1, cluster: "a", data, machine, results: json() };
-   * await using node = await open({ ...options, members: { 1: "127.0.0.1:17391" } });
-   * await node.closeSessionId(await node.openSessionId());
-   * if (node.status().sessions !== 0) throw new Error("the session is still open");
+   * const options = { cluster: "a", members: { 1: "127.0.0.1:17391" }, machine };
+   * await using node = await open({ ...options, id: 1, data: Deno.makeTempDirSync() });
+   * const address = "127.0.0.1:17392";
+   * const { learners } = await node.addLearner({ peerId: 2, address, becomesVoter: true });
+   * await using _joined = await open({ ...options, id: 2, address, data: Deno.makeTempDirSync() });
+   * if (learners[0] !== 2) throw new Error(`found ${learners}`);
    * ```
    */
-  closeSessionId(id: string, options: SessionEndOptions = {}): Promise<void> {
-    return this.#components.sessions.closeId(id, options);
+  async addLearner(member: NewMember, options: RequestOptions = {}): Promise<MemberChangeResult> {
+    checkOptionNames(options, names.REQUEST_OPTIONS);
+    const change = { kind: "add-learner", member: this.#recordOf(member) } as const;
+    return await this.#components.calls.changeMembers(change, options);
+  }
+
+  /**
+   * Promotes a learner to a voter.
+   *
+   * @throws MembershipError `NOT_CAUGHT_UP` if the learner does not respond, or lacks more than
+   * 1,024 committed entries and does not receive them within an election timeout. See
+   * `addLearner` for other errors.
+   */
+  async promote(peerId: PeerId, options: RequestOptions = {}): Promise<MemberChangeResult> {
+    checkOptionNames(options, names.REQUEST_OPTIONS);
+    return await this.#components.calls.changeMembers({ kind: "promote", peerId }, options);
+  }
+
+  /**
+   * Updates a member's addresses or its name, which has up to 253 characters. Omitted fields are
+   * unchanged. The new addresses immediately override those in the other members' options. See
+   * `addLearner` for errors.
+   */
+  async updateMember(
+    member: Pick<Member, "peerId" | "address" | "clientAddress"> & { readonly name?: string },
+    options: RequestOptions = {},
+  ): Promise<MemberChangeResult> {
+    checkOptionNames(options, names.REQUEST_OPTIONS);
+    const { calls, members } = this.#components;
+    const { peerId, address, clientAddress, name } = member;
+    checkInteger("peerId", peerId, 1);
+    checkMemberAddresses("", member, this.#components.options.localOnly);
+    if (name !== undefined && name.length > NAME_LENGTH_MAX) {
+      throw new ConfigError(`name must have at most ${NAME_LENGTH_MAX} characters: got ${name}`);
+    }
+    const nodeId = members.nodeOf(calls.region(options.regionId).peer, peerId) || peerId;
+    const record = { peerId, nodeId, address, clientAddress, name };
+    return await calls.changeMembers({ kind: "update", member: record }, options);
+  }
+
+  /**
+   * Removes a member. Its ID can never be reused. The leader transfers leadership before it is
+   * removed.
+   *
+   * @throws MembershipError `QUORUM_AT_RISK` if too few remaining voters are active. See
+   * `addLearner` for other errors.
+   */
+  async remove(peerId: PeerId, options: RemovalOptions = {}): Promise<MemberChangeResult> {
+    checkOptionNames(options, names.REMOVAL_OPTIONS);
+    const { force = false } = options;
+    return await this.#components.calls.changeMembers({ kind: "remove", peerId, force }, options);
+  }
+
+  /**
+   * Replaces a voter with a new member or a learner, without reducing the number of voters. Calls
+   * `addLearner` with `replaces`, and waits until the leader has swapped the two through joint
+   * consensus (thesis §4.3). Idempotent.
+   *
+   * Once recorded, the replacement continues after a timeout, cancellation or restart. To withdraw
+   * it, remove the learner or replace the voter with another member. See `addLearner` for errors.
+   */
+  async replace(
+    peerId: PeerId,
+    by: NewMember,
+    options: RequestOptions = {},
+  ): Promise<MemberChangeResult> {
+    checkOptionNames(options, names.REQUEST_OPTIONS);
+    checkInteger("peerId", peerId, 1);
+    const { calls, members } = this.#components;
+    const nodeId = by.nodeId ??
+      (members.nodeOf(calls.region(options.regionId).peer, by.peerId) || by.peerId);
+    return await calls.replace(this.#recordOf({ ...by, nodeId, replaces: peerId }), options);
+  }
+
+  /**
+   * Transfers leadership to a peer. Resolves once this member sees that peer as the leader.
+   *
+   * @throws MembershipError `UNKNOWN_PEER`, or `CANNOT_LEAD` if the peer is a learner, lags or does
+   * not respond. Writes are not paused in these cases.
+   * @throws TimedOutError or CancelledError. A transfer that has begun may still complete.
+   */
+  async transferLeader(to: PeerId, options: RequestOptions = {}): Promise<void> {
+    checkOptionNames(options, names.REQUEST_OPTIONS);
+    await this.#components.calls.transferLeader(to, options);
+  }
+
+  /**
+   * Starts an election on this member. Has no effect if there is an active leader or this member is
+   * not eligible.
+   */
+  campaign(regionId?: number): void {
+    this.#components.calls.campaign(regionId);
   }
 
   /**
@@ -341,8 +442,9 @@ export class Node<Command = Uint8Array, Result = unknown> extends Membership
    * await node.propose(Uint8Array.of(5), { regionId: 7 });
    * ```
    */
-  createRegion(options: CreateRegionOptions): Promise<void> {
-    return this.#components.lifecycle.create(options);
+  async createRegion(options: CreateRegionOptions): Promise<void> {
+    checkOptionNames(options, names.CREATE_REGION_OPTIONS);
+    await this.#components.lifecycle.create(options);
   }
 
   /**
@@ -353,55 +455,17 @@ export class Node<Command = Uint8Array, Result = unknown> extends Membership
    * @throws StorageError or StoppedError. After a restart the replica is either intact or gone.
    * @throws StateMachineError if `ReplicaFactory.destroy` throws. The replica is gone, and
    * repeating the call deletes its data.
-   *
-   * @example
-   * ```ts
-   * import { openMultiRegion } from "@flaredb/raft";
-   *
-   * const machine = () => ({ apply: () => 1, snapshot: () => new Uint8Array(), restore() {} });
-   * const options = { id: 1, cluster: "a", data: Deno.makeTempDirSync(), machine };
-   * await using node = await openMultiRegion({ ...options, members: { 1: "127.0.0.1:17391" } });
-   * await node.createRegion({ regionId: 7, members: [{ peerId: 1 }] });
-   * await node.destroyRegion(7);
-   * if (node.regionIds().length > 0) throw new Error("the region still exists");
-   * ```
    */
   destroyRegion(regionId: number): Promise<void> {
     return this.#components.lifecycle.destroy(regionId);
   }
 
-  /**
-   * Returns the IDs of the regions that this node hosts, in ascending order.
-   *
-   * @example
-   * ```ts
-   * import { open } from "@flaredb/raft";
-   *
-   * const machine = { apply: () => 1, snapshot: () => new Uint8Array(), restore() {} };
-   * const options = { id: 1, cluster: "a", data: Deno.makeTempDirSync(), machine };
-   * await using node = await open({ ...options, members: { 1: "127.0.0.1:17391" } });
-   * if (`${node.regionIds()}` !== "1") throw new Error(`found ${node.regionIds()}`);
-   * ```
-   */
+  /** Returns the IDs of the regions that this node hosts, in ascending order. */
   regionIds(): number[] {
     return [...this.#components.regions.keys()].sort((a, b) => a - b);
   }
 
-  /**
-   * Counts this node's regions by state, and lists the replicas that failed to open.
-   *
-   * @example
-   * ```ts
-   * import { openMultiRegion } from "@flaredb/raft";
-   *
-   * const machine = () => ({ apply: () => 1, snapshot: () => new Uint8Array(), restore() {} });
-   * const options = { id: 1, cluster: "a", data: Deno.makeTempDirSync(), machine };
-   * await using node = await openMultiRegion({ ...options, members: { 1: "127.0.0.1:17391" } });
-   * for (const [regionId, cause] of node.summary().failures) {
-   *   throw new Error(`region ${regionId} failed to open`, { cause });
-   * }
-   * ```
-   */
+  /** Counts this node's regions by state, and lists the replicas that failed to open. */
   summary(): NodeSummary {
     return summaryOf(this.#components);
   }
@@ -411,18 +475,6 @@ export class Node<Command = Uint8Array, Result = unknown> extends Membership
    *
    * @throws UnknownRegionError if this node does not host the region.
    * @throws StoppedError if the node has stopped.
-   *
-   * @example
-   * ```ts
-   * import { open } from "@flaredb/raft";
-   *
-   * const machine = { apply: () => 1, snapshot: () => new Uint8Array(), restore() {} };
-   * const options = { id: 1, cluster: "a", data: Deno.makeTempDirSync(), machine };
-   * await using node = await open({ ...options, members: { 1: "127.0.0.1:17391" } });
-   * const { index } = await node.propose(Uint8Array.of(5));
-   * const { lastApplied, role } = node.status();
-   * if (lastApplied < index || role !== "leader") throw new Error(`${role} at ${lastApplied}`);
-   * ```
    */
   status(regionId?: number): NodeStatus {
     return statusOf(this.#components, this.#components.calls.region(regionId));
@@ -432,17 +484,6 @@ export class Node<Command = Uint8Array, Result = unknown> extends Membership
    * Returns the retained entries of a region's local log from `index` on, within `bytesMax` but at
    * least one if any exists. They may be uncommitted, and must not be modified. See `status` for
    * errors.
-   *
-   * @example
-   * ```ts
-   * import { open } from "@flaredb/raft";
-   *
-   * const machine = { apply: () => 1, snapshot: () => new Uint8Array(), restore() {} };
-   * const options = { id: 1, cluster: "a", data: Deno.makeTempDirSync(), machine };
-   * await using node = await open({ ...options, members: { 1: "127.0.0.1:17391" } });
-   * const { index } = await node.propose(Uint8Array.of(5));
-   * if (node.logEntries(index, 1024)[0].command[0] !== 5) throw new Error("wrong command");
-   * ```
    */
   logEntries(index: number, bytesMax: number, regionId?: number): readonly RaftLogEntry[] {
     return this.#components.calls.region(regionId).peer.logEntries(index, bytesMax);
@@ -453,36 +494,12 @@ export class Node<Command = Uint8Array, Result = unknown> extends Membership
    * response are limited to 63 KiB each.
    *
    * @throws NoResponseError if the request fails or takes more than `timeoutMs` milliseconds.
-   *
-   * @example
-   * ```ts
-   * import { open } from "@flaredb/raft";
-   *
-   * const machine = { apply: () => 1, snapshot: () => new Uint8Array(), restore() {} };
-   * const options = { id: 1, cluster: "a", data: Deno.makeTempDirSync(), machine };
-   * await using node = await open({ ...options, members: { 1: "127.0.0.1:17391" } });
-   * for (const { nodeId } of node.members()) {
-   *   if (nodeId !== node.nodeId) await node.request(nodeId, Uint8Array.of(5), 1_000);
-   * }
-   * ```
    */
   request(nodeId: number, request: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
     return this.#components.requests.send(nodeId, request, timeoutMs);
   }
 
-  /**
-   * Sets the handler for other members' `request` calls, replacing any earlier one.
-   *
-   * @example
-   * ```ts
-   * import { open } from "@flaredb/raft";
-   *
-   * const machine = { apply: () => 1, snapshot: () => new Uint8Array(), restore() {} };
-   * const options = { id: 1, cluster: "a", data: Deno.makeTempDirSync(), machine };
-   * await using node = await open({ ...options, members: { 1: "127.0.0.1:17391" } });
-   * node.serveRequests((request) => Promise.resolve(request));
-   * ```
-   */
+  /** Sets the handler for other members' `request` calls, replacing any earlier one. */
   serveRequests(handler: (request: Uint8Array) => Promise<Uint8Array>): void {
     this.#components.requests.handler = handler;
   }
@@ -492,16 +509,6 @@ export class Node<Command = Uint8Array, Result = unknown> extends Membership
    * `NodeOptions.nodes`, and accepts its `request` calls. Members are registered automatically.
    *
    * @throws ConfigError if the ID or the address is invalid.
-   *
-   * @example
-   * ```ts
-   * import { open } from "@flaredb/raft";
-   *
-   * const machine = { apply: () => 1, snapshot: () => new Uint8Array(), restore() {} };
-   * const options = { id: 1, cluster: "a", data: Deno.makeTempDirSync(), machine };
-   * await using node = await open({ ...options, members: { 1: "127.0.0.1:17391" } });
-   * node.addNode(2, "127.0.0.1:17392");
-   * ```
    */
   addNode(nodeId: number, address: string): void {
     const { members, options } = this.#components;
@@ -515,19 +522,9 @@ export class Node<Command = Uint8Array, Result = unknown> extends Membership
    * requests are then rejected and the transport is closed. In-flight writes and applies finish
    * before the state machines and storage are closed, as do leader tasks that end within
    * `requestTimeoutMs`. Idempotent.
-   *
-   * @example
-   * ```ts
-   * import { open } from "@flaredb/raft";
-   *
-   * const machine = { apply: () => 1, snapshot: () => new Uint8Array(), restore() {} };
-   * const options = { id: 1, cluster: "a", data: Deno.makeTempDirSync(), machine };
-   * const node = await open({ ...options, members: { 1: "127.0.0.1:17391" } });
-   * await node.stop();
-   * if (await node.stopped !== undefined) throw new Error("the node failed");
-   * ```
    */
   async stop(options: StopOptions = {}): Promise<void> {
+    checkOptionNames(options, names.STOP_OPTIONS);
     if (!this.#isStopping) await handOver(this.#components, options.handoverMs);
     await this.#shutDown(undefined);
   }
@@ -535,6 +532,19 @@ export class Node<Command = Uint8Array, Result = unknown> extends Membership
   /** Calls `stop`. */
   async [Symbol.asyncDispose](): Promise<void> {
     await this.stop();
+  }
+
+  /** Validates a new member. */
+  #recordOf(member: NewMember): MemberRecord {
+    checkOptionNames(member, names.NEW_MEMBER_OPTIONS);
+    const { peerId, nodeId = peerId, address, clientAddress, becomesVoter, replaces } = member;
+    checkInteger("peerId", peerId, 1);
+    checkInteger("nodeId", nodeId, 1);
+    checkMemberAddresses("", member, this.#components.options.localOnly);
+    if (replaces !== undefined) checkInteger("replaces", replaces, 1);
+    const goal = becomesVoter || replaces !== undefined ? { becomesVoter: true, replaces } : {};
+    const record = { peerId, nodeId, address, clientAddress, ...goal };
+    return this.#components.members.withAddress(record);
   }
 
   /** Shuts the node down once. Sending stops synchronously. */

@@ -5,7 +5,7 @@
  * @module
  */
 
-export { INTERNALS, type NodeInternals } from "./region/resolved_options.ts";
+export { INTERNALS, type NodeInternals } from "./resolved_options.ts";
 export { encodeChangeContext } from "./common/member_list.ts";
 export type { PeerOptions } from "./contract/peer_options.ts";
 export { formatSessionId, parseSessionId } from "./sessions/operation.ts";

@@ -7,17 +7,16 @@
 
 import type { RaftLogEntry } from "./types.ts";
 
-const VARINT_BYTES_MAX = 10;
-
 /** The number of bytes of `value` as a protobuf varint, for an integer from 0 to 2^53-1. */
 export function varintSize(value: number): number {
-  let size = 1;
-  // Bound the loop so that it terminates for invalid input such as Infinity.
-  while (value >= 128 && size < VARINT_BYTES_MAX) {
-    value = Math.floor(value / 128);
-    size++;
-  }
-  return size;
+  if (value < 0x80) return 1;
+  if (value < 0x4000) return 2;
+  if (value < 0x200000) return 3;
+  if (value < 0x10000000) return 4;
+  if (value < 0x800000000) return 5;
+  if (value < 0x40000000000) return 6;
+  if (value < 0x2000000000000) return 7;
+  return 8;
 }
 
 function bytesFieldSize(bytes: Uint8Array | undefined): number {

@@ -66,7 +66,13 @@ export async function discoverCluster(
   let transport: GrpcTransport | undefined;
   try {
     const { peerTls: tls } = certificates;
-    transport = new GrpcTransport({ clusterId, nodeId, listen, tls, insecure: tls === undefined });
+    transport = new GrpcTransport({
+      cluster: clusterId,
+      id: nodeId,
+      listen,
+      tls,
+      insecure: tls === undefined,
+    });
     const deadline = performance.now() + DISCOVERY_MS;
     for (let round = 0;; round++) {
       signal?.throwIfAborted();

@@ -96,8 +96,8 @@ function fromRecords(
 ): Identity & Pick<EtcdOptions, "peerListen"> | undefined {
   if (regions.length === 0) return undefined;
   const { members: { records }, confState: { voters } } = regions[0].state;
-  const own = records.find(({ nodeId }) => nodeId === identity.nodeId);
-  if (own === undefined && `${voters}` !== `${identity.nodeId}`) return undefined;
+  const own = records.find(({ nodeId }) => nodeId === identity.id);
+  if (own === undefined && `${voters}` !== `${identity.id}`) return undefined;
   const { name = own?.name, tls } = options;
   if (tls?.trust === "flaredb" && tls.peer && own?.name !== undefined && name !== own.name) {
     throw new ConfigError(
@@ -110,12 +110,13 @@ function fromRecords(
   const urls = options.initialAdvertisePeerUrls ?? listedUrls(options) ?? listenerUrls(options);
   const isRenewed = own?.address === undefined || endpointsOf(urls).some(({ port }) => port === 0);
   const peer = isRenewed && voters.length === 1 ? urls.join(",") : undefined;
-  const self = { nodeId: identity.nodeId, name: own?.name ?? DEFAULT_NAME, peer };
+  const self = { nodeId: identity.id, name: own?.name ?? DEFAULT_NAME, peer };
   const others = records.filter((record) => record !== own && voters.includes(record.peerId))
     .map(({ nodeId, name, address }) => ({ nodeId, name, peer: address }));
   const peerListen = options.peerListen ?? peer ?? own?.address;
   // Only a restored member needs the stored voters: they are its initial members for bootstrap.
-  return { ...identity, members: [self, ...others], join: false, peerListen };
+  const { cluster: clusterId, id: nodeId } = identity;
+  return { clusterId, nodeId, members: [self, ...others], join: false, peerListen };
 }
 
 /** Completes a first start that was interrupted before the member list was stored. */
@@ -123,7 +124,7 @@ async function withoutRecords(
   { identity }: StoredNode,
   options: IdentityOptions,
 ): Promise<Identity> {
-  const { clusterId, nodeId } = identity;
+  const { cluster: clusterId, id: nodeId } = identity;
   const initial = initialClusterOf(options);
   if (initial.clusterId === clusterId && initial.nodeId === nodeId) return identityOf(initial);
   if (options.initialClusterState !== "existing") {

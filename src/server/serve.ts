@@ -224,8 +224,8 @@ async function openNode(
 ): Promise<Components> {
   const { nodeId, clusterId } = options;
   const transport = new ReportingTransport({
-    clusterId,
-    nodeId,
+    cluster: clusterId,
+    id: nodeId,
     listen: options.peerListen,
     ...(tls === undefined ? { insecure: true } : { tls }),
     logger,
@@ -240,11 +240,11 @@ async function openNode(
   const elections = new ElectionLog();
   const tracing = await openTracing(logger);
   const node = await Node.open({
-    nodeId,
-    clusterId,
+    id: nodeId,
+    cluster: clusterId,
     storage,
     transport: tracing?.transport(transport) ?? transport,
-    regions: [{ stateMachine: store, members, join: options.join }],
+    regions: [{ machine: store, members, join: options.join }],
     tickMs: options.tickMs,
     electionTick: options.electionTick,
     heartbeatTick: options.heartbeatTick,
@@ -282,9 +282,10 @@ async function openData(
   let storage: SqliteNodeStorage | undefined;
   try {
     storage = await SqliteNodeStorage.open({
-      directory: data,
-      identity: { clusterId, nodeId },
-      writer: options.storageWriter,
+      data,
+      cluster: clusterId,
+      id: nodeId,
+      storageWriter: options.storageWriter,
       checkpointBytes: checkpointLimits(nodeId).checkpointBytes,
       logger,
     });

@@ -7,6 +7,7 @@
 
 import { existsSync, renameSync } from "node:fs";
 import { dirname, resolve } from "node:path";
+import { checkOptionNames, type OptionNames } from "../base/option_names.ts";
 import { errorMessage } from "../base/error_message.ts";
 import { makePrivateDirectory } from "../base/files.ts";
 import { connect, type Connection, failureOf } from "../base/sqlite.ts";
@@ -42,6 +43,16 @@ interface OpenDatabase {
   readonly tables: MetadataTables;
   readonly reads: QueryCache;
 }
+
+const OPTION_NAMES: OptionNames<SqliteMachineOptions<never, never>> = {
+  path: true,
+  schema: true,
+  migrations: true,
+  apply: true,
+  commands: true,
+  results: true,
+  compatibleBuilds: true,
+};
 
 /**
  * Replicates SQLite tables. Pass it to `open` as `machine`; the node then owns and closes it.
@@ -99,6 +110,7 @@ export class SqliteMachine<Command = unknown, Result = unknown>
    * migration history or SQLite build.
    */
   constructor(options: SqliteMachineOptions<Command, Result>) {
+    checkOptionNames(options, OPTION_NAMES);
     checkOptions(options);
     const { schema, migrations = [], commands = json<Command>(), results = json() } = options;
     const origin = { build: this.build, schema: fingerprint(schema) };

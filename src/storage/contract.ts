@@ -29,9 +29,9 @@ import type {
 /** Cluster and node that own a database. Written once and checked on every open. */
 export interface NodeIdentity {
   /** Cluster ID: 1 to 128 characters, identical on all nodes of the cluster. */
-  readonly clusterId: string;
+  readonly cluster: string;
   /** Node ID: a positive integer. */
-  readonly nodeId: number;
+  readonly id: number;
 }
 
 /** An atomic write to a region. Omitted fields leave the stored values unchanged. */

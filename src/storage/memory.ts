@@ -194,15 +194,15 @@ export class MemoryNodeStorage implements NodeStorage {
       );
     }
     const owner = disk.identity ?? identity;
-    if (owner.clusterId !== identity.clusterId || owner.nodeId !== identity.nodeId) {
+    if (owner.cluster !== identity.cluster || owner.id !== identity.id) {
       throw new StorageError(
         "STORAGE_IDENTITY",
-        `Cannot open the memory disk as node ${identity.nodeId} of cluster ` +
-          `${JSON.stringify(identity.clusterId)}: it belongs to node ${owner.nodeId} of cluster ` +
-          JSON.stringify(owner.clusterId),
+        `Cannot open the memory disk as node ${identity.id} of cluster ` +
+          `${JSON.stringify(identity.cluster)}: it belongs to node ${owner.id} of cluster ` +
+          JSON.stringify(owner.cluster),
       );
     }
-    this.identity = { clusterId: owner.clusterId, nodeId: owner.nodeId };
+    this.identity = { cluster: owner.cluster, id: owner.id };
     this.#disk = disk;
     disk.identity = this.identity;
     disk.locked = true;

@@ -110,7 +110,7 @@ function afterInstall(state: RegionState, metadata: SnapshotMetadata): RegionSta
 }
 
 function afterLoss(state: RegionState, lostTerm: number): RegionState {
-  checkInteger("lostTerm", lostTerm, 0);
+  checkStorageInteger("lostTerm", lostTerm, 0);
   return { ...state, lostTerm: Math.max(state.lostTerm, lostTerm) };
 }
 
@@ -120,7 +120,7 @@ function afterEntries(
   termAt: TermLookup | undefined,
 ): RegionState {
   const first = entries[0].index;
-  checkInteger("The index of an entry", first, 1);
+  checkStorageInteger("The index of an entry", first, 1);
   if (first > state.lastIndex + 1) {
     fail(
       "STORAGE_GAP",
@@ -155,7 +155,7 @@ function afterEntries(
     term = entry.term;
   }
   const lastIndex = first + entries.length - 1;
-  checkInteger("The index of an entry", lastIndex, 1);
+  checkStorageInteger("The index of an entry", lastIndex, 1);
   // Truncation cannot invalidate a local snapshot: saving a snapshot commits its index, and
   // committed entries are never truncated.
   return { ...state, lastIndex, lastTerm: term };
@@ -164,9 +164,9 @@ function afterEntries(
 function afterHardState(state: RegionState, hardState: HardState): RegionState {
   const { currentTerm, votedFor, commitIndex } = hardState;
   const old = state.hardState;
-  checkInteger("currentTerm", currentTerm, 0);
-  checkInteger("votedFor", votedFor, 0);
-  checkInteger("commitIndex", commitIndex, 0);
+  checkStorageInteger("currentTerm", currentTerm, 0);
+  checkStorageInteger("votedFor", votedFor, 0);
+  checkStorageInteger("commitIndex", commitIndex, 0);
   if (currentTerm < old.currentTerm) {
     fail(
       "STORAGE_REGRESSION",
@@ -201,7 +201,7 @@ export function afterConfState(
   index: number,
   members: MemberList = state.members,
 ): RegionState {
-  checkInteger("The index of a configuration", index, 0);
+  checkStorageInteger("The index of a configuration", index, 0);
   if (index < state.confStateIndex) {
     fail(
       "STORAGE_REGRESSION",
@@ -229,7 +229,7 @@ export function afterCompact(
   snapshot: Snapshot | undefined,
   termAt: TermLookup,
 ): RegionState {
-  checkInteger("The index to compact to", index, 0);
+  checkStorageInteger("The index to compact to", index, 0);
   if (index > state.lastIndex) {
     fail(
       "STORAGE_RANGE",
@@ -287,15 +287,15 @@ export function snapshotMetadata(state: RegionState, termAt: TermLookup): Snapsh
 
 /** Throws `STORAGE_OPTION` if the cluster ID or node ID is invalid. */
 export function checkIdentity(identity: NodeIdentity): void {
-  const { clusterId, nodeId } = identity;
-  if (typeof clusterId !== "string" || clusterId.length === 0 || clusterId.length > 128) {
+  const { cluster, id } = identity;
+  if (typeof cluster !== "string" || cluster.length === 0 || cluster.length > 128) {
     fail(
       "STORAGE_OPTION",
-      "clusterId must be a string of 1 to 128 characters: current value is " +
-        `${JSON.stringify(clusterId)}`,
+      "cluster must be a string of 1 to 128 characters: current value is " +
+        `${JSON.stringify(cluster)}`,
     );
   }
-  checkInteger("nodeId", nodeId, 1);
+  checkStorageInteger("id", id, 1);
 }
 
 /** Maximum length of the cluster bootstrap record, in characters. */
@@ -312,8 +312,8 @@ export function checkBootstrapRecord(record: string): void {
 
 /** Throws `STORAGE_OPTION` if a new region's IDs or initial state are invalid. */
 export function checkRegionInit(init: RegionInit): void {
-  checkInteger("regionId", init.regionId, 1);
-  checkInteger("peerId", init.peerId, 1, PEER_ID_MAX);
+  checkStorageInteger("regionId", init.regionId, 1);
+  checkStorageInteger("peerId", init.peerId, 1, PEER_ID_MAX);
   if (init.initial !== undefined) checkMetadata(init.initial);
 }
 
@@ -332,8 +332,8 @@ export function checkTombstone(
 }
 
 function checkMetadata(metadata: SnapshotMetadata): void {
-  checkInteger("The index of a snapshot", metadata.index, 0);
-  checkInteger("The term of a snapshot", metadata.term, 0);
+  checkStorageInteger("The index of a snapshot", metadata.index, 0);
+  checkStorageInteger("The term of a snapshot", metadata.term, 0);
 }
 
 function withCommit(hardState: HardState, commitIndex: number): HardState {
@@ -342,7 +342,7 @@ function withCommit(hardState: HardState, commitIndex: number): HardState {
 }
 
 /** Throws `STORAGE_OPTION` unless `value` is an integer from `min` to `max`. */
-export function checkInteger(
+export function checkStorageInteger(
   name: string,
   value: number,
   min: number,

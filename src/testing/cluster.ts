@@ -9,7 +9,8 @@ import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { type OpenNodeOptions, openWith } from "../embed/mod.ts";
+import { checkOptionNames, type OptionNames, pickOptions } from "../base/option_names.ts";
+import { OPEN_OPTIONS, type OpenNodeOptions, openWith } from "../embed/mod.ts";
 import {
   type Codec,
   type DurableStateMachine,
@@ -106,6 +107,13 @@ export interface TestClusterOptions<Machine> extends
   readonly onStart?: ((member: TestMember<Machine>) => unknown) | undefined;
 }
 
+const OPTION_NAMES: OptionNames<TestClusterOptions<unknown>> = {
+  ...OPEN_OPTIONS,
+  size: true,
+  timeoutMs: true,
+  onStart: true,
+};
+
 /**
  * An in-process cluster whose members can be stopped, restarted and partitioned. It uses real time
  * and no ports. Await each method before the next call, and close the cluster after use.
@@ -161,6 +169,7 @@ export class TestCluster<Machine extends TestMachine> implements AsyncDisposable
   static async open<Machine extends TestMachine>(
     options: TestClusterOptions<Machine>,
   ): Promise<TestCluster<Machine>> {
+    checkOptionNames(options, OPTION_NAMES);
     const { size = 3, machine } = options;
     checkInteger("size", size, 1);
     if (typeof machine !== "function") {
@@ -308,14 +317,15 @@ export class TestCluster<Machine extends TestMachine> implements AsyncDisposable
   }
 
   async #open(id: number): Promise<TestMember<Machine>> {
-    const { machine: create, seed, ...options } = this.#options;
+    const options = this.#options;
+    const { machine: create, seed } = options;
     // A joining member must contact a running member, and all initial members may have stopped.
     const seedIds = idsUpTo(Math.max(this.#size, id - 1));
     const data = join(this.#directory, String(id));
     mkdirSync(data, { recursive: true, mode: 0o700 });
     const machine = create({ id, data });
     const node = await openWith(() => this.network.transport(id), {
-      ...options,
+      ...pickOptions(options, OPEN_OPTIONS),
       id,
       data,
       machine,

@@ -103,13 +103,13 @@ const engine = new CryptoEngine({
 export class CertificateAuthority {
   /** The CA's certificate and private key. */
   readonly keyPair: KeyPair;
-  private readonly own: Certificate;
-  private readonly signingKey: LibraryKey;
+  readonly #own: Certificate;
+  readonly #signingKey: LibraryKey;
 
   private constructor(keyPair: KeyPair, own: Certificate, signingKey: LibraryKey) {
     this.keyPair = keyPair;
-    this.own = own;
-    this.signingKey = signingKey;
+    this.#own = own;
+    this.#signingKey = signingKey;
   }
 
   /**
@@ -159,7 +159,7 @@ export class CertificateAuthority {
    * @throws ConfigError if the request is invalid.
    */
   async issue(request: CertificateRequest): Promise<KeyPair> {
-    return await issueLeaf(request, { certificate: this.own, key: this.signingKey });
+    return await issueLeaf(request, { certificate: this.#own, key: this.#signingKey });
   }
 }
 

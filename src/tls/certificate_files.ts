@@ -57,18 +57,18 @@ type Contents = readonly (Buffer | undefined)[];
  * warning from 30 days before expiry.
  */
 export class CertificateFiles implements CertificateSource {
-  private readonly options: CertificateFilesOptions;
-  private readonly logger: Logger;
-  private readonly paths: readonly (string | undefined)[];
-  private readonly listeners = new Set<() => void>();
-  private certificates: Certificates;
+  readonly #options: CertificateFilesOptions;
+  readonly #logger: Logger;
+  readonly #paths: readonly (string | undefined)[];
+  readonly #listeners = new Set<() => void>();
+  #certificates: Certificates;
   /** File contents in use. `found` holds the contents from the latest poll. */
-  private used: Contents;
-  private found: Contents;
-  private readonly expiry: ExpiryMonitor;
-  private lastFailure = "";
-  private reading = false;
-  private readonly timer: ReturnType<typeof setInterval>;
+  #used: Contents;
+  #found: Contents;
+  readonly #expiry: ExpiryMonitor;
+  #lastFailure = "";
+  #reading = false;
+  readonly #timer: ReturnType<typeof setInterval>;
 
   /**
    * Loads the files and starts polling them.
@@ -83,68 +83,68 @@ export class CertificateFiles implements CertificateSource {
         `pollMs must be an integer from 10 to 2147483647: current value is ${pollMs}`,
       );
     }
-    this.options = options;
-    this.logger = options.logger ?? SILENT_LOGGER;
-    this.paths = [options.ca, options.certificate, options.privateKey];
-    this.used = this.paths.map((path) =>
+    this.#options = options;
+    this.#logger = options.logger ?? SILENT_LOGGER;
+    this.#paths = [options.ca, options.certificate, options.privateKey];
+    this.#used = this.#paths.map((path) =>
       path === undefined ? undefined : readCertificateFile(path)
     );
-    this.found = this.used;
-    this.certificates = this.checked(this.used);
-    this.expiry = new ExpiryMonitor(
+    this.#found = this.#used;
+    this.#certificates = this.#checked(this.#used);
+    this.#expiry = new ExpiryMonitor(
       options.certificate,
-      certificateExpiryMs(this.certificates),
-      this.logger,
+      certificateExpiryMs(this.#certificates),
+      this.#logger,
       options.nowMs ?? Date.now,
     );
-    this.expiry.check();
-    this.timer = setInterval(() => void this.poll(), pollMs);
-    this.timer.unref();
+    this.#expiry.check();
+    this.#timer = setInterval(() => void this.#poll(), pollMs);
+    this.#timer.unref();
   }
 
   /** The certificates to use for the next connection. */
   current(): Certificates {
-    return this.certificates;
+    return this.#certificates;
   }
 
   /** Whole days until the current certificates expire; 0 once they have expired. */
   get daysLeft(): number {
-    return this.expiry.daysLeft;
+    return this.#expiry.daysLeft;
   }
 
   /** Path of the private key file. */
   get privateKeyPath(): string {
-    return this.options.privateKey;
+    return this.#options.privateKey;
   }
 
   /** Calls `listener` after each reload. Returns a function that unsubscribes. */
   subscribe(listener: () => void): () => void {
-    this.listeners.add(listener);
-    return () => void this.listeners.delete(listener);
+    this.#listeners.add(listener);
+    return () => void this.#listeners.delete(listener);
   }
 
   /** Stops watching the files. */
   close(): void {
-    clearInterval(this.timer);
-    this.listeners.clear();
+    clearInterval(this.#timer);
+    this.#listeners.clear();
   }
 
   /** Reloads changed files once two consecutive reads agree, to avoid loading a partial write. */
-  private async poll(): Promise<void> {
-    this.expiry.check();
-    if (this.reading) return;
-    this.reading = true;
+  async #poll(): Promise<void> {
+    this.#expiry.check();
+    if (this.#reading) return;
+    this.#reading = true;
     try {
-      const before = this.found;
-      this.found = await Promise.all(
-        this.paths.map((path) => path === undefined ? undefined : readAsync(path)),
+      const before = this.#found;
+      this.#found = await Promise.all(
+        this.#paths.map((path) => path === undefined ? undefined : readAsync(path)),
       );
-      if (same(this.found, this.used)) this.lastFailure = "";
-      else if (same(this.found, before)) this.use(this.found);
+      if (same(this.#found, this.#used)) this.#lastFailure = "";
+      else if (same(this.#found, before)) this.#use(this.#found);
     } catch (error) {
-      this.keepOld(errorMessage(error));
+      this.#keepOld(errorMessage(error));
     } finally {
-      this.reading = false;
+      this.#reading = false;
     }
   }
 
@@ -153,13 +153,13 @@ export class CertificateFiles implements CertificateSource {
    *
    * @throws CertificateError if the contents are invalid.
    */
-  private use(contents: Contents): void {
-    this.certificates = this.checked(contents);
-    this.used = contents;
-    this.expiry.renew(certificateExpiryMs(this.certificates));
-    this.lastFailure = "";
-    this.logger.info(`Reloaded certificates from ${this.options.certificate}`);
-    for (const listener of this.listeners) listener();
+  #use(contents: Contents): void {
+    this.#certificates = this.#checked(contents);
+    this.#used = contents;
+    this.#expiry.renew(certificateExpiryMs(this.#certificates));
+    this.#lastFailure = "";
+    this.#logger.info(`Reloaded certificates from ${this.#options.certificate}`);
+    for (const listener of this.#listeners) listener();
   }
 
   /**
@@ -167,7 +167,7 @@ export class CertificateFiles implements CertificateSource {
    *
    * @throws CertificateError if the contents are invalid.
    */
-  private checked([ca, certificate, privateKey]: Contents): Certificates {
+  #checked([ca, certificate, privateKey]: Contents): Certificates {
     const certificates: Certificates = {
       ...(ca && { ca }),
       certificate: certificate!,
@@ -176,17 +176,17 @@ export class CertificateFiles implements CertificateSource {
     try {
       checkCertificates(certificates);
     } catch (error) {
-      const files = this.paths.filter((path) => path !== undefined).join(", ");
+      const files = this.#paths.filter((path) => path !== undefined).join(", ");
       throw new CertificateError(`${errorMessage(error)} (files: ${files})`, { cause: error });
     }
     return certificates;
   }
 
   /** Logs a reload failure, unless it repeats the previous failure. */
-  private keepOld(reason: string): void {
-    if (reason === this.lastFailure) return;
-    this.lastFailure = reason;
-    this.logger.warn(`Keeping the old certificates: ${reason}`);
+  #keepOld(reason: string): void {
+    if (reason === this.#lastFailure) return;
+    this.#lastFailure = reason;
+    this.#logger.warn(`Keeping the old certificates: ${reason}`);
   }
 }
 

@@ -38,14 +38,14 @@ const QUEUE_MESSAGES_MAX = 16_384;
 
 /** Connects the transports of many nodes in one process. */
 export class MemoryNetwork {
-  private readonly mode: "auto" | "manual";
-  private readonly queueMessagesMax: number;
-  private readonly nodes = new Map<number, MemoryNode>();
-  private readonly cuts = new Set<string>();
-  private deliveryPolicy: (envelope: Envelope) => readonly number[] = () => NO_DELAY;
-  private events: Event[] = [];
-  private round = 0;
-  private scheduled = false;
+  readonly #mode: "auto" | "manual";
+  readonly #queueMessagesMax: number;
+  readonly #nodes = new Map<number, MemoryNode>();
+  readonly #cuts = new Set<string>();
+  #deliveryPolicy: (envelope: Envelope) => readonly number[] = () => NO_DELAY;
+  #events: Event[] = [];
+  #round = 0;
+  #scheduled = false;
 
   /**
    * Creates an empty network.
@@ -53,14 +53,14 @@ export class MemoryNetwork {
    * @throws ConfigError if `queueMessagesMax` is not a positive integer.
    */
   constructor(options: MemoryNetworkOptions = {}) {
-    this.mode = options.mode ?? "auto";
-    this.queueMessagesMax = options.queueMessagesMax ?? QUEUE_MESSAGES_MAX;
-    checkInteger("queueMessagesMax", this.queueMessagesMax, 1);
+    this.#mode = options.mode ?? "auto";
+    this.#queueMessagesMax = options.queueMessagesMax ?? QUEUE_MESSAGES_MAX;
+    checkInteger("queueMessagesMax", this.#queueMessagesMax, 1);
   }
 
   /** Creates a node's transport. A node ID can be reused after its transport is closed. */
   transport(nodeId: number): Transport {
-    return new MemoryNode(nodeId, this, this.queueMessagesMax);
+    return new MemoryNode(nodeId, this, this.#queueMessagesMax);
   }
 
   /**
@@ -69,12 +69,12 @@ export class MemoryNetwork {
    * duplicate three rounds later.
    */
   setDeliveryPolicy(policy: (envelope: Envelope) => readonly number[]): void {
-    this.deliveryPolicy = policy;
+    this.#deliveryPolicy = policy;
   }
 
   /** Silently drops all future messages from one node to another. */
   cut(fromNodeId: number, toNodeId: number): void {
-    this.cuts.add(pair(fromNodeId, toNodeId));
+    this.#cuts.add(pair(fromNodeId, toNodeId));
   }
 
   /** Partitions the network: drops all messages between different groups. */
@@ -89,12 +89,12 @@ export class MemoryNetwork {
 
   /** Undoes every cut and partition. Messages lost before stay lost. */
   heal(): void {
-    this.cuts.clear();
+    this.#cuts.clear();
   }
 
   /** Number of pending deliveries and callbacks. */
   get pending(): number {
-    return this.events.length;
+    return this.#events.length;
   }
 
   /**
@@ -102,18 +102,18 @@ export class MemoryNetwork {
    * Messages sent during the round arrive in a later round.
    */
   deliver(): number {
-    this.round++;
-    const due = this.events.filter((event) => event.round <= this.round);
-    this.events = this.events.filter((event) => event.round > this.round);
+    this.#round++;
+    const due = this.#events.filter((event) => event.round <= this.#round);
+    this.#events = this.#events.filter((event) => event.round > this.#round);
     for (let i = 0; i < due.length; i++) {
       const { report, delivery } = due[i]!;
       report?.();
       if (delivery === undefined) continue;
       const batch = [delivery];
       while (isSamePath(due[i + 1]?.delivery, delivery)) batch.push(due[++i]!.delivery!);
-      this.arrive(batch);
+      this.#arrive(batch);
     }
-    this.schedule();
+    this.#schedule();
     return due.length;
   }
 
@@ -123,65 +123,65 @@ export class MemoryNetwork {
    * @returns Whether the network is idle.
    */
   deliverAll(roundsMax = 10_000): boolean {
-    for (let i = 0; i < roundsMax && this.events.length > 0; i++) this.deliver();
-    return this.events.length === 0;
+    for (let i = 0; i < roundsMax && this.#events.length > 0; i++) this.deliver();
+    return this.#events.length === 0;
   }
 
   /** @internal */
   attach(node: MemoryNode): void {
-    if (this.nodes.has(node.nodeId)) {
+    if (this.#nodes.has(node.nodeId)) {
       throw new TransportError("LISTEN_FAILED", `Node ${node.nodeId} is already on the network`);
     }
-    this.nodes.set(node.nodeId, node);
+    this.#nodes.set(node.nodeId, node);
   }
 
   /** @internal */
   detach(node: MemoryNode): void {
-    if (this.nodes.get(node.nodeId) === node) this.nodes.delete(node.nodeId);
+    if (this.#nodes.get(node.nodeId) === node) this.#nodes.delete(node.nodeId);
   }
 
   /** @internal */
   find(nodeId: number): MemoryNode | undefined {
-    return this.nodes.get(nodeId);
+    return this.#nodes.get(nodeId);
   }
 
   /** @internal */
   deliveryDelays(envelope: Envelope): readonly number[] {
-    return this.cuts.has(pair(envelope.fromNodeId, envelope.toNodeId))
+    return this.#cuts.has(pair(envelope.fromNodeId, envelope.toNodeId))
       ? []
-      : this.deliveryPolicy(envelope);
+      : this.#deliveryPolicy(envelope);
   }
 
   /** @internal */
   isCut(fromNodeId: number, toNodeId: number): boolean {
-    return this.cuts.has(pair(fromNodeId, toNodeId));
+    return this.#cuts.has(pair(fromNodeId, toNodeId));
   }
 
   /** @internal */
   report(report: () => void): void {
-    this.events.push({ round: this.round + 1, report, delivery: undefined });
-    this.schedule();
+    this.#events.push({ round: this.#round + 1, report, delivery: undefined });
+    this.#schedule();
   }
 
   /** @internal */
   enqueue(delay: number, delivery: Delivery): void {
-    this.events.push({ round: this.round + 1 + delay, report: undefined, delivery });
-    this.schedule();
+    this.#events.push({ round: this.#round + 1 + delay, report: undefined, delivery });
+    this.#schedule();
   }
 
   /** Delivers a batch of messages with the same sender and receiver. */
-  private arrive(batch: readonly Delivery[]): void {
+  #arrive(batch: readonly Delivery[]): void {
     const { from, toNodeId } = batch[0]!;
     for (const { link } of batch) link.inFlight--;
-    this.nodes.get(toNodeId)?.arrive(from.nodeId, batch.map(({ bytes }) => bytes));
+    this.#nodes.get(toNodeId)?.arrive(from.nodeId, batch.map(({ bytes }) => bytes));
   }
 
   /** Schedules the next round, except in manual mode. */
-  private schedule(): void {
-    if (this.mode === "manual" || this.scheduled || this.events.length === 0) return;
-    this.scheduled = true;
+  #schedule(): void {
+    if (this.#mode === "manual" || this.#scheduled || this.#events.length === 0) return;
+    this.#scheduled = true;
     setImmediate(() => {
-      this.scheduled = false;
+      this.#scheduled = false;
       this.deliver();
     });
   }

@@ -73,92 +73,92 @@ export interface Link {
 /** One node's transport on an in-memory network. */
 export class MemoryNode implements Transport {
   readonly nodeId: number;
-  private readonly network: MemoryPaths;
-  private readonly queueMessagesMax: number;
-  private readonly counts: TransportCounters = new TransportCounters();
-  private readonly links = new Map<number, Link>();
+  readonly #network: MemoryPaths;
+  readonly #queueMessagesMax: number;
+  readonly #counts: TransportCounters = new TransportCounters();
+  readonly #links = new Map<number, Link>();
   /** Last known handshake features of the nodes that have closed since this one started. */
-  private readonly lastFeatures = new Map<number, readonly string[] | undefined>();
-  private handler: TransportHandler | undefined;
-  private closed = false;
-  private identity = "";
+  readonly #lastFeatures = new Map<number, readonly string[] | undefined>();
+  #handler: TransportHandler | undefined;
+  #closed = false;
+  #identity = "";
 
   constructor(nodeId: number, network: MemoryPaths, queueMessagesMax: number) {
     this.nodeId = nodeId;
-    this.network = network;
-    this.queueMessagesMax = queueMessagesMax;
+    this.#network = network;
+    this.#queueMessagesMax = queueMessagesMax;
   }
 
   // deno-lint-ignore require-await -- a failure rejects, as it does for every other transport
   async start(handler: TransportHandler): Promise<void> {
-    if (this.closed || this.handler !== undefined) {
+    if (this.#closed || this.#handler !== undefined) {
       throw new TransportError("TRANSPORT_STATE", "The transport is already started or closed");
     }
-    this.network.attach(this);
-    this.handler = handler;
+    this.#network.attach(this);
+    this.#handler = handler;
   }
 
   identify(identity: string): void {
-    this.identity = identity;
+    this.#identity = identity;
   }
 
   addNode(nodeId: number, _address: string): void {
-    this.links.set(nodeId, { inFlight: 0, reported: false });
+    this.#links.set(nodeId, { inFlight: 0, reported: false });
   }
 
   removeNode(nodeId: number): void {
-    this.links.delete(nodeId);
+    this.#links.delete(nodeId);
   }
 
   send(nodeId: number, batch: readonly RegionMessage[]): void {
-    const link = this.links.get(nodeId);
+    const link = this.#links.get(nodeId);
     for (const item of batch) {
-      if (this.closed || link === undefined) this.drop(nodeId, item, "droppedUnknownNode");
-      else this.sendOne(nodeId, link, item);
+      if (this.#closed || link === undefined) this.#drop(nodeId, item, "droppedUnknownNode");
+      else this.#sendOne(nodeId, link, item);
     }
   }
 
   sendSnapshot(nodeId: number, snapshot: OutgoingSnapshot): SnapshotTransfer {
-    const linkError = (): string | undefined => this.linkError(nodeId) ?? this.mismatch(nodeId);
+    const linkError = (): string | undefined => this.#linkError(nodeId) ?? this.#mismatch(nodeId);
     let item: RegionMessage;
     try {
       item = decodeFrame(encodeFrame([snapshot])).messages[0]!;
     } catch (error) {
       if (!(error instanceof WireError)) throw error;
-      this.counts.snapshotsFailed++;
+      this.#counts.snapshotsFailed++;
       return failedTransfer(snapshot, error.message);
     }
     const transfer = new MemorySnapshotTransfer({
-      later: (step) => this.network.report(step),
+      later: (step) => this.#network.report(step),
       linkError,
-      offer: () => this.network.find(nodeId)!.receiveSnapshot(this.nodeId, item),
+      offer: () => this.#network.find(nodeId)!.receiveSnapshot(this.nodeId, item),
       onStored: (bytes) => {
-        this.counts.snapshotBytesSent += bytes;
-        const receiver = this.network.find(nodeId);
-        if (receiver !== undefined) receiver.counts.snapshotBytesReceived += bytes;
+        this.#counts.snapshotBytesSent += bytes;
+        const receiver = this.#network.find(nodeId);
+        if (receiver !== undefined) receiver.#counts.snapshotBytesReceived += bytes;
       },
     }, snapshot);
     void transfer.done.then(({ ok }) => {
-      this.counts[ok ? "snapshotsSent" : "snapshotsFailed"]++;
-      const receiver = this.network.find(nodeId);
-      if (ok && receiver !== undefined) receiver.counts.snapshotsReceived++;
+      this.#counts[ok ? "snapshotsSent" : "snapshotsFailed"]++;
+      const receiver = this.#network.find(nodeId);
+      if (ok && receiver !== undefined) receiver.#counts.snapshotsReceived++;
     });
     return transfer;
   }
 
   /** Offers an incoming snapshot to the handler. Returns a sink or a rejection reason. */
   receiveSnapshot(fromNodeId: number, snapshot: IncomingSnapshot): SnapshotSink | string {
-    const response = this.offerToHandler(fromNodeId, snapshot);
-    if (typeof response === "string") this.counts.snapshotsRejected++;
+    const response = this.#offerToHandler(fromNodeId, snapshot);
+    if (typeof response === "string") this.#counts.snapshotsRejected++;
     return response;
   }
 
-  private offerToHandler(fromNodeId: number, snapshot: IncomingSnapshot): SnapshotSink | string {
+  #offerToHandler(fromNodeId: number, snapshot: IncomingSnapshot): SnapshotSink | string {
     try {
-      return this.handler?.receiveSnapshot?.(fromNodeId, snapshot) ??
+      return this.#handler?.receiveSnapshot?.(fromNodeId, snapshot) ??
         "the receiver does not accept snapshots";
     } catch {
-      this.counts.handlerErrors++;
+      this.#counts.handlerErrors++;
       return "the receiver's snapshot handler failed";
     }
   }
@@ -166,22 +166,23 @@ export class MemoryNode implements Transport {
   /** Sends a request. A one-way partition drops either the request or its response. */
   async request(nodeId: number, request: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
     checkBody("request", nodeId, request);
-    await new Promise<void>((resolve) => this.network.report(resolve));
-    const mismatch = this.identity === "" ? undefined : this.mismatch(nodeId);
-    const linkError = this.linkError(nodeId) ?? mismatch;
+    await new Promise<void>((resolve) => this.#network.report(resolve));
+    const mismatch = this.#identity === "" ? undefined : this.#mismatch(nodeId);
+    const linkError = this.#linkError(nodeId) ?? mismatch;
     if (linkError !== undefined) throw new NoResponseError(nodeId, linkError, false);
-    const response = this.network.find(nodeId)!.handleRequest(this.nodeId, request.slice());
+    const response = this.#network.find(nodeId)!.#handleRequest(this.nodeId, request.slice());
     const body = await withinDeadline(nodeId, response, timeoutMs);
-    await new Promise<void>((resolve) => this.network.report(resolve));
-    if (this.closed || this.network.isCut(nodeId, this.nodeId)) {
+    await new Promise<void>((resolve) => this.#network.report(resolve));
+    if (this.#closed || this.#network.isCut(nodeId, this.nodeId)) {
       throw new NoResponseError(nodeId, "the response was lost", true);
     }
     return body.slice();
   }
 
   /** Passes an incoming request to the handler. */
-  private async handleRequest(fromNodeId: number, request: Uint8Array): Promise<Uint8Array> {
-    const { handler, nodeId } = this;
+  async #handleRequest(fromNodeId: number, request: Uint8Array): Promise<Uint8Array> {
+    const handler = this.#handler;
+    const nodeId = this.nodeId;
     if (handler?.respond === undefined) {
       throw new NoResponseError(nodeId, "the node has no request handler", false);
     }
@@ -190,79 +191,82 @@ export class MemoryNode implements Transport {
       checkBody("response", nodeId, body);
       return body;
     } catch (cause) {
-      this.counts.handlerErrors++;
+      this.#counts.handlerErrors++;
       throw new NoResponseError(nodeId, errorMessage(cause), true, { cause });
     }
   }
 
-  private linkError(nodeId: number): string | undefined {
-    if (this.closed) return "the node is shutting down";
-    if (!this.links.has(nodeId)) return `the address of node ${nodeId} is not known`;
-    if (this.network.find(nodeId) === undefined) return `node ${nodeId} is not on the network`;
-    if (this.network.isCut(this.nodeId, nodeId)) {
+  #linkError(nodeId: number): string | undefined {
+    if (this.#closed) return "the node is shutting down";
+    if (!this.#links.has(nodeId)) return `the address of node ${nodeId} is not known`;
+    if (this.#network.find(nodeId) === undefined) return `node ${nodeId} is not on the network`;
+    if (this.#network.isCut(this.nodeId, nodeId)) {
       return `node ${nodeId} is partitioned from this node`;
     }
     return undefined;
   }
 
   /** Returns an error message if the other node's cluster identity differs. */
-  private mismatch(nodeId: number): string | undefined {
-    const isSame = this.network.find(nodeId)!.identity === this.identity;
+  #mismatch(nodeId: number): string | undefined {
+    const isSame = this.#network.find(nodeId)!.#identity === this.#identity;
     return isSame ? undefined : `node ${nodeId} belongs to another cluster or has not joined yet`;
   }
 
   featuresOf(nodeId: number): readonly string[] | undefined {
-    if (!this.links.has(nodeId)) return undefined;
-    const handler = this.network.find(nodeId)?.handler;
-    return handler === undefined ? this.lastFeatures.get(nodeId) : handler.features ?? [];
+    if (!this.#links.has(nodeId)) return undefined;
+    const other = this.#network.find(nodeId);
+    const handler = other && other.#handler;
+    return handler === undefined ? this.#lastFeatures.get(nodeId) : handler.features ?? [];
   }
 
   counters(): TransportCounters {
-    return { ...this.counts };
+    return { ...this.#counts };
   }
 
   // deno-lint-ignore require-await
   async close(): Promise<void> {
-    this.closed = true;
-    this.network.detach(this);
-    for (const nodeId of this.links.keys()) {
-      this.network.find(nodeId)?.lastFeatures.set(this.nodeId, this.handler?.features);
+    this.#closed = true;
+    this.#network.detach(this);
+    for (const nodeId of this.#links.keys()) {
+      const other = this.#network.find(nodeId);
+      if (other !== undefined) other.#lastFeatures.set(this.nodeId, this.#handler?.features);
     }
-    this.links.clear();
+    this.#links.clear();
   }
 
-  private sendOne(nodeId: number, link: Link, item: RegionMessage): void {
+  #sendOne(nodeId: number, link: Link, item: RegionMessage): void {
     let bytes: Uint8Array;
     try {
       bytes = encodeFrame([item]);
     } catch (error) {
       if (!(error instanceof WireError)) throw error;
-      this.drop(nodeId, item, "droppedUnencodable");
+      this.#drop(nodeId, item, "droppedUnencodable");
       return;
     }
-    if (this.network.find(nodeId)?.identity !== this.identity) {
-      this.drop(nodeId, item, "droppedUnreachable");
-      this.reportUnreachable(nodeId, link);
+    const other = this.#network.find(nodeId);
+    if ((other && other.#identity) !== this.#identity) {
+      this.#drop(nodeId, item, "droppedUnreachable");
+      this.#reportUnreachable(nodeId, link);
       return;
     }
-    if (link.inFlight >= this.queueMessagesMax) {
-      this.drop(nodeId, item, "droppedQueueFull");
-      this.reportUnreachable(nodeId, link);
+    if (link.inFlight >= this.#queueMessagesMax) {
+      this.#drop(nodeId, item, "droppedQueueFull");
+      this.#reportUnreachable(nodeId, link);
       return;
     }
-    if (link.inFlight * 2 <= this.queueMessagesMax) link.reported = false;
-    this.counts.framesSent++;
-    this.counts.messagesSent++;
-    this.counts.bytesSent += bytes.length;
+    if (link.inFlight * 2 <= this.#queueMessagesMax) link.reported = false;
+    this.#counts.framesSent++;
+    this.#counts.messagesSent++;
+    this.#counts.bytesSent += bytes.length;
     for (
-      const delay of this.network.deliveryDelays({
+      const delay of this.#network.deliveryDelays({
         fromNodeId: this.nodeId,
         toNodeId: nodeId,
         item,
       })
     ) {
       link.inFlight++;
-      this.network.enqueue(delay, { from: this, link, toNodeId: nodeId, bytes });
+      this.#network.enqueue(delay, { from: this, link, toNodeId: nodeId, bytes });
     }
   }
 
@@ -271,36 +275,36 @@ export class MemoryNode implements Transport {
     const messages: RegionMessage[] = [];
     for (const frame of frames) {
       messages.push(...decodeFrame(frame.slice()).messages);
-      this.counts.framesReceived++;
-      this.counts.bytesReceived += frame.length;
+      this.#counts.framesReceived++;
+      this.#counts.bytesReceived += frame.length;
     }
-    this.counts.messagesReceived += messages.length;
-    this.callHandler((handler) => handler.receive(fromNodeId, messages));
+    this.#counts.messagesReceived += messages.length;
+    this.#callHandler((handler) => handler.receive(fromNodeId, messages));
   }
 
-  private drop(nodeId: number, item: RegionMessage, counter: keyof TransportCounters): void {
-    this.counts[counter]++;
+  #drop(nodeId: number, item: RegionMessage, counter: keyof TransportCounters): void {
+    this.#counts[counter]++;
     if (item.message.type !== "propose") return;
-    this.network.report(() =>
-      this.callHandler((handler) => handler.proposalUnsent?.(nodeId, item))
+    this.#network.report(() =>
+      this.#callHandler((handler) => handler.proposalUnsent?.(nodeId, item))
     );
   }
 
-  private reportUnreachable(nodeId: number, link: Link): void {
+  #reportUnreachable(nodeId: number, link: Link): void {
     if (link.reported) return;
     link.reported = true;
-    this.network.report(() => {
-      this.counts.unreachableReports++;
-      this.callHandler((handler) => handler.unreachable(nodeId));
+    this.#network.report(() => {
+      this.#counts.unreachableReports++;
+      this.#callHandler((handler) => handler.unreachable(nodeId));
     });
   }
 
-  private callHandler(callback: (handler: TransportHandler) => void): void {
-    if (this.handler === undefined || this.closed) return;
+  #callHandler(callback: (handler: TransportHandler) => void): void {
+    if (this.#handler === undefined || this.#closed) return;
     try {
-      callback(this.handler);
+      callback(this.#handler);
     } catch {
-      this.counts.handlerErrors++;
+      this.#counts.handlerErrors++;
     }
   }
 }

@@ -30,85 +30,85 @@ export interface MemoryPath {
 /** A snapshot transfer on the in-memory network. */
 export class MemorySnapshotTransfer implements SnapshotTransfer {
   readonly done: Promise<SnapshotOutcome>;
-  private readonly path: MemoryPath;
-  private readonly chunks: SnapshotChunks;
-  private readonly source: AsyncIterator<Uint8Array>;
-  private report!: (outcome: SnapshotOutcome) => void;
-  private sink: SnapshotSink | undefined;
-  private bytes = 0;
-  private over = false;
-  private busy = false;
-  private reason: string | undefined;
+  readonly #path: MemoryPath;
+  readonly #chunks: SnapshotChunks;
+  readonly #source: AsyncIterator<Uint8Array>;
+  #report!: (outcome: SnapshotOutcome) => void;
+  #sink: SnapshotSink | undefined;
+  #bytes = 0;
+  #over = false;
+  #busy = false;
+  #reason: string | undefined;
 
   constructor(path: MemoryPath, snapshot: OutgoingSnapshot) {
-    this.path = path;
-    this.chunks = snapshot.chunks;
-    this.source = this.chunks[Symbol.asyncIterator]();
-    this.done = new Promise((resolve) => this.report = resolve);
-    path.later(() => this.begin());
+    this.#path = path;
+    this.#chunks = snapshot.chunks;
+    this.#source = this.#chunks[Symbol.asyncIterator]();
+    this.done = new Promise((resolve) => this.#report = resolve);
+    path.later(() => this.#begin());
   }
 
   progress(): SnapshotProgress {
-    return { storedBytes: this.bytes, resumptions: 0 };
+    return { storedBytes: this.#bytes, resumptions: 0 };
   }
 
   abort(reason: string): void {
-    if (this.over) return;
+    if (this.#over) return;
     // Let a pending write finish first, because sink calls must not overlap.
-    if (this.busy) this.reason ??= reason;
-    else this.fail(reason);
+    if (this.#busy) this.#reason ??= reason;
+    else this.#fail(reason);
   }
 
-  private begin(): void {
-    if (this.over) return;
-    const linkError = this.path.linkError();
-    if (linkError !== undefined) return this.fail(linkError);
-    const sink = this.path.offer();
-    if (typeof sink === "string") return this.fail(sink);
-    this.sink = sink;
-    this.continue(sink);
+  #begin(): void {
+    if (this.#over) return;
+    const linkError = this.#path.linkError();
+    if (linkError !== undefined) return this.#fail(linkError);
+    const sink = this.#path.offer();
+    if (typeof sink === "string") return this.#fail(sink);
+    this.#sink = sink;
+    this.#continue(sink);
   }
 
-  private continue(sink: SnapshotSink): void {
-    if (this.over) return;
-    const linkError = this.reason ?? this.path.linkError();
-    if (linkError !== undefined) return this.fail(linkError);
-    this.sendNextChunk(sink).then((ended) => {
-      this.busy = false;
-      if (this.over) return;
-      if (ended) this.finish({ ok: true, bytes: this.bytes });
-      else this.path.later(() => this.continue(sink));
+  #continue(sink: SnapshotSink): void {
+    if (this.#over) return;
+    const linkError = this.#reason ?? this.#path.linkError();
+    if (linkError !== undefined) return this.#fail(linkError);
+    this.#sendNextChunk(sink).then((ended) => {
+      this.#busy = false;
+      if (this.#over) return;
+      if (ended) this.#finish({ ok: true, bytes: this.#bytes });
+      else this.#path.later(() => this.#continue(sink));
     }, (error) => {
-      this.busy = false;
-      this.fail(errorMessage(error));
+      this.#busy = false;
+      this.#fail(errorMessage(error));
     });
   }
 
-  private async sendNextChunk(sink: SnapshotSink): Promise<boolean> {
-    const next = await this.source.next();
-    if (this.over) return false;
-    this.busy = true;
+  async #sendNextChunk(sink: SnapshotSink): Promise<boolean> {
+    const next = await this.#source.next();
+    if (this.#over) return false;
+    this.#busy = true;
     if (next.done === true) {
       await sink.finish();
       return true;
     }
     const bytes = new Uint8Array(next.value);
-    this.chunks.recycle?.(next.value);
+    this.#chunks.recycle?.(next.value);
     await sink.write(bytes);
-    this.bytes += bytes.length;
-    this.path.onStored(bytes.length);
+    this.#bytes += bytes.length;
+    this.#path.onStored(bytes.length);
     return false;
   }
 
-  private fail(reason: string): void {
-    if (this.over) return;
-    this.sink?.abort(reason);
-    this.source.return?.()?.then(undefined, () => {});
-    this.finish({ ok: false, reason });
+  #fail(reason: string): void {
+    if (this.#over) return;
+    this.#sink?.abort(reason);
+    this.#source.return?.()?.then(undefined, () => {});
+    this.#finish({ ok: false, reason });
   }
 
-  private finish(outcome: SnapshotOutcome): void {
-    this.over = true;
-    this.report(outcome);
+  #finish(outcome: SnapshotOutcome): void {
+    this.#over = true;
+    this.#report(outcome);
   }
 }

@@ -21,14 +21,14 @@ export class SnapshotIntake {
   storedBytes = 0;
   /** Whether the snapshot is complete and the sink has accepted it. */
   done = false;
-  private readonly sink: SnapshotSink;
-  private readonly hash: Hash = createHash("sha256");
-  private acceptedBytes = 0;
-  private over = false;
-  private work: Promise<void> = Promise.resolve();
+  readonly #sink: SnapshotSink;
+  readonly #hash: Hash = createHash("sha256");
+  #acceptedBytes = 0;
+  #over = false;
+  #work: Promise<void> = Promise.resolve();
 
   constructor(sink: SnapshotSink) {
-    this.sink = sink;
+    this.#sink = sink;
   }
 
   /**
@@ -39,13 +39,13 @@ export class SnapshotIntake {
    */
   take(chunk: SnapshotChunk, stored: () => void, failed: (reason: string) => void): ChunkResult {
     const { offset, data } = chunk;
-    if (offset !== this.acceptedBytes) return "gap";
+    if (offset !== this.#acceptedBytes) return "gap";
     if (crc32(data) !== chunk.crc32) return "corrupt";
     const bytes = data.length;
-    this.acceptedBytes += bytes;
-    this.enqueue(async () => {
-      await this.sink.write(data);
-      this.hash.update(data);
+    this.#acceptedBytes += bytes;
+    this.#enqueue(async () => {
+      await this.#sink.write(data);
+      this.#hash.update(data);
       this.storedBytes += bytes;
       freeBytes(data);
       stored();
@@ -55,7 +55,7 @@ export class SnapshotIntake {
 
   /** Verifies the total size and SHA-256, finishes the sink, then calls `done` or `failed`. */
   finish(end: SnapshotEnd, done: () => void, failed: (reason: string) => void): void {
-    this.enqueue(
+    this.#enqueue(
       async () => {
         if (this.done) return done();
         const { totalBytes, sha256 } = end;
@@ -64,12 +64,12 @@ export class SnapshotIntake {
             `snapshot size mismatch: expected ${totalBytes} bytes, received ${this.storedBytes}`,
           );
         }
-        if (!this.hash.copy().digest().equals(sha256)) {
+        if (!this.#hash.copy().digest().equals(sha256)) {
           throw new Error("snapshot checksum mismatch");
         }
-        await this.sink.finish();
+        await this.#sink.finish();
         this.done = true;
-        this.over = true;
+        this.#over = true;
         done();
       },
       failed,
@@ -79,29 +79,29 @@ export class SnapshotIntake {
 
   /** Resolves when all queued chunks are written, so that `storedBytes` is the resume offset. */
   async settled(): Promise<void> {
-    await this.work;
+    await this.#work;
   }
 
   /** Aborts the sink after any pending write, unless the transfer has already ended. */
   abort(reason: string): void {
-    if (this.over) return;
-    this.over = true;
-    this.work = this.work.then(() => this.sink.abort(reason));
+    if (this.#over) return;
+    this.#over = true;
+    this.#work = this.#work.then(() => this.#sink.abort(reason));
   }
 
-  private enqueue(
+  #enqueue(
     action: () => Promise<void>,
     failed: (reason: string) => void,
     evenIfDone = false,
   ): void {
-    this.work = this.work.then(async () => {
-      if (this.over && !(evenIfDone && this.done)) return;
+    this.#work = this.#work.then(async () => {
+      if (this.#over && !(evenIfDone && this.done)) return;
       try {
         await action();
       } catch (error) {
         const reason = errorMessage(error);
-        this.over = true;
-        this.sink.abort(reason);
+        this.#over = true;
+        this.#sink.abort(reason);
         failed(reason);
       }
     });

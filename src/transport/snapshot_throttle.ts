@@ -21,52 +21,52 @@ const TIMER_MS = 1;
 
 /** Inserts pauses between the time slices of a snapshot transfer. */
 export class SnapshotThrottle {
-  private readonly bytesPerSecondMax: number;
-  private readonly nowMs: () => number;
-  private sliceStartMs: number;
-  private workedMs = 0;
+  readonly #bytesPerSecondMax: number;
+  readonly #nowMs: () => number;
+  #sliceStartMs: number;
+  #workedMs = 0;
   /** Event loop lag measured during the last pause. */
-  private lagMs = 0;
+  #lagMs = 0;
   /** Outstanding pause time. Negative if the last pause was too long. */
-  private owedMs = 0;
+  #owedMs = 0;
 
   /**
    * @param bytesPerSecondMax Rate limit, averaged over a few time slices.
    * @param nowMs Monotonic clock in milliseconds.
    */
   constructor(bytesPerSecondMax: number, nowMs: () => number) {
-    this.bytesPerSecondMax = bytesPerSecondMax;
-    this.nowMs = nowMs;
-    this.sliceStartMs = nowMs();
+    this.#bytesPerSecondMax = bytesPerSecondMax;
+    this.#nowMs = nowMs;
+    this.#sliceStartMs = nowMs();
   }
 
   /** Runs `action` and charges its synchronous run time to the current time slice. */
   work<Result>(action: () => Result): Result {
-    const startMs = this.nowMs();
+    const startMs = this.#nowMs();
     const result = action();
-    this.workedMs += this.nowMs() - startMs;
+    this.#workedMs += this.#nowMs() - startMs;
     return result;
   }
 
   /** Whether the current time slice is used up. */
   get isDue(): boolean {
-    return this.workedMs >= SLICE_MS;
+    return this.#workedMs >= SLICE_MS;
   }
 
   /** Pauses after a time slice that read `bytes`, then starts the next slice. */
   async pause(bytes: number): Promise<void> {
-    const startMs = this.nowMs();
-    const rateLimitMs = bytes * 1000 / this.bytesPerSecondMax - (startMs - this.sliceStartMs);
-    const yieldMs = Math.max(this.workedMs * PAUSE_RATIO, this.lagMs);
-    this.owedMs += Math.max(rateLimitMs, Math.min(yieldMs, YIELD_MS_MAX));
-    const requestedMs = Math.max(0, Math.floor(this.owedMs));
+    const startMs = this.#nowMs();
+    const rateLimitMs = bytes * 1000 / this.#bytesPerSecondMax - (startMs - this.#sliceStartMs);
+    const yieldMs = Math.max(this.#workedMs * PAUSE_RATIO, this.#lagMs);
+    this.#owedMs += Math.max(rateLimitMs, Math.min(yieldMs, YIELD_MS_MAX));
+    const requestedMs = Math.max(0, Math.floor(this.#owedMs));
     if (requestedMs >= 1) await setTimeout(requestedMs);
     else await setImmediate();
-    this.sliceStartMs = this.nowMs();
-    this.workedMs = 0;
-    const pausedMs = this.sliceStartMs - startMs;
+    this.#sliceStartMs = this.#nowMs();
+    this.#workedMs = 0;
+    const pausedMs = this.#sliceStartMs - startMs;
     // Any delay beyond the timer resolution was caused by other work on the event loop.
-    this.lagMs = Math.max(0, pausedMs - requestedMs - TIMER_MS);
-    this.owedMs = Math.max(-TIMER_MS, this.owedMs - pausedMs);
+    this.#lagMs = Math.max(0, pausedMs - requestedMs - TIMER_MS);
+    this.#owedMs = Math.max(-TIMER_MS, this.#owedMs - pausedMs);
   }
 }

@@ -31,20 +31,20 @@ export class SnapshotWindow {
   readBytes = 0;
   /** Bytes the receiver has stored. */
   storedBytes = 0;
-  private readonly chunks: SnapshotChunks;
-  private readonly source: AsyncIterator<Uint8Array>;
-  private readonly windowBytes: number;
-  private readonly throttle: SnapshotThrottle;
-  private readonly hash: Hash = createHash("sha256");
-  private closed = false;
-  private readonly waiting = new Set<() => void>();
+  readonly #chunks: SnapshotChunks;
+  readonly #source: AsyncIterator<Uint8Array>;
+  readonly #windowBytes: number;
+  readonly #throttle: SnapshotThrottle;
+  readonly #hash: Hash = createHash("sha256");
+  #closed = false;
+  readonly #waiting = new Set<() => void>();
 
   /** @param windowBytes Maximum unacknowledged bytes. May be exceeded by one source chunk. */
   constructor(chunks: SnapshotChunks, windowBytes: number, throttle: SnapshotThrottle) {
-    this.chunks = chunks;
-    this.source = chunks[Symbol.asyncIterator]();
-    this.windowBytes = windowBytes;
-    this.throttle = throttle;
+    this.#chunks = chunks;
+    this.#source = chunks[Symbol.asyncIterator]();
+    this.#windowBytes = windowBytes;
+    this.#throttle = throttle;
   }
 
   /**
@@ -56,27 +56,27 @@ export class SnapshotWindow {
    */
   async read(chunkBytesMax: () => number, onReadable: () => void): Promise<void> {
     let sliceStart = this.readBytes;
-    while (!this.closed) {
-      if (this.readBytes - this.storedBytes >= this.windowBytes) {
-        await new Promise<void>((resolve) => this.waiting.add(resolve));
+    while (!this.#closed) {
+      if (this.readBytes - this.storedBytes >= this.#windowBytes) {
+        await new Promise<void>((resolve) => this.#waiting.add(resolve));
         continue;
       }
-      const next = await this.throttle.work(() => this.source.next());
-      if (this.closed) return;
+      const next = await this.#throttle.work(() => this.#source.next());
+      if (this.#closed) return;
       if (next.done === true) {
-        this.end = { totalBytes: this.readBytes, sha256: this.hash.digest() };
+        this.end = { totalBytes: this.readBytes, sha256: this.#hash.digest() };
         onReadable();
         return;
       }
       const chunk = next.value;
-      this.throttle.work(() => {
-        this.split(chunk, chunkBytesMax());
-        this.chunks.recycle?.(chunk);
+      this.#throttle.work(() => {
+        this.#split(chunk, chunkBytesMax());
+        this.#chunks.recycle?.(chunk);
         onReadable();
       });
       // Yield after each short time slice, so that client requests are not delayed.
-      if (!this.throttle.isDue) continue;
-      await this.throttle.pause(this.readBytes - sliceStart);
+      if (!this.#throttle.isDue) continue;
+      await this.#throttle.pause(this.readBytes - sliceStart);
       sliceStart = this.readBytes;
     }
   }
@@ -91,21 +91,21 @@ export class SnapshotWindow {
     let done = 0;
     while (done < this.unacknowledged.length && this.unacknowledged[done]!.end <= bytes) done++;
     for (const { frame } of this.unacknowledged.splice(0, done)) freeBytes(frame);
-    this.wake();
+    this.#wake();
     return true;
   }
 
   /** Discards buffered chunks and closes the source. */
   close(): void {
-    if (this.closed) return;
-    this.closed = true;
+    if (this.#closed) return;
+    this.#closed = true;
     this.unacknowledged.length = 0;
-    this.wake();
-    if (this.end === undefined) this.source.return?.()?.then(undefined, () => {});
+    this.#wake();
+    if (this.end === undefined) this.#source.return?.()?.then(undefined, () => {});
   }
 
-  private split(chunk: Uint8Array, chunkBytesMax: number): void {
-    this.hash.update(chunk);
+  #split(chunk: Uint8Array, chunkBytesMax: number): void {
+    this.#hash.update(chunk);
     for (let at = 0; at < chunk.length; at += chunkBytesMax) {
       const data = chunk.subarray(at, at + chunkBytesMax);
       const start = this.readBytes;
@@ -118,8 +118,8 @@ export class SnapshotWindow {
     }
   }
 
-  private wake(): void {
-    for (const resolve of this.waiting) resolve();
-    this.waiting.clear();
+  #wake(): void {
+    for (const resolve of this.#waiting) resolve();
+    this.#waiting.clear();
   }
 }

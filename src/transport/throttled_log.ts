@@ -20,20 +20,20 @@ interface Episode {
 
 /** A logger that deduplicates warnings by key. */
 export class ThrottledLog {
-  private readonly logger: Logger;
-  private readonly nowMs: () => number;
-  private readonly episodes = new Map<string, Episode>();
+  readonly #logger: Logger;
+  readonly #nowMs: () => number;
+  readonly #episodes = new Map<string, Episode>();
 
   /** @param nowMs Monotonic clock in milliseconds. */
   constructor(logger: Logger, nowMs: () => number) {
-    this.logger = logger;
-    this.nowMs = nowMs;
+    this.#logger = logger;
+    this.#nowMs = nowMs;
   }
 
   /** Logs a warning, unless a warning with the same key occurred recently. */
   warn(key: string, text: string): void {
-    const now = this.nowMs();
-    const episode = this.episodes.get(key);
+    const now = this.#nowMs();
+    const episode = this.#episodes.get(key);
     if (episode !== undefined && now - episode.lastMs < QUIET_PERIOD_MS) {
       episode.lastMs = now;
       episode.suppressed++;
@@ -42,16 +42,16 @@ export class ThrottledLog {
     const again = episode === undefined || episode.suppressed === 0
       ? ""
       : ` (${episode.suppressed} similar warnings suppressed)`;
-    this.episodes.delete(key);
-    if (this.episodes.size >= WARNING_KEYS_MAX) {
-      this.episodes.delete(this.episodes.keys().next().value!);
+    this.#episodes.delete(key);
+    if (this.#episodes.size >= WARNING_KEYS_MAX) {
+      this.#episodes.delete(this.#episodes.keys().next().value!);
     }
-    this.episodes.set(key, { lastMs: now, suppressed: 0 });
-    this.logger.warn(text + again);
+    this.#episodes.set(key, { lastMs: now, suppressed: 0 });
+    this.#logger.warn(text + again);
   }
 
   /** Clears the warning for `key`, and logs `text` if the warning was active. */
   resolve(key: string, text: string): void {
-    if (this.episodes.delete(key)) this.logger.info(text);
+    if (this.#episodes.delete(key)) this.#logger.info(text);
   }
 }

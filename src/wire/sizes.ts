@@ -5,18 +5,7 @@
  */
 
 import { WireError } from "../proto/mod.ts";
-
-/** Returns the varint size of a non-negative safe integer: 1 to 8 bytes. */
-export function varintSize(value: number): number {
-  if (value < 0x80) return 1;
-  if (value < 0x4000) return 2;
-  if (value < 0x200000) return 3;
-  if (value < 0x10000000) return 4;
-  if (value < 0x800000000) return 5;
-  if (value < 0x40000000000) return 6;
-  if (value < 0x2000000000000) return 7;
-  return 8;
-}
+import { varintSize } from "../raft/size.ts";
 
 /**
  * Returns the size of an unsigned integer field with a one-byte tag; 0 if the value is 0.

@@ -8,11 +8,11 @@ export class FakeTerminal implements Terminal {
   errors = "";
   readonly errorIsTerminal = false;
   readonly controller: AbortController = new AbortController();
-  private readonly inputText: string;
+  readonly #inputText: string;
   readonly #lines: string[];
 
   constructor(inputText = "") {
-    this.inputText = inputText;
+    this.#inputText = inputText;
     this.#lines = inputText.split("\n");
   }
 
@@ -41,6 +41,6 @@ export class FakeTerminal implements Terminal {
   }
 
   async *input(): AsyncGenerator<Uint8Array, void, void> {
-    yield await Promise.resolve(Buffer.from(this.inputText, "utf8"));
+    yield await Promise.resolve(Buffer.from(this.#inputText, "utf8"));
   }
 }

@@ -36,8 +36,8 @@ test("a node at its connection limit is distinguished from a stopped node", () =
 
 test("connecting to a peer port is diagnosed", async () => {
   const network = new GrpcTransport({
-    clusterId: "test",
-    nodeId: 1,
+    cluster: "test",
+    id: 1,
     listen: "127.0.0.1:0",
     insecure: true,
   });

@@ -68,29 +68,6 @@ fullTest("a region moves to a node that joined later, and survives its restart",
     }
   }));
 
-fullTest("sessions are refused while a member's node has no result codec", {
-  timeout: 180_000,
-}, () =>
-  withDirectory(async (directory) => {
-    const ports = await reservePorts(2);
-    const nodes = await Promise.all([1, 2].map((id) =>
-      openMultiRegion({
-        ...nodeOptions(directory, ports, id),
-        members: { 1: `127.0.0.1:${ports[0]}`, 2: `127.0.0.1:${ports[1]}` },
-        machine: () => ({ apply: () => 1, snapshot: () => new Uint8Array(), restore() {} }),
-        results: id === 1 ? json<number>() : undefined,
-      })
-    ));
-    try {
-      const members = [{ peerId: 1 }, { peerId: 2 }];
-      await Promise.all(nodes.map((node) => node.createRegion({ ...options, members })));
-      await nodes[0].propose(Uint8Array.of(1), options);
-      await assert.rejects(nodes[0].openSession(options), { code: "SESSIONS_UNSUPPORTED" });
-    } finally {
-      await Promise.all(nodes.map((node) => node.stop({ handoverMs: 0 })));
-    }
-  }));
-
 test("metrics count the regions by state until the node stops", () =>
   withDirectory(async (directory) => {
     const metrics = new Registry();

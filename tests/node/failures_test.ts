@@ -328,12 +328,12 @@ async function reopen(state: { lastApplied: number }, peerId = 1): Promise<Node>
   }
   await cluster.crash(1);
   return await Node.open({
-    nodeId: 1,
-    storage: new MemoryNodeStorage({ clusterId: "test", nodeId: 1 }, cluster.disk(1)),
+    id: 1,
+    storage: new MemoryNodeStorage({ cluster: "test", id: 1 }, cluster.disk(1)),
     transport: new MemoryNetwork().transport(1),
     regions: [{
       members: [{ peerId, nodeId: 1 }],
-      stateMachine: new ListMachine({ ...emptyState(), ...state }),
+      machine: new ListMachine({ ...emptyState(), ...state }),
     }],
     clock: cluster.clock,
   });
@@ -348,7 +348,7 @@ test("a node does not start when its state machine is ahead of the log", async (
 });
 
 test("a node does not start when its state machine needs compacted entries", async () => {
-  const disk = new MemoryNodeStorage({ clusterId: "test", nodeId: 1 });
+  const disk = new MemoryNodeStorage({ cluster: "test", id: 1 });
   const initial = {
     index: 50,
     term: 2,
@@ -363,10 +363,10 @@ test("a node does not start when its state machine needs compacted entries", asy
   await disk.saveBootstrapRecord(bootstrappedBy(1, [1]));
   await disk.createRegion({ regionId: 1, peerId: 1, initial });
   const opening = Node.open({
-    nodeId: 1,
+    id: 1,
     storage: disk,
     transport: new MemoryNetwork().transport(1),
-    regions: [{ members: [{ peerId: 1 }], stateMachine: new ListMachine() }],
+    regions: [{ members: [{ peerId: 1 }], machine: new ListMachine() }],
   });
   await assert.rejects(opening, /applied index 1, but the log begins at 51/);
 });
@@ -377,8 +377,8 @@ test("a node does not start with another peer's region", async () => {
 
 test("Node.open() rejects invalid options and closes its resources", async () => {
   const attempts: [string, object][] = [
-    ["nodeId must be 1", { nodeId: 2 }],
-    ["clusterId must be", { clusterId: "other" }],
+    ["id must be 1", { id: 2 }],
+    ["cluster must be", { cluster: "other" }],
     ["at least one region", { regions: [] }],
     ["tickMs must be", { tickMs: 0 }],
     ["electionTick must be", { electionTick: 1 }],
@@ -389,10 +389,10 @@ test("Node.open() rejects invalid options and closes its resources", async () =>
     const machine = new ListMachine();
     const disk = new MemoryDisk();
     const opening = Node.open({
-      nodeId: 1,
-      storage: new MemoryNodeStorage({ clusterId: "test", nodeId: 1 }, disk),
+      id: 1,
+      storage: new MemoryNodeStorage({ cluster: "test", id: 1 }, disk),
       transport: new MemoryNetwork().transport(1),
-      regions: [{ members: [{ peerId: 1 }], stateMachine: machine }],
+      regions: [{ members: [{ peerId: 1 }], machine }],
       ...change,
     });
     await assert.rejects(opening, (error) => {
@@ -406,7 +406,7 @@ test("Node.open() rejects invalid options and closes its resources", async () =>
 });
 
 test("a lost commit index is recovered from what the state machine has applied", async () => {
-  const disk = new MemoryNodeStorage({ clusterId: "test", nodeId: 1 });
+  const disk = new MemoryNodeStorage({ cluster: "test", id: 1 });
   const confState = {
     voters: [1, 2, 3],
     learners: [],
@@ -426,12 +426,12 @@ test("a lost commit index is recovered from what the state machine has applied",
   });
   await withResource(
     await Node.open({
-      nodeId: 1,
+      id: 1,
       storage: disk,
       transport: new MemoryNetwork().transport(1),
       regions: [{
         members: [{ peerId: 1 }, { peerId: 2 }, { peerId: 3 }],
-        stateMachine: new ListMachine({ lastApplied: 3, applied: [] }),
+        machine: new ListMachine({ lastApplied: 3, applied: [] }),
       }],
     }),
     (node) => {

@@ -32,22 +32,23 @@ class RealCluster implements AsyncDisposable {
 
   async start(nodeId: number): Promise<void> {
     const transport = new GrpcTransport({
-      clusterId: "real",
-      nodeId,
+      cluster: "real",
+      id: nodeId,
       listen: this.#addresses.get(nodeId) ?? "127.0.0.1:0",
       insecure: true,
     });
     const node = await Node.open({
-      nodeId,
+      id: nodeId,
       storage: await SqliteNodeStorage.open({
-        directory: join(this.#directory, `${nodeId}`),
-        identity: { clusterId: "real", nodeId },
+        data: join(this.#directory, `${nodeId}`),
+        cluster: "real",
+        id: nodeId,
       }),
       transport,
       regions: REGIONS.map((regionId) => ({
         regionId,
         members: MEMBERS,
-        stateMachine: this.#machine(nodeId, regionId),
+        machine: this.#machine(nodeId, regionId),
       })),
       tickMs: 30,
       requestTimeoutMs: TIMEOUT_MS,

@@ -32,14 +32,14 @@ test("a region's inbox holds 16,384 messages, and drops and counts the rest", as
   let handler: TransportHandler | undefined;
   const start = transport.start.bind(transport);
   transport.start = (given) => start(handler = given);
-  const storage = new MemoryNodeStorage({ clusterId: "limits", nodeId: 1 });
+  const storage = new MemoryNodeStorage({ cluster: "limits", id: 1 });
   await storage.saveBootstrapRecord(bootstrappedBy(1, [1, 2]));
   const node = await Node.open({
-    nodeId: 1,
+    id: 1,
     storage,
     transport,
     regions: [{
-      stateMachine: new ListMachine(),
+      machine: new ListMachine(),
       members: [{ peerId: 1 }, { peerId: 2, address: "memory:1" }],
     }],
     tickMs: 60_000,

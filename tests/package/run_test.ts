@@ -36,9 +36,10 @@ fullTest(
       const module = pathToFileURL(join(cachedBuild(), "src/storage/sqlite/mod.js")).href;
       const { SqliteNodeStorage } = await import(module) as typeof Sqlite;
       const storage = await SqliteNodeStorage.open({
-        directory: sandbox.directory,
-        identity: { clusterId: "package", nodeId: 1 },
-        writer: "worker",
+        data: sandbox.directory,
+        cluster: "package",
+        id: 1,
+        storageWriter: "worker",
       });
       try {
         const confState = createConfState({ voters: [1] });

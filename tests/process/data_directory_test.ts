@@ -84,7 +84,7 @@ fullTest(
       await untilServing(sandbox, node, first);
       await stopCleanly(first);
 
-      const { nodeId, clusterId } = readStoredNode(node.data)!.identity;
+      const { id: nodeId, cluster: clusterId } = readStoredNode(node.data)!.identity;
       const serveAs = (nodeId: number, clusterId: string) =>
         serve({ nodeId, clusterId, data: node.data, members: [{ nodeId, peer: "127.0.0.1:0" }] });
       await assert.rejects(serveAs(nodeId, "bank"), new RegExp(`(?=.*bank).*${clusterId}`));

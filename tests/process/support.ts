@@ -40,13 +40,13 @@ export interface DevCluster {
 /** Owns the processes and the temporary directory of one test. */
 export class Sandbox {
   readonly directory: string = mkdtempSync(join(tmpdir(), "flaredb-test-"));
-  private readonly processes: TestProcess[] = [];
-  private readonly pids = new Set<number>();
+  readonly #processes: TestProcess[] = [];
+  readonly #pids = new Set<number>();
 
   /** Starts a program. Without `input`, its stdin stays open. */
   spawn(program: string, args: readonly string[], input?: string): TestProcess {
     const started = new TestProcess(program, args, { input });
-    this.processes.push(started);
+    this.#processes.push(started);
     return started;
   }
 
@@ -82,16 +82,16 @@ export class Sandbox {
       throw new Error(`${error.message}\n${started.transcript()}`);
     });
     const { nodes, leader } = JSON.parse(line) as { nodes: DevNode[]; leader: number };
-    for (const node of nodes) this.pids.add(node.pid);
+    for (const node of nodes) this.#pids.add(node.pid);
     return { process: started, nodes, leader };
   }
 
   /** Kills all started processes and deletes the directory. */
   async close(): Promise<void> {
-    for (const child of this.processes) child.kill("SIGKILL");
-    for (const pid of this.pids) if (isAlive(pid)) killPid(pid);
-    await Promise.all(this.processes.map((child) => child.exitCode()));
-    await until("all nodes to exit", () => [...this.pids].every((pid) => !isAlive(pid)));
+    for (const child of this.#processes) child.kill("SIGKILL");
+    for (const pid of this.#pids) if (isAlive(pid)) killPid(pid);
+    await Promise.all(this.#processes.map((child) => child.exitCode()));
+    await until("all nodes to exit", () => [...this.#pids].every((pid) => !isAlive(pid)));
     rmSync(this.directory, { recursive: true, force: true });
   }
 }

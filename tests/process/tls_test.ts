@@ -90,8 +90,8 @@ async function intrude(
   options: Partial<GrpcTransportOptions>,
 ): Promise<void> {
   const intruder = new GrpcTransport({
-    clusterId: clusterIdOf([...cluster.running.values()]),
-    nodeId: 2,
+    cluster: clusterIdOf([...cluster.running.values()]),
+    id: 2,
     listen: "127.0.0.1:0",
     ...options,
   });

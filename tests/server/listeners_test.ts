@@ -415,7 +415,7 @@ test(
     await client.put("k", "v");
     const address = new URL(server.peerUrls[0]).host;
     await withTransports(async (start) => {
-      const { transport } = await start(9, { clusterId: "shop" });
+      const { transport } = await start(9, { cluster: "shop" });
       transport.addNode(1, address);
       const report = transport.request(1, PeerRequest.encode({ dashboard: {} }), TIMEOUT_MS);
       await assert.rejects(report, /node 9 is not a member/);

@@ -28,7 +28,7 @@ test("rows, migrations and cached results reach a member by snapshot", () =>
   withDirectory(async (directory) => {
     const machines: SqliteMachine<string, number>[] = [];
     const memory = (id: number) => ({
-      stateMachine: machines[id] = new SqliteMachine({
+      machine: machines[id] = new SqliteMachine({
         path: join(directory, `${id}.db`),
         schema: "CREATE TABLE users (name UNIQUE)",
         migrations: ["ALTER TABLE users ADD age DEFAULT 7"],
@@ -62,7 +62,7 @@ type Create = (record: Recorder, path: string) => Omit<RegionOptions, "members">
 
 const MACHINES: Record<string, Create> = {
   "in-memory": (record) => ({
-    stateMachine: {
+    machine: {
       apply: (_: unknown, entry: LogCommand) => record(entry),
       snapshot: () => new Uint8Array(),
       restore() {},
@@ -70,7 +70,7 @@ const MACHINES: Record<string, Create> = {
     commands: json(),
   }),
   SQLite: (record, path) => ({
-    stateMachine: new SqliteMachine({ path, schema: "", apply: (_db, _, entry) => record(entry) }),
+    machine: new SqliteMachine({ path, schema: "", apply: (_db, _, entry) => record(entry) }),
   }),
 };
 

@@ -13,7 +13,7 @@ import {
 import { MemoryNodeStorage } from "../../src/storage/mod.ts";
 import { temporaryDirectory, withDirectory } from "./temporary_directory.ts";
 
-const identity = { clusterId: "tests", nodeId: 1 };
+const identity = { cluster: "tests", id: 1 };
 
 function makeStorage(): StorageUnderTest {
   const directory = temporaryDirectory();

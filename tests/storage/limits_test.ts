@@ -11,7 +11,7 @@ import { encodeRegion, REGION_COLUMNS } from "../../src/storage/sqlite/rows.ts";
 import { fullTest } from "../harness/tiers.ts";
 import { withDirectory } from "./temporary_directory.ts";
 
-const identity = { clusterId: "tests", nodeId: 1 };
+const identity = { cluster: "tests", id: 1 };
 const state = createRegionState(undefined);
 
 /** Inserts regions 1 to `count` directly into the database. */
@@ -33,9 +33,13 @@ fullTest(
   () =>
     withDirectory(async (directory) => {
       assert.equal(SLOT_MAX, 131_071);
-      await (await SqliteNodeStorage.open({ directory, identity })).close();
+      await (await SqliteNodeStorage.open({ data: directory, ...identity })).close();
       createRegions(directory, SLOT_MAX - 1);
-      const storage = await SqliteNodeStorage.open({ directory, identity, writer: "direct" });
+      const storage = await SqliteNodeStorage.open({
+        data: directory,
+        ...identity,
+        storageWriter: "direct",
+      });
       try {
         const last = await storage.createRegion({ regionId: SLOT_MAX, peerId: 1 });
         await last.append({ entries: [createEntry({ index: 1, term: 1 })] });
@@ -47,7 +51,11 @@ fullTest(
       } finally {
         await storage.close();
       }
-      const again = await SqliteNodeStorage.open({ directory, identity, writer: "worker" });
+      const again = await SqliteNodeStorage.open({
+        data: directory,
+        ...identity,
+        storageWriter: "worker",
+      });
       const region = again.region(SLOT_MAX)!;
       await region.append({ entries: [createEntry({ index: 3, term: 1 })] });
       assert.deepEqual(region.entries(1, 4, Infinity).map(({ index }) => index), [1, 2, 3]);
@@ -80,7 +88,7 @@ test("snapshots and entries (command plus context) are limited to exactly 512 Mi
 
 test("an oversized entry is rejected without writing to disk", () =>
   withDirectory(async (directory) => {
-    const storage = await SqliteNodeStorage.open({ directory, identity });
+    const storage = await SqliteNodeStorage.open({ data: directory, ...identity });
     const region = await storage.createRegion({ regionId: 1, peerId: 1 });
     const command = new Uint8Array(VALUE_BYTES_MAX + 1);
     await assert.rejects(
@@ -90,7 +98,7 @@ test("an oversized entry is rejected without writing to disk", () =>
       },
     );
     await storage.close();
-    const again = await SqliteNodeStorage.open({ directory, identity });
+    const again = await SqliteNodeStorage.open({ data: directory, ...identity });
     assert.equal(again.region(1)?.lastIndex(), 0);
     await again.close();
   }));

@@ -21,7 +21,7 @@ import { SqliteNodeStorage } from "../../src/storage/sqlite/mod.ts";
 import { fullTest } from "../harness/tiers.ts";
 import { withDirectory } from "./temporary_directory.ts";
 
-const identity = { clusterId: "tests", nodeId: 1 };
+const identity = { cluster: "tests", id: 1 };
 const REGIONS = [1, 2];
 
 /** Long timeout, because the test syncs often and the disk may be busy. */
@@ -247,7 +247,10 @@ fullTest(
         (steps, cacheBytesMax, transactionBytesMax, checkpointBytes) =>
           withDirectory((directory) => {
             const limits = { cacheBytesMax, transactionBytesMax, checkpointBytes };
-            return run(steps, () => SqliteNodeStorage.open({ directory, identity, ...limits }));
+            return run(
+              steps,
+              () => SqliteNodeStorage.open({ data: directory, ...identity, ...limits }),
+            );
           }),
       ),
       { numRuns: 25 },

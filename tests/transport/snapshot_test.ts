@@ -120,8 +120,8 @@ async function withGrpc(
 ): Promise<void> {
   const make = (nodeId: number) =>
     new GrpcTransport({
-      clusterId: "test",
-      nodeId,
+      cluster: "test",
+      id: nodeId,
       listen: "127.0.0.1:0",
       insecure: true,
       backoffMs: 5,
@@ -333,8 +333,8 @@ test("a stalled snapshot transfer is aborted on both sides", async () => {
 test("a snapshot from another cluster is rejected and counted", async () => {
   await withGrpc({}, async ({ receiver, proxy }) => {
     const foreign = new GrpcTransport({
-      clusterId: "other",
-      nodeId: 3,
+      cluster: "other",
+      id: 3,
       listen: "127.0.0.1:0",
       insecure: true,
     });

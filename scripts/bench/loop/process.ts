@@ -117,15 +117,19 @@ async function openNode(
   checkpointRows?: number,
 ): Promise<OpenNode> {
   const directory = join(parent, String(nodeId));
-  const identity = { clusterId: "bench", nodeId };
-  const storage = await SqliteNodeStorage.open({ directory, identity, writer });
+  const identity = { cluster: "bench", id: nodeId };
+  const storage = await SqliteNodeStorage.open({
+    data: directory,
+    ...identity,
+    storageWriter: writer,
+  });
   const store = KvStore.open({ directory, checkpointRows });
   const node = await Node.open({
-    nodeId,
+    id: nodeId,
     storage,
     transport,
     regions: [{
-      stateMachine: store,
+      machine: store,
       members: members.map((peerId) => ({ peerId, address: `node-${peerId}:1` })),
     }],
     tickMs,

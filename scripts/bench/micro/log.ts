@@ -29,8 +29,12 @@ function entriesFrom(first: number, count: number): RaftLogEntry[] {
 /** Measures the log. */
 export function benchLog(): Promise<Comparison[]> {
   return withDirectory(async (directory) => {
-    const identity = { clusterId: "bench", nodeId: 1 };
-    const storage = await SqliteNodeStorage.open({ directory, identity, writer: "direct" });
+    const identity = { cluster: "bench", id: 1 };
+    const storage = await SqliteNodeStorage.open({
+      data: directory,
+      ...identity,
+      storageWriter: "direct",
+    });
     const region = await storage.createRegion({ regionId: 1, peerId: 1 });
     const file = openSync(join(directory, "plain"), "w");
     const measured: Comparison[] = [];

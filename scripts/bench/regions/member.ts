@@ -29,12 +29,12 @@ const { Node }: typeof import("../../../src/node/mod.ts") = await load("node");
 const { SqliteNodeStorage } = await load("storage/sqlite");
 const { GrpcTransport } = await load("transport/grpc");
 
-const identity = { clusterId: "bench", nodeId };
+const identity = { cluster: "bench", id: nodeId };
 const members = ports.map((port, at) => ({ peerId: at + 1, address: `127.0.0.1:${port}` }));
 const regionIds = Array.from({ length: regions }, (_, at) => at + 1);
 const node = await Node.open({
   ...identity,
-  storage: await SqliteNodeStorage.open({ directory: data, identity }),
+  storage: await SqliteNodeStorage.open({ ...identity, data }),
   transport: new GrpcTransport({
     ...identity,
     listen: members[nodeId - 1].address,
@@ -43,7 +43,7 @@ const node = await Node.open({
   regions: regionIds.map((regionId) => ({
     regionId,
     members,
-    stateMachine: { apply: () => 1, snapshot: () => new Uint8Array(), restore() {} },
+    machine: { apply: () => 1, snapshot: () => new Uint8Array(), restore() {} },
   })),
 });
 const command = new Uint8Array(256);

@@ -32,8 +32,8 @@ export class ChildNode {
    * Resolves with a description of the exit status once the process has exited and its log is read.
    */
   readonly ended: Promise<string>;
-  private readonly child: ChildProcess;
-  private running = true;
+  readonly #child: ChildProcess;
+  #running = true;
 
   /** Spawns the process and passes each line of its stdout and stderr to `log`. */
   constructor(options: ChildNodeOptions, log: (line: string) => void) {
@@ -43,7 +43,7 @@ export class ChildNode {
       directories: [options.data],
       env: [CONTROL_VARIABLE],
     });
-    this.child = spawn(program, args, {
+    this.#child = spawn(program, args, {
       stdio: ["pipe", "pipe", "pipe"],
       env: {
         // Settings meant for another server would conflict with the flags.
@@ -53,17 +53,17 @@ export class ChildNode {
       },
     });
     // The child's stdin is never written to; it only closes to signal that the parent has exited.
-    this.child.stdin?.on("error", () => {});
-    for (const stream of [this.child.stdout, this.child.stderr]) {
+    this.#child.stdin?.on("error", () => {});
+    for (const stream of [this.#child.stdout, this.#child.stderr]) {
       if (stream) createInterface({ input: stream }).on("line", log);
     }
     this.ended = new Promise((resolve) => {
-      this.child.once("error", (error) => {
-        this.running = false;
+      this.#child.once("error", (error) => {
+        this.#running = false;
         resolve(`failed to spawn: ${error.message}`);
       });
-      this.child.once("close", (code, signal) => {
-        this.running = false;
+      this.#child.once("close", (code, signal) => {
+        this.#running = false;
         resolve(signal === null ? `exit code ${code}` : `signal ${signal}`);
       });
     });
@@ -71,16 +71,16 @@ export class ChildNode {
 
   /** Process ID, or 0 if spawning failed. */
   get pid(): number {
-    return this.child.pid ?? 0;
+    return this.#child.pid ?? 0;
   }
 
   get isRunning(): boolean {
-    return this.running;
+    return this.#running;
   }
 
   /** Sends SIGTERM, then SIGKILL if the process is still running after `timeoutMs`. */
   async stop(timeoutMs: number): Promise<void> {
-    if (!this.running) return;
+    if (!this.#running) return;
     this.signal("SIGTERM");
     const timer = setTimeout(() => this.signal("SIGKILL"), timeoutMs);
     await this.ended;
@@ -89,7 +89,7 @@ export class ChildNode {
 
   /** Sends a signal. Avoids `child.kill()`, after which Deno misreports the exit status. */
   signal(name: "SIGTERM" | "SIGKILL" | "SIGSTOP" | "SIGCONT"): void {
-    if (!this.running || this.pid === 0) return;
+    if (!this.#running || this.pid === 0) return;
     try {
       process.kill(this.pid, name);
     } catch {

@@ -71,97 +71,97 @@ export async function writeRecords(
 
 class BatchWriter {
   inputError: unknown;
-  private readonly records: AsyncIterator<LoadRecord>;
-  private readonly state: LoadState;
-  private readonly options: BatchWriterOptions;
+  readonly #records: AsyncIterator<LoadRecord>;
+  readonly #state: LoadState;
+  readonly #options: BatchWriterOptions;
   /** Most recent in-flight write for each key. */
-  private readonly lastOfKey = new Map<string, Promise<void>>();
-  private lastAcknowledgedMs: number;
-  private ended = false;
+  readonly #lastOfKey = new Map<string, Promise<void>>();
+  #lastAcknowledgedMs: number;
+  #ended = false;
 
   constructor(records: AsyncIterator<LoadRecord>, state: LoadState, options: BatchWriterOptions) {
-    this.records = records;
-    this.state = state;
-    this.options = options;
-    this.lastAcknowledgedMs = options.now();
+    this.#records = records;
+    this.#state = state;
+    this.#options = options;
+    this.#lastAcknowledgedMs = options.now();
   }
 
   /** Worker loop: writes one record at a time until the input ends or the load is aborted. */
   async work(): Promise<void> {
-    while (!this.ended) {
-      if (this.options.signal.aborted) return this.stop("interrupted");
-      const record = await this.next();
+    while (!this.#ended) {
+      if (this.#options.signal.aborted) return this.#stop("interrupted");
+      const record = await this.#next();
       if (record === undefined) return;
       const { buffer, byteOffset, length } = record.key;
       const key = Buffer.from(buffer, byteOffset, length).toString("latin1");
-      const write = this.writeAfter(this.lastOfKey.get(key), record);
-      this.lastOfKey.set(key, write);
+      const write = this.#writeAfter(this.#lastOfKey.get(key), record);
+      this.#lastOfKey.set(key, write);
       await write;
-      if (this.lastOfKey.get(key) === write) this.lastOfKey.delete(key);
+      if (this.#lastOfKey.get(key) === write) this.#lastOfKey.delete(key);
     }
   }
 
-  private async next(): Promise<LoadRecord | undefined> {
+  async #next(): Promise<LoadRecord | undefined> {
     try {
-      const result = await this.records.next();
+      const result = await this.#records.next();
       if (result.done !== true) return result.value;
-      if (this.options.signal.aborted) this.stop("interrupted");
+      if (this.#options.signal.aborted) this.#stop("interrupted");
     } catch (error) {
       this.inputError ??= error;
     }
-    this.ended = true;
+    this.#ended = true;
     return undefined;
   }
 
-  private async writeAfter(previous: Promise<void> | undefined, record: LoadRecord): Promise<void> {
+  async #writeAfter(previous: Promise<void> | undefined, record: LoadRecord): Promise<void> {
     if (previous !== undefined) await previous;
     try {
-      await this.write(record);
+      await this.#write(record);
     } finally {
-      this.options.ended?.(record);
+      this.#options.ended?.(record);
     }
   }
 
-  private async write(record: LoadRecord): Promise<void> {
+  async #write(record: LoadRecord): Promise<void> {
     for (let attempt = 0;; attempt++) {
       try {
-        await this.options.put(record, attempt);
-        this.lastAcknowledgedMs = this.options.now();
-        this.options.acknowledged(record);
-        this.state.acknowledged += 1;
-        this.state.inputBytes = Math.max(this.state.inputBytes, record.inputBytes);
+        await this.#options.put(record, attempt);
+        this.#lastAcknowledgedMs = this.#options.now();
+        this.#options.acknowledged(record);
+        this.#state.acknowledged += 1;
+        this.#state.inputBytes = Math.max(this.#state.inputBytes, record.inputBytes);
         return;
       } catch (error) {
-        if (!this.options.isTransient(error) || this.shouldAbort(error)) {
-          this.state.failed += 1;
-          this.options.failed(record, error);
+        if (!this.#options.isTransient(error) || this.#shouldAbort(error)) {
+          this.#state.failed += 1;
+          this.#options.failed(record, error);
           return;
         }
-        this.state.retried += 1;
-        await backoff(attempt, this.options.signal);
+        this.#state.retried += 1;
+        await backoff(attempt, this.#options.signal);
       }
     }
   }
 
   /** Aborts the load if it was interrupted or has stalled. Returns true if retries must stop. */
-  private shouldAbort(error: unknown): boolean {
-    if (this.state.stoppedBecause !== undefined) return true;
-    if (this.options.signal.aborted) {
-      this.stop("interrupted");
+  #shouldAbort(error: unknown): boolean {
+    if (this.#state.stoppedBecause !== undefined) return true;
+    if (this.#options.signal.aborted) {
+      this.#stop("interrupted");
       return true;
     }
-    const waitedMs = this.options.now() - this.lastAcknowledgedMs;
-    if (waitedMs < this.options.stallTimeoutMs) return false;
-    this.stop(
+    const waitedMs = this.#options.now() - this.#lastAcknowledgedMs;
+    if (waitedMs < this.#options.stallTimeoutMs) return false;
+    this.#stop(
       `no write was acknowledged for ${Math.round(waitedMs / 1000)} s: ` +
-        `${this.options.describe(error)}`,
+        `${this.#options.describe(error)}`,
     );
     return true;
   }
 
-  private stop(reason: string): void {
-    this.ended = true;
-    this.state.stoppedBecause ??= reason;
+  #stop(reason: string): void {
+    this.#ended = true;
+    this.#state.stoppedBecause ??= reason;
   }
 }
 

@@ -8,31 +8,33 @@ import type { LoadState } from "./batch_writer.ts";
 
 /** Formats load progress, computing the write rate over a sliding window. */
 export class LoadProgress {
-  private readonly totalBytes: number | undefined;
-  private readonly startMs: number;
+  readonly #totalBytes: number | undefined;
+  readonly #startMs: number;
   /** Progress samples covering the last `WINDOW_MS`, oldest first. */
-  private samples: { readonly atMs: number; readonly acknowledged: number }[];
+  #samples: { readonly atMs: number; readonly acknowledged: number }[];
 
   /** @param totalBytes Input size, if known. */
   constructor(totalBytes: number | undefined, startMs: number) {
-    this.totalBytes = totalBytes;
-    this.startMs = startMs;
-    this.samples = [{ atMs: startMs, acknowledged: 0 }];
+    this.#totalBytes = totalBytes;
+    this.#startMs = startMs;
+    this.#samples = [{ atMs: startMs, acknowledged: 0 }];
   }
 
   /** Records a sample and returns the current progress line. */
   line(state: LoadState, nowMs: number): string {
-    this.samples.push({ atMs: nowMs, acknowledged: state.acknowledged });
-    while (this.samples.length > 2 && this.samples[1].atMs <= nowMs - WINDOW_MS) {
-      this.samples.shift();
+    this.#samples.push({ atMs: nowMs, acknowledged: state.acknowledged });
+    while (this.#samples.length > 2 && this.#samples[1].atMs <= nowMs - WINDOW_MS) {
+      this.#samples.shift();
     }
-    const oldest = this.samples[0];
+    const oldest = this.#samples[0];
     const rate = perSecond(state.acknowledged - oldest.acknowledged, nowMs - oldest.atMs);
     const parts = [`${count(state.acknowledged)} keys`, `${count(rate)} keys/s`];
-    const share = this.share(state);
+    const share = this.#share(state);
     if (share !== undefined) {
       parts.unshift(`${Math.floor(share * 100)} %`);
-      if (share > 0) parts.push(`${duration(((nowMs - this.startMs) / share) * (1 - share))} left`);
+      if (share > 0) {
+        parts.push(`${duration(((nowMs - this.#startMs) / share) * (1 - share))} left`);
+      }
     }
     if (state.retried > 0) parts.push(`${count(state.retried)} retries`);
     if (state.failed > 0) parts.push(`${count(state.failed)} failed`);
@@ -41,15 +43,15 @@ export class LoadProgress {
 
   /** Returns the summary line of a finished load. */
   summary(state: LoadState, nowMs: number): string {
-    const tookMs = nowMs - this.startMs;
+    const tookMs = nowMs - this.#startMs;
     const rate = perSecond(state.acknowledged, tookMs);
     return `${count(state.acknowledged)} keys acknowledged in ${duration(tookMs)} ` +
       `(${count(rate)} keys/s), ${count(state.retried)} retries, ${count(state.failed)} failed`;
   }
 
-  private share(state: LoadState): number | undefined {
-    if (this.totalBytes === undefined || this.totalBytes === 0) return undefined;
-    return Math.min(1, state.inputBytes / this.totalBytes);
+  #share(state: LoadState): number | undefined {
+    if (this.#totalBytes === undefined || this.#totalBytes === 0) return undefined;
+    return Math.min(1, state.inputBytes / this.#totalBytes);
   }
 }
 

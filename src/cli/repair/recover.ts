@@ -71,7 +71,7 @@ async function runRecover(
   } catch (error) {
     throw failureOf("cannot recover", error);
   }
-  const { nodeId, clusterId } = chosen.identity;
+  const { id: nodeId, cluster: clusterId } = chosen.identity;
   terminal.out(
     `\nNode ${nodeId} is the only member of the new cluster "${clusterId}" in ${target}.\n` +
       "Start it with this data directory, then add members with `flaredb member add` or " +
@@ -84,12 +84,12 @@ const HEADING = ["DIRECTORY", "CLUSTER", "NODE", "VOTERS", "LAST TERM", "LAST IN
 function row({ directory, identity, region }: Survivor): string[] {
   const { voters } = region.confState;
   const { lastTerm, lastIndex } = region;
-  const { clusterId, nodeId } = identity;
+  const { cluster: clusterId, id: nodeId } = identity;
   return [directory, clusterId, `${nodeId}`, voters.join(" "), `${lastTerm}`, `${lastIndex}`];
 }
 
 /** Describes which acknowledged writes recovery may lose and which uncommitted entries it keeps. */
-function lossesOf({ directory, identity: { nodeId }, region, notes }: Survivor): string {
+function lossesOf({ directory, identity: { id: nodeId }, region, notes }: Survivor): string {
   const { hardState: { commitIndex, currentTerm }, lastIndex, lastTerm, confState } = region;
   const known = [...confState.voters, ...confState.votersOutgoing, ...confState.learners];
   const others = [...new Set(known)].filter((id) => id !== nodeId).join(", ");

@@ -81,7 +81,7 @@ function textLine(record: DumpRecord): string | undefined {
     case "problem":
       return undefined;
     case "node":
-      return `node ${record.nodeId} of cluster ${JSON.stringify(record.clusterId)}, format ` +
+      return `node ${record.id} of cluster ${JSON.stringify(record.cluster)}, format ` +
         `${record.formatVersion}`;
     case "region": {
       const { hardState, confState, members, truncatedIndex, lastIndex, snapshot } = record.state;

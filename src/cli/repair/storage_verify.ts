@@ -54,7 +54,7 @@ function describeFiles(report: DataDirectoryReport, logOnly: boolean): string[] 
   const free = report.freeBytes === undefined ? "" : `, ${byteSize(report.freeBytes)} of it free`;
   const owner = identity === undefined
     ? "unknown"
-    : `node ${identity.nodeId} of cluster "${identity.clusterId}", format ${formatVersion}`;
+    : `node ${identity.id} of cluster "${identity.cluster}", format ${formatVersion}`;
   return [
     `  belongs to       ${owner}`,
     `  database         ${byteSize(report.databaseBytes)}${free}`,

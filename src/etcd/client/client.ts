@@ -6,6 +6,7 @@
  * @module
  */
 
+import { checkOptionNames, type OptionNames } from "../../base/option_names.ts";
 import { NO_BYTES } from "../../proto/mod.ts";
 import {
   type Alarm,
@@ -67,6 +68,21 @@ const SNAPSHOT_IDLE_TIMEOUT_MS = 30_000;
 
 const textEncoder = new TextEncoder();
 
+const OPTION_NAMES: OptionNames<EtcdClientOptions> = {
+  endpoints: true,
+  tls: true,
+  credentials: true,
+  timeoutMs: true,
+  session: true,
+};
+
+const TLS_OPTION_NAMES: OptionNames<EtcdClientOptions["tls"] & object> = {
+  ca: true,
+  certificate: true,
+  privateKey: true,
+  serverName: true,
+};
+
 /**
  * A client of an etcd v3 API.
  *
@@ -97,6 +113,8 @@ export class EtcdClient {
    * @throws ConfigError if `endpoints` is empty or an endpoint is malformed.
    */
   constructor(options: EtcdClientOptions) {
+    checkOptionNames(options, OPTION_NAMES);
+    checkOptionNames(options.tls, TLS_OPTION_NAMES, "tls");
     this.endpoints = [...options.endpoints];
     this.#endpoints = new EndpointPool(options.endpoints, options.tls, options.credentials);
     this.#calls = new ClientCalls(this.#endpoints, options);

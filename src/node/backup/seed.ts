@@ -61,7 +61,7 @@ export async function seedStorage(
   // Include the voters, so that nodes restored with different quorums reject each other.
   const origin = `${seed.origin} for ${voters.join(", ")}`;
   await storage.saveBootstrapRecord(restoredBootstrap(origin, seed.machine));
-  const region = await storage.createRegion({ regionId, peerId: storage.identity.nodeId, initial });
+  const region = await storage.createRegion({ regionId, peerId: storage.identity.id, initial });
   // The first entry expires all sessions, whose clients may have seen writes after the backup.
   // Every member has these entries, so the first leader commits them.
   const expiry = encodeSessionEntry({ kind: "clock", elapsedMs: SESSION_TIMEOUT_MS_MAX });

@@ -20,7 +20,7 @@ const POLL_MS = 20;
 
 /** Implements `Node.backup`. */
 export async function* streamBackup(
-  { calls, clock, bootstrap, options: { storage } }: NodeComponents,
+  { calls, checked: { clock }, bootstrap, options: { storage } }: NodeComponents,
   options: BackupOptions,
 ): AsyncGenerator<Uint8Array, void> {
   const { signal } = options;
@@ -53,7 +53,7 @@ export async function* streamBackup(
     await new Promise<void>((resolve) => clock.after(POLL_MS, resolve));
   }
   const description = {
-    clusterId: storage.identity.clusterId,
+    clusterId: storage.identity.cluster,
     index: snapshot.metadata.index,
     regionId,
     format: formatOf(stateMachine),

@@ -6,7 +6,7 @@
  */
 
 import { RaftError } from "../../raft/mod.ts";
-import type { CheckedNodeOptions } from "../region/resolved_options.ts";
+import type { CheckedNodeOptions } from "../resolved_options.ts";
 import {
   CancelledError,
   OverloadedError,
@@ -29,7 +29,7 @@ import {
 } from "./codec.ts";
 import { checkRestored, checkUnchanged, describeMachine, initialStates } from "./initial_state.ts";
 import type { NodeOptions } from "../contract/options.ts";
-import type { NodeContext } from "../region/node_context.ts";
+import type { NodeContext } from "../node_context.ts";
 
 /** Timeout of a bootstrap request. */
 const REQUEST_MS = 2_000;
@@ -44,7 +44,8 @@ const WAITING_MAX = 16_384;
 const INITIAL_STATES_MAX = 512;
 
 /** Dependencies of a `BootstrapCoordinator`. */
-export interface BootstrapCoordinatorOptions extends NodeContext {
+export interface BootstrapCoordinatorOptions
+  extends Pick<NodeContext, "nodeId" | "transport" | "clock" | "logger" | "fail"> {
   readonly options: NodeOptions;
   readonly checked: CheckedNodeOptions;
   /** Ticks between polling rounds. */

@@ -11,7 +11,7 @@ import { errorMessage } from "../../base/error_message.ts";
 import type { NodeStorage } from "../../storage/contract.ts";
 import { BootstrapError, StateMachineError } from "../contract/errors.ts";
 import type { DurableStateMachine, MachineDescriptor } from "../contract/state_machine.ts";
-import type { CheckedRegion } from "../region/resolved_options.ts";
+import type { CheckedRegion } from "../resolved_options.ts";
 import type { InitialState } from "./protocol.ts";
 
 /** Returns the name of a state machine's data format. */
@@ -45,6 +45,8 @@ export async function initialStates(regions: readonly CheckedRegion[]): Promise<
   for (const { regionId, stateMachine, join, members } of regions) {
     if (join || members.length === 1) continue;
     const hash = createHash("sha256");
+    // The session table is part of the state, and exists only with a result codec.
+    hash.update(Uint8Array.of(stateMachine.resultCodec === undefined ? 0 : 1));
     try {
       if (stateMachine.digest !== undefined) hash.update(stateMachine.digest());
       else for await (const chunk of stateMachine.snapshot()) hash.update(chunk);

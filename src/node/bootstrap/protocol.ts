@@ -265,7 +265,8 @@ export class Bootstrap {
         if ((own.get(regionId) ?? digest) === digest) continue;
         return `the initial members disagree: nodes ${nodeId} and ${other} start region ` +
           `${regionId} from different states. Start all members empty, or restore the same ` +
-          "backup on each. If equal states can have different snapshot bytes, implement digest()";
+          "backup on each, and set a result codec on all or none. If equal states can have " +
+          "different snapshot bytes, implement digest()";
       }
     }
     return undefined;

@@ -5,6 +5,7 @@
  * @module
  */
 
+import { errorMessage } from "../../base/error_message.ts";
 import { type PeerId, RaftError } from "../../raft/mod.ts";
 
 /** Base class of errors that fail a proposal, read or membership change. */
@@ -69,6 +70,15 @@ export class CommandTooLargeError extends RequestError {
       `the command must be at most ${limit} bytes: it has ${bytes}`,
       false,
     );
+  }
+}
+
+/** The command codec rejected the command, which was not proposed. `cause` is the codec's error. */
+export class InvalidCommandError extends RequestError {
+  /** Creates the error from what the codec threw. */
+  constructor(cause: unknown) {
+    const message = `the command codec rejected the command: ${errorMessage(cause)}`;
+    super("INVALID_COMMAND", message, false, { cause });
   }
 }
 
@@ -175,8 +185,7 @@ export class NodeRequestError extends RaftError {
  *   not applied.
  * - `RESULT_FORGOTTEN`: the command was applied once, but its result was too large to cache or
  *   cannot be decoded.
- * - `SESSIONS_UNSUPPORTED`: the state machine has no `resultCodec`, or another member has not
- *   confirmed session support.
+ * - `SESSIONS_UNSUPPORTED`: the state machine has no `resultCodec`.
  */
 export type SessionErrorCode =
   | "SESSION_EXPIRED"
@@ -307,7 +316,7 @@ export type MessageRejectionCode =
   | "VOTER_WITHOUT_LOG";
 
 /** The node rejected a message before it reached the Raft core. No state changed. */
-export class MessageRejectedError extends RaftError {
+export class PeerMessageError extends RaftError {
   /** Creates the error with the rejection reason as its code. */
   constructor(code: MessageRejectionCode, message: string) {
     super(code, message);

@@ -4,6 +4,7 @@
  * @module
  */
 
+import { checkOptionNames } from "../../base/option_names.ts";
 import { checkInteger } from "../../raft/mod.ts";
 
 /** Backpressure and batching limits of a replica. */
@@ -106,28 +107,34 @@ export const PENDING_PROPOSALS_BOUND = 32_768;
  * @throws ConfigError if a limit is invalid.
  */
 export function checkLimits(limits: PeerLimits = {}): CheckedLimits {
-  const checked = checkIntegers("", limits, DEFAULTS, () => 1);
-  checkInteger("pendingProposalsMax", checked.pendingProposalsMax, 1, PENDING_PROPOSALS_BOUND);
+  const checked = checkIntegers("limits", limits, DEFAULTS, () => 1);
+  checkInteger(
+    "limits.pendingProposalsMax",
+    checked.pendingProposalsMax,
+    1,
+    PENDING_PROPOSALS_BOUND,
+  );
   return checked;
 }
 
 /**
  * Validates integer options and fills in defaults.
  *
- * @param prefix Prefix for option names in error messages.
+ * @param path Name of the enclosing option.
  * @param minimumOf Returns the minimum value of an option.
  * @throws ConfigError if an option is invalid.
  */
 export function checkIntegers<Name extends string>(
-  prefix: string,
+  path: string,
   given: Readonly<Partial<Record<Name, number>>>,
   defaults: Readonly<Record<Name, number>>,
   minimumOf: (name: Name) => number,
 ): Record<Name, number> {
+  checkOptionNames(given, defaults, path);
   const checked: Record<Name, number> = { ...defaults };
   for (const name of Object.keys(defaults) as Name[]) {
     const value = given[name] ?? defaults[name];
-    checkInteger(`${prefix}${name}`, value, minimumOf(name));
+    checkInteger(`${path}.${name}`, value, minimumOf(name));
     checked[name] = value;
   }
   return checked;

@@ -76,7 +76,7 @@ export interface RegionOptions {
   readonly peerId?: PeerId;
   /** The state machine to replicate. The node closes it on shutdown. */
   // deno-lint-ignore no-explicit-any -- the codecs determine the command and result types
-  readonly stateMachine: StateMachine<any, any> | DurableStateMachine;
+  readonly machine: StateMachine<any, any> | DurableStateMachine;
   /**
    * Command codec for a `StateMachine`.
    * @default commands are raw bytes
@@ -113,7 +113,7 @@ export interface ReplicaId {
 }
 
 /** A replica's state machine and codecs. */
-export type ReplicaMachine = Pick<RegionOptions, "stateMachine" | "commands" | "results">;
+export type ReplicaMachine = Pick<RegionOptions, "machine" | "commands" | "results">;
 
 /** Supplies the state machines of regions that are created at run time. */
 export interface ReplicaFactory {
@@ -140,12 +140,12 @@ export interface CreateRegionOptions
 /** The options of `Node.open`. */
 export interface NodeOptions {
   /** Node ID, a positive integer. Must match the ID in the storage. */
-  readonly nodeId: number;
+  readonly id: number;
   /**
-   * Cluster ID. If set, it must match the ID in the storage.
-   * @default the ID in the storage
+   * Cluster name. If set, it must match the name in the storage.
+   * @default the name in the storage
    */
-  readonly clusterId?: string;
+  readonly cluster?: string;
   /** Log storage. The node closes it on shutdown. */
   readonly storage: NodeStorage;
   /** Peer transport. The node starts it, and closes it on shutdown. */

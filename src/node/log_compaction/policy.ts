@@ -70,7 +70,7 @@ const DEFAULTS: CheckedCompaction = {
  */
 export function checkCompaction(options: CompactionOptions = {}): CheckedCompaction {
   const checked = checkIntegers(
-    "compaction.",
+    "compaction",
     options,
     DEFAULTS,
     (name) => name.startsWith("keep") ? 0 : 1,

@@ -32,12 +32,13 @@ import {
   type MemberRole,
 } from "./request_codec.ts";
 import type { Region } from "../region/region.ts";
-import type { NodeMembers } from "../region/node_members.ts";
+import type { NodeMembers } from "./node_members.ts";
 import type { UnknownPeers } from "./unknown_peers.ts";
-import type { NodeContext } from "../region/node_context.ts";
+import type { NodeContext } from "../node_context.ts";
 
 /** Dependencies of `MemberForwarding`. */
-export interface MemberForwardingDeps extends NodeContext {
+export interface MemberForwardingDeps
+  extends Pick<NodeContext, "transport" | "transfers" | "clock"> {
   readonly regions: ReadonlyMap<number, Region>;
   readonly members: NodeMembers;
   readonly unknownPeers: UnknownPeers;
@@ -230,7 +231,6 @@ export class MemberForwarding {
         role: roleOf(region, request.peerId),
         members: isMember ? members.records(region.peer) : [],
         leaderPeerId: isMember ? region.peer.activeLeader : undefined,
-        servesSessions: region.sessions !== undefined,
       });
     }
     if (!isMember) {

@@ -11,8 +11,8 @@ import { BootstrapError } from "../contract/errors.ts";
 import type { MemberChange } from "../contract/events.ts";
 import { requestMemberRole } from "./request_codec.ts";
 import type { Region } from "../region/region.ts";
-import type { NodeMembers } from "../region/node_members.ts";
-import type { NodeContext } from "../region/node_context.ts";
+import type { NodeMembers } from "./node_members.ts";
+import type { NodeContext } from "../node_context.ts";
 
 /** Election timeouts without a leader before a replica queries another node for its own role. */
 const LEADERLESS_TIMEOUTS = 2;
@@ -30,7 +30,8 @@ const REQUEST_MS = 2_000;
 const CHANGE_MS = 5_000;
 
 /** Dependencies of a `MemberMonitor`. */
-export interface MemberMonitorDeps extends NodeContext {
+export interface MemberMonitorDeps
+  extends Pick<NodeContext, "nodeId" | "transport" | "notifier" | "clock" | "logger" | "fail"> {
   readonly regions: ReadonlyMap<number, Region>;
   readonly members: NodeMembers;
   /** Submits a membership change to the region's leader. */

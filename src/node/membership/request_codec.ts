@@ -31,8 +31,6 @@ export interface MemberRole {
   readonly role: "voter" | "learner" | "none" | "removed";
   /** Member addresses known to the responder. */
   readonly members: readonly MemberRecord[];
-  /** Set if the responder's replica supports client sessions. */
-  readonly servesSessions?: boolean;
   /** The responder's active leader, if it has one. */
   readonly leaderPeerId?: PeerId;
 }
@@ -153,11 +151,10 @@ export function decodeMemberRole(bytes: Uint8Array): MemberRole {
   const response = decodePayload(pb.MemberRoleResponse, bytes);
   const role = ROLES[response.role];
   if (role === undefined) throw new NodeRequestError(`unknown member role ${response.role}`);
-  const { members, servesSessions, leaderPeerId } = response;
+  const { members, leaderPeerId } = response;
   return {
     role,
     members: members.map(readMember),
-    ...(servesSessions && { servesSessions }),
     ...(leaderPeerId !== 0 && { leaderPeerId }),
   };
 }

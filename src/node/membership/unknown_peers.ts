@@ -12,8 +12,8 @@
 import { type MessageType, NO_PEER, type PeerId } from "../../raft/mod.ts";
 import { checkReachable } from "../../transport/address.ts";
 import { NodeRequestError } from "../contract/errors.ts";
-import type { NodeContext } from "../region/node_context.ts";
-import type { NodeMembers } from "../region/node_members.ts";
+import type { NodeContext } from "../node_context.ts";
+import type { NodeMembers } from "./node_members.ts";
 import type { Region } from "../region/region.ts";
 import { encodeMemberRequest, type MemberRole, requestMemberRole } from "./request_codec.ts";
 

@@ -27,7 +27,7 @@ import {
   type RawNode,
   toConfChangeV2,
 } from "../../raft/mod.ts";
-import { MessageRejectedError } from "../contract/errors.ts";
+import { PeerMessageError } from "../contract/errors.ts";
 import type { CommitNotifier } from "./commit_notifier.ts";
 import type { PeerEffects } from "../contract/events.ts";
 import { ForwardedProposals } from "./forwarded_proposals.ts";
@@ -157,17 +157,17 @@ export class CoreInput {
 
   #rejectionOfForged({ type, from, term }: Message): RaftError | undefined {
     if (from === this.#deps.id && SELF_ADDRESSED.has(type)) {
-      return new MessageRejectedError(
+      return new PeerMessageError(
         "SENDER_IS_RECEIVER",
         `${type} names the receiver as its sender`,
       );
     }
     if (term === 0 && REQUIRES_TERM.has(type)) {
-      return new MessageRejectedError("TERM_MISSING", `${type} from ${from} has no term`);
+      return new PeerMessageError("TERM_MISSING", `${type} from ${from} has no term`);
     }
     if (type !== "snapshot") return undefined;
     const text = "a snapshot message arrived without its data";
-    return new MessageRejectedError("SNAPSHOT_UNSUPPORTED", text);
+    return new PeerMessageError("SNAPSHOT_UNSUPPORTED", text);
   }
 
   /** Validates and deduplicates forwarded proposals against the current role and term. */
@@ -175,18 +175,18 @@ export class CoreInput {
     const { softState, hardState } = this.#deps.core.basicStatus();
     if (softState.role !== "leader") {
       const text = "a proposal was forwarded to a member that is not the leader";
-      return this.reject(new MessageRejectedError("NOT_LEADING", text), effects);
+      return this.reject(new PeerMessageError("NOT_LEADING", text), effects);
     }
     const members = this.#deps.members();
     const reused = message.entries.map((entry) => reusedBy(entry, members)).find(Boolean);
     if (reused !== undefined) {
       const text = `the membership change reuses ID ${reused} of a removed member`;
-      return this.reject(new MessageRejectedError("PEER_ID_USED", text), effects);
+      return this.reject(new PeerMessageError("PEER_ID_USED", text), effects);
     }
     const fresh = this.#forwarded.filter(message, hardState.currentTerm);
     if (fresh !== message) {
       const text = "a forwarded proposal is a duplicate or belongs to another term";
-      this.reject(new MessageRejectedError("STALE_PROPOSAL", text), effects);
+      this.reject(new PeerMessageError("STALE_PROPOSAL", text), effects);
     }
     if (fresh === undefined) return;
     const isTransferring = this.#deps.core.basicStatus().leadTransferee !== NO_PEER;
@@ -231,9 +231,9 @@ function reusedBy(entry: RaftLogEntry, members: MemberList): PeerId | undefined 
 }
 
 /** Creates the error for a voter that lost its data. `evidence` says how the loss was detected. */
-export function lostVoterError(peerId: PeerId, evidence: string): MessageRejectedError {
+export function lostVoterError(peerId: PeerId, evidence: string): PeerMessageError {
   const text =
     `peer ${peerId} has no log, but ${evidence}: it was a voter and has lost its data; ` +
     "remove it from its region and add a new member with an unused ID";
-  return new MessageRejectedError("VOTER_WITHOUT_LOG", text);
+  return new PeerMessageError("VOTER_WITHOUT_LOG", text);
 }

@@ -23,10 +23,10 @@ import type { MemberMonitor } from "../membership/monitor.ts";
 import type { Scheduler } from "../scheduling/scheduler.ts";
 import type { SnapshotReceiver } from "../snapshots/receiver.ts";
 import type { SnapshotSender } from "../snapshots/sender.ts";
-import type { Calls } from "./calls.ts";
-import type { LeaderTasks } from "./leader_tasks.ts";
-import type { NodeContext } from "./node_context.ts";
-import type { NodeMembers } from "./node_members.ts";
+import type { Calls } from "../requests/calls.ts";
+import type { LeaderTasks } from "../requests/leader_tasks.ts";
+import type { NodeContext } from "../node_context.ts";
+import type { NodeMembers } from "../membership/node_members.ts";
 import { hostRegion, type HostRegionOptions } from "./open.ts";
 import { regionInitOf } from "./recovery.ts";
 import type { Region } from "./region.ts";
@@ -36,13 +36,14 @@ import {
   checkMachine,
   checkPlacement,
   type Placement,
-} from "./resolved_options.ts";
+} from "../resolved_options.ts";
 
 /** Regions opened concurrently at startup, so that they share transactions. */
 const OPEN_BATCH = 500;
 
 /** Dependencies of `RegionLifecycle`. */
-export interface LifecycleDeps extends NodeContext, HostRegionOptions {
+export interface LifecycleDeps
+  extends Pick<NodeContext, "nodeId" | "transfers" | "notifier" | "logger">, HostRegionOptions {
   readonly regions: Map<number, Region>;
   readonly members: NodeMembers;
   readonly bootstrap: BootstrapCoordinator;
@@ -321,7 +322,7 @@ export class RegionLifecycle {
       try {
         this.#machines.set(regionId, checkMachine(opened));
       } catch (error) {
-        await Promise.allSettled([Promise.resolve().then(() => opened.stateMachine.close?.())]);
+        await Promise.allSettled([Promise.resolve().then(() => opened.machine.close?.())]);
         throw error;
       }
     }

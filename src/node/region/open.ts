@@ -6,7 +6,7 @@
  */
 
 import type { Logger, RaftError } from "../../raft/mod.ts";
-import type { CheckedNodeOptions, CheckedRegion } from "./resolved_options.ts";
+import type { CheckedNodeOptions, CheckedRegion } from "../resolved_options.ts";
 import type { PeerDirectory } from "../common/peer_directory.ts";
 import { EPOCH_BOUND } from "../common/integers.ts";
 import type { NodeOptions } from "../contract/options.ts";

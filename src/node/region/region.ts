@@ -18,6 +18,7 @@ import type { Clock } from "../contract/clock.ts";
 import type { CheckedCompaction } from "../log_compaction/policy.ts";
 import { Compactor } from "../log_compaction/compactor.ts";
 import {
+  InvalidCommandError,
   SnapshotStoreError,
   StateMachineError,
   StorageFailedError,
@@ -273,22 +274,26 @@ export class Region implements ReceivingRegion, SendingRegion {
   }
 
   /**
-   * Encodes a command. Codec errors are passed on.
+   * Encodes a command.
    *
+   * @throws InvalidCommandError if the codec throws.
    * @throws ConfigError if the result is not a `Uint8Array`.
    */
   encode(command: unknown): Uint8Array {
     const codec = this.#commands;
-    const bytes = codec === undefined ? command : codec.encode(command);
-    if (!(bytes instanceof Uint8Array)) {
-      const problem = codec === undefined
-        ? "command must be a Uint8Array unless a `commands` codec is set"
-        : "the `commands` codec must return a Uint8Array";
-      throw new ConfigError(`${problem}: current value is ${String(bytes)}`);
+    let bytes = command;
+    try {
+      if (codec !== undefined) bytes = codec.encode(command);
+      // Check the round trip: a committed command that cannot be decoded would stop every member.
+      if (bytes instanceof Uint8Array) codec?.decode(new Uint8Array(bytes));
+    } catch (error) {
+      throw new InvalidCommandError(error);
     }
-    // Check the round trip: a committed command that cannot be decoded would stop every member.
-    codec?.decode(new Uint8Array(bytes));
-    return plain(bytes);
+    if (bytes instanceof Uint8Array) return plain(bytes);
+    const problem = codec === undefined
+      ? "command must be a Uint8Array unless a `commands` codec is set"
+      : "the `commands` codec must return a Uint8Array";
+    throw new ConfigError(`${problem}: current value is ${String(bytes)}`);
   }
 
   /** Passes the contents of the inbox to the peer. */

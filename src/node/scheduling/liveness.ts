@@ -10,7 +10,7 @@
 
 import { createMessage, type Message } from "../../raft/mod.ts";
 import type { NodeLiveness, NodeState } from "../contract/peer_options.ts";
-import type { NodeContext } from "../region/node_context.ts";
+import type { NodeContext } from "../node_context.ts";
 
 /** Handshake feature of a node that sends node heartbeats and understands quiescence. */
 export const QUIESCENCE_FEATURE = "quiescence";

@@ -14,7 +14,7 @@ import type { Random } from "../common/random.ts";
 import type { PeerEffects } from "../contract/events.ts";
 import type { MemberMonitor } from "../membership/monitor.ts";
 import { wakeUp } from "../peer/quiescence.ts";
-import type { NodeContext } from "../region/node_context.ts";
+import type { NodeContext } from "../node_context.ts";
 import type { Region } from "../region/region.ts";
 import type { SnapshotSender } from "../snapshots/sender.ts";
 import { Liveness, type LivenessListener } from "./liveness.ts";
@@ -29,7 +29,8 @@ const DETECTION_SKEW_TICKS = 2;
 const REPEAT_TIMEOUTS = 4;
 
 /** Dependencies of a `Scheduler`. */
-export interface SchedulerDeps extends NodeContext {
+export interface SchedulerDeps
+  extends Pick<NodeContext, "nodeId" | "directory" | "transport" | "counters"> {
   readonly regions: ReadonlyMap<number, Region>;
   readonly monitor: MemberMonitor;
   readonly sender: SnapshotSender;

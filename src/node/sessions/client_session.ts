@@ -5,6 +5,7 @@
  * @module
  */
 
+import { checkOptionNames } from "../../base/option_names.ts";
 import {
   OverloadedError,
   RequestError,
@@ -15,6 +16,7 @@ import {
 import type { ProposalResult } from "../contract/events.ts";
 import { inDoubt, throwIfCancelled } from "../common/cancellation.ts";
 import { EPOCH_BOUND } from "../common/integers.ts";
+import { REQUEST_OPTIONS } from "../contract/option_names.ts";
 import type {
   RequestOptions,
   SessionEndOptions,
@@ -100,6 +102,7 @@ export class ClientSession<Command = Uint8Array, Result = unknown> {
     command: Command,
     options: Omit<RequestOptions, "regionId"> = {},
   ): Promise<ProposalResult<Outcome>> {
+    checkOptionNames(options, REQUEST_OPTIONS);
     if (this.#ended !== undefined) throw withoutEffect(this.#ended);
     const numbers = this.#numbers;
     if (!numbers.hasNext) {
@@ -121,6 +124,7 @@ export class ClientSession<Command = Uint8Array, Result = unknown> {
    * @throws The errors of `Node.propose`. The session then expires after its timeout.
    */
   async close(options: Omit<RequestOptions, "regionId"> = {}): Promise<void> {
+    checkOptionNames(options, REQUEST_OPTIONS);
     throwIfCancelled("proposal", options.signal);
     this.#deps.closed();
     if (this.#ended !== undefined) return;

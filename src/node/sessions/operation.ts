@@ -15,12 +15,6 @@ import { EnvelopeError } from "../contract/errors.ts";
 import { EPOCH_BOUND } from "../common/integers.ts";
 import { SESSION_TIMEOUT_MS_DEFAULT, SESSION_TIMEOUT_MS_MAX } from "./limits.ts";
 
-/** The handshake feature that advertises support for session entries. */
-export const SESSIONS_FEATURE = "client-sessions";
-
-/** The handshake feature of a node whose support depends on the region, and must be queried. */
-export const REGION_SESSIONS_FEATURE = "client-sessions-by-region";
-
 /** Identifies a session within a region. Keys are never reused. */
 export interface SessionKey {
   /** Index of the log entry that opened the session. */

@@ -30,7 +30,7 @@ const codec = /* @__PURE__ */ bundle(() => ({
   "flaredb.raft.v1.BootstrapDisk": {"fields":{"nodeId":{"id":1,"type":"uint64","options":{"protoName":"node_id"}},"diskId":{"id":2,"type":"string","options":{"protoName":"disk_id"}}}},
   "flaredb.raft.v1.Introduction": {"fields":{"address":{"id":1,"type":"string"}}},
   "flaredb.raft.v1.MemberRoleRequest": {"fields":{"regionId":{"id":1,"type":"uint64","options":{"protoName":"region_id"}},"peerId":{"id":2,"type":"uint64","options":{"protoName":"peer_id"}},"address":{"id":3,"type":"string"}}},
-  "flaredb.raft.v1.MemberRoleResponse": {"fields":{"role":{"id":1,"type":".flaredb.raft.v1.MemberRoleResponse.Role"},"members":{"id":2,"type":".eraftpb.Member","rule":"repeated"},"servesSessions":{"id":3,"type":"bool","options":{"protoName":"serves_sessions"}},"leaderPeerId":{"id":4,"type":"uint64","options":{"protoName":"leader_peer_id"}}},"nested":{"Role":{"values":{"UNSPECIFIED":0,"VOTER":1,"LEARNER":2,"NONE":3,"REMOVED":4}}}},
+  "flaredb.raft.v1.MemberRoleResponse": {"fields":{"role":{"id":1,"type":".flaredb.raft.v1.MemberRoleResponse.Role"},"members":{"id":2,"type":".eraftpb.Member","rule":"repeated"},"leaderPeerId":{"id":4,"type":"uint64","options":{"protoName":"leader_peer_id"}}},"nested":{"Role":{"values":{"UNSPECIFIED":0,"VOTER":1,"LEARNER":2,"NONE":3,"REMOVED":4}}}},
   "flaredb.raft.v1.MemberChangeRequest": {"fields":{"regionId":{"id":1,"type":"uint64","options":{"protoName":"region_id"}},"timeoutMs":{"id":2,"type":"uint64","options":{"protoName":"timeout_ms"}},"addLearner":{"id":3,"type":".eraftpb.Member","options":{"protoName":"add_learner"}},"update":{"id":4,"type":".eraftpb.Member"},"promote":{"id":5,"type":".flaredb.raft.v1.MemberPromotion"},"remove":{"id":6,"type":".flaredb.raft.v1.MemberRemoval"},"swap":{"id":7,"type":".flaredb.raft.v1.MemberSwap"},"transfer":{"id":8,"type":".flaredb.raft.v1.LeadershipTransfer"}},"oneofs":{"change":{"oneof":["addLearner","update","promote","remove","swap","transfer"]}}},
   "flaredb.raft.v1.LeadershipTransfer": {"fields":{"peerId":{"id":1,"type":"uint64","options":{"protoName":"peer_id"}}}},
   "flaredb.raft.v1.MemberPromotion": {"fields":{"peerId":{"id":1,"type":"uint64","options":{"protoName":"peer_id"}}}},
@@ -342,8 +342,6 @@ export interface MemberRoleResponse {
   readonly role: number;
   /** Empty unless the caller is a member. */
   readonly members: readonly Member[];
-  /** Whether the responder's replica can apply client session entries. */
-  readonly servesSessions: boolean;
   /** The leader, if the responder is it or heard from it within an election timeout. Otherwise 0. */
   readonly leaderPeerId: number;
 }
@@ -628,7 +626,7 @@ export interface Hello {
   readonly fromNode: number;
   /** `flaredb.raft.v1.Hello.to_node`. */
   readonly toNode: number;
-  /** Optional features that the dialer supports: at most 64 names of at most 128 bytes each. Unknown names are ignored. `client-sessions`: the node can apply client session entries (context version 128). A region's first session requires this feature in every member's Welcome. `quiescence`: the node sends node heartbeats, and lets idle regions stop theirs. */
+  /** Optional features that the dialer supports: at most 64 names of at most 128 bytes each. Unknown names are ignored. `quiescence`: the node sends node heartbeats, and lets idle regions stop theirs. */
   readonly features: readonly string[];
   /** Cluster identity assigned at bootstrap: 32 hexadecimal digits. Distinguishes clusters with the same name. Empty until the node has bootstrapped or joined; such a node may only call Ask. */
   readonly identity: string;

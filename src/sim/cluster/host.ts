@@ -187,7 +187,7 @@ export class Host {
     const others = [...hosts.keys()].filter((id) => id !== this.id);
     const write = this.#writer(enter);
     const machineOf = (replica: Replica) => ({
-      stateMachine: createMachine({
+      machine: createMachine({
         replica,
         write,
         idle: () => this.#idle(enter),
@@ -219,7 +219,7 @@ export class Host {
       snapshotSendsMax: 1,
       limits: environment.limits,
       compaction: environment.compaction,
-      nodeId: this.id,
+      id: this.id,
       storage: new HostStorage(this.id, this.contents, this.replicas, write),
       transport: this.transport,
       regions: [...this.replicas.values()].filter(({ isConfigured }) => isConfigured)

@@ -43,7 +43,7 @@ export class HostStorage implements NodeStorage {
     replicas: ReadonlyMap<number, Replica>,
     write: Write,
   ) {
-    this.identity = { clusterId: "simulated", nodeId };
+    this.identity = { cluster: "simulated", id: nodeId };
     this.#contents = contents;
     this.#replicas = replicas;
     this.#write = write;

@@ -72,7 +72,7 @@ export class ConformanceError extends Error {
 }
 
 /** Node identity that the suite opens each storage with. */
-export const IDENTITY: NodeIdentity = { clusterId: "conformance", nodeId: 1 };
+export const IDENTITY: NodeIdentity = { cluster: "conformance", id: 1 };
 
 /** An open storage under test, with helpers to reopen it. */
 export class Scenario {

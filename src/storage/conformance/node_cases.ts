@@ -155,7 +155,7 @@ export const NODE_CASES: Cases = {
   "data of another cluster or node is rejected and left unchanged": async (region, scenario) => {
     await region.append({ entries: entriesOf(1, 3, 1) });
     await scenario.node.close();
-    for (const wrong of [{ clusterId: "other", nodeId: 1 }, { ...IDENTITY, nodeId: 2 }]) {
+    for (const wrong of [{ cluster: "other", id: 1 }, { ...IDENTITY, id: 2 }]) {
       await expectRejects(scenario.open(wrong), "STORAGE_IDENTITY", JSON.stringify(wrong));
     }
     expectContents(await scenario.reopenRegion(), { entries: entriesOf(1, 3, 1) });

@@ -223,7 +223,7 @@ export function readIdentity(database: Connection, version: number, path: string
   const row = database
     .prepare("SELECT cluster_id, node_id, format_version, checksum FROM node_identity")
     .first();
-  const found = { clusterId: String(row?.[0]), nodeId: Number(row?.[1]) };
+  const found = { cluster: String(row?.[0]), id: Number(row?.[1]) };
   if (row === undefined || row[2] !== version || row[3] !== identityChecksum(found, version)) {
     throw corruptError(`In ${path}, the row of node_identity is missing or fails its checksum`);
   }
@@ -250,11 +250,11 @@ function checkOwner(
   path: string,
 ): void {
   const found = readIdentity(database, version, path);
-  if (found.clusterId !== identity.clusterId || found.nodeId !== identity.nodeId) {
+  if (found.cluster !== identity.cluster || found.id !== identity.id) {
     throw new StorageError(
       "STORAGE_IDENTITY",
-      `${path} belongs to node ${found.nodeId} of cluster ${JSON.stringify(found.clusterId)}, ` +
-        `not to node ${identity.nodeId} of cluster ${JSON.stringify(identity.clusterId)}: choose ` +
+      `${path} belongs to node ${found.id} of cluster ${JSON.stringify(found.cluster)}, ` +
+        `not to node ${identity.id} of cluster ${JSON.stringify(identity.cluster)}: choose ` +
         "this node's data directory, or correct the configured IDs",
     );
   }
@@ -280,8 +280,8 @@ function prepareTables(database: Connection, identity: NodeIdentity): void {
       database
         .prepare("REPLACE INTO node_identity VALUES (1, ?, ?, ?, ?)")
         .run(
-          identity.clusterId,
-          identity.nodeId,
+          identity.cluster,
+          identity.id,
           FORMAT_VERSION,
           identityChecksum(identity, FORMAT_VERSION),
         );

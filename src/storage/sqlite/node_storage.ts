@@ -7,6 +7,7 @@
 
 import { errorMessage } from "../../base/error_message.ts";
 import { join, resolve } from "node:path";
+import { checkOptionNames, type OptionNames } from "../../base/option_names.ts";
 import type { Histogram } from "../../base/histogram.ts";
 import { type Logger, type PeerId, SILENT_LOGGER } from "../../raft/mod.ts";
 import type { NodeIdentity, NodeStorage, RaftStorage, RegionInit } from "../contract.ts";
@@ -14,8 +15,8 @@ import { closedError, StorageError } from "../errors.ts";
 import {
   checkBootstrapRecord,
   checkIdentity,
-  checkInteger,
   checkRegionInit,
+  checkStorageInteger,
   checkTombstone,
   createRegionState,
 } from "../region_state.ts";
@@ -41,11 +42,9 @@ import { DirectWriter, type LogWriter } from "./writer/writer.ts";
 import { chooseWriter, type WriterChoice, type WriterOption } from "./writer/selection.ts";
 
 /** The options of {@linkcode SqliteNodeStorage.open}. */
-export interface SqliteStorageOptions {
+export interface SqliteStorageOptions extends NodeIdentity {
   /** Directory for `raft.db` and `lock.db`, on a local file system. Created if missing. */
-  readonly directory: string;
-  /** Cluster and node IDs. Stored in a new database and checked against an existing one. */
-  readonly identity: NodeIdentity;
+  readonly data: string;
   /**
    * Size limit of each region's entry cache, in bytes; 0 disables the cache. Entries that are not
    * yet durable are kept regardless. A command that is a view of a larger buffer retains the whole
@@ -81,7 +80,7 @@ export interface SqliteStorageOptions {
    *
    * @default {"auto"}
    */
-  readonly writer?: WriterOption;
+  readonly storageWriter?: WriterOption;
   /**
    * Logger that reports the selected writer mode and the reason for it.
    *
@@ -91,6 +90,18 @@ export interface SqliteStorageOptions {
 }
 
 const WRITER_OPTIONS: readonly unknown[] = ["auto", "direct", "worker"];
+
+const OPTION_NAMES: OptionNames<SqliteStorageOptions> = {
+  id: true,
+  cluster: true,
+  data: true,
+  cacheBytesMax: true,
+  transactionBytesMax: true,
+  checkpointBytes: true,
+  databaseBytesMax: true,
+  storageWriter: true,
+  logger: true,
+};
 
 /** Resources that `open` acquires and passes to the constructor. */
 interface OpenResources {
@@ -130,9 +141,9 @@ export class SqliteNodeStorage implements NodeStorage {
 
   private constructor(options: SqliteStorageOptions, resources: OpenResources) {
     const cacheBytesMax = options.cacheBytesMax ?? 16 * 1024 * 1024;
-    const { clusterId, nodeId } = options.identity;
+    const { cluster, id } = options;
     const { directory, database } = resources;
-    this.identity = { clusterId, nodeId };
+    this.identity = { cluster, id };
     this.directory = directory;
     this.walScan = resources.walScan;
     this.writer = resources.choice;
@@ -172,22 +183,23 @@ export class SqliteNodeStorage implements NodeStorage {
    * @example
    * ```ts ignore
    * const storage = await SqliteNodeStorage.open({
-   *   directory: "data",
-   *   identity: { clusterId: "orders", nodeId: 1 },
+   *   id: 1,
+   *   cluster: "orders",
+   *   data: "data",
    * });
    * const region = storage.region(1) ?? await storage.createRegion({ regionId: 1, peerId: 1 });
    * ```
    */
   static async open(options: SqliteStorageOptions): Promise<SqliteNodeStorage> {
     checkOptions(options);
-    const directory = resolve(options.directory);
+    const directory = resolve(options.data);
     prepareDirectory(directory);
     let lock: DirectoryLock | undefined;
     let database: Connection | undefined;
     let writer: LogWriter | undefined;
     try {
       lock = DirectoryLock.acquire(directory);
-      const opened = openDatabaseFile(directory, options.identity);
+      const opened = openDatabaseFile(directory, options);
       database = opened.database;
       const { databaseBytesMax = Number.MAX_SAFE_INTEGER } = options;
       database.run(sizeLimit(databaseBytesMax));
@@ -250,7 +262,9 @@ export class SqliteNodeStorage implements NodeStorage {
       );
     }
     checkTombstone(init, this.#tombstones);
-    if (initial !== undefined) checkInteger("The index of a snapshot", initial.index, 0, INDEX_MAX);
+    if (initial !== undefined) {
+      checkStorageInteger("The index of a snapshot", initial.index, 0, INDEX_MAX);
+    }
     const slot = this.#takeSlot();
     this.#reserved.add(regionId);
     const state = createRegionState(initial);
@@ -321,22 +335,23 @@ export class SqliteNodeStorage implements NodeStorage {
 }
 
 function checkOptions(options: SqliteStorageOptions): void {
-  if (typeof options.directory !== "string" || options.directory === "") {
+  checkOptionNames(options, OPTION_NAMES);
+  if (typeof options.data !== "string" || options.data === "") {
     throw new StorageError(
       "STORAGE_OPTION",
-      `directory must be a path: current value is ${JSON.stringify(options.directory)}`,
+      `data must be a path: current value is ${JSON.stringify(options.data)}`,
     );
   }
-  checkIdentity(options.identity);
-  checkInteger("cacheBytesMax", options.cacheBytesMax ?? 0, 0);
-  checkInteger("transactionBytesMax", options.transactionBytesMax ?? 1, 1);
-  checkInteger("checkpointBytes", options.checkpointBytes ?? PAGE_BYTES, PAGE_BYTES);
-  checkInteger("databaseBytesMax", options.databaseBytesMax ?? PAGE_BYTES, PAGE_BYTES);
-  if (!WRITER_OPTIONS.includes(options.writer ?? "auto")) {
+  checkIdentity(options);
+  checkStorageInteger("cacheBytesMax", options.cacheBytesMax ?? 0, 0);
+  checkStorageInteger("transactionBytesMax", options.transactionBytesMax ?? 1, 1);
+  checkStorageInteger("checkpointBytes", options.checkpointBytes ?? PAGE_BYTES, PAGE_BYTES);
+  checkStorageInteger("databaseBytesMax", options.databaseBytesMax ?? PAGE_BYTES, PAGE_BYTES);
+  if (!WRITER_OPTIONS.includes(options.storageWriter ?? "auto")) {
     throw new StorageError(
       "STORAGE_OPTION",
-      'writer must be "auto", "direct" or "worker": current value is ' +
-        `${JSON.stringify(options.writer)}`,
+      'storageWriter must be "auto", "direct" or "worker": current value is ' +
+        `${JSON.stringify(options.storageWriter)}`,
     );
   }
 }
@@ -349,7 +364,7 @@ async function startWriter(
   databaseBytesMax: number,
 ): Promise<{ writer: LogWriter; choice: WriterChoice }> {
   const logger = options.logger ?? SILENT_LOGGER;
-  const option = options.writer ?? "auto";
+  const option = options.storageWriter ?? "auto";
   const path = join(directory, DATABASE_FILE);
   let choice = chooseWriter(option, directory);
   let writer: LogWriter | undefined;

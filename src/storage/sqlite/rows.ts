@@ -209,7 +209,7 @@ export function snapshotChecksum(regionId: number, index: number, data: Uint8Arr
 
 /** Returns the checksum of the `node_identity` row. */
 export function identityChecksum(identity: NodeIdentity, formatVersion: number): number {
-  return crc32(`${identity.clusterId}\n${identity.nodeId}\n${formatVersion}`);
+  return crc32(`${identity.cluster}\n${identity.id}\n${formatVersion}`);
 }
 
 /** Returns the bootstrap record's checksum, or NaN if corruption turned the record into a BLOB. */

@@ -34,19 +34,19 @@ export function rejectionOf(
 ): StreamRejection | undefined {
   const rejection = callerRejection(hello, options, certificate);
   if (rejection !== undefined) return rejection;
-  if (hello.clusterId !== options.clusterId) {
+  if (hello.clusterId !== options.cluster) {
     return {
       counter: "rejectedCluster",
-      reason: `cluster must be ${quoted(options.clusterId)}: found ${quoted(hello.clusterId)}`,
+      reason: `cluster must be ${quoted(options.cluster)}: found ${quoted(hello.clusterId)}`,
     };
   }
-  if (hello.toNode !== options.nodeId) {
+  if (hello.toNode !== options.id) {
     return {
       counter: "rejectedTarget",
-      reason: `node ID mismatch: dialed node ${hello.toNode} but reached node ${options.nodeId}`,
+      reason: `node ID mismatch: dialed node ${hello.toNode} but reached node ${options.id}`,
     };
   }
-  if (hello.fromNode < 1 || hello.fromNode === options.nodeId) {
+  if (hello.fromNode < 1 || hello.fromNode === options.id) {
     return {
       counter: "rejectedHandshake",
       reason: `invalid sender node ID ${hello.fromNode}`,
@@ -79,7 +79,7 @@ export function isForeignMember(
   certificate: Uint8Array | undefined,
 ): boolean {
   return identity !== "" && hello.identity !== "" && hello.identity !== identity &&
-    hello.clusterId === options.clusterId &&
+    hello.clusterId === options.cluster &&
     callerRejection(hello, options, certificate) === undefined;
 }
 

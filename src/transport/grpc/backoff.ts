@@ -6,33 +6,33 @@
 
 /** Capped exponential backoff, with jitter between 50% and 100% of the delay. */
 export class Backoff {
-  private readonly delayMsMin: number;
-  private readonly delayMsMax: number;
-  private readonly random: () => number;
-  private delayMs: number;
+  readonly #delayMsMin: number;
+  readonly #delayMsMax: number;
+  readonly #random: () => number;
+  #delayMs: number;
 
   /** @param random Returns a random number in [0, 1). */
   constructor(delayMsMin: number, delayMsMax: number, random: () => number) {
-    this.delayMsMin = delayMsMin;
-    this.delayMsMax = delayMsMax;
-    this.random = random;
-    this.delayMs = delayMsMin;
+    this.#delayMsMin = delayMsMin;
+    this.#delayMsMax = delayMsMax;
+    this.#random = random;
+    this.#delayMs = delayMsMin;
   }
 
   /** Records a lost connection. Resets the backoff if it lasted at least the maximum delay. */
   lost(lastedMs: number): void {
-    if (lastedMs >= this.delayMsMax) this.reset();
+    if (lastedMs >= this.#delayMsMax) this.reset();
   }
 
   /** Resets the delay to its minimum. */
   reset(): void {
-    this.delayMs = this.delayMsMin;
+    this.#delayMs = this.#delayMsMin;
   }
 
   /** Returns the next delay in milliseconds and doubles the backoff. */
   next(): number {
-    const delayMs = this.delayMs;
-    this.delayMs = Math.min(this.delayMsMax, delayMs * 2);
-    return delayMs * (0.5 + 0.5 * this.random());
+    const delayMs = this.#delayMs;
+    this.#delayMs = Math.min(this.#delayMsMax, delayMs * 2);
+    return delayMs * (0.5 + 0.5 * this.#random());
   }
 }

@@ -16,7 +16,7 @@ import { type CheckedOptions, PROTOCOL_VERSION } from "./options.ts";
 /** Destination node ID in a discovery request, whose sender knows no IDs yet. */
 export const ANY_NODE = 0;
 
-const ANONYMOUS = { clusterId: "", nodeId: 0 };
+const ANONYMOUS = { cluster: "", id: 0 };
 
 /** An object with buffered output that can be flushed later. */
 export interface Flushable {
@@ -51,15 +51,15 @@ export class Context {
   describe: (() => Promise<Uint8Array>) | undefined;
   /** Called with the node ID of each caller for which `isForeignMember` holds. */
   onForeignMember: ((nodeId: number) => void) | undefined;
-  private readonly waiting = new Set<Flushable>();
-  private reports: ((handler: TransportHandler) => void)[] = [];
-  private scheduled = false;
-  private readonly isKnown: (nodeId: number) => boolean;
+  readonly #waiting = new Set<Flushable>();
+  #reports: ((handler: TransportHandler) => void)[] = [];
+  #scheduled = false;
+  readonly #isKnown: (nodeId: number) => boolean;
 
   /** @param isKnown Returns whether a node was registered with `addNode`. */
   constructor(options: CheckedOptions, isKnown: (nodeId: number) => boolean) {
     this.options = options;
-    this.isKnown = isKnown;
+    this.#isKnown = isKnown;
     this.slots = new ConnectionSlots({
       connectionsMax: options.connectionsMax,
       // Longer than the stream handshake timeout, so that the peer receives an error status first.
@@ -76,12 +76,12 @@ export class Context {
 
   /** Whether a node is registered, or a member according to the handler. */
   isMember(nodeId: number): boolean {
-    return this.isKnown(nodeId) || (this.handler?.isMember?.(nodeId) ?? true);
+    return this.#isKnown(nodeId) || (this.handler?.isMember?.(nodeId) ?? true);
   }
 
   /** Builds the handshake request for an outbound call. */
   hello(toNode: number): Hello {
-    const { clusterId, nodeId: fromNode } = toNode === ANY_NODE ? ANONYMOUS : this.options;
+    const { cluster: clusterId, id: fromNode } = toNode === ANY_NODE ? ANONYMOUS : this.options;
     const { identity, features } = this;
     const protocolVersion = PROTOCOL_VERSION;
     return { protocolVersion, clusterId, fromNode, toNode, features, identity };
@@ -89,7 +89,7 @@ export class Context {
 
   /** Builds the handshake response for an inbound stream. */
   welcome(): Welcome {
-    const { nodeId, messageBytesMax, windowBytes } = this.options;
+    const { id: nodeId, messageBytesMax, windowBytes } = this.options;
     return {
       protocolVersion: PROTOCOL_VERSION,
       node: nodeId,
@@ -113,51 +113,51 @@ export class Context {
 
   /** Schedules a flush of `link`. Requests in the same event loop iteration are coalesced. */
   flushLater(link: Flushable): void {
-    this.waiting.add(link);
-    this.schedule();
+    this.#waiting.add(link);
+    this.#schedule();
   }
 
   /** Asynchronously notifies the handler that a node is unreachable. */
   reportUnreachable(nodeId: number): void {
     this.counters.unreachableReports++;
-    this.report((handler) => handler.unreachable(nodeId));
+    this.#report((handler) => handler.unreachable(nodeId));
   }
 
   /** Asynchronously notifies the handler of the proposals among unsent messages. */
   reportUnsent(nodeId: number, items: readonly RegionMessage[]): void {
     for (const item of items) {
       if (item.message.type !== "propose") continue;
-      this.report((handler) => handler.proposalUnsent?.(nodeId, item));
+      this.#report((handler) => handler.proposalUnsent?.(nodeId, item));
     }
   }
 
   /** Synchronously delivers messages to the handler. */
   receive(fromNodeId: number, batch: readonly RegionMessage[]): void {
-    this.callHandler((handler) => handler.receive(fromNodeId, batch));
+    this.#callHandler((handler) => handler.receive(fromNodeId, batch));
   }
 
-  private report(call: (handler: TransportHandler) => void): void {
-    this.reports.push(call);
-    this.schedule();
+  #report(call: (handler: TransportHandler) => void): void {
+    this.#reports.push(call);
+    this.#schedule();
   }
 
-  private schedule(): void {
-    if (this.scheduled) return;
-    this.scheduled = true;
-    setImmediate(() => this.runDeferred());
+  #schedule(): void {
+    if (this.#scheduled) return;
+    this.#scheduled = true;
+    setImmediate(() => this.#runDeferred());
   }
 
-  private runDeferred(): void {
-    this.scheduled = false;
-    const links = [...this.waiting];
-    this.waiting.clear();
+  #runDeferred(): void {
+    this.#scheduled = false;
+    const links = [...this.#waiting];
+    this.#waiting.clear();
     for (const link of links) link.flush();
-    const reports = this.reports;
-    this.reports = [];
-    for (const call of reports) this.callHandler(call);
+    const reports = this.#reports;
+    this.#reports = [];
+    for (const call of reports) this.#callHandler(call);
   }
 
-  private callHandler(call: (handler: TransportHandler) => void): void {
+  #callHandler(call: (handler: TransportHandler) => void): void {
     if (this.handler === undefined) return;
     try {
       call(this.handler);

@@ -22,185 +22,186 @@ import { failStream, peerCertificate, type ServerStream } from "./server.ts";
 
 /** Manages inbound message streams, at most one per peer. */
 export class IncomingStreams {
-  private readonly context: Context;
-  private readonly onAccepted: (nodeId: number) => void;
+  readonly #context: Context;
+  readonly #onAccepted: (nodeId: number) => void;
   /** Active stream by node ID. A new stream replaces the previous stream. */
-  private readonly streams = new Map<number, IncomingStream>();
+  readonly #streams = new Map<number, IncomingStream>();
   /** Handshakes deferred until this node has a cluster identity. */
-  private readonly waiting = new Map<IncomingStream, () => void>();
+  readonly #waiting = new Map<IncomingStream, () => void>();
   /** Node IDs by remote address. */
-  private readonly nodeOfPeer = new Map<string, number>();
+  readonly #nodeOfPeer = new Map<string, number>();
 
   /** @param onAccepted Called with the peer's node ID after each successful handshake. */
   constructor(context: Context, onAccepted: (nodeId: number) => void) {
-    this.context = context;
-    this.onAccepted = onAccepted;
+    this.#context = context;
+    this.#onAccepted = onAccepted;
   }
 
   /** Serves one call of `RaftService.Deliver`. */
   serve(call: ServerStream): void {
-    new IncomingStream(this.context, call, this);
+    new IncomingStream(this.#context, call, this);
   }
 
   /** Resumes deferred handshakes now that the cluster identity is set. */
   identified(): void {
-    for (const proceed of [...this.waiting.values()]) proceed();
-    this.waiting.clear();
+    for (const proceed of [...this.#waiting.values()]) proceed();
+    this.#waiting.clear();
   }
 
   /** @internal */
   wait(stream: IncomingStream, proceed: () => void): void {
-    this.waiting.set(stream, proceed);
+    this.#waiting.set(stream, proceed);
   }
 
   /** Counts and logs a call that `call_limits.ts` rejected. */
   rejected(peer: string, status: StatusError): void {
-    const nodeId = this.nodeOfPeer.get(peer);
+    const nodeId = this.#nodeOfPeer.get(peer);
     const counter = status.code === GrpcStatus.RESOURCE_EXHAUSTED
       ? "rejectedOversized"
       : "rejectedMalformed";
-    this.context.recordRejection(counter, nameOf(nodeId, peer), status.details);
+    this.#context.recordRejection(counter, nameOf(nodeId, peer), status.details);
   }
 
   /** @internal */
   accepted(stream: IncomingStream, nodeId: number, peer: string): void {
-    this.streams.get(nodeId)?.replace();
-    this.streams.set(nodeId, stream);
-    this.nodeOfPeer.set(peer, nodeId);
-    this.context.counters.connectionsAccepted++;
-    this.onAccepted(nodeId);
+    this.#streams.get(nodeId)?.replace();
+    this.#streams.set(nodeId, stream);
+    this.#nodeOfPeer.set(peer, nodeId);
+    this.#context.counters.connectionsAccepted++;
+    this.#onAccepted(nodeId);
   }
 
   /** @internal */
   ended(stream: IncomingStream, nodeId: number | undefined, peer: string): void {
-    this.waiting.delete(stream);
+    this.#waiting.delete(stream);
     if (nodeId === undefined) return;
-    if (this.streams.get(nodeId) === stream) this.streams.delete(nodeId);
-    this.nodeOfPeer.delete(peer);
+    if (this.#streams.get(nodeId) === stream) this.#streams.delete(nodeId);
+    this.#nodeOfPeer.delete(peer);
   }
 }
 
 class IncomingStream {
-  private readonly context: Context;
-  private readonly call: ServerStream;
-  private readonly owner: IncomingStreams;
-  private readonly peer: string;
+  readonly #context: Context;
+  readonly #call: ServerStream;
+  readonly #owner: IncomingStreams;
+  readonly #peer: string;
   /** The peer's node ID, once the handshake has succeeded. */
-  private nodeId: number | undefined;
-  private certificate: Uint8Array | undefined;
+  #nodeId: number | undefined;
+  #certificate: Uint8Array | undefined;
   /** Bytes of frames processed. `confirmedBytes` of them have been acknowledged. */
-  private receivedBytes = 0;
-  private confirmedBytes = 0;
-  private readonly timer: ReturnType<typeof setTimeout>;
+  #receivedBytes = 0;
+  #confirmedBytes = 0;
+  readonly #timer: ReturnType<typeof setTimeout>;
   /** Rejection reason to send if the handshake times out. */
-  private timeoutReason: string;
+  #timeoutReason: string;
 
   constructor(context: Context, call: ServerStream, owner: IncomingStreams) {
-    this.context = context;
-    this.call = call;
-    this.owner = owner;
-    this.peer = call.getPeer();
+    this.#context = context;
+    this.#call = call;
+    this.#owner = owner;
+    this.#peer = call.getPeer();
     const { connectTimeoutMs } = context.options;
-    this.timeoutReason = `no hello within ${connectTimeoutMs} ms`;
-    this.timer = setTimeout(() => this.reject(this.timeoutReason), connectTimeoutMs);
-    call.on("data", (frame) => this.frame(frame));
+    this.#timeoutReason = `no hello within ${connectTimeoutMs} ms`;
+    this.#timer = setTimeout(() => this.#reject(this.#timeoutReason), connectTimeoutMs);
+    call.on("data", (frame) => this.#frame(frame));
     call.on("end", () => call.end());
     // grpc-js emits `cancelled` whenever a call ends, even on success.
-    call.once("cancelled", () => this.finish());
+    call.once("cancelled", () => this.#finish());
   }
 
   /** Ends the stream because the same node opened a newer stream. */
   replace(): void {
-    failStream(this.call, {
+    failStream(this.#call, {
       code: GrpcStatus.ABORTED,
       details: "replaced by a newer stream of the same node",
     });
   }
 
-  private frame(bytes: Uint8Array): void {
-    if (!this.call.writable) return;
-    if (this.nodeId === undefined) this.open(bytes);
-    else this.deliver(this.nodeId, bytes);
+  #frame(bytes: Uint8Array): void {
+    if (!this.#call.writable) return;
+    if (this.#nodeId === undefined) this.#open(bytes);
+    else this.#deliver(this.#nodeId, bytes);
   }
 
-  private open(bytes: Uint8Array): void {
+  #open(bytes: Uint8Array): void {
     let hello: Hello;
     try {
       hello = decodeHello(bytes);
     } catch (error) {
-      return this.reject((error as Error).message);
+      return this.#reject((error as Error).message);
     }
-    this.checkHello(hello);
+    this.#checkHello(hello);
   }
 
-  private checkHello(hello: Hello): void {
-    if (!this.call.writable) return;
-    const { options, identity } = this.context;
+  #checkHello(hello: Hello): void {
+    if (!this.#call.writable) return;
+    const { options, identity } = this.#context;
     // Initial members finish bootstrap at slightly different times. Defer the handshake, so that a
     // faster peer need not reconnect.
     const waits = identity === "" && hello.identity !== "";
     const expected = waits ? hello.identity : identity;
-    const certificate = this.certificate = peerCertificate(this.call);
-    if (isForeignMember(hello, this.context, certificate)) {
-      this.context.onForeignMember?.(hello.fromNode);
+    const certificate = this.#certificate = peerCertificate(this.#call);
+    if (isForeignMember(hello, this.#context, certificate)) {
+      this.#context.onForeignMember?.(hello.fromNode);
     }
     const rejection = rejectionOf(hello, options, expected, certificate);
-    if (rejection !== undefined) return rejectStream(this.context, this.call, rejection);
-    if (!waits) return this.accept(hello.fromNode);
-    this.timeoutReason = "this node has not bootstrapped or joined a cluster yet";
-    this.owner.wait(this, () => this.checkHello(hello));
+    if (rejection !== undefined) return rejectStream(this.#context, this.#call, rejection);
+    if (!waits) return this.#accept(hello.fromNode);
+    this.#timeoutReason = "this node has not bootstrapped or joined a cluster yet";
+    this.#owner.wait(this, () => this.#checkHello(hello));
   }
 
-  private accept(nodeId: number): void {
-    clearTimeout(this.timer);
-    this.nodeId = nodeId;
-    acceptStream(this.context, this.call, nodeId);
-    this.owner.accepted(this, nodeId, this.peer);
+  #accept(nodeId: number): void {
+    clearTimeout(this.#timer);
+    this.#nodeId = nodeId;
+    acceptStream(this.#context, this.#call, nodeId);
+    this.#owner.accepted(this, nodeId, this.#peer);
   }
 
-  private deliver(nodeId: number, bytes: Uint8Array): void {
-    const { counters, options } = this.context;
+  #deliver(nodeId: number, bytes: Uint8Array): void {
+    const { counters, options } = this.#context;
     // The node ID may have been assigned to another member since the handshake.
     const rejection = options.tls?.bindsNames &&
-      certificateRejection(nodeId, options, this.certificate);
-    if (rejection) return rejectStream(this.context, this.call, rejection);
+      certificateRejection(nodeId, options, this.#certificate);
+    if (rejection) return rejectStream(this.#context, this.#call, rejection);
     counters.framesReceived++;
     counters.bytesReceived += bytes.length;
-    this.context.countTraffic(nodeId, "receivedBytes", bytes.length);
+    this.#context.countTraffic(nodeId, "receivedBytes", bytes.length);
     try {
       const { messages, rejected } = decodeFrame(bytes, options);
-      for (const error of rejected) this.rejectMessage(error);
+      for (const error of rejected) this.#rejectMessage(error);
       counters.messagesReceived += messages.length;
-      if (messages.length > 0) this.context.receive(nodeId, messages);
-      this.confirm(bytes.length);
+      if (messages.length > 0) this.#context.receive(nodeId, messages);
+      this.#confirm(bytes.length);
     } catch (error) {
       if (!(error instanceof WireError)) throw error;
-      this.rejectMessage(error);
-      failStream(this.call, { code: GrpcStatus.INVALID_ARGUMENT, details: error.message });
+      this.#rejectMessage(error);
+      failStream(this.#call, { code: GrpcStatus.INVALID_ARGUMENT, details: error.message });
     }
   }
 
   /** Acknowledges received bytes after each quarter of the flow-control window. */
-  private confirm(frameBytes: number): void {
-    this.receivedBytes += frameBytes;
-    const due = (this.receivedBytes - this.confirmedBytes) * 4 >= this.context.options.windowBytes;
-    if (!this.call.writable || !due) return;
-    this.confirmedBytes = this.receivedBytes;
-    this.call.write(encodeReply({ receivedBytes: this.receivedBytes }));
+  #confirm(frameBytes: number): void {
+    this.#receivedBytes += frameBytes;
+    const due =
+      (this.#receivedBytes - this.#confirmedBytes) * 4 >= this.#context.options.windowBytes;
+    if (!this.#call.writable || !due) return;
+    this.#confirmedBytes = this.#receivedBytes;
+    this.#call.write(encodeReply({ receivedBytes: this.#receivedBytes }));
   }
 
-  private rejectMessage(error: WireError): void {
-    const sender = nameOf(this.nodeId, this.peer);
-    this.context.recordRejection(rejectionCounter(error.code), sender, error.message);
+  #rejectMessage(error: WireError): void {
+    const sender = nameOf(this.#nodeId, this.#peer);
+    this.#context.recordRejection(rejectionCounter(error.code), sender, error.message);
   }
 
   /** Rejects a stream whose handshake is malformed or timed out. */
-  private reject(reason: string): void {
-    rejectStream(this.context, this.call, { counter: "rejectedHandshake", reason });
+  #reject(reason: string): void {
+    rejectStream(this.#context, this.#call, { counter: "rejectedHandshake", reason });
   }
 
-  private finish(): void {
-    clearTimeout(this.timer);
-    this.owner.ended(this, this.nodeId, this.peer);
+  #finish(): void {
+    clearTimeout(this.#timer);
+    this.#owner.ended(this, this.#nodeId, this.#peer);
   }
 }

@@ -4,6 +4,7 @@
  * @module
  */
 
+import { checkOptionNames, type OptionNames } from "../../base/option_names.ts";
 import { LONGEST_TIMER_MS } from "../../base/timers.ts";
 import { checkInteger, ConfigError, type Logger, SILENT_LOGGER } from "../../raft/mod.ts";
 import { type Endpoint, listenEndpoints } from "../address.ts";
@@ -12,9 +13,9 @@ import { PeerTrust, type TlsOptions } from "./trust.ts";
 /** Options for a `GrpcTransport`. */
 export interface GrpcTransportOptions {
   /** Cluster name: 1 to 128 bytes of UTF-8. Peers with a different name are rejected. */
-  readonly clusterId: string;
+  readonly cluster: string;
   /** This node's ID: a positive integer. */
-  readonly nodeId: number;
+  readonly id: number;
   /**
    * Listen addresses: `host:port`, or `http`, `https`, `unix` or `unixs` URLs. Port 0 selects a
    * free port, which `address()` reports.
@@ -172,6 +173,45 @@ const MIB = 1024 * KIB;
 const GIB = 1024 * MIB;
 const ANY = Number.MAX_SAFE_INTEGER;
 
+const OPTION_NAMES: OptionNames<GrpcTransportOptions> = {
+  id: true,
+  cluster: true,
+  listen: true,
+  tls: true,
+  insecure: true,
+  messageBytesMax: true,
+  frameBytesMax: true,
+  queueBytesMax: true,
+  queueMessagesMax: true,
+  windowBytes: true,
+  snapshotChunkBytes: true,
+  snapshotBytesPerSecondMax: true,
+  snapshotStallMs: true,
+  connectionsMax: true,
+  backoffMs: true,
+  backoffMsMax: true,
+  connectTimeoutMs: true,
+  keepaliveMs: true,
+  keepaliveTimeoutMs: true,
+  drainMs: true,
+  random: true,
+  nowMs: true,
+  logger: true,
+};
+
+const TLS_OPTION_NAMES: OptionNames<TlsOptions> = {
+  certificates: true,
+  dialCertificates: true,
+  trust: true,
+  peerName: true,
+  names: true,
+  allowed: true,
+  skipAddressCheck: true,
+  revocations: true,
+  protocol: true,
+  allowPlaintext: true,
+};
+
 /**
  * Validates the options and applies defaults.
  *
@@ -185,14 +225,16 @@ export function checkOptions(options: GrpcTransportOptions): CheckedOptions {
     checkInteger(name, value, min, max);
     return value;
   };
-  checkName(options.clusterId);
-  checkInteger("nodeId", options.nodeId, 1);
+  checkOptionNames(options, OPTION_NAMES);
+  checkOptionNames(options.tls, TLS_OPTION_NAMES, "tls");
+  checkName(options.cluster);
+  checkInteger("id", options.id, 1);
   const listen = listenEndpoints("listen", options.listen, options.tls !== undefined);
   const messageBytesMax = integer("messageBytesMax", 64 * MIB, KIB, GIB);
   const backoffMs = integer("backoffMs", 50, 1, LONGEST_TIMER_MS);
   const checked: CheckedOptions = {
-    clusterId: options.clusterId,
-    nodeId: options.nodeId,
+    cluster: options.cluster,
+    id: options.id,
     listen,
     tls: undefined,
     messageBytesMax,
@@ -215,8 +257,8 @@ export function checkOptions(options: GrpcTransportOptions): CheckedOptions {
     logger: options.logger ?? SILENT_LOGGER,
   };
   checkSecurity(options);
-  const { tls, clusterId, nodeId } = options;
-  return { ...checked, tls: tls && new PeerTrust(tls, clusterId, nodeId, listen) };
+  const { tls, cluster, id } = options;
+  return { ...checked, tls: tls && new PeerTrust(tls, cluster, id, listen) };
 }
 
 function checkSecurity({ tls, insecure }: GrpcTransportOptions): void {
@@ -232,7 +274,7 @@ function checkName(clusterId: string): void {
   const bytes = typeof clusterId === "string" ? new TextEncoder().encode(clusterId).length : 0;
   if (bytes < 1 || bytes > 128) {
     throw new ConfigError(
-      `clusterId must be a string of 1 to 128 bytes: current value is ${String(clusterId)}`,
+      `cluster must be a string of 1 to 128 bytes: current value is ${String(clusterId)}`,
     );
   }
 }

@@ -36,207 +36,210 @@ type Timer = ReturnType<typeof setTimeout>;
 
 /** Queues and sends Raft messages to one peer, reconnecting as needed. */
 export class OutgoingLink {
-  private readonly context: Context;
-  private readonly nodeId: number;
-  private readonly address: string;
-  private readonly queue: SendQueue;
-  private state: State = "idle";
+  readonly #context: Context;
+  readonly #nodeId: number;
+  readonly #address: string;
+  readonly #queue: SendQueue;
+  #state: State = "idle";
   /** Client of the current connection or connection attempt. */
-  private client: PeerClient | undefined;
-  private call: ClientStream | undefined;
-  private timer: Timer | undefined;
-  private readonly backoff: Backoff;
+  #client: PeerClient | undefined;
+  #call: ClientStream | undefined;
+  #timer: Timer | undefined;
+  readonly #backoff: Backoff;
   /** Start time of the current connection or connection attempt. */
-  private sinceMs = 0;
+  #sinceMs = 0;
   /** Whether a stale attempt has been restarted since the last successful connection. */
-  private hasRestartedAttempt = false;
+  #hasRestartedAttempt = false;
   /** Maximum message size that both sides accept. */
-  private messageBytesMax: number;
+  #messageBytesMax: number;
   /** Features that the peer advertised in its latest handshake. */
   features: readonly string[] | undefined;
   /** The peer's flow-control window: maximum unacknowledged bytes. */
-  private windowBytes = Infinity;
-  private sentBytes = 0;
-  private confirmedBytes = 0;
+  #windowBytes = Infinity;
+  #sentBytes = 0;
+  #confirmedBytes = 0;
   /** Number of incomplete writes. While a write is pending, messages batch up in the queue. */
-  private pendingWrites = 0;
+  #pendingWrites = 0;
   /** Whether the current outage has been reported to the handler. */
-  private downReported = false;
-  private fullReported = false;
-  private onDrained: (() => void) | undefined;
+  #downReported = false;
+  #fullReported = false;
+  #onDrained: (() => void) | undefined;
 
   constructor(context: Context, nodeId: number, address: string) {
-    this.context = context;
-    this.nodeId = nodeId;
-    this.address = address;
-    this.messageBytesMax = context.options.messageBytesMax;
+    this.#context = context;
+    this.#nodeId = nodeId;
+    this.#address = address;
+    this.#messageBytesMax = context.options.messageBytesMax;
     const { queueBytesMax, queueMessagesMax, backoffMs, backoffMsMax, random } = context.options;
-    this.queue = new SendQueue(queueBytesMax, queueMessagesMax);
-    this.backoff = new Backoff(backoffMs, backoffMsMax, random);
+    this.#queue = new SendQueue(queueBytesMax, queueMessagesMax);
+    this.#backoff = new Backoff(backoffMs, backoffMsMax, random);
   }
 
   /** Age of the connection in milliseconds, or undefined if the link is not connected. */
   get connectedMs(): number | undefined {
-    return this.state === "connected" ? this.context.options.nowMs() - this.sinceMs : undefined;
+    return this.#state === "connected" ? this.#context.options.nowMs() - this.#sinceMs : undefined;
   }
 
   /** Starts connecting if the link has not been opened yet. */
   open(): void {
-    if (this.state === "idle") this.connect();
+    if (this.#state === "idle") this.#connect();
   }
 
   /** Queues messages, and flushes them immediately if the link is connected. */
   send(batch: readonly RegionMessage[]): void {
     this.open();
-    for (const item of batch) this.enqueue(item);
-    if (this.state === "connected") this.flush();
+    for (const item of batch) this.#enqueue(item);
+    if (this.#state === "connected") this.flush();
   }
 
   /** Skips the backoff delay, because an inbound connection has shown that the peer is up. */
   wake(): void {
-    this.backoff.reset();
-    const isStale = this.state === "connecting" && !this.hasRestartedAttempt &&
-      this.context.options.nowMs() - this.sinceMs >= STALE_ATTEMPT_MS;
+    this.#backoff.reset();
+    const isStale = this.#state === "connecting" && !this.#hasRestartedAttempt &&
+      this.#context.options.nowMs() - this.#sinceMs >= STALE_ATTEMPT_MS;
     if (isStale) {
       // Restart only once, or two nodes on a slow network could restart each other forever.
-      this.hasRestartedAttempt = true;
-      this.release();
+      this.#hasRestartedAttempt = true;
+      this.#release();
     }
-    if (isStale || this.state === "backoff") this.connect();
+    if (isStale || this.#state === "backoff") this.#connect();
   }
 
   /** Writes queued messages as far as flow control allows. */
   flush(): void {
-    if (this.state !== "connected" && this.state !== "draining") return;
-    const limit = Math.min(this.context.options.frameBytesMax, this.messageBytesMax);
+    if (this.#state !== "connected" && this.#state !== "draining") return;
+    const limit = Math.min(this.#context.options.frameBytesMax, this.#messageBytesMax);
     while (
-      this.queue.length > 0 && this.sentBytes - this.confirmedBytes < this.windowBytes &&
-      this.pendingWrites === 0
+      this.#queue.length > 0 && this.#sentBytes - this.#confirmedBytes < this.#windowBytes &&
+      this.#pendingWrites === 0
     ) {
-      this.write(this.queue.takeFrame(limit));
+      this.#write(this.#queue.takeFrame(limit));
     }
-    if (this.queue.isBelowLowWaterMark) this.fullReported = false;
-    if (this.state === "draining" && this.queue.length === 0 && this.pendingWrites === 0) {
-      this.call?.end();
+    if (this.#queue.isBelowLowWaterMark) this.#fullReported = false;
+    if (this.#state === "draining" && this.#queue.length === 0 && this.#pendingWrites === 0) {
+      this.#call?.end();
     }
   }
 
   /** Closes the link immediately and drops queued messages. */
   close(): void {
-    this.state = "closed";
-    this.release();
-    this.dropQueued();
-    this.onDrained?.();
+    this.#state = "closed";
+    this.#release();
+    this.#dropQueued();
+    this.#onDrained?.();
   }
 
   /** Sends queued messages for up to `drainMs`, then closes the link. */
   drain(drainMs: number): Promise<void> {
-    if (this.state !== "connected" || drainMs === 0) {
+    if (this.#state !== "connected" || drainMs === 0) {
       this.close();
       return Promise.resolve();
     }
     return new Promise((resolve) => {
-      this.state = "draining";
-      this.onDrained = resolve;
-      this.timer = setTimeout(() => this.close(), drainMs);
+      this.#state = "draining";
+      this.#onDrained = resolve;
+      this.#timer = setTimeout(() => this.close(), drainMs);
       this.flush();
     });
   }
 
-  private enqueue(item: RegionMessage): void {
+  #enqueue(item: RegionMessage): void {
     let messageBytes: number;
     try {
       messageBytes = messageWireSize(item.message);
       frameItemSize(item.regionId, messageBytes);
     } catch (error) {
-      this.drop(item, "droppedUnencodable", `encoding failed: ${(error as Error).message}`);
+      this.#drop(item, "droppedUnencodable", `encoding failed: ${(error as Error).message}`);
       return;
     }
-    if (messageBytes > this.messageBytesMax) {
-      this.dropOversized(item);
-    } else if (this.state !== "connected" && this.state !== "connecting") {
-      this.context.counters.droppedUnreachable++;
-      this.context.countTraffic(this.nodeId, "sendFailures", 1);
-      this.context.reportUnsent(this.nodeId, [item]);
-    } else if (!this.queue.push(item, messageBytes)) {
-      this.drop(item, "droppedQueueFull", "the send queue is full");
-      this.context.countTraffic(this.nodeId, "sendFailures", 1);
-      if (!this.fullReported) this.context.reportUnreachable(this.nodeId);
-      this.fullReported = true;
+    if (messageBytes > this.#messageBytesMax) {
+      this.#dropOversized(item);
+    } else if (this.#state !== "connected" && this.#state !== "connecting") {
+      this.#context.counters.droppedUnreachable++;
+      this.#context.countTraffic(this.#nodeId, "sendFailures", 1);
+      this.#context.reportUnsent(this.#nodeId, [item]);
+    } else if (!this.#queue.push(item, messageBytes)) {
+      this.#drop(item, "droppedQueueFull", "the send queue is full");
+      this.#context.countTraffic(this.#nodeId, "sendFailures", 1);
+      if (!this.#fullReported) this.#context.reportUnreachable(this.#nodeId);
+      this.#fullReported = true;
     }
   }
 
-  private dropOversized(item: RegionMessage): void {
-    this.drop(item, "droppedOversized", `its size exceeds ${this.messageBytesMax} bytes`);
+  #dropOversized(item: RegionMessage): void {
+    this.#drop(item, "droppedOversized", `its size exceeds ${this.#messageBytesMax} bytes`);
   }
 
-  private drop(item: RegionMessage, counter: keyof TransportCounters, reason: string): void {
-    this.context.counters[counter]++;
-    this.context.reportUnsent(this.nodeId, [item]);
-    this.context.log.warn(
-      `${counter}:${this.nodeId}`,
-      `Dropped ${item.message.type} message for node ${this.nodeId} ` +
+  #drop(item: RegionMessage, counter: keyof TransportCounters, reason: string): void {
+    this.#context.counters[counter]++;
+    this.#context.reportUnsent(this.#nodeId, [item]);
+    this.#context.log.warn(
+      `${counter}:${this.#nodeId}`,
+      `Dropped ${item.message.type} message for node ${this.#nodeId} ` +
         `in region ${item.regionId}: ${reason}`,
     );
   }
 
-  private connect(): void {
-    clearTimeout(this.timer);
-    this.state = "connecting";
-    const { options } = this.context;
-    this.sinceMs = options.nowMs();
-    this.client = new PeerClient(options, this.nodeId, this.address, this.context.dialCursors);
-    this.call = this.client.openStream(RAFT_SERVICE.deliver, {
-      message: (bytes) => this.reply(bytes),
-      ended: ({ details }) => this.fail(details || "the peer closed the stream"),
+  #connect(): void {
+    clearTimeout(this.#timer);
+    this.#state = "connecting";
+    const { options } = this.#context;
+    this.#sinceMs = options.nowMs();
+    this.#client = new PeerClient(options, this.#nodeId, this.#address, this.#context.dialCursors);
+    this.#call = this.#client.openStream(RAFT_SERVICE.deliver, {
+      message: (bytes) => this.#reply(bytes),
+      ended: ({ details }) => this.#fail(details || "the peer closed the stream"),
     });
-    this.call.write(encodeHello(this.context.hello(this.nodeId)));
-    this.timer = setTimeout(() => {
-      this.fail(`no response within ${options.connectTimeoutMs} ms`);
+    this.#call.write(encodeHello(this.#context.hello(this.#nodeId)));
+    this.#timer = setTimeout(() => {
+      this.#fail(`no response within ${options.connectTimeoutMs} ms`);
     }, options.connectTimeoutMs);
   }
 
-  private reply(bytes: Uint8Array): void {
+  #reply(bytes: Uint8Array): void {
     try {
       const { welcome, receivedBytes } = decodeReply(bytes);
-      if (welcome !== undefined && this.state === "connecting") this.welcome(welcome);
-      if (receivedBytes > 0) this.confirm(receivedBytes);
+      if (welcome !== undefined && this.#state === "connecting") this.#welcome(welcome);
+      if (receivedBytes > 0) this.#confirm(receivedBytes);
     } catch (error) {
-      this.fail(`cannot decode the peer's response: ${(error as Error).message}`);
+      this.#fail(`cannot decode the peer's response: ${(error as Error).message}`);
     }
   }
 
-  private welcome(welcome: Welcome): void {
-    const { options, counters, log } = this.context;
-    if (welcome.protocolVersion !== PROTOCOL_VERSION || welcome.node !== this.nodeId) {
+  #welcome(welcome: Welcome): void {
+    const { options, counters, log } = this.#context;
+    if (welcome.protocolVersion !== PROTOCOL_VERSION || welcome.node !== this.#nodeId) {
       const found = `node ${welcome.node} with protocol version ${welcome.protocolVersion}`;
-      this.fail(`unexpected handshake response from ${found}`);
+      this.#fail(`unexpected handshake response from ${found}`);
       return;
     }
-    this.messageBytesMax = Math.min(options.messageBytesMax, welcome.messageBytesMax || Infinity);
-    this.windowBytes = welcome.windowBytes || Infinity;
+    this.#messageBytesMax = Math.min(options.messageBytesMax, welcome.messageBytesMax || Infinity);
+    this.#windowBytes = welcome.windowBytes || Infinity;
     this.features = welcome.features;
-    for (const item of this.queue.removeLarger(this.messageBytesMax)) this.dropOversized(item);
-    clearTimeout(this.timer);
-    this.state = "connected";
-    this.sinceMs = options.nowMs();
-    this.hasRestartedAttempt = false;
-    this.downReported = false;
+    for (const item of this.#queue.removeLarger(this.#messageBytesMax)) this.#dropOversized(item);
+    clearTimeout(this.#timer);
+    this.#state = "connected";
+    this.#sinceMs = options.nowMs();
+    this.#hasRestartedAttempt = false;
+    this.#downReported = false;
     counters.connectionsOpened++;
-    log.resolve(`down:${this.nodeId}`, `Node ${this.nodeId} at ${this.address} is reachable again`);
-    this.context.flushLater(this);
+    log.resolve(
+      `down:${this.#nodeId}`,
+      `Node ${this.#nodeId} at ${this.#address} is reachable again`,
+    );
+    this.#context.flushLater(this);
   }
 
-  private write(frame: OutgoingFrame): void {
-    const { counters, log } = this.context;
+  #write(frame: OutgoingFrame): void {
+    const { counters, log } = this.#context;
     let bytes: Buffer;
     try {
       bytes = encodeFrame(frame.items, Buffer.allocUnsafe);
     } catch (error) {
       counters.droppedUnencodable += frame.items.length;
-      this.context.reportUnsent(this.nodeId, frame.items);
+      this.#context.reportUnsent(this.#nodeId, frame.items);
       log.warn(
-        `write:${this.nodeId}`,
+        `write:${this.#nodeId}`,
         `Dropped a batch of Raft messages: ${(error as Error).message}`,
       );
       return;
@@ -244,70 +247,70 @@ export class OutgoingLink {
     counters.framesSent++;
     counters.messagesSent += frame.items.length;
     counters.bytesSent += bytes.length;
-    this.context.countTraffic(this.nodeId, "sentBytes", bytes.length);
-    this.sentBytes += bytes.length;
-    this.pendingWrites++;
-    const end = this.sentBytes;
-    const call = this.call!;
+    this.#context.countTraffic(this.#nodeId, "sentBytes", bytes.length);
+    this.#sentBytes += bytes.length;
+    this.#pendingWrites++;
+    const end = this.#sentBytes;
+    const call = this.#call!;
     call.write(bytes, () => {
-      if (this.call === call) this.onWritten(end);
+      if (this.#call === call) this.#onWritten(end);
     });
   }
 
   /** Handles a completed write, which counts as acknowledged if the peer disabled flow control. */
-  private onWritten(end: number): void {
-    this.pendingWrites--;
-    if (this.windowBytes === Infinity) this.confirm(end);
-    if (this.queue.length > 0 || this.state === "draining") this.context.flushLater(this);
+  #onWritten(end: number): void {
+    this.#pendingWrites--;
+    if (this.#windowBytes === Infinity) this.#confirm(end);
+    if (this.#queue.length > 0 || this.#state === "draining") this.#context.flushLater(this);
   }
 
   /** Advances the flow-control window to the peer's cumulative acknowledgement. */
-  private confirm(receivedBytes: number): void {
-    this.confirmedBytes = Math.min(this.sentBytes, Math.max(this.confirmedBytes, receivedBytes));
-    if (this.queue.length > 0) this.context.flushLater(this);
+  #confirm(receivedBytes: number): void {
+    this.#confirmedBytes = Math.min(this.#sentBytes, Math.max(this.#confirmedBytes, receivedBytes));
+    if (this.#queue.length > 0) this.#context.flushLater(this);
   }
 
   /** Handles a failed attempt or lost connection, and schedules a reconnection. */
-  private fail(reason: string): void {
-    if (this.state === "draining") {
+  #fail(reason: string): void {
+    if (this.#state === "draining") {
       this.close();
       return;
     }
-    const { options, counters, log } = this.context;
-    const lost = this.state === "connected";
+    const { options, counters, log } = this.#context;
+    const lost = this.#state === "connected";
     if (lost) counters.connectionsLost++;
     else counters.connectionsFailed++;
-    if (lost) this.context.countTraffic(this.nodeId, "disconnects", 1);
-    if (lost) this.backoff.lost(options.nowMs() - this.sinceMs);
-    this.state = "backoff";
-    this.release();
-    this.dropQueued();
-    if (!this.downReported) this.context.reportUnreachable(this.nodeId);
-    this.downReported = true;
+    if (lost) this.#context.countTraffic(this.#nodeId, "disconnects", 1);
+    if (lost) this.#backoff.lost(options.nowMs() - this.#sinceMs);
+    this.#state = "backoff";
+    this.#release();
+    this.#dropQueued();
+    if (!this.#downReported) this.#context.reportUnreachable(this.#nodeId);
+    this.#downReported = true;
     log.warn(
-      `down:${this.nodeId}`,
-      `Node ${this.nodeId} at ${this.address} ` +
+      `down:${this.#nodeId}`,
+      `Node ${this.#nodeId} at ${this.#address} ` +
         `${lost ? "is no longer reachable" : "cannot be reached"}: ${reason}`,
     );
-    this.timer = setTimeout(() => this.connect(), this.backoff.next());
+    this.#timer = setTimeout(() => this.#connect(), this.#backoff.next());
   }
 
   /** Closes the current connection and resets flow control. */
-  private release(): void {
-    clearTimeout(this.timer);
-    this.client?.close();
-    this.client = undefined;
-    this.call = undefined;
-    this.sentBytes = 0;
-    this.confirmedBytes = 0;
-    this.pendingWrites = 0;
+  #release(): void {
+    clearTimeout(this.#timer);
+    this.#client?.close();
+    this.#client = undefined;
+    this.#call = undefined;
+    this.#sentBytes = 0;
+    this.#confirmedBytes = 0;
+    this.#pendingWrites = 0;
   }
 
-  private dropQueued(): void {
-    const items = this.queue.clear();
-    this.context.counters.droppedUnreachable += items.length;
-    this.context.countTraffic(this.nodeId, "sendFailures", items.length);
-    this.context.reportUnsent(this.nodeId, items);
-    this.fullReported = false;
+  #dropQueued(): void {
+    const items = this.#queue.clear();
+    this.#context.counters.droppedUnreachable += items.length;
+    this.#context.countTraffic(this.#nodeId, "sendFailures", items.length);
+    this.#context.reportUnsent(this.#nodeId, items);
+    this.#fullReported = false;
   }
 }

@@ -36,22 +36,22 @@ interface Transfer {
 }
 
 /** Manages incoming snapshot transfers. */
-export class SnapshotReceiver {
-  private readonly context: Context;
-  private readonly transfers = new Map<string, Transfer>();
+export class IncomingSnapshots {
+  readonly #context: Context;
+  readonly #transfers = new Map<string, Transfer>();
 
   constructor(context: Context) {
-    this.context = context;
+    this.#context = context;
   }
 
   /** Serves one call of `RaftService.SendSnapshot`. */
   serve(call: ServerStream): void {
-    new SnapshotStream(this.context, call, this);
+    new SnapshotStream(this.#context, call, this);
   }
 
   /** Aborts all transfers. */
   close(): void {
-    for (const transfer of [...this.transfers.values()]) {
+    for (const transfer of [...this.#transfers.values()]) {
       this.drop(transfer, "the node is shutting down");
     }
   }
@@ -63,18 +63,18 @@ export class SnapshotReceiver {
    */
   attach(stream: SnapshotStream, nodeId: number, begin: SnapshotBegin): Transfer | string {
     const key = `${nodeId}/${Buffer.from(begin.transferId).toString("hex")}`;
-    const known = this.transfers.get(key);
+    const known = this.#transfers.get(key);
     if (known !== undefined) {
       clearTimeout(known.timer);
       known.stream?.replace();
       known.stream = stream;
-      this.context.counters.snapshotsResumed++;
+      this.#context.counters.snapshotsResumed++;
       return known;
     }
-    const sink = this.openSink(nodeId, begin);
+    const sink = this.#openSink(nodeId, begin);
     if (typeof sink === "string") return sink;
     const transfer = { key, intake: new SnapshotIntake(sink), stream, timer: undefined };
-    this.transfers.set(key, transfer);
+    this.#transfers.set(key, transfer);
     return transfer;
   }
 
@@ -84,9 +84,9 @@ export class SnapshotReceiver {
    * @internal
    */
   detached(transfer: Transfer, stream: SnapshotStream): void {
-    if (transfer.stream !== stream || this.transfers.get(transfer.key) !== transfer) return;
+    if (transfer.stream !== stream || this.#transfers.get(transfer.key) !== transfer) return;
     transfer.stream = undefined;
-    const { snapshotStallMs } = this.context.options;
+    const { snapshotStallMs } = this.#context.options;
     transfer.timer = setTimeout(
       () => this.drop(transfer, `the sender did not reconnect within ${snapshotStallMs} ms`),
       snapshotStallMs,
@@ -99,17 +99,17 @@ export class SnapshotReceiver {
    * @internal
    */
   drop(transfer: Transfer, reason: string): void {
-    if (!this.transfers.delete(transfer.key)) return;
+    if (!this.#transfers.delete(transfer.key)) return;
     clearTimeout(transfer.timer);
     if (!transfer.intake.done) {
-      this.context.counters.snapshotsRejected++;
+      this.#context.counters.snapshotsRejected++;
       transfer.intake.abort(reason);
     }
     transfer.stream?.reject(reason);
   }
 
-  private openSink(nodeId: number, { regionId, message }: SnapshotBegin): SnapshotSink | string {
-    const { handler, log, counters } = this.context;
+  #openSink(nodeId: number, { regionId, message }: SnapshotBegin): SnapshotSink | string {
+    const { handler, log, counters } = this.#context;
     try {
       return handler?.receiveSnapshot?.(nodeId, { regionId, message }) ??
         "the receiver does not accept snapshots";
@@ -123,139 +123,139 @@ export class SnapshotReceiver {
 
 /** One `SendSnapshot` call of a transfer. */
 class SnapshotStream {
-  private readonly context: Context;
-  private readonly call: ServerStream;
-  private readonly receiver: SnapshotReceiver;
-  private readonly peer: string;
-  private readonly timer: Timer;
-  private nodeId: number | undefined;
-  private transfer: Transfer | undefined;
+  readonly #context: Context;
+  readonly #call: ServerStream;
+  readonly #receiver: IncomingSnapshots;
+  readonly #peer: string;
+  readonly #timer: Timer;
+  #nodeId: number | undefined;
+  #transfer: Transfer | undefined;
 
-  constructor(context: Context, call: ServerStream, receiver: SnapshotReceiver) {
-    this.context = context;
-    this.call = call;
-    this.receiver = receiver;
-    this.peer = call.getPeer();
+  constructor(context: Context, call: ServerStream, receiver: IncomingSnapshots) {
+    this.#context = context;
+    this.#call = call;
+    this.#receiver = receiver;
+    this.#peer = call.getPeer();
     const { connectTimeoutMs } = context.options;
     const timeoutReason = `snapshot handshake timed out after ${connectTimeoutMs} ms`;
-    this.timer = setTimeout(() => this.rejectHandshake(timeoutReason), connectTimeoutMs);
+    this.#timer = setTimeout(() => this.#rejectHandshake(timeoutReason), connectTimeoutMs);
     // A chunk is freed once it is stored. grpc-js gives each large message its own buffer.
-    call.on("data", (bytes) => this.frame(bytes));
+    call.on("data", (bytes) => this.#frame(bytes));
     call.on("end", () => call.end());
     // grpc-js emits `cancelled` whenever a call ends, even on success.
-    call.once("cancelled", () => this.finish());
+    call.once("cancelled", () => this.#finish());
   }
 
   /** Ends the stream because its transfer resumed on a newer stream. */
   replace(): void {
-    this.transfer = undefined;
-    this.end(GrpcStatus.UNAVAILABLE, "replaced by a newer stream of the same transfer");
+    this.#transfer = undefined;
+    this.#end(GrpcStatus.UNAVAILABLE, "replaced by a newer stream of the same transfer");
   }
 
   /** Ends the stream with `ABORTED`, which the sender does not retry. */
   reject(reason: string): void {
-    this.end(GrpcStatus.ABORTED, reason);
+    this.#end(GrpcStatus.ABORTED, reason);
   }
 
-  private frame(bytes: Uint8Array): void {
-    if (!this.call.writable) return;
+  #frame(bytes: Uint8Array): void {
+    if (!this.#call.writable) return;
     try {
-      if (this.nodeId === undefined) this.open(bytes);
-      else this.take(this.nodeId, bytes);
+      if (this.#nodeId === undefined) this.#open(bytes);
+      else this.#take(this.#nodeId, bytes);
     } catch (error) {
       if (!(error instanceof WireError)) throw error;
-      this.context.recordRejection("rejectedMalformed", this.name, error.message);
-      this.end(GrpcStatus.INVALID_ARGUMENT, error.message);
+      this.#context.recordRejection("rejectedMalformed", this.#name, error.message);
+      this.#end(GrpcStatus.INVALID_ARGUMENT, error.message);
     }
   }
 
-  private open(bytes: Uint8Array): void {
+  #open(bytes: Uint8Array): void {
     const hello = decodeHello(bytes);
-    const { options, identity } = this.context;
-    const rejection = rejectionOf(hello, options, identity, peerCertificate(this.call));
-    if (rejection !== undefined) return rejectStream(this.context, this.call, rejection);
-    this.nodeId = hello.fromNode;
-    acceptStream(this.context, this.call, this.nodeId);
+    const { options, identity } = this.#context;
+    const rejection = rejectionOf(hello, options, identity, peerCertificate(this.#call));
+    if (rejection !== undefined) return rejectStream(this.#context, this.#call, rejection);
+    this.#nodeId = hello.fromNode;
+    acceptStream(this.#context, this.#call, this.#nodeId);
   }
 
-  private take(nodeId: number, bytes: Uint8Array): void {
+  #take(nodeId: number, bytes: Uint8Array): void {
     const frame = decodeSnapshotFrame(bytes);
-    if (frame.kind === "begin") this.begin(nodeId, frame.begin);
-    else if (this.transfer === undefined) {
-      this.rejectHandshake(`snapshot ${frame.kind} frame received before the begin frame`);
-    } else if (frame.kind === "chunk") this.chunk(this.transfer, frame.chunk);
-    else if (frame.kind === "end") this.conclude(this.transfer, frame.end);
-    else this.receiver.drop(this.transfer, `the sender aborted the transfer: ${frame.reason}`);
+    if (frame.kind === "begin") this.#begin(nodeId, frame.begin);
+    else if (this.#transfer === undefined) {
+      this.#rejectHandshake(`snapshot ${frame.kind} frame received before the begin frame`);
+    } else if (frame.kind === "chunk") this.#chunk(this.#transfer, frame.chunk);
+    else if (frame.kind === "end") this.#conclude(this.#transfer, frame.end);
+    else this.#receiver.drop(this.#transfer, `the sender aborted the transfer: ${frame.reason}`);
   }
 
-  private begin(nodeId: number, begin: SnapshotBegin): void {
-    if (this.transfer !== undefined) {
-      return this.rejectHandshake("duplicate snapshot begin frame");
+  #begin(nodeId: number, begin: SnapshotBegin): void {
+    if (this.#transfer !== undefined) {
+      return this.#rejectHandshake("duplicate snapshot begin frame");
     }
-    clearTimeout(this.timer);
-    const transfer = this.receiver.attach(this, nodeId, begin);
+    clearTimeout(this.#timer);
+    const transfer = this.#receiver.attach(this, nodeId, begin);
     if (typeof transfer === "string") {
-      this.context.counters.snapshotsRejected++;
+      this.#context.counters.snapshotsRejected++;
       return this.reject(transfer);
     }
-    this.transfer = transfer;
-    void transfer.intake.settled().then(() => this.respond(transfer));
+    this.#transfer = transfer;
+    void transfer.intake.settled().then(() => this.#respond(transfer));
   }
 
-  private chunk(transfer: Transfer, chunk: SnapshotChunk): void {
+  #chunk(transfer: Transfer, chunk: SnapshotChunk): void {
     // If the transfer is already complete, the final acknowledgement was lost. Resend it.
-    if (transfer.intake.done) return this.respond(transfer);
+    if (transfer.intake.done) return this.#respond(transfer);
     const bytes = chunk.data.length;
     const result = transfer.intake.take(chunk, () => {
-      this.context.counters.snapshotBytesReceived += bytes;
-      this.context.countTraffic(this.nodeId!, "receivedBytes", bytes);
-      this.respond(transfer);
-    }, (reason) => this.fail(transfer, reason));
+      this.#context.counters.snapshotBytesReceived += bytes;
+      this.#context.countTraffic(this.#nodeId!, "receivedBytes", bytes);
+      this.#respond(transfer);
+    }, (reason) => this.#fail(transfer, reason));
     if (result === "accepted") return;
     const text = result === "gap"
       ? `snapshot chunk at offset ${chunk.offset} is out of order`
       : `snapshot chunk at offset ${chunk.offset} is corrupt`;
-    this.context.recordRejection("rejectedMalformed", this.name, text);
-    this.end(GrpcStatus.DATA_LOSS, text);
+    this.#context.recordRejection("rejectedMalformed", this.#name, text);
+    this.#end(GrpcStatus.DATA_LOSS, text);
   }
 
-  private conclude(transfer: Transfer, end: SnapshotEnd): void {
+  #conclude(transfer: Transfer, end: SnapshotEnd): void {
     const wasDone = transfer.intake.done;
     transfer.intake.finish(end, () => {
-      if (!wasDone) this.context.counters.snapshotsReceived++;
-      this.respond(transfer);
-    }, (reason) => this.fail(transfer, reason));
+      if (!wasDone) this.#context.counters.snapshotsReceived++;
+      this.#respond(transfer);
+    }, (reason) => this.#fail(transfer, reason));
   }
 
   /** Reports progress to the sender on the transfer's current stream. */
-  private respond(transfer: Transfer): void {
+  #respond(transfer: Transfer): void {
     const { storedBytes, done } = transfer.intake;
-    const call = transfer.stream?.call;
+    const call = transfer.stream && transfer.stream.#call;
     if (call?.writable) call.write(encodeSnapshotReply({ storedBytes, done }));
   }
 
-  private fail(transfer: Transfer, reason: string): void {
-    this.context.log.warn(
-      `snapshot:${this.name}`,
-      `Failed to receive a snapshot from ${this.name}: ${reason}`,
+  #fail(transfer: Transfer, reason: string): void {
+    this.#context.log.warn(
+      `snapshot:${this.#name}`,
+      `Failed to receive a snapshot from ${this.#name}: ${reason}`,
     );
-    this.receiver.drop(transfer, reason);
+    this.#receiver.drop(transfer, reason);
   }
 
-  private rejectHandshake(reason: string): void {
-    rejectStream(this.context, this.call, { counter: "rejectedHandshake", reason });
+  #rejectHandshake(reason: string): void {
+    rejectStream(this.#context, this.#call, { counter: "rejectedHandshake", reason });
   }
 
-  private end(code: number, details: string): void {
-    failStream(this.call, { code, details });
+  #end(code: number, details: string): void {
+    failStream(this.#call, { code, details });
   }
 
-  private finish(): void {
-    clearTimeout(this.timer);
-    if (this.transfer !== undefined) this.receiver.detached(this.transfer, this);
+  #finish(): void {
+    clearTimeout(this.#timer);
+    if (this.#transfer !== undefined) this.#receiver.detached(this.#transfer, this);
   }
 
-  private get name(): string {
-    return nameOf(this.nodeId, this.peer);
+  get #name(): string {
+    return nameOf(this.#nodeId, this.#peer);
   }
 }

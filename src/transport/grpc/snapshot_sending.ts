@@ -59,65 +59,65 @@ const NON_RETRYABLE: ReadonlySet<number> = new Set([
 ]);
 
 /** The transfer of one snapshot to one node. */
-export class SnapshotSender implements SnapshotTransfer {
+export class GrpcSnapshotTransfer implements SnapshotTransfer {
   readonly done: Promise<SnapshotOutcome>;
   /** Resolves once the transfer's connection is closed, which may be later than `done`. */
   readonly released: Promise<void>;
-  private readonly context: Context;
-  private readonly nodeId: number;
-  private readonly address: string;
-  private readonly begin: SnapshotFrame;
-  private readonly window: SnapshotWindow;
-  private readonly backoff: Backoff;
-  private report!: (outcome: SnapshotOutcome) => void;
-  private reportReleased!: () => void;
-  private attempt: Attempt | undefined;
-  private timer: Timer | undefined;
-  private stallTimer: Timer | undefined;
-  private chunkBytesMax: number;
-  private resumptions = 0;
-  private reading = false;
-  private over = false;
+  readonly #context: Context;
+  readonly #nodeId: number;
+  readonly #address: string;
+  readonly #begin: SnapshotFrame;
+  readonly #window: SnapshotWindow;
+  readonly #backoff: Backoff;
+  #report!: (outcome: SnapshotOutcome) => void;
+  #reportReleased!: () => void;
+  #attempt: Attempt | undefined;
+  #timer: Timer | undefined;
+  #stallTimer: Timer | undefined;
+  #chunkBytesMax: number;
+  #resumptions = 0;
+  #reading = false;
+  #over = false;
 
   constructor(context: Context, nodeId: number, address: string, snapshot: OutgoingSnapshot) {
-    this.context = context;
-    this.nodeId = nodeId;
-    this.address = address;
+    this.#context = context;
+    this.#nodeId = nodeId;
+    this.#address = address;
     const { regionId, message, chunks } = snapshot;
     const transferId = new Uint8Array(randomBytes(TRANSFER_ID_BYTES));
-    this.begin = { kind: "begin", begin: { transferId, regionId, message } };
+    this.#begin = { kind: "begin", begin: { transferId, regionId, message } };
     const { options } = context;
     const throttle = new SnapshotThrottle(options.snapshotBytesPerSecondMax, options.nowMs);
-    this.window = new SnapshotWindow(chunks, options.windowBytes, throttle);
-    this.chunkBytesMax = options.snapshotChunkBytes;
-    this.backoff = new Backoff(options.backoffMs, options.backoffMsMax, options.random);
-    this.done = new Promise((resolve) => this.report = resolve);
-    this.released = new Promise((resolve) => this.reportReleased = resolve);
-    this.expectProgress();
-    this.connect();
+    this.#window = new SnapshotWindow(chunks, options.windowBytes, throttle);
+    this.#chunkBytesMax = options.snapshotChunkBytes;
+    this.#backoff = new Backoff(options.backoffMs, options.backoffMsMax, options.random);
+    this.done = new Promise((resolve) => this.#report = resolve);
+    this.released = new Promise((resolve) => this.#reportReleased = resolve);
+    this.#expectProgress();
+    this.#connect();
   }
 
   progress(): SnapshotProgress {
-    return { storedBytes: this.window.storedBytes, resumptions: this.resumptions };
+    return { storedBytes: this.#window.storedBytes, resumptions: this.#resumptions };
   }
 
   abort(reason: string): void {
-    this.fail(reason);
+    this.#fail(reason);
   }
 
   /** Aborts the transfer without waiting for the receiver to be notified. */
   close(): void {
-    this.fail("the node is shutting down");
-    this.release();
+    this.#fail("the node is shutting down");
+    this.#release();
   }
 
-  private connect(): void {
-    const { options } = this.context;
-    const client = new PeerClient(options, this.nodeId, this.address, this.context.dialCursors);
+  #connect(): void {
+    const { options } = this.#context;
+    const client = new PeerClient(options, this.#nodeId, this.#address, this.#context.dialCursors);
     const call = client.openStream(RAFT_SERVICE.sendSnapshot, {
-      message: (bytes) => this.reply(attempt, bytes),
+      message: (bytes) => this.#reply(attempt, bytes),
       ended: ({ code, details }) => {
-        this.lost(
+        this.#lost(
           attempt,
           details || "the peer closed the stream",
           NON_RETRYABLE.has(code) ? details : undefined,
@@ -131,25 +131,25 @@ export class SnapshotSender implements SnapshotTransfer {
       sentBytes: undefined,
       endSent: false,
     };
-    this.attempt = attempt;
-    this.timer = setTimeout(() => {
-      this.lost(attempt, `no response within ${options.connectTimeoutMs} ms`, undefined);
+    this.#attempt = attempt;
+    this.#timer = setTimeout(() => {
+      this.#lost(attempt, `no response within ${options.connectTimeoutMs} ms`, undefined);
     }, options.connectTimeoutMs);
-    call.write(encodeHello(this.context.hello(this.nodeId)));
+    call.write(encodeHello(this.#context.hello(this.#nodeId)));
     try {
-      call.write(encodeSnapshotFrame(this.begin));
+      call.write(encodeSnapshotFrame(this.#begin));
     } catch (error) {
-      this.fail(`cannot encode the snapshot metadata: ${(error as Error).message}`);
+      this.#fail(`cannot encode the snapshot metadata: ${(error as Error).message}`);
     }
   }
 
-  private reply(attempt: Attempt, bytes: Uint8Array): void {
-    if (this.attempt !== attempt || this.over) return;
+  #reply(attempt: Attempt, bytes: Uint8Array): void {
+    if (this.#attempt !== attempt || this.#over) return;
     try {
-      if (attempt.welcomed) this.stored(attempt, bytes);
-      else this.welcome(attempt, bytes);
+      if (attempt.welcomed) this.#stored(attempt, bytes);
+      else this.#welcome(attempt, bytes);
     } catch (error) {
-      this.lost(
+      this.#lost(
         attempt,
         `cannot decode the peer's response: ${(error as Error).message}`,
         undefined,
@@ -157,119 +157,119 @@ export class SnapshotSender implements SnapshotTransfer {
     }
   }
 
-  private welcome(attempt: Attempt, bytes: Uint8Array): void {
+  #welcome(attempt: Attempt, bytes: Uint8Array): void {
     const { welcome } = decodeReply(bytes);
-    if (welcome?.protocolVersion !== PROTOCOL_VERSION || welcome.node !== this.nodeId) {
-      this.lost(attempt, `unexpected handshake response from node ${welcome?.node}`, undefined);
+    if (welcome?.protocolVersion !== PROTOCOL_VERSION || welcome.node !== this.#nodeId) {
+      this.#lost(attempt, `unexpected handshake response from node ${welcome?.node}`, undefined);
       return;
     }
     attempt.welcomed = true;
     const messageBytesMax = welcome.messageBytesMax || Infinity;
-    this.chunkBytesMax = Math.min(
-      this.context.options.snapshotChunkBytes,
+    this.#chunkBytesMax = Math.min(
+      this.#context.options.snapshotChunkBytes,
       messageBytesMax - CHUNK_OVERHEAD_BYTES,
     );
   }
 
-  private stored(attempt: Attempt, bytes: Uint8Array): void {
+  #stored(attempt: Attempt, bytes: Uint8Array): void {
     const { storedBytes, done } = decodeSnapshotReply(bytes);
-    const before = this.window.storedBytes;
-    if (!this.window.stored(storedBytes)) {
-      return this.fail(
+    const before = this.#window.storedBytes;
+    if (!this.#window.stored(storedBytes)) {
+      return this.#fail(
         `cannot resume the snapshot at offset ${storedBytes}: the send buffer starts at ${before}`,
       );
     }
     if (attempt.sentBytes === undefined) {
-      clearTimeout(this.timer);
-      this.read();
+      clearTimeout(this.#timer);
+      this.#read();
       attempt.sentBytes = storedBytes;
-      this.expectProgress();
+      this.#expectProgress();
     } else if (storedBytes > before) {
-      this.backoff.lost(Infinity);
-      this.expectProgress();
+      this.#backoff.lost(Infinity);
+      this.#expectProgress();
     }
-    if (done) this.finish({ ok: true, bytes: storedBytes });
-    else this.flush();
+    if (done) this.#finish({ ok: true, bytes: storedBytes });
+    else this.#flush();
   }
 
   /** Starts reading the snapshot source. Called once the receiver has accepted the transfer. */
-  private read(): void {
-    if (this.reading) return;
-    this.reading = true;
-    this.window.read(() => this.chunkBytesMax, () => this.flush()).catch((error) => {
-      this.fail(`cannot read the snapshot: ${errorMessage(error)}`);
+  #read(): void {
+    if (this.#reading) return;
+    this.#reading = true;
+    this.#window.read(() => this.#chunkBytesMax, () => this.#flush()).catch((error) => {
+      this.#fail(`cannot read the snapshot: ${errorMessage(error)}`);
     });
   }
 
   /** Sends the buffered chunks that have not been sent on the current connection. */
-  private flush(): void {
-    const attempt = this.attempt;
-    if (attempt?.sentBytes === undefined || this.over) return;
-    for (const { start, end, frame } of this.window.unacknowledged) {
+  #flush(): void {
+    const attempt = this.#attempt;
+    if (attempt?.sentBytes === undefined || this.#over) return;
+    for (const { start, end, frame } of this.#window.unacknowledged) {
       if (start < attempt.sentBytes) continue;
       attempt.sentBytes = end;
-      this.context.counters.snapshotBytesSent += end - start;
-      this.context.countTraffic(this.nodeId, "sentBytes", end - start);
+      this.#context.counters.snapshotBytesSent += end - start;
+      this.#context.countTraffic(this.#nodeId, "sentBytes", end - start);
       attempt.call.write(frame);
     }
-    const { end } = this.window;
+    const { end } = this.#window;
     if (end === undefined || attempt.endSent) return;
     attempt.endSent = true;
     attempt.call.write(encodeSnapshotFrame({ kind: "end", end }));
   }
 
   /** Handles a connection failure: reconnects, or fails the transfer if `final` gives a reason. */
-  private lost(attempt: Attempt, reason: string, final: string | undefined): void {
-    if (this.attempt !== attempt) return;
-    this.release();
-    if (this.over) return;
-    if (final !== undefined) return this.fail(final);
-    if (attempt.sentBytes !== undefined) this.resumptions++;
-    const { log } = this.context;
+  #lost(attempt: Attempt, reason: string, final: string | undefined): void {
+    if (this.#attempt !== attempt) return;
+    this.#release();
+    if (this.#over) return;
+    if (final !== undefined) return this.#fail(final);
+    if (attempt.sentBytes !== undefined) this.#resumptions++;
+    const { log } = this.#context;
     log.warn(
-      `snapshot:${this.nodeId}`,
-      `Snapshot to node ${this.nodeId} interrupted at ${this.window.storedBytes} bytes: ${reason}`,
+      `snapshot:${this.#nodeId}`,
+      `Snapshot to node ${this.#nodeId} interrupted at ${this.#window.storedBytes} bytes: ${reason}`,
     );
-    this.timer = setTimeout(() => this.connect(), this.backoff.next());
+    this.#timer = setTimeout(() => this.#connect(), this.#backoff.next());
   }
 
   /** Restarts the stall timeout. */
-  private expectProgress(): void {
-    clearTimeout(this.stallTimer);
-    const { snapshotStallMs } = this.context.options;
-    this.stallTimer = setTimeout(
-      () => this.fail(`the snapshot transfer made no progress for ${snapshotStallMs} ms`),
+  #expectProgress(): void {
+    clearTimeout(this.#stallTimer);
+    const { snapshotStallMs } = this.#context.options;
+    this.#stallTimer = setTimeout(
+      () => this.#fail(`the snapshot transfer made no progress for ${snapshotStallMs} ms`),
       snapshotStallMs,
     );
   }
 
-  private fail(reason: string): void {
-    if (this.over) return;
-    const attempt = this.attempt;
-    this.finish({ ok: false, reason }, attempt?.welcomed === true);
+  #fail(reason: string): void {
+    if (this.#over) return;
+    const attempt = this.#attempt;
+    this.#finish({ ok: false, reason }, attempt?.welcomed === true);
     if (attempt?.welcomed !== true) return;
     attempt.call.write(encodeSnapshotFrame({ kind: "abort", reason }));
     attempt.call.end();
-    this.timer = setTimeout(() => this.release(), ABORT_MS);
+    this.#timer = setTimeout(() => this.#release(), ABORT_MS);
   }
 
-  private finish(outcome: SnapshotOutcome, keepConnection = false): void {
-    if (this.over) return;
-    this.over = true;
-    clearTimeout(this.timer);
-    clearTimeout(this.stallTimer);
-    if (!keepConnection) this.release();
-    this.window.close();
-    if (outcome.ok) this.context.counters.snapshotsSent++;
-    else this.context.counters.snapshotsFailed++;
-    this.report(outcome);
+  #finish(outcome: SnapshotOutcome, keepConnection = false): void {
+    if (this.#over) return;
+    this.#over = true;
+    clearTimeout(this.#timer);
+    clearTimeout(this.#stallTimer);
+    if (!keepConnection) this.#release();
+    this.#window.close();
+    if (outcome.ok) this.#context.counters.snapshotsSent++;
+    else this.#context.counters.snapshotsFailed++;
+    this.#report(outcome);
   }
 
-  private release(): void {
-    clearTimeout(this.timer);
-    const attempt = this.attempt;
-    this.attempt = undefined;
+  #release(): void {
+    clearTimeout(this.#timer);
+    const attempt = this.#attempt;
+    this.#attempt = undefined;
     attempt?.client.close();
-    if (this.over) this.reportReleased();
+    if (this.#over) this.#reportReleased();
   }
 }

@@ -22,8 +22,8 @@ import { OutgoingLink } from "./outgoing.ts";
 import { RequestClient, serveRequest } from "./requests.ts";
 import { failedTransfer } from "../failed_transfer.ts";
 import { PeerServer } from "./server.ts";
-import { SnapshotReceiver } from "./snapshot_receiving.ts";
-import { SnapshotSender } from "./snapshot_sending.ts";
+import { IncomingSnapshots } from "./snapshot_receiving.ts";
+import { GrpcSnapshotTransfer } from "./snapshot_sending.ts";
 
 /**
  * Exchanges Raft messages over one long-lived gRPC stream per peer and direction, as specified in
@@ -33,16 +33,16 @@ import { SnapshotSender } from "./snapshot_sending.ts";
  * up to `backoffMsMax`, or immediately when that node connects to this node.
  */
 export class GrpcTransport implements Transport {
-  private readonly context: Context;
-  private readonly incoming: IncomingStreams;
-  private readonly links = new Map<number, { address: string; link: OutgoingLink }>();
-  private readonly snapshots: SnapshotReceiver;
-  private readonly requestClient: RequestClient;
-  private readonly senders = new Set<SnapshotSender>();
-  private server: PeerServer | undefined;
-  private listening: Promise<string[]> | undefined;
-  private bound: readonly string[] | undefined;
-  private closing: Promise<void> | undefined;
+  readonly #context: Context;
+  readonly #incoming: IncomingStreams;
+  readonly #links = new Map<number, { address: string; link: OutgoingLink }>();
+  readonly #snapshots: IncomingSnapshots;
+  readonly #requestClient: RequestClient;
+  readonly #senders = new Set<GrpcSnapshotTransfer>();
+  #server: PeerServer | undefined;
+  #listening: Promise<string[]> | undefined;
+  #bound: readonly string[] | undefined;
+  #closing: Promise<void> | undefined;
 
   /**
    * Creates a transport without listening yet.
@@ -51,13 +51,13 @@ export class GrpcTransport implements Transport {
    * @throws CertificateError if the certificates are invalid.
    */
   constructor(options: GrpcTransportOptions) {
-    this.context = new Context(checkOptions(options), (nodeId) => this.links.has(nodeId));
-    this.incoming = new IncomingStreams(
-      this.context,
-      (nodeId) => this.links.get(nodeId)?.link.wake(),
+    this.#context = new Context(checkOptions(options), (nodeId) => this.#links.has(nodeId));
+    this.#incoming = new IncomingStreams(
+      this.#context,
+      (nodeId) => this.#links.get(nodeId)?.link.wake(),
     );
-    this.snapshots = new SnapshotReceiver(this.context);
-    this.requestClient = new RequestClient(this.context);
+    this.#snapshots = new IncomingSnapshots(this.#context);
+    this.#requestClient = new RequestClient(this.#context);
   }
 
   /**
@@ -66,18 +66,18 @@ export class GrpcTransport implements Transport {
    * @throws TransportError `LISTEN_FAILED`, or `TRANSPORT_STATE` if already started or closed.
    */
   async start(handler: TransportHandler): Promise<void> {
-    if (this.server !== undefined || this.closing !== undefined) {
+    if (this.#server !== undefined || this.#closing !== undefined) {
       throw new TransportError("TRANSPORT_STATE", "The transport is already started or closed");
     }
-    this.server = new PeerServer(this.context, {
-      deliver: (call) => this.incoming.serve(call),
-      sendSnapshot: (call) => this.snapshots.serve(call),
-      ask: (call, callback) => serveRequest(this.context, call, callback),
-    }, (peer, status) => this.incoming.rejected(peer, status));
-    this.context.handler = handler;
-    this.listening = this.server.listen();
-    this.bound = await this.listening;
-    this.connect();
+    this.#server = new PeerServer(this.#context, {
+      deliver: (call) => this.#incoming.serve(call),
+      sendSnapshot: (call) => this.#snapshots.serve(call),
+      ask: (call, callback) => serveRequest(this.#context, call, callback),
+    }, (peer, status) => this.#incoming.rejected(peer, status));
+    this.#context.handler = handler;
+    this.#listening = this.#server.listen();
+    this.#bound = await this.#listening;
+    this.#connect();
   }
 
   /**
@@ -95,13 +95,13 @@ export class GrpcTransport implements Transport {
    * @throws TransportError `TRANSPORT_STATE` if the transport has not started.
    */
   addresses(): readonly string[] {
-    if (this.bound === undefined) {
+    if (this.#bound === undefined) {
       throw new TransportError(
         "TRANSPORT_STATE",
         "The transport has no address yet: call start() first",
       );
     }
-    return this.bound;
+    return this.#bound;
   }
 
   /**
@@ -114,46 +114,46 @@ export class GrpcTransport implements Transport {
   addNode(nodeId: number, address: string): void {
     checkInteger("nodeId", nodeId, 1);
     checkReachable("address", address);
-    const known = this.links.get(nodeId);
-    if (this.closing !== undefined || known?.address === address) return;
+    const known = this.#links.get(nodeId);
+    if (this.#closing !== undefined || known?.address === address) return;
     known?.link.close();
-    if (known === undefined) this.context.traffic.set(nodeId, new NodeTraffic());
-    this.links.set(nodeId, { address, link: new OutgoingLink(this.context, nodeId, address) });
-    this.connect();
+    if (known === undefined) this.#context.traffic.set(nodeId, new NodeTraffic());
+    this.#links.set(nodeId, { address, link: new OutgoingLink(this.#context, nodeId, address) });
+    this.#connect();
   }
 
   /** Sets the cluster identity for future handshakes and connects to all known nodes. */
   identify(identity: string): void {
-    this.context.identity = identity;
-    this.incoming.identified();
-    this.connect();
+    this.#context.identity = identity;
+    this.#incoming.identified();
+    this.#connect();
   }
 
   /** Connects to all peers once listening and identified. Peers would reject an earlier attempt. */
-  private connect(): void {
-    if (this.bound === undefined || this.context.identity === "") return;
-    for (const { link } of this.links.values()) link.open();
+  #connect(): void {
+    if (this.#bound === undefined || this.#context.identity === "") return;
+    for (const { link } of this.#links.values()) link.open();
   }
 
   /** Removes a node, closes its connection and drops its queued messages. */
   removeNode(nodeId: number): void {
-    this.links.get(nodeId)?.link.close();
-    this.links.delete(nodeId);
-    this.context.traffic.delete(nodeId);
+    this.#links.get(nodeId)?.link.close();
+    this.#links.delete(nodeId);
+    this.#context.traffic.delete(nodeId);
   }
 
   /** Sends messages to a node. */
   send(nodeId: number, batch: readonly RegionMessage[]): void {
     if (batch.length === 0) return;
-    const known = this.links.get(nodeId);
+    const known = this.#links.get(nodeId);
     if (known !== undefined) {
       known.link.send(batch);
       return;
     }
-    this.context.counters.droppedUnknownNode += batch.length;
-    this.context.reportUnsent(nodeId, batch);
-    if (this.closing !== undefined) return;
-    this.context.log.warn(
+    this.#context.counters.droppedUnknownNode += batch.length;
+    this.#context.reportUnsent(nodeId, batch);
+    if (this.#closing !== undefined) return;
+    this.#context.log.warn(
       `unknown:${nodeId}`,
       `Dropped messages for node ${nodeId}: its address is not known`,
     );
@@ -161,14 +161,14 @@ export class GrpcTransport implements Transport {
 
   /** Streams a snapshot to a node on a dedicated connection. */
   sendSnapshot(nodeId: number, snapshot: OutgoingSnapshot): SnapshotTransfer {
-    const known = this.links.get(nodeId);
+    const known = this.#links.get(nodeId);
     if (known === undefined) {
-      this.context.counters.snapshotsFailed++;
+      this.#context.counters.snapshotsFailed++;
       return failedTransfer(snapshot, `the address of node ${nodeId} is not known`);
     }
-    const sender = new SnapshotSender(this.context, nodeId, known.address, snapshot);
-    this.senders.add(sender);
-    void sender.released.then(() => this.senders.delete(sender));
+    const sender = new GrpcSnapshotTransfer(this.#context, nodeId, known.address, snapshot);
+    this.#senders.add(sender);
+    void sender.released.then(() => this.#senders.delete(sender));
     return sender;
   }
 
@@ -183,9 +183,9 @@ export class GrpcTransport implements Transport {
     timeoutMs: number,
     options?: { readonly reuseConnection?: boolean },
   ): Promise<Uint8Array> {
-    const address = this.links.get(nodeId)?.address;
+    const address = this.#links.get(nodeId)?.address;
     if (address !== undefined) {
-      return this.requestClient.request(
+      return this.#requestClient.request(
         nodeId,
         address,
         request,
@@ -203,12 +203,12 @@ export class GrpcTransport implements Transport {
    * @throws NoResponseError if the request fails or takes more than `timeoutMs` milliseconds.
    */
   discover(address: string, timeoutMs: number): Promise<Uint8Array> {
-    return this.requestClient.request(ANY_NODE, address, new Uint8Array(), timeoutMs);
+    return this.#requestClient.request(ANY_NODE, address, new Uint8Array(), timeoutMs);
   }
 
   /** Sets the function that responds to other transports' `discover` calls. */
   serveDiscovery(describe: () => Promise<Uint8Array>): void {
-    this.context.describe = describe;
+    this.#context.describe = describe;
   }
 
   /**
@@ -216,12 +216,12 @@ export class GrpcTransport implements Transport {
    * ID connects with a valid certificate. Its connection is rejected regardless.
    */
   onForeignMember(listener: (nodeId: number) => void): void {
-    this.context.onForeignMember = listener;
+    this.#context.onForeignMember = listener;
   }
 
   /** Returns the age of the connection to a node in milliseconds, or undefined if there is none. */
   connectedMs(nodeId: number): number | undefined {
-    return this.links.get(nodeId)?.link.connectedMs;
+    return this.#links.get(nodeId)?.link.connectedMs;
   }
 
   /**
@@ -233,38 +233,38 @@ export class GrpcTransport implements Transport {
   ):
     | Readonly<Record<"sentBytes" | "receivedBytes" | "sendFailures" | "disconnects", number>>
     | undefined {
-    return this.context.traffic.get(nodeId);
+    return this.#context.traffic.get(nodeId);
   }
 
   /** Returns the features from a node's latest handshake. */
   featuresOf(nodeId: number): readonly string[] | undefined {
-    return this.links.get(nodeId)?.link.features;
+    return this.#links.get(nodeId)?.link.features;
   }
 
   /** Returns a copy of the transport's counters. */
   counters(): TransportCounters {
-    return { ...this.context.counters };
+    return { ...this.#context.counters };
   }
 
   /**
    * Sends queued messages for up to `drainMs`, then closes. The handler is not called afterwards.
    */
   close(): Promise<void> {
-    this.closing ??= this.shutDown();
-    return this.closing;
+    this.#closing ??= this.#shutDown();
+    return this.#closing;
   }
 
   /** Drains the outbound links, then closes the server. */
-  private async shutDown(): Promise<void> {
-    const links = [...this.links.values()];
-    this.links.clear();
-    for (const sender of this.senders) sender.close();
-    this.snapshots.close();
-    this.requestClient.close();
-    await Promise.all(links.map(({ link }) => link.drain(this.context.options.drainMs)));
+  async #shutDown(): Promise<void> {
+    const links = [...this.#links.values()];
+    this.#links.clear();
+    for (const sender of this.#senders) sender.close();
+    this.#snapshots.close();
+    this.#requestClient.close();
+    await Promise.all(links.map(({ link }) => link.drain(this.#context.options.drainMs)));
     // Wait for a pending `listen`, because the server cannot be closed before it completes.
-    await this.listening?.catch(() => {});
-    this.server?.close();
-    this.context.handler = undefined;
+    await this.#listening?.catch(() => {});
+    this.#server?.close();
+    this.#context.handler = undefined;
   }
 }

@@ -260,8 +260,8 @@ test("doctor inspects a real directory and exits with 1 on problems", async () =
   };
   try {
     assert.match((await doctor())[1], /There is no storage in /);
-    const identity = { clusterId: "tests", nodeId: 1 };
-    const storage = await SqliteNodeStorage.open({ directory, identity });
+    const identity = { cluster: "tests", id: 1 };
+    const storage = await SqliteNodeStorage.open({ data: directory, ...identity });
     await storage.createRegion({
       regionId: 1,
       peerId: 1,

@@ -45,9 +45,10 @@ async function makeNode(
   confState: ConfState = THREE,
 ): Promise<string> {
   const storage = await SqliteNodeStorage.open({
-    directory,
-    identity: { clusterId: CLUSTER, nodeId },
-    writer: "direct",
+    data: directory,
+    cluster: CLUSTER,
+    id: nodeId,
+    storageWriter: "direct",
   });
   const initial = { index: 1, term: 1, confState };
   const region = await storage.createRegion({ regionId: 1, peerId: nodeId, initial });
@@ -151,8 +152,9 @@ test("a learner that lost log entries can still lead the recovered cluster", () 
     const learner = createConfState({ voters: [2, 3], learners: [1] });
     const data = await makeNode(join(root, "old"), 1, [put(2, 2, "a")], 2, learner);
     const storage = await SqliteNodeStorage.open({
-      directory: data,
-      identity: { clusterId: CLUSTER, nodeId: 1 },
+      data,
+      cluster: CLUSTER,
+      id: 1,
     });
     await storage.region(1)!.append({ lostTerm: 2 });
     await storage.close();
@@ -166,8 +168,8 @@ test("recover rejects a locked, corrupted or missing data directory", () =>
   withDirectory(async (root) => {
     assert.match((await recover(root)).output, /There is no storage in /);
     const data = await makeNode(join(root, "1"), 1, [put(2, 2, "a"), put(3, 2, "b")]);
-    const identity = { clusterId: CLUSTER, nodeId: 1 };
-    const storage = await SqliteNodeStorage.open({ directory: data, identity });
+    const identity = { cluster: CLUSTER, id: 1 };
+    const storage = await SqliteNodeStorage.open({ data, ...identity });
     assert.match((await recover(data)).output, /stop it first/);
     await storage.close();
     const { DatabaseSync } = await import("node:sqlite");

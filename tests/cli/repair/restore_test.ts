@@ -31,7 +31,7 @@ test("restore takes etcdutl's options, shows progress and warns without a bump",
     );
     assert.match(text, /importing .* KiB: 100 %\nwarning: .*--bump-revision/);
     const { problems, identity, regions } = verifyDataDirectory(path("data"));
-    assert.deepEqual([problems, identity?.nodeId, regions[0].confState.voters], [[], 2, [1, 2]]);
+    assert.deepEqual([problems, identity?.id, regions[0].confState.voters], [[], 2, [1, 2]]);
   }));
 
 test("restore rejects inconsistent options before it creates anything", () =>
@@ -68,7 +68,7 @@ test("restore warns of an alarm in an etcd snapshot, and keeps it", () =>
     await withSingleServer(1, path("d"), async (client) => {
       assert.deepEqual(await client.clearAlarm(alarm), [alarm]);
       await client.put("a", "1");
-    }, verifyDataDirectory(path("d")).identity!.clusterId);
+    }, verifyDataDirectory(path("d")).identity!.cluster);
   }));
 
 test("after a restore with a bump, a watch from a lost revision fails as compacted", () =>
@@ -80,7 +80,7 @@ test("after a restore with a bump, a watch from a lost revision fails as compact
     const bump = ["--bump-revision", "1000", "--mark-compacted"];
     const text = await succeeds("restore", path("backup"), "--data-dir", path("new"), ...bump);
     assert.doesNotMatch(text, /warning/);
-    const { clusterId } = verifyDataDirectory(path("new")).identity!;
+    const { cluster: clusterId } = verifyDataDirectory(path("new")).identity!;
     await withSingleServer(1, path("new"), async (client) => {
       const events = client.watch("k", { startRevision: 23 })[Symbol.asyncIterator]();
       await assert.rejects(events.next(), /oldest available revision is 1002/);
@@ -89,7 +89,7 @@ test("after a restore with a bump, a watch from a lost revision fails as compact
       await saveBackup(client, path("second"));
     }, clusterId);
     await succeeds("restore", path("second"), "--data-dir", path("third"));
-    assert.notEqual(verifyDataDirectory(path("third")).identity!.clusterId, clusterId);
+    assert.notEqual(verifyDataDirectory(path("third")).identity!.cluster, clusterId);
     assert.match(await succeeds("export", path("etcd.db"), "--from", path("second")), /n 1003/);
     assert.ok(readBucket(path("etcd.db"), "key").length > 0);
   }));

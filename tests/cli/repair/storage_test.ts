@@ -28,8 +28,8 @@ async function withData(
   const parent = mkdtempSync(join(tmpdir(), "flaredb-cli-"));
   try {
     const directory = join(parent, "data");
-    const identity = { clusterId: "tests", nodeId: 3 };
-    const storage = await SqliteNodeStorage.open({ directory, identity });
+    const identity = { cluster: "tests", id: 3 };
+    const storage = await SqliteNodeStorage.open({ data: directory, ...identity });
     const region = await storage.createRegion({ regionId: 1, peerId: 3 });
     const command = new TextEncoder().encode(text);
     const entries = [1, 2].map((index) => createEntry({ index, term: 1, command }));
@@ -81,8 +81,9 @@ async function installInLog(data: string, index: number): Promise<void> {
   const { conf_state: confState } = database.prepare("SELECT conf_state FROM raft_state").get()!;
   database.close();
   const storage = await SqliteNodeStorage.open({
-    directory: data,
-    identity: { clusterId: "tests", nodeId: 3 },
+    data,
+    cluster: "tests",
+    id: 3,
   });
   const metadata = { index, term: 1, confState: JSON.parse(confState as string) };
   await storage.region(1)!.append({ snapshot: { metadata, data: new Uint8Array(0) } });
@@ -163,8 +164,8 @@ test("storage verify detects a gap between a missing or empty store and the log"
 test("storage verify detects a store without a Raft log", async () => {
   const data = mkdtempSync(join(tmpdir(), "flaredb-cli-"));
   try {
-    const identity = { clusterId: "tests", nodeId: 3 };
-    await (await SqliteNodeStorage.open({ directory: data, identity })).close();
+    const identity = { cluster: "tests", id: 3 };
+    await (await SqliteNodeStorage.open({ data, ...identity })).close();
     assert.equal((await run("verify", data)).code, 0, "an interrupted first start is valid");
     const store = KvStore.open({ directory: data });
     store.apply({ commands: [], lastApplied: 7 });
@@ -210,8 +211,9 @@ test("storage dump reports a corrupted WAL frame and exits with 1", () =>
     const crashed = join(data, "crashed");
     const log = join(crashed, "raft.db-wal");
     const storage = await SqliteNodeStorage.open({
-      directory: data,
-      identity: { clusterId: "tests", nodeId: 3 },
+      data,
+      cluster: "tests",
+      id: 3,
     });
     const region = storage.region(1)!;
     for (const index of [3, 4, 5]) {

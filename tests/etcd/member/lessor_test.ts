@@ -24,10 +24,10 @@ async function openMember(nodeId: number, network: MemoryNetwork, directory: str
   const apply = store.apply.bind(store);
   store.apply = (batch) => gate?.promise.then(() => apply(batch)) ?? apply(batch);
   const node = await Node.open<Uint8Array, KvOutcome>({
-    nodeId,
-    storage: new MemoryNodeStorage({ clusterId: "leases", nodeId }),
+    id: nodeId,
+    storage: new MemoryNodeStorage({ cluster: "leases", id: nodeId }),
     transport: network.transport(nodeId),
-    regions: [{ stateMachine: store, members: IDS.map((peerId) => ({ peerId, address: "m:1" })) }],
+    regions: [{ machine: store, members: IDS.map((peerId) => ({ peerId, address: "m:1" })) }],
     limits: { pendingReadsMax: READS_MAX },
     requestTimeoutMs: 60_000,
     tickMs: 10,

@@ -138,12 +138,12 @@ test("a corrupt trace context is ignored, and its Raft message is still processe
     transport.send = (to, batch) =>
       send(to, batch.map((item) => ({ ...item, message: corrupted(item.message) })));
     return Node.open({
-      nodeId,
-      storage: new MemoryNodeStorage({ clusterId: "corrupt", nodeId }),
+      id: nodeId,
+      storage: new MemoryNodeStorage({ cluster: "corrupt", id: nodeId }),
       transport: tracing.transport(transport),
       observer: tracing.observer,
       regions: [{
-        stateMachine: { apply: () => 1, snapshot: () => new Uint8Array(), restore() {} },
+        machine: { apply: () => 1, snapshot: () => new Uint8Array(), restore() {} },
         members: [1, 2].map((peerId) => ({ peerId, address: "memory:1" })),
       }],
     });

@@ -42,10 +42,10 @@ async function withMember(body: (member: Member) => Promise<void>): Promise<void
   const directory = mkdtempSync(join(tmpdir(), "flaredb-sessions-"));
   const store = KvStore.open({ directory });
   const node = await Node.open({
-    nodeId: 1,
-    storage: new MemoryNodeStorage({ clusterId: "sessions", nodeId: 1 }),
+    id: 1,
+    storage: new MemoryNodeStorage({ cluster: "sessions", id: 1 }),
     transport: new MemoryNetwork().transport(1),
-    regions: [{ stateMachine: store, members: [{ peerId: 1 }] }],
+    regions: [{ machine: store, members: [{ peerId: 1 }] }],
     tickMs: 10,
   });
   const server = new EtcdServer({
@@ -362,13 +362,14 @@ test("sessions, cached results and store data survive a restart together", async
     for (let start = 0; start < 3; start++) {
       const store = KvStore.open({ directory });
       const node = await Node.open({
-        nodeId: 1,
+        id: 1,
         storage: await SqliteNodeStorage.open({
-          directory,
-          identity: { clusterId: "sessions", nodeId: 1 },
+          data: directory,
+          cluster: "sessions",
+          id: 1,
         }),
         transport: new MemoryNetwork().transport(1),
-        regions: [{ stateMachine: store, members: [{ peerId: 1 }] }],
+        regions: [{ machine: store, members: [{ peerId: 1 }] }],
         tickMs: 10,
       });
       try {

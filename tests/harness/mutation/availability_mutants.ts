@@ -42,7 +42,7 @@ export const AVAILABILITY_MUTANTS: readonly Mutant[] = [
       "",
     ],
   ]),
-  ...mutantsOf("node/region/calls.ts", [
+  ...mutantsOf("node/requests/calls.ts", [
     [
       "a membership change ignores its signal",
       "change, deadline, options.signal)",

@@ -139,7 +139,8 @@ function logScenarios(states: readonly string[]): Scenario[] {
     // Create the database in advance, or the main thread's calls would mask the worker's.
     prepare: async (directory) => {
       if (writer === "direct") return;
-      await (await SqliteNodeStorage.open({ directory, ...LIMITS, writer: "direct" })).close();
+      await (await SqliteNodeStorage.open({ data: directory, ...LIMITS, storageWriter: "direct" }))
+        .close();
     },
     check: (directory, result) => checkLog(directory, result, (image) => stepOf(image, states)),
   }));

@@ -32,7 +32,7 @@ import {
 } from "./follower_script.ts";
 
 /** The follower's cluster and node IDs. */
-export const FOLLOWER_IDENTITY = { clusterId: "sweep", nodeId: 2 } as const;
+export const FOLLOWER_IDENTITY = { cluster: "sweep", id: 2 } as const;
 
 /** Small limits, so that a short run commits, checkpoints and restarts its write-ahead logs. */
 const LOG_LIMITS = { cacheBytesMax: 1024, checkpointBytes: 48 * 1024 };
@@ -119,7 +119,7 @@ export class Follower {
     const { directory, writer, log = () => {} } = options;
     const identity = FOLLOWER_IDENTITY;
     const storage = await SqliteNodeStorage.open(
-      { directory, identity, writer, ...LOG_LIMITS, ...options.storage },
+      { data: directory, ...identity, storageWriter: writer, ...LOG_LIMITS, ...options.storage },
     );
     let store: KvStore;
     try {
@@ -132,10 +132,10 @@ export class Follower {
     const link = new ScriptedTransport();
     let tick = (): void => {};
     const node = await Node.open({
-      nodeId: 2,
+      id: 2,
       storage,
       transport: link,
-      regions: [{ stateMachine: store, members: [{ peerId: 1 }, { peerId: 2 }] }],
+      regions: [{ machine: store, members: [{ peerId: 1 }, { peerId: 2 }] }],
       clock: { ...SYSTEM_CLOCK, every: (_, run) => (tick = run, () => {}) },
       compaction: { entriesMax: 4, keepEntries: 1 },
       seed: 1,

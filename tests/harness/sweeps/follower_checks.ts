@@ -130,7 +130,7 @@ function appliedIndexOf(path: string): number {
 
 /** Returns the step that the log matches, which must be the last acknowledged step or the next. */
 function stepOf(region: RaftStorage, acknowledged: number): number {
-  const { clusterId, nodeId } = FOLLOWER_IDENTITY;
+  const { cluster: clusterId, id: nodeId } = FOLLOWER_IDENTITY;
   for (const [step, log] of scriptedLogs().entries()) {
     if (step < acknowledged || step > acknowledged + 1) continue;
     if (isLog(region, log)) return step;

@@ -38,7 +38,12 @@ export function fullDiskSweep(step: number): Promise<SweepReport> {
       let end = "done";
       try {
         const databaseBytesMax = pages * PAGE_BYTES;
-        const options = { directory, ...LIMITS, writer, databaseBytesMax } as const;
+        const options = {
+          data: directory,
+          ...LIMITS,
+          storageWriter: writer,
+          databaseBytesMax,
+        } as const;
         const node = await SqliteNodeStorage.open(options);
         try {
           for (; acknowledged < STEPS; acknowledged++) await runStep(node, acknowledged);

@@ -191,15 +191,19 @@ class Leader {
   }
 
   static async start(directory: string): Promise<Leader> {
-    const identity = { clusterId: "sweep", nodeId: 1 };
-    const storage = await SqliteNodeStorage.open({ directory, identity, writer: "direct" });
+    const identity = { cluster: "sweep", id: 1 };
+    const storage = await SqliteNodeStorage.open({
+      data: directory,
+      ...identity,
+      storageWriter: "direct",
+    });
     const store = KvStore.open({ directory, commitRows: 1, checkpointRows: 16 });
     const transport = new GrpcTransport({ ...identity, listen: "127.0.0.1:0", insecure: true });
     const node = await Node.open({
-      nodeId: 1,
+      id: 1,
       storage,
       transport,
-      regions: [{ stateMachine: store, members: [{ peerId: 1, address: "127.0.0.1:1" }] }],
+      regions: [{ machine: store, members: [{ peerId: 1, address: "127.0.0.1:1" }] }],
       tickMs: 20,
       // Compact aggressively, so that any lagging follower needs a snapshot.
       compaction: { entriesMax: 30, keepEntries: 1, laggingEntriesMax: 1, laggingBytesMax: 1 },

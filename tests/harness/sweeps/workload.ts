@@ -16,11 +16,11 @@ import {
 import { SqliteNodeStorage, type SqliteStorageOptions } from "../../../src/storage/sqlite/mod.ts";
 
 /** Cluster and node IDs of the workload's storage. */
-export const IDENTITY: NodeIdentity = { clusterId: "sweep", nodeId: 1 };
+export const IDENTITY: NodeIdentity = { cluster: "sweep", id: 1 };
 
 /** Small limits, so that a short run has checkpoints and restarts of the write-ahead log. */
-export const LIMITS: Omit<SqliteStorageOptions, "directory"> = {
-  identity: IDENTITY,
+export const LIMITS: Omit<SqliteStorageOptions, "data"> = {
+  ...IDENTITY,
   cacheBytesMax: 1024,
   checkpointBytes: 48 * 1024,
 };
@@ -116,7 +116,11 @@ export async function expectedStates(steps: number): Promise<string[]> {
 
 /** Returns the workload step whose expected state is on disk. Throws if there is none. */
 export async function stepOf(directory: string, states: readonly string[]): Promise<number> {
-  const node = await SqliteNodeStorage.open({ directory, ...LIMITS, writer: "direct" });
+  const node = await SqliteNodeStorage.open({
+    data: directory,
+    ...LIMITS,
+    storageWriter: "direct",
+  });
   try {
     const step = states.lastIndexOf(stateOf(node));
     if (step < 0) throw new Error(`${directory} matches no expected state`);

@@ -82,8 +82,8 @@ test("bootstrap tolerates restarts and disk loss before it completes", async () 
 test("a node does not complete bootstrap with another state than it reported", async () => {
   await withResource(await TestCluster.open({ started: [] }), async (cluster) => {
     const start = (id: number, digest: string) => {
-      const stateMachine = Object.assign(new ListMachine(), { digest: () => digest });
-      return cluster.start(id, { regions: [{ members: cluster.members, stateMachine }] });
+      const machine = Object.assign(new ListMachine(), { digest: () => digest });
+      return cluster.start(id, { regions: [{ members: cluster.members, machine }] });
     };
     for (const id of [1, 2, 3]) await start(id, "empty");
     await cluster.until("bootstrap", () => cluster.node(1).status().waitsFor === undefined);
@@ -116,7 +116,7 @@ test("nodes with different regions bootstrap one cluster when given initialNodes
     const region = (regionId: number, ids: number[]) => ({
       regionId,
       members: ids.map((peerId) => ({ peerId, address: "memory:1" })),
-      stateMachine: new ListMachine(),
+      machine: new ListMachine(),
     });
     const [left, right] = [[1, 2], [2, 3]];
     await cluster.start(1, { initialNodes, regions: [region(1, left)] });
@@ -138,7 +138,7 @@ test("a single-voter region waits for the initial members of the node's other re
     const region = (regionId: number, ids: number[]) => ({
       regionId,
       members: ids.map((peerId) => ({ peerId, address: "memory:1" })),
-      stateMachine: new ListMachine(),
+      machine: new ListMachine(),
     });
     await cluster.start(1, { regions: [region(1, [1]), region(2, [1, 2])] });
     await cluster.ticks(5);

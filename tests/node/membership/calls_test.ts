@@ -200,7 +200,7 @@ test("initial members publish their client addresses without failing a caller's 
   await withResource(await TestCluster.open({ started: [] }), async (cluster) => {
     for (const id of [1, 2, 3]) {
       const members = cluster.members.with(id - 1, { ...member(id), clientAddress: `admin:${id}` });
-      await cluster.start(id, { regions: [{ members, stateMachine: new ListMachine() }] });
+      await cluster.start(id, { regions: [{ members, machine: new ListMachine() }] });
     }
     const leader = cluster.node(await cluster.leader());
     cluster.delayMs = 100;

@@ -260,7 +260,7 @@ test("replace() swaps a voter atomically, and the result survives restarts", asy
         peerId: 5,
         join: true,
         members: [],
-        stateMachine: new ListMachine(machines.get("replacing/5")!),
+        machine: new ListMachine(machines.get("replacing/5")!),
       }],
     });
     const next = await cluster.leader([leader, kept, 5]);

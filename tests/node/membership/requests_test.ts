@@ -157,8 +157,8 @@ test("updateMember() works for a member whose node is unknown", () =>
     const known = cluster.members.slice(0, 2);
     for (const { peerId } of cluster.members) await cluster.crash(peerId);
     for (const { peerId } of known) {
-      const stateMachine = new ListMachine(emptyState());
-      await cluster.start(peerId, { regions: [{ members: known, stateMachine }] });
+      const machine = new ListMachine(emptyState());
+      await cluster.start(peerId, { regions: [{ members: known, machine }] });
     }
     const leader = await cluster.leader();
     const third = () => cluster.node(leader).members()[2];
@@ -229,12 +229,12 @@ test("a voter that lost its data stops, and the others continue", () =>
     await write(cluster, leader, 5);
     await cluster.crash(lost);
     const node = await cluster.start(lost, {
-      storage: new MemoryNodeStorage({ clusterId: "test", nodeId: lost }, new MemoryDisk()),
+      storage: new MemoryNodeStorage({ cluster: "test", id: lost }, new MemoryDisk()),
       regions: [{
         peerId: lost,
         join: true,
         members: cluster.members,
-        stateMachine: new ListMachine(emptyState()),
+        machine: new ListMachine(emptyState()),
       }],
     });
     await write(cluster, leader, 5);

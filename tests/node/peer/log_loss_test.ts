@@ -69,9 +69,9 @@ test("a learner that restarts without its data reports that it cannot catch up",
     const leader = await cluster.leader();
     await cluster.complete(cluster.node(leader).addLearner({ peerId: 4, address: "memory:1" }));
     const start = () => {
-      const stateMachine = new ListMachine(emptyState());
+      const machine = new ListMachine(emptyState());
       return cluster.start(4, {
-        regions: [{ peerId: 4, join: true, members: cluster.members, stateMachine }],
+        regions: [{ peerId: 4, join: true, members: cluster.members, machine }],
       });
     };
     await start();

@@ -66,9 +66,9 @@ async function withSums(
   const directory = await mkdtemp(join(tmpdir(), "flaredb-sums-"));
   const sums = new Map<number, Sum>();
   const memory = (nodeId: number) => {
-    const stateMachine = new Sum();
-    sums.set(nodeId, stateMachine);
-    return { stateMachine, commands: json<number>(), results: json<number>() };
+    const machine = new Sum();
+    sums.set(nodeId, machine);
+    return { machine, commands: json<number>(), results: json<number>() };
   };
   const cluster = await TestCluster.open({ directory, memory, node: { compaction: COMPACTION } });
   const joining = (nodeId: number) => ({
@@ -276,7 +276,7 @@ test("members receive identical commands even if a Buffer is proposed or apply()
       const first = new DataView(command.buffer).getUint8(0);
       return found.push(`${first} ${command.reverse()}`);
     };
-    return { stateMachine: { apply, snapshot: () => new Uint8Array(), restore() {} } };
+    return { machine: { apply, snapshot: () => new Uint8Array(), restore() {} } };
   };
   await withResource(await TestCluster.open({ memory, started: [1, 2, 3] }), async (cluster) => {
     const leader = await cluster.leader();
@@ -298,18 +298,21 @@ test("a member stops at a command it cannot decode and continues after an upgrad
   const known = new Map([[1, 9], [2, 9], [3, 5]]);
   const sums = new Map<number, Sum>();
   const memory = (nodeId: number) => {
-    const stateMachine = new Sum();
-    sums.set(nodeId, stateMachine);
+    const machine = new Sum();
+    sums.set(nodeId, machine);
     const decode = (bytes: Uint8Array): number => {
       if (bytes[0] > known.get(nodeId)!) throw new RangeError(`${bytes[0]} is not known`);
       return bytes[0];
     };
-    return { stateMachine, commands: { encode: (value: number) => Uint8Array.of(value), decode } };
+    return { machine, commands: { encode: (value: number) => Uint8Array.of(value), decode } };
   };
   await withResource(await TestCluster.open({ memory }), async (cluster) => {
     await cluster.complete(on(cluster, 1).propose(1));
     // The proposer checks that the command decodes, since it could otherwise stop every member.
-    await assert.rejects(on(cluster, 3).propose(7), /^RangeError: 7 is not known/);
+    await assert.rejects(on(cluster, 3).propose(7), {
+      code: "INVALID_COMMAND",
+      message: /7 is not known/,
+    });
     await cluster.complete(on(cluster, 1).propose(7));
     const error = await cluster.complete(cluster.node(3).stopped);
     assert.match(`${error?.code} ${error?.message}`, /^STATE_MACHINE .*index \d+.*7 is not known/);
@@ -369,7 +372,7 @@ test("a cached result that cannot be decoded fails retries but stops no member",
     throw new TypeError("an old form");
   };
   const results = { encode: () => Uint8Array.of(1), decode };
-  const memory = () => ({ stateMachine: new Sum(), commands: json<number>(), results });
+  const memory = () => ({ machine: new Sum(), commands: json<number>(), results });
   await withResource(await TestCluster.open({ memory }), async (cluster) => {
     const leader = await cluster.leader();
     const id = await cluster.complete(on(cluster, leader).openSessionId());

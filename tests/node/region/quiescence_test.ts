@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { NODE_REGION_ID } from "../../../src/node/scheduling/liveness.ts";
-import { ELECTIONS_MAX } from "../../../src/node/region/resolved_options.ts";
+import { ELECTIONS_MAX } from "../../../src/node/resolved_options.ts";
 import { fullTest } from "../../harness/tiers.ts";
 import { settle, TestCluster, withResource } from "../support/cluster.ts";
 import { command, ListMachine } from "../support/machines.ts";
@@ -168,7 +168,7 @@ fullTest(
         Array.from({ length: 2 * ELECTIONS_MAX - first + 1 }, (_, at) => ({
           regionId: first + at,
           members: cluster.members,
-          stateMachine: new ListMachine(),
+          machine: new ListMachine(),
         }));
       const last = 2 * ELECTIONS_MAX;
       await cluster.start(1, { regions: regionsOf(1) });

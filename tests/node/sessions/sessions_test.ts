@@ -49,14 +49,35 @@ async function openId(cluster: TestCluster, node: Node): Promise<string> {
   return await cluster.complete(node.openSessionId());
 }
 
-test("a session cannot be opened while a member has no result codec", () => {
-  const stateMachine = { apply: () => 1, snapshot: () => new Uint8Array(), restore: () => {} };
+/** Options in which node `lacking()` has no result codec. */
+function withoutCodec(lacking: () => number): ClusterOptions {
+  const machine = { apply: () => 1, snapshot: () => new Uint8Array(), restore: () => {} };
   const results = { encode: () => new Uint8Array(), decode: () => 1 };
-  const memory = (nodeId: number) => nodeId === 3 ? { stateMachine } : { stateMachine, results };
-  return withCluster({ memory }, async (cluster) => {
+  return { memory: (nodeId) => nodeId === lacking() ? { machine } : { machine, results } };
+}
+
+test("initial members do not bootstrap if only some have a result codec", () =>
+  withCluster(withoutCodec(() => 3), async (cluster) => {
+    await assert.rejects(cluster.complete(cluster.node(1).openSessionId()), {
+      mayHaveTakenEffect: false,
+      message: /set a result codec on all or none/,
+    });
+  }));
+
+test("a member that lost its result codec stops at a session entry, until it has one again", () => {
+  let lacking = 0;
+  return withCluster(withoutCodec(() => lacking), async (cluster) => {
     await cluster.leader();
-    await expectCode(cluster.complete(cluster.node(1).openSessionId()), "SESSIONS_UNSUPPORTED");
-    await cluster.complete(cluster.node(3).propose(command("a")));
+    await cluster.crash(3);
+    lacking = 3;
+    await cluster.leader();
+    const { stopped } = await cluster.start(3);
+    await openId(cluster, cluster.node(1));
+    assert.match((await cluster.complete(stopped))!.message, /set a resultCodec on every member/);
+    await cluster.crash(3);
+    lacking = 0;
+    await cluster.complete((await cluster.start(3)).read());
+    assert.equal(cluster.node(3).status().sessions, 1);
   });
 });
 
@@ -67,51 +88,12 @@ test("an aborted close() leaves the session open", () =>
     await cluster.complete(session.propose(command("a")));
   }));
 
-/** Stops node 3 and restarts the others, which forget its features. */
-async function restartWithoutNode3(cluster: TestCluster): Promise<void> {
-  for (const nodeId of [...cluster.nodes.keys()]) await cluster.crash(nodeId);
-  for (const nodeId of [1, 2]) await cluster.start(nodeId);
-  await cluster.leader();
-}
-
-test("no session entry is proposed while a member without session support is down", () =>
-  withCluster({
-    machine: (state, nodeId) =>
-      nodeId === 3 ? new ListMachine(state) : SESSIONS.machine!(state, nodeId, 1),
-  }, async (cluster) => {
-    const expectRejections = async (message: RegExp) => {
-      const expected = { code: "SESSIONS_UNSUPPORTED", mayHaveTakenEffect: false, message };
-      for (const node of cluster.nodes.values()) {
-        await assert.rejects(cluster.complete(node.openSessionId()), expected);
-        await assert.rejects(cluster.complete(node.closeSessionId("5-1")), expected);
-        await assert.rejects(cluster.complete(node.propose(command("x"), at("5-1", 1))), expected);
-      }
-    };
+test("the first session opens while a member is down", () =>
+  withCluster({}, async (cluster) => {
     await cluster.leader();
-    await cluster.crash(3);
-    await expectRejections(/node 3 does not support/);
-    await restartWithoutNode3(cluster);
-    await expectRejections(/node 3 is unreachable/);
-    const returned = await cluster.start(3);
-    await cluster.complete(returned.propose(command("a")));
-  }));
-
-test("the first session waits for a member that is still connecting", () =>
-  withCluster({}, async (cluster) => {
-    await restartWithoutNode3(cluster);
-    const opening = cluster.node(1).openSessionId();
-    await cluster.ticks(3);
-    assert.equal(cluster.node(1).status().sessions, 0);
-    await cluster.start(3);
-    await cluster.complete(opening);
-    assert.equal(cluster.node(1).status().sessions, 1);
-  }));
-
-test("a region that has used sessions opens them while a member is down, even after a restart", () =>
-  withCluster({}, async (cluster) => {
-    const leader = cluster.node(await cluster.leader());
-    await cluster.complete(leader.closeSessionId(await openId(cluster, leader)));
-    await restartWithoutNode3(cluster);
+    for (const nodeId of [1, 2, 3]) await cluster.crash(nodeId);
+    for (const nodeId of [1, 2]) await cluster.start(nodeId);
+    await cluster.leader();
     await openId(cluster, cluster.node(1));
     assert.equal(cluster.node(1).status().sessions, 1);
   }));
@@ -423,20 +405,6 @@ test("a state machine without a result codec rejects sessions but accepts propos
     );
     assert.equal(error.mayHaveTakenEffect, false);
     await cluster.complete(node.propose(command("a")));
-  }));
-
-test("a session cannot be opened while a member does not advertise support", () =>
-  withCluster({ started: [1, 2] }, async (cluster) => {
-    // Simulates another implementation of the peer protocol.
-    const transport = cluster.network.transport(3);
-    const start = transport.start.bind(transport);
-    transport.start = (handler) => start(Object.assign(handler, { features: [] }));
-    await cluster.start(3, { transport });
-    await settle();
-    await cluster.leader();
-    const error = await expectCode(cluster.node(1).openSession(), "SESSIONS_UNSUPPORTED");
-    assert.match(error.message, /node 3 does not support client sessions/);
-    await cluster.complete(cluster.node(1).propose(command("a")));
   }));
 
 test("a state machine that ignores sessionChanges stops the node", () => {

@@ -57,9 +57,9 @@ class Scenario {
   }
 
   memory(nodeId: number) {
-    const stateMachine = new Counter();
-    this.counters.set(nodeId, stateMachine);
-    return { stateMachine, commands: json<number>() };
+    const machine = new Counter();
+    this.counters.set(nodeId, machine);
+    return { machine, commands: json<number>() };
   }
 
   join(nodeId: number): Promise<Node> {

@@ -28,7 +28,7 @@ test("lagging followers and new learners catch up from the stored snapshot", asy
   const counters = new Map<number, Counter>();
   const memory = (nodeId: number) => {
     counters.set(nodeId, new Counter());
-    return { stateMachine: counters.get(nodeId)! };
+    return { machine: counters.get(nodeId)! };
   };
   const node = { compaction: { entriesMax: 40, keepEntries: 2, laggingEntriesMax: 2 } };
   await withResource(

@@ -107,7 +107,7 @@ export interface ClusterOptions {
   /** Creates an in-memory state machine at each start. Overrides `machine`. */
   readonly memory?: (
     nodeId: number,
-  ) => Pick<RegionOptions, "stateMachine" | "commands" | "results">;
+  ) => Pick<RegionOptions, "machine" | "commands" | "results">;
   /**
    * Whether state machines lose their state in a crash.
    * @default false
@@ -169,9 +169,9 @@ export class TestCluster implements AsyncDisposable {
     const disk = this.#disks.get(nodeId) ?? new MemoryDisk();
     this.#disks.set(nodeId, disk);
     const { directory } = this.#options;
-    const memory = new MemoryNodeStorage({ clusterId: "test", nodeId }, disk);
+    const memory = new MemoryNodeStorage({ cluster: "test", id: nodeId }, disk);
     const node = await Node.open({
-      nodeId,
+      id: nodeId,
       storage: storage(
         Object.assign(memory, { directory: directory && join(directory, `${nodeId}`) }),
         nodeId,
@@ -181,7 +181,7 @@ export class TestCluster implements AsyncDisposable {
         regionId,
         members: this.members,
         ...this.#options.memory?.(nodeId) ??
-          { stateMachine: this.#createMachine(nodeId, regionId) },
+          { machine: this.#createMachine(nodeId, regionId) },
       })),
       seed: nodeId,
       clock: this.clock,

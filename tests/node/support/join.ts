@@ -22,7 +22,7 @@ export function join(
       peerId,
       join: true,
       members: more.members ?? cluster.members,
-      stateMachine: new ListMachine(state),
+      machine: new ListMachine(state),
     }],
     observer: more.observer,
   });

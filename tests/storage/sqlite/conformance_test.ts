@@ -5,7 +5,7 @@ import { storageConformance, type StorageUnderTest } from "../../../src/storage/
 import { SqliteNodeStorage, type SqliteStorageOptions } from "../../../src/storage/sqlite/mod.ts";
 import { temporaryDirectory } from "../temporary_directory.ts";
 
-type Limits = Omit<SqliteStorageOptions, "directory" | "identity">;
+type Limits = Omit<SqliteStorageOptions, "data" | "id" | "cluster">;
 
 function makeStorage(limits: Limits): StorageUnderTest {
   const directory = temporaryDirectory();
@@ -14,7 +14,7 @@ function makeStorage(limits: Limits): StorageUnderTest {
     open: (identity) => {
       intruder?.close();
       intruder = undefined;
-      return SqliteNodeStorage.open({ directory: directory.path, identity, ...limits });
+      return SqliteNodeStorage.open({ data: directory.path, ...identity, ...limits });
     },
     // Another connection that holds the write lock makes the next transaction fail.
     breakDisk: () => {
@@ -30,14 +30,14 @@ function makeStorage(limits: Limits): StorageUnderTest {
 }
 
 for (const writer of ["direct", "worker"] as const) {
-  for (const { name, run } of storageConformance(() => makeStorage({ writer }))) {
+  for (const { name, run } of storageConformance(() => makeStorage({ storageWriter: writer }))) {
     test(`SQLite storage, writer ${writer}: ${name}`, run);
   }
 }
 
 // With no cache, no batching and a checkpoint after every transaction, all reads go to disk.
 const TIGHT: Limits = {
-  writer: "direct",
+  storageWriter: "direct",
   cacheBytesMax: 0,
   transactionBytesMax: 1,
   checkpointBytes: 4096,

@@ -8,7 +8,7 @@ import { type RaftStorage, StorageError } from "../../../src/storage/mod.ts";
 import { INDEX_MAX, SqliteNodeStorage } from "../../../src/storage/sqlite/mod.ts";
 import { withDirectory } from "../temporary_directory.ts";
 
-const identity = { clusterId: "tests", nodeId: 1 };
+const identity = { cluster: "tests", id: 1 };
 
 function entriesOf(low: number, high: number, bytes: number): RaftLogEntry[] {
   const entries: RaftLogEntry[] = [];
@@ -21,7 +21,7 @@ function entriesOf(low: number, high: number, bytes: number): RaftLogEntry[] {
 test("a full disk fails permanently with STORAGE_FULL and loses no acknowledged write", () =>
   withDirectory(async (directory) => {
     const databaseBytesMax = 100 * 4096;
-    let storage = await SqliteNodeStorage.open({ directory, identity, databaseBytesMax });
+    let storage = await SqliteNodeStorage.open({ data: directory, ...identity, databaseBytesMax });
     const region = await storage.createRegion({ regionId: 1, peerId: 1 });
     const other = await storage.createRegion({ regionId: 2, peerId: 1 });
     let acknowledged = 0;
@@ -40,7 +40,7 @@ test("a full disk fails permanently with STORAGE_FULL and loses no acknowledged 
       await assert.rejects(call(), (error) => error === failure);
     }
     await storage.close();
-    storage = await SqliteNodeStorage.open({ directory, identity });
+    storage = await SqliteNodeStorage.open({ data: directory, ...identity });
     const reopened = storage.region(1);
     assert.equal(reopened?.lastIndex(), acknowledged);
     assert.deepEqual(
@@ -53,7 +53,12 @@ test("a full disk fails permanently with STORAGE_FULL and loses no acknowledged 
 
 test("writes in or after a failed transaction reject with the same error", () =>
   withDirectory(async (directory) => {
-    const options = { directory, identity, databaseBytesMax: 40 * 4096, transactionBytesMax: 1 };
+    const options = {
+      ...identity,
+      data: directory,
+      databaseBytesMax: 40 * 4096,
+      transactionBytesMax: 1,
+    };
     const storage = await SqliteNodeStorage.open(options);
     const region = await storage.createRegion({ regionId: 1, peerId: 1 });
     const writes = [
@@ -72,14 +77,18 @@ test("writes in or after a failed transaction reject with the same error", () =>
     const reasons = results.slice(1).map((result) => (result as PromiseRejectedResult).reason);
     assert.ok(reasons.every((reason) => reason === reasons[0] && reason.code === "STORAGE_FULL"));
     await storage.close();
-    const reopened = await SqliteNodeStorage.open({ directory, identity });
+    const reopened = await SqliteNodeStorage.open({ data: directory, ...identity });
     assert.equal(reopened.region(1)?.lastIndex(), 1);
     await reopened.close();
   }));
 
 test("corruption found by a read throws STORAGE_CORRUPT and fails only its region", () =>
   withDirectory(async (directory) => {
-    const storage = await SqliteNodeStorage.open({ directory, identity, cacheBytesMax: 0 });
+    const storage = await SqliteNodeStorage.open({
+      data: directory,
+      ...identity,
+      cacheBytesMax: 0,
+    });
     const region = await storage.createRegion({ regionId: 1, peerId: 1 });
     const other = await storage.createRegion({ regionId: 2, peerId: 1 });
     await region.append({ entries: entriesOf(1, 9, 100) });
@@ -97,7 +106,11 @@ test("corruption found by a read throws STORAGE_CORRUPT and fails only its regio
 
 test("small entries that are read from disk share their buffers", () =>
   withDirectory(async (directory) => {
-    const storage = await SqliteNodeStorage.open({ directory, identity, cacheBytesMax: 0 });
+    const storage = await SqliteNodeStorage.open({
+      data: directory,
+      ...identity,
+      cacheBytesMax: 0,
+    });
     const region = await storage.createRegion({ regionId: 1, peerId: 1 });
     const entries = entriesOf(1, 1_000, 100);
     await region.append({ entries });
@@ -109,7 +122,7 @@ test("small entries that are read from disk share their buffers", () =>
 
 test("recent entries are read from the cache, and older entries from disk", () =>
   withDirectory(async (directory) => {
-    const options = { directory, identity, cacheBytesMax: 10_000 };
+    const options = { ...identity, data: directory, cacheBytesMax: 10_000 };
     const entries = entriesOf(1, 100, 1000);
     const first = await SqliteNodeStorage.open(options);
     await (await first.createRegion({ regionId: 1, peerId: 1 })).append({ entries });
@@ -138,7 +151,7 @@ test("recent entries are read from the cache, and older entries from disk", () =
 
 test("an index above INDEX_MAX is rejected", () =>
   withDirectory(async (directory) => {
-    const storage = await SqliteNodeStorage.open({ directory, identity });
+    const storage = await SqliteNodeStorage.open({ data: directory, ...identity });
     const confState = { voters: [1], learners: [], votersOutgoing: [], learnersNext: [] };
     const initial = {
       index: INDEX_MAX - 1,
@@ -160,7 +173,7 @@ test("an index above INDEX_MAX is rejected", () =>
 
 test("writes to all regions in one event loop turn share a transaction", () =>
   withDirectory(async (directory) => {
-    const storage = await SqliteNodeStorage.open({ directory, identity });
+    const storage = await SqliteNodeStorage.open({ data: directory, ...identity });
     const regions = await Promise.all(
       [1, 2, 3].map((regionId) => storage.createRegion({ regionId, peerId: 1 })),
     );

@@ -21,7 +21,7 @@ const SLOW = { timeout: 300_000 };
 /** Number of probe syncs without a new transaction after which the storage is considered idle. */
 const IDLE_SYNCS = 20;
 
-const identity = { clusterId: "tests", nodeId: 1 };
+const identity = { cluster: "tests", id: 1 };
 
 function entriesOf(low: number, high: number): RaftLogEntry[] {
   const command = new Uint8Array(10);
@@ -38,7 +38,7 @@ function snapshotAt(index: number): Snapshot {
 }
 
 function open(directory: string): Promise<SqliteNodeStorage> {
-  return SqliteNodeStorage.open({ directory, identity, writer: "direct" });
+  return SqliteNodeStorage.open({ data: directory, ...identity, storageWriter: "direct" });
 }
 
 /** Waits until background deletion has finished, and returns the total transaction count. */

@@ -27,12 +27,12 @@ import {
 import { FORMAT_VERSION } from "../../../src/storage/sqlite/schema.ts";
 import { withDirectory } from "../temporary_directory.ts";
 
-const identity = { clusterId: "tests", nodeId: 1 };
+const identity = { cluster: "tests", id: 1 };
 const ENTRIES = 200;
 
 /** Creates a storage of two regions, with a snapshot each, and closes it. */
 async function populate(directory: string): Promise<void> {
-  const storage = await SqliteNodeStorage.open({ directory, identity });
+  const storage = await SqliteNodeStorage.open({ data: directory, ...identity });
   for (const regionId of [1, 2]) {
     const region = await storage.createRegion({ regionId, peerId: regionId * 10 });
     const confState = createConfState({ voters: [10, 20] });
@@ -56,11 +56,11 @@ function execute(directory: string, ...statements: string[]): void {
 /** Asserts that opening fails without modifying the database, and returns the error. */
 async function expectOpenError(
   directory: string,
-  options: { identity?: typeof identity } = {},
+  options: Partial<typeof identity> = {},
 ): Promise<StorageError> {
   const path = join(directory, "raft.db");
   const before = readFileSync(path);
-  const error = await SqliteNodeStorage.open({ directory, identity, ...options }).then(
+  const error = await SqliteNodeStorage.open({ data: directory, ...identity, ...options }).then(
     async (storage) => {
       await storage.close();
       throw new Error("the storage opened");
@@ -225,11 +225,11 @@ test("open detects a decreasing term in the log", () =>
 test("compacted rows left at close are accepted on open and then deleted", () =>
   withDirectory(async (directory) => {
     await populate(directory);
-    let storage = await SqliteNodeStorage.open({ directory, identity });
+    let storage = await SqliteNodeStorage.open({ data: directory, ...identity });
     await storage.region(2)?.compact(150);
     // Rows are deleted by later transactions, and closing does not wait for them.
     await storage.close();
-    storage = await SqliteNodeStorage.open({ directory, identity });
+    storage = await SqliteNodeStorage.open({ data: directory, ...identity });
     assert.equal(storage.region(2)?.firstIndex(), 151);
     await storage.region(2)?.append({});
     await storage.close();
@@ -244,11 +244,12 @@ test("compacted rows left at close are accepted on open and then deleted", () =>
 test("the data of another node or cluster is rejected and left unchanged", () =>
   withDirectory(async (directory) => {
     await populate(directory);
-    const node = await expectOpenError(directory, { identity: { clusterId: "tests", nodeId: 2 } });
+    const node = await expectOpenError(directory, { cluster: "tests", id: 2 });
     assert.equal(node.code, "STORAGE_IDENTITY");
     assert.match(node.message, /belongs to node 1 of cluster "tests", not to node 2/);
     const cluster = await expectOpenError(directory, {
-      identity: { clusterId: "other", nodeId: 1 },
+      cluster: "other",
+      id: 1,
     });
     assert.equal(cluster.code, "STORAGE_IDENTITY");
   }));
@@ -285,22 +286,22 @@ test("a file that is not a database is rejected and left unchanged", () =>
 
 test("the error for a corrupt lock file advises removing it", () =>
   withDirectory(async (directory) => {
-    await (await SqliteNodeStorage.open({ directory, identity })).close();
+    await (await SqliteNodeStorage.open({ data: directory, ...identity })).close();
     const lock = join(directory, "lock.db");
     writeFileSync(lock, "x".repeat(5_000));
-    await assert.rejects(SqliteNodeStorage.open({ directory, identity }), {
+    await assert.rejects(SqliteNodeStorage.open({ data: directory, ...identity }), {
       code: "STORAGE_CORRUPT",
       message: /lock\.db as it is corrupt: it holds no data; remove it/,
     });
     rmSync(lock);
-    await (await SqliteNodeStorage.open({ directory, identity })).close();
+    await (await SqliteNodeStorage.open({ data: directory, ...identity })).close();
   }));
 
 test("a data directory path that is a file is rejected", () =>
   withDirectory(async (directory) => {
     const path = join(directory, "file");
     writeFileSync(path, "");
-    await assert.rejects(SqliteNodeStorage.open({ directory: path, identity }), {
+    await assert.rejects(SqliteNodeStorage.open({ data: path, ...identity }), {
       code: "STORAGE_IO",
       message: /not a directory/,
     });
@@ -309,7 +310,7 @@ test("a data directory path that is a file is rejected", () =>
 test("a missing directory is created, with its parents", () =>
   withDirectory(async (parent) => {
     const directory = join(parent, "a", "b");
-    const storage = await SqliteNodeStorage.open({ directory, identity });
+    const storage = await SqliteNodeStorage.open({ data: directory, ...identity });
     assert.deepEqual(storage.regionIds(), []);
     await storage.close();
     assert.ok(existsSync(join(directory, "raft.db")));
@@ -346,7 +347,7 @@ test("open recovers from a crash during database creation", () =>
     copyFileSync(made, join(left, "raft.db"));
     copyFileSync(`${made}-journal`, join(left, "raft.db-journal"));
     database.close();
-    const storage = await SqliteNodeStorage.open({ directory: left, identity });
+    const storage = await SqliteNodeStorage.open({ data: left, ...identity });
     assert.deepEqual(storage.regionIds(), []);
     await storage.createRegion({ regionId: 1, peerId: 1 });
     await storage.close();
@@ -357,11 +358,11 @@ test("invalid options are rejected before anything is created", () =>
   withDirectory(async (parent) => {
     const directory = join(parent, "data");
     const wrong = [
-      { directory: "" },
-      { identity: { clusterId: "", nodeId: 1 } },
-      { identity: { clusterId: "x".repeat(129), nodeId: 1 } },
-      { identity: { clusterId: "tests", nodeId: 0 } },
-      { identity: { clusterId: "tests", nodeId: 1.5 } },
+      { data: "" },
+      { cluster: "", id: 1 },
+      { cluster: "x".repeat(129), id: 1 },
+      { cluster: "tests", id: 0 },
+      { cluster: "tests", id: 1.5 },
       { cacheBytesMax: -1 },
       { transactionBytesMax: 0 },
       { checkpointBytes: Number.NaN },
@@ -369,7 +370,7 @@ test("invalid options are rejected before anything is created", () =>
     ];
     for (const option of wrong) {
       await assert.rejects(
-        SqliteNodeStorage.open({ directory, identity, ...option }),
+        SqliteNodeStorage.open({ data: directory, ...identity, ...option }),
         { code: "STORAGE_OPTION" },
         JSON.stringify(option),
       );

@@ -27,8 +27,8 @@ test(
   () =>
     withDirectory(async (root) => {
       const directory = join(root, "new", "data");
-      const identity = { clusterId: "shop", nodeId: 1 };
-      const storage = await SqliteNodeStorage.open({ directory, identity });
+      const identity = { cluster: "shop", id: 1 };
+      const storage = await SqliteNodeStorage.open({ data: directory, ...identity });
       const store = KvStore.open({ directory });
       put(store, "a", "1");
       store.flush();

@@ -9,7 +9,7 @@ import { withDirectory } from "../temporary_directory.ts";
 /** Long timeout, because the tests start child processes. */
 const SLOW = { timeout: 300_000 };
 
-const identity = { clusterId: "tests", nodeId: 1 };
+const identity = { cluster: "tests", id: 1 };
 
 test(
   "the directory lock excludes a second process until the first is killed",
@@ -28,13 +28,13 @@ test(
         }
         assert.match(second.lines[0], /^rejected STORAGE_LOCKED .*open already/);
         assert.ok(second.lines[0].includes(directory), "the message names the directory");
-        await assert.rejects(SqliteNodeStorage.open({ directory, identity }), {
+        await assert.rejects(SqliteNodeStorage.open({ data: directory, ...identity }), {
           code: "STORAGE_LOCKED",
         });
       } finally {
         await first.kill();
       }
-      const storage = await SqliteNodeStorage.open({ directory, identity });
+      const storage = await SqliteNodeStorage.open({ data: directory, ...identity });
       await storage.close();
     }),
 );
@@ -44,9 +44,9 @@ test(
   SLOW,
   () =>
     withDirectory(async (directory) => {
-      const storage = await SqliteNodeStorage.open({ directory, identity });
+      const storage = await SqliteNodeStorage.open({ data: directory, ...identity });
       try {
-        await assert.rejects(SqliteNodeStorage.open({ directory, identity }), {
+        await assert.rejects(SqliteNodeStorage.open({ data: directory, ...identity }), {
           code: "STORAGE_LOCKED",
         });
         const child = new StorageChild("hold", directory);
@@ -76,7 +76,7 @@ for (const writer of ["direct", "worker"] as const) {
           const [index, term] = child.lines[child.lines.length - 1].split(" ").map(Number);
           assert.ok(term > acknowledged, "the writer resumed from its previous state");
           acknowledged = term;
-          const storage = await SqliteNodeStorage.open({ directory, identity });
+          const storage = await SqliteNodeStorage.open({ data: directory, ...identity });
           try {
             const region = storage.region(1);
             assert.ok(region !== undefined);
@@ -126,14 +126,14 @@ test(
       const number = (offset - 32) / frameBytes + 1;
       wal[offset + 24 + 1000] ^= 0x10;
       writeFileSync(path, wal);
-      await assert.rejects(SqliteNodeStorage.open({ directory, identity }), {
+      await assert.rejects(SqliteNodeStorage.open({ data: directory, ...identity }), {
         code: "STORAGE_CORRUPT",
         message: new RegExp(`^Frame ${number} of the write-ahead log .*raft.db-wal is corrupt`),
       });
       assert.deepEqual(readFileSync(path), wal, "nothing was altered");
       wal[offset + 24 + 1000] ^= 0x10;
       writeFileSync(path, wal);
-      const storage = await SqliteNodeStorage.open({ directory, identity });
+      const storage = await SqliteNodeStorage.open({ data: directory, ...identity });
       assert.ok((storage.region(1)?.lastIndex() ?? 0) > 0);
       await storage.close();
     }),

@@ -50,9 +50,10 @@ async function main(mode: string, directory: string, writer: WriterOption): Prom
   let storage: SqliteNodeStorage;
   try {
     storage = await SqliteNodeStorage.open({
-      directory,
-      identity: { clusterId: "tests", nodeId: 1 },
-      writer,
+      data: directory,
+      cluster: "tests",
+      id: 1,
+      storageWriter: writer,
       checkpointBytes: mode === "write" ? 128 * 1024 : undefined,
     });
   } catch (error) {

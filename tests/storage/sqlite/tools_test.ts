@@ -18,7 +18,7 @@ import { withDirectory } from "../temporary_directory.ts";
 /** Long timeout, because the test starts a child process. */
 const SLOW = { timeout: 300_000 };
 
-const identity = { clusterId: "tests", nodeId: 7 };
+const identity = { cluster: "tests", id: 7 };
 const confState = createConfState({ voters: [1, 2] });
 
 function entriesOf(low: number, high: number): RaftLogEntry[] {
@@ -34,7 +34,11 @@ async function makeStorage(
   directory: string,
   keepOpen: () => void | Promise<void> = () => {},
 ): Promise<void> {
-  const storage = await SqliteNodeStorage.open({ directory, identity, writer: "direct" });
+  const storage = await SqliteNodeStorage.open({
+    data: directory,
+    ...identity,
+    storageWriter: "direct",
+  });
   const one = await storage.createRegion({ regionId: 1, peerId: 1 });
   const two = await storage.createRegion({ regionId: 2, peerId: 3 });
   const hardState = { currentTerm: 3, votedFor: 2, commitIndex: 8 };

@@ -10,7 +10,7 @@ import { withDirectory } from "../temporary_directory.ts";
 /** Long timeout, because the test scans hundreds of files. */
 const SLOW = { timeout: 300_000 };
 
-const identity = { clusterId: "tests", nodeId: 1 };
+const identity = { cluster: "tests", id: 1 };
 const FRAME_BYTES = 24 + 4096;
 const TRANSACTIONS = 8;
 /** Approximate page count of the test databases. */
@@ -20,7 +20,7 @@ const SOME_PAGES = 8;
 async function crashImage(directory: string, checkpoint = false): Promise<string> {
   const [live, image] = [join(directory, "live"), join(directory, "image")];
   const checkpointBytes = checkpoint ? 16 * 4096 : undefined;
-  const storage = await SqliteNodeStorage.open({ directory: live, identity, checkpointBytes });
+  const storage = await SqliteNodeStorage.open({ data: live, ...identity, checkpointBytes });
   const region = await storage.createRegion({ regionId: 1, peerId: 1 });
   for (let index = 1; index <= TRANSACTIONS; index++) {
     const command = new Uint8Array(index % 3 * 3000 + 10).fill(index);
@@ -187,7 +187,7 @@ test("a torn last transaction is dropped and earlier transactions are kept", () 
     const frames = framesOf(wal);
     wal[frames[frames.length - 1].offset + 24 + 100] ^= 1;
     writeFileSync(path, wal);
-    const storage = await SqliteNodeStorage.open({ directory: image, identity });
+    const storage = await SqliteNodeStorage.open({ data: image, ...identity });
     assert.equal(storage.walScan.tornFrame, frames.length);
     assert.equal(storage.region(1)?.lastIndex(), TRANSACTIONS - 1);
     await storage.close();
@@ -198,7 +198,7 @@ test("a write-ahead log whose database is missing or empty is rejected and kept"
     const image = await crashImage(directory);
     const wal = readFileSync(join(image, "raft.db-wal"));
     writeFileSync(join(image, "raft.db"), "");
-    await assert.rejects(SqliteNodeStorage.open({ directory: image, identity }), {
+    await assert.rejects(SqliteNodeStorage.open({ data: image, ...identity }), {
       code: "STORAGE_CORRUPT",
       message: /missing or empty/,
     });

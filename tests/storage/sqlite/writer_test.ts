@@ -30,7 +30,7 @@ import { withDirectory } from "../temporary_directory.ts";
 /** Long timeout, because the tests start worker threads. */
 const SLOW = { timeout: 300_000 };
 
-const identity = { clusterId: "tests", nodeId: 1 };
+const identity = { cluster: "tests", id: 1 };
 
 function entriesOf(low: number, high: number, bytes: number): RaftLogEntry[] {
   const entries: RaftLogEntry[] = [];
@@ -92,7 +92,7 @@ test("the writer mode is selected by sync latency and logged with the reason", (
   withDirectory(async (directory) => {
     const lines: string[] = [];
     const logger: Logger = { ...SILENT_LOGGER, info: (line) => void lines.push(line) };
-    const storage = await SqliteNodeStorage.open({ directory, identity, logger });
+    const storage = await SqliteNodeStorage.open({ data: directory, ...identity, logger });
     const { mode, reason, sync } = storage.writer;
     assert.ok(sync !== undefined && sync.medianMs > 0);
     const fast = sync.medianMs < SLOW_SYNC_MS && sync.longestMs < STALLED_SYNC_MS;
@@ -103,7 +103,7 @@ test("the writer mode is selected by sync latency and logged with the reason", (
     await storage.close();
     assert.deepEqual(readdirSync(directory).sort(), ["lock.db", "raft.db"]);
     await assert.rejects(
-      SqliteNodeStorage.open({ directory, identity, writer: "thread" as "worker" }),
+      SqliteNodeStorage.open({ data: directory, ...identity, storageWriter: "thread" as "worker" }),
       { code: "STORAGE_OPTION", message: /"thread"/ },
     );
   }));
@@ -114,10 +114,10 @@ test(
   () =>
     withDirectory(async (directory) => {
       const options = {
-        directory,
-        identity,
+        ...identity,
+        data: directory,
         databaseBytesMax: 40 * 4096,
-        writer: "worker",
+        storageWriter: "worker",
       } as const;
       const storage = await SqliteNodeStorage.open(options);
       const region = await storage.createRegion({ regionId: 1, peerId: 1 });
@@ -135,7 +135,11 @@ test(
         (error) => error === failure,
       );
       await storage.close();
-      const reopened = await SqliteNodeStorage.open({ directory, identity, writer: "worker" });
+      const reopened = await SqliteNodeStorage.open({
+        data: directory,
+        ...identity,
+        storageWriter: "worker",
+      });
       assert.equal(reopened.region(1)?.lastIndex(), 1);
       await reopened.close();
     }),
@@ -146,7 +150,11 @@ test(
   SLOW,
   () =>
     withDirectory(async (directory) => {
-      const storage = await SqliteNodeStorage.open({ directory, identity, writer: "worker" });
+      const storage = await SqliteNodeStorage.open({
+        data: directory,
+        ...identity,
+        storageWriter: "worker",
+      });
       const region = await storage.createRegion({ regionId: 1, peerId: 1 });
       let turns = 0;
       let done = false;
@@ -161,7 +169,11 @@ test(
       await storage.close();
       await last;
       assert.deepEqual(readdirSync(directory).sort(), ["lock.db", "raft.db"]);
-      const reopened = await SqliteNodeStorage.open({ directory, identity, writer: "worker" });
+      const reopened = await SqliteNodeStorage.open({
+        data: directory,
+        ...identity,
+        storageWriter: "worker",
+      });
       assert.equal(reopened.region(1)?.lastIndex(), 50_010);
       await reopened.close();
     }),
@@ -173,7 +185,11 @@ for (const writer of ["direct", "worker"] as const) {
     SLOW,
     () =>
       withDirectory(async (directory) => {
-        const storage = await SqliteNodeStorage.open({ directory, identity, writer });
+        const storage = await SqliteNodeStorage.open({
+          data: directory,
+          ...identity,
+          storageWriter: writer,
+        });
         const regions = [await storage.createRegion({ regionId: 7, peerId: 1 })];
         regions.push(await storage.createRegion({ regionId: 8, peerId: 1 }));
         const other = connect(join(directory, "raft.db"));
@@ -200,7 +216,12 @@ for (const writer of ["direct", "worker"] as const) {
     () =>
       withDirectory(async (directory) => {
         const path = join(directory, "raft.db");
-        const options = { directory, identity, writer, checkpointBytes: 1024 * 1024 } as const;
+        const options = {
+          ...identity,
+          data: directory,
+          storageWriter: writer,
+          checkpointBytes: 1024 * 1024,
+        } as const;
         const storage = await SqliteNodeStorage.open(options);
         const region = await storage.createRegion({ regionId: 1, peerId: 1 });
         for (let low = 1; low < 500; low += 50) {
@@ -217,7 +238,11 @@ for (const writer of ["direct", "worker"] as const) {
         assert.ok(statSync(path).size < 5_000_000, `${statSync(path).size} bytes after`);
         assert.deepEqual(region.entries(496, 501, Infinity), entriesOf(496, 500, 32_000));
         await storage.close();
-        const reopened = await SqliteNodeStorage.open({ directory, identity, writer });
+        const reopened = await SqliteNodeStorage.open({
+          data: directory,
+          ...identity,
+          storageWriter: writer,
+        });
         assert.equal(reopened.region(1)?.lastIndex(), 500);
         await reopened.close();
       }),
@@ -291,9 +316,9 @@ test(
         pathToFileURL(outfile).href
       );
       const storage = await bundle.SqliteNodeStorage.open({
-        directory: join(root, "data"),
-        identity,
-        writer: "worker",
+        data: join(root, "data"),
+        ...identity,
+        storageWriter: "worker",
       });
       await storage.close();
       assert.equal(storage.writer.mode, "worker");

@@ -4,8 +4,8 @@ import { transportContract } from "../contract.ts";
 transportContract("over gRPC", () => ({
   make: (nodeId, limits, address) =>
     new GrpcTransport({
-      clusterId: "test",
-      nodeId,
+      cluster: "test",
+      id: nodeId,
       listen: address ?? "127.0.0.1:0",
       insecure: true,
       backoffMs: 10,

@@ -30,8 +30,8 @@ test("messages sent during a pending write are batched into the next frame", () 
 test("a write stays pending until it reaches the connection", async () => {
   const server = new RawServer();
   const options = checkOptions({
-    clusterId: "test",
-    nodeId: 1,
+    cluster: "test",
+    id: 1,
     listen: "127.0.0.1:0",
     insecure: true,
   });
@@ -297,8 +297,8 @@ test("a bootstrapped node connects to all peers eagerly", () =>
   withTransports(async (start) => {
     const [known, added] = [await start(2), await start(3)];
     const transport = new GrpcTransport({
-      clusterId: "test",
-      nodeId: 1,
+      cluster: "test",
+      id: 1,
       listen: "127.0.0.1:0",
       insecure: true,
     });
@@ -375,8 +375,8 @@ test("start() fails with LISTEN_FAILED on an address in use, and close() still w
   withTransports(async (start) => {
     const a = await start(1);
     const other = new GrpcTransport({
-      clusterId: "test",
-      nodeId: 2,
+      cluster: "test",
+      id: 2,
       listen: a.transport.address(),
       insecure: true,
     });
@@ -391,7 +391,7 @@ test("closing a transport during start() releases its port", () =>
     const first = await start(1);
     const listen = first.transport.address();
     await first.transport.close();
-    const transport = new GrpcTransport({ clusterId: "test", nodeId: 1, listen, insecure: true });
+    const transport = new GrpcTransport({ cluster: "test", id: 1, listen, insecure: true });
     const handler = { receive() {}, unreachable() {} };
     const starting = transport.start(handler).catch((error) => error);
     await transport.close();

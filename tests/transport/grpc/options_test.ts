@@ -4,17 +4,17 @@ import { checkOptions, type GrpcTransportOptions } from "../../../src/transport/
 
 test("an invalid transport option is rejected with its name", () => {
   const good: GrpcTransportOptions = {
-    clusterId: "c",
-    nodeId: 1,
+    cluster: "c",
+    id: 1,
     listen: "127.0.0.1:0",
     insecure: true,
   };
   assert.equal(checkOptions(good).messageBytesMax, 64 * 1024 * 1024);
   const bad: [string, Partial<GrpcTransportOptions>][] = [
-    ["clusterId", { clusterId: "" }],
-    ["clusterId", { clusterId: "é".repeat(65) }],
-    ["nodeId", { nodeId: 0 }],
-    ["nodeId", { nodeId: 2 ** 53 }],
+    ["clusterId", { cluster: "" }],
+    ["clusterId", { cluster: "é".repeat(65) }],
+    ["nodeId", { id: 0 }],
+    ["nodeId", { id: 2 ** 53 }],
     ["listen", { listen: "127.0.0.1" }],
     ["listen", { listen: "127.0.0.1:65536" }],
     ["messageBytesMax", { messageBytesMax: 1023 }],

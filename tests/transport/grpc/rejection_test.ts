@@ -257,7 +257,7 @@ test("a rejected dialer reports and logs the failure once and keeps retrying", (
   withTransports(async (start) => {
     const logger = new Lines();
     const a = await start(1, { logger });
-    const b = await start(2, { clusterId: "other" });
+    const b = await start(2, { cluster: "other" });
     a.transport.addNode(2, b.transport.address());
     a.transport.send(2, [heartbeat(1), proposal(1)]);
     await until("several attempts", () => a.transport.counters().connectionsFailed >= 3);

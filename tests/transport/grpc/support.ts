@@ -27,8 +27,8 @@ export async function withTransports(
   try {
     await run(async (nodeId, options = {}) => {
       const transport = new GrpcTransport({
-        clusterId: "test",
-        nodeId,
+        cluster: "test",
+        id: nodeId,
         listen: "127.0.0.1:0",
         backoffMs: 10,
         backoffMsMax: 100,
@@ -50,21 +50,21 @@ export async function withTransports(
 export class RawClient {
   readonly replies: Buffer[] = [];
   status: { code: number; details: string } | undefined;
-  private readonly client: grpc.Client;
-  private readonly call: grpc.ClientDuplexStream<Buffer, Buffer>;
+  readonly #client: grpc.Client;
+  readonly #call: grpc.ClientDuplexStream<Buffer, Buffer>;
 
   constructor(address: string) {
-    this.client = new grpc.Client(address, grpc.credentials.createInsecure(), {
+    this.#client = new grpc.Client(address, grpc.credentials.createInsecure(), {
       "grpc.use_local_subchannel_pool": 1,
     });
-    this.call = this.client.makeBidiStreamRequest(PATH, pass, pass);
-    this.call.on("data", (reply: Buffer) => this.replies.push(reply));
-    this.call.on("error", (error: grpc.ServiceError) => this.status ??= error);
-    this.call.on("status", (status: grpc.StatusObject) => this.status ??= status);
+    this.#call = this.#client.makeBidiStreamRequest(PATH, pass, pass);
+    this.#call.on("data", (reply: Buffer) => this.replies.push(reply));
+    this.#call.on("error", (error: grpc.ServiceError) => this.status ??= error);
+    this.#call.on("status", (status: grpc.StatusObject) => this.status ??= status);
   }
 
   send(frame: Uint8Array): void {
-    this.call.write(Buffer.from(frame));
+    this.#call.write(Buffer.from(frame));
   }
 
   /** Completes the handshake, by default from node 9 to node 1 of cluster "test". */
@@ -80,8 +80,8 @@ export class RawClient {
   }
 
   close(): void {
-    this.call.cancel();
-    this.client.close();
+    this.#call.cancel();
+    this.#client.close();
   }
 }
 
@@ -99,12 +99,12 @@ export const HELLO: Hello = {
 export class RawServer {
   readonly frames: Buffer[] = [];
   calls: grpc.ServerDuplexStream<Buffer, Buffer>[] = [];
-  private readonly server = new grpc.Server({ "grpc.max_receive_message_length": -1 });
-  private port = 0;
+  readonly #server = new grpc.Server({ "grpc.max_receive_message_length": -1 });
+  #port = 0;
 
-  private receivedBytes = 0;
+  #receivedBytes = 0;
   /** Whether acknowledgements are withheld, to simulate a slow receiver. */
-  private silent = false;
+  #silent = false;
 
   /** @param reply Handshake response; null to never respond. */
   constructor(reply: Uint8Array | null = welcome()) {
@@ -119,12 +119,12 @@ export class RawServer {
         responseDeserialize: pass,
       },
     };
-    this.server.addService(service, {
+    this.#server.addService(service, {
       Deliver: (call: grpc.ServerDuplexStream<Buffer, Buffer>) => {
         this.calls.push(call);
         let hasHello = false;
         call.on("data", (frame: Buffer) => {
-          if (hasHello) this.receive(call, frame);
+          if (hasHello) this.#receive(call, frame);
           else if (reply !== null) call.write(Buffer.from(reply));
           hasHello = true;
         });
@@ -134,39 +134,39 @@ export class RawServer {
   }
 
   async start(): Promise<string> {
-    this.port = await new Promise<number>((resolve, reject) => {
+    this.#port = await new Promise<number>((resolve, reject) => {
       const credentials = grpc.ServerCredentials.createInsecure();
-      this.server.bindAsync("127.0.0.1:0", credentials, (error, port) => {
+      this.#server.bindAsync("127.0.0.1:0", credentials, (error, port) => {
         if (error === null) resolve(port);
         else reject(error);
       });
     });
-    return `127.0.0.1:${this.port}`;
+    return `127.0.0.1:${this.#port}`;
   }
 
   /** Stops acknowledging frames. */
   pause(): void {
-    this.silent = true;
+    this.#silent = true;
   }
 
   /** Resumes acknowledging frames. */
   resume(): void {
-    this.silent = false;
-    this.confirm();
+    this.#silent = false;
+    this.#confirm();
   }
 
-  private receive(call: grpc.ServerDuplexStream<Buffer, Buffer>, frame: Buffer): void {
+  #receive(call: grpc.ServerDuplexStream<Buffer, Buffer>, frame: Buffer): void {
     this.frames.push(frame);
-    this.receivedBytes += frame.length;
-    if (!this.silent && this.calls.at(-1) === call) this.confirm();
+    this.#receivedBytes += frame.length;
+    if (!this.#silent && this.calls.at(-1) === call) this.#confirm();
   }
 
-  private confirm(): void {
-    this.calls.at(-1)!.write(Buffer.from(encodeReply({ receivedBytes: this.receivedBytes })));
+  #confirm(): void {
+    this.calls.at(-1)!.write(Buffer.from(encodeReply({ receivedBytes: this.#receivedBytes })));
   }
 
   close(): void {
-    this.server.forceShutdown();
+    this.#server.forceShutdown();
   }
 }
 

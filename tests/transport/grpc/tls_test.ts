@@ -4,6 +4,7 @@ import * as grpc from "@grpc/grpc-js";
 import { Buffer } from "node:buffer";
 import { connect } from "node:net";
 import { connect as connectTls } from "node:tls";
+import { ConnectionSlots } from "../../../src/transport/grpc/connections.ts";
 import { createMessage } from "../../../src/raft/mod.ts";
 import type { CertificateAuthority, KeyPair } from "../../../src/tls/ca.ts";
 import type { Certificates, CertificateSource } from "../../../src/tls/mod.ts";
@@ -97,16 +98,19 @@ test("a TLS connection is tracked by its TLS socket, and the peer reconnects aft
     const authority = await createTestCa();
     const a = await start(1, await secured(authority, 1));
     const b = await start(2, await secured(authority, 2));
-    const { slots } = b.transport["context"];
-    const replaceSocket = slots.replaceSocket.bind(slots);
-    const encrypted: boolean[] = [];
-    slots.replaceSocket = (socket) => {
-      encrypted.push("encrypted" in socket && socket.encrypted === true);
-      replaceSocket(socket);
+    const { replaceSocket } = ConnectionSlots.prototype;
+    const tracked: { slots: ConnectionSlots; encrypted: boolean }[] = [];
+    ConnectionSlots.prototype.replaceSocket = function (socket) {
+      tracked.push({ slots: this, encrypted: "encrypted" in socket && socket.encrypted === true });
+      replaceSocket.call(this, socket);
     };
-    await delivers(a, b, 2);
-    assert.deepEqual(encrypted, [true]);
-    slots.close();
+    try {
+      await delivers(a, b, 2);
+    } finally {
+      ConnectionSlots.prototype.replaceSocket = replaceSocket;
+    }
+    assert.deepEqual(tracked.map(({ encrypted }) => encrypted), [true]);
+    tracked[0].slots.close();
     await until("another connection", () => a.transport.counters().connectionsOpened === 2);
     await delivers(a, b, 2);
   }));
@@ -206,7 +210,7 @@ test("a rejection does not reveal the cluster name to a node of another cluster"
     const peerName = (nodeId: number) =>
       nodeCertificateName(nodeId === 1 ? "test" : "bakery", nodeId);
     const tls = { certificates: trusting(authority, own), peerName };
-    const foreign = await start(2, { clusterId: "bakery", tls, logger });
+    const foreign = await start(2, { cluster: "bakery", tls, logger });
     await fails(foreign, a, 1);
     assert.match(
       logger.warnings.join("\n"),
@@ -226,7 +230,7 @@ test("a node's own certificate must carry its name", async () => {
     await assert.rejects(withoutCa, { code: "CERTIFICATE", message: /CA certificate/ });
     const badName = start(3, {
       tls: { certificates: trusting(authority, pair) },
-      clusterId: "no name",
+      cluster: "no name",
     });
     await assert.rejects(badName, { code: "INVALID_CONFIG" });
   });
@@ -234,29 +238,29 @@ test("a node's own certificate must carry its name", async () => {
 
 /** A certificate source that tests can rotate. */
 class ChangingSource implements CertificateSource {
-  private certificates: Certificates;
-  private readonly listeners = new Set<() => void>();
+  #certificates: Certificates;
+  readonly #listeners = new Set<() => void>();
 
   constructor(certificates: Certificates) {
-    this.certificates = certificates;
+    this.#certificates = certificates;
   }
 
   current(): Certificates {
-    return this.certificates;
+    return this.#certificates;
   }
 
   subscribe(listener: () => void): () => void {
-    this.listeners.add(listener);
-    return () => void this.listeners.delete(listener);
+    this.#listeners.add(listener);
+    return () => void this.#listeners.delete(listener);
   }
 
   change(certificates: Certificates): void {
-    this.certificates = certificates;
-    for (const listener of this.listeners) listener();
+    this.#certificates = certificates;
+    for (const listener of this.#listeners) listener();
   }
 
   get subscribers(): number {
-    return this.listeners.size;
+    return this.#listeners.size;
   }
 }
 

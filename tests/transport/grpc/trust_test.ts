@@ -30,8 +30,8 @@ async function dial(
   const logger = { ...SILENT_LOGGER, warn: (text: string) => void warnings.push(text) };
   const [from, to] = [caller, callee].map((tls, at) =>
     new GrpcTransport({
-      clusterId: "shop",
-      nodeId: at + 1,
+      cluster: "shop",
+      id: at + 1,
       ...(at === 0 ? { listen: "127.0.0.1:0" } : { listen, logger }),
       ...(tls === undefined ? { insecure: true } : { tls }),
     })
@@ -107,7 +107,7 @@ test("peers without a common TLS version do not connect", async () => {
 
 test("the default trust model rejects certificates without a node name, and allow lists", () => {
   const open = (tls: TlsOptions) => () =>
-    new GrpcTransport({ clusterId: "shop", nodeId: 1, listen: "127.0.0.1:0", tls });
+    new GrpcTransport({ cluster: "shop", id: 1, listen: "127.0.0.1:0", tls });
   assert.throws(open({ certificates: LOCAL }), /must carry the name node-1\.shop\.flaredb/);
   assert.throws(open({ certificates: LOCAL, allowed: { commonNames: ["a"] } }), /etcd trust model/);
 });

@@ -87,7 +87,7 @@ export class Disks {
   }
 
   async #opener(id: PeerId): Promise<Open> {
-    const identity: NodeIdentity = { clusterId: "conformance", nodeId: id };
+    const identity: NodeIdentity = { cluster: "conformance", id };
     if (this.#kind === "memory") {
       const contents = new MemoryDisk();
       return () => Promise.resolve(new MemoryNodeStorage(identity, contents));
@@ -98,6 +98,6 @@ export class Disks {
     // Imported lazily because the module requires node:sqlite.
     const { SqliteNodeStorage } = await import("../../../../src/storage/sqlite/mod.ts");
     // Use the direct writer: measuring the disk and starting a thread take longer than a trace.
-    return () => SqliteNodeStorage.open({ directory, identity, writer: "direct" });
+    return () => SqliteNodeStorage.open({ data: directory, ...identity, storageWriter: "direct" });
   }
 }

@@ -93,20 +93,6 @@ test("raft-rs applies membership changes from the log", () =>
     assert.deepEqual((await cluster.rust()).addresses, cluster.addresses.slice(0, 3));
   }));
 
-test("sessions are rejected while raft-rs is up or down, and it rejoins afterwards", () =>
-  MixedCluster.run(1, async (cluster) => {
-    const expectRejection = (message: RegExp) =>
-      assert.rejects(cluster.node(1).openSession(), { code: "SESSIONS_UNSUPPORTED", message });
-    await expectRejection(/node 3 does not support/);
-    await cluster.stop(RUST);
-    await expectRejection(/node 3 does not support/);
-    await cluster.stop(1, 2);
-    await cluster.start(1, 2);
-    await expectRejection(/node 3 is unreachable/);
-    await cluster.write(1);
-    await cluster.start(RUST);
-  }));
-
 test("the bootstrap report of raft-rs stops a voter that lost its disk", () =>
   MixedCluster.run(1, async (cluster) => {
     await cluster.stop(1, 2);

@@ -43,18 +43,19 @@ const utf8 = new TextEncoder();
 const text = new TextDecoder();
 
 const storage = await SqliteNodeStorage.open({
-  directory,
-  identity: { clusterId: "sweep", nodeId: 1 },
-  writer: writer as "direct" | "worker",
+  data: directory,
+  cluster: "sweep",
+  id: 1,
+  storageWriter: writer as "direct" | "worker",
   checkpointBytes: 64 * 1024,
 });
 const store = KvStore.open({ directory, commitRows: 12, checkpointRows: 36 });
 const found = { revision: store.revision, firstIndex: storage.region(1)?.firstIndex() ?? 0 };
 const node = await Node.open({
-  nodeId: 1,
+  id: 1,
   storage,
   transport: new MemoryNetwork().transport(1),
-  regions: [{ stateMachine: store, members: [{ peerId: 1 }] }],
+  regions: [{ machine: store, members: [{ peerId: 1 }] }],
   compaction: { entriesMax: 64 },
   tickMs: 5,
 });

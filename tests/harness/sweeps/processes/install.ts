@@ -16,9 +16,13 @@ import { SqliteNodeStorage } from "../../../../src/storage/sqlite/mod.ts";
 import { GrpcTransport } from "../../../../src/transport/grpc/mod.ts";
 
 const [directory, leader, listen] = process.argv.slice(2);
-const identity = { clusterId: "sweep", nodeId: 2 };
+const identity = { cluster: "sweep", id: 2 };
 
-const storage = await SqliteNodeStorage.open({ directory, identity, writer: "direct" });
+const storage = await SqliteNodeStorage.open({
+  data: directory,
+  ...identity,
+  storageWriter: "direct",
+});
 const store = KvStore.open({ directory });
 const restore = store.restore.bind(store);
 store.restore = (chunks, lastApplied) => {
@@ -35,11 +39,11 @@ setInterval(() => {
   last = applied;
 }, 5);
 await Node.open({
-  nodeId: 2,
+  id: 2,
   storage,
   transport: new GrpcTransport({ ...identity, listen, insecure: true }),
   regions: [{
-    stateMachine: store,
+    machine: store,
     members: [{ peerId: 1, address: leader }],
     peerId: 2,
     join: true,

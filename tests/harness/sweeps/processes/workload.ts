@@ -23,7 +23,11 @@ function emit(line: string): void {
 }
 
 function open(): Promise<SqliteNodeStorage> {
-  return SqliteNodeStorage.open({ directory, ...LIMITS, writer: writer as "direct" | "worker" });
+  return SqliteNodeStorage.open({
+    data: directory,
+    ...LIMITS,
+    storageWriter: writer as "direct" | "worker",
+  });
 }
 
 try {

@@ -57,18 +57,18 @@ export interface MemberOptions {
 export async function startMember(options: MemberOptions): Promise<RunningMember> {
   const { nodeId, directory, members, join, logger } = options;
   mkdirSync(directory, { recursive: true });
-  const identity = { clusterId: CLUSTER_ID, nodeId };
-  const storage = await SqliteNodeStorage.open({ directory, identity });
+  const identity = { cluster: CLUSTER_ID, id: nodeId };
+  const storage = await SqliteNodeStorage.open({ data: directory, ...identity });
   const store = options.machine === "sqlite"
     ? openTable(directory)
     : KvStore.open({ directory, cacheBytes: 4 * 1024 * 1024 });
   const listen = options.listen ?? "127.0.0.1:0";
   const transport = new GrpcTransport({ ...identity, listen, insecure: true });
   const node = await Node.open({
-    nodeId,
+    id: nodeId,
     storage,
     transport,
-    regions: [{ stateMachine: store, members, peerId: nodeId, join }],
+    regions: [{ machine: store, members, peerId: nodeId, join }],
     tickMs: 50,
     requestTimeoutMs: 60_000,
     logger,

@@ -6,7 +6,6 @@
  */
 
 import { checkInteger, ConfigError, type MemberRecord, type PeerId } from "../../raft/mod.ts";
-import { cancellable } from "../common/cancellation.ts";
 import { SessionError, StoppedError, UnknownRegionError } from "../contract/errors.ts";
 import {
   type MemberChange,
@@ -19,26 +18,15 @@ import {
 } from "../contract/events.ts";
 import type { ReadOptions, RequestOptions } from "../contract/options.ts";
 import type { MemberForwarding } from "../membership/forwarding.ts";
-import { requestMemberRole } from "../membership/request_codec.ts";
-import type { Region } from "./region.ts";
-import {
-  encodeSessionOperation,
-  REGION_SESSIONS_FEATURE,
-  type SessionOperation,
-  SESSIONS_FEATURE,
-} from "../sessions/operation.ts";
-import type { NodeMembers } from "./node_members.ts";
-import type { NodeContext } from "./node_context.ts";
+import type { Region } from "../region/region.ts";
+import { encodeSessionOperation, type SessionOperation } from "../sessions/operation.ts";
+import type { NodeContext } from "../node_context.ts";
 
 const NO_COMMAND = new Uint8Array(0);
 
-/** Interval between checks for a member's handshake, in milliseconds. */
-const HANDSHAKE_POLL_MS = 20;
-
 /** Dependencies of `Calls`. */
-export interface CallDeps extends NodeContext {
+export interface CallDeps extends Pick<NodeContext, "clock"> {
   readonly regions: ReadonlyMap<number, Region>;
-  readonly members: NodeMembers;
   readonly bootstrap: {
     readonly isComplete: boolean;
     wait(name: string, deadline: number, signal: AbortSignal | undefined): Promise<void>;
@@ -49,8 +37,6 @@ export interface CallDeps extends NodeContext {
   readonly prioritize: (region: Region) => void;
   /** Default request timeout. */
   readonly requestTimeoutMs: number;
-  /** Maximum wait for the members' features before a region's first session, in milliseconds. */
-  readonly handshakeWaitMs: number;
   readonly forwarding: MemberForwarding;
 }
 
@@ -108,20 +94,19 @@ export class Calls {
     operation?: SessionOperation,
   ): Promise<ProposalResult<Result>> {
     return this.#run("proposal", options, (region, deadline) => {
+      if (operation !== undefined && region.sessions === undefined) {
+        const text = "client sessions need a result codec: set one on every member";
+        throw new SessionError("SESSIONS_UNSUPPORTED", text, false);
+      }
       const isCommand = operation === undefined || operation.kind === "command";
       const bytes = isCommand ? region.encode(command) : NO_COMMAND;
       const session = operation && encodeSessionOperation(operation);
-      const submit = () =>
-        region.inbox.request<ProposalResult<Result>>("proposal", options.signal, (caller) => {
-          const untypedCaller = caller as WaitingCaller<ProposalResult>;
-          const proposal = new ProposalRequest(bytes, deadline, session, untypedCaller);
-          region.inbox.propose(proposal);
-          return proposal;
-        });
-      if (operation === undefined || this.#unconfirmedNode(region, operation) === undefined) {
-        return submit();
-      }
-      return this.#whenSessionsConfirmed(operation, options, deadline, submit);
+      return region.inbox.request<ProposalResult<Result>>("proposal", options.signal, (caller) => {
+        const untypedCaller = caller as WaitingCaller<ProposalResult>;
+        const proposal = new ProposalRequest(bytes, deadline, session, untypedCaller);
+        region.inbox.propose(proposal);
+        return proposal;
+      });
     });
   }
 
@@ -187,80 +172,6 @@ export class Calls {
       });
     } catch (error) {
       return Promise.reject(error);
-    }
-  }
-
-  /**
-   * Returns a node that must confirm session support before `operation` is proposed. Any session
-   * entry permanently stops a member without support, so a region's first one needs confirmation
-   * from all members. Later ones do not: sessions must stay available while a member is down.
-   *
-   * @param answers Responses of the nodes whose support depends on the region. Pass it only once
-   * the replica's member list is current.
-   * @throws SessionError if a member is known to lack support.
-   */
-  #unconfirmedNode(
-    { regionId, sessions, peer }: Region,
-    operation: SessionOperation,
-    answers?: ReadonlyMap<number, boolean>,
-  ): number | undefined {
-    if (sessions === undefined) {
-      const text = "client sessions are not supported: the state machine has no resultCodec";
-      throw new SessionError("SESSIONS_UNSUPPORTED", text, false);
-    }
-    if (sessions.wasUsed && operation.kind !== "open") return undefined;
-    const { members, transport } = this.#deps;
-    const supports = (nodeId: number): boolean | undefined => {
-      const features = transport.featuresOf(nodeId);
-      if (!features?.includes(REGION_SESSIONS_FEATURE)) return features?.includes(SESSIONS_FEATURE);
-      // A node that is known but not a member may have no replica that could answer.
-      return answers && (!members.hasMemberOn(peer, nodeId) || answers.get(nodeId));
-    };
-    const nodes = members.otherNodes(peer);
-    const lacking = nodes.find((nodeId) => supports(nodeId) === false);
-    if (lacking === undefined) {
-      return sessions.wasUsed ? undefined : nodes.find((nodeId) => !supports(nodeId));
-    }
-    const text = `node ${lacking} does not support client sessions in region ${regionId}: ` +
-      "upgrade or remove it";
-    throw new SessionError("SESSIONS_UNSUPPORTED", text, false);
-  }
-
-  /** Calls `submit` once session support is confirmed, allowing time for handshakes in flight. */
-  async #whenSessionsConfirmed<Result>(
-    operation: SessionOperation,
-    options: RequestOptions,
-    deadline: number,
-    submit: () => Promise<Result>,
-  ): Promise<Result> {
-    const { clock, transport, handshakeWaitMs } = this.#deps;
-    // This replica may not have applied an earlier session or the member's removal yet.
-    await this.read(options);
-    // Leave the caller half of its remaining time to write without a session.
-    const end = this.now() + Math.min(handshakeWaitMs, (deadline - this.now()) / 2);
-    const answers = new Map<number, boolean>();
-    for (;;) {
-      const region = this.region(options.regionId);
-      const nodeId = this.#unconfirmedNode(region, operation, answers);
-      // `submit` rejects a cancelled call without proposing it.
-      if (nodeId === undefined || options.signal?.aborted) return await submit();
-      if (transport.featuresOf(nodeId)?.includes(REGION_SESSIONS_FEATURE)) {
-        const { regionId, peerId } = region;
-        const timeoutMs = Math.max(1, Math.ceil(end - this.now()));
-        const query = requestMemberRole(transport, nodeId, regionId, peerId, timeoutMs)
-          .catch(() => undefined);
-        const response = await cancellable("proposal", query, options.signal, () => false);
-        if (response !== undefined) {
-          answers.set(nodeId, response.servesSessions === true);
-          continue;
-        }
-      }
-      if (this.now() >= end) {
-        const text = `node ${nodeId} is unreachable and may not support client sessions: ` +
-          "start or remove it before opening the first session";
-        throw new SessionError("SESSIONS_UNSUPPORTED", text, false);
-      }
-      await new Promise<void>((resolve) => clock.after(HANDSHAKE_POLL_MS, resolve));
     }
   }
 }

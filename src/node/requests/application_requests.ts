@@ -8,8 +8,8 @@ import { PeerRequest } from "../../proto/generated/raft.ts";
 import type { Transport } from "../../transport/contract.ts";
 import { decodePayload } from "../common/payloads.ts";
 import { NodeRequestError } from "../contract/errors.ts";
-import type { NodeMembers } from "./node_members.ts";
-import type { Region } from "./region.ts";
+import type { NodeMembers } from "../membership/node_members.ts";
+import type { Region } from "../region/region.ts";
 
 /** Dependencies of `ApplicationRequests`. */
 export interface ApplicationRequestDeps {

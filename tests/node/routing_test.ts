@@ -2,16 +2,13 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import {
-  decodeMemberRole,
-  encodeMemberRequest,
-} from "../../../src/node/membership/request_codec.ts";
-import { createMessage, type Message } from "../../../src/raft/mod.ts";
-import type { Transport } from "../../../src/transport/mod.ts";
-import { settle, TestCluster, withResource } from "../support/cluster.ts";
-import { command } from "../support/machines.ts";
-import { join } from "../support/join.ts";
-import { snapshotMessage } from "../support/snapshot_messages.ts";
+import { decodeMemberRole, encodeMemberRequest } from "../../src/node/membership/request_codec.ts";
+import { createMessage, type Message } from "../../src/raft/mod.ts";
+import type { Transport } from "../../src/transport/mod.ts";
+import { settle, TestCluster, withResource } from "./support/cluster.ts";
+import { command } from "./support/machines.ts";
+import { join } from "./support/join.ts";
+import { snapshotMessage } from "./support/snapshot_messages.ts";
 
 function open(): Promise<TestCluster> {
   return TestCluster.open();

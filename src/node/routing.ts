@@ -9,19 +9,19 @@
  * @module
  */
 
-import type { Message, MessageType } from "../../raft/mod.ts";
+import type { Message, MessageType } from "../raft/mod.ts";
 import type {
   IncomingSnapshot,
   RegionMessage,
   SnapshotSink,
   TransportHandler,
-} from "../../transport/contract.ts";
-import type { UnknownPeers } from "../membership/unknown_peers.ts";
-import type { Region } from "./region.ts";
-import type { SnapshotReceiver } from "../snapshots/receiver.ts";
-import { NODE_REGION_ID, QUIESCENCE_FEATURE } from "../scheduling/liveness.ts";
-import type { Scheduler } from "../scheduling/scheduler.ts";
-import type { NodeMembers } from "./node_members.ts";
+} from "../transport/contract.ts";
+import type { UnknownPeers } from "./membership/unknown_peers.ts";
+import type { Region } from "./region/region.ts";
+import type { SnapshotReceiver } from "./snapshots/receiver.ts";
+import { NODE_REGION_ID, QUIESCENCE_FEATURE } from "./scheduling/liveness.ts";
+import type { Scheduler } from "./scheduling/scheduler.ts";
+import type { NodeMembers } from "./membership/node_members.ts";
 import type { NodeContext } from "./node_context.ts";
 
 /**
@@ -33,7 +33,8 @@ const FORWARDED_TYPES: ReadonlySet<MessageType> = new Set<MessageType>([
 ]);
 
 /** Dependencies of a `Router`. */
-export interface RouterDeps extends NodeContext {
+export interface RouterDeps
+  extends Pick<NodeContext, "nodeId" | "directory" | "transfers" | "notifier" | "counters"> {
   readonly regions: ReadonlyMap<number, Region>;
   readonly members: NodeMembers;
   readonly unknownPeers: UnknownPeers;
@@ -43,25 +44,20 @@ export interface RouterDeps extends NodeContext {
   readonly scheduler: Scheduler;
   /** Returns whether messages for a region are expected although this node does not host it. */
   readonly mayBeAbsent: (regionId: number) => boolean;
-  /** The handshake features that describe this node's support for client sessions. */
-  readonly sessionFeatures: readonly string[];
   /** Handles an RPC from another node. */
   readonly respond: (fromNodeId: number, request: Uint8Array) => Promise<Uint8Array>;
 }
 
 /** Authorizes and routes everything that the transport receives. */
 export class Router implements TransportHandler {
-  /** Optional parts of the protocol. A session entry stops a member that lacks support. */
+  /** Optional parts of the protocol. */
   readonly features: readonly string[];
   readonly #deps: RouterDeps;
   #stopped = false;
 
   constructor(deps: RouterDeps) {
     this.#deps = deps;
-    this.features = [
-      ...deps.sessionFeatures,
-      ...deps.scheduler.liveness ? [QUIESCENCE_FEATURE] : [],
-    ];
+    this.features = deps.scheduler.liveness ? [QUIESCENCE_FEATURE] : [];
   }
 
   /** Delivers a batch of messages to the inboxes of their regions. */

@@ -5,30 +5,26 @@
  */
 
 import { join } from "node:path";
-import {
-  checkInteger,
-  ConfigError,
-  type Logger,
-  type PeerId,
-  SILENT_LOGGER,
-} from "../../raft/mod.ts";
-import { checkReachable, isLocal } from "../../transport/address.ts";
-import { type Clock, SYSTEM_CLOCK } from "../contract/clock.ts";
-import { checkCompaction, type CheckedCompaction } from "../log_compaction/policy.ts";
-import { MemoryMachine } from "./memory_machine.ts";
-import type { Member, NodeOptions, RegionOptions, ReplicaMachine } from "../contract/options.ts";
-import { unpredictableSeed } from "../common/random.ts";
-import { checkLimits } from "../contract/limits.ts";
-import { ELECTION_TICK_DEFAULT } from "../peer/core.ts";
-import { Peer } from "../peer/peer.ts";
-import type { PeerOptions } from "../contract/peer_options.ts";
-import { NODE_REGION_ID } from "../scheduling/liveness.ts";
-import type { SessionLimits } from "../sessions/limits.ts";
-import { FileSnapshotStore } from "../snapshots/file_store.ts";
-import { MemorySnapshotStore } from "../snapshots/memory_store.ts";
-import { SNAPSHOT_DIRECTORY } from "../snapshots/snapshot_file.ts";
-import type { SnapshotStore } from "../snapshots/store.ts";
-import type { Codec, DurableStateMachine } from "../contract/state_machine.ts";
+import { checkOptionNames } from "../base/option_names.ts";
+import { checkInteger, ConfigError, type Logger, type PeerId, SILENT_LOGGER } from "../raft/mod.ts";
+import { checkReachable, isLocal } from "../transport/address.ts";
+import { type Clock, SYSTEM_CLOCK } from "./contract/clock.ts";
+import { checkCompaction, type CheckedCompaction } from "./log_compaction/policy.ts";
+import { MemoryMachine } from "./region/memory_machine.ts";
+import type { Member, NodeOptions, RegionOptions, ReplicaMachine } from "./contract/options.ts";
+import { unpredictableSeed } from "./common/random.ts";
+import { NODE_OPTIONS, REGION_OPTIONS } from "./contract/option_names.ts";
+import { checkLimits } from "./contract/limits.ts";
+import { ELECTION_TICK_DEFAULT } from "./peer/core.ts";
+import { Peer } from "./peer/peer.ts";
+import type { PeerOptions } from "./contract/peer_options.ts";
+import { NODE_REGION_ID } from "./scheduling/liveness.ts";
+import type { SessionLimits } from "./sessions/limits.ts";
+import { FileSnapshotStore } from "./snapshots/file_store.ts";
+import { MemorySnapshotStore } from "./snapshots/memory_store.ts";
+import { SNAPSHOT_DIRECTORY } from "./snapshots/snapshot_file.ts";
+import type { SnapshotStore } from "./snapshots/store.ts";
+import type { Codec, DurableStateMachine } from "./contract/state_machine.ts";
 
 /** A member with its node ID filled in. */
 export type CheckedMember = Member & { readonly nodeId: number };
@@ -99,17 +95,18 @@ const SNAPSHOT_SENDS_MAX_DEFAULT = 2;
 export function checkNodeOptions(
   options: NodeOptions & { readonly [INTERNALS]?: NodeInternals },
 ): CheckedNodeOptions {
-  const { nodeId, storage, clusterId } = options;
-  checkInteger("nodeId", nodeId, 1);
-  if (storage.identity.nodeId !== nodeId) {
+  checkOptionNames(options, NODE_OPTIONS);
+  const { id: nodeId, storage, cluster } = options;
+  checkInteger("id", nodeId, 1);
+  if (storage.identity.id !== nodeId) {
     throw new ConfigError(
-      `nodeId must be ${storage.identity.nodeId} to match the storage: current value is ${nodeId}`,
+      `id must be ${storage.identity.id} to match the storage: current value is ${nodeId}`,
     );
   }
-  if (clusterId !== undefined && storage.identity.clusterId !== clusterId) {
+  if (cluster !== undefined && storage.identity.cluster !== cluster) {
     throw new ConfigError(
-      `clusterId must be "${storage.identity.clusterId}" to match the storage: ` +
-        `current value is "${clusterId}"`,
+      `cluster must be "${storage.identity.cluster}" to match the storage: ` +
+        `current value is "${cluster}"`,
     );
   }
   const tickMs = options.tickMs ?? TICK_MS_DEFAULT;
@@ -160,13 +157,13 @@ export function checkNodeOptions(
   };
 }
 
-function checkRegions({ regions, replicas, nodeId, localOnly }: NodeOptions): CheckedRegion[] {
+function checkRegions({ regions, replicas, id: nodeId, localOnly }: NodeOptions): CheckedRegion[] {
   if (!Array.isArray(regions) || (regions.length === 0 && replicas === undefined)) {
     throw new ConfigError("regions must contain at least one region, unless replicas is set");
   }
   const checked = regions.map((region) => ({
-    ...checkPlacement(region, nodeId, localOnly),
     ...checkMachine(region),
+    ...checkPlacement(region, nodeId, localOnly),
   }));
   const ids = checked.map((region) => region.regionId);
   checkDistinct("regions[].regionId", ids);
@@ -224,11 +221,12 @@ export function checkPlacement(
  *
  * @throws ConfigError if the state machine is missing, or a durable one has codecs.
  */
-export function checkMachine(machine: ReplicaMachine): CheckedMachine {
-  if (typeof machine?.stateMachine?.apply !== "function") {
-    throw new ConfigError("stateMachine must be an object with an apply method");
+export function checkMachine(replica: ReplicaMachine): CheckedMachine {
+  checkOptionNames(replica, REGION_OPTIONS);
+  if (typeof replica?.machine?.apply !== "function") {
+    throw new ConfigError("machine must be an object with an apply method");
   }
-  const { stateMachine, commands, results } = machine;
+  const { machine: stateMachine, commands, results } = replica;
   const isDurable = "durableIndex" in stateMachine;
   if (isDurable && (commands ?? results) !== undefined) {
     throw new ConfigError(

@@ -1,0 +1,110 @@
+import assert from "node:assert/strict";
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { open, openMultiRegion } from "../../src/embed/mod.ts";
+import { json, Node, RequestError } from "../../src/node/mod.ts";
+import { MemoryNodeStorage } from "../../src/storage/mod.ts";
+import { SqliteNodeStorage } from "../../src/storage/sqlite/mod.ts";
+import { TestCluster } from "../../src/testing/mod.ts";
+import { GrpcTransport } from "../../src/transport/grpc/mod.ts";
+import { MemoryNetwork } from "../../src/transport/mod.ts";
+import { withDirectory } from "../storage/temporary_directory.ts";
+
+const IDENTITY = { id: 1, cluster: "tests" };
+const machine = { apply: () => 1, snapshot: () => new Uint8Array(), restore() {} };
+
+function suggests(unknown: string, known: string): object {
+  return {
+    code: "INVALID_CONFIG",
+    message: `unknown option "${unknown}": did you mean "${known}"?`,
+  };
+}
+
+function openNode(options: object = {}, region: object = {}): Promise<Node<unknown>> {
+  return Node.open({
+    ...IDENTITY,
+    storage: new MemoryNodeStorage(IDENTITY),
+    transport: new MemoryNetwork().transport(1),
+    regions: [{ machine, members: [{ peerId: 1 }], commands: json(), results: json(), ...region }],
+    ...options,
+  });
+}
+
+test("open() and openMultiRegion() suggest the right name for an unknown option", () =>
+  withDirectory(async (directory) => {
+    const data = join(directory, "data");
+    const options = { ...IDENTITY, data, members: { 1: "127.0.0.1:1" } };
+    const cases: [object, string, string][] = [
+      [{ electionTicks: 5 }, "electionTicks", "electionTick"],
+      [{ nodeId: 1 }, "nodeId", "id"],
+      [{ clusterId: "a" }, "clusterId", "cluster"],
+      [{ directory: "a" }, "directory", "data"],
+      [{ stateMachine: machine }, "stateMachine", "machine"],
+      [{ writer: "direct" }, "writer", "storageWriter"],
+      [{ tls: { certificate: "" } }, "tls.certificate", "tls.certificates"],
+      [{ limits: { maxCommandBytes: 1 } }, "limits.maxCommandBytes", "limits.commandBytesMax"],
+      [{ compaction: { maxEntries: 1 } }, "compaction.maxEntries", "compaction.entriesMax"],
+    ];
+    for (const [wrong, unknown, known] of cases) {
+      await assert.rejects(open({ ...options, machine, ...wrong }), suggests(unknown, known));
+      await assert.rejects(
+        openMultiRegion({ ...options, machine: () => machine, ...wrong }),
+        suggests(unknown, known),
+      );
+      if (!unknown.includes(".")) assert.ok(!existsSync(data));
+    }
+  }));
+
+test("the parts of a node and the test cluster reject unknown options", async () => {
+  const wrong: object = { nodeId: 1 };
+  const expected = suggests("nodeId", "id");
+  await assert.rejects(openNode(wrong), expected);
+  await assert.rejects(openNode({}, { command: json() }), suggests("command", "commands"));
+  await assert.rejects(SqliteNodeStorage.open({ ...IDENTITY, data: "", ...wrong }), expected);
+  assert.throws(() => new GrpcTransport({ ...IDENTITY, listen: "", ...wrong }), expected);
+  await assert.rejects(TestCluster.open({ machine: () => machine, ...wrong }), expected);
+});
+
+test("an option that resembles none is rejected with the list of names", async () => {
+  await assert.rejects(openNode({ constructor: 1 }), /remove it, or use one of clock, cluster, /);
+  await assert.rejects(openNode({ limits: 5 }), /limits must be an object: current value is 5/);
+});
+
+test("requests reject unknown options and have no effect", async () => {
+  const node = await openNode();
+  try {
+    const session = await node.openSession();
+    const { lastApplied } = node.status();
+    const wrong: object = { deadlineMs: 1 };
+    const calls = [
+      node.propose(1, wrong),
+      node.read(wrong),
+      node.openSession(wrong),
+      node.addLearner({ peerId: 2 }, wrong),
+      node.remove(1, wrong),
+      node.transferLeader(1, wrong),
+      session.propose(1, wrong),
+      session.close(wrong),
+    ];
+    await Promise.all(
+      calls.map((call) => assert.rejects(call, suggests("deadlineMs", "timeoutMs"))),
+    );
+    assert.equal((await session.propose(1)).index, lastApplied + 1);
+  } finally {
+    await node.stop();
+  }
+});
+
+test("a command that the codec rejects fails with a RequestError", async () => {
+  const node = await openNode();
+  try {
+    for (const proposer of [node, await node.openSession()]) {
+      const error = await proposer.propose(1n).catch((error) => error);
+      assert.ok(error instanceof RequestError && error.cause instanceof TypeError);
+      assert.deepEqual([error.code, error.mayHaveTakenEffect], ["INVALID_COMMAND", false]);
+    }
+  } finally {
+    await node.stop();
+  }
+});
