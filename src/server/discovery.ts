@@ -28,6 +28,9 @@ const RETRY_MS = 500;
 /** Time in milliseconds after which discovery fails. */
 const DISCOVERY_MS = 60_000;
 
+/** Interval in milliseconds at which a member that waits to bootstrap looks for another cluster. */
+const BOOTSTRAP_CHECK_MS = 3_000;
+
 /** A cluster's ID and members according to one member. */
 export interface ClusterDescription {
   readonly clusterId: string;
@@ -87,6 +90,30 @@ export async function discoverCluster(
   } finally {
     await transport?.close();
     certificates.close();
+  }
+}
+
+/**
+ * Warns if an initial member runs in another cluster while this one waits to bootstrap. That is no
+ * error, because members of the old cluster may still be running after a restore. Never rejects.
+ */
+export async function warnOfOtherCluster(
+  transport: GrpcTransport & { readonly identity: string },
+  { clusterId, nodeId, members, join, logger }: ServerOptions,
+  signal: AbortSignal,
+): Promise<void> {
+  const peers = members.flatMap((member) => member.nodeId === nodeId ? [] : member.peer ?? []);
+  const isOther = (cluster: ClusterDescription) => cluster.clusterId !== clusterId;
+  while (!join && transport.identity === "" && !signal.aborted) {
+    await setTimeout(BOOTSTRAP_CHECK_MS, undefined, { signal }).catch(() => {});
+    if (transport.identity !== "" || signal.aborted) return;
+    const other = await askAll(transport, peers, isOther);
+    if (typeof other === "string") continue;
+    return logger?.warn(
+      `cannot bootstrap: a listed member is in the cluster "${other.clusterId}". To join it, run ` +
+        "`flaredb member add` and restart with an empty data directory and --initial-cluster-state " +
+        "existing. Otherwise use the same --initial-cluster and token on all members",
+    );
   }
 }
 

@@ -22,7 +22,7 @@ import { advertised, ifBound, publish, warnOfUnreachable, withBoundPorts } from 
 import { type OpenCertificates, openCertificates } from "./certificates.ts";
 import { ElectionLog, ReportingTransport, reportOf } from "./dashboard/member_reports.ts";
 import { dashboardRoutes } from "./dashboard/routes.ts";
-import { describeCluster } from "./discovery.ts";
+import { describeCluster, warnOfOtherCluster } from "./discovery.ts";
 import { ServerError } from "./errors.ts";
 import { repeatedBootstrapError, toServerError } from "./membership.ts";
 import { type ResolvedOptions, resolveOptions, type ServerOptions } from "./options.ts";
@@ -92,6 +92,7 @@ export async function serve(serverOptions: ServerOptions): Promise<RunningServer
     // Tools that launch etcd wait for this log message.
     void ready.then((isReady) => isReady && logger.info("ready to serve client requests"));
     void ready.then(() => opened.probe.run(stopping.signal));
+    void warnOfOtherCluster(opened.transport, options, stopping.signal);
     const stop = async () => {
       stopping.abort();
       space.stop();

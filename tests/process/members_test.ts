@@ -144,7 +144,8 @@ fullTest(
       assert.deepEqual([noList, /List the members in --initial-cluster/.test(usage)], [2, true]);
       // Another member list means another cluster, which waits for its own members.
       const { process } = nodes.run(outsider, both);
-      await until(() => process.transcript(), () => /cluster must be/.test(process.standardError));
+      await until(() => process.transcript(), () =>
+        /member add.*state existing/.test(process.standardError));
       await nodes.lose(2);
 
       await nodes.member("add", outsider.peer);

@@ -312,7 +312,8 @@ function rejectNonMember(
   const text =
     `the cluster was already bootstrapped by ${nodeList(found)}, but node ${nodeId} is ` +
     `configured to bootstrap ${nodeList(initialNodes)}. Add it as a new member, then start it ` +
-    "with `--initial-cluster-state existing`, or call `open` with `address` and omit the node from `members`";
+    "with `--initial-cluster-state existing`, or call `open` with `address` and " +
+    "omit the node from `members`";
   return { type: "reject", error: new BootstrapError("NOT_AN_INITIAL_MEMBER", text) };
 }
 
