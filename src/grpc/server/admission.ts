@@ -16,6 +16,9 @@ export const SLOT_BYTES: number = 16 * 1024;
 /** Approximate memory of a refused request, in bytes. */
 export const REFUSAL_BYTES: number = 4 * 1024;
 
+/** Approximate memory of a buffered chunk or write besides its bytes. */
+export const PIECE_BYTES = 512;
+
 /** Maximum size of a request's headers. Leaves room for the longest JWT. */
 export const HEADER_BYTES_MAX: number = 16 * 1024;
 
@@ -51,12 +54,14 @@ export interface Refusal extends StatusError {
   readonly httpStatus: number;
 }
 
+/** Refusal of a request for which no call slot is free. */
 export const TOO_MANY_CALLS: Refusal = {
   code: GrpcStatus.RESOURCE_EXHAUSTED,
   httpStatus: 429,
   details: "grpc: too many concurrent calls: retry, or raise --max-calls (streamsMax)",
 };
 
+/** Refusal of a request whose headers exceed `HEADER_BYTES_MAX`. */
 export const HEADERS_TOO_LARGE: Refusal = {
   code: GrpcStatus.RESOURCE_EXHAUSTED,
   httpStatus: 431,

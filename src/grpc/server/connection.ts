@@ -88,6 +88,12 @@ const UNCONFIRMED_BYTES_MAX = 64 * 1024;
 /** Approximate memory overhead of each write in a socket's buffer, in bytes. */
 const SOCKET_WRITE_BYTES = 200;
 
+/** Undocumented properties of a socket that show its unsent data. */
+interface SocketBuffers {
+  readonly writableBuffer?: readonly unknown[];
+  readonly _handle?: { readonly writeQueueSize?: number } | null;
+}
+
 /** An accepted client connection. */
 export class Connection {
   readonly limits: CheckedLimits;
@@ -370,13 +376,15 @@ export class Connection {
 
   /**
    * Charges frames that have outlived their streams, such as responses without a body. Deno and Bun
-   * leave them in the socket's buffer, which grows for as long as the client does not read.
+   * leave them in the socket's buffer, which grows for as long as the client does not read. Node
+   * passes them straight to the native handle.
    */
   #chargeSocket(): void {
     const { responses } = this;
-    const { writableLength, writableBuffer } = this.#socket as Socket & { writableBuffer?: [] };
-    if (writableLength === 0 && this.#socketBytes === 0) return;
-    const buffered = writableLength + (writableBuffer?.length ?? 0) * SOCKET_WRITE_BYTES;
+    const { writableLength, writableBuffer, _handle } = this.#socket as Socket & SocketBuffers;
+    const queued = Math.max(writableLength, _handle?.writeQueueSize ?? 0);
+    if (queued === 0 && this.#socketBytes === 0) return;
+    const buffered = queued + (writableBuffer?.length ?? 0) * SOCKET_WRITE_BYTES;
     const growth = Math.max(-this.#socketBytes, buffered - responses.used);
     this.#socketBytes += growth;
     if (growth > 0) responses.take(growth);

@@ -12,7 +12,7 @@ import { Buffer } from "node:buffer";
 import type { ServerHttp2Stream } from "node:http2";
 import { gunzipSync } from "node:zlib";
 import type { Connection } from "./connection.ts";
-import { PREFIX_BYTES } from "./frame.ts";
+import { PREFIX_BYTES, unpinned } from "./frame.ts";
 import { PAUSED_STREAM_BYTES } from "./receive_window.ts";
 import { GrpcStatus, type StatusError } from "../status.ts";
 
@@ -109,6 +109,7 @@ export class MessageReader {
     while (!this.#sink.isOver && !this.isStalled && this.#step());
     this.#isReading = false;
     if (this.#sink.isOver) return;
+    if (this.#backlog.length > 0) this.#backlog[0] = unpinned(this.#backlog[0]);
     this.#chargeBacklog();
     if (!this.#isEndPending || this.isStalled) return;
     this.#isEndPending = false;
@@ -146,7 +147,7 @@ export class MessageReader {
     this.#connection.takeRequest(length);
     this.#isCompressed = first[0] !== 0;
     const body = this.#consume(PREFIX_BYTES + length).subarray(PREFIX_BYTES);
-    if (body.length === length) return this.#complete(body);
+    if (body.length === length) return this.#complete(unpinned(body));
     this.#message = Buffer.allocUnsafeSlow(length);
     this.#messageBytes = body.copy(this.#message);
   }

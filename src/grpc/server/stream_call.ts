@@ -8,6 +8,7 @@ import { LONGEST_TIMER_MS } from "../../base/timers.ts";
 import { freeWritten } from "../../base/free_bytes.ts";
 import type { IncomingHttpHeaders, ServerHttp2Stream } from "node:http2";
 import { clearTimeout, setTimeout } from "node:timers";
+import { PIECE_BYTES } from "./admission.ts";
 import { OpenCall, receiveTimeoutStatus } from "./call.ts";
 import type { CallCounts } from "./call_counts.ts";
 import type { Connection } from "./connection.ts";
@@ -17,9 +18,6 @@ import { CallRejection, GrpcStatus, type StatusError } from "../status.ts";
 
 /** Buffered bytes per stream above which `send` signals backpressure. */
 const UNSENT_BYTES_MAX = 1024 * 1024;
-
-/** Approximate memory overhead of each buffered write, in bytes. */
-const WRITE_BYTES = 400;
 
 /** A request that the handler has not consumed yet. */
 interface Queued {
@@ -139,8 +137,8 @@ export class OpenStreamCall extends OpenCall implements StreamCall<unknown, unkn
     const frame = frameOf(this.#method.encode(response));
     if (!this.stream.headersSent) this.respond();
     this.connection.takeResponse(frame.length);
-    this.connection.responses.take(WRITE_BYTES);
-    this.responseBytes += frame.length + WRITE_BYTES;
+    this.connection.responses.take(PIECE_BYTES);
+    this.responseBytes += frame.length + PIECE_BYTES;
     const { length } = frame;
     this.stream.write(frame, (error) => {
       if (!error) freeWritten(frame, this.stream);
@@ -175,8 +173,8 @@ export class OpenStreamCall extends OpenCall implements StreamCall<unknown, unkn
     this.waitedMs = 0;
     // If the call has ended, its response bytes were already released.
     if (this.responseBytes === 0) return;
-    this.responseBytes -= bytes + WRITE_BYTES;
-    this.connection.responses.release(WRITE_BYTES);
+    this.responseBytes -= bytes + PIECE_BYTES;
+    this.connection.responses.release(PIECE_BYTES);
     this.connection.responseWritten(bytes);
     if (this.responseBytes <= this.#highWaterMark() / 2) this.#wakeSenders();
   }

@@ -13,6 +13,7 @@ import { ServerInterceptingCall, type ServerInterceptor, status } from "@grpc/gr
 import { Buffer } from "node:buffer";
 import type { Http2Session, ServerHttp2Stream } from "node:http2";
 import { clearTimeout, setTimeout } from "node:timers";
+import { PIECE_BYTES } from "../../grpc/server/admission.ts";
 import { Budget, Share } from "../../grpc/server/budget.ts";
 import type { StatusError } from "../../grpc/status.ts";
 import { ASK_BYTES_MAX } from "../../wire/mod.ts";
@@ -30,9 +31,6 @@ export const HANDSHAKES_BYTES_MAX: number = 16 * 1024 * 1024;
 
 /** Maximum size of the header names and values of a call. */
 export const PEER_HEADER_BYTES_MAX = 4096;
-
-/** Memory of a buffered chunk besides its bytes. */
-export const CHUNK_OVERHEAD_BYTES = 512;
 
 /** Size up to which a whole first message is admitted even if the budget is exhausted. */
 const SHORT_HELLO_BYTES = 4096;
@@ -149,7 +147,7 @@ export class HandshakeBudget {
     return {
       add: ({ buffer }) => {
         // A chunk is a view, which retains the whole buffer of its socket read.
-        const bytes = CHUNK_OVERHEAD_BYTES + (buffer === lastBuffer ? 0 : buffer.byteLength);
+        const bytes = PIECE_BYTES + (buffer === lastBuffer ? 0 : buffer.byteLength);
         const share = this.#shares.get(address) ?? new Share();
         if (!this.#budget.hasCapacity(share, bytes)) return false;
         this.#shares.set(address, share);

@@ -3,7 +3,6 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { connect, Socket } from "node:net";
-import process from "node:process";
 import { Writable } from "node:stream";
 import { test } from "node:test";
 import { type HttpRequest, textResponse } from "../../../src/grpc/mod.ts";
@@ -218,10 +217,7 @@ test("a response that flow control allows still waits for the socket", () => {
   );
 });
 
-const IS_NODE = (process.versions.deno ?? process.versions.bun) === undefined;
-const skip = IS_NODE && "Node stops reading requests while a write is pending";
-
-fullTest("unread responses without a body stay charged", { skip }, () => {
+fullTest("unread responses without a body stay charged", () => {
   let count = 0;
   const http = () => ({
     status: 204,
@@ -232,13 +228,43 @@ fullTest("unread responses without a body stay charged", { skip }, () => {
     {},
     async (served) => {
       const socket = sendUnread(served, Array(512).fill("/"), "text/plain");
-      await until("the responses", () => count === 512);
-      await until("the charge", () => used(served, "calls") + used(served, "responses") > 2 ** 21);
-      socket.destroy();
+      try {
+        await until("the responses", () => count === 512);
+        const charged = () => used(served, "calls") + used(served, "responses");
+        await until("the charge", () => charged() > 2 ** 21);
+      } finally {
+        socket.destroy();
+      }
     },
     {},
     { http },
   );
+});
+
+test("a small message does not retain the socket read that it arrived in", () => {
+  const retained: number[] = [];
+  const decode = (bytes: Uint8Array) => (retained.push(bytes.buffer.byteLength), bytes);
+  const handle = async ({ requests }: { requests: AsyncIterable<unknown> }) => {
+    await Array.fromAsync(requests);
+  };
+  const methods = {
+    "/test/Echo": { ...echo, decode },
+    "/test/Stream": { kind: "stream", decode, encode: decode, handle } as const,
+  };
+  return withMethods(methods, async ({ address }) => {
+    const headers = { "content-type": "application/grpc" };
+    const request = (path: string, ...pieces: Uint8Array[]) => (
+      { method: "POST", path, headers, pieces, isFinished: true }
+    );
+    const socket = connect(Number(address.split(":")[1]), "127.0.0.1").on("error", () => {});
+    socket.write(http2Bytes([
+      request("/test/Echo", MESSAGE),
+      request("/test/Stream", Uint8Array.of(...MESSAGE, ...MESSAGE)),
+      request("/unknown", ...Array(3).fill(new Uint8Array(16_000))),
+    ], false));
+    await until("the messages", () => retained.length === 3).finally(() => socket.destroy());
+    assert.ok(Math.max(...retained) < SLOT_BYTES, `buffers of ${retained} bytes`);
+  });
 });
 
 test("a connection is closed once too many of its refused requests are open", () => {

@@ -4,10 +4,10 @@ import { once } from "node:events";
 import http2 from "node:http2";
 import { connect, type Socket } from "node:net";
 import { test } from "node:test";
+import { PIECE_BYTES } from "../../../src/grpc/server/admission.ts";
 import { setTimeout } from "node:timers";
 import { ConnectionSlots } from "../../../src/transport/grpc/connections.ts";
 import {
-  CHUNK_OVERHEAD_BYTES,
   FIRST_MESSAGE_BYTES_MAX,
   HANDSHAKE_BYTES_MAX,
   HandshakeBudget,
@@ -260,7 +260,7 @@ test("the handshake budget charges each chunk, and leaves room for another addre
   const flood = budget.open("10.0.0.1:1");
   let chunks = 0;
   while (flood.add(chunk)) chunks++;
-  assert.ok(chunks < HANDSHAKES_BYTES_MAX / CHUNK_OVERHEAD_BYTES);
+  assert.ok(chunks < HANDSHAKES_BYTES_MAX / PIECE_BYTES);
   assert.equal(budget.open("10.0.0.1:2").add(chunk), false);
   assert.equal(budget.open("10.0.0.2:1").add(chunk), true);
   flood.release();
