@@ -80,6 +80,12 @@ async function restore(flags: RestoreFlags, file: string, terminal: Terminal): P
   const { openBackup, restoreBackup } = await import("../../backup/mod.ts");
   // `restoreBackup` handles etcd snapshots, and reports unreadable files.
   const backup = await openBackup(file, terminal.signal).catch(() => undefined);
+  if (backup?.format === "kv" && backup.regionId !== 1) {
+    throw new UsageError(
+      `the backup is of region ${backup.regionId}, but the server has only region 1: restore it ` +
+        "with `restoreBackup` in the application that created it",
+    );
+  }
   const membership = backup === undefined || backup.format === "kv"
     ? serverMembership(cluster)
     : embeddedMembership(cluster, flags.initialClusterToken);

@@ -2,9 +2,11 @@
 import assert from "node:assert/strict";
 import { existsSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { Readable } from "node:stream";
 import { test } from "node:test";
 import { saveBackup, verifyDataDirectory } from "../../../src/backup/mod.ts";
 import { serve } from "../../../src/server/serve.ts";
+import { backupChunks } from "../../../src/node/backup/format.ts";
 import * as pb from "../../../src/proto/generated/etcd.ts";
 import { fixture, readBucket, restore, writeBuckets } from "../../backup/etcd/support.ts";
 import { flaredb } from "../../backup/support.ts";
@@ -55,6 +57,20 @@ test("restore rejects inconsistent options before it creates anything", () =>
         ...args,
       );
       assert.match(result.text, message);
+      assert.deepEqual([result.code > 0, existsSync(path("d"))], [true, false]);
+    }
+  }));
+
+test("restore rejects a backup that the server cannot serve", () =>
+  withPaths(async (path) => {
+    for (const [format, regionId] of [["shop", 1], ["kv", 2]] as const) {
+      const description = { clusterId: "a", index: 2, regionId, format, hasSessions: false };
+      const state = Readable.from([new Uint8Array(1)]);
+      for await (const { bytes } of backupChunks(description, state)) {
+        writeFileSync(path(format), bytes, { flag: "a" });
+      }
+      const result = await flaredb("snapshot", "restore", path(format), "--data-dir", path("d"));
+      assert.match(result.text, /the backup is of (an embedded state machine|region 2)/);
       assert.deepEqual([result.code > 0, existsSync(path("d"))], [true, false]);
     }
   }));
