@@ -45,6 +45,8 @@ function start(
   const npx = [
     'case "$*" in',
     `*test*--full) ${run("deno")}`,
+    "*node@24*memory*) echo 'ℹ pass 1' ;;",
+    "*bun*memory*) echo ' 1 pass' ;;",
     `*node@24*) ${run("node")}`,
     `*bun*) ${run("bun")}`,
     `*build:npm) ${run("checks")}`,
@@ -78,7 +80,7 @@ test(
     withSandbox(async (sandbox) => {
       const ci = start(sandbox, {}, SECONDS);
       assert.equal(await ci.exitCode(), 0, ci.transcript());
-      assert.equal(lastLine(ci), "51236 passed, 0 failed, 123 skipped");
+      assert.equal(lastLine(ci), "51238 passed, 0 failed, 123 skipped");
     }),
 );
 
@@ -94,9 +96,9 @@ test(
         checks: "echo 'ok: packed it'; exit 1",
       }, SECONDS);
       assert.equal(await ci.exitCode(), 1, ci.transcript());
-      // Passed: 7 (Deno) + 2 (Node) + 50000 + 1 (package) + 1000. Failed: 2 (Deno), Node's crash,
-      // Bun's empty run and the package check.
-      assert.equal(lastLine(ci), "51010 passed, 5 failed, 0 skipped");
+      // Passed: 7 (Deno) + 2 (Node) + 50000 + 1 (package) + 1000 + 2 (memory). Failed: 2 (Deno),
+      // Node's crash, Bun's empty run and the package check.
+      assert.equal(lastLine(ci), "51012 passed, 5 failed, 0 skipped");
     }),
 );
 
@@ -133,7 +135,7 @@ test(
         "  its reason",
         "# pass 1000",
         "# fail 1",
-        "51009 passed, 5 failed, 0 skipped",
+        "51011 passed, 5 failed, 0 skipped",
       ]);
     }),
 );
@@ -149,7 +151,7 @@ test(
         ci.standardOutput,
         /^== package: skipped, it takes about 240 s and \d+ s are left$/m,
       );
-      assert.equal(lastLine(ci), "51234 passed, 0 failed, 124 skipped (suites: package)");
+      assert.equal(lastLine(ci), "51236 passed, 0 failed, 124 skipped (suites: package)");
     }),
 );
 
