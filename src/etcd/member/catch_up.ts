@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { ReplicatedNode } from "./options.ts";
+import type { ReadableStore, ReplicatedNode } from "./options.ts";
 
 /** Maximum time that a new watch waits for the leader, which may be unreachable. */
 const REFRESH_MS_MAX = 500;
@@ -13,23 +13,26 @@ const REFRESH_MS_MAX = 500;
 export class CatchUp {
   readonly #node: Pick<ReplicatedNode, "read" | "status">;
   readonly #timeoutMs: number;
-  /** Last log index at startup, until this member is known to have recovered. */
-  #recoveryIndex: number | undefined;
+  readonly #store: Pick<ReadableStore, "recoveryIndex">;
 
-  constructor(node: Pick<ReplicatedNode, "read" | "status">, timeoutMs: number) {
+  constructor(
+    node: Pick<ReplicatedNode, "read" | "status">,
+    store: Pick<ReadableStore, "recoveryIndex">,
+    timeoutMs: number,
+  ) {
     this.#node = node;
+    this.#store = store;
     this.#timeoutMs = timeoutMs;
-    this.#recoveryIndex = node.status().lastIndex;
+    // A crash can lose applied changes and the commit index, but not the log entries.
+    store.recoveryIndex = Math.min(store.recoveryIndex, node.status().lastIndex);
   }
 
-  /**
-   * Whether the store has everything that this member served before it restarted. A crash can lose
-   * applied changes and the commit index, but not the log entries.
-   */
+  /** Whether the store has everything that this member served before it restarted. */
   get isRecovered(): boolean {
-    if (this.#recoveryIndex === undefined) return true;
-    if (this.#node.status().lastApplied < this.#recoveryIndex) return false;
-    this.#recoveryIndex = undefined;
+    const store = this.#store;
+    if (store.recoveryIndex === 0) return true;
+    if (this.#node.status().lastApplied < store.recoveryIndex) return false;
+    store.recoveryIndex = 0;
     return true;
   }
 
@@ -44,7 +47,7 @@ export class CatchUp {
     if (!this.isRecovered) {
       // A new leader may have truncated the log below `recoveryIndex`.
       const barrier = this.#node.read({ timeoutMs: this.#timeoutMs });
-      return barrier.then(() => this.#recoveryIndex = undefined);
+      return barrier.then(() => this.#store.recoveryIndex = 0);
     }
     const { leaderNodeId, nodeId } = this.#node.status();
     if (leaderNodeId === 0 || leaderNodeId === nodeId) return undefined;

@@ -92,6 +92,7 @@ export type ReadableStore = Pick<
   KvStore,
   | "as"
   | "expectReads"
+  | "recoveryIndex"
   | "authState"
   | "revision"
   | "size"

@@ -79,7 +79,7 @@ export class EtcdHandlers extends MemberHandlers {
     this.#options = options;
     this.quota = new Quota(options);
     this.authenticator = new Authenticator(options);
-    this.catchUp = new CatchUp(options.node, options.requestTimeoutMs);
+    this.catchUp = new CatchUp(options.node, options.store, options.requestTimeoutMs);
   }
 
   /** `KV.Range`: linearizable, unless the request sets `serializable`. */

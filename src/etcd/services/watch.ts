@@ -8,7 +8,7 @@
  */
 
 import { Buffer } from "node:buffer";
-import { clearInterval, setInterval } from "node:timers";
+import { clearInterval, clearTimeout, setInterval, setTimeout } from "node:timers";
 import { CallRejection, GrpcStatus, type StatusError } from "../../grpc/mod.ts";
 import { KvAccessError, type KvEvent, type Watch, type WatchSink } from "../../kv/mod.ts";
 import { AUTH_STATUS } from "../api/auth_statuses.ts";
@@ -40,6 +40,14 @@ const SMALLEST_KEY = Uint8Array.of(0);
 const AUTH_ENABLED = {
   code: GrpcStatus.UNAVAILABLE,
   details: "flaredb: authentication was enabled: log in and resume the watches",
+};
+
+/** Maximum lifetime of a stream without a valid login. A client may log in again meanwhile. */
+const LOGIN_MS_MAX = 30_000;
+
+const NOT_LOGGED_IN = {
+  code: GrpcStatus.UNAVAILABLE,
+  details: "flaredb: the watch stream has no valid login: log in and open a new stream",
 };
 
 /** Dependencies and limits of the Watch service. */
@@ -124,6 +132,7 @@ class WatchStream implements DuplexHandler {
   /** Whether a progress request is waiting for unsynced watches to catch up. */
   #isProgressPending = false;
   #isClosed = false;
+  readonly #loginTimer: ReturnType<typeof setTimeout> | undefined;
 
   constructor(
     call: DuplexCall,
@@ -135,6 +144,20 @@ class WatchStream implements DuplexHandler {
     this.#options = options;
     this.#shared = shared;
     this.#onClose = onClose;
+    if (this.#isLoggedIn()) return;
+    this.#loginTimer = setTimeout(() => {
+      if (this.#watches.size === 0 && !this.#isLoggedIn()) call.end(NOT_LOGGED_IN);
+    }, Math.min(LOGIN_MS_MAX, options.progressIntervalMs));
+  }
+
+  /** Whether the caller is a user, or authentication is disabled. */
+  #isLoggedIn(): boolean {
+    try {
+      this.#options.store.as(this.#call.caller).requirePrivilege("user");
+      return true;
+    } catch {
+      return false;
+    }
   }
 
   message(bytes: Uint8Array): void | Promise<void> {
@@ -156,6 +179,7 @@ class WatchStream implements DuplexHandler {
 
   closed(): void {
     this.#isClosed = true;
+    clearTimeout(this.#loginTimer);
     for (const watchId of this.#watches.keys()) this.#remove(watchId);
     this.#onClose();
   }

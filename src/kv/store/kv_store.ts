@@ -32,6 +32,7 @@ import { checkStored, loadIndex } from "../verify/consistency.ts";
 import { Database, databaseError, withKvErrors } from "../sqlite/database.ts";
 import { KvUsageError } from "../model/errors.ts";
 import { EventReader } from "../mvcc/event_reader.ts";
+import { takeCleanMarker, writeCleanMarker } from "./clean_close.ts";
 import { StoreCounts } from "./counts.ts";
 import type { Execution } from "./executor.ts";
 import { BatchEstimate } from "./write_estimate.ts";
@@ -95,6 +96,11 @@ export class KvStore implements DurableStateMachine<KvOutcome> {
    * database error or corruption. Never rejects.
    */
   readonly failed: Promise<RaftError>;
+  /**
+   * Index up to which the store must apply the log to hold everything that its member has ever
+   * served. 0 if it did so when it was closed. Otherwise `Infinity`, until the server lowers it.
+   */
+  recoveryIndex: number = Infinity;
   readonly #limits: StoreLimits;
   readonly #clock: Clock;
   readonly #database: LiveDatabase;
@@ -133,7 +139,10 @@ export class KvStore implements DurableStateMachine<KvOutcome> {
     });
     this.#attach(index);
     // SQLite also syncs the directory, but ignores failures.
-    withKvErrors("open the store", this.path, () => syncDirectory(options.directory));
+    withKvErrors("open the store", this.path, () => {
+      if (takeCleanMarker(this.path, this.lastApplied())) this.recoveryIndex = 0;
+      syncDirectory(options.directory);
+    });
     this.#maintenance.wake();
   }
 
@@ -467,8 +476,12 @@ export class KvStore implements DurableStateMachine<KvOutcome> {
    * still closed, and uncommitted changes are replayed from the Raft log on restart.
    */
   close(): void {
+    const isClean = this.#database.status === "open" && !this.#database.isApplying &&
+      this.lastApplied() >= this.recoveryIndex;
+    const lastApplied = isClean ? this.lastApplied() : undefined;
     this.#watchers.close();
     this.#database.close();
+    if (lastApplied !== undefined) writeCleanMarker(this.path, lastApplied);
   }
 
   #checkOrder(batch: ApplyBatch): void {

@@ -1,11 +1,13 @@
 /** Watches and serializable reads on a member that is behind, and watches with an invalid token. */
 import assert from "node:assert/strict";
+import { copyFileSync, mkdirSync, readdirSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { CatchUp } from "../../../src/etcd/member/catch_up.ts";
-import { encodeCommand, putRequest } from "../../../src/kv/mod.ts";
+import { encodeCommand, KvStore, putRequest } from "../../../src/kv/mod.ts";
 import { TimedOutError } from "../../../src/node/mod.ts";
 import { type Plain, ReferenceClient } from "../reference_client.ts";
-import { type Served, SingleNode, withServer } from "../support.ts";
+import { type Served, type SingleNode, withServer } from "../support.ts";
 import { withUsers } from "../users.ts";
 
 /** Returns the responses to watch requests on one stream. */
@@ -89,11 +91,56 @@ test("a member serves no local state until it has applied the log that it starte
 test("a read barrier ends the recovery of a member whose log was truncated", () =>
   withServer(async ({ node }) => {
     const status = () => ({ ...node.status(), lastIndex: 5 });
-    const catchUp = new CatchUp({ read: () => node.read(), status }, 1_000);
+    const catchUp = new CatchUp(
+      { read: () => node.read(), status },
+      { recoveryIndex: Infinity },
+      1_000,
+    );
     assert.equal(catchUp.isRecovered, false);
     await catchUp.refresh();
     assert.equal(catchUp.isRecovered, true);
   }));
+
+test("only a store that was closed after its recovery is served without a leader", () =>
+  withServer(async ({ client, node, store }) => {
+    await client.put("a", "1");
+    const status = () => ({ ...node.status(), lastIndex: node.status().lastApplied + 1 });
+    const restart = (directory: string): boolean => {
+      const reopened = KvStore.open({ directory });
+      const { isRecovered } = new CatchUp({ read: () => node.read(), status }, reopened, 1_000);
+      reopened.close();
+      return isRecovered;
+    };
+    store.close();
+    const directory = dirname(store.path);
+    assert.deepEqual([restart(directory), restart(directory)], [true, true]);
+
+    // A crash leaves the files of an open store. A later clean stop must not hide it.
+    const crashed = join(directory, "crashed");
+    const running = KvStore.open({ directory });
+    mkdirSync(crashed);
+    for (const name of readdirSync(directory).filter((name) => name !== "crashed")) {
+      copyFileSync(join(directory, name), join(crashed, name));
+    }
+    running.close();
+    assert.deepEqual([restart(crashed), restart(crashed)], [false, false]);
+  }));
+
+test("a watch stream without a valid login is ended, and an idle user's is not", () =>
+  withUsers({}, async ({ address, as }) => {
+    const user = as("root").stream("Watch/Watch");
+    user.send({ progressRequest: {} });
+    for (const token of [undefined, "expired"]) {
+      const client = new ReferenceClient(address, token);
+      const ended = client.stream("Watch/Watch").next();
+      await assert.rejects(ended, { code: 14, text: /no valid login/ }).finally(() =>
+        client.close()
+      );
+    }
+    user.send({ createRequest: { key: "a" } });
+    assert.ok((await user.next()).created);
+    user.cancel();
+  }, { watchProgressMs: 100 }));
 
 test("an invalid token cancels each watch and leaves the stream open", () =>
   withUsers({}, async ({ address }) => {

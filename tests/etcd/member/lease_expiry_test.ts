@@ -71,6 +71,7 @@ test("a lease expires only after its TTL, and a renewal restarts the TTL", () =>
     await advance(1.5);
     assert.deepEqual(left(fixture), []);
     assert.equal(await lessor.renew(2n), 0);
+    assert.deepEqual(lessor.expiry.counts, { renewed: 1, expired: 2 });
   }));
 
 test("process pauses do not count toward a lease's TTL", () =>
