@@ -13,7 +13,7 @@
  * await using node = await open({ id: 1, cluster: "a", data: `${root}/a`, members, machine });
  * const file = `${root}/a.backup`;
  * await saveBackup(node, file);
- * await restoreBackup({ file, data: `${root}/b`, nodeId: 1, clusterId: "b", voters: [1] });
+ * await restoreBackup({ file, data: `${root}/b`, id: 1, cluster: "b", voters: [1] });
  * ```
  *
  * @module

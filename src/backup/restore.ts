@@ -27,13 +27,13 @@ export interface RestoreOptions extends BumpOptions, ImportOptions {
   /** Data directory to create. Must not contain node data. */
   readonly data: string;
   /** ID of the node that will use the directory. */
-  readonly nodeId: number;
+  readonly id: number;
   /**
    * ID of the new cluster, which must differ from the ID in the backup. May be a function of the
    * backup's ID, which is undefined for an etcd snapshot.
    */
-  readonly clusterId: string | ((original: string | undefined) => string);
-  /** Node IDs of all initial members, including `nodeId`. */
+  readonly cluster: string | ((original: string | undefined) => string);
+  /** Node IDs of all initial members, including `id`. */
   readonly voters: readonly number[];
   /**
    * Addresses and names of the voters to store, ascending by ID and equal on all members.
@@ -64,24 +64,24 @@ export interface RestoredBackup {
  * converted immediately, in constant memory apart from its leases, users and roles. It keeps its
  * revisions, history, compacted revision, leases, alarms, users, roles and passwords.
  *
- * @throws ConfigError if `voters`, `clusterId` or `bumpRevision` is invalid.
+ * @throws ConfigError if `voters`, `cluster` or `bumpRevision` is invalid.
  * @throws BackupError `DATA_EXISTS` if the directory already contains data.
  * @throws BackupError `BACKUP` if the file is truncated or corrupted.
  */
 export async function restoreBackup(options: RestoreOptions): Promise<RestoredBackup> {
-  const { file, nodeId, bumpRevision, signal } = options;
+  const { file, id: nodeId, bumpRevision, signal } = options;
   signal?.throwIfAborted();
   const voters = [...options.voters].sort((a, b) => a - b);
   const validIds = new Set(voters.filter((id) => Number.isSafeInteger(id) && id > 0));
   if (validIds.size !== voters.length || !validIds.has(nodeId)) {
     throw new ConfigError(
-      `voters must be distinct positive integers including nodeId ${nodeId}: got [${voters}]`,
+      `voters must be distinct positive integers including id ${nodeId}: got [${voters}]`,
     );
   }
   const backup = await isEtcdSnapshot(file) ? undefined : await openBackup(file, signal);
-  const clusterId = typeof options.clusterId === "string"
-    ? options.clusterId
-    : options.clusterId(backup?.clusterId);
+  const clusterId = typeof options.cluster === "string"
+    ? options.cluster
+    : options.cluster(backup?.clusterId);
   if (backup?.clusterId === clusterId) {
     throw new ConfigError(
       `cluster ID "${clusterId}" must differ from the ID in the backup, so that nodes of the ` +

@@ -69,7 +69,7 @@ export interface SimulationOptions {
    *
    * @default () => new KvMachine()
    */
-  readonly stateMachine?: (context: SimContext) => SimStateMachine;
+  readonly machine?: (context: SimContext) => SimStateMachine;
   /**
    * Whether the state machine always persists its own state. Overrides `environment.inMemory`.
    *
@@ -149,7 +149,7 @@ export async function simulate(options: SimulationOptions): Promise<SimulationRe
   const workload = createWorkload();
   const lastWrite = drawWrite(workload, new RandomStream(seed, STREAMS.clients));
   const world = new World(environment, options.trace);
-  const { stateMachine = () => new KvMachine() } = options;
+  const { machine = () => new KvMachine() } = options;
   const context: SimContext = { external: (work) => world.external(work) };
   const cluster = new Cluster({
     world,
@@ -157,7 +157,7 @@ export async function simulate(options: SimulationOptions): Promise<SimulationRe
     nodes: options.nodes ?? 3,
     regions: options.regions ?? 1,
     clients: options.clients ?? 4,
-    createMachine: () => stateMachine(context),
+    createMachine: () => machine(context),
     createWorkload,
   });
   const membership = new Membership(cluster);

@@ -94,9 +94,9 @@ test("a cancelled save, export or restore leaves nothing behind", () =>
       const restored = restoreBackup({
         file: path("backup"),
         data: path("new"),
-        nodeId: 1,
+        id: 1,
         voters: [1],
-        clusterId: () => (afterVerification.abort(new Error("stop")), "new"),
+        cluster: () => (afterVerification.abort(new Error("stop")), "new"),
         signal: afterVerification.signal,
       });
       await assert.rejects(restored, { message: "stop" });

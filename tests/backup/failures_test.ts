@@ -40,7 +40,7 @@ async function restore({ path }: Site, member: Member, voters = [1]): Promise<vo
   const file = path("backup");
   await saveBackup(member.node, file, LONG);
   await stop(member);
-  await restoreBackup({ file, data: path("new-1"), nodeId: 1, clusterId: "new", voters });
+  await restoreBackup({ file, data: path("new-1"), id: 1, cluster: "new", voters });
 }
 
 function flipByte(path: string, offset: number): void {
@@ -183,7 +183,7 @@ test("a paused backup blocks no writes and outlives its snapshot file", () =>
     await Promise.all([1, 2].map(() => saveBackup(member.node, path("newer"), LONG)));
     for await (const chunk of stream) writeFileSync(file, chunk, { flag: "a" });
     await stop(member);
-    await restoreBackup({ file, data: path("new-1"), nodeId: 1, clusterId: "new", voters: [1] });
+    await restoreBackup({ file, data: path("new-1"), id: 1, cluster: "new", voters: [1] });
     assert.deepEqual(await read(await start(memory(), "new", 1, [1])), [large]);
   }));
 
@@ -299,7 +299,7 @@ test("a backup with an invalid description is rejected before anything is writte
       const file = path(field);
       for await (const { bytes } of chunks) writeFileSync(file, bytes, { flag: "a" });
       await assert.rejects(
-        restoreBackup({ file, data: path("new"), nodeId: 1, clusterId: "new", voters: [1] }),
+        restoreBackup({ file, data: path("new"), id: 1, cluster: "new", voters: [1] }),
         new RegExp(`its ${field} is invalid`),
       );
       assert.throws(() => readdirSync(path("new")), { code: "ENOENT" });

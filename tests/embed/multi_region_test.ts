@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { test } from "node:test";
 import { Registry } from "prom-client";
-import { json, type Node, openMultiRegion, type ReplicaId } from "../../mod.ts";
+import { type Node, openMultiRegion, type ReplicaId } from "../../mod.ts";
 import { verifyDataDirectory } from "../../src/backup/verify.ts";
 import { diagnoseDirectory } from "../../src/cli/repair/doctor_data_directory.ts";
 import { SqliteMachine } from "../../src/sqlite/mod.ts";

@@ -3,6 +3,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { open, openMultiRegion } from "../../src/embed/mod.ts";
+import { EtcdClient } from "../../src/etcd/client/mod.ts";
 import { json, Node, RequestError } from "../../src/node/mod.ts";
 import { MemoryNodeStorage } from "../../src/storage/mod.ts";
 import { SqliteNodeStorage } from "../../src/storage/sqlite/mod.ts";
@@ -93,6 +94,21 @@ test("requests reject unknown options and have no effect", async () => {
     assert.equal((await session.propose(1)).index, lastApplied + 1);
   } finally {
     await node.stop();
+  }
+});
+
+test("EtcdClient rejects unknown options before it connects", async () => {
+  const wrong: object = { deadlineMs: 1 };
+  const expected = suggests("deadlineMs", "timeoutMs");
+  const endpoints = ["127.0.0.1:1"];
+  assert.throws(() => new EtcdClient({ endpoints, ...wrong }), expected);
+  const client = new EtcdClient({ endpoints });
+  try {
+    await assert.rejects(client.get("a", wrong), expected);
+    await assert.rejects(client.put("a", "b", wrong), expected);
+    await assert.rejects(client.delete("a", wrong), expected);
+  } finally {
+    client.close();
   }
 });
 

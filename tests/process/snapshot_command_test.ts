@@ -71,7 +71,7 @@ test("a restored cluster has the same keys and revisions", LONG, async () => {
       );
     for (const id of [1, 2]) assert.equal((await restore(id)).code, 0);
     assert.match((await restore(1)).errors, /already contains data/);
-    const same = { file, data: join(directory, "same"), nodeId: 1, clusterId: "old", voters: [1] };
+    const same = { file, data: join(directory, "same"), id: 1, cluster: "old", voters: [1] };
     await assert.rejects(restoreBackup(same), /must differ from the ID in the backup/);
     for (const length of [3, 300]) {
       const cut = join(directory, `cut-${length}.db`);
@@ -120,7 +120,7 @@ fullTest("nodes restored with different member lists do not form a cluster", LON
     const members = await freeMembers(2);
     for (const [nodeId, voters] of [[1, [1]], [2, [1, 2]]] as const) {
       const data = join(directory, `new-${nodeId}`);
-      await restoreBackup({ file, data, nodeId, clusterId: "new", voters });
+      await restoreBackup({ file, data, id: nodeId, cluster: "new", voters });
       running.push(await start(members, nodeId, "new", data));
     }
     const client = new EtcdClient({ endpoints: [members[0].client], timeoutMs: 30_000 });

@@ -453,7 +453,7 @@ fullTest(
     const [first, second] = ["first", "second"].map((name) => join(site.directory, name));
     const root = { name: "root", password: "secret" };
     for (const data of [first, second]) {
-      await restoreBackup({ file, data, nodeId: 1, clusterId: "restored", voters: [1] });
+      await restoreBackup({ file, data, id: 1, cluster: "restored", voters: [1] });
       await call(data, "Auth/UserAdd", root);
       await call(data, "Auth/UserGrantRole", { user: "root", role: "root" });
       await call(data, "Auth/AuthEnable", {});

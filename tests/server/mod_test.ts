@@ -42,7 +42,7 @@ test("a backup is restored once, with valid voters, into a directory that verifi
       await client.put("a", "1");
       return await saveBackup(client, file);
     });
-    const options = { file, data, nodeId: 1, clusterId: "restored", voters: [1] };
+    const options = { file, data, id: 1, cluster: "restored", voters: [1] };
     for (const voters of [[], [2], [1, 1], [0, 1]]) {
       await assert.rejects(restoreBackup({ ...options, voters }), { code: "INVALID_CONFIG" });
     }

@@ -307,7 +307,7 @@ fullTest(
       const { clusterId } = resolveInitialCluster({ name: "a", initialCluster });
       const etcdFile = join(directory, "etcd.db");
       await exportEtcdSnapshot(file, etcdFile);
-      await restoreBackup({ file: etcdFile, data: a.data, nodeId: 1, clusterId, voters: [1] });
+      await restoreBackup({ file: etcdFile, data: a.data, id: 1, cluster: clusterId, voters: [1] });
       for (const data of [a.data, recovered]) {
         const logger = new Lines();
         const etcd = await start("a", { data, initialCluster, logger });
@@ -349,7 +349,14 @@ fullTest(
         const cluster = resolveInitialCluster({ name, initialCluster: list("a", "b") });
         const { nodeId, clusterId } = cluster;
         const [data, members] = [join(directory, name), memberRecords(cluster)];
-        await restoreBackup({ file, data, nodeId, clusterId, voters: [1, 2], members });
+        await restoreBackup({
+          file,
+          data,
+          id: nodeId,
+          cluster: clusterId,
+          voters: [1, 2],
+          members,
+        });
         servers.push(await start(name));
       }
       for (const etcd of servers) assert.equal(await valueAt(etcd, "k"), "v");

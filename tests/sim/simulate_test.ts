@@ -86,7 +86,7 @@ class CounterWorkload implements Workload<Input, number, number> {
 }
 
 const COUNTING = {
-  stateMachine: () => new CounterMachine(),
+  machine: () => new CounterMachine(),
   workload: () => new CounterWorkload() as unknown as Workload,
 };
 
@@ -110,8 +110,8 @@ class ForgetfulMachine extends CounterMachine {
 test("a state machine that loses its state is detected", async () => {
   const found = new Set<string | undefined>();
   for (let seed = 0; seed < 20; seed++) {
-    const stateMachine = (): SimStateMachine => new ForgetfulMachine();
-    const { violation } = await simulate({ seed, ...COUNTING, stateMachine });
+    const machine = (): SimStateMachine => new ForgetfulMachine();
+    const { violation } = await simulate({ seed, ...COUNTING, machine });
     found.add(violation?.invariant);
   }
   assert.ok(found.has("equal-state"));
@@ -132,13 +132,13 @@ class BatchDependentMachine extends KvMachine {
 }
 
 test("a failing run is shrunk to one that fails in the same way with fewer faults and steps", async () => {
-  const stateMachine = (): SimStateMachine => new BatchDependentMachine();
-  let [seed, before] = [0, await simulate({ seed: 0, stateMachine })];
+  const machine = (): SimStateMachine => new BatchDependentMachine();
+  let [seed, before] = [0, await simulate({ seed: 0, machine })];
   while (before.violation?.invariant !== "equal-state" || before.faults.length === 0) {
-    before = await simulate({ seed: ++seed, stateMachine });
+    before = await simulate({ seed: ++seed, machine });
     assert.ok(seed < 20);
   }
-  const shrunk = await shrink({ seed, stateMachine }, 100);
+  const shrunk = await shrink({ seed, machine }, 100);
   assert.ok(shrunk !== undefined);
   assert.equal(shrunk.result.violation?.invariant, "equal-state");
   assert.ok(shrunk.result.steps <= before.steps);

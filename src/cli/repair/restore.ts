@@ -101,7 +101,7 @@ async function restore(flags: RestoreFlags, file: string, terminal: Terminal): P
     throw failureOf("cannot restore", error);
   });
   terminal.out(
-    `restored node ${membership.nodeId} of cluster ${clusterId} in ${data}: its log begins after ` +
+    `restored node ${membership.id} of cluster ${clusterId} in ${data}: its log begins after ` +
       `index ${index}\n`,
   );
   warnWithoutBump(flags, format, terminal);
@@ -113,7 +113,7 @@ async function restore(flags: RestoreFlags, file: string, terminal: Terminal): P
   }
 }
 
-type Membership = Pick<RestoreOptions, "nodeId" | "clusterId" | "voters" | "members">;
+type Membership = Pick<RestoreOptions, "id" | "cluster" | "voters" | "members">;
 
 function initialClusterOf(flags: RestoreFlags): InitialCluster {
   try {
@@ -127,10 +127,10 @@ function initialClusterOf(flags: RestoreFlags): InitialCluster {
 function serverMembership(cluster: InitialCluster): Membership {
   const { clusterId: id, nodeId, members } = cluster;
   return {
-    nodeId,
+    id: nodeId,
     // etcdutl allows reusing the original cluster's URLs and token, which would derive the same
     // cluster ID.
-    clusterId: (original) => original === id ? `${id}-restored` : id,
+    cluster: (original) => original === id ? `${id}-restored` : id,
     voters: members.map(({ nodeId }) => nodeId),
     members: memberRecords(cluster),
   };
@@ -145,7 +145,7 @@ function embeddedMembership({ nodeId, members }: InitialCluster, token?: string)
         "set --initial-cluster-token to the new `cluster`",
     );
   }
-  return { nodeId: voters[nodeId - 1], clusterId: token, voters };
+  return { id: voters[nodeId - 1], cluster: token, voters };
 }
 
 /** Prints the import progress: in place on a TTY, otherwise one line for every 10%. */

@@ -76,6 +76,39 @@ const OPTION_NAMES: OptionNames<EtcdClientOptions> = {
   session: true,
 };
 
+const CALL_OPTIONS: OptionNames<CallOptions> = { timeoutMs: true, endpoint: true, signal: true };
+const GET_OPTIONS: OptionNames<GetOptions> = {
+  ...CALL_OPTIONS,
+  prefix: true,
+  rangeEnd: true,
+  limit: true,
+  revision: true,
+  sortOrder: true,
+  sortTarget: true,
+  serializable: true,
+  keysOnly: true,
+  countOnly: true,
+  minModRevision: true,
+  maxModRevision: true,
+  minCreateRevision: true,
+  maxCreateRevision: true,
+};
+const PUT_OPTIONS: OptionNames<PutOptions> = {
+  ...CALL_OPTIONS,
+  write: true,
+  lease: true,
+  prevKv: true,
+  ignoreValue: true,
+  ignoreLease: true,
+};
+const DELETE_OPTIONS: OptionNames<DeleteOptions> = {
+  ...CALL_OPTIONS,
+  write: true,
+  prefix: true,
+  rangeEnd: true,
+  prevKv: true,
+};
+
 const TLS_OPTION_NAMES: OptionNames<EtcdClientOptions["tls"] & object> = {
   ca: true,
   certificate: true,
@@ -126,10 +159,11 @@ export class EtcdClient {
    *
    * @throws EtcdError if the call fails.
    */
-  get(key: Bytes, options: GetOptions = {}): Promise<RangeResponse> {
+  async get(key: Bytes, options: GetOptions = {}): Promise<RangeResponse> {
+    checkOptionNames(options, GET_OPTIONS);
     const { prefix, rangeEnd, timeoutMs, endpoint, signal, ...rest } = options;
     const request = rangeRequest({ ...rest, ...keyRange(key, prefix, rangeEnd) });
-    return this.#calls.call(METHODS.range, request, { timeoutMs, endpoint, signal });
+    return await this.#calls.call(METHODS.range, request, { timeoutMs, endpoint, signal });
   }
 
   /**
@@ -146,10 +180,11 @@ export class EtcdClient {
    *
    * @throws EtcdError if the call fails.
    */
-  put(key: Bytes, value: Bytes, options: PutOptions = {}): Promise<PutResponse> {
+  async put(key: Bytes, value: Bytes, options: PutOptions = {}): Promise<PutResponse> {
+    checkOptionNames(options, PUT_OPTIONS);
     const { timeoutMs, endpoint, signal, write, ...rest } = options;
     const request = putRequest({ ...rest, key: toBytes(key), value: toBytes(value) });
-    return this.#calls.write(METHODS.put, METHODS.sessionPut, request, {
+    return await this.#calls.write(METHODS.put, METHODS.sessionPut, request, {
       timeoutMs,
       endpoint,
       signal,
@@ -162,12 +197,18 @@ export class EtcdClient {
    *
    * @throws EtcdError if the call fails.
    */
-  delete(key: Bytes, options: DeleteOptions = {}): Promise<DeleteRangeResponse> {
+  async delete(key: Bytes, options: DeleteOptions = {}): Promise<DeleteRangeResponse> {
+    checkOptionNames(options, DELETE_OPTIONS);
     const request = deleteRangeRequest({
       ...keyRange(key, options.prefix, options.rangeEnd),
       prevKv: options.prevKv ?? false,
     });
-    return this.#calls.write(METHODS.deleteRange, METHODS.sessionDeleteRange, request, options);
+    return await this.#calls.write(
+      METHODS.deleteRange,
+      METHODS.sessionDeleteRange,
+      request,
+      options,
+    );
   }
 
   /**

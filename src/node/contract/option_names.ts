@@ -29,6 +29,7 @@ export const SHARED_OPTIONS = {
   clock: true,
 } as const satisfies Partial<OptionNames<options.NodeOptions>>;
 
+/** The keys of `NodeOptions`. */
 export const NODE_OPTIONS: OptionNames<options.NodeOptions> = {
   ...SHARED_OPTIONS,
   storage: true,
@@ -39,6 +40,7 @@ export const NODE_OPTIONS: OptionNames<options.NodeOptions> = {
   replicas: true,
 };
 
+/** The keys of `RegionOptions`. */
 export const REGION_OPTIONS: OptionNames<options.RegionOptions> = {
   machine: true,
   commands: true,
@@ -49,6 +51,7 @@ export const REGION_OPTIONS: OptionNames<options.RegionOptions> = {
   join: true,
 };
 
+/** The keys of `NewMember`. */
 export const NEW_MEMBER_OPTIONS: OptionNames<options.NewMember> = {
   peerId: true,
   nodeId: true,
@@ -58,32 +61,38 @@ export const NEW_MEMBER_OPTIONS: OptionNames<options.NewMember> = {
   replaces: true,
 };
 
+/** The keys of `RequestOptions`. */
 export const REQUEST_OPTIONS: OptionNames<options.RequestOptions> = {
   regionId: true,
   signal: true,
   timeoutMs: true,
 };
 
+/** The keys of `ProposalOptions`. */
 export const PROPOSAL_OPTIONS: OptionNames<options.ProposalOptions> = {
   ...REQUEST_OPTIONS,
   session: true,
 };
 
+/** The keys of `ReadOptions`. */
 export const READ_OPTIONS: OptionNames<options.ReadOptions> = {
   ...REQUEST_OPTIONS,
   waitForApply: true,
 };
 
+/** The keys of `BackupOptions`. */
 export const BACKUP_OPTIONS: OptionNames<options.BackupOptions> = {
   ...REQUEST_OPTIONS,
   stale: true,
 };
 
+/** The keys of `RemovalOptions`. */
 export const REMOVAL_OPTIONS: OptionNames<options.RemovalOptions> = {
   ...REQUEST_OPTIONS,
   force: true,
 };
 
+/** The keys of `CreateRegionOptions`. */
 export const CREATE_REGION_OPTIONS: OptionNames<options.CreateRegionOptions> = {
   ...REQUEST_OPTIONS,
   peerId: true,
@@ -91,6 +100,7 @@ export const CREATE_REGION_OPTIONS: OptionNames<options.CreateRegionOptions> = {
   join: true,
 };
 
+/** The keys of `SessionOptions`. */
 export const SESSION_OPTIONS: OptionNames<options.SessionOptions> = {
   ...REQUEST_OPTIONS,
   idleTimeoutMs: true,
@@ -98,23 +108,27 @@ export const SESSION_OPTIONS: OptionNames<options.SessionOptions> = {
   keepsAlive: true,
 };
 
+/** The keys of `SessionIdOptions`. */
 export const SESSION_ID_OPTIONS: OptionNames<options.SessionIdOptions> = {
   ...REQUEST_OPTIONS,
   idleTimeoutMs: true,
   owner: true,
 };
 
+/** The keys of `SessionEndOptions`. */
 export const SESSION_END_OPTIONS: OptionNames<options.SessionEndOptions> = {
   ...REQUEST_OPTIONS,
   owner: true,
 };
 
+/** The keys of `LeaderTaskOptions`. */
 export const LEADER_TASK_OPTIONS: OptionNames<LeaderTaskOptions> = {
   regionId: true,
   retryMs: true,
   onError: true,
 };
 
+/** The keys of `StopOptions`. */
 export const STOP_OPTIONS: OptionNames<options.StopOptions> = {
   handoverMs: true,
 };

@@ -70,13 +70,13 @@ type OpenMachine = (replica: { readonly data: string }) => DurableStateMachine;
  */
 export function simulatedDurable<Command>(
   { machine, next }: SimulatedDurableOptions<Command>,
-): Required<Pick<SimulationOptions, "stateMachine" | "workload" | "durable">> {
+): Required<Pick<SimulationOptions, "machine" | "workload" | "durable">> {
   // Clients need the command codec, which only an instance can supply.
   const files = new MachineFiles(machine);
   try {
     const workload = commandWorkload(next, files.machine.commandCodec);
     return {
-      stateMachine: (context) => new DurableAdapter(machine, context),
+      machine: (context) => new DurableAdapter(machine, context),
       workload: () => workload,
       durable: true,
     };

@@ -67,11 +67,11 @@ export interface SimulatedOptions<Command = Uint8Array> {
  */
 export function simulated<Command = Uint8Array>(
   options: SimulatedOptions<Command>,
-): Required<Pick<SimulationOptions, "stateMachine" | "workload">> {
+): Required<Pick<SimulationOptions, "machine" | "workload">> {
   const { machine, commands, next } = options;
   const workload = commandWorkload(next, commands);
   return {
-    stateMachine: () => new MachineAdapter(machine(), commands),
+    machine: () => new MachineAdapter(machine(), commands),
     workload: () => workload,
   };
 }

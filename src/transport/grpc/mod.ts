@@ -6,8 +6,8 @@
  * import { GrpcTransport } from "@flaredb/raft/transport/grpc";
  *
  * const transport = new GrpcTransport({
- *   clusterId: "example",
- *   nodeId: 1,
+ *   id: 1,
+ *   cluster: "example",
  *   listen: "127.0.0.1:0",
  *   insecure: true,
  * });

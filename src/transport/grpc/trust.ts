@@ -61,7 +61,7 @@ export interface TlsOptions {
    * Returns the exact DNS subject alternative name required in a node's certificate under the
    * `"flaredb"` trust model, on both inbound and outbound connections.
    *
-   * @default `node-<nodeId>.<clusterId>.flaredb`
+   * @default `node-<nodeId>.<cluster>.flaredb`
    */
   readonly peerName?: (nodeId: number) => string;
   /**

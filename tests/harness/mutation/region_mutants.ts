@@ -87,7 +87,7 @@ export const REGION_MUTANTS: readonly Mutant[] = [
   ...mutantsOf("node/assembly.ts", [
     [
       "quiescence: a removed member is not woken",
-      "scheduler.wakeRemote(shared.regions.get(regionId)!, peerId, nodeId);",
+      "scheduler.wakeRemote(regions.get(regionId)!, peerId, nodeId);",
       "{};",
     ],
   ]),
