@@ -7,7 +7,7 @@
  * @module
  */
 
-export type { AutoCompactionOptions, EtcdApiOptions } from "../etcd/member/options.ts";
+export type { AutoCompactionOptions, EtcdApiOptions } from "../etcd/mod.ts";
 export type { DashboardOptions } from "./dashboard/routes.ts";
 export { ServerError, type ServerErrorCode } from "./errors.ts";
 export type { InitialClusterOptions } from "./initial_cluster.ts";

@@ -5,7 +5,7 @@
  */
 
 import { join } from "node:path";
-import type { EtcdApiOptions } from "../etcd/member/options.ts";
+import type { EtcdApiOptions } from "../etcd/mod.ts";
 import { type CompactionOptions, NAME_LENGTH_MAX } from "../node/mod.ts";
 import { checkInteger, ConfigError, SILENT_LOGGER } from "../raft/mod.ts";
 import type { WriterOption } from "../storage/sqlite/mod.ts";

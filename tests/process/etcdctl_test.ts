@@ -4,7 +4,7 @@ import process from "node:process";
 import { formatMemberId, memberIdOf } from "../../src/etcd/mod.ts";
 import { fullTest } from "../harness/tiers.ts";
 import { type DevNode, hasProgram, type Outcome, withSandbox } from "./support.ts";
-import { clusterIdOf } from "../harness/process_cluster.ts";
+import { clusterIdOf, withClient } from "../harness/process_cluster.ts";
 import { killPid } from "../harness/process.ts";
 import { until } from "../harness/wait.ts";
 
@@ -18,6 +18,13 @@ fullTest(
     withSandbox(async (sandbox) => {
       const dev = await sandbox.dev();
       const down = dev.nodes.find(({ id }) => id !== dev.leader)!;
+      await until("all members have published their client URLs", async () => {
+        const { members } = await withClient([down.client], (client) =>
+          client.memberList({ linearizable: true }));
+        return members.every(({ clientUrls }) =>
+          clientUrls.length > 0
+        );
+      });
       killPid(down.pid);
       for (const { id, client } of dev.nodes.filter((node) => node !== down)) {
         const etcdctl = async (...args: string[]): Promise<Outcome> => {
