@@ -12,15 +12,12 @@
  */
 
 import { createHash } from "node:crypto";
-import { whileConnected } from "../base/sqlite.ts";
 import { type Codec, json, StateMachineError } from "../node/mod.ts";
 
 const [COMMAND, MIGRATION] = [1, 2];
-const BUILD_BYTES = 16;
+/** Maximum length of a SQLite build identifier. */
+export const BUILD_BYTES = 16;
 const HEADER_BYTES = 25;
-
-/** Compile options that describe the platform and do not affect SQL. */
-const PLATFORM_OPTION = /^(COMPILER|MUTEX_|ATOMIC_|HAVE_|MAX_MMAP_SIZE)/;
 
 /**
  * Runs `script` unless the schema has reached `version`, and records the proposer's SQLite build.
@@ -45,16 +42,6 @@ export interface Origin {
 /** Returns 8 hexadecimal digits that detect an accidental change of `text`. */
 export function fingerprint(text: string): string {
   return createHash("sha256").update(text).digest("hex").slice(0, 8);
-}
-
-/** Returns this runtime's SQLite version and a fingerprint of its compile options. */
-export function localBuild(): string {
-  return whileConnected(":memory:", {}, (database) => {
-    const options = database.prepare("PRAGMA compile_options").all().map(String)
-      .filter((option) => !PLATFORM_OPTION.test(option));
-    const [version] = database.prepare("SELECT sqlite_version()").first()!;
-    return `${version}-${fingerprint(options.join())}`.slice(0, BUILD_BYTES);
-  });
 }
 
 /** Returns the SQLite build and schema fingerprint of the member that proposed an entry. */

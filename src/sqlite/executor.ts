@@ -5,14 +5,33 @@
  */
 
 import type { DatabaseSync, StatementSync } from "node:sqlite";
-import { type ApplyError, type LogCommand, toApplyError } from "../node/mod.ts";
+import { errorMessage } from "../base/error_message.ts";
+import { type ApplyError, type LogCommand, StateMachineError, toApplyError } from "../node/mod.ts";
 import { SqlError, type SqlWriter } from "./contract.ts";
 import { Functions } from "./functions.ts";
 import { classify, Query, QueryCache, sqlReader } from "./queries.ts";
 import { RowidGuard } from "./rowid_guard.ts";
-import { checkReplicated, indexedFunctions, isDefinition, parseScript } from "./statements.ts";
+import {
+  checkReplicated,
+  indexedFunctions,
+  isDefinition,
+  type ParsedStatement,
+  parseScript,
+  quote,
+  targetTables,
+} from "./statements.ts";
+import { TableRebuilds } from "./table_rebuilds.ts";
 
 type Entry = Pick<LogCommand, "index" | "timeMs">;
+
+const SHADOW_TABLES_SQL = "SELECT name FROM pragma_table_list WHERE type = 'shadow'";
+/** Partial indexes, and indexes on an expression (-2) or a virtual generated column (2). */
+const COMPUTED_INDEXES_SQL = `
+  SELECT DISTINCT list.name
+  FROM main.sqlite_schema AS owner, pragma_index_list(owner.name) AS list,
+    pragma_index_info(list.name) AS part
+  WHERE owner.type = 'table' AND (list.partial OR part.cid = -2
+    OR part.cid IN (SELECT cid FROM pragma_table_xinfo(owner.name) WHERE hidden = 2))`;
 
 /** Executes commands and migrations inside the caller's transaction. */
 export class Executor {
@@ -31,6 +50,7 @@ export class Executor {
   /** Whether the current command, or one of its statements, was rolled back. */
   #hasRolledBack = false;
   #hasVirtualTables = false;
+  #shadowTables: string[] | undefined;
 
   readonly #db: SqlWriter = {
     ...sqlReader((sql, read) => this.#attempt(() => this.#execute(this.#queries.get(sql), read))),
@@ -47,7 +67,7 @@ export class Executor {
     this.#functions = new Functions(connection);
     this.#guard = new RowidGuard(connection);
     this.#queries = new QueryCache(connection, (statement) => {
-      checkReplicated(statement);
+      this.#check(statement);
       if (isDefinition(statement)) {
         throw new SqlError("a command cannot change the schema: add a migration");
       }
@@ -97,14 +117,12 @@ export class Executor {
   script(entry: Entry, script: string): ApplyError | undefined {
     const error = this.command(entry, () =>
       this.#attempt((): undefined => {
-        let isGuarded = true;
-        for (const statement of parseScript(script)) {
-          checkReplicated(statement);
-          if (isDefinition(statement)) this.#guard.remove();
-          else if (!isGuarded) this.#guard.install();
-          isGuarded = !isDefinition(statement);
-          for (const name of indexedFunctions(statement)) this.#functions.indexed.add(name);
-          this.#execute(new Query(this.#connection, statement), (query) => query.rows([]));
+        const rebuilds = new TableRebuilds(this.#connection);
+        try {
+          this.#runScript(script, rebuilds);
+          rebuilds.finish();
+        } finally {
+          rebuilds.close();
         }
         // A schema that cannot be loaded must fail the script, not the member.
         this.#loadSchema();
@@ -113,18 +131,66 @@ export class Executor {
     return error;
   }
 
+  /** Rebuilds the indexes whose keys or rows are chosen by an expression. */
+  reindex(): void {
+    for (const { name } of this.#connection.prepare(COMPUTED_INDEXES_SQL).all()) {
+      try {
+        this.#connection.prepare(`REINDEX main.${quote(name)}`).all();
+        const error = this.#functions.takeError();
+        if (error !== undefined) throw error;
+      } catch (cause) {
+        if (!(classify(cause) instanceof SqlError)) throw cause;
+        throw new StateMachineError(
+          `cannot rebuild the index ${name} for this SQLite build: ${errorMessage(cause)}: run ` +
+            "the cluster's runtime version, and fix the rows or drop the index before you change it",
+          { cause },
+        );
+      }
+    }
+  }
+
   close(): void {
     this.#functions.close();
   }
 
+  #runScript(script: string, rebuilds: TableRebuilds): void {
+    let isGuarded = true;
+    for (const statement of parseScript(script)) {
+      if (rebuilds.acceptPragma(statement)) continue;
+      this.#check(statement);
+      if (isDefinition(statement)) this.#guard.remove();
+      else if (!isGuarded) this.#guard.install();
+      isGuarded = !isDefinition(statement);
+      this.#functions.checkDefinition(statement);
+      rebuilds.run(
+        statement,
+        () => this.#execute(new Query(this.#connection, statement), (query) => query.rows([])),
+      );
+      if (isDefinition(statement)) this.#shadowTables = undefined;
+    }
+  }
+
+  #check(statement: ParsedStatement): void {
+    checkReplicated(statement);
+    // Only some drivers enable defensive mode, and without it such a write can corrupt the table.
+    const shadows = this.#shadowTables ??= this.#connection.prepare(SHADOW_TABLES_SQL).all()
+      .map(({ name }) => String(name).toLowerCase());
+    const shadow = targetTables(statement).find((name) => shadows.includes(name));
+    if (shadow === undefined) return;
+    throw new SqlError(`the shadow table ${shadow} is read-only: change its virtual table instead`);
+  }
+
   #loadSchema(): void {
     this.#queries.clear();
+    this.#shadowTables = undefined;
     this.#guard.install();
     const { indexed } = this.#functions;
     indexed.clear();
     const definitions = this.#connection.prepare("SELECT sql FROM sqlite_schema").all()
       .flatMap(({ sql }) => parseScript(String(sql)));
     for (const name of definitions.flatMap(indexedFunctions)) indexed.add(name);
+    // A trigger can be older than the virtual table that it writes to.
+    for (const one of definitions) if (one.tokens[1] === "trigger") this.#check(one);
     this.#hasVirtualTables = definitions.some(({ tokens }) => tokens[1] === "virtual");
   }
 

@@ -9,6 +9,7 @@ import { createHash } from "node:crypto";
 import { DatabaseSync, type StatementSync } from "node:sqlite";
 import type { SqlParameter } from "../base/sqlite.ts";
 import { SqlError } from "./contract.ts";
+import { indexedFunctions, type ParsedStatement, unquote } from "./statements.ts";
 
 /** Positions of the time values among each date function's arguments. Modifiers follow them. */
 const TIME_ARGUMENTS: Readonly<Record<string, readonly number[]>> = {
@@ -21,6 +22,11 @@ const TIME_ARGUMENTS: Readonly<Record<string, readonly number[]>> = {
   timediff: [0, 1],
 };
 
+/** Functions of the C library that IEEE 754 does not require to be correctly rounded. */
+const INEXACT_MATH = (
+  "acos acosh asin asinh atan atan2 atanh cos cosh exp ln log log10 log2 pow power sin sinh tan tanh"
+).split(" ");
+
 const RANDOM_BYTES_MAX = 16 * 1024 * 1024;
 const DECODER = new TextDecoder();
 
@@ -28,6 +34,7 @@ const DECODER = new TextDecoder();
 export class Functions {
   /** Functions used by an index or generated column, which a changing result would corrupt. */
   readonly indexed = new Set<string>();
+  readonly #replaced = new Set<string>();
   /** A connection that still has the built-in date functions. */
   readonly #builtIn = new DatabaseSync(":memory:");
   readonly #calls = new Map<string, StatementSync>();
@@ -38,7 +45,8 @@ export class Functions {
 
   constructor(connection: DatabaseSync) {
     const define = (name: string, call: (args: SqlParameter[]) => SqlParameter): void => {
-      const deterministic = name in TIME_ARGUMENTS;
+      this.#replaced.add(name);
+      const deterministic = name in TIME_ARGUMENTS || INEXACT_MATH.includes(name);
       const options = { deterministic, varargs: true, useBigIntArguments: true };
       connection.function(name, options, (...args) => {
         try {
@@ -60,6 +68,35 @@ export class Functions {
         throw new SqlError(`${name}() is not deterministic: use RETURNING or the result of run`);
       });
     }
+    for (const name of INEXACT_MATH) define(name, () => rejectMath(name));
+    // FTS5 registers it with two arguments, which takes precedence over a variadic function.
+    this.#replaced.add("fts5_locale");
+    connection.function("fts5_locale", (_locale, _text) => {
+      this.#error ??= new SqlError(
+        "fts5_locale() differs between connections: pass the text without it",
+      );
+      return null;
+    });
+  }
+
+  /** Records the functions that a definition indexes. Throws if it would bypass a replacement. */
+  checkDefinition(statement: ParsedStatement): void {
+    for (const name of indexedFunctions(statement)) {
+      if (INEXACT_MATH.includes(name)) rejectMath(name);
+      this.indexed.add(name);
+    }
+    const { tokens } = statement;
+    const added = tokens.slice(tokens.indexOf("add") + 1);
+    if (tokens[0] !== "alter" || (added[0] !== "constraint" && added[0] !== "check")) return;
+    // SQLite checks the existing rows with its built-in functions.
+    const name = added.map(unquote).find((name, at) =>
+      this.#replaced.has(name) && (added[at + 1] === "(" || added[at].startsWith("current_"))
+    );
+    if (name === undefined) return;
+    throw new SqlError(
+      `ALTER TABLE cannot add a CHECK that uses ${name}, because members could disagree on the ` +
+        "existing rows: rebuild the table with the constraint, or use a trigger",
+    );
   }
 
   /** Sets the time and the random seed for a log entry. */
@@ -117,6 +154,13 @@ export class Functions {
     }
     return call.all(...args)[0].value;
   }
+}
+
+function rejectMath(name: string): never {
+  throw new SqlError(
+    `${name}() depends on the member's processor and C library: compute the value before you ` +
+      "propose the command, or when you read",
+  );
 }
 
 /** Returns an argument as the date functions compare it: as a C string, ignoring case. */

@@ -27,10 +27,11 @@ import {
   StateMachineError,
 } from "../node/mod.ts";
 import { ConfigError } from "../raft/mod.ts";
+import { localBuild } from "./build.ts";
 import { SqlError, type SqliteMachineOptions, type SqlReader } from "./contract.ts";
 import { DatabaseFile, removeDatabase, writeSnapshot } from "./database_file.ts";
 import { digestOf } from "./digest.ts";
-import { entryCodec, fingerprint, localBuild, Migration, originOf } from "./entries.ts";
+import { entryCodec, fingerprint, Migration, originOf } from "./entries.ts";
 import { Executor } from "./executor.ts";
 import { type Metadata, METADATA_SCHEMA, MetadataTables } from "./metadata.ts";
 import { classify, type Query, QueryCache, sqlReader } from "./queries.ts";
@@ -80,7 +81,7 @@ const OPTION_NAMES: OptionNames<SqliteMachineOptions<never, never>> = {
  */
 export class SqliteMachine<Command = unknown, Result = unknown>
   implements DurableStateMachine<Result, Command> {
-  /** This runtime's SQLite version and a fingerprint of its compile options. */
+  /** This runtime's SQLite version and a fingerprint of its compile options and driver settings. */
   readonly build: string = localBuild();
   /** Read-only access to the applied state. Await `Node.read` first for a linearizable read. */
   readonly db: SqlReader = sqlReader((sql, read) => this.#query(sql, read));
@@ -136,6 +137,7 @@ export class SqliteMachine<Command = unknown, Result = unknown>
         this.#open();
       }
       this.#checkCompatible(this.#metadata);
+      this.#reindex();
     } catch (cause) {
       this.close();
       if (cause instanceof ConfigError) throw cause;
@@ -245,6 +247,7 @@ export class SqliteMachine<Command = unknown, Result = unknown>
         renameSync(staged, this.#path);
         this.#open();
       });
+      this.#reindex();
     } finally {
       removeDatabase(staged);
     }
@@ -311,8 +314,20 @@ export class SqliteMachine<Command = unknown, Result = unknown>
     for (const sql of METADATA_SCHEMA) file.run(sql);
     const error = executor.script({ index: 0, timeMs: 0 }, this.#scripts[0]);
     if (error !== undefined) throw new ConfigError(`invalid schema: ${errorMessage(error.cause)}`);
-    new MetadataTables(file.writer).save(this.#metadata);
+    new MetadataTables(file.writer).save({ ...this.#metadata, indexBuild: this.build });
     file.run("COMMIT");
+  }
+
+  /** Rebuilds the indexes of another SQLite build, which may format a REAL differently, for example. */
+  #reindex(): void {
+    if (this.#metadata.indexBuild === this.build) return;
+    this.#write(({ file, executor, tables }) => {
+      this.#metadata = { ...this.#metadata, indexBuild: this.build };
+      file.run("BEGIN IMMEDIATE");
+      executor.reindex();
+      tables.save(this.#metadata);
+      file.run("COMMIT");
+    });
   }
 
   /** Validates a received database, sets its applied index and merges its WAL. */

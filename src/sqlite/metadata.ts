@@ -14,6 +14,8 @@ export interface Metadata {
   timeMs: number;
   /** The cluster's SQLite build. Set by the first entry and by each migration. */
   build?: string;
+  /** The SQLite build that computed the keys of this file's indexes. Not replicated. */
+  indexBuild?: string;
   /** Fingerprints of the initial schema and of each applied migration. */
   scripts: readonly string[];
 }

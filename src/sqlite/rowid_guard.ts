@@ -7,7 +7,7 @@
 
 import type { DatabaseSync, StatementSync } from "node:sqlite";
 import { SqlError } from "./contract.ts";
-import { parseScript, quote } from "./statements.ts";
+import { hasAutoincrement, quote } from "./statements.ts";
 
 const ROWID_MAX = 2n ** 63n - 1n;
 /** Bound on explicit AUTOINCREMENT keys. It leaves headroom, as ignored rows also consume keys. */
@@ -43,7 +43,7 @@ export class RowidGuard {
         this.#probes.push(this.#connection.prepare(sql));
         continue;
       }
-      const hasSequence = parseScript(String(definition))[0].tokens.includes("autoincrement");
+      const hasSequence = hasAutoincrement(String(definition));
       const [when, bound] = hasSequence ? ["BEFORE", SEQUENCE_BOUND] : ["AFTER", ROWID_MAX];
       for (const event of ["INSERT", "UPDATE"]) {
         this.#all(

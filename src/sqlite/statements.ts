@@ -28,6 +28,16 @@ const QUERIES = new Set(["select", "values", "with"]);
 const WRITES = new Set(["insert", "update", "delete"]);
 const DEFINITIONS = new Set(["create", "alter", "drop"]);
 
+const IS_ATOMIC = "remove it, because each command and migration is already a transaction";
+/** The fix for each kind of statement that migration tools and query builders emit. */
+const ALTERNATIVES = new Map([
+  ["begin", IS_ATOMIC],
+  ["commit", IS_ATOMIC],
+  ["savepoint", IS_ATOMIC],
+  ["pragma", "remove it; only a migration may use PRAGMA foreign_keys = OFF or ON"],
+  ["reindex", "remove it, because indexes are rebuilt when the SQLite build changes"],
+]);
+
 /** Tables and functions that expose the file layout, the connection or the adapter's state. */
 const RESERVED_NAME = /^(?:(?:sqlite|pragma|_flaredb)_\w+|dbstat|fts3_tokenizer|_rowid_)$/;
 
@@ -68,8 +78,10 @@ export function quote(name: unknown): string {
   return `"${String(name).replaceAll('"', '""')}"`;
 }
 
-function unquote(token: string): string {
-  return /^['"`[]/.test(token) ? token.slice(1, -1) : token;
+/** Returns the name that a token stands for. */
+export function unquote(token: string): string {
+  if (token[0] === "[") return token.slice(1, -1);
+  return /^['"`]/.test(token) ? token.slice(1, -1).replaceAll(token[0].repeat(2), token[0]) : token;
 }
 
 /** Returns whether a statement changes the schema. */
@@ -103,6 +115,30 @@ export function splitReturning({ sql }: ParsedStatement): { head: string; result
     else spans.at(-1)!.push(index, index + token.length);
   }
   return { head, results: spans.map((offsets) => sql.slice(offsets[0], offsets.at(-1))) };
+}
+
+/** Returns whether a table's definition has an AUTOINCREMENT key. */
+export function hasAutoincrement(definition: string): boolean {
+  return parseScript(definition)[0].tokens.includes("autoincrement");
+}
+
+/**
+ * Returns the tables, in lower case, that a statement or a trigger's body writes to, alters or
+ * drops, and the table of an index or trigger. The result may also contain keywords.
+ */
+export function targetTables({ tokens }: ParsedStatement): string[] {
+  const isAttached = tokens[0] === "create" && /\b(index|trigger)\b/.test(`${tokens.slice(1, 3)}`);
+  const on = isAttached ? tokens.indexOf("on") : -1;
+  return tokens.flatMap((token, at) => {
+    const precedesTarget = token === "into" || token === "update" || at === on ||
+      (token === "from" && tokens[at - 1] === "delete") ||
+      (token === "table" && tokens[0] !== "create");
+    if (!precedesTarget) return [];
+    let next = at + 1;
+    if (tokens[next] === "or" || tokens[next + 1] === "exists") next += 2;
+    if (tokens[next + 1] === ".") next += 2;
+    return unquote(tokens[next] ?? "");
+  });
 }
 
 /** Returns the number of arguments that a statement takes. */
@@ -143,7 +179,10 @@ export function checkReplicated(statement: ParsedStatement): void {
   };
   const defines = isDefinition(statement);
   if (!returnsData(statement) && !defines) {
-    reject(tokens[0].toUpperCase(), "use SELECT, INSERT, UPDATE or DELETE");
+    reject(
+      tokens[0].toUpperCase(),
+      ALTERNATIVES.get(tokens[0]) ?? "use SELECT, INSERT, UPDATE or DELETE",
+    );
   }
   const isVirtual = defines && tokens[1] === "virtual";
   const module = isVirtual ? unquote(tokens[tokens.indexOf("using") + 1] ?? "") : "";

@@ -161,8 +161,9 @@ export class MemoryMachine implements DurableStateMachine {
     } catch (error) {
       return toApplyError(error);
     }
-    if (!(result instanceof Promise)) return result;
-    result.catch(() => {});
+    if (typeof (result as PromiseLike<unknown> | undefined)?.then !== "function") return result;
+    // Calling a method of another thenable could start its work.
+    if (result instanceof Promise) result.catch(() => {});
     return toApplyError(new TypeError("apply() must be synchronous, but it returned a promise"));
   }
 }

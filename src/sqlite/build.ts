@@ -1,0 +1,46 @@
+/**
+ * Identifies the runtime's SQLite by everything that can change the result of a statement.
+ *
+ * @module
+ */
+
+import { DatabaseSync } from "node:sqlite";
+import { BUILD_BYTES, fingerprint } from "./entries.ts";
+
+/** Compile options that describe the platform and do not affect SQL. */
+const PLATFORM_OPTION = /^(COMPILER|MUTEX_|ATOMIC_|HAVE_|MAX_MMAP_SIZE)/;
+
+/** Statements that reveal the settings a driver makes when it opens a connection. */
+const SETTING_PROBES = [
+  // Defensive mode ignores this assignment.
+  "PRAGMA schema_version = 1",
+  "PRAGMA schema_version",
+  'SELECT "double-quoted string"',
+  "PRAGMA foreign_keys",
+  "PRAGMA trusted_schema",
+  "PRAGMA recursive_triggers",
+  "PRAGMA legacy_alter_table",
+];
+
+/**
+ * Returns the SQLite version and a fingerprint of its compile options and the driver's settings.
+ *
+ * @param database A new in-memory database, which this function closes.
+ */
+export function localBuild(database: DatabaseSync = new DatabaseSync(":memory:")): string {
+  const values = (sql: string) => database.prepare(sql).all().flatMap(Object.values);
+  try {
+    const options = values("PRAGMA compile_options").filter((name) => !PLATFORM_OPTION.test(name));
+    const settings = SETTING_PROBES.map((sql) => {
+      try {
+        return values(sql);
+      } catch {
+        return "rejected";
+      }
+    });
+    const [version] = values("SELECT sqlite_version()");
+    return `${version}-${fingerprint([options, settings].join())}`.slice(0, BUILD_BYTES);
+  } finally {
+    database.close();
+  }
+}
