@@ -4,15 +4,26 @@
  * @module
  */
 
-import type { Peer } from "../../node/mod.ts";
+import type { NodeStatus, Peer } from "../../node/mod.ts";
 import type { StoredSnapshot } from "../../node/simulation.ts";
 import { InvariantViolation, violated } from "../errors.ts";
 import type { World } from "../world/world.ts";
-import type { Host } from "./host.ts";
+import type { HostClock } from "./host_clock.ts";
 import type { Replica } from "./replica.ts";
 
 /** Minimum time between a failed snapshot of an in-memory state machine and the next. */
 const BACKOFF_MS_MIN = 100;
+
+/** The parts of a simulated node that its snapshot faults use. */
+interface Host {
+  readonly contents: { readonly snapshots: Iterable<StoredSnapshot> };
+  readonly replicas: ReadonlyMap<number, Replica>;
+  readonly clock: HostClock;
+  readonly isLost: boolean;
+  readonly isAwake: boolean;
+  pause(durationUs: number): void;
+  status(regionId: number): NodeStatus | undefined;
+}
 
 /** The snapshot faults of one node. Times are in microseconds of virtual time. */
 export class SnapshotFaults {
