@@ -1,34 +1,31 @@
 /**
  * Names in node certificates, and certificate name matching. Names are read from the DER, because
- * the text that `X509Certificate` formats is ambiguous and differs between runtimes. An ASN.1 library
- * would slow down the start of every process, with or without TLS.
+ * the text that `X509Certificate` formats is ambiguous and differs between runtimes.
  *
  * @module
  */
 
-import { Buffer, isUtf8 } from "node:buffer";
+import { Buffer } from "node:buffer";
 import { X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
+import {
+  type AsnType,
+  BaseStringBlock,
+  Constructed,
+  fromBER,
+  ObjectIdentifier,
+  OctetString,
+  Primitive,
+} from "asn1js";
 import { ConfigError } from "../raft/errors.ts";
 
 const LABEL = /^[a-z0-9_](?:[a-z0-9_-]{0,61}[a-z0-9_])?$/;
 const NAME_LENGTH_MAX = 253;
 
-/** The object identifiers 2.5.4.3 and 2.5.29.17 of RFC 5280, as hexadecimal DER. */
-const [COMMON_NAME, SUBJECT_ALT_NAME] = ["550403", "551d11"];
-
-/** Identifier octets of DER elements. */
-const [OID_TAG, DNS_NAME_TAG, VERSION_TAG, EXTENSIONS_TAG] = [0x06, 0x82, 0xa0, 0xa3];
-const [UTF8_TAG, BMP_TAG] = [0x0c, 0x1e];
-
-/** `NumericString`, `PrintableString`, `TeletexString` and `IA5String`. */
-const LATIN1_TAGS = [0x12, 0x13, 0x14, 0x16];
-
-/** A DER element. */
-interface Element {
-  readonly tag: number;
-  readonly content: Buffer;
-}
+/** Object identifiers and context-specific tags of RFC 5280. */
+const [COMMON_NAME, SUBJECT_ALT_NAME] = ["2.5.4.3", "2.5.29.17"];
+const [VERSION_TAG, DNS_NAME_TAG, EXTENSIONS_TAG] = [0, 2, 3];
+const CONTEXT_SPECIFIC = 3;
 
 /**
  * Returns a node's DNS subject alternative name: `node-<name or ID>.<cluster ID>.flaredb`.
@@ -82,56 +79,47 @@ export function certificateHasName(bytes: string | Uint8Array, name: string): bo
 /** Returns the common name of a DER certificate, or undefined if it is missing or ambiguous. */
 export function certificateCommonName(der: Uint8Array): string | undefined {
   // The serial number, signature algorithm, issuer and validity precede the subject.
-  const subject = fieldsOf(der).filter(({ tag }) => tag !== VERSION_TAG)[4];
-  const names = valuesOf(childrenOf(subject).flatMap(childrenOf), COMMON_NAME);
-  return names.length === 1 && textOf(names[0]) || undefined;
+  const subject = fieldsOf(der).filter((field) => !hasTag(field, VERSION_TAG))[4];
+  const [name, ...more] = valuesOf(childrenOf(subject).flatMap(childrenOf), COMMON_NAME);
+  return more.length === 0 && name instanceof BaseStringBlock && name.getValue() || undefined;
 }
 
 /** Lists the DNS subject alternative names of a certificate in DER or PEM. */
 export function certificateDnsNames(bytes: string | Uint8Array): string[] {
-  const [extensions] = childrenOf(fieldsOf(bytes).find(({ tag }) => tag === EXTENSIONS_TAG));
-  const [octets] = valuesOf(childrenOf(extensions), SUBJECT_ALT_NAME);
-  return childrenOf(childrenOf(octets)[0])
-    .filter(({ tag }) => tag === DNS_NAME_TAG)
-    .map(({ content }) => content.toString("latin1"));
+  const [extensions] = childrenOf(fieldsOf(bytes).find((field) => hasTag(field, EXTENSIONS_TAG)));
+  const [names] = valuesOf(childrenOf(extensions), SUBJECT_ALT_NAME);
+  if (!(names instanceof OctetString)) return [];
+  return childrenOf(parse(names.valueBlock.valueHexView)).flatMap((name) =>
+    name instanceof Primitive && hasTag(name, DNS_NAME_TAG)
+      ? Buffer.from(name.valueBlock.valueHexView).toString("latin1")
+      : []
+  );
 }
 
 /** Returns the fields of a certificate's `TBSCertificate`. */
-function fieldsOf(bytes: string | Uint8Array): Element[] {
+function fieldsOf(bytes: string | Uint8Array): AsnType[] {
   const { raw } = new X509Certificate(Buffer.from(bytes as Uint8Array));
-  const [certificate] = childrenOf({ content: Buffer.from(raw) });
-  return childrenOf(childrenOf(certificate)[0]);
+  return childrenOf(childrenOf(parse(new Uint8Array(raw)))[0]);
 }
 
-/** Splits the content of an element into elements. Returns none if it is malformed. */
-function childrenOf(parent: Pick<Element, "content"> | undefined): Element[] {
-  const children: Element[] = [];
-  for (let rest = parent?.content; rest !== undefined && rest.length > 0;) {
-    const [tag, first] = rest;
-    const start = first < 0x80 ? 2 : 2 + first - 0x80;
-    // Certificates use neither multi-byte tags nor indefinite lengths.
-    if ((tag & 0x1f) === 0x1f || first === 0x80 || !(start <= Math.min(6, rest.length))) return [];
-    const end = start + (first < 0x80 ? first : rest.readUIntBE(2, start - 2));
-    if (end > rest.length) return [];
-    children.push({ tag, content: rest.subarray(start, end) });
-    rest = rest.subarray(end);
-  }
-  return children;
+function parse(der: Uint8Array): AsnType | undefined {
+  const { offset, result } = fromBER(der);
+  return offset === -1 ? undefined : result;
+}
+
+function childrenOf(node: AsnType | undefined): AsnType[] {
+  return node instanceof Constructed ? node.valueBlock.value : [];
+}
+
+function hasTag({ idBlock }: AsnType, tag: number): boolean {
+  return idBlock.tagClass === CONTEXT_SPECIFIC && idBlock.tagNumber === tag;
 }
 
 /** Returns the values of the attributes or extensions with an object identifier. */
-function valuesOf(items: Element[], oid: string): Element[] {
+function valuesOf(items: AsnType[], oid: string): AsnType[] {
   return items.map(childrenOf)
-    .filter(([id]) => id?.tag === OID_TAG && id.content.toString("hex") === oid)
+    .filter(([id]) => id instanceof ObjectIdentifier && id.getValue() === oid)
     .map((parts) => parts.at(-1)!);
-}
-
-/** Decodes a string element, or returns undefined if its type or its encoding is invalid. */
-function textOf({ tag, content }: Element): string | undefined {
-  if (LATIN1_TAGS.includes(tag)) return content.toString("latin1");
-  if (tag === UTF8_TAG) return isUtf8(content) ? content.toString() : undefined;
-  if (tag !== BMP_TAG || content.length % 2 !== 0) return undefined;
-  return Buffer.from(content).swap16().toString("utf16le");
 }
 
 /**
