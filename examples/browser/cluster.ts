@@ -12,8 +12,8 @@ import {
   type RaftLogEntry,
   RawNode,
   type Role,
-} from "../../src/raft/mod.ts";
-import { MemoryStorage } from "../../src/storage/memory.ts";
+} from "@flaredb/raft/raft";
+import { MemoryStorage } from "@flaredb/raft/storage";
 
 /** Peer IDs of the replicas. */
 export const IDS: readonly PeerId[] = [1, 2, 3];

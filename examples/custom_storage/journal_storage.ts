@@ -9,8 +9,8 @@
 import { Buffer } from "node:buffer";
 import * as fs from "node:fs";
 import { crc32 } from "node:zlib";
-import { createEntry, type RaftLogEntry } from "../../src/raft/mod.ts";
-import * as storage from "../../src/storage/mod.ts";
+import { createEntry, type RaftLogEntry } from "@flaredb/raft/raft";
+import * as storage from "@flaredb/raft/storage";
 
 /** A journaled method call. Region ID 0 denotes the node itself. */
 type JournalRecord = [regionId: number, method: string, ...parameters: unknown[]];

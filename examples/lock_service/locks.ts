@@ -11,7 +11,7 @@
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Node, StateMachine } from "../../src/node/mod.ts";
+import type { Node, StateMachine } from "@flaredb/raft/node";
 
 /** A replicated lock operation. */
 export type LockCommand =

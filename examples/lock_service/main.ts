@@ -9,9 +9,9 @@
  * @module
  */
 
-import { json, Node } from "../../src/node/mod.ts";
-import { MemoryNodeStorage } from "../../src/storage/mod.ts";
-import { MemoryNetwork } from "../../src/transport/mod.ts";
+import { json, Node } from "@flaredb/raft/node";
+import { MemoryNodeStorage } from "@flaredb/raft/storage";
+import { MemoryNetwork } from "@flaredb/raft/transport";
 import { FencedResource } from "./fenced_resource.ts";
 import { type LockCommand, LockMachine, LockService } from "./locks.ts";
 

@@ -21,7 +21,7 @@ const BANNED: readonly (readonly [pattern: RegExp, advice: string])[] = [
 ];
 
 const CHECKED = /\.(tsx?|md|proto|sh|go|rs|py|mjs)$/;
-const EXEMPT = ["scripts/check/words.ts", "tests/project/words_test.ts"];
+const EXEMPT = ["scripts/check/words.ts"];
 
 /** Returns a message for each banned phrase. A word in quotes or backticks is data, and allowed. */
 export function wordViolations(path: string, text: string): string[] {

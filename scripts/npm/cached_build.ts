@@ -16,7 +16,8 @@ import {
   rmSync,
 } from "node:fs";
 import { join } from "node:path";
-import { buildPackage, DOCUMENTS } from "./main.ts";
+import { documents } from "./documents.ts";
+import { buildPackage } from "./main.ts";
 import { PROJECT_ROOT, sourceFiles } from "../project_files.ts";
 
 const CACHE = join(PROJECT_ROOT, "node_modules/.cache/flaredb-npm");
@@ -52,7 +53,7 @@ export function builtFiles(directory: string): string[] {
 
 function fingerprint(): string {
   const hash = createHash("sha256");
-  const paths = ["package.json", "mod.ts", ...DOCUMENTS, "scripts/npm/main.ts"];
+  const paths = ["package.json", "mod.ts", ...documents()];
   for (const path of [...paths, ...sourceFiles("scripts/npm"), ...sourceFiles("src")]) {
     hash.update(`${path}\0`).update(readFileSync(join(PROJECT_ROOT, path))).update("\0");
   }

@@ -1,12 +1,11 @@
 /**
- * Compiles the sources to JavaScript, declarations and source maps. The directory layout is
- * preserved.
+ * Compiles the sources to JavaScript and declarations. The directory layout is preserved.
  *
  * @module
  */
 
 import { mkdirSync, writeFileSync } from "node:fs";
-import { basename, dirname, join, relative } from "node:path";
+import { dirname, join, relative } from "node:path";
 import ts from "typescript";
 import { PROJECT_ROOT } from "../project_files.ts";
 
@@ -30,56 +29,44 @@ const OPTIONS: ts.CompilerOptions = {
   skipLibCheck: true,
 };
 
-/** Compiler inputs and outputs. */
-export interface CompileOptions {
-  /** Entry points, relative to the project root. */
-  readonly entries: readonly string[];
-  /** Absolute path of the output directory. */
-  readonly directory: string;
-  /**
-   * Whether to emit type declarations.
-   *
-   * @default true
-   */
-  readonly declarations?: boolean;
-}
-
 /**
- * Compiles the entry points and returns the sorted output paths, relative to the output directory.
+ * Compiles the entry points, which are relative to the project root, and returns the sorted output
+ * paths, relative to `directory`. Comments are kept in the declarations only, and declarations only
+ * if an entry point needs them.
  *
  * @throws Error listing all type errors, before anything is written.
  */
-export function compile(options: CompileOptions): string[] {
-  const { entries, directory, declarations = true } = options;
-  const program = ts.createProgram(entries.map((entry) => join(PROJECT_ROOT, entry)), {
-    ...OPTIONS,
-    outDir: directory,
-    declaration: declarations,
-    sourceMap: true,
-    inlineSources: true,
-  });
+export function compile(entries: readonly string[], directory: string): string[] {
+  const roots = entries.map((entry) => join(PROJECT_ROOT, entry));
+  const program = ts.createProgram(roots, { ...OPTIONS, outDir: directory, declaration: true });
   const errors = ts.getPreEmitDiagnostics(program);
   if (errors.length > 0) throw new Error(`cannot compile:\n${describe(errors)}`);
-  const written: string[] = [];
-  const { diagnostics } = program.emit(undefined, (path, text) => {
+  const declarations = emit(program, true);
+  const scripts = { ...OPTIONS, outDir: directory, removeComments: true, noCheck: true };
+  const outputs = emit(ts.createProgram(roots, scripts, undefined, program), false);
+  const needed = new Set(entries.map((entry) => join(directory, entry)));
+  for (const source of needed) {
+    const path = source.replace(/\.[jt]s$/, ".d.ts");
+    const text = declarations.get(path)!;
+    outputs.set(path, rewriteSpecifiers(text));
+    for (const { fileName } of ts.preProcessFile(text).importedFiles) {
+      if (fileName.startsWith(".")) needed.add(join(dirname(path), fileName));
+    }
+  }
+  for (const [path, text] of outputs) {
     mkdirSync(dirname(path), { recursive: true });
-    writeFileSync(path, tidy(path, text));
-    written.push(relative(directory, path).replaceAll("\\", "/"));
-  });
-  if (diagnostics.length > 0) throw new Error(`cannot write:\n${describe(diagnostics)}`);
-  return written.sort();
+    writeFileSync(path, text);
+  }
+  return [...outputs.keys()].map((path) => relative(directory, path).replaceAll("\\", "/")).sort();
 }
 
-function tidy(path: string, text: string): string {
-  if (path.endsWith(".map")) return tidyMap(text);
-  return path.endsWith(".d.ts") ? rewriteSpecifiers(text) : text;
-}
-
-/** Strips directories from a source map's paths. The source text is inlined in the map. */
-function tidyMap(text: string): string {
-  const map = JSON.parse(text) as { sourceRoot?: string; sources: string[] };
-  const { sourceRoot: _, ...rest } = map;
-  return JSON.stringify({ ...rest, sources: map.sources.map((source) => basename(source)) });
+/** Returns a program's output by absolute path. */
+function emit(program: ts.Program, onlyDeclarations: boolean): Map<string, string> {
+  const outputs = new Map<string, string>();
+  const write = (path: string, text: string) => void outputs.set(join(path), text);
+  const { diagnostics } = program.emit(undefined, write, undefined, onlyDeclarations);
+  if (diagnostics.length > 0) throw new Error(`cannot emit:\n${describe(diagnostics)}`);
+  return outputs;
 }
 
 /** Rewrites relative `.ts` imports to `.js`, which tsc does not do in declaration files. */

@@ -6,17 +6,15 @@
  * @module
  */
 
-import { chmodSync, copyFileSync, existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { chmodSync, existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { task } from "../options.ts";
-import { PROJECT_ROOT, sourceFiles } from "../project_files.ts";
-import { bundleCommand, COMMAND_DIRECTORY } from "./bundle.ts";
+import { PROJECT_ROOT } from "../project_files.ts";
+import { bundleCommand } from "./bundle.ts";
 import { checkPackage } from "./check.ts";
 import { compile } from "./compile.ts";
+import { copyDocuments } from "./documents.ts";
 import { builtFile, builtManifest, projectManifest } from "./manifest.ts";
-
-/** Files copied into the package unchanged. */
-export const DOCUMENTS: readonly string[] = ["README.md", "LICENSE", "CHANGELOG.md"];
 
 /**
  * Empties a directory, builds the package there, and returns the sorted paths of its files.
@@ -25,22 +23,17 @@ export const DOCUMENTS: readonly string[] = ["README.md", "LICENSE", "CHANGELOG.
  */
 export function buildPackage(directory: string): string[] {
   const project = projectManifest();
-  const library = sourceFiles("src").filter((path) =>
-    !path.startsWith(COMMAND_DIRECTORY) && !path.startsWith("src/ui/")
-  );
   rmSync(directory, { recursive: true, force: true });
   mkdirSync(directory, { recursive: true });
-  const compiled = compile({ entries: ["mod.ts", ...library], directory });
+  const compiled = compile(Object.values(project.exports), directory);
   const bundle = bundleCommand(directory);
-  for (const path of DOCUMENTS) {
-    copyFileSync(join(PROJECT_ROOT, path), join(directory, path));
-  }
+  const documents = copyDocuments(directory);
   const manifest = JSON.stringify(builtManifest(project), null, 2) + "\n";
   writeFileSync(join(directory, "package.json"), manifest);
   for (const source of Object.values(project.bin)) {
     chmodSync(join(directory, builtFile(source)), 0o755);
   }
-  const files = [...compiled, ...bundle, ...DOCUMENTS, "package.json"].sort();
+  const files = [...compiled, ...bundle, ...documents, "package.json"].sort();
   const missing = files.filter((path) => !existsSync(join(directory, path)));
   if (missing.length > 0) throw new Error(`missing from the package: ${missing.join(", ")}`);
   return files;

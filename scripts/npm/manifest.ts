@@ -57,7 +57,11 @@ export function builtManifest(project: Manifest = projectManifest()): Record<str
     keywords,
     license,
     type,
-    exports: { ...Object.fromEntries(entries), "./package.json": "./package.json" },
+    exports: {
+      ...Object.fromEntries(entries),
+      "./proto/*": "./proto/*",
+      "./package.json": "./package.json",
+    },
     bin: Object.fromEntries(bin),
     sideEffects,
     engines: ENGINES,

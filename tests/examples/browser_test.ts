@@ -3,7 +3,7 @@
  * is partitioned with an uncommitted command, and the replicas converge.
  */
 import assert from "node:assert/strict";
-import { servePage } from "../../examples/browser/serve.ts";
+import { servePage } from "../../scripts/browser_example.ts";
 import { documentAt, IN_CHROMIUM } from "../harness/chromium.ts";
 import { fullTest } from "../harness/tiers.ts";
 import { until } from "../harness/wait.ts";

@@ -23,6 +23,7 @@ fullTest("the package builds, with documents, the command and every exported mod
   const expected = [
     "README.md",
     "LICENSE",
+    "proto/eraftpb.proto",
     "package.json",
     ...Object.values(exports).flatMap((path) => [builtFile(path), builtFile(path, "d.ts")]),
     ...Object.values(bin).map((path) => builtFile(path)),
@@ -46,7 +47,7 @@ fullTest(
   () => {
     const built = JSON.parse(read("package.json"));
     const { exports, bin, version, dependencies } = projectManifest();
-    const subpaths = [...Object.keys(exports), "./package.json"];
+    const subpaths = [...Object.keys(exports), "./proto/*", "./package.json"];
     assert.deepEqual(Object.keys(built.exports), subpaths);
     assert.equal(built.version, version);
     assert.deepEqual(built.dependencies, dependencies);
@@ -114,28 +115,21 @@ fullTest("files referenced by URL, such as workers, exist as JavaScript", () => 
   }
 });
 
-fullTest(
-  "source maps inline their sources and contain no build machine paths",
-  () => {
-    const maps = files.filter((path) => path.endsWith(".js.map"));
-    assert.equal(
-      maps.length,
-      files.filter((path) => /^(mod|src\/(?!cli\/).*)\.js$/.test(path)).length,
-    );
-    for (const path of maps) {
-      const map = JSON.parse(read(path));
-      assert.equal(map.sourceRoot, undefined);
-      assert.deepEqual(
-        map.sources.filter((item: string) => !/^[a-z0-9_]+\.[jt]s$/.test(item)),
-        [],
-        path,
-      );
-      assert.equal(map.sourcesContent.length, map.sources.length, path);
+fullTest("the package is at most 5.1 MB, without source maps or build machine paths", () => {
+  const bytes = files.reduce((sum, path) => sum + statSync(join(directory, path)).size, 0);
+  assert.ok(bytes <= 5_100_000, `${bytes} bytes`);
+  assert.deepEqual(files.filter((path) => path.endsWith(".map")), []);
+  assert.deepEqual(files.filter((path) => read(path).includes(PROJECT_ROOT)), []);
+});
+
+fullTest("every relative link and image resolves within the package", () => {
+  assert.match(read("README.md"), /\]\(docs\/guides\/embedding\.md\)/);
+  for (const path of files.filter((item) => item.endsWith(".md"))) {
+    for (const [, link] of read(path).matchAll(/(?:\]\(| src(?:set)?=")(?!https?:)([^)"#\s]+)/g)) {
+      assert.ok(existsSync(join(directory, dirname(path), link)), `${path}: ${link}`);
     }
-    const naming = files.filter((path) => read(path).includes(PROJECT_ROOT));
-    assert.deepEqual(naming, []);
-  },
-);
+  }
+});
 
 fullTest(
   "TypeScript that uses the package compiles under nodenext and under bundler",

@@ -39,13 +39,12 @@ test("every exported module and command exists", () => {
   assert.deepEqual(missing, []);
 });
 
-test("dependencies are pinned to exact versions", () => {
-  const all = { ...packageJson.dependencies, ...packageJson.devDependencies };
-  const loose = Object.entries(all).filter(([, version]) => !/^\d+\.\d+\.\d+$/.test(version));
-  assert.deepEqual(loose, []);
+test("only dependencies whose internals are used have exact versions", () => {
+  const exact = Object.entries(packageJson.dependencies).filter(([, range]) => range[0] !== "^");
+  assert.deepEqual(exact.map(([name]) => name), ["@grpc/grpc-js", "protobufjs"]);
 });
 
-test("the lockfiles contain the pinned versions and no registry URLs", () => {
+test("the lockfiles contain the minimum versions and no registry URLs", () => {
   const npmLock = readFileSync(join(PROJECT_ROOT, "package-lock.json"), "utf8");
   const denoLock = readFileSync(join(PROJECT_ROOT, "deno.lock"), "utf8");
   assert.doesNotMatch(npmLock, /"resolved"/);
@@ -53,10 +52,12 @@ test("the lockfiles contain the pinned versions and no registry URLs", () => {
   const locked = JSON.parse(npmLock).packages as Record<string, { version: string }>;
   const { specifiers } = JSON.parse(denoLock) as { specifiers: Record<string, string> };
   const all = { ...packageJson.dependencies, ...packageJson.devDependencies };
-  for (const [name, version] of Object.entries(all)) {
+  for (const [name, range] of Object.entries(all)) {
+    const version = range.replace("^", "");
     assert.equal(locked[`node_modules/${name}`]?.version, version, `${name} in package-lock.json`);
     // Deno appends peer dependency versions after an underscore.
-    const [resolved] = (specifiers[`npm:${name}@${version}`] ?? "").split("_");
+    const key = Object.keys(specifiers).find((key) => key.startsWith(`npm:${name}@`))!;
+    const [resolved] = specifiers[key].split("_");
     assert.equal(resolved, version, `${name} in deno.lock`);
   }
 });

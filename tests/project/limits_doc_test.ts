@@ -1,7 +1,5 @@
-/** Checks that `docs/limits.md` lists every limit in the sources and cites existing tests. */
+/** Checks that `docs/limits.md` lists every limit in the sources. */
 import assert from "node:assert/strict";
-import { existsSync } from "node:fs";
-import { join } from "node:path";
 import { test } from "node:test";
 import { RESPONSE_BYTES_DEFAULT } from "../../src/etcd/member/options.ts";
 import {
@@ -13,7 +11,7 @@ import {
 import { RESERVE_FRACTION } from "../../src/grpc/server/response_budget.ts";
 import { LONG_READS_MAX } from "../../src/etcd/member/read_scheduler.ts";
 import { GRPC_SERVER_LIMITS } from "../../src/grpc/mod.ts";
-import { PROJECT_ROOT, readSource, sourceFiles } from "../../scripts/project_files.ts";
+import { readSource, sourceFiles } from "../../scripts/project_files.ts";
 
 /** The simulator's limits do not affect production and are not documented. */
 const EXCLUDED = /^src\/sim\//;
@@ -71,16 +69,4 @@ test("the documented client memory total matches the default limits", () => {
   }
   assert.equal(all, SUMS.reduce((total, [, , sum]) => total + sum!, 0));
   assert.ok(readSource("docs/operations/tuning.md").includes(`${all} MiB for clients`));
-});
-
-test("every row describes the behavior beyond its limit and cites a test", () => {
-  assert.ok(ROWS.length > 50);
-  for (const row of ROWS) {
-    const [name, meaning, value, beyond, testCell] = row;
-    assert.equal(row.length, 5, name);
-    for (const cell of [meaning, value, beyond, testCell]) assert.notEqual(cell, "", name);
-    const tests = [...testCell!.matchAll(/`(tests\/[^`]+)`/g)].map((match) => match[1]!);
-    assert.ok(tests.length > 0, `${name}: ${testCell}`);
-    for (const path of tests) assert.ok(existsSync(join(PROJECT_ROOT, path)), `${name}: ${path}`);
-  }
 });

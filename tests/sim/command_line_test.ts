@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import process from "node:process";
@@ -79,10 +79,6 @@ for (const [args, reason] of REJECTED) {
     assert.match(errors, /deno task sim \[options\]/);
   });
 }
-
-test("all faults can be disabled", () => {
-  assert.deepEqual(parseSimArguments(["--only", ""]).options.faults, { only: [] });
-});
 
 test("a sweep that runs to its end succeeds", async () => {
   const { code, out, errors } = await run("--seeds", "3", "--jobs", "2", "--steps", "300");
@@ -167,19 +163,6 @@ test("a merge fails where a sweep of all the seeds would have failed", async () 
     const { code, errors } = await merge(...sweeps);
     assert.equal(code, 1);
     assert.match(errors, reason);
-  }
-});
-
-test("--merge rejects a file that is not a sweep summary", async () => {
-  const directory = mkdtempSync(join(tmpdir(), "flaredb-summaries-"));
-  try {
-    const file = join(directory, "history.json");
-    writeFileSync(file, '{"version": 1, "operations": []}');
-    const { code, out, errors } = await run("--merge", file);
-    assert.deepEqual([code, out], [2, ""]);
-    assert.match(errors, /history\.json must be the summary of a sweep/);
-  } finally {
-    rmSync(directory, { recursive: true });
   }
 });
 

@@ -4,15 +4,14 @@
  * @module
  */
 
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { createServer, type Server } from "node:http";
-import { tmpdir } from "node:os";
 import { extname, join } from "node:path";
 import process from "node:process";
-import { fileURLToPath } from "node:url";
-import { compile } from "../../scripts/npm/compile.ts";
+import { buildSync } from "esbuild";
+import { PROJECT_ROOT } from "./project_files.ts";
 
-const HERE = fileURLToPath(new URL(".", import.meta.url));
+const EXAMPLE = join(PROJECT_ROOT, "examples/browser");
 const HOST = "127.0.0.1";
 const PORT_DEFAULT = 8080;
 const TYPES: Readonly<Record<string, string>> = {
@@ -30,16 +29,16 @@ export interface ServedPage {
 
 /** Builds and serves the demo. Port 0 selects a free port. */
 export async function servePage(port: number): Promise<ServedPage> {
-  const directory = mkdtempSync(join(tmpdir(), "flaredb-browser-"));
-  const scripts = compile({
-    entries: ["examples/browser/main.ts"],
-    directory,
-    declarations: false,
-  });
-  const files = new Map<string, string>([
-    ["/", join(HERE, "index.html")],
-    ["/style.css", join(HERE, "style.css")],
-    ...scripts.map((path): [string, string] => [`/${path}`, join(directory, path)]),
+  const [script] = buildSync({
+    entryPoints: [join(EXAMPLE, "main.ts")],
+    bundle: true,
+    format: "esm",
+    write: false,
+  }).outputFiles;
+  const files = new Map<string, Uint8Array>([
+    ["/index.html", readFileSync(join(EXAMPLE, "index.html"))],
+    ["/style.css", readFileSync(join(EXAMPLE, "style.css"))],
+    ["/main.js", script.contents],
   ]);
   const server = await listen(files, port);
   const address = server.address();
@@ -49,19 +48,18 @@ export async function servePage(port: number): Promise<ServedPage> {
     close: async () => {
       server.closeAllConnections();
       await new Promise((resolve) => server.close(resolve));
-      rmSync(directory, { recursive: true, force: true });
     },
   };
 }
 
-function listen(files: ReadonlyMap<string, string>, port: number): Promise<Server> {
+function listen(files: ReadonlyMap<string, Uint8Array>, port: number): Promise<Server> {
   const server = createServer((request, response) => {
-    const file = files.get(new URL(request.url ?? "/", "http://page").pathname);
+    const path = new URL(request.url ?? "/", "http://page").pathname.replace(/^\/$/, "/index.html");
+    const file = files.get(path);
     if (file === undefined) {
       response.writeHead(404).end();
     } else {
-      const type = TYPES[extname(file)] ?? "application/octet-stream";
-      response.writeHead(200, { "content-type": type }).end(readFileSync(file));
+      response.writeHead(200, { "content-type": TYPES[extname(path)] }).end(file);
     }
   });
   return new Promise((resolve, reject) => {
