@@ -1,5 +1,6 @@
 /**
- * Checks that every source file starts with an `@module` comment and documents its exports.
+ * Checks that every source file starts with an `@module` comment and documents its exports, and
+ * that the examples in doc comments use no Deno-only API.
  *
  * @module
  */
@@ -8,11 +9,16 @@ import ts from "typescript";
 import { conclude, readSource, sourceFiles } from "../project_files.ts";
 
 /** Returns the documentation violations in one file. */
-export function docViolations(path: string, text: string): string[] {
+function docViolations(path: string, text: string): string[] {
   const file = ts.createSourceFile(path, text, ts.ScriptTarget.ES2024, true);
   const violations: string[] = [];
   if (!opensWithModuleComment(text)) {
     violations.push(`${path}:1: the file does not open with a comment marked @module`);
+  }
+  for (const [at, line] of text.split("\n").entries()) {
+    if (/^\s*\* [^`]*\bDeno\.\w/.test(line)) {
+      violations.push(`${path}:${at + 1}: the example runs only on Deno: use a node: module`);
+    }
   }
   // Overloads share the first signature's comment.
   const documented = new Set<string>();
@@ -48,7 +54,7 @@ function nameOf(statement: ts.Statement): string {
 }
 
 /** Returns the documentation violations in all source files. */
-export function allDocViolations(): string[] {
+function allDocViolations(): string[] {
   return ["mod.ts", ...sourceFiles("src")].flatMap((path) => docViolations(path, readSource(path)));
 }
 

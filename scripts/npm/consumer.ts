@@ -13,7 +13,9 @@ import { projectManifest } from "./manifest.ts";
 
 /** Examples that import the package by name, relative to `examples/`. */
 export const EXAMPLES: readonly string[] = [
+  "assemble.ts",
   "core.ts",
+  "custom_storage/journal_storage.ts",
   "embed.ts",
   "job_queue/client.ts",
   "job_queue/http.ts",

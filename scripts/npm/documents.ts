@@ -10,13 +10,18 @@ import { PROJECT_ROOT, readSource } from "../project_files.ts";
 
 const DIRECTORIES = ["docs", "examples", "proto"];
 const PAGES = ["README.md", "LICENSE", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md"];
+/** Screenshots that the README does not show. They are left out for their size. */
+const OMITTED = /^docs\/images\/(?!overview-)/;
+
+const LINK = /!?\[([^\]]+)\]\((?!https?:)([^)#\s]+)[^)\s]*\)/g;
+const IMAGE_TAG = /<img src="(?!https?:)([^"]+)"[^>]*>/g;
 
 /** Returns the paths of the copied files, which are the same in the project and the package. */
 export function documents(): string[] {
   const nested = DIRECTORIES.flatMap((directory) =>
     readdirSync(join(PROJECT_ROOT, directory), { recursive: true, encoding: "utf8" })
       .map((path) => `${directory}/${path.replaceAll("\\", "/")}`)
-  );
+  ).filter((path) => !OMITTED.test(path));
   return [...PAGES, ...nested.filter((path) => statSync(join(PROJECT_ROOT, path)).isFile())].sort();
 }
 
@@ -30,11 +35,13 @@ export function copyDocuments(directory: string): string[] {
       copyFileSync(join(PROJECT_ROOT, path), copy);
       continue;
     }
-    const links = /\[([^\]]+)\]\((?!https?:)([^)#\s]+)[^)\s]*\)/g;
-    const text = readSource(path).replace(links, (link, label, file) => {
+    const unlessMissing = (link: string, file: string, label: string): string => {
       const target = posix.join(posix.dirname(path), file);
       return paths.some((copied) => `${copied}/`.startsWith(`${target}/`)) ? link : label;
-    });
+    };
+    const text = readSource(path)
+      .replace(LINK, (link, label, file) => unlessMissing(link, file, label))
+      .replace(IMAGE_TAG, (tag, file) => unlessMissing(tag, file, ""));
     writeFileSync(copy, text);
   }
   return paths;

@@ -4,10 +4,12 @@
  *
  * @example Save a backup and restore it as a new cluster
  * ```ts
+ * import { mkdtempSync } from "node:fs";
+ * import { tmpdir } from "node:os";
  * import { open } from "@flaredb/raft";
  * import { restoreBackup, saveBackup } from "@flaredb/raft/backup";
  *
- * const root = Deno.makeTempDirSync();
+ * const root = mkdtempSync(`${tmpdir()}/raft-`);
  * const machine = { apply: () => 1, snapshot: () => new Uint8Array(), restore() {} };
  * const members = { 1: "127.0.0.1:17391" };
  * await using node = await open({ id: 1, cluster: "a", data: `${root}/a`, members, machine });

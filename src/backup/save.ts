@@ -10,7 +10,7 @@ import { basename, dirname, join } from "node:path";
 import { errorMessage } from "../base/error_message.ts";
 import { createPrivateFile, syncDirectory } from "../base/files.ts";
 import { openBackup } from "../node/backup/format.ts";
-import type { BackupOptions, Node } from "../node/mod.ts";
+import type { BackupOptions } from "../node/mod.ts";
 import { CancelledError } from "../node/contract/errors.ts";
 import { BackupError } from "../node/backup/errors.ts";
 
@@ -41,7 +41,7 @@ export interface SavedBackup {
  * @throws BackupError `BACKUP_NOT_DURABLE` if the file's directory cannot be synced.
  */
 export async function saveBackup(
-  source: Pick<Node, "backup"> | BackupClient,
+  source: { backup(options: BackupOptions): AsyncIterable<Uint8Array> } | BackupClient,
   file: string,
   options: BackupOptions = {},
 ): Promise<SavedBackup> {

@@ -167,13 +167,15 @@ const MULTI_REGION_OPTIONS: OptionNames<OpenMultiRegionOptions> = {
  *
  * @example A single-node cluster
  * ```ts
+ * import { mkdtempSync } from "node:fs";
+ * import { tmpdir } from "node:os";
  * import { open } from "@flaredb/raft";
  *
  * let sum = 0;
  * const node = await open({
  *   id: 1,
  *   cluster: "sum",
- *   data: `${Deno.makeTempDirSync()}/1`,
+ *   data: mkdtempSync(`${tmpdir()}/raft-`),
  *   members: { 1: "127.0.0.1:17391" },
  *   machine: {
  *     apply: (command) => sum += command[0],
@@ -261,12 +263,14 @@ export interface OpenMultiRegionOptions<
  *
  * @example
  * ```ts
+ * import { mkdtempSync } from "node:fs";
+ * import { tmpdir } from "node:os";
  * import { openMultiRegion } from "@flaredb/raft";
  *
  * await using node = await openMultiRegion({
  *   id: 1,
  *   cluster: "tenants",
- *   data: Deno.makeTempDirSync(),
+ *   data: mkdtempSync(`${tmpdir()}/raft-`),
  *   members: { 1: "127.0.0.1:17391" },
  *   machine: ({ regionId }) => ({
  *     apply: () => regionId,

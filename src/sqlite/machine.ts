@@ -21,7 +21,6 @@ import {
   json,
   type LogCommand,
   type MachineDescriptor,
-  type Node,
   type RequestOptions,
   type SnapshotChunks,
   StateMachineError,
@@ -63,10 +62,12 @@ const OPTION_NAMES: OptionNames<SqliteMachineOptions<never, never>> = {
  *
  * @example
  * ```ts
+ * import { mkdtempSync } from "node:fs";
+ * import { tmpdir } from "node:os";
  * import { open } from "@flaredb/raft";
  * import { SqliteMachine } from "@flaredb/raft/sqlite";
  *
- * const data = Deno.makeTempDirSync();
+ * const data = mkdtempSync(`${tmpdir()}/raft-`);
  * const machine = new SqliteMachine({
  *   path: `${data}/app.db`,
  *   schema: "CREATE TABLE users (name TEXT UNIQUE)",
@@ -159,7 +160,7 @@ export class SqliteMachine<Command = unknown, Result = unknown>
    * @throws ApplyError if a migration fails and is rolled back. See `Node.propose` for others.
    */
   async migrate(
-    node: Pick<Node<Command, Result>, "propose">,
+    node: { propose(command: Command, options: RequestOptions): Promise<unknown> },
     options: RequestOptions = {},
   ): Promise<number> {
     const latest = this.#scripts.length - 1;

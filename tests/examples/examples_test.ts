@@ -6,10 +6,16 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { pathToFileURL } from "node:url";
 import { reservePorts } from "../harness/reserved_ports.ts";
-import { PROJECT_ROOT } from "../../scripts/project_files.ts";
+import { PROJECT_ROOT, readSource, sourceFiles } from "../../scripts/project_files.ts";
 import { withSandbox } from "../process/support.ts";
 import type { TestProcess } from "../harness/process.ts";
+import { fullTest } from "../harness/tiers.ts";
 import { until } from "../harness/wait.ts";
+
+/** Runtime flags for a program outside the project. */
+const OUTSIDE_FLAGS = process.versions.deno === undefined
+  ? []
+  : ["run", "-A", "--no-check", "--config", join(PROJECT_ROOT, "deno.json")];
 
 async function outputOf(example: string, args: readonly string[] = []): Promise<string[]> {
   let output = "";
@@ -31,6 +37,14 @@ test("the core example replicates two commands to three replicas", async () => {
   ]);
 });
 
+test("examples import only the package, Node's built-ins and their own files", () => {
+  for (const path of sourceFiles("examples")) {
+    for (const [, specifier] of readSource(path).matchAll(/ from "([^"]+)";/g)) {
+      assert.match(specifier, /^(@flaredb\/raft|node:|\.\/)/, path);
+    }
+  }
+});
+
 /** Applies replacements, asserting that each search string is present. */
 function edited(text: string, edits: readonly (readonly [string, string])[]): string {
   for (const [from, to] of edits) {
@@ -39,6 +53,34 @@ function edited(text: string, edits: readonly (readonly [string, string])[]): st
   }
   return text;
 }
+
+fullTest(
+  "the assembled nodes recover their state, and run on the in-memory replacements",
+  () =>
+    withSandbox(async (sandbox) => {
+      const ports = await reservePorts(3);
+      const source = edited(readSource("examples/assemble.ts"), [
+        ["./data-", `${sandbox.directory}/data-`],
+        ...ports.map((port, at) => [`127.0.0.1:700${at + 1}`, `127.0.0.1:${port}`] as const),
+      ]);
+      const run = async (text: string): Promise<string> => {
+        const program = join(sandbox.directory, "assemble.ts");
+        const resolve = (specifier: string) => import.meta.resolve(specifier);
+        writeFileSync(program, text.replaceAll(/@flaredb\/raft[\w/]*/g, resolve));
+        const outcome = await sandbox.runProgram(process.execPath, [...OUTSIDE_FLAGS, program]);
+        assert.equal(outcome.code, 0, outcome.stderr);
+        return outcome.stdout;
+      };
+      assert.equal(await run(source), "5\n10\n15\n");
+      assert.equal(await run(source), "20\n25\n30\n");
+      const inMemory = `import { MemoryNodeStorage } from "@flaredb/raft/storage";
+      import { MemoryNetwork } from "@flaredb/raft/transport";
+      const network = new MemoryNetwork();
+      ` + source.replace(/await SqliteNodeStorage.*/, "new MemoryNodeStorage({ id, cluster });")
+        .replace(/new GrpcTransport.*/, "network.transport(id);");
+      assert.equal(await run(inMemory), "5\n10\n15\n");
+    }),
+);
 
 test("the README example recovers from SIGKILL, including on an added member", () =>
   withSandbox(async (sandbox) => {
@@ -61,11 +103,8 @@ test("the README example recovers from SIGKILL, including on an added member", (
       `${text}\nif (process.argv[3] === "add") {\n${add}\nconsole.log("added");\n}`,
     );
     writeFileSync(newcomer, edited(text, [["  machine:", `  address: "${address}",\n  machine:`]]));
-    const flags = process.versions.deno === undefined
-      ? []
-      : ["run", "-A", "--no-check", "--config", join(PROJECT_ROOT, "deno.json")];
     const start = (file: string, ...args: string[]): TestProcess =>
-      sandbox.spawn(process.execPath, [...flags, file, ...args]);
+      sandbox.spawn(process.execPath, [...OUTSIDE_FLAGS, file, ...args]);
     const line = (child: TestProcess, at = 0): Promise<string> =>
       until(`line ${at} of ${child.name}`, () => {
         if (!child.isRunning) throw new Error(child.transcript());

@@ -27,6 +27,7 @@ test("full example snippets match their source files", () => {
     ...text.matchAll(/<!-- (examples\/\S+) -->\n\n```ts\n([^]*?)```\n/g),
   ]);
   assert.deepEqual(marked.map(([, path]) => path).sort(), [
+    "examples/assemble.ts",
     "examples/core.ts",
     "examples/embed.ts",
   ]);
