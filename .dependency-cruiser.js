@@ -1,7 +1,8 @@
 /**
  * Import rules for `src/`, enforced by `deno task check imports`. A module is a directory directly
  * below `src/`, including its subdirectories. Type-only and dynamic imports count. Cycles are
- * also forbidden in `scripts/` and `tests/harness/`.
+ * also forbidden in `scripts/` and `tests/harness/`. `src/api/` holds the package's entry points,
+ * which may re-export from any file, and which no module may import.
  *
  * @module
  */
@@ -219,13 +220,16 @@ function moduleRules([name, { imports, packages = [], portable = false }]) {
 export default {
   forbidden: [
     ...Object.entries(MODULES).flatMap(moduleRules),
-    rule("entry-point", "Import another module through its mod.ts.", { path: "^src/([^/]+)/" }, {
+    rule("entry-point", "Import another module through its mod.ts.", {
+      path: "^src/([^/]+)/",
+      pathNot: inSource("api"),
+    }, {
       path: "^src/",
       pathNot: ["^src/$1/", "^src/[^/]+/mod\\.ts$", ...ENTRY_POINTS.map(inSource)],
     }),
     rule("unknown-module", "Add the module to MODULES.", {
       path: "^src/",
-      pathNot: Object.keys(MODULES).map(inSource),
+      pathNot: ["api", ...Object.keys(MODULES)].map(inSource),
     }, {}),
     rule("no-cycles", "Imports must not form a cycle.", {}, { circular: true }),
   ],

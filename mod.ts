@@ -9,7 +9,9 @@
  * - `/storage`, `/storage/sqlite`, `/transport`, `/transport/grpc`: their interfaces and
  *   implementations.
  * - `/raft`: the consensus core, without gRPC or SQLite.
- * - `/kv`, `/etcd`: the key-value store and its etcd v3 API.
+ * - `/wire`: the protobuf codec of Raft messages.
+ * - `/server`, `/etcd`: the etcd-compatible server and a client.
+ * - `/admin`: health checks, metrics and the CLI for an embedded node.
  * - `/backup`: backup, restore, verification and recovery from lost quorum.
  * - `/testing`: an in-process cluster for tests.
  * - `/sim`: the deterministic simulator.
@@ -17,46 +19,112 @@
  * @module
  */
 
+export { open, openMultiRegion } from "./src/embed/mod.ts";
 export {
-  open,
-  type OpenDurableOptions,
-  openMultiRegion,
-  type OpenMultiRegionOptions,
-  type OpenNodeOptions,
-  type OpenOptions,
-} from "./src/embed/mod.ts";
-export {
-  type ApplyBatch,
   ApplyError,
   BootstrapError,
-  type ClientSession,
-  type Codec,
-  type CreateRegionOptions,
-  type DurableStateMachine,
+  CancelledError,
+  CommandTooLargeError,
   json,
-  type Leadership,
-  type LeaderTask,
-  type LogCommand,
-  type MemberChangeResult,
   MembershipError,
-  type MemberStatus,
-  type NewMember,
-  type Node,
-  type NodeStatus,
-  type NodeSummary,
-  type Observer,
-  type ProposalOptions,
-  type ProposalResult,
-  type ReadResult,
-  type ReplicaId,
+  OverloadedError,
   RequestError,
-  type RequestOptions,
-  type SnapshotChunks,
-  type StateMachine,
+  SessionError,
   StateMachineError,
   StoppedError,
   TimedOutError,
   UnknownRegionError,
 } from "./src/node/mod.ts";
-export { ConfigError, type Logger, RaftError } from "./src/raft/mod.ts";
-export { CertificateFiles, type TlsOptions } from "./src/transport/grpc/mod.ts";
+export { ConfigError, RaftError } from "./src/raft/mod.ts";
+export { CertificateFiles } from "./src/tls/mod.ts";
+
+export type {
+  AdminPort,
+  OpenDurableOptions,
+  OpenMultiRegionOptions,
+  OpenNodeOptions,
+  OpenOptions,
+} from "./src/embed/mod.ts";
+export type { MetricsRegistry } from "./src/monitor/mod.ts";
+export type {
+  ApplyBatch,
+  BackupOptions,
+  ClientSession,
+  Clock,
+  Codec,
+  CompactionOptions,
+  CreateRegionOptions,
+  DurableStateMachine,
+  Leadership,
+  LeaderTask,
+  LeaderTaskOptions,
+  LogCommand,
+  Member,
+  MemberChangeResult,
+  MemberStatus,
+  NewMember,
+  Node,
+  NodeOptions,
+  NodeStatus,
+  NodeSummary,
+  Observer,
+  PeerLimits,
+  PeerStatus,
+  ProposalOptions,
+  ProposalResult,
+  ReadOptions,
+  ReadResult,
+  RegionOptions,
+  RemovalOptions,
+  ReplicaFactory,
+  ReplicaId,
+  RequestOptions,
+  ResultCodec,
+  SessionEndOptions,
+  SessionIdOptions,
+  SessionOptions,
+  SessionPosition,
+  SessionStatus,
+  StateMachine,
+  StopOptions,
+} from "./src/node/mod.ts";
+export type {
+  ConfState,
+  EntryType,
+  HardState,
+  InitialState,
+  Logger,
+  LogStorage,
+  Message,
+  MessageType,
+  PeerId,
+  RaftLogEntry,
+  Role,
+  Snapshot,
+  SnapshotMetadata,
+} from "./src/raft/mod.ts";
+export type {
+  LogWrite,
+  NodeIdentity,
+  NodeStorage,
+  RaftStorage,
+  RegionInit,
+} from "./src/storage/mod.ts";
+export type {
+  CertificateFilesOptions,
+  Certificates,
+  CertificateSource,
+  NamedMember,
+} from "./src/tls/mod.ts";
+export type { TlsOptions } from "./src/transport/grpc/mod.ts";
+export type {
+  IncomingSnapshot,
+  OutgoingSnapshot,
+  SnapshotChunks,
+  SnapshotOutcome,
+  SnapshotSink,
+  SnapshotTransfer,
+  Transport,
+  TransportHandler,
+} from "./src/transport/mod.ts";
+export type { RegionMessage } from "./src/wire/mod.ts";

@@ -50,7 +50,7 @@ export const TASKS: Readonly<Record<string, Task>> = {
     },
   },
   generate: {
-    defaults: ["proto", "error-codes", "settings", "dashboard", "workers"],
+    defaults: ["proto", "error-codes", "settings", "dashboard", "workers", "exports"],
     subcommands: {
       proto: [run("scripts/generate/proto.ts")],
       "error-codes": [
@@ -63,6 +63,7 @@ export const TASKS: Readonly<Record<string, Task>> = {
       ],
       dashboard: [run("scripts/generate/dashboard.ts")],
       workers: [run("scripts/generate/workers.ts")],
+      exports: [run("scripts/generate/exports.ts")],
       screenshots: [run("scripts/generate/screenshots.ts")],
     },
   },

@@ -1,14 +1,16 @@
 /**
- * Checks the public API, offline. `deno doc --lint` requires doc comments and forbids private types
- * in public signatures; `deno publish --dry-run` requires explicit types.
+ * Checks the public API, offline. The exported names must match the checked-in list.
+ * `deno doc --lint` requires doc comments, and that each entry point exports the types in its
+ * signatures. `deno publish --dry-run` requires explicit types.
  *
  * @module
  */
 
 import { spawnSync } from "node:child_process";
 import process from "node:process";
+import { EXPORTS_LIST, exportsList } from "../generate/exports.ts";
 import { projectManifest } from "../npm/manifest.ts";
-import { PROJECT_ROOT } from "../project_files.ts";
+import { PROJECT_ROOT, readSource } from "../project_files.ts";
 
 function run(args: readonly string[]): boolean {
   const { status, stdout, stderr } = spawnSync(process.execPath, [...args], {
@@ -20,9 +22,16 @@ function run(args: readonly string[]): boolean {
   return status === 0;
 }
 
+function listIsCurrent(): boolean {
+  if (readSource(EXPORTS_LIST) === exportsList()) return true;
+  console.error(`${EXPORTS_LIST} is out of date: run \`deno task generate exports\``);
+  return false;
+}
+
 const modules = Object.values(projectManifest().exports);
 const good = [
-  run(["doc", "--quiet", "--lint", ...modules]),
+  listIsCurrent(),
+  ...modules.map((module) => run(["doc", "--quiet", "--lint", module])),
   run(["publish", "--quiet", "--dry-run", "--allow-dirty"]),
 ];
 if (good.includes(false)) process.exit(1);

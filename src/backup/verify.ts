@@ -28,7 +28,10 @@ import {
   withReadOnlyPath,
 } from "../storage/sqlite/mod.ts";
 
-/** Verification result for the key-value store (`kv.db`). */
+/**
+ * Verification result for the key-value store (`kv.db`).
+ * @ignore
+ */
 export interface VerifiedStore extends StoreReport {
   /**
    * Location of corruption in the store's WAL, if any. Not counted as a problem: the discarded

@@ -52,9 +52,15 @@ export interface AdminTarget {
 export interface AdminPort {
   /** Advertised address, as `host:port`. */
   readonly address: string;
-  /** Certificates of the port, or undefined for plaintext. */
+  /**
+   * Certificates of the port, or undefined for plaintext.
+   * @internal
+   */
   readonly certificates: Certificates | CertificateSource | undefined;
-  /** Starts listening and returns a function that closes the port. Called by `open`. */
+  /**
+   * Starts listening and returns a function that closes the port. Called by `open`.
+   * @internal
+   */
   serve(target: AdminTarget): Promise<() => Promise<void>>;
 }
 

@@ -16,6 +16,7 @@ import { RaftError } from "../raft/errors.ts";
  * - `WIRE_LOCAL_TYPE`: the message type is local-only and cannot be sent to a peer.
  * - `WIRE_NOT_ENCODABLE`: a field that exists only in memory is set.
  * - `WIRE_LIMIT`: a size, element count or nesting limit is exceeded.
+ * @ignore
  */
 export type WireErrorCode =
   | "WIRE_TRUNCATED"

@@ -17,6 +17,7 @@ import { PEER_ID_MAX, type PeerId } from "./types.ts";
  * - `lease-based`: by the leader alone. Requires `checkQuorum`. Reads may be stale even with
  *   perfect clocks: a partitioned leader serves reads for up to two election timeouts, while a new
  *   leader can be elected after one timeout, or immediately after a leadership transfer.
+ * @ignore
  */
 export type ReadOnlyMode = "safe" | "lease-based";
 

@@ -57,7 +57,10 @@ export interface RaftEvent {
   readonly changes: readonly ConfChangeSingle[] | undefined;
 }
 
-/** Synchronous callback for protocol events. Must not call back into the replica. */
+/**
+ * Synchronous callback for protocol events. Must not call back into the replica.
+ * @ignore
+ */
 export type EventSink = (event: RaftEvent) => void;
 
 /** Returns the event name for sending or receiving a message type. */

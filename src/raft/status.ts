@@ -26,7 +26,10 @@ export interface BasicStatus {
   readonly lastIndex: number;
 }
 
-/** The leader's view of one peer. */
+/**
+ * The leader's view of one peer.
+ * @ignore
+ */
 export interface ReplicationStatus {
   /** The highest index known to be stored on the peer. */
   readonly matchIndex: number;

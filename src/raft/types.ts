@@ -84,7 +84,10 @@ export interface MemberRecord {
   readonly replaces?: PeerId;
 }
 
-/** Member addresses and removed IDs, which the host stores alongside the configuration. */
+/**
+ * Member addresses and removed IDs, which the host stores alongside the configuration.
+ * @ignore
+ */
 export interface MemberList {
   /**
    * Member records in ascending ID order. Initial members are absent until the first membership
@@ -227,10 +230,16 @@ export interface Message {
   readonly commitTerm: number;
 }
 
-/** Membership operation: add a voter, remove a peer, update a peer (no-op), or add a learner. */
+/**
+ * Membership operation: add a voter, remove a peer, update a peer (no-op), or add a learner.
+ * @ignore
+ */
 export type ConfChangeType = "add-node" | "remove-node" | "update-node" | "add-learner";
 
-/** One step of a configuration change. */
+/**
+ * One step of a configuration change.
+ * @ignore
+ */
 export interface ConfChangeSingle {
   /** Membership operation to perform. */
   readonly type: ConfChangeType;
@@ -242,6 +251,7 @@ export interface ConfChangeSingle {
  * How joint consensus is used (thesis §4.3). `auto`: only when more than one voter changes, left
  * automatically. `joint-implicit`: always, left automatically. `joint-explicit`: always, left when
  * the application proposes an empty change.
+ * @ignore
  */
 export type ConfChangeTransition = "auto" | "joint-implicit" | "joint-explicit";
 

@@ -16,6 +16,7 @@ import { RaftError } from "../raft/errors.ts";
  * - `JOIN_REQUIRED`: the node tried to bootstrap a cluster that is already running without it.
  * - `MEMBER_REMOVED`: the node was removed from its cluster. Add a member with a new ID.
  * - `MEMBER_DATA_LOST`: the node is a voter but has no data. Replace the member.
+ * @ignore
  */
 export type ServerErrorCode =
   | "MEMBERS_REQUIRED"

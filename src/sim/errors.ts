@@ -6,7 +6,10 @@
 
 import { RaftError } from "../raft/mod.ts";
 
-/** The properties a run is checked for. */
+/**
+ * The properties a run is checked for.
+ * @ignore
+ */
 export type Invariant =
   /** All participating nodes have the same cluster identity. */
   | "one-bootstrap"

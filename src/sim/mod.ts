@@ -3,16 +3,7 @@
  * virtual clock, network and disk, and checks invariants at every step. The same seed and options
  * always produce the same run.
  *
- * Use `simulated` or `simulatedDurable` to test your own state machine. Implement `SimStateMachine`
- * and `Workload` to also check its responses against a sequential model.
- *
- * @example
- * ```ts
- * import { simulate } from "@flaredb/raft/sim";
- *
- * const result = await simulate({ seed: 7, nodes: 3, steps: 2_000 });
- * if (result.violation !== undefined) throw result.violation;
- * ```
+ * The public entry point, `src/api/sim.ts`, documents its use.
  *
  * @module
  */

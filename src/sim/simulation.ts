@@ -62,7 +62,10 @@ export interface SimulationOptions {
   readonly clients?: number;
   /** Overrides for the fault settings derived from the seed. */
   readonly faults?: FaultOptions;
-  /** Overrides for the environment settings derived from the seed. */
+  /**
+   * Overrides for the environment settings derived from the seed.
+   * @internal
+   */
   readonly environment?: Partial<Environment>;
   /**
    * Creates an empty state machine.
@@ -86,6 +89,7 @@ export interface SimulationOptions {
    * Receives a readable trace.
    *
    * @default no trace
+   * @internal
    */
   readonly trace?: TraceSink;
   /**
@@ -113,9 +117,15 @@ export interface SimulationResult {
   readonly timeUs: number;
   /** How often each of `RARE_EVENTS` happened. */
   readonly coverage: readonly number[];
-  /** The injected faults. */
+  /**
+   * The injected faults.
+   * @internal
+   */
   readonly faults: readonly InjectedFault[];
-  /** Client operation history of each region. */
+  /**
+   * Client operation history of each region.
+   * @internal
+   */
   readonly histories: readonly (readonly HistoryOperation[])[];
   /** Whether a linearizability check hit its step limit and was inconclusive. */
   readonly isUndecided: boolean;

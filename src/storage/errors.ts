@@ -32,6 +32,7 @@ import { RaftError } from "../raft/mod.ts";
  * - `STORAGE_REGION_EXISTS`: the region to create already exists.
  * - `STORAGE_REGION_DESTROYED`: the replica to create, or a later one, was destroyed.
  * - `STORAGE_CLOSED`: the storage is closed, or the region was destroyed.
+ * @ignore
  */
 export type StorageErrorCode =
   | "STORAGE_IO"

@@ -26,7 +26,10 @@ import {
 
 const NO_BYTES = new Uint8Array(0);
 
-/** Region data that survives closing a {@linkcode MemoryStorage}. */
+/**
+ * Region data that survives closing a {@linkcode MemoryStorage}.
+ * @ignore
+ */
 interface MemoryRegion {
   readonly regionId: number;
   readonly peerId: PeerId;
@@ -35,7 +38,10 @@ interface MemoryRegion {
   isDestroyed: boolean;
 }
 
-/** Backing data of a {@linkcode MemoryNodeStorage}, retained across close and reopen. */
+/**
+ * Backing data of a {@linkcode MemoryNodeStorage}, retained across close and reopen.
+ * @ignore
+ */
 export class MemoryDisk {
   /** Cluster and node that own the data. Set on first open. */
   identity: NodeIdentity | undefined = undefined;

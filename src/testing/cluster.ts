@@ -28,17 +28,26 @@ const TICK_MS_DEFAULT = 20;
 const TIMEOUT_MS_DEFAULT = 30_000;
 const POLL_MS = 5;
 
-/** A state machine that `open` accepts. */
+/**
+ * A state machine that `open` accepts.
+ * @ignore
+ */
 // deno-lint-ignore no-explicit-any -- `CommandOf` and `ResultOf` recover the types
 export type TestMachine = StateMachine<any, any> | DurableStateMachine<any, any>;
 
-/** The command type of a state machine. */
+/**
+ * The command type of a state machine.
+ * @ignore
+ */
 export type CommandOf<Machine> = Machine extends { durableIndex(): number }
   ? (Machine extends { commandCodec: Codec<infer Command> } ? Command : Uint8Array)
   : Machine extends { apply(command: infer Command, entry: never): unknown } ? Command
   : never;
 
-/** The result type of a state machine. */
+/**
+ * The result type of a state machine.
+ * @ignore
+ */
 export type ResultOf<Machine> = Machine extends DurableStateMachine<infer Result> ? Result
   : Machine extends { apply(command: never, entry: never): infer Result } ? Result
   : never;

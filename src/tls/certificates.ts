@@ -33,7 +33,10 @@ export interface CertificateSource {
   subscribe(listener: () => void): () => void;
 }
 
-/** A set of revoked certificates. */
+/**
+ * A set of revoked certificates.
+ * @ignore
+ */
 export interface Revocations {
   /** Whether the certificate with this hexadecimal serial number is revoked. */
   has(serialNumber: string): boolean;

@@ -12,7 +12,10 @@ import {
   certificateNames,
 } from "./node_name.ts";
 
-/** Allow lists for a certificate. An absent or empty list allows everything. */
+/**
+ * Allow lists for a certificate. An absent or empty list allows everything.
+ * @ignore
+ */
 export interface AllowedNames {
   /** Common names, one of which the certificate must have. */
   readonly commonNames?: readonly string[];

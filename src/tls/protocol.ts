@@ -8,7 +8,10 @@ import process from "node:process";
 import { getCiphers, type SecureContextOptions } from "node:tls";
 import { ConfigError } from "../raft/errors.ts";
 
-/** TLS versions and cipher suites to negotiate. */
+/**
+ * TLS versions and cipher suites to negotiate.
+ * @ignore
+ */
 export interface TlsProtocol {
   /**
    * Oldest protocol version.

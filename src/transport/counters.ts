@@ -5,7 +5,10 @@
  * @module
  */
 
-/** Cumulative transport counters. Byte counts exclude gRPC overhead. */
+/**
+ * Cumulative transport counters. Byte counts exclude gRPC overhead.
+ * @ignore
+ */
 export class TransportCounters {
   /** Frames sent. `messagesSent / framesSent` is the mean batch size. */
   framesSent = 0;

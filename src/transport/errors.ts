@@ -13,6 +13,7 @@ import { RaftError } from "../raft/mod.ts";
  * - `LISTEN_FAILED`: the listen address could not be bound.
  * - `TRANSPORT_STATE`: the transport is already started, not yet started, or closed.
  * - `NO_RESPONSE`: a request or its response was not delivered.
+ * @ignore
  */
 export type TransportErrorCode = "LISTEN_FAILED" | "TRANSPORT_STATE" | "NO_RESPONSE";
 

@@ -21,7 +21,10 @@ import { checkBody, withinDeadline } from "./memory_request.ts";
 import { MemorySnapshotTransfer } from "./memory_snapshot.ts";
 import { errorMessage } from "../base/error_message.ts";
 
-/** An in-flight message with its sender and destination. */
+/**
+ * An in-flight message with its sender and destination.
+ * @ignore
+ */
 export interface Envelope {
   /** ID of the sending node. */
   readonly fromNodeId: number;

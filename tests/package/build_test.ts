@@ -62,11 +62,13 @@ fullTest(
 fullTest(
   "the core has no dependencies, and the portable modules load neither gRPC nor SQLite",
   () => {
-    const core = moduleGraph(directory, "src/raft/mod.js");
+    const core = moduleGraph(directory, "src/api/raft.js");
     assert.deepEqual(core.external, []);
-    assert.deepEqual(core.files.filter((path) => !path.startsWith("src/raft/")), []);
+    assert.deepEqual(core.files.filter((path) => !path.startsWith("src/raft/")), [
+      "src/api/raft.js",
+    ]);
     for (const module of ["wire", "storage", "transport", "node", "sim"]) {
-      const { external } = moduleGraph(directory, `src/${module}/mod.js`);
+      const { external } = moduleGraph(directory, `src/api/${module}.js`);
       assert.ok(!external.includes("node:sqlite"), `${module} pulls in SQLite`);
       assert.ok(!external.some((item) => item.startsWith("@grpc/")), `${module} pulls in gRPC`);
     }

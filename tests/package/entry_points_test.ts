@@ -16,7 +16,6 @@ const NEEDED: Readonly<Record<string, readonly string[]>> = {
   "./testing": ["testing"],
   "./sqlite": ["sqlite"],
   "./backup": ["kv", "sqlite"],
-  "./kv": ["kv"],
   "./etcd": ["etcd", "kv"],
   "./server": ["server", "etcd", "kv", "sqlite"],
   "./storage/conformance": ["storage/conformance"],

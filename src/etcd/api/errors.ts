@@ -8,7 +8,10 @@ import { RaftError } from "../../raft/errors.ts";
 import type { ConnectionProblem } from "../../grpc/client/mod.ts";
 import { GrpcStatus, grpcStatusName } from "../../grpc/status.ts";
 
-/** An endpoint that the client failed to connect to, with the cause. */
+/**
+ * An endpoint that the client failed to connect to, with the cause.
+ * @ignore
+ */
 export interface UnreachableEndpoint extends ConnectionProblem {
   /** The endpoint as passed to the client. */
   readonly endpoint: string;
@@ -49,7 +52,10 @@ export class EtcdError extends RaftError {
   /** Connection failure of each endpoint if no endpoint was reachable; otherwise empty. */
   readonly unreachable: readonly UnreachableEndpoint[];
 
-  /** Creates an error whose message names the endpoint and the reason. */
+  /**
+   * Creates an error whose message names the endpoint and the reason.
+   * @internal
+   */
   constructor(init: EtcdErrorInit) {
     const outcome = init.mayHaveTakenEffect ? " (the write may have taken effect)" : "";
     super(grpcStatusName(init.status), `${init.endpoint}: ${init.reason}${outcome}`);

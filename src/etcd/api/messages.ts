@@ -27,7 +27,10 @@ export type {
   StatusResponse,
 } from "../../proto/generated/etcd.ts";
 
-/** Response to one operation of a transaction. Its header contains only the revision. */
+/**
+ * Response to one operation of a transaction. Its header contains only the revision.
+ * @ignore
+ */
 export type ResponseOperation =
   | { readonly kind: "range"; readonly response: RangeResponse }
   | { readonly kind: "put"; readonly response: PutResponse }
@@ -45,5 +48,8 @@ export interface TxnResponse {
   readonly responses: readonly ResponseOperation[];
 }
 
-/** Counter values by name, such as `peer.proposalEntries`. */
+/**
+ * Counter values by name, such as `peer.proposalEntries`.
+ * @ignore
+ */
 export type Counters = Readonly<Record<string, number>>;

@@ -62,7 +62,10 @@ export class EtcdLock {
   readonly revision: number;
   readonly #lease: HeldLease;
 
-  /** Use `EtcdClient.lock` to create a lock. */
+  /**
+   * Use `EtcdClient.lock` to create a lock.
+   * @internal
+   */
   constructor({ key, revision }: QueueSlot, lease: HeldLease) {
     this.key = key;
     this.revision = revision;
@@ -96,7 +99,10 @@ export class EtcdLock {
 export class EtcdLeadership extends EtcdLock {
   readonly #client: LockCalls;
 
-  /** Use `EtcdClient.campaign` to obtain leadership. */
+  /**
+   * Use `EtcdClient.campaign` to obtain leadership.
+   * @internal
+   */
   constructor(slot: QueueSlot, lease: HeldLease, client: LockCalls) {
     super(slot, lease);
     this.#client = client;

@@ -101,6 +101,7 @@ export interface WriteOptions extends CallOptions {
    * to retry it without applying it twice.
    *
    * @default a new write
+   * @internal
    */
   readonly write?: SessionWrite;
 }

@@ -38,7 +38,10 @@ export interface SessionWrite {
 export class EtcdSession {
   readonly #lifetimes = new Lifetimes();
 
-  /** Starts a write, which the caller must `end()`. Waits if 4,096 writes are in flight. */
+  /**
+   * Starts a write, which the caller must `end()`. Waits if 4,096 writes are in flight.
+   * @internal
+   */
   async begin(): Promise<SessionWrite> {
     const lifetimes = this.#lifetimes;
     // Recheck after each wakeup: another waiter may have taken the free sequence number.

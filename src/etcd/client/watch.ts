@@ -55,6 +55,7 @@ export class EtcdWatch implements AsyncIterable<WatchEvent> {
    * Starts the watch.
    *
    * @param timeoutMs timeout for creating the watch on a server.
+   * @internal
    */
   constructor(
     endpoints: EndpointPool,

@@ -211,7 +211,10 @@ export interface PeerMetrics {
   readonly roundTrips: Histogram;
 }
 
-/** Retention policy for automatic history compaction. */
+/**
+ * Retention policy for automatic history compaction.
+ * @ignore
+ */
 export type AutoCompactionOptions =
   /** Retains the revisions written in the last `retentionMs` milliseconds. */
   | { readonly mode: "periodic"; readonly retentionMs: number }

@@ -10,6 +10,7 @@ import { checkInteger } from "../../raft/mod.ts";
 /**
  * Resource limits of the gRPC server. Each must be a positive integer. The defaults of the memory
  * budgets and of `streamsMax` shrink if the process has less than 2 GiB; see `docs/limits.md`.
+ * @ignore
  */
 export interface GrpcServerLimits {
   /**

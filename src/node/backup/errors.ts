@@ -18,6 +18,7 @@ import { RaftError } from "../../raft/errors.ts";
  *   cluster.
  * - `SURVIVOR_OUTDATED`: another survivor has a more up-to-date log than the recovery source.
  * - `QUORUM_INTACT`: the survivors form a quorum. Restart them instead of recovering.
+ * @ignore
  */
 export type BackupErrorCode =
   | "BACKUP"

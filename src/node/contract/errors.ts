@@ -149,6 +149,7 @@ export class ApplyError extends RequestError {
  * - `CANNOT_LEAD`: the target of a leadership transfer is a learner, lags or does not respond.
  * - `LAST_VOTER`: no voter would remain.
  * - `QUORUM_AT_RISK`: too few of the remaining voters are active to form a quorum.
+ * @ignore
  */
 export type MembershipErrorCode =
   | "CHANGE_IN_PROGRESS"
@@ -186,6 +187,7 @@ export class NodeRequestError extends RaftError {
  * - `RESULT_FORGOTTEN`: the command was applied once, but its result was too large to cache or
  *   cannot be decoded.
  * - `SESSIONS_UNSUPPORTED`: the state machine has no `resultCodec`.
+ * @ignore
  */
 export type SessionErrorCode =
   | "SESSION_EXPIRED"
@@ -262,6 +264,7 @@ export class RecoveryError extends RaftError {
  * - `INITIAL_MEMBERS_DIFFER`: the stored initial members differ from the configured ones.
  * - `INITIAL_STATE_DIFFERS`: the state machine does not match the restored backup, or its state
  *   changed during bootstrap.
+ * @ignore
  */
 export type BootstrapErrorCode =
   | "DISK_LOST"

@@ -112,7 +112,10 @@ export interface ReplicaId {
   readonly peerId: PeerId;
 }
 
-/** A replica's state machine and codecs. */
+/**
+ * A replica's state machine and codecs.
+ * @ignore
+ */
 export type ReplicaMachine = Pick<RegionOptions, "machine" | "commands" | "results">;
 
 /** Supplies the state machines of regions that are created at run time. */

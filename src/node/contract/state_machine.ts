@@ -30,6 +30,7 @@ export interface LogCommand {
 /**
  * Updates to the client session table, as opaque key-value rows for the state machine to store. An
  * `undefined` value deletes the key.
+ * @ignore
  */
 export type SessionRowChanges = readonly (readonly [key: string, value: Uint8Array | undefined])[];
 
@@ -192,7 +193,10 @@ export interface DurableStateMachine<Result = unknown, Command = unknown> {
   close?(): void | Promise<void>;
 }
 
-/** Identifies a state machine's data to tools that run without the application. */
+/**
+ * Identifies a state machine's data to tools that run without the application.
+ * @ignore
+ */
 export interface MachineDescriptor {
   /**
    * Name of the data format. A backup restores only into the same format. `memory`, `sqlite` and

@@ -12,7 +12,10 @@ import {
   type Status,
 } from "../../raft/mod.ts";
 
-/** Client session counters. */
+/**
+ * Client session counters.
+ * @ignore
+ */
 export class SessionCounters {
   /** Sessions that were opened. */
   sessionsOpened = 0;
@@ -38,7 +41,10 @@ export interface SessionStatus {
   readonly counters: Readonly<SessionCounters>;
 }
 
-/** Counters of one replica since startup. Their ratios show how well work is batched. */
+/**
+ * Counters of one replica since startup. Their ratios show how well work is batched.
+ * @ignore
+ */
 export class PeerCounters {
   /** Proposals accepted from local callers. */
   proposals = 0;
@@ -147,7 +153,10 @@ export function describeCore(status: Status, nodeOf: (peerId: PeerId) => number)
   };
 }
 
-/** Counters of a node since its start. */
+/**
+ * Counters of a node since its start.
+ * @ignore
+ */
 export class NodeCounters {
   /** Times a replica learned of a new leader. */
   leaderChanges = 0;
@@ -167,7 +176,10 @@ export class NodeCounters {
   messagesUndeliverable = 0;
 }
 
-/** Progress of a snapshot being sent to another node. */
+/**
+ * Progress of a snapshot being sent to another node.
+ * @ignore
+ */
 export interface OutgoingSnapshotStatus {
   /** Peer ID of the recipient. */
   readonly peerId: PeerId;
@@ -183,7 +195,10 @@ export interface OutgoingSnapshotStatus {
   readonly resumptions: number;
 }
 
-/** Progress of a snapshot being received. */
+/**
+ * Progress of a snapshot being received.
+ * @ignore
+ */
 export interface IncomingSnapshotStatus {
   /** Node ID of the sender. */
   readonly fromNodeId: number;

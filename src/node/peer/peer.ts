@@ -74,7 +74,10 @@ export class Peer {
   readonly nodeId: number;
   /** ID of the replica's region. */
   readonly regionId: number;
-  /** Replica counters since startup. */
+  /**
+   * Replica counters since startup.
+   * @internal
+   */
   readonly counters: Readonly<PeerCounters>;
 
   readonly #counters: PeerCounters = new PeerCounters();
@@ -120,6 +123,7 @@ export class Peer {
    *
    * @throws ConfigError if an option is invalid.
    * @throws RaftInvariantError if the storage is inconsistent.
+   * @internal
    */
   constructor(options: PeerOptions) {
     this.id = options.id;
@@ -299,6 +303,7 @@ export class Peer {
    *
    * @param now Monotonic time in milliseconds. Must never decrease.
    * @returns The effects to execute. `failure` is set if a fatal error stopped the peer.
+   * @internal
    */
   handle(events: readonly PeerEvent[], now: number): PeerEffects {
     const effects = createPeerEffects();
@@ -407,7 +412,10 @@ export class Peer {
     return this.#applies.confStateIndex;
   }
 
-  /** Returns a member's record from the replicated member list. */
+  /**
+   * Returns a member's record from the replicated member list.
+   * @internal
+   */
   recordOf(peerId: PeerId): MemberRecord | undefined {
     return this.members.records.find((record) => record.peerId === peerId);
   }
@@ -435,7 +443,10 @@ export class Peer {
       !this.#core.status().confState.votersOutgoing.includes(peerId);
   }
 
-  /** Replication progress of the followers. Set only on the leader. */
+  /**
+   * Replication progress of the followers. Set only on the leader.
+   * @internal
+   */
   get progress(): PeerStatus["progress"] {
     return this.#core.status().progress;
   }

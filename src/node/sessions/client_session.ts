@@ -72,7 +72,10 @@ export class ClientSession<Command = Uint8Array, Result = unknown> {
   #usedAt: number;
   #ended: SessionError | undefined;
 
-  /** Called only by `Node.openSession`. */
+  /**
+   * Called only by `Node.openSession`.
+   * @internal
+   */
   constructor(key: SessionKey, deps: ClientSessionDeps) {
     this.id = formatSessionId(key);
     this.#key = key;

@@ -15,6 +15,7 @@ import { Inflights } from "./inflights.ts";
  * - `probe`: one append per heartbeat interval, to find where the logs match.
  * - `replicate`: pipelined appends, limited by the in-flight window.
  * - `snapshot`: appends are paused while a snapshot is in flight.
+ * @ignore
  */
 export type ReplicationMode = "probe" | "replicate" | "snapshot";
 
@@ -54,12 +55,18 @@ export class ReplicationState {
   commitGroup = 0;
   /** Minimum index of the snapshot that the peer requested, or 0. */
   pendingRequestSnapshot = 0;
-  /** In-flight appends in replicate mode. */
+  /**
+   * In-flight appends in replicate mode.
+   * @internal
+   */
   inflights: Inflights;
   /** Highest commit index sent to the peer. */
   #sentCommit = 0;
 
-  /** Creates a peer's state in probe mode, with no known match. */
+  /**
+   * Creates a peer's state in probe mode, with no known match.
+   * @internal
+   */
   constructor(id: PeerId, nextIndex: number, isLearner: boolean, limits: WindowLimits) {
     this.id = id;
     this.nextIndex = nextIndex;

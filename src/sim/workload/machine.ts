@@ -30,7 +30,10 @@ export interface SimStateMachine<Result = unknown> {
   dispose?(): void | Promise<void>;
 }
 
-/** Services of the simulator for a state machine. */
+/**
+ * Services of the simulator for a state machine.
+ * @ignore
+ */
 export interface SimContext {
   /**
    * Runs real asynchronous work, such as file I/O, while virtual time stands still. Calls run one

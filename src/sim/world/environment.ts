@@ -49,7 +49,10 @@ export const FAULT_WEIGHTS = {
   "replace": 4,
 } as const;
 
-/** A kind of fault. */
+/**
+ * A kind of fault.
+ * @ignore
+ */
 export type FaultKind = keyof typeof FAULT_WEIGHTS | TargetedKind;
 
 /** All fault kinds, in the order used by `Environment.faultWeights`. */

@@ -32,7 +32,10 @@ export interface StorageUnderTest {
   dispose(): Promise<void>;
 }
 
-/** Factory that creates an empty storage for each conformance case. */
+/**
+ * Factory that creates an empty storage for each conformance case.
+ * @ignore
+ */
 export type StorageFactory = () => StorageUnderTest | Promise<StorageUnderTest>;
 
 /** Capabilities of the storage under test. */

@@ -1,13 +1,8 @@
 /**
  * Conformance suite for custom storage implementations. It tests each guarantee of the storage
- * contract and works with any test runner:
+ * contract and works with any test runner.
  *
- * ```ts ignore
- * import { test } from "node:test";
- * import { storageConformance } from "@flaredb/raft/storage/conformance";
- *
- * for (const { name, skip, run } of storageConformance(makeMyStorage)) test(name, { skip }, run);
- * ```
+ * The public entry point, `src/api/storage_conformance.ts`, documents its use.
  *
  * @module
  */

@@ -119,9 +119,15 @@ export class SqliteNodeStorage implements NodeStorage {
   readonly identity: NodeIdentity;
   /** The absolute path of the directory. */
   readonly directory: string;
-  /** Result of the write-ahead log scan performed on open. */
+  /**
+   * Result of the write-ahead log scan performed on open.
+   * @internal
+   */
   readonly walScan: WalScan;
-  /** The selected writer mode and the reason for it. */
+  /**
+   * The selected writer mode and the reason for it.
+   * @internal
+   */
   readonly writer: WriterChoice;
   readonly #lock: DirectoryLock;
   /** Connection for reads. Also used for writes in `direct` mode. */
@@ -212,12 +218,18 @@ export class SqliteNodeStorage implements NodeStorage {
     }
   }
 
-  /** Returns a copy of the commit counters, which start at zero on open. */
+  /**
+   * Returns a copy of the commit counters, which start at zero on open.
+   * @internal
+   */
   counters(): Readonly<CommitCounters> {
     return { ...this.#committer.counters };
   }
 
-  /** Returns the histogram of commit latency since open, in seconds, including sync time. */
+  /**
+   * Returns the histogram of commit latency since open, in seconds, including sync time.
+   * @internal
+   */
   commitDurations(): Histogram {
     return this.#committer.durations;
   }

@@ -30,7 +30,10 @@ const MAGIC_LITTLE_ENDIAN = 0x377f0682;
 const MAGIC_BIG_ENDIAN = 0x377f0683;
 const WAL_VERSION = 3007000;
 
-/** Result of a write-ahead log scan. */
+/**
+ * Result of a write-ahead log scan.
+ * @ignore
+ */
 export interface WalScan {
   /** Number of consecutive intact frames at the start of the WAL. */
   readonly frames: number;

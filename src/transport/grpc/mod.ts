@@ -1,19 +1,7 @@
 /**
  * The gRPC peer transport: {@linkcode GrpcTransport} and its options.
  *
- * @example
- * ```ts
- * import { GrpcTransport } from "@flaredb/raft/transport/grpc";
- *
- * const transport = new GrpcTransport({
- *   id: 1,
- *   cluster: "example",
- *   listen: "127.0.0.1:0",
- *   insecure: true,
- * });
- * await transport.start({ receive() {}, unreachable() {} });
- * await transport.close();
- * ```
+ * The public entry point, `src/api/transport_grpc.ts`, documents its use.
  *
  * @module
  */

@@ -75,7 +75,10 @@ export interface VerifyOptions {
   readonly scratchDirectory?: string;
 }
 
-/** The log and state of one region. */
+/**
+ * The log and state of one region.
+ * @ignore
+ */
 export interface RegionReport {
   /** ID of the region (Raft group). */
   readonly regionId: number;

@@ -14,6 +14,7 @@ import { measureSync, type SyncTimes } from "./sync_latency.ts";
  * - `direct`: the event loop. Commits sync asynchronously, but checkpoints block.
  * - `worker`: a worker thread. Costs 3-25% of throughput and about 0.1 ms per transaction.
  * - `auto`: selected by sync latency; see {@linkcode SLOW_SYNC_MS}.
+ * @ignore
  */
 export type WriterOption = "auto" | "direct" | "worker";
 

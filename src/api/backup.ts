@@ -1,0 +1,50 @@
+/**
+ * Backup, restore, offline verification and recovery from lost quorum, for any state machine.
+ * The key-value store can also be imported from and exported to etcd snapshots.
+ *
+ * @example Save a backup and restore it as a new cluster
+ * ```ts
+ * import { mkdtempSync } from "node:fs";
+ * import { tmpdir } from "node:os";
+ * import { open } from "@flaredb/raft";
+ * import { restoreBackup, saveBackup } from "@flaredb/raft/backup";
+ *
+ * const root = mkdtempSync(`${tmpdir()}/raft-`);
+ * const machine = { apply: () => 1, snapshot: () => new Uint8Array(), restore() {} };
+ * const members = { 1: "127.0.0.1:17391" };
+ * await using node = await open({ id: 1, cluster: "a", data: `${root}/a`, members, machine });
+ * const file = `${root}/a.backup`;
+ * await saveBackup(node, file);
+ * await restoreBackup({ file, data: `${root}/b`, id: 1, cluster: "b", voters: [1] });
+ * ```
+ *
+ * @module
+ */
+
+export {
+  exportEtcdSnapshot,
+  inspectSurvivor,
+  recoverCluster,
+  restoreBackup,
+  saveBackup,
+  verifyDataDirectory,
+} from "../backup/mod.ts";
+export { BackupError } from "../node/mod.ts";
+
+export type {
+  BackupClient,
+  BumpOptions,
+  DataDirectoryOptions,
+  DataDirectoryReport,
+  ExportedSnapshot,
+  ImportOptions,
+  RestoredBackup,
+  RestoreOptions,
+  SavedBackup,
+  Survivor,
+} from "../backup/mod.ts";
+export type { BackupOptions, RequestOptions } from "../node/mod.ts";
+export type { AlarmMember } from "../proto/generated/etcd.ts";
+export type { MemberRecord, PeerId, RaftError } from "../raft/mod.ts";
+export type { NodeIdentity } from "../storage/mod.ts";
+export type { StorageReport } from "../storage/sqlite/mod.ts";

@@ -1,0 +1,125 @@
+/**
+ * The Raft runtime. `Node` replicates an application's `StateMachine` over any storage and
+ * transport. `Peer` is one replica of one region (Raft group), for custom drivers.
+ *
+ * @example A single-node counter with in-memory storage and transport
+ * ```ts
+ * import { Node } from "@flaredb/raft/node";
+ * import { MemoryNodeStorage } from "@flaredb/raft/storage";
+ * import { MemoryNetwork } from "@flaredb/raft/transport";
+ *
+ * let value = 0;
+ * const machine = {
+ *   apply: (command: Uint8Array) => value += command[0],
+ *   snapshot: () => Uint8Array.of(value),
+ *   restore: (state: Uint8Array) => void (value = state[0]),
+ * };
+ * const node = await Node.open({
+ *   id: 1,
+ *   storage: new MemoryNodeStorage({ id: 1, cluster: "example" }),
+ *   transport: new MemoryNetwork().transport(1),
+ *   regions: [{ machine, members: [{ peerId: 1 }] }],
+ *   tickMs: 10,
+ * });
+ * const { result } = await node.propose<number>(Uint8Array.of(5));
+ * if (result !== 5) throw new Error(`found ${result}`);
+ * await node.stop();
+ * ```
+ *
+ * @module
+ */
+
+export {
+  ApplyError,
+  BootstrapError,
+  CancelledError,
+  CommandTooLargeError,
+  json,
+  MembershipError,
+  Node,
+  OverloadedError,
+  Peer,
+  RequestError,
+  SequenceNumbers,
+  SessionError,
+  StateMachineError,
+  StoppedError,
+  TimedOutError,
+  UnknownRegionError,
+} from "../node/mod.ts";
+
+export type {
+  ApplyBatch,
+  BackupOptions,
+  ClientSession,
+  Clock,
+  Codec,
+  CompactionOptions,
+  CreateRegionOptions,
+  DurableStateMachine,
+  Leadership,
+  LeaderTask,
+  LeaderTaskOptions,
+  LogCommand,
+  Member,
+  MemberChangeResult,
+  MemberStatus,
+  NewMember,
+  NodeOptions,
+  NodeStatus,
+  NodeSummary,
+  Observer,
+  PeerLimits,
+  PeerStatus,
+  ProposalOptions,
+  ProposalResult,
+  ReadOptions,
+  ReadResult,
+  RegionOptions,
+  RemovalOptions,
+  ReplicaFactory,
+  ReplicaId,
+  RequestOptions,
+  ResultCodec,
+  SessionEndOptions,
+  SessionIdOptions,
+  SessionOptions,
+  SessionPosition,
+  SessionStatus,
+  StateMachine,
+  StopOptions,
+} from "../node/mod.ts";
+export type {
+  ConfState,
+  EntryType,
+  HardState,
+  InitialState,
+  Logger,
+  LogStorage,
+  Message,
+  MessageType,
+  PeerId,
+  RaftError,
+  RaftLogEntry,
+  Role,
+  Snapshot,
+  SnapshotMetadata,
+} from "../raft/mod.ts";
+export type {
+  LogWrite,
+  NodeIdentity,
+  NodeStorage,
+  RaftStorage,
+  RegionInit,
+} from "../storage/mod.ts";
+export type {
+  IncomingSnapshot,
+  OutgoingSnapshot,
+  SnapshotChunks,
+  SnapshotOutcome,
+  SnapshotSink,
+  SnapshotTransfer,
+  Transport,
+  TransportHandler,
+} from "../transport/mod.ts";
+export type { RegionMessage } from "../wire/mod.ts";

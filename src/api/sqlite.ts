@@ -1,0 +1,26 @@
+/**
+ * A replicated state machine whose state is the application's own SQLite tables. See
+ * `docs/guides/sqlite.md`.
+ *
+ * @module
+ */
+
+export { SqlError, SqliteMachine } from "../sqlite/mod.ts";
+
+export type {
+  ApplyBatch,
+  Codec,
+  DurableStateMachine,
+  LogCommand,
+  RequestOptions,
+  ResultCodec,
+} from "../node/mod.ts";
+export type {
+  SqlArgument,
+  SqliteEntry,
+  SqliteMachineOptions,
+  SqlReader,
+  SqlRow,
+  SqlWriter,
+} from "../sqlite/mod.ts";
+export type { SnapshotChunks } from "../transport/mod.ts";

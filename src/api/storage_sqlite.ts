@@ -1,0 +1,34 @@
+/**
+ * Durable Raft storage on SQLite. All regions of a node share one database, `raft.db`. A second
+ * file, `lock.db`, prevents other processes from opening it.
+ *
+ * Each write is atomic and is synced before its promise resolves. Opening checks every row and the
+ * write-ahead log (WAL), and fails with an error that locates any corruption. The exception is
+ * corruption of the last WAL transaction, which is indistinguishable from a torn write and is
+ * discarded.
+ *
+ * @module
+ */
+
+export { SqliteNodeStorage } from "../storage/sqlite/mod.ts";
+
+export type {
+  ConfState,
+  EntryType,
+  HardState,
+  InitialState,
+  Logger,
+  LogStorage,
+  PeerId,
+  RaftLogEntry,
+  Snapshot,
+  SnapshotMetadata,
+} from "../raft/mod.ts";
+export type {
+  LogWrite,
+  NodeIdentity,
+  NodeStorage,
+  RaftStorage,
+  RegionInit,
+} from "../storage/mod.ts";
+export type { SqliteStorageOptions } from "../storage/sqlite/mod.ts";

@@ -1,0 +1,91 @@
+/**
+ * An in-process cluster for testing applications. See `docs/guides/testing.md`.
+ *
+ * @module
+ */
+
+export { TestCluster } from "../testing/mod.ts";
+
+export type { AdminPort, OpenNodeOptions } from "../embed/mod.ts";
+export type { MetricsRegistry } from "../monitor/mod.ts";
+export type {
+  ApplyBatch,
+  BackupOptions,
+  ClientSession,
+  Clock,
+  Codec,
+  CompactionOptions,
+  CreateRegionOptions,
+  DurableStateMachine,
+  Leadership,
+  LeaderTask,
+  LeaderTaskOptions,
+  LogCommand,
+  Member,
+  MemberChangeResult,
+  MemberStatus,
+  NewMember,
+  Node,
+  NodeOptions,
+  NodeStatus,
+  NodeSummary,
+  Observer,
+  PeerLimits,
+  PeerStatus,
+  ProposalOptions,
+  ProposalResult,
+  ReadOptions,
+  ReadResult,
+  RegionOptions,
+  RemovalOptions,
+  ReplicaFactory,
+  ReplicaId,
+  RequestOptions,
+  ResultCodec,
+  SessionEndOptions,
+  SessionIdOptions,
+  SessionOptions,
+  SessionPosition,
+  SessionStatus,
+  StateMachine,
+  StopOptions,
+} from "../node/mod.ts";
+export type {
+  ConfState,
+  EntryType,
+  HardState,
+  InitialState,
+  Logger,
+  LogStorage,
+  Message,
+  MessageType,
+  PeerId,
+  RaftError,
+  RaftLogEntry,
+  Role,
+  Snapshot,
+  SnapshotMetadata,
+} from "../raft/mod.ts";
+export type {
+  LogWrite,
+  NodeIdentity,
+  NodeStorage,
+  RaftStorage,
+  RegionInit,
+} from "../storage/mod.ts";
+export type { MemberContext, TestClusterOptions, TestMember } from "../testing/mod.ts";
+export type { Certificates, CertificateSource, NamedMember } from "../tls/mod.ts";
+export type { TlsOptions } from "../transport/grpc/mod.ts";
+export type {
+  IncomingSnapshot,
+  MemoryNetwork,
+  MemoryNetworkOptions,
+  OutgoingSnapshot,
+  SnapshotChunks,
+  SnapshotOutcome,
+  SnapshotSink,
+  SnapshotTransfer,
+  Transport,
+  TransportHandler,
+} from "../transport/mod.ts";
+export type { RegionMessage } from "../wire/mod.ts";

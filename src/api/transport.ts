@@ -1,0 +1,32 @@
+/**
+ * The transport interface between nodes, and an in-memory implementation for tests and simulations.
+ * The gRPC implementation is in `src/transport/grpc`.
+ *
+ * @module
+ */
+
+export { MemoryNetwork, NoResponseError, TransportError } from "../transport/mod.ts";
+
+export type {
+  ConfState,
+  EntryType,
+  Message,
+  MessageType,
+  PeerId,
+  RaftError,
+  RaftLogEntry,
+  Snapshot,
+  SnapshotMetadata,
+} from "../raft/mod.ts";
+export type {
+  IncomingSnapshot,
+  MemoryNetworkOptions,
+  OutgoingSnapshot,
+  SnapshotChunks,
+  SnapshotOutcome,
+  SnapshotSink,
+  SnapshotTransfer,
+  Transport,
+  TransportHandler,
+} from "../transport/mod.ts";
+export type { RegionMessage } from "../wire/mod.ts";

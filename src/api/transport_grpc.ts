@@ -1,0 +1,52 @@
+/**
+ * The gRPC peer transport: {@linkcode GrpcTransport} and its options.
+ *
+ * @example
+ * ```ts
+ * import { GrpcTransport } from "@flaredb/raft/transport/grpc";
+ *
+ * const transport = new GrpcTransport({
+ *   id: 1,
+ *   cluster: "example",
+ *   listen: "127.0.0.1:0",
+ *   insecure: true,
+ * });
+ * await transport.start({ receive() {}, unreachable() {} });
+ * await transport.close();
+ * ```
+ *
+ * @module
+ */
+
+export { CertificateFiles } from "../tls/mod.ts";
+export { GrpcTransport } from "../transport/grpc/mod.ts";
+
+export type {
+  ConfState,
+  EntryType,
+  Logger,
+  Message,
+  MessageType,
+  PeerId,
+  RaftLogEntry,
+  Snapshot,
+  SnapshotMetadata,
+} from "../raft/mod.ts";
+export type {
+  CertificateFilesOptions,
+  Certificates,
+  CertificateSource,
+  NamedMember,
+} from "../tls/mod.ts";
+export type { GrpcTransportOptions, TlsOptions } from "../transport/grpc/mod.ts";
+export type {
+  IncomingSnapshot,
+  OutgoingSnapshot,
+  SnapshotChunks,
+  SnapshotOutcome,
+  SnapshotSink,
+  SnapshotTransfer,
+  Transport,
+  TransportHandler,
+} from "../transport/mod.ts";
+export type { RegionMessage } from "../wire/mod.ts";
