@@ -163,10 +163,12 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
    *
    * @example
    * ```ts
+   * import { mkdtempSync } from "node:fs";
+   * import { tmpdir } from "node:os";
    * import { open } from "@flaredb/raft";
    *
    * const machine = { apply: () => 1, snapshot: () => new Uint8Array(), restore() {} };
-   * const options = { id: 1, cluster: "a", data: Deno.makeTempDirSync(), machine };
+   * const options = { id: 1, cluster: "a", data: mkdtempSync(`${tmpdir()}/raft-`), machine };
    * await using node = await open({ ...options, members: { 1: "127.0.0.1:17391" } });
    * const { result } = await node.propose(Uint8Array.of(5), { timeoutMs: 10_000 });
    * if (result !== 1) throw new Error(`found ${result}`);
@@ -247,10 +249,12 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
    *
    * @example
    * ```ts
+   * import { mkdtempSync } from "node:fs";
+   * import { tmpdir } from "node:os";
    * import { json, open } from "@flaredb/raft";
    *
    * const machine = { apply: () => 1, snapshot: () => new Uint8Array(), restore() {} };
-   * const data = Deno.makeTempDirSync();
+   * const data = mkdtempSync(`${tmpdir()}/raft-`);
    * const options = { id: 1, cluster: "a", data, machine, results: json() };
    * await using node = await open({ ...options, members: { 1: "127.0.0.1:17391" } });
    * const session = await node.openSession();
@@ -314,14 +318,17 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
    *
    * @example Add a member that is promoted once it catches up
    * ```ts
+   * import { mkdtempSync } from "node:fs";
+   * import { tmpdir } from "node:os";
    * import { open } from "@flaredb/raft";
    *
    * const machine = { apply: () => 1, snapshot: () => new Uint8Array(), restore() {} };
    * const options = { cluster: "a", members: { 1: "127.0.0.1:17391" }, machine };
-   * await using node = await open({ ...options, id: 1, data: Deno.makeTempDirSync() });
+   * const temporary = () => mkdtempSync(`${tmpdir()}/raft-`);
+   * await using node = await open({ ...options, id: 1, data: temporary() });
    * const address = "127.0.0.1:17392";
    * const { learners } = await node.addLearner({ peerId: 2, address, becomesVoter: true });
-   * await using _joined = await open({ ...options, id: 2, address, data: Deno.makeTempDirSync() });
+   * await using _joined = await open({ ...options, id: 2, address, data: temporary() });
    * if (learners[0] !== 2) throw new Error(`found ${learners}`);
    * ```
    */
@@ -433,10 +440,12 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
    *
    * @example
    * ```ts
+   * import { mkdtempSync } from "node:fs";
+   * import { tmpdir } from "node:os";
    * import { openMultiRegion } from "@flaredb/raft";
    *
    * const machine = () => ({ apply: () => 1, snapshot: () => new Uint8Array(), restore() {} });
-   * const options = { id: 1, cluster: "a", data: Deno.makeTempDirSync(), machine };
+   * const options = { id: 1, cluster: "a", data: mkdtempSync(`${tmpdir()}/raft-`), machine };
    * await using node = await openMultiRegion({ ...options, members: { 1: "127.0.0.1:17391" } });
    * await node.createRegion({ regionId: 7, members: [{ peerId: 1 }] });
    * await node.propose(Uint8Array.of(5), { regionId: 7 });
