@@ -86,7 +86,7 @@ function lineComment(lines: readonly string[], code: string): string {
   const text = lines.map((line) => line.replace(/^\s*\*\s?/, "")).join("\n");
   // Several codes may share a description, as in "`A`, `B`: text. `C`: text."
   const others = "(?:, `[A-Z_]+`)*";
-  const end = "(?=\\s*\\n- |\\s`[A-Z_]+`[,:]|\\n\\n|\\n/|$)";
+  const end = "(?=\\s*\\n- |\\s`[A-Z_]+`[,:]|\\n\\n|\\n[/@]|$)";
   const item = new RegExp("`" + code + "`" + others + ": ([^]*?)" + end).exec(text);
   return (item?.[1] ?? "").replace(/\s+/g, " ").trim();
 }

@@ -9,9 +9,9 @@ import { type FileHandle, open, rm } from "node:fs/promises";
 import { type KeyValue, readStore, type StoreState } from "../../kv/mod.ts";
 import { BackupError } from "../../node/backup/errors.ts";
 import { type OpenBackup, openBackup } from "../../node/backup/format.ts";
-import type { BackupOptions, Node } from "../../node/mod.ts";
+import type { BackupOptions } from "../../node/mod.ts";
 import * as pb from "../../proto/generated/etcd.ts";
-import { type BackupClient, replaceFile, saveBackup } from "../save.ts";
+import { replaceFile, saveBackup } from "../save.ts";
 import { BoltWriter } from "./bolt_writer.ts";
 import { COMPACTION_MARKS, revisionKey, SHA256_BYTES, sha256Of } from "./snapshot_format.ts";
 
@@ -39,7 +39,7 @@ export interface ExportedSnapshot {
  * @throws The errors of `saveBackup`.
  */
 export async function exportEtcdSnapshot(
-  source: string | Pick<Node, "backup"> | BackupClient,
+  source: string | Parameters<typeof saveBackup>[0],
   file: string,
   options: BackupOptions = {},
 ): Promise<ExportedSnapshot> {
