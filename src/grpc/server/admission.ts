@@ -16,9 +16,6 @@ export const SLOT_BYTES: number = 16 * 1024;
 /** Approximate memory of a refused request, in bytes. */
 export const REFUSAL_BYTES: number = 4 * 1024;
 
-/** Approximate memory of a buffered chunk or write besides its bytes. */
-export const PIECE_BYTES = 512;
-
 /** Maximum size of a request's headers. Leaves room for the longest JWT. */
 export const HEADER_BYTES_MAX: number = 16 * 1024;
 

@@ -5,6 +5,9 @@
  * @module
  */
 
+/** Approximate memory of a buffered chunk or write besides its bytes. */
+export const PIECE_BYTES = 512;
+
 /** The part of a budget used by one connection, or by all connections from one address. */
 export class Share {
   /** Amount currently in use. */

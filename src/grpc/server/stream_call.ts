@@ -8,7 +8,7 @@ import { LONGEST_TIMER_MS } from "../../base/timers.ts";
 import { freeWritten } from "../../base/free_bytes.ts";
 import type { IncomingHttpHeaders, ServerHttp2Stream } from "node:http2";
 import { clearTimeout, setTimeout } from "node:timers";
-import { PIECE_BYTES } from "./admission.ts";
+import { PIECE_BYTES } from "./budget.ts";
 import { OpenCall, receiveTimeoutStatus } from "./call.ts";
 import type { CallCounts } from "./call_counts.ts";
 import type { Connection } from "./connection.ts";

@@ -13,8 +13,7 @@ import { ServerInterceptingCall, type ServerInterceptor, status } from "@grpc/gr
 import { Buffer } from "node:buffer";
 import type { Http2Session, ServerHttp2Stream } from "node:http2";
 import { clearTimeout, setTimeout } from "node:timers";
-import { PIECE_BYTES } from "../../grpc/server/admission.ts";
-import { Budget, Share } from "../../grpc/server/budget.ts";
+import { Budget, PIECE_BYTES, Share } from "../../grpc/server/budget.ts";
 import type { StatusError } from "../../grpc/status.ts";
 import { ASK_BYTES_MAX } from "../../wire/mod.ts";
 import type { Context } from "./context.ts";

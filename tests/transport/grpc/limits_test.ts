@@ -4,7 +4,7 @@ import { once } from "node:events";
 import http2 from "node:http2";
 import { connect, type Socket } from "node:net";
 import { test } from "node:test";
-import { PIECE_BYTES } from "../../../src/grpc/server/admission.ts";
+import { PIECE_BYTES } from "../../../src/grpc/server/budget.ts";
 import { setTimeout } from "node:timers";
 import { ConnectionSlots } from "../../../src/transport/grpc/connections.ts";
 import {
