@@ -49,6 +49,8 @@ export type { MetricsRegistry } from "./src/monitor/mod.ts";
 export type {
   ApplyBatch,
   BackupOptions,
+  Change,
+  ChangesOptions,
   ClientSession,
   Clock,
   Codec,

@@ -4,7 +4,8 @@
  * @module
  */
 
-import { createServer, type IncomingMessage } from "node:http";
+import { once } from "node:events";
+import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import { type Node, RequestError } from "@flaredb/raft";
 import type { SqliteMachine } from "@flaredb/raft/sqlite";
 
@@ -21,7 +22,7 @@ export function serve<Result>(
   address: string,
   node: Node<Command, Result>,
   machine: SqliteMachine<Command, Result>,
-): void {
+): Server {
   async function write(type: Command["type"], request: IncomingMessage): Promise<Result> {
     const { name, bio = "" } = JSON.parse(await bodyOf(request));
     if (typeof name !== "string" || typeof bio !== "string") {
@@ -30,22 +31,46 @@ export function serve<Result>(
     return (await node.propose({ type, name, bio })).result;
   }
 
+  const users = () => machine.db.all("SELECT * FROM users ORDER BY id");
+
+  /** Sends all users, then each change, as server-sent events until the client disconnects. */
+  async function pushChanges(response: ServerResponse): Promise<void> {
+    const disconnect = new AbortController();
+    const { signal } = disconnect;
+    response.once("close", () => disconnect.abort());
+    const send = async (event: string, data: unknown): Promise<void> => {
+      if (response.write(`event: ${event}\ndata: ${JSON.stringify(data)}\n\n`)) return;
+      await once(response, "drain", { signal }); // backpressure: a slow client later gets a reload
+    };
+    const changes = node.changes({ signal });
+    response.writeHead(200, { "content-type": "text/event-stream", "cache-control": "no-store" });
+    await send("users", users());
+    for await (const change of changes) {
+      if (change.type === "reload") await send("users", users());
+      else await send("change", { command: change.command, result: change.result });
+    }
+    response.end();
+  }
+
   const calls: Record<string, (request: IncomingMessage) => Promise<unknown>> = {
     "POST /add": (request) => write("add", request),
     "POST /edit": (request) => write("edit", request),
     "POST /migrate": async () => ({ schemaVersion: await machine.migrate(node) }),
     "GET /users": async () => {
       await node.read(); // linearizable read: wait for all previously acknowledged writes
-      return machine.db.all("SELECT * FROM users ORDER BY id");
+      return users();
     },
   };
 
   const { hostname, port } = new URL(`http://${address}`);
-  createServer(async (request, response) => {
+  return createServer(async (request, response) => {
     const reply = (status: number, body: unknown): void => {
       response.writeHead(status, { "content-type": "application/json" });
       response.end(`${JSON.stringify(body)}\n`);
     };
+    if (request.method === "GET" && request.url === "/changes") {
+      return pushChanges(response).catch(() => response.destroy()); // an EventSource reconnects
+    }
     const call = calls[`${request.method} ${request.url}`];
     if (call === undefined) return reply(404, { message: `calls: ${Object.keys(calls)}` });
     try {

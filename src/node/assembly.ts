@@ -10,7 +10,7 @@ import { Calls } from "./requests/calls.ts";
 import type { CheckedNodeOptions } from "./resolved_options.ts";
 import { ELECTION_TICK_DEFAULT } from "./peer/core.ts";
 import { PeerDirectory } from "./common/peer_directory.ts";
-import { NodeRequestError } from "./contract/errors.ts";
+import { NodeRequestError, StoppedError } from "./contract/errors.ts";
 import { decodeBootstrapRequest } from "./bootstrap/codec.ts";
 import { BootstrapCoordinator } from "./bootstrap/coordinator.ts";
 import { MemberForwarding } from "./membership/forwarding.ts";
@@ -339,7 +339,10 @@ export async function stopComponents(
   components.eventLoop.stop();
   components.router.stop();
   const now = components.calls.now();
-  for (const region of regions.values()) rejectEnded(region.stop(error, now));
+  for (const region of regions.values()) {
+    rejectEnded(region.stop(error, now));
+    region.feed.stop(error && new StoppedError(false, { cause: error }));
+  }
   components.bootstrap.stop(error);
   components.transfers.stop(error);
   components.forwarding.stop();

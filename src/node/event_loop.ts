@@ -179,7 +179,6 @@ export class EventLoop {
     }
     members.refresh(region.peer);
     for (const error of effects.messageErrors) notifier.messageRejected(region.peer, error);
-    if (effects.appliedBatch !== undefined) notifier.applied(region.peer, effects.appliedBatch);
     this.#notifyLeaderChange(region, effects);
   }
 

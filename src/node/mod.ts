@@ -8,6 +8,7 @@
  */
 
 export * from "./backup/errors.ts";
+export type { Change, ChangesOptions } from "./contract/changes.ts";
 export * from "./contract/clock.ts";
 export type { CompactionOptions } from "./log_compaction/policy.ts";
 export * from "./contract/errors.ts";

@@ -25,6 +25,7 @@ import {
   checkMemberAddresses,
   checkNodeOptions,
 } from "./resolved_options.ts";
+import type { Change, ChangesOptions } from "./contract/changes.ts";
 import type { MemberChangeResult, ProposalResult, ReadResult } from "./contract/events.ts";
 import type { Leadership, LeaderTask, LeaderTaskOptions } from "./contract/leader_task.ts";
 import { NAME_LENGTH_MAX } from "./common/member_list.ts";
@@ -202,6 +203,28 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
       return Promise.reject(error);
     }
     return this.#components.calls.read(options);
+  }
+
+  /**
+   * Yields each command that this member applies after the call, with its result, once the state
+   * machine has committed it. Omits rejected commands, session duplicates and migrations. Works on
+   * any member; see `docs/guides/changes.md`.
+   *
+   * A `reload` event replaces the commands that a snapshot covers, or that exceed the reader's queue
+   * of 10,000 commands or 16 MiB. Read the state right after this call and after each `reload`,
+   * before any `await`: the events then continue it without a gap or duplicate.
+   *
+   * The iteration ends when the node stops. To end it earlier, leave the loop, call `return()` or
+   * abort `signal`.
+   *
+   * @throws UnknownRegionError or StoppedError. The iteration throws them if the region is destroyed
+   * or the node fails, `CancelledError` if `signal` is aborted, and `ConfigError` if
+   * `structuredClone` cannot copy a result.
+   */
+  changes(options: ChangesOptions = {}): AsyncIterableIterator<Change<Command, Result>> {
+    checkOptionNames(options, names.CHANGES_OPTIONS);
+    const { feed } = this.#components.calls.region(options.regionId);
+    return feed.open(options.signal) as AsyncIterableIterator<Change<Command, Result>>;
   }
 
   /**

@@ -44,6 +44,11 @@ export function fingerprint(text: string): string {
   return createHash("sha256").update(text).digest("hex").slice(0, 8);
 }
 
+/** Returns whether an entry holds a command of the application. */
+export function isCommand(bytes: Uint8Array): boolean {
+  return bytes[0] === COMMAND;
+}
+
 /** Returns the SQLite build and schema fingerprint of the member that proposed an entry. */
 export function originOf(bytes: Uint8Array): Origin {
   const text = new TextDecoder().decode(bytes.subarray(1, HEADER_BYTES));

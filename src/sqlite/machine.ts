@@ -30,7 +30,7 @@ import { localBuild } from "./build.ts";
 import { SqlError, type SqliteMachineOptions, type SqlReader } from "./contract.ts";
 import { DatabaseFile, removeDatabase, writeSnapshot } from "./database_file.ts";
 import { digestOf } from "./digest.ts";
-import { entryCodec, fingerprint, Migration, originOf } from "./entries.ts";
+import { entryCodec, fingerprint, isCommand, Migration, originOf } from "./entries.ts";
 import { Executor } from "./executor.ts";
 import { type Metadata, METADATA_SCHEMA, MetadataTables } from "./metadata.ts";
 import { classify, type Query, QueryCache, sqlReader } from "./queries.ts";
@@ -217,6 +217,11 @@ export class SqliteMachine<Command = unknown, Result = unknown>
     if (this.#write(({ file }) => file.checkpoint("PASSIVE"))) {
       this.#durableIndex = this.lastApplied();
     }
+  }
+
+  /** Returns whether an entry is a migration, which `Node.changes` omits. */
+  isInternal(bytes: Uint8Array): boolean {
+    return !isCommand(bytes);
   }
 
   /** Returns the rows of the client session table. */

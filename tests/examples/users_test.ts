@@ -1,9 +1,12 @@
 /** Runs the operations of the embedding guide on `examples/users`, in real processes. */
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { readFileSync, rmSync } from "node:fs";
+import { connect } from "node:net";
 import { join } from "node:path";
 import process from "node:process";
 import { test } from "node:test";
+import { serve } from "../../examples/users/http.ts";
 import { PROJECT_ROOT } from "../../scripts/project_files.ts";
 import type { TestProcess } from "../harness/process.ts";
 import { reservePorts } from "../harness/reserved_ports.ts";
@@ -126,6 +129,79 @@ class Service {
 
 test("the SQLite example has at most 40 lines apart from its HTTP handler", () => {
   assert.ok(readFileSync(MAIN, "utf8").trimEnd().split("\n").length <= 40);
+});
+
+/** Yields the server-sent events of a response as `[event, data]`. */
+async function* eventsOf(response: Response): AsyncGenerator<[string, unknown], void> {
+  let text = "";
+  for await (const chunk of response.body!.pipeThrough(new TextDecoderStream())) {
+    const events = (text + chunk).split("\n\n");
+    text = events.pop()!;
+    for (const [event, data] of events.map((lines) => lines.split("\n"))) {
+      yield [event.slice("event: ".length), JSON.parse(data.slice("data: ".length))];
+    }
+  }
+}
+
+fullTest(
+  "every member pushes its rows and then each change as server-sent events",
+  { timeout: 120_000 },
+  () =>
+    withSandbox(async (sandbox) => {
+      const service = new Service(sandbox, (await reservePorts(25))[0] - 1);
+      for (const id of [1, 2]) service.start(id, { members: "1,2" });
+      await service.add(1, "ada");
+      const rows = await service.assertRows("bootstrap");
+      const [first, second] = await Promise.all([1, 2].map(async (id) => {
+        const response = await fetch(`http://${service.peer(id + 10)}/changes`);
+        assert.equal(response.headers.get("content-type"), "text/event-stream");
+        return eventsOf(response);
+      }));
+      for (const events of [first, second]) {
+        assert.deepEqual((await events.next()).value, ["users", rows]);
+      }
+      await first.return();
+      assert.equal((await service.call(1, "add", { name: "ada" })).status, 409);
+      // Larger than the response's buffer, so that the second change waits for it to drain.
+      const bios = ["long".padEnd(LARGE_BIO_LENGTH), "short"];
+      for (const bio of bios) await service.edit(1, service.users[0], bio);
+      for (const bio of bios) {
+        const change = { command: { type: "edit", name: "ada", bio }, result: { id: 1 } };
+        assert.deepEqual((await second.next()).value, ["change", change]);
+      }
+      await second.return();
+      await service.stop("SIGTERM", 1, 2);
+    }),
+);
+
+test("the event stream pauses for a stalled client, and ends when it disconnects", async () => {
+  const [port] = await reservePorts(1);
+  const change = { type: "command", command: "".padEnd(LARGE_BIO_LENGTH) };
+  const offered = 200;
+  let [pulled, isReleased] = [0, false];
+  const node = {
+    async *changes() {
+      try {
+        while (pulled++ < offered) yield change;
+      } finally {
+        isReleased = true;
+      }
+    },
+  };
+  const server = serve(`127.0.0.1:${port}`, node as never, { db: { all: () => [] } } as never);
+  await once(server, "listening");
+  const client = connect(port, "127.0.0.1").pause();
+  try {
+    client.write("GET /changes HTTP/1.1\r\nhost: users\r\n\r\n");
+    await until("the first change", () => pulled > 0);
+    assert.equal(isReleased, false);
+    client.destroy();
+    await until("the reader to be released", () => isReleased);
+    assert.ok(pulled < offered / 2, `${pulled} changes were read`);
+  } finally {
+    client.destroy();
+    server.close();
+  }
 });
 
 fullTest(

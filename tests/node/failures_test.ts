@@ -286,7 +286,7 @@ test("a rejected message is counted, reported, logged once and changes nothing",
   );
 });
 
-test("an observer receives leader, role, apply and stop events, and may throw", async () => {
+test("an observer receives leader, role, commit and stop events, and may throw", async () => {
   const events: string[] = [];
   await withResource(
     await TestCluster.open({
@@ -295,8 +295,8 @@ test("an observer receives leader, role, apply and stop events, and may throw", 
         roleChanged: (peer, role, term) => events.push(`role ${peer.regionId} ${role} ${term}`),
         leaderChanged: (_peer, { leaderNodeId, term }) =>
           events.push(`leader ${leaderNodeId} ${term}`),
-        applied: (_peer, { commands }) => {
-          if (commands > 0) events.push(`applied ${commands}`);
+        committed: (_peer, commands) => {
+          events.push(`committed ${commands.length}`);
           throw new Error("observer bug");
         },
         stopped: (nodeId, error) => events.push(`stopped ${nodeId} ${error}`),
@@ -311,7 +311,7 @@ test("an observer receives leader, role, apply and stop events, and may throw", 
         "leader 0 2",
         "role 1 leader 2",
         "leader 1 2",
-        "applied 1",
+        "committed 1",
         "stopped 1 undefined",
       ]);
       assert.ok(cluster.logger.lines.some((line) => line.includes("observer bug")));

@@ -56,13 +56,6 @@ export class Notifier {
     this.#notify(() => this.#observer.committed?.(observed(peer), commands));
   }
 
-  applied(peer: KnownPeer, batch: ApplyBatch): void {
-    const { commands, lastApplied } = batch;
-    this.#notify(() =>
-      this.#observer.applied?.(observed(peer), { commands: commands.length, lastApplied })
-    );
-  }
-
   leaderState(peer: KnownPeer, state: LeaderState, leaderNodeId: number): void {
     const { leaderPeerId, role, term } = state;
     if (this.#roles.get(peer.regionId) !== role) {

@@ -291,8 +291,6 @@ export interface PeerEffects {
   readonly appends: AppendWork[];
   /** Next batch for the state machine to apply. */
   apply: ApplyWork | undefined;
-  /** The batch that the state machine has just applied. */
-  appliedBatch: ApplyBatch | undefined;
   /** Proposals that took effect. */
   readonly applied: AppliedProposal[];
   /** Reads that can now be served. */
@@ -324,7 +322,6 @@ export function createPeerEffects(): PeerEffects {
     snapshots: [],
     appends: [],
     apply: undefined,
-    appliedBatch: undefined,
     applied: [],
     readable: [],
     changed: [],

@@ -38,11 +38,6 @@ export interface Observer {
   roleChanged?(peer: ObservedPeer, role: Role, term: number): void;
   /** Commands were committed and are about to be applied. Here, `timeMs` can still decrease. */
   committed?(peer: ObservedPeer, commands: readonly LogCommand[]): void;
-  /** A batch has been applied to the state machine. */
-  applied?(
-    peer: ObservedPeer,
-    batch: { readonly commands: number; readonly lastApplied: number },
-  ): void;
   /** Called for every incoming message that the node or the Raft core rejects. */
   messageRejected?(peer: ObservedPeer, error: RaftError): void;
   /**

@@ -5,6 +5,7 @@
  */
 
 import type { OptionNames } from "../../base/option_names.ts";
+import type { ChangesOptions } from "./changes.ts";
 import type { LeaderTaskOptions } from "./leader_task.ts";
 import type * as options from "./options.ts";
 
@@ -122,6 +123,8 @@ export const SESSION_END_OPTIONS: OptionNames<options.SessionEndOptions> = {
 };
 
 /** The keys of `LeaderTaskOptions`. */
+export const CHANGES_OPTIONS: OptionNames<ChangesOptions> = { regionId: true, signal: true };
+
 export const LEADER_TASK_OPTIONS: OptionNames<LeaderTaskOptions> = {
   regionId: true,
   retryMs: true,

@@ -156,6 +156,12 @@ export interface DurableStateMachine<Result = unknown, Command = unknown> {
    * @default () => false
    */
   isWatched?(): boolean;
+  /**
+   * Returns whether an encoded command is the state machine's own, such as a schema migration.
+   * `Node.changes` omits it.
+   * @default () => false
+   */
+  isInternal?(bytes: Uint8Array): boolean;
   /** Returns the rows stored from `ApplyBatch.sessionChanges`. Required with `resultCodec`. */
   sessionRows?(): ReadonlyMap<string, Uint8Array>;
   /**

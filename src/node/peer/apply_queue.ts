@@ -38,7 +38,6 @@ const INITIAL_BATCH_ENTRIES = 64;
 
 /** Entries that have been applied, with the result of each command. */
 export interface AppliedEntries {
-  readonly batch: ApplyBatch;
   readonly entries: readonly RaftLogEntry[];
   /** One result per entry. Undefined for entries without a command. */
   readonly results: readonly unknown[];
@@ -264,7 +263,6 @@ export class ApplyQueue {
     this.#inFlight = undefined;
     this.#lastApplied = Math.max(this.#lastApplied, batch.lastApplied);
     return {
-      batch,
       entries,
       results: entries.length === results.length ? results : spreadResults(entries, results),
       responses: this.#takeResponses(),

@@ -631,8 +631,7 @@ export class Peer {
   }
 
   #applied(commandResults: readonly unknown[], effects: PeerEffects): void {
-    const { batch, entries, results, responses } = this.#applies.applied(commandResults);
-    effects.appliedBatch = batch;
+    const { entries, results, responses } = this.#applies.applied(commandResults);
     for (let position = 0; position < entries.length; position++) {
       const settled = this.#proposals.settleApplied(entries[position], results[position]);
       if (settled !== undefined) effects.applied.push(settled);

@@ -248,6 +248,7 @@ export class RegionLifecycle {
         `region ${regionId} peer ${peerId}: failed to open, and keeps its data: ` +
           `${failure.message}; to retry, repeat createRegion or restart the node`,
       );
+      this.#deps.regions.get(regionId)?.feed.stop(new UnknownRegionError(regionId));
       this.#dropPlaceholder(regionId);
       this.#deps.members.release(regionId);
       await this.#closeMachine(regionId);
@@ -279,6 +280,7 @@ export class RegionLifecycle {
     regions.delete(regionId);
     scheduler.remove(region);
     rejectEnded(region.destroy(calls.now()));
+    region.feed.stop(new UnknownRegionError(region.regionId));
     const { tasks, transfers, sender, receiver, monitor, notifier } = this.#deps;
     transfers.cancel(regionId, new UnknownRegionError(regionId, true));
     for (const component of [tasks, sender, receiver, monitor, notifier, members]) {

@@ -34,6 +34,8 @@ export class MemoryMachine implements DurableStateMachine {
   readonly descriptor: MachineDescriptor = { format: "memory" };
   /** The wrapped state machine's `digest`, if it has one. */
   readonly digest?: () => string;
+  /** Receives each result before the next command is applied. Set by the node. */
+  feed: { add(command: LogCommand, result: unknown): void } | undefined;
   readonly #machine: StateMachine<unknown>;
   readonly #commands: Codec | undefined;
   #lastApplied = 0;
@@ -81,6 +83,7 @@ export class MemoryMachine implements DurableStateMachine {
     const cached: unknown[] = [];
     const results = batch.commands.map((command) => {
       const result = this.#applyOne(command);
+      this.feed?.add(command, result);
       // A result may be live state, so encoding it after the batch would depend on batching.
       const codec = command.session && this.resultCodec;
       cached.push(codec ? new EncodedResult(codec.encode(result)) : result);

@@ -13,6 +13,7 @@ import type { NodeOptions } from "../contract/options.ts";
 import type { NodeLiveness } from "../contract/peer_options.ts";
 import { ELECTION_TICK_DEFAULT } from "../peer/core.ts";
 import { Random } from "../common/random.ts";
+import { ChangeFeed } from "./change_feed.ts";
 import { MemoryMachine } from "./memory_machine.ts";
 import {
   finishInstallation,
@@ -34,6 +35,7 @@ export interface HostRegionOptions {
   readonly checked: CheckedNodeOptions;
   readonly directory: PeerDirectory;
   readonly snapshots: SnapshotStore;
+  readonly regions: ReadonlyMap<number, Region>;
   readonly eventLoop: { readonly wake: (region: Region) => void };
   readonly scheduler: { readonly liveness: NodeLiveness | undefined };
   readonly fail: (error: RaftError) => void;
@@ -56,6 +58,7 @@ export async function hostRegion(
     ? await openRegion(options.storage, region)
     : options.storage.region(regionId) ?? placeholderLog(regionInitOf(region));
   const logger: Logger = checked.logger;
+  const appliedBefore = stateMachine.lastApplied();
   const memory = stateMachine instanceof MemoryMachine
     ? await recoverMemory(storage, stateMachine, snapshots, logger)
     : undefined;
@@ -71,6 +74,10 @@ export async function hostRegion(
     clockMs: options.sessionClockMs,
     limits: checked.sessionLimits,
   });
+  // Readers move from the placeholder, which has the same state machine.
+  const feed = deps.regions.get(regionId)?.feed ?? new ChangeFeed(stateMachine, commands);
+  if (stateMachine.lastApplied() !== appliedBefore) feed.restored();
+  if (stateMachine instanceof MemoryMachine) stateMachine.feed = feed;
   const random = new Random((checked.seed + regionId) % Number.MAX_SAFE_INTEGER);
   const peer = checked.createPeer({
     id: peerId,
@@ -83,7 +90,7 @@ export async function hostRegion(
     electionTick: options.electionTick,
     heartbeatTick: options.heartbeatTick,
     servesSessions: sessions !== undefined,
-    isWatched: () => stateMachine.isWatched?.() ?? false,
+    isWatched: () => feed.hasReaders || (stateMachine.isWatched?.() ?? false),
     isSnapshotFailing: () => failures.isBackingOff || receiveFailures.isBackingOff,
     wallMs: () => checked.clock.wallMs?.() ?? checked.clock.now(),
     limits: options.limits,
@@ -107,6 +114,7 @@ export async function hostRegion(
     storage,
     stateMachine,
     sessions,
+    feed,
     stored,
     isInMemory: memory !== undefined,
     electionTimeoutMs: (options.electionTick ?? ELECTION_TICK_DEFAULT) * checked.tickMs,

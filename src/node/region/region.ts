@@ -25,6 +25,7 @@ import {
   UnknownRegionError,
 } from "../contract/errors.ts";
 import type { AppendWork, ApplyWork, PeerEffects, PeerEvent } from "../contract/events.ts";
+import type { ChangeFeed } from "./change_feed.ts";
 import { Inbox } from "./inbox.ts";
 import type { Peer } from "../peer/peer.ts";
 import { restoreReceived } from "./recovery.ts";
@@ -51,6 +52,7 @@ export interface RegionDeps {
   readonly stateMachine: DurableStateMachine;
   /** The client session layer. Present if the state machine has a `resultCodec`. */
   readonly sessions: SessionMachine | undefined;
+  readonly feed: ChangeFeed;
   readonly stored: SnapshotRetention;
   /** Whether the state machine depends on its stored snapshot to survive a restart. */
   readonly isInMemory: boolean;
@@ -84,6 +86,7 @@ export class Region implements ReceivingRegion, SendingRegion {
   readonly inbox: Inbox;
   readonly stateMachine: DurableStateMachine;
   readonly sessions: SessionMachine | undefined;
+  readonly feed: ChangeFeed;
   /** Stores the snapshots of an in-memory state machine. */
   readonly retention: SnapshotRetention | undefined;
   /** Number of snapshot installations that have been started. */
@@ -122,6 +125,7 @@ export class Region implements ReceivingRegion, SendingRegion {
     this.inbox = new Inbox(deps.wake.bind(undefined, this));
     this.stateMachine = deps.stateMachine;
     this.sessions = deps.sessions;
+    this.feed = deps.feed;
     this.#stored = deps.stored;
     this.retention = deps.isInMemory ? deps.stored : undefined;
     this.#electionTimeoutMs = deps.electionTimeoutMs;
@@ -480,6 +484,7 @@ export class Region implements ReceivingRegion, SendingRegion {
       void this.#unrestored?.remove();
       this.#unrestored = undefined;
       this.receiveFailures.succeeded();
+      this.feed.restored();
       return true;
     }
     checkRunning();
@@ -506,6 +511,7 @@ export class Region implements ReceivingRegion, SendingRegion {
   }
 
   #applyBatch(batch: ApplyBatch): void {
+    this.feed.applying();
     try {
       const start = this.#clock.now();
       const results = this.sessions === undefined
@@ -529,6 +535,7 @@ export class Region implements ReceivingRegion, SendingRegion {
         `lastApplied() must return ${batch.lastApplied} after this batch: it returned ${found}`,
       );
     }
+    this.feed.applied(batch.commands, results);
     this.inbox.push({ type: "applied", results, blockedMs });
   }
 

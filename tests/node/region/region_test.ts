@@ -11,6 +11,7 @@ import { checkCompaction } from "../../../src/node/log_compaction/policy.ts";
 import { SnapshotFailures } from "../../../src/node/snapshots/failures.ts";
 import { MemorySnapshotStore } from "../../../src/node/snapshots/memory_store.ts";
 import type { SnapshotRetention } from "../../../src/node/snapshots/retention.ts";
+import { ChangeFeed } from "../../../src/node/region/change_feed.ts";
 import { Region } from "../../../src/node/region/region.ts";
 import { createConfState, createMessage, SILENT_LOGGER } from "../../../src/raft/mod.ts";
 import { MemoryStorage } from "../../../src/storage/memory.ts";
@@ -39,6 +40,7 @@ test("writes complete in order when one waits for a snapshot install", async () 
   storage.append = () => new Promise((resolve) => writes.push(resolve));
   let restored = (): void => {};
   const region = new Region({
+    feed: new ChangeFeed({ lastApplied: () => 5 }),
     peer: peer as unknown as Peer,
     storage,
     stateMachine: {
