@@ -51,6 +51,8 @@ export {
 export type {
   ApplyBatch,
   BackupOptions,
+  Change,
+  ChangesOptions,
   ClientSession,
   Clock,
   Codec,

@@ -11,6 +11,8 @@ export type { MetricsRegistry } from "../monitor/mod.ts";
 export type {
   ApplyBatch,
   BackupOptions,
+  Change,
+  ChangesOptions,
   ClientSession,
   Clock,
   Codec,

@@ -16,6 +16,7 @@ import { SqliteMachine } from "../../src/sqlite/mod.ts";
 import { MemoryNodeStorage } from "../../src/storage/memory.ts";
 import { TestCluster } from "../../src/testing/mod.ts";
 import { MemoryNetwork } from "../../src/transport/mod.ts";
+import { fullTest } from "../harness/tiers.ts";
 import { settle, TestCluster as ManualCluster, withResource } from "./support/cluster.ts";
 import { command } from "./support/machines.ts";
 
