@@ -5,10 +5,10 @@
  */
 
 import type { DatabaseSync, StatementSync } from "node:sqlite";
-import { errorMessage } from "../base/error_message.ts";
-import { type ApplyError, type LogCommand, StateMachineError, toApplyError } from "../node/mod.ts";
+import { type ApplyError, type LogCommand, toApplyError } from "../node/mod.ts";
 import { SqlError, type SqlWriter } from "./contract.ts";
 import { Functions } from "./functions.ts";
+import { rebuildIndexes } from "./indexes.ts";
 import { classify, Query, QueryCache, sqlReader } from "./queries.ts";
 import { RowidGuard } from "./rowid_guard.ts";
 import {
@@ -17,7 +17,6 @@ import {
   isDefinition,
   type ParsedStatement,
   parseScript,
-  quote,
   targetTables,
 } from "./statements.ts";
 import { TableRebuilds } from "./table_rebuilds.ts";
@@ -25,13 +24,6 @@ import { TableRebuilds } from "./table_rebuilds.ts";
 type Entry = Pick<LogCommand, "index" | "timeMs">;
 
 const SHADOW_TABLES_SQL = "SELECT name FROM pragma_table_list WHERE type = 'shadow'";
-/** Partial indexes, and indexes on an expression (-2) or a virtual generated column (2). */
-const COMPUTED_INDEXES_SQL = `
-  SELECT DISTINCT list.name
-  FROM main.sqlite_schema AS owner, pragma_index_list(owner.name) AS list,
-    pragma_index_info(list.name) AS part
-  WHERE owner.type = 'table' AND (list.partial OR part.cid = -2
-    OR part.cid IN (SELECT cid FROM pragma_table_xinfo(owner.name) WHERE hidden = 2))`;
 
 /** Executes commands and migrations inside the caller's transaction. */
 export class Executor {
@@ -131,22 +123,9 @@ export class Executor {
     return error;
   }
 
-  /** Rebuilds the indexes whose keys or rows are chosen by an expression. */
+  /** Rebuilds the indexes that depend on the SQLite build. */
   reindex(): void {
-    for (const { name } of this.#connection.prepare(COMPUTED_INDEXES_SQL).all()) {
-      try {
-        this.#connection.prepare(`REINDEX main.${quote(name)}`).all();
-        const error = this.#functions.takeError();
-        if (error !== undefined) throw error;
-      } catch (cause) {
-        if (!(classify(cause) instanceof SqlError)) throw cause;
-        throw new StateMachineError(
-          `cannot rebuild the index ${name} for this SQLite build: ${errorMessage(cause)}: run ` +
-            "the cluster's runtime version, and fix the rows or drop the index before you change it",
-          { cause },
-        );
-      }
-    }
+    rebuildIndexes(this.#connection, () => this.#functions.takeError());
   }
 
   close(): void {

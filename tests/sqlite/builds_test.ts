@@ -7,7 +7,7 @@ import { rejected, type Replica, withReplicas } from "./support.ts";
 
 /** Writes as a SQLite build whose `upper` returns its argument unchanged. */
 function writeAsOtherBuild(replica: Replica, sql: string): void {
-  const other = new DatabaseSync(replica.path);
+  const other = new DatabaseSync(replica.path, { defensive: false } as object);
   other.function("upper", { deterministic: true }, (text) => text);
   other.exec(`${sql}; UPDATE _flaredb_state SET json = json_set(json, '$.indexBuild', 'other')`);
   other.close();
@@ -42,6 +42,18 @@ test(
     const error = { code: "STATE_MACHINE", message: /rebuild the index i .*UNIQUE.*fix the rows/ };
     assert.throws(() => replica.restart(), error);
     assert.throws(() => replica.restart(), error);
+  }),
+);
+
+test(
+  "a member does not start if its build finds other tokens in an FTS5 table",
+  withReplicas((create) => {
+    const replica = create(`CREATE VIRTUAL TABLE r USING rtree(id, low, high);
+      CREATE VIRTUAL TABLE f USING fts5(a); INSERT INTO f VALUES (1.5)`);
+    writeAsOtherBuild(replica, "SELECT 1");
+    replica.restart();
+    writeAsOtherBuild(replica, "UPDATE f_content SET c0 = 1.51");
+    assert.throws(() => replica.restart(), /index of f does not match its rows.*AS TEXT/);
   }),
 );
 

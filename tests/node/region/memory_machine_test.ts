@@ -476,3 +476,13 @@ test("cached session results and errors survive a restart from a snapshot", () =
     await rejection();
     await untilEqual(cluster, sums, 5);
   }));
+
+test("a command whose apply returns a thenable is rejected without running it", () => {
+  const machine = new MemoryMachine({
+    apply: () => ({ then: assert.fail }),
+    snapshot: () => new Uint8Array(),
+    restore: () => {},
+  });
+  const commands = [{ index: 1, term: 1, timeMs: 0, bytes: new Uint8Array() }];
+  assert.match(String(machine.apply({ commands, lastApplied: 1 })), /must be synchronous/);
+});
