@@ -46,6 +46,7 @@ export {
   StoppedError,
   TimedOutError,
   UnknownRegionError,
+  VersionError,
 } from "../node/mod.ts";
 
 export type {

@@ -18,11 +18,19 @@ import {
 import { join } from "node:path";
 import { makePrivateDirectory, syncDirectory } from "../base/files.ts";
 import { STAGING } from "../node/backup/data_directory.ts";
-import { recordedMachine, soleBootstrap } from "../node/mod.ts";
-import { createConfState, createEntry } from "../raft/mod.ts";
-import type { NodeIdentity } from "../storage/mod.ts";
+import { afterChange, recordedMachine, soleBootstrap } from "../node/mod.ts";
+import {
+  createConfState,
+  createEntry,
+  decodeConfChange,
+  type MemberList,
+  toConfChangeV2,
+} from "../raft/mod.ts";
+import type { NodeIdentity, RaftStorage } from "../storage/mod.ts";
 import { SqliteNodeStorage, withDirectoryLock } from "../storage/sqlite/mod.ts";
 import { createDataDirectory, LOCK_FILE } from "./staging.ts";
+
+const READ_BYTES = 4 * 1024 * 1024;
 
 /** Entries that hold no data. Reading the lock file would also release the lock. */
 const SKIPPED = [LOCK_FILE, STAGING, "lost+found"];
@@ -67,6 +75,21 @@ function copyAll(from: string, to: string, excluded: string): void {
   syncDirectory(to);
 }
 
+/** Returns the member list after all entries of the log, including those not yet applied. */
+function membersAtEnd(region: RaftStorage): MemberList {
+  let list = region.members();
+  const end = region.lastIndex() + 1;
+  let next = Math.max(region.confStateIndex() + 1, region.firstIndex());
+  while (next < end) {
+    for (const { type, command, index } of region.entries(next, end, READ_BYTES)) {
+      next = index + 1;
+      if (type === "normal") continue;
+      list = afterChange(list, toConfChangeV2(decodeConfChange(type, command)), index);
+    }
+  }
+  return list;
+}
+
 async function becomeSoleMember(
   directory: string,
   identity: NodeIdentity,
@@ -93,12 +116,14 @@ async function becomeSoleMember(
     });
     // Saving the configuration at this index supersedes earlier joint or uncommitted changes.
     const { records, removed } = region.members();
+    const { upgrades } = membersAtEnd(region);
     const old = [confState.voters, confState.votersOutgoing, confState.learners].flat();
     await region.saveConfState(createConfState({ voters: [peerId] }), index, {
       records: records.filter((record) => record.peerId === peerId)
         .map(({ becomesVoter: _, replaces: __, ...record }) => record),
       removed: [...new Set([...removed, ...old])].filter((id) => id !== peerId)
         .sort((a, b) => a - b),
+      ...(upgrades && { upgrades }),
     });
     const machine = recordedMachine(storage.bootstrapRecord());
     await storage.saveBootstrapRecord(soleBootstrap(identity.id, machine));

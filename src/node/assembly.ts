@@ -188,6 +188,7 @@ export function createComponents(
     scheduler,
     respond,
     mayBeAbsent,
+    fail,
   });
   const eventLoop = new EventLoop({
     nodeId,

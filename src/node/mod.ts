@@ -60,4 +60,5 @@ export {
   SessionCounters,
   type SessionStatus,
 } from "./contract/status.ts";
-export { NAME_LENGTH_MAX } from "./common/member_list.ts";
+export { throwIfCancelled } from "./common/cancellation.ts";
+export { afterChange, NAME_LENGTH_MAX } from "./common/member_list.ts";

@@ -99,6 +99,7 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
    * @throws ConfigError if an option is invalid.
    * @throws RecoveryError if the storage, state machine and options are inconsistent.
    * @throws BootstrapError if the stored initial members differ from the configured ones.
+   * @throws VersionError if `version` is below the cluster's.
    * @throws StorageError if the disk fails.
    * @throws The transport's error if it cannot listen.
    *
@@ -158,8 +159,8 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
    * @param command The command to apply. Bytes must not be modified afterwards.
    * @returns The command's log position and result, once the local state machine has applied it.
    * @throws RequestError: `OverloadedError`, `CommandTooLargeError`, `InvalidCommandError`,
-   * `TimedOutError`, `CancelledError`, `StoppedError`, `UnknownRegionError`, `ApplyError` or
-   * `SessionError`. Check `mayHaveTakenEffect` before retrying.
+   * `TimedOutError`, `CancelledError`, `StoppedError`, `UnknownRegionError`, `ApplyError`,
+   * `VersionError` or `SessionError`. Check `mayHaveTakenEffect` before retrying.
    * @throws ConfigError if `session` is malformed, or the command is not bytes and no codec is set.
    *
    * @example

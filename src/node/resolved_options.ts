@@ -126,6 +126,10 @@ export function checkNodeOptions(
   if (replicas !== undefined && typeof replicas?.open !== "function") {
     throw new ConfigError("replicas.open must be a function that returns a state machine");
   }
+  checkInteger("version", options.version ?? 0, 0);
+  if (typeof (options.holdVersion ?? false) !== "boolean") {
+    throw new ConfigError(`holdVersion must be a boolean: current value is ${options.holdVersion}`);
+  }
   if (options.seed !== undefined) checkInteger("seed", options.seed, 0);
   const regions = checkRegions(options);
   if (regions.length === 0) {
@@ -233,6 +237,7 @@ export function checkMachine(replica: ReplicaMachine): CheckedMachine {
       "the commands and results codecs cannot be used with a DurableStateMachine",
     );
   }
+  if (isDurable) checkInteger("release.version", stateMachine.release?.version ?? 0, 0);
   return {
     stateMachine: isDurable ? stateMachine : new MemoryMachine(stateMachine, commands, results),
     commands: isDurable ? stateMachine.commandCodec : commands,

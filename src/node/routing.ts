@@ -16,6 +16,7 @@ import type {
   SnapshotSink,
   TransportHandler,
 } from "../transport/contract.ts";
+import { tooOldError } from "./common/versions.ts";
 import type { UnknownPeers } from "./membership/unknown_peers.ts";
 import type { Region } from "./region/region.ts";
 import type { SnapshotReceiver } from "./snapshots/receiver.ts";
@@ -34,7 +35,8 @@ const FORWARDED_TYPES: ReadonlySet<MessageType> = new Set<MessageType>([
 
 /** Dependencies of a `Router`. */
 export interface RouterDeps
-  extends Pick<NodeContext, "nodeId" | "directory" | "transfers" | "notifier" | "counters"> {
+  extends
+    Pick<NodeContext, "nodeId" | "directory" | "transfers" | "notifier" | "counters" | "fail"> {
   readonly regions: ReadonlyMap<number, Region>;
   readonly members: NodeMembers;
   readonly unknownPeers: UnknownPeers;
@@ -110,6 +112,11 @@ export class Router implements TransportHandler {
     if (rejection !== undefined) {
       notifier.messageRejected(region.peer, rejection);
       return rejection.message;
+    }
+    const tooOld = tooOldError(region.peer.versions, message.snapshot?.metadata.members);
+    if (tooOld !== undefined) {
+      this.#deps.fail(tooOld);
+      return tooOld.message;
     }
     return receiver.receive(region, fromNodeId, snapshot);
   }

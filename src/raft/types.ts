@@ -82,6 +82,20 @@ export interface MemberRecord {
   readonly becomesVoter?: boolean;
   /** The voter to remove atomically when this learner is promoted. */
   readonly replaces?: PeerId;
+  /** The versions that the member has published, if any. */
+  readonly versions?: Versions;
+}
+
+/** The versions that a member supports, or that a group has agreed on. Opaque to the Raft core. */
+export interface Versions {
+  /** Application version. */
+  readonly version: number;
+  /** The state machine's own version. */
+  readonly machineVersion: number;
+  /** The state machine's build, or the empty string. Agreed only while equal on all members. */
+  readonly build: string;
+  /** Whether the member holds back changes of the agreed versions. */
+  readonly isHeld: boolean;
 }
 
 /**
@@ -96,6 +110,8 @@ export interface MemberList {
   readonly records: readonly MemberRecord[];
   /** IDs of removed members, in ascending order. They must never be reused. */
   readonly removed: readonly PeerId[];
+  /** Changes of the agreed versions, ascending. Each applies to the entries after its index. */
+  readonly upgrades?: readonly { readonly index: number; readonly versions: Versions }[];
 }
 
 /** The empty member list of a group whose membership has never changed. */

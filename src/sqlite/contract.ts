@@ -31,8 +31,8 @@ export interface SqlWriter extends SqlReader {
   run(sql: string, ...args: SqlArgument[]): number;
 }
 
-/** Log position and time of a command. */
-export interface SqliteEntry extends Pick<LogCommand, "index" | "term" | "timeMs"> {
+/** Log position, time and application version of a command. */
+export interface SqliteEntry extends Pick<LogCommand, "index" | "term" | "timeMs" | "version"> {
   /** Number of migrations applied before this command. */
   readonly schemaVersion: number;
 }

@@ -7,6 +7,7 @@
 
 import { existsSync, renameSync } from "node:fs";
 import { dirname, resolve } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { checkOptionNames, type OptionNames } from "../base/option_names.ts";
 import { errorMessage } from "../base/error_message.ts";
 import { makePrivateDirectory } from "../base/files.ts";
@@ -24,6 +25,8 @@ import {
   type RequestOptions,
   type SnapshotChunks,
   StateMachineError,
+  throwIfCancelled,
+  VersionError,
 } from "../node/mod.ts";
 import { ConfigError } from "../raft/mod.ts";
 import { localBuild } from "./build.ts";
@@ -43,6 +46,11 @@ interface OpenDatabase {
   readonly tables: MetadataTables;
   readonly reads: QueryCache;
 }
+
+const MIGRATE_TIMEOUT_MS_DEFAULT = 5_000;
+
+/** Interval at which `migrate` checks whether all members are upgraded. */
+const MIGRATE_POLL_MS = 50;
 
 const OPTION_NAMES: OptionNames<SqliteMachineOptions<never, never>> = {
   path: true,
@@ -88,6 +96,8 @@ export class SqliteMachine<Command = unknown, Result = unknown>
   readonly db: SqlReader = sqlReader((sql, read) => this.#query(sql, read));
   /** Description for backups and offline tools. */
   readonly descriptor: MachineDescriptor;
+  /** The number of migrations and, during a runtime upgrade, `build`. Read by the node. */
+  readonly release: { readonly version: number; readonly build: string };
   /** Codec for log entries. */
   readonly commandCodec: Codec<Command>;
   /** Codec for cached results, including `ApplyError`s. */
@@ -120,6 +130,8 @@ export class SqliteMachine<Command = unknown, Result = unknown>
     this.#path = resolve(options.path);
     this.descriptor = { format: "sqlite", path: this.#path };
     this.#scripts = [schema, ...migrations];
+    const build = options.compatibleBuilds?.length ? this.build : "";
+    this.release = { version: migrations.length, build };
     const initial = this.#metadata = { lastApplied: 0, timeMs: 0, scripts: [origin.schema] };
     this.commandCodec = entryCodec(commands, origin) as Codec<Command>;
     this.resultCodec = codecWithErrors(results) as Codec<Result>;
@@ -153,17 +165,39 @@ export class SqliteMachine<Command = unknown, Result = unknown>
   }
 
   /**
-   * Proposes the pending migrations in order, and makes this member's SQLite build the cluster's.
-   * Idempotent. Upgrade all members first: one that lacks a migration or the build stops.
+   * Waits until all members have this member's migrations and SQLite build. Then proposes the
+   * pending migrations in order, and makes the build the cluster's. Idempotent, and safe at any time.
    *
+   * @param options `timeoutMs` limits each step. For the wait it defaults to 5000, and may be
+   * `Infinity`.
    * @returns The new `schemaVersion`.
+   * @throws VersionError if the wait times out. Nothing was proposed.
    * @throws ApplyError if a migration fails and is rolled back. See `Node.propose` for others.
    */
   async migrate(
-    node: { propose(command: Command, options: RequestOptions): Promise<unknown> },
+    node: {
+      propose(command: Command, options: RequestOptions): Promise<unknown>;
+      read(options: RequestOptions): Promise<unknown>;
+      status(regionId?: number): { machineRelease: { version: number; build: string } };
+    },
     options: RequestOptions = {},
   ): Promise<number> {
     const latest = this.#scripts.length - 1;
+    const { regionId, timeoutMs = MIGRATE_TIMEOUT_MS_DEFAULT } = options;
+    const deadline = performance.now() + timeoutMs;
+    await node.read(options);
+    for (;;) {
+      const missing = this.#missingFrom(node.status(regionId).machineRelease);
+      if (missing === undefined) break;
+      throwIfCancelled("migration", options.signal);
+      if (performance.now() >= deadline) {
+        throw new VersionError(
+          `not all members are known to have ${missing}: retry once all are upgraded and ` +
+            "running, and none sets holdVersion",
+        );
+      }
+      await sleep(MIGRATE_POLL_MS);
+    }
     for (let version = Math.min(this.schemaVersion + 1, latest); version <= latest; version++) {
       await node.propose(new Migration(version, this.#scripts[version]) as Command, options);
     }
@@ -265,6 +299,14 @@ export class SqliteMachine<Command = unknown, Result = unknown>
     this.#lock.close();
   }
 
+  /** Describes what `migrate` needs and the members have not agreed on. */
+  #missingFrom(agreed: this["release"]): string | undefined {
+    const { version } = this.release;
+    if (Math.max(agreed.version, this.schemaVersion) < version) return `migration ${version}`;
+    const isAgreed = [this.#metadata.build ?? this.build, agreed.build].includes(this.build);
+    return isAgreed ? undefined : `SQLite build ${this.build}`;
+  }
+
   get #live(): OpenDatabase {
     if (this.#database !== undefined) return this.#database;
     const cause = this.#failure;
@@ -363,7 +405,7 @@ export class SqliteMachine<Command = unknown, Result = unknown>
   }
 
   #applyOne(entry: LogCommand, next: Metadata): unknown {
-    const { index, term, timeMs, bytes } = entry;
+    const { index, term, timeMs, version, bytes } = entry;
     const command = decodeCommand(this.commandCodec, bytes, index);
     next.timeMs = timeMs;
     if (next.build === undefined) {
@@ -372,7 +414,7 @@ export class SqliteMachine<Command = unknown, Result = unknown>
       next.build = build;
     }
     if (command instanceof Migration) return this.#applyMigration(entry, command, next);
-    const context = { index, term, timeMs, schemaVersion: next.scripts.length - 1 };
+    const context = { index, term, timeMs, version, schemaVersion: next.scripts.length - 1 };
     return this.#live.executor.command(entry, (db) => this.#options.apply(db, command, context));
   }
 

@@ -155,6 +155,7 @@ export class TestCluster<Machine extends TestMachine> implements AsyncDisposable
   readonly #timeoutMs: number;
   readonly #size: number;
   /** The latest incarnation of each member, running or not. */
+  readonly #releases = new Map<number, Pick<OpenNodeOptions, "version" | "holdVersion">>();
   readonly #members = new Map<number, TestMember<Machine>>();
   /** The errors that stopped members, by incarnation. */
   readonly #failures = new WeakMap<TestMember<Machine>, RaftError>();
@@ -233,29 +234,39 @@ export class TestCluster<Machine extends TestMachine> implements AsyncDisposable
     await this.#known(id).node.stop({ handoverMs });
   }
 
-  /** Stops a member if it is running, and starts it from its data with a new state machine. */
-  async restart(id: number): Promise<TestMember<Machine>> {
+  /**
+   * Stops a member if it is running, and starts it from its data with a new state machine.
+   *
+   * @param release Replaces the member's `version` and `holdVersion` from this start on.
+   */
+  async restart(
+    id: number,
+    release?: Pick<OpenNodeOptions, "version" | "holdVersion">,
+  ): Promise<TestMember<Machine>> {
     await this.stop(id);
-    return await this.#start(id);
+    return await this.#start(id, release);
   }
 
   /**
    * Starts a new member, and waits until it is a voter. Needs a quorum. In a partition, it joins the
    * leader's group.
    *
+   * @param release The member's `version` and `holdVersion`, if not those of the cluster's options.
    * @throws The error that stops the new member, or those of `leader`.
    */
-  async add(): Promise<TestMember<Machine>> {
+  async add(
+    release?: Pick<OpenNodeOptions, "version" | "holdVersion">,
+  ): Promise<TestMember<Machine>> {
     const leader = await this.leader();
     const id = this.#members.size + 1;
     this.#groups.find((group) => group.includes(leader.id))?.push(id);
     this.network.partition(...this.#groups);
-    const member = await this.#start(id);
+    const member = await this.#start(id, release);
     const learner = { peerId: id, address: addressOf(id), becomesVoter: true };
     const end = performance.now() + this.#timeoutMs;
     for (;;) {
-      await throwIfStopped(member);
       const { node } = await this.leader();
+      await throwIfStopped(member);
       // The leader rejects further changes until it has applied this one too.
       if ([member.node, node].every((node) => node.status().voters.includes(id))) return member;
       if (performance.now() > end) throw new TimedOutError("membership change", true);
@@ -311,8 +322,15 @@ export class TestCluster<Machine extends TestMachine> implements AsyncDisposable
     throw new ConfigError(`member ${id} does not exist: use an ID from 1 to ${this.#members.size}`);
   }
 
-  async #start(id: number): Promise<TestMember<Machine>> {
+  async #start(
+    id: number,
+    release?: Pick<OpenNodeOptions, "version" | "holdVersion">,
+  ): Promise<TestMember<Machine>> {
     this.#checkOpen();
+    if (release !== undefined) {
+      checkOptionNames(release, { version: true, holdVersion: true });
+      this.#releases.set(id, { version: release.version, holdVersion: release.holdVersion });
+    }
     const opening = this.#open(id);
     this.#opening.add(opening);
     const member = await opening.finally(() => this.#opening.delete(opening));
@@ -335,6 +353,7 @@ export class TestCluster<Machine extends TestMachine> implements AsyncDisposable
     const machine = create({ id, data });
     const node = await openWith(() => this.network.transport(id), {
       ...pickOptions(options, OPEN_OPTIONS),
+      ...this.#releases.get(id),
       id,
       data,
       machine,

@@ -10,9 +10,13 @@ import type { MemberRecord, Snapshot } from "../raft/mod.ts";
 /** Converts a decoded snapshot, omitting the optional member fields that are unset. */
 export function snapshotFromProto({ data, metadata }: pb.Snapshot): Snapshot {
   const { members } = metadata;
-  if (members === undefined) return { data, metadata };
+  if (members === undefined) return { data, metadata: metadata as Snapshot["metadata"] };
   const records = members.records.map(memberFromProto);
-  return { data, metadata: { ...metadata, members: { ...members, records } } };
+  const upgrades = members.upgrades.flatMap(({ index, versions }) =>
+    versions === undefined ? [] : { index, versions }
+  );
+  const list = { records, removed: members.removed, ...(upgrades.length > 0 && { upgrades }) };
+  return { data, metadata: { ...metadata, members: list } };
 }
 
 function memberFromProto({ peerId, nodeId, ...optional }: pb.Member): MemberRecord {

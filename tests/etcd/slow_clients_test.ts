@@ -36,6 +36,7 @@ class Fixture {
         index: store.lastApplied() + 1 + i,
         term: 3,
         timeMs: 0,
+        version: 0,
         bytes: encodeCommand("put", request),
       };
     });

@@ -44,7 +44,7 @@ export class SingleNode implements ReplicatedNode {
   async #apply(command: Uint8Array): Promise<{ term: number; result: KvOutcome }> {
     while (this.#applying !== undefined) await this.#applying;
     const index = this.#store.lastApplied() + 1;
-    const commands = [{ index, term: 3, timeMs: 0, bytes: command }];
+    const commands = [{ index, term: 3, timeMs: 0, version: 0, bytes: command }];
     const results = this.#store.apply({ commands, lastApplied: index });
     if (!Array.isArray(results)) {
       this.#applying = results.catch(() => {}).then(() => this.#applying = undefined);

@@ -64,6 +64,7 @@ export function applyAll(store: KvStore, ...commands: Uint8Array[]): KvResult[] 
       index: before + 1 + i,
       term: 1,
       timeMs: 0,
+      version: 0,
       bytes: command,
     })),
     lastApplied: before + Math.max(commands.length, 1),

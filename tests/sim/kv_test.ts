@@ -21,7 +21,7 @@ class Store {
     const index = ++this.#index;
     const bytes = this.#workload.encode(input);
     return this.machine.apply({
-      commands: [{ index, term: 1, timeMs: 0, bytes }],
+      commands: [{ index, term: 1, timeMs: 0, version: 0, bytes }],
       lastApplied: index,
     })[0];
   }
@@ -47,7 +47,7 @@ test("the state machine matches the model for a random workload, across snapshot
   let machine = new KvMachine();
   for (let index = 1; index <= 3000; index++) {
     const { input } = workload.next(random, 0);
-    const command = { index, term: 1, timeMs: 0, bytes: workload.encode(input) };
+    const command = { index, term: 1, timeMs: 0, version: 0, bytes: workload.encode(input) };
     const [found] = machine.apply({ commands: [command], lastApplied: index });
     const next = model.step(state, input);
     assert.deepEqual(found, next.output);

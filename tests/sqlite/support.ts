@@ -48,7 +48,7 @@ export class Replica {
     let index = this.machine.lastApplied();
     const commands = entries.map((entry) => {
       const bytes = entry instanceof Uint8Array ? entry : this.encode(entry);
-      return { index: ++index, term: 1, timeMs: TIME_MS, bytes };
+      return { index: ++index, term: 1, timeMs: TIME_MS, version: 0, bytes };
     });
     return this.machine.apply({ commands, lastApplied: index });
   }
@@ -69,6 +69,8 @@ export class Replica {
   async migrate(): Promise<Uint8Array[]> {
     const entries: Uint8Array[] = [];
     await this.machine.migrate({
+      read: () => Promise.resolve({ index: 0 }),
+      status: () => ({ machineRelease: this.machine.release }),
       propose: (command) => {
         entries.push(this.machine.commandCodec.encode(command));
         return Promise.resolve(this.run(entries.at(-1)!) as never);

@@ -252,6 +252,7 @@ async function measureCheckpoint(directory: string, mib: number): Promise<void> 
         index: puts,
         term: 1,
         timeMs: 0,
+        version: 0,
         bytes: encodeCommand("put", putRequest({ key, value })),
       };
     });

@@ -36,7 +36,7 @@ function openStore(directory: string) {
       const first = store.lastApplied() + 1;
       const commands = Array.from({ length: COMMANDS }, (_, at) => {
         const bytes = encodeCommand("put", putRequest({ key: written(), value: VALUE }));
-        return { index: first + at, term: 1, timeMs: 0, bytes };
+        return { index: first + at, term: 1, timeMs: 0, version: 0, bytes };
       });
       await store.apply({ commands, lastApplied: first + COMMANDS - 1 });
     }

@@ -65,6 +65,8 @@ async function fetchStatus(endpoint: string, client: EtcdClient) {
       isLeader: leader !== 0n && leader === header.memberId,
       leaderId: formatMemberId(leader),
       version: status.version,
+      appVersion: status.appVersion,
+      clusterAppVersion: status.clusterAppVersion,
       dbSizeBytes: status.dbSizeBytes,
       revision: header.revision,
       raftTerm: status.raftTerm,
@@ -82,7 +84,15 @@ async function fetchStatus(endpoint: string, client: EtcdClient) {
 
 function rows(reports: readonly EndpointReport[]): string[][] {
   const heading = "ENDPOINT,NODE,MEMBER,ROLE,VERSION,DB SIZE,REVISION,TERM,INDEX,APPLIED,ERRORS";
-  return [heading.split(","), ...reports.map(row)];
+  const all = [heading.split(","), ...reports.map(row)];
+  const versions = reports.map((report) =>
+    "error" in report || report.appVersion === 0
+      ? "-"
+      : `${report.appVersion} (cluster ${report.clusterAppVersion})`
+  );
+  // Only embedded nodes have an application version.
+  if (versions.every((text) => text === "-")) return all;
+  return all.map((cells, at) => cells.toSpliced(5, 0, versions[at - 1] ?? "APP VERSION"));
 }
 
 function row(report: EndpointReport): string[] {

@@ -68,6 +68,8 @@ export class MemberHandlers {
       downgradeInfo: { enabled: false, targetVersion: "" },
       nodeId: status.nodeId,
       leaderNodeId: status.leaderNodeId,
+      appVersion: status.version ?? 0,
+      clusterAppVersion: status.clusterVersion ?? 0,
     };
   }
 

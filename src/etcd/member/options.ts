@@ -31,6 +31,10 @@ export interface ReplicatedNodeStatus {
   readonly peerId: number;
   /** Node ID of the leader, or 0 if unknown. */
   readonly leaderNodeId: number;
+  /** Application version that the member supports. */
+  readonly version?: number;
+  /** Agreed application version. */
+  readonly clusterVersion?: number;
   /** Current Raft term. */
   readonly term: number;
   /** Highest log index known to be committed. */

@@ -20,6 +20,7 @@
 import { Buffer } from "node:buffer";
 import { createHash } from "node:crypto";
 import { type FileHandle, open } from "node:fs/promises";
+import type { Versions } from "../../raft/mod.ts";
 import { BackupError } from "./errors.ts";
 
 /** Metadata in the header of a backup. */
@@ -34,6 +35,8 @@ export interface BackupDescription {
   readonly format: string;
   /** Whether the state may contain client sessions, which a restore must expire. */
   readonly hasSessions: boolean;
+  /** The agreed versions at `index`, if there are any. */
+  readonly versions?: Versions | undefined;
 }
 
 const MAGIC = Buffer.from("flarebak");
@@ -147,13 +150,15 @@ async function readBackup(
   const stateBytes = Number(length.readBigUInt64BE());
   const start = head.length + descriptionBytes;
   if (start + stateBytes + LENGTH_BYTES + SHA256_BYTES > size) throw corruptionError(path);
-  const { clusterId, index, regionId, format, hasSessions } = description;
+  const { clusterId, index, regionId, format, hasSessions, versions } = description;
   const validity = {
     clusterId: typeof clusterId === "string" && clusterId !== "",
     index: Number.isSafeInteger(index) && index >= 0,
     regionId: Number.isSafeInteger(regionId) && regionId >= 1,
     format: typeof format === "string" && format !== "",
     hasSessions: typeof hasSessions === "boolean",
+    versions: versions === undefined || (typeof versions?.build === "string" &&
+      [versions.version, versions.machineVersion].every((n) => Number.isSafeInteger(n) && n >= 0)),
   };
   for (const [field, isValid] of Object.entries(validity)) {
     if (isValid) continue;
@@ -167,7 +172,16 @@ async function readBackup(
     );
   }
   const state = () => readState(path, { size, sha256 }, start, start + stateBytes, signal);
-  return { clusterId, index, regionId, format, hasSessions, sha256, state };
+  return {
+    clusterId,
+    index,
+    regionId,
+    format,
+    hasSessions,
+    ...(versions && { versions }),
+    sha256,
+    state,
+  };
 }
 
 /** Verifies the file's checksum and returns it in hexadecimal. */

@@ -19,7 +19,7 @@ import { SNAPSHOT_DIRECTORY } from "../snapshots/snapshot_file.ts";
 import type { OpenBackup } from "./format.ts";
 
 /** The starting point of a restored cluster, which must be the same on all of its members. */
-export interface Seed extends Pick<OpenBackup, "regionId" | "index" | "hasSessions"> {
+export interface Seed extends Pick<OpenBackup, "regionId" | "index" | "hasSessions" | "versions"> {
   /** Identifies the state and `command`, for example by a hash. */
   readonly origin: string;
   /** The state machine that the state belongs to. */
@@ -45,7 +45,9 @@ export async function seedStorage(
 ): Promise<number> {
   const { regionId, index, voters, command } = seed;
   const term = INITIAL_TERM;
-  const members = seed.members && { members: { records: seed.members, removed: [] } };
+  const upgrades = seed.versions && { upgrades: [{ index, versions: seed.versions }] };
+  const list = { records: seed.members ?? [], removed: [], ...upgrades };
+  const members = (seed.members ?? upgrades) && { members: list };
   const initial = { index, term, confState: createConfState({ voters }), ...members };
   if (seed.state !== undefined) {
     const snapshots = new FileSnapshotStore(join(storage.directory, SNAPSHOT_DIRECTORY));

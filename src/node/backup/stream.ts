@@ -58,6 +58,7 @@ export async function* streamBackup(
     regionId,
     format: formatOf(stateMachine),
     hasSessions: sessions?.wasUsed ?? false,
+    versions: snapshot.metadata.members?.upgrades?.at(-1)?.versions,
   };
   const state = closedOnAbort(snapshot.chunks, signal);
   const chunks = backupChunks(description, state);

@@ -1,7 +1,7 @@
 /**
- * The replicated member list of a region: member addresses and the IDs of removed members. It is
- * stored with the `ConfState` and included in snapshots, so all members have the same list at the
- * same index. Configuration changes carry addresses in a `ConfChangeContext`.
+ * The replicated member list of a region: member addresses, the IDs of removed members and the
+ * agreed versions. It is stored with the `ConfState` and included in snapshots, so all members have
+ * the same list at the same index. Configuration changes carry updates in a `ConfChangeContext`.
  *
  * @module
  */
@@ -14,6 +14,7 @@ import {
   type MemberRecord,
   NO_PEER,
   type PeerId,
+  type Versions,
 } from "../../raft/mod.ts";
 import { isAddress } from "../../transport/address.ts";
 import { isId } from "./payloads.ts";
@@ -27,13 +28,15 @@ export interface ChangeContext {
   readonly id: readonly [origin: PeerId, epoch: number, sequence: number];
   /** Members whose addresses are recorded with the change. */
   readonly members: readonly MemberRecord[];
+  /** If set, the agreed versions for all later entries. */
+  readonly versions?: Versions | undefined;
 }
 
 /**
- * Returns the member list after a configuration change. A member removed through joint consensus
- * votes until the joint configuration ends, so its address is kept until then.
+ * Returns the member list after the configuration change at `index`. A member removed through joint
+ * consensus votes until the joint configuration ends, so its address is kept until then.
  */
-export function afterChange(list: MemberList, change: ConfChangeV2): MemberList {
+export function afterChange(list: MemberList, change: ConfChangeV2, index: number): MemberList {
   const removed = new Set(list.removed);
   const isFirstStep = change.changes.length > 1 || change.transition !== "auto";
   for (const { type, peerId } of change.changes) {
@@ -42,14 +45,15 @@ export function afterChange(list: MemberList, change: ConfChangeV2): MemberList 
     else if (type !== "update-node") removed.delete(peerId);
   }
   const records = new Map(list.records.map((record) => [record.peerId, record]));
-  for (const record of decodeChangeContext(change.context)?.members ?? []) {
-    records.set(record.peerId, record);
-  }
+  const { members = [], versions } = decodeChangeContext(change.context) ?? {};
+  for (const record of members) records.set(record.peerId, record);
+  const upgrades = versions ? [...list.upgrades ?? [], { index, versions }] : list.upgrades;
   return {
     records: [...records.values()]
       .filter(({ peerId }) => isFirstStep || !removed.has(peerId))
       .sort((a, b) => a.peerId - b.peerId),
     removed: [...removed].sort((a, b) => a - b),
+    ...(upgrades && { upgrades }),
   };
 }
 
@@ -61,18 +65,22 @@ export function reusedId({ removed }: MemberList, change: ConfChangeV2): PeerId 
 }
 
 /** Encodes the context of a configuration change. */
-export function encodeChangeContext({ id, members }: ChangeContext): Uint8Array {
+export function encodeChangeContext({ id, members, versions }: ChangeContext): Uint8Array {
   const [proposer, epoch, sequence] = id;
-  return pb.ConfChangeContext.encode({ proposer, epoch, sequence, members });
+  return pb.ConfChangeContext.encode({ proposer, epoch, sequence, members, versions });
 }
 
 /** Decodes the context of a configuration change; returns undefined if absent or malformed. */
 export function decodeChangeContext(context: Uint8Array | undefined): ChangeContext | undefined {
   if (context === undefined) return undefined;
   try {
-    const { proposer, epoch, sequence, members } = pb.ConfChangeContext.decode(context);
+    const { proposer, epoch, sequence, members, versions } = pb.ConfChangeContext.decode(context);
     if (!members.every(hasIds)) return undefined;
-    return { id: [proposer, epoch, sequence], members: members.map(fromMember) };
+    return {
+      id: [proposer, epoch, sequence],
+      members: members.map(fromMember),
+      ...(versions && { versions }),
+    };
   } catch (error) {
     // A committed change takes effect regardless of its context.
     if (error instanceof WireError) return undefined;
@@ -91,6 +99,7 @@ export function fromMember(member: pb.Member): MemberRecord {
     ...(name !== "" && name.length <= NAME_LENGTH_MAX && { name }),
     ...(becomesVoter && { becomesVoter }),
     ...(isId(replaces) && { replaces }),
+    ...(member.versions && { versions: member.versions }),
   };
 }
 

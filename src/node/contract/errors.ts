@@ -73,6 +73,17 @@ export class CommandTooLargeError extends RequestError {
   }
 }
 
+/**
+ * The cluster has not reached the version that a proposal or migration requires, or this member is
+ * too old for the cluster's version and has stopped.
+ */
+export class VersionError extends RequestError {
+  /** Creates an error with code `VERSION_UNSUPPORTED`. */
+  constructor(message: string) {
+    super("VERSION_UNSUPPORTED", message, false);
+  }
+}
+
 /** The command codec rejected the command, which was not proposed. `cause` is the codec's error. */
 export class InvalidCommandError extends RequestError {
   /** Creates the error from what the codec threw. */

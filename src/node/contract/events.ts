@@ -14,6 +14,7 @@ import type {
   RaftError,
   RaftLogEntry,
   Role,
+  Versions,
 } from "../../raft/mod.ts";
 import type { LogWrite } from "../../storage/contract.ts";
 import { type RequestError, StoppedError } from "./errors.ts";
@@ -78,6 +79,8 @@ export class ProposalRequest {
   sequence = 0;
   /** Term of the leader that the proposal was last sent to. 0 while waiting for a leader. */
   term = 0;
+  /** The cluster version below which the proposal is rejected. */
+  requires = 0;
 
   /** Creates a proposal. `command` is empty for operations that only manage a session. */
   constructor(
@@ -119,12 +122,17 @@ export class ReadRequest {
 /** A membership change. */
 export type MemberChange =
   | { readonly kind: "add-learner"; readonly member: MemberRecord }
-  /** Updates a member's addresses without changing its voting status. */
+  /** Updates a member's record without changing its voting status. */
   | { readonly kind: "update"; readonly member: MemberRecord }
   | { readonly kind: "promote"; readonly peerId: PeerId }
   | { readonly kind: "remove"; readonly peerId: PeerId; readonly force: boolean }
   /** Atomically replaces a voter with a learner. */
   | { readonly kind: "swap"; readonly removed: PeerId; readonly promoted: PeerId }
+  /**
+   * Records the versions that all members of the configuration at `confStateIndex` have confirmed.
+   * Made only by the leader itself.
+   */
+  | { readonly kind: "upgrade"; readonly versions: Versions; readonly confStateIndex: number }
   /** Makes a voter the leader. Writes no log entry. */
   | { readonly kind: "transfer"; readonly peerId: PeerId };
 

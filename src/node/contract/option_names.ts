@@ -13,6 +13,8 @@ import type * as options from "./options.ts";
 export const SHARED_OPTIONS = {
   id: true,
   cluster: true,
+  version: true,
+  holdVersion: true,
   snapshotSendsMax: true,
   initialNodes: true,
   quiesce: true,
@@ -73,9 +75,15 @@ export const REQUEST_OPTIONS: OptionNames<options.RequestOptions> = {
 export const PROPOSAL_OPTIONS: OptionNames<options.ProposalOptions> = {
   ...REQUEST_OPTIONS,
   session: true,
+  requires: true,
 };
 
 /** The keys of `ReadOptions`. */
+export const SESSION_PROPOSAL_OPTIONS: OptionNames<Omit<options.ProposalOptions, "session">> = {
+  ...REQUEST_OPTIONS,
+  requires: true,
+};
+
 export const READ_OPTIONS: OptionNames<options.ReadOptions> = {
   ...REQUEST_OPTIONS,
   waitForApply: true,

@@ -56,6 +56,10 @@ export interface MemberStatus {
   readonly name?: string;
   /** Peer ID of the voter that this learner replaces once it has caught up. */
   readonly replaces?: PeerId;
+  /** The `version` that the member has published, if any. */
+  readonly version?: number;
+  /** Set if the member has published `holdVersion`. */
+  readonly holdVersion?: true;
   /** True for a voter, false for a learner. */
   readonly voter: boolean;
   /** Whether this node believes the member is the leader. */
@@ -149,6 +153,19 @@ export interface NodeOptions {
    * @default the name in the storage
    */
   readonly cluster?: string;
+  /**
+   * The highest application version that this node supports, a non-negative integer. A region's
+   * version rises once all its members are running and support a higher one, and never falls. A
+   * node with a lower one stops with `VERSION_UNSUPPORTED`. See `docs/guides/upgrades.md`.
+   * @default 0
+   */
+  readonly version?: number | undefined;
+  /**
+   * Keeps the cluster at its current version and holds back migrations, so that members can still
+   * be rolled back. A new cluster starts at its members' common version regardless.
+   * @default false
+   */
+  readonly holdVersion?: boolean | undefined;
   /** Log storage. The node closes it on shutdown. */
   readonly storage: NodeStorage;
   /** Peer transport. The node starts it, and closes it on shutdown. */
@@ -300,6 +317,12 @@ export interface ProposalOptions extends RequestOptions {
    * @default no deduplication
    */
   readonly session?: SessionPosition | undefined;
+  /**
+   * Rejects the command without effect, with `VERSION_UNSUPPORTED`, unless the cluster has reached
+   * this application version.
+   * @default 0
+   */
+  readonly requires?: number | undefined;
 }
 
 /** Options for opening a client session. */

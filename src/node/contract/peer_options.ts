@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Logger, LogStorage, MemberList, PeerId } from "../../raft/mod.ts";
+import type { Logger, LogStorage, MemberList, PeerId, Versions } from "../../raft/mod.ts";
 import type { PeerLimits } from "./limits.ts";
 
 /** The read-only subset of `RaftStorage` that a peer uses. */
@@ -48,6 +48,11 @@ export interface PeerOptions {
    * precedes the log; see `Peer.lacksState`.
    */
   readonly lastApplied: number;
+  /**
+   * The versions that this replica supports.
+   * @default all 0
+   */
+  readonly versions?: Versions;
   /** Incarnation ID, from 0 to 2^48-1. Must be different on every start of this peer. */
   readonly epoch: number;
   /** Returns a random integer from 0 to `bound - 1`, for election timeouts. */

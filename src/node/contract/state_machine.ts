@@ -21,6 +21,11 @@ export interface LogCommand {
    * machine must implement `lastTimeMs` for the latter.
    */
   readonly timeMs: number;
+  /**
+   * The cluster's application version at this entry; see `NodeOptions.version`. Equal on all members
+   * and on every replay, and never less than the previous command's.
+   */
+  readonly version: number;
   /** The bytes that were proposed. */
   readonly bytes: Uint8Array;
   /** Encoded client session operation. For use by the node only. */
@@ -184,6 +189,12 @@ export interface DurableStateMachine<Result = unknown, Command = unknown> {
    * rows returned by `ApplyBatch.sessionChanges`.
    */
   readonly resultCodec?: ResultCodec<Result> | undefined;
+  /**
+   * The state machine's own version, which members agree on like `NodeOptions.version`, and the name
+   * of its build. `NodeStatus.machineRelease` has the agreed values.
+   * @default { version: 0, build: "" }
+   */
+  readonly release?: { readonly version: number; readonly build: string } | undefined;
   /**
    * Description for backups and offline tools.
    * @default { format: "custom" }

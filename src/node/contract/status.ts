@@ -104,6 +104,12 @@ export interface PeerStatus {
   readonly firstIndex: number;
   /** The last index in the log, including entries that are not durable yet. */
   readonly lastIndex: number;
+  /** The application version that this member supports. `Node.members` has those of the others. */
+  readonly version: number;
+  /** The region's agreed application version, as far as this member has applied the log. */
+  readonly clusterVersion: number;
+  /** The agreed `DurableStateMachine.release`. `build` is empty unless all members have the same. */
+  readonly machineRelease: { readonly version: number; readonly build: string };
   /** Voter IDs, ascending. */
   readonly voters: readonly PeerId[];
   /** Learner IDs, ascending. */

@@ -231,6 +231,7 @@ export class MemberForwarding {
         role: roleOf(region, request.peerId),
         members: isMember ? members.records(region.peer) : [],
         leaderPeerId: isMember ? region.peer.activeLeader : undefined,
+        versions: isMember ? region.peer.versions : undefined,
       });
     }
     if (!isMember) {
@@ -255,6 +256,9 @@ export class MemberForwarding {
     this.#checkRunning(region);
     const { leader, state } = region.peer;
     if (state === "leader") return await this.#changeLocally(call, change);
+    if (change.kind === "upgrade") {
+      throw new MembershipError("DROPPED", "the leader changed during the upgrade", false);
+    }
     const nodeId = this.#deps.members.nodeOf(region.peer, leader);
     if (nodeId === 0) throw new NotLeaderError(leader, 0);
     const response = this.#forward(nodeId, region, change, deadline);

@@ -1,12 +1,14 @@
 /**
  * Background membership tasks: promotes learners marked `becomesVoter`, publishes this node's
- * address when it changes, and detects that this node was removed or has not been added yet.
+ * address and versions, raises the agreed versions, and detects that this node was removed or has
+ * not been added yet.
  *
  * @module
  */
 
-import type { PeerId } from "../../raft/mod.ts";
+import type { PeerId, Versions } from "../../raft/mod.ts";
 import { lostVoterError } from "../peer/core_input.ts";
+import { nextVersions, NO_VERSIONS } from "../common/versions.ts";
 import { BootstrapError } from "../contract/errors.ts";
 import type { MemberChange } from "../contract/events.ts";
 import { requestMemberRole } from "./request_codec.ts";
@@ -56,6 +58,10 @@ interface MonitorState {
   queryCount: number;
   /** Earliest value of `ticks` at which this replica may publish its addresses again. */
   nextUpdateTick: number;
+  /** Earliest value of `ticks` at which this replica may query the members' versions again. */
+  nextUpgradeTick: number;
+  /** Whether a query of the versions, or the resulting upgrade, is in flight. */
+  isUpgrading: boolean;
   /** Number of checks for a learner to promote, for choosing learners round-robin. */
   promotions: number;
 }
@@ -73,7 +79,7 @@ export class MemberMonitor {
   hasWork(region: Region): boolean {
     const { peer } = region;
     return peer.isRemoved(peer.id) || this.#deps.members.ownUpdate(peer) !== undefined ||
-      (peer.state === "leader" && promotionOf(region, 0) !== undefined);
+      (peer.state === "leader" && (promotionOf(region, 0) !== undefined || mayUpgrade(region)));
   }
 
   /** Returns whether another member has confirmed that the local replica was removed. */
@@ -113,7 +119,10 @@ export class MemberMonitor {
       }
       return;
     }
-    const update = monitored.ticks < monitored.nextUpdateTick
+    const mayQuery = !monitored.isUpgrading && monitored.ticks >= monitored.nextUpgradeTick;
+    if (state === "leader" && mayQuery && mayUpgrade(region)) this.#upgrade(region, monitored);
+    // An update would invalidate the leader's query for a new region's first version.
+    const update = monitored.ticks < monitored.nextUpdateTick || region.peer.awaitsVersion
       ? undefined
       : this.#deps.members.ownUpdate(region.peer);
     if (update !== undefined) monitored.nextUpdateTick = monitored.ticks + electionTick;
@@ -134,6 +143,8 @@ export class MemberMonitor {
         busy: false,
         queryCount: 0,
         nextUpdateTick: 0,
+        nextUpgradeTick: 0,
+        isUpgrading: false,
         promotions: 0,
       };
       this.#monitored.set(region.regionId, monitored);
@@ -163,6 +174,32 @@ export class MemberMonitor {
       () => logger.info(`region ${region.regionId} peer ${region.peerId}: ${describe(change)}`),
       (error) => logger.debug(`region ${region.regionId}: ${error.message}`),
     ).finally(() => monitored.busy = false);
+  }
+
+  /**
+   * Raises the agreed versions to those that all members confirm. A published record is not enough,
+   * because its member may have been rolled back since.
+   */
+  #upgrade(region: Region, monitored: MonitorState): void {
+    const { members, transport, clock, logger, electionTick } = this.#deps;
+    const { peer, regionId, peerId } = region;
+    const { confStateIndex, agreedVersions } = peer;
+    const confirmed = members.list(peer).map(async (member): Promise<Versions> => {
+      if (member.peerId === peerId) return peer.versions;
+      const { nodeId } = member;
+      const response = await requestMemberRole(transport, nodeId, regionId, peerId, REQUEST_MS);
+      return response.versions ?? NO_VERSIONS;
+    });
+    monitored.isUpgrading = true;
+    monitored.nextUpgradeTick = monitored.ticks + (peer.awaitsVersion ? 1 : electionTick);
+    Promise.all(confirmed).then(async (all) => {
+      const versions = nextVersions(agreedVersions, all);
+      if (versions === undefined) return;
+      const change = { kind: "upgrade", versions, confStateIndex } as const;
+      await this.#deps.change(region, change, clock.now() + CHANGE_MS);
+      logger.info(`region ${regionId} peer ${peerId}: ${describe(change)}`);
+    }).catch((error) => logger.debug(`region ${regionId}: ${error.message}`))
+      .finally(() => monitored.isUpgrading = false);
   }
 
   /**
@@ -221,6 +258,16 @@ function promotionOf({ peer }: Region, round: number): MemberChange | undefined 
     : { kind: "promote", peerId };
 }
 
+/** Returns whether the region is new, or its members have published versions to agree on. */
+function mayUpgrade({ peer }: Region): boolean {
+  if (peer.awaitsVersion) return true;
+  if (peer.recordOf(peer.id)?.versions === undefined) return false;
+  const { voters, learners } = peer.status();
+  const published = [...voters, ...learners].map((id) => peer.recordOf(id)?.versions);
+  const members = published.map((versions) => versions ?? NO_VERSIONS);
+  return nextVersions(peer.agreedVersions, members) !== undefined;
+}
+
 function describe(change: MemberChange): string {
   const id = (peerId: PeerId): string => `peer ${peerId}`;
   switch (change.kind) {
@@ -229,7 +276,10 @@ function describe(change: MemberChange): string {
     case "swap":
       return `${id(change.promoted)} has caught up and replaced ` +
         `${id(change.removed)}`;
+    case "upgrade":
+      return `all members support version ${change.versions.version} ` +
+        `and schema version ${change.versions.machineVersion}`;
     default:
-      return "published its addresses to the cluster";
+      return "published its addresses and version to the cluster";
   }
 }

@@ -8,6 +8,7 @@ import type { MemberList, MemberRecord, PeerId } from "../../raft/mod.ts";
 import type { Transport } from "../../transport/contract.ts";
 import type { CheckedMember } from "../resolved_options.ts";
 import type { PeerDirectory } from "../common/peer_directory.ts";
+import { isSame, NO_VERSIONS } from "../common/versions.ts";
 import type { MemberChange } from "../contract/events.ts";
 import type { MemberStatus } from "../contract/options.ts";
 import type { Peer } from "../peer/peer.ts";
@@ -103,6 +104,7 @@ export class NodeMembers {
     const ids = new Set([...voters, ...learners, ...votersOutgoing]);
     return [...ids].sort((a, b) => a - b).map((peerId) => {
       const record = this.#recordOf(peer, peerId);
+      const versions = peerId === peer.id ? peer.versions : record?.versions ?? NO_VERSIONS;
       return {
         peerId,
         nodeId: this.#directory.nodeOf(peer.regionId, peerId),
@@ -110,6 +112,8 @@ export class NodeMembers {
         clientAddress: record?.clientAddress,
         ...(record?.name !== undefined && { name: record.name }),
         ...(record?.replaces !== undefined && { replaces: record.replaces }),
+        ...(versions.version > 0 && { version: versions.version }),
+        ...(versions.isHeld && { holdVersion: true as const }),
         voter: !learners.includes(peerId),
         leader: peerId === leaderPeerId,
       };
@@ -188,8 +192,17 @@ export class NodeMembers {
     this.#connect(record.nodeId, address);
   }
 
-  /** Returns an update if this node's configured addresses differ from the replicated ones. */
+  /** Returns an update if this node's addresses or versions differ from the replicated ones. */
   ownUpdate(peer: Peer): MemberChange | undefined {
+    const { id: peerId, versions } = peer;
+    const update = this.#addressUpdate(peer);
+    const isPublished = isSame(versions, peer.recordOf(peerId)?.versions ?? NO_VERSIONS);
+    if (isPublished || peer.isRemoved(peerId)) return update;
+    const member = { peerId, nodeId: this.#nodeId, ...update?.member, versions };
+    return { kind: "update", member };
+  }
+
+  #addressUpdate(peer: Peer): { kind: "update"; member: MemberRecord } | undefined {
     const { id: peerId } = peer;
     const configured = this.#configured.get(peer.regionId)?.get(peerId);
     const recorded = peer.recordOf(peerId);
@@ -204,7 +217,7 @@ export class NodeMembers {
     return { kind: "update", member: { peerId, nodeId: recorded.nodeId, address, clientAddress } };
   }
 
-  /** Builds the records for a change: all addresses, and pending automatic promotions. */
+  /** Builds the records for a change: all addresses and versions, and pending automatic promotions. */
   #recordsWith(peer: Peer, change: MemberChange): MemberRecord[] {
     const { learners } = peer.status();
     const promoted = change.kind === "promote"
@@ -214,8 +227,9 @@ export class NodeMembers {
       : 0;
     const added = change.kind === "add-learner" ? change.member : undefined;
     const replaced = change.kind === "swap" ? change.removed : added?.replaces;
-    const members = this.records(peer).map((record): MemberRecord => {
-      const { peerId } = record;
+    const members = this.records(peer).map((addresses): MemberRecord => {
+      const { peerId } = addresses;
+      const record = { ...addresses, versions: peer.recordOf(peerId)?.versions };
       const waits = learners.includes(peerId) && peerId !== promoted;
       const { becomesVoter, replaces } = this.#recordOf(peer, peerId) ?? {};
       if (peerId === added?.peerId) {
@@ -226,7 +240,7 @@ export class NodeMembers {
       return waits && !isSuperseded ? { ...record, becomesVoter, replaces } : record;
     });
     if (change.kind !== "add-learner" && change.kind !== "update") return members;
-    const { peerId, address, clientAddress, name } = change.member;
+    const { peerId, address, clientAddress, name, versions } = change.member;
     const at = members.findIndex((record) => record.peerId === peerId);
     if (at < 0) return [...members, change.member];
     return members.with(at, {
@@ -234,6 +248,7 @@ export class NodeMembers {
       address: address ?? members[at].address,
       clientAddress: clientAddress ?? members[at].clientAddress,
       name: name ?? members[at].name,
+      versions: versions ?? members[at].versions,
     });
   }
 

@@ -7,7 +7,7 @@
 
 import * as pb from "../../proto/generated/raft.ts";
 import type { Init } from "../../proto/mod.ts";
-import type { MemberRecord, PeerId, RaftError } from "../../raft/mod.ts";
+import type { MemberRecord, PeerId, RaftError, Versions } from "../../raft/mod.ts";
 import {
   MembershipError,
   type MembershipErrorCode,
@@ -33,6 +33,8 @@ export interface MemberRole {
   readonly members: readonly MemberRecord[];
   /** The responder's active leader, if it has one. */
   readonly leaderPeerId?: PeerId;
+  /** The versions that the responder supports. */
+  readonly versions?: Versions;
 }
 
 /**
@@ -151,11 +153,12 @@ export function decodeMemberRole(bytes: Uint8Array): MemberRole {
   const response = decodePayload(pb.MemberRoleResponse, bytes);
   const role = ROLES[response.role];
   if (role === undefined) throw new NodeRequestError(`unknown member role ${response.role}`);
-  const { members, leaderPeerId } = response;
+  const { members, leaderPeerId, versions } = response;
   return {
     role,
     members: members.map(readMember),
     ...(leaderPeerId !== 0 && { leaderPeerId }),
+    ...(versions && { versions }),
   };
 }
 
@@ -173,6 +176,8 @@ function changeField(change: MemberChange): Init<pb.MemberChangeRequest> {
       return { swap: change };
     case "transfer":
       return { transfer: change };
+    case "upgrade":
+      throw new NodeRequestError("an upgrade cannot be forwarded");
   }
 }
 

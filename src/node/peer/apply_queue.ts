@@ -19,11 +19,13 @@ import {
   type RaftLogEntry,
   type SnapshotMetadata,
   toConfChangeV2,
+  type Versions,
 } from "../../raft/mod.ts";
 import { sessionPartOf, timeOf } from "../common/envelope.ts";
 import { EnvelopeError, resultCountError } from "../contract/errors.ts";
 import type { ApplyWork } from "../contract/events.ts";
 import { afterChange } from "../common/member_list.ts";
+import { agreedVersions, checkSupported } from "../common/versions.ts";
 import type { ApplyBatch, LogCommand } from "../contract/state_machine.ts";
 import type { PeerCounters } from "../contract/status.ts";
 
@@ -60,6 +62,8 @@ export interface AppliedState {
   readonly members: MemberList;
   /** Whether entries of client sessions can be applied. */
   readonly servesSessions: boolean;
+  /** The versions that this replica supports. */
+  readonly versions: Versions;
 }
 
 /** A batch that was handed to the state machine. */
@@ -83,6 +87,7 @@ export class ApplyQueue {
   #entriesMax = INITIAL_BATCH_ENTRIES;
 
   readonly #servesSessions: boolean;
+  readonly #versions: Versions;
 
   constructor(applied: AppliedState, counters: PeerCounters) {
     this.#lastApplied = applied.lastApplied;
@@ -91,6 +96,8 @@ export class ApplyQueue {
     this.#lacksState = applied.lacksState;
     this.#counters = counters;
     this.#servesSessions = applied.servesSessions;
+    this.#versions = applied.versions;
+    checkSupported(applied.versions, applied.members);
   }
 
   /** The last index the state machine has applied; 0 while it lacks its state. */
@@ -197,9 +204,11 @@ export class ApplyQueue {
   #configuration(entry: RaftLogEntry, applyConfChange: ApplyConfChange): ApplyWork {
     if (entry.type === "normal") throw new RaftInvariantError("not a configuration change");
     const change = decodeConfChange(entry.type, entry.command);
+    const members = afterChange(this.#members, toConfChangeV2(change), entry.index);
+    checkSupported(this.#versions, members);
     const confState = applyConfChange(change);
     this.#confStateIndex = entry.index;
-    this.#members = afterChange(this.#members, toConfChangeV2(change));
+    this.#members = members;
     this.#savingConfiguration = true;
     return { type: "configuration", confState, members: this.#members, index: entry.index };
   }
@@ -228,8 +237,10 @@ export class ApplyQueue {
   #commandOf({ index, term, command: bytes, context }: RaftLogEntry): LogCommand {
     const session = sessionPartOf(index, context);
     const timeMs = timeOf(context);
-    if (session === undefined) return { index, term, timeMs, bytes };
-    if (this.#servesSessions) return { index, term, timeMs, bytes, session };
+    // After a restart, the member list can be ahead of the entries that are applied again.
+    const { version } = agreedVersions(this.#members, index);
+    if (session === undefined) return { index, term, timeMs, version, bytes };
+    if (this.#servesSessions) return { index, term, timeMs, version, bytes, session };
     throw new EnvelopeError(
       `entry ${index} uses client sessions, which the state machine of this replica does not ` +
         "support: set a resultCodec on every member or on none",

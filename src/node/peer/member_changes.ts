@@ -36,6 +36,7 @@ import {
 } from "../contract/errors.ts";
 import type { MemberChange, MemberChangeRequest, PeerEffects } from "../contract/events.ts";
 import { decodeChangeContext, encodeChangeContext } from "../common/member_list.ts";
+import { agreedVersions, NO_VERSIONS, supports } from "../common/versions.ts";
 
 /**
  * Number of committed entries that a learner may lack and be promoted immediately. One that lacks
@@ -61,6 +62,8 @@ export interface KnownPeers {
   isAlive(peerId: PeerId): boolean;
   /** Returns the replicated member list. */
   list(): MemberList;
+  /** Returns the index of the last applied configuration change. */
+  confStateIndex(): number;
   /** Returns the best target for a leadership transfer, or 0. */
   successor(): PeerId;
   /** Returns whether this leader has applied all entries of earlier terms. */
@@ -188,8 +191,9 @@ export class MemberChanges {
       return this.#rejectTarget(change.peerId, status) ??
         this.#transfer(queued, change.peerId, status, effects);
     }
-    // Members publish their addresses in the background, which must not fail a caller's change.
-    const isBusy = this.#pending?.request.change.kind === "update" || leadTransferee !== NO_PEER;
+    // Updates and upgrades run in the background, which must not fail a caller's change.
+    const pending = this.#pending?.request.change.kind;
+    const isBusy = pending === "update" || pending === "upgrade" || leadTransferee !== NO_PEER;
     if (isBusy || !this.#peers.isEstablished()) return "wait";
     const obstacle = this.#rejection(queued, change, status);
     if (obstacle !== undefined) return obstacle;
@@ -257,10 +261,10 @@ export class MemberChanges {
     const context = encodeChangeContext({
       id: [this.#peerId, this.#epoch, sequence],
       members: request.members(),
+      versions: change.kind === "upgrade" ? change.versions : undefined,
     });
     try {
-      const { learners } = status.confState;
-      this.#core().proposeConfChange(encode(change, learners, context));
+      this.#core().proposeConfChange(encode(change, status, context));
     } catch (error) {
       if (!(error instanceof ProposalDroppedError || error instanceof ConfChangeError)) throw error;
       return new MembershipError("NOT_ACCEPTED", error.message, false);
@@ -376,6 +380,11 @@ export class MemberChanges {
         return isMember(change.member.peerId, confState)
           ? undefined
           : unknownPeer(change.member.peerId);
+      case "upgrade":
+        // A member that was added or has published other versions since has not confirmed these.
+        return change.confStateIndex === this.#peers.confStateIndex()
+          ? undefined
+          : new MembershipError("DROPPED", "the members changed during the upgrade", false);
       case "promote":
         return this.#rejectPromotion(queued, change.peerId, status);
       case "remove":
@@ -428,7 +437,12 @@ export class MemberChanges {
     } else if (state !== "snapshot") {
       const { index, ticks } = catchUpOf(queued, peerId, status);
       const isCaughtUp = lag <= PROMOTION_LAG_MAX || matchIndex >= index;
-      if (state === "replicate" && isCaughtUp) return undefined;
+      const list = this.#peers.list();
+      const { versions = NO_VERSIONS } = list.records.find((each) => each.peerId === peerId) ?? {};
+      // A learner acknowledges entries before it finds that it is too old to apply them.
+      if (!supports(versions, agreedVersions(list))) {
+        problem = "is not known to support the cluster's version: upgrade it";
+      } else if (state === "replicate" && isCaughtUp) return undefined;
       if (ticks < this.#electionTick) return "wait";
     }
     const text = `peer ${peerId} cannot be promoted because it ${problem}`;
@@ -493,15 +507,16 @@ function isMember(peerId: PeerId, { voters, learners }: ConfState): boolean {
 
 function encode(
   change: LoggedChange,
-  learners: readonly PeerId[],
+  { id, confState: { learners } }: Status,
   context: Uint8Array,
 ): ConfChange | ConfChangeV2 {
   switch (change.kind) {
     case "add-learner":
       return { type: "add-learner", peerId: change.member.peerId, context };
-    case "update": {
-      // An address update is a no-op conf change: it re-adds the member in its current role.
-      const { peerId } = change.member;
+    case "update":
+    case "upgrade": {
+      // A no-op conf change that carries the context: it re-adds a member in its current role.
+      const peerId = change.kind === "update" ? change.member.peerId : id;
       return { type: learners.includes(peerId) ? "add-learner" : "add-node", peerId, context };
     }
     case "promote":

@@ -24,6 +24,7 @@ import {
   type Role,
   SILENT_LOGGER,
   type SnapshotMetadata,
+  type Versions,
 } from "../../raft/mod.ts";
 import { FollowerActivity } from "./follower_activity.ts";
 import { AppendQueue } from "./append_queue.ts";
@@ -34,6 +35,7 @@ import { CoreInput } from "./core_input.ts";
 import { CoreOutput } from "./core_output.ts";
 import { DiskWatchdog, mostAdvancedVoter } from "./disk_watchdog.ts";
 import { encodeProposalId } from "../common/envelope.ts";
+import { agreedVersions, isSame, NO_VERSIONS } from "../common/versions.ts";
 import { InternalError, StoppedError } from "../contract/errors.ts";
 import {
   createPeerEffects,
@@ -65,6 +67,9 @@ const WAKING_EVENTS: ReadonlySet<PeerEvent["type"]> = new Set<PeerEvent["type"]>
   "snapshot-received",
   "unquiesce",
 ]);
+
+/** Election timeouts under a leader for which a new region's proposals wait for its version. */
+const FIRST_VERSION_TIMEOUTS = 3;
 
 /** One replica of one region. */
 export class Peer {
@@ -116,6 +121,9 @@ export class Peer {
   #skippedTerm = 0;
   readonly #electionTick: number;
   #leaderlessTicks = 0;
+  readonly #versions: Versions;
+  /** Remaining ticks for which proposals wait for the first agreed version of a new region. */
+  #firstVersionTicks = 0;
   #stopped = false;
 
   /**
@@ -147,6 +155,10 @@ export class Peer {
     this.#reads = new ReadQueue(options.epoch, limits, counters);
     const base = options.storage.firstIndex() - 1;
     const lastApplied = Math.max(options.lastApplied, base);
+    const versions = this.#versions = options.versions ?? NO_VERSIONS;
+    if (options.storage.lastIndex() === 1 && !isSame({ ...versions, isHeld: false }, NO_VERSIONS)) {
+      this.#firstVersionTicks = FIRST_VERSION_TIMEOUTS * electionTick;
+    }
     const describe = () => this.snapshotMetadata(this.lastApplied);
     const storage = coreStorage(options.storage, lastApplied, describe);
     this.#storage = storage;
@@ -154,6 +166,7 @@ export class Peer {
       nodeOf: this.#nodeOf,
       isAlive: (peerId) => this.isAlive(peerId),
       list: () => this.members,
+      confStateIndex: () => this.confStateIndex,
       successor: () => this.successor,
       isEstablished: () => this.#appliedTerm === this.term || this.#skippedTerm === this.term,
     }, electionTick);
@@ -164,6 +177,7 @@ export class Peer {
       confStateIndex: options.storage.confStateIndex(),
       members: options.storage.members(),
       servesSessions: options.servesSessions ?? false,
+      versions,
     };
     this.#applies = new ApplyQueue(applied, counters);
     this.#core = createCore({ ...options, lastApplied }, storage, limits);
@@ -332,7 +346,7 @@ export class Peer {
     }
     // Delay proposals until the replica has state. Otherwise its first snapshot could cover them,
     // and their results would be lost.
-    if (this.lastApplied > 0) this.#submitProposals();
+    if (this.lastApplied > 0 && !this.awaitsVersion) this.#submitProposals(effects);
     this.#changes.advance(effects);
     this.#output.takeReady(effects);
     this.#refresh();
@@ -358,8 +372,9 @@ export class Peer {
   }
 
   /** Submits queued proposals if a leader can accept them. */
-  #submitProposals(): void {
+  #submitProposals(effects: PeerEffects): void {
     if (!this.#proposals.hasWaiting) return;
+    this.#proposals.rejectUnsupported(this.agreedVersions.version, effects);
     const { leader } = this;
     const isTransferring = this.#basic.leadTransferee !== NO_PEER;
     if (leader === NO_PEER || isTransferring || this.#isSilent()) return;
@@ -405,6 +420,25 @@ export class Peer {
   /** The replicated member list. Every change creates a new object. */
   get members(): MemberList {
     return this.#applies.members;
+  }
+
+  /** The versions that this replica supports. It does not hold back a region's first version. */
+  get versions(): Versions {
+    return this.awaitsVersion ? { ...this.#versions, isHeld: false } : this.#versions;
+  }
+
+  /** The region's agreed versions, as of `confStateIndex`. */
+  get agreedVersions(): Versions {
+    return agreedVersions(this.members);
+  }
+
+  /**
+   * Whether the region is new and about to agree on its first version. The wait is limited, because
+   * a member may be down or set no version.
+   */
+  get awaitsVersion(): boolean {
+    return this.#firstVersionTicks > 0 && this.members.upgrades === undefined &&
+      this.#counters.applyCommands === 0;
   }
 
   /** Log index of the last applied configuration change. */
@@ -453,12 +487,16 @@ export class Peer {
 
   /** Returns the current status and counters. */
   status(): PeerStatus {
+    const { version, machineVersion, build } = this.agreedVersions;
     return {
       regionId: this.regionId,
       peerId: this.id,
       nodeId: this.nodeId,
       ...describeCore(this.#core.status(), this.#nodeOf),
       lastApplied: this.lastApplied,
+      version: this.#versions.version,
+      clusterVersion: version,
+      machineRelease: { version: machineVersion, build },
       pendingProposals: this.#proposals.count,
       pendingProposalBytes: this.#proposals.bytes,
       pendingReads: this.#reads.count,
@@ -555,6 +593,7 @@ export class Peer {
       waiting.expire(now, effects);
     }
     this.#reads.tick();
+    if (this.#firstVersionTicks > 0 && this.leader !== NO_PEER) this.#firstVersionTicks--;
     const write = this.#appends.tick();
     if (write !== undefined) effects.appends.push(write);
     this.#watchDisk();

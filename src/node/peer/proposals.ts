@@ -19,6 +19,7 @@ import {
   OverloadedError,
   StoppedError,
   TimedOutError,
+  VersionError,
 } from "../contract/errors.ts";
 import type { AppliedProposal, PeerEffects, ProposalRequest } from "../contract/events.ts";
 import type { CheckedLimits } from "../contract/limits.ts";
@@ -49,6 +50,8 @@ export class ProposalQueue {
   #isPaused = false;
   /** Lower bound on the deadlines of all pending proposals. */
   #earliestDeadline = Infinity;
+  /** Upper bound on the versions that waiting proposals require. */
+  #requiresMax = 0;
 
   constructor(options: ProposalQueueOptions) {
     this.#options = options;
@@ -79,6 +82,7 @@ export class ProposalQueue {
     }
     counters.proposals++;
     proposal.sequence = this.#nextSequence++;
+    this.#requiresMax = Math.max(this.#requiresMax, proposal.requires);
     this.#bytes += proposal.command.length;
     this.#earliestDeadline = Math.min(this.#earliestDeadline, proposal.deadline);
     this.#waiting.set(proposal.sequence, proposal);
@@ -121,6 +125,22 @@ export class ProposalQueue {
         this.#waiting.delete(proposal.sequence);
         this.#submitted.set(proposal.sequence, proposal);
       }
+    }
+  }
+
+  /** Rejects the waiting proposals that require more than the cluster's `version`. */
+  rejectUnsupported(version: number, effects: PeerEffects): void {
+    if (this.#requiresMax <= version) return;
+    this.#requiresMax = version;
+    for (const proposal of this.#waiting.values()) {
+      if (proposal.requires <= version) continue;
+      this.#waiting.delete(proposal.sequence);
+      this.#bytes -= proposal.command.length;
+      const error = new VersionError(
+        `the command requires version ${proposal.requires}, but the cluster is at ${version}: ` +
+          "retry once all members are upgraded and running, and none sets holdVersion",
+      );
+      effects.rejected.push({ request: proposal, error });
     }
   }
 

@@ -14,6 +14,7 @@ import type { NodeLiveness } from "../contract/peer_options.ts";
 import { ELECTION_TICK_DEFAULT } from "../peer/core.ts";
 import { Random } from "../common/random.ts";
 import { ChangeFeed } from "./change_feed.ts";
+import { checkSupported } from "../common/versions.ts";
 import { MemoryMachine } from "./memory_machine.ts";
 import {
   finishInstallation,
@@ -45,6 +46,7 @@ export interface HostRegionOptions {
  * Opens a region on its storage or, before bootstrap, on a read-only placeholder log.
  *
  * @throws RecoveryError, StateMachineError, SnapshotStoreError or StorageError; see `recovery.ts`.
+ * @throws VersionError if this node is too old for the region.
  * @throws ConfigError if a Raft option is invalid.
  */
 export async function hostRegion(
@@ -59,6 +61,14 @@ export async function hostRegion(
     : options.storage.region(regionId) ?? placeholderLog(regionInitOf(region));
   const logger: Logger = checked.logger;
   const appliedBefore = stateMachine.lastApplied();
+  const versions = {
+    version: options.version ?? 0,
+    machineVersion: stateMachine.release?.version ?? 0,
+    build: stateMachine.release?.build ?? "",
+    isHeld: options.holdVersion ?? false,
+  };
+  // Check before the state machine reads a snapshot that a newer version wrote.
+  checkSupported(versions, storage.members());
   const memory = stateMachine instanceof MemoryMachine
     ? await recoverMemory(storage, stateMachine, snapshots, logger)
     : undefined;
@@ -85,6 +95,7 @@ export async function hostRegion(
     regionId,
     storage,
     lastApplied,
+    versions,
     epoch: checked.entropy() % EPOCH_BOUND,
     random: (bound) => random.below(bound),
     electionTick: options.electionTick,

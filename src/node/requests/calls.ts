@@ -16,7 +16,7 @@ import {
   type ReadResult,
   type WaitingCaller,
 } from "../contract/events.ts";
-import type { ReadOptions, RequestOptions } from "../contract/options.ts";
+import type { ProposalOptions, ReadOptions, RequestOptions } from "../contract/options.ts";
 import type { MemberForwarding } from "../membership/forwarding.ts";
 import type { Region } from "../region/region.ts";
 import { encodeSessionOperation, type SessionOperation } from "../sessions/operation.ts";
@@ -90,7 +90,7 @@ export class Calls {
   /** Proposes a command or a client session operation. */
   propose<Result>(
     command: unknown,
-    options: RequestOptions,
+    options: ProposalOptions,
     operation?: SessionOperation,
   ): Promise<ProposalResult<Result>> {
     return this.#run("proposal", options, (region, deadline) => {
@@ -101,12 +101,20 @@ export class Calls {
       const isCommand = operation === undefined || operation.kind === "command";
       const bytes = isCommand ? region.encode(command) : NO_COMMAND;
       const session = operation && encodeSessionOperation(operation);
-      return region.inbox.request<ProposalResult<Result>>("proposal", options.signal, (caller) => {
-        const untypedCaller = caller as WaitingCaller<ProposalResult>;
-        const proposal = new ProposalRequest(bytes, deadline, session, untypedCaller);
-        region.inbox.propose(proposal);
-        return proposal;
-      });
+      const { regionId, signal, requires = 0 } = options;
+      const submit = ({ inbox }: Region) =>
+        inbox.request<ProposalResult<Result>>("proposal", signal, (caller) => {
+          const untypedCaller = caller as WaitingCaller<ProposalResult>;
+          const proposal = new ProposalRequest(bytes, deadline, session, untypedCaller);
+          proposal.requires = requires;
+          inbox.propose(proposal);
+          return proposal;
+        });
+      if (requires === 0) return submit(region);
+      checkInteger("requires", requires, 0);
+      if (requires <= region.peer.agreedVersions.version) return submit(region);
+      // The version may have risen without this member having applied that yet.
+      return this.read(options).then(() => submit(this.region(regionId)));
     });
   }
 

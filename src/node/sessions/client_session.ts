@@ -16,8 +16,9 @@ import {
 import type { ProposalResult } from "../contract/events.ts";
 import { inDoubt, throwIfCancelled } from "../common/cancellation.ts";
 import { EPOCH_BOUND } from "../common/integers.ts";
-import { REQUEST_OPTIONS } from "../contract/option_names.ts";
+import { REQUEST_OPTIONS, SESSION_PROPOSAL_OPTIONS } from "../contract/option_names.ts";
 import type {
+  ProposalOptions,
   RequestOptions,
   SessionEndOptions,
   SessionIdOptions,
@@ -45,7 +46,7 @@ export interface SessionNode {
   deadline(options: RequestOptions): number;
   propose<Result>(
     command: unknown,
-    options: RequestOptions,
+    options: ProposalOptions,
     operation: SessionOperation,
   ): Promise<ProposalResult<Result>>;
 }
@@ -103,9 +104,9 @@ export class ClientSession<Command = Uint8Array, Result = unknown> {
    */
   async propose<Outcome = Result>(
     command: Command,
-    options: Omit<RequestOptions, "regionId"> = {},
+    options: Omit<ProposalOptions, "regionId" | "session"> = {},
   ): Promise<ProposalResult<Outcome>> {
-    checkOptionNames(options, REQUEST_OPTIONS);
+    checkOptionNames(options, SESSION_PROPOSAL_OPTIONS);
     if (this.#ended !== undefined) throw withoutEffect(this.#ended);
     const numbers = this.#numbers;
     if (!numbers.hasNext) {
@@ -114,7 +115,7 @@ export class ClientSession<Command = Uint8Array, Result = unknown> {
     const deadline = this.#deps.node.deadline(options);
     const sequence = numbers.begin();
     try {
-      return await this.#attempt<Outcome>(command, sequence, options.signal, deadline);
+      return await this.#attempt<Outcome>(command, sequence, options, deadline);
     } finally {
       numbers.end(sequence);
     }
@@ -152,7 +153,7 @@ export class ClientSession<Command = Uint8Array, Result = unknown> {
   async #attempt<Outcome>(
     command: Command,
     sequence: number,
-    signal: AbortSignal | undefined,
+    { signal, requires }: ProposalOptions,
     deadline: number,
   ): Promise<ProposalResult<Outcome>> {
     const { node, regionId, attemptMs } = this.#deps;
@@ -163,7 +164,8 @@ export class ClientSession<Command = Uint8Array, Result = unknown> {
       const { acknowledged } = this.#numbers;
       const operation = { kind: "command", session: this.#key, sequence, acknowledged } as const;
       try {
-        return await node.propose<Outcome>(command, { regionId, signal, timeoutMs }, operation);
+        const options = { regionId, signal, timeoutMs, requires };
+        return await node.propose<Outcome>(command, options, operation);
       } catch (error) {
         this.#detectExpiry(error);
         if (!(error instanceof RequestError)) throw error;

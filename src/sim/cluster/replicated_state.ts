@@ -59,10 +59,11 @@ export class ReplicatedState {
   /** Applies a batch and returns one result per command. */
   apply(batch: ApplyBatch): unknown[] | Promise<unknown[]> {
     const { lastApplied, sessionChanges } = batch;
-    const commands = batch.commands.map(({ index, term, timeMs, bytes }) => ({
+    const commands = batch.commands.map(({ index, term, timeMs, version, bytes }) => ({
       index,
       term,
       timeMs,
+      version,
       bytes: bytes.slice(MARK_BYTES),
     }));
     const results = this.machine.apply({ commands, lastApplied, sessionChanges });

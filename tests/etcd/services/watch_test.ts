@@ -359,6 +359,7 @@ test("a watch on a partitioned member starts at the local revision and misses no
       index: store.lastApplied() + index,
       term: 3,
       timeMs: 0,
+      version: 0,
       bytes: encodeCommand(
         "put",
         putRequest({ key: Buffer.from("a"), value: Buffer.from(`${index}`) }),

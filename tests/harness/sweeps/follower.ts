@@ -74,7 +74,7 @@ export async function writeSnapshots(
     for (let index = store.lastApplied() + 1; index <= lastApplied; index++) {
       const term = termOf(index);
       if (hasCommand(index)) {
-        commands.push({ index, term, timeMs: 0, bytes: commandOf(index, term, large) });
+        commands.push({ index, term, timeMs: 0, version: 0, bytes: commandOf(index, term, large) });
       }
     }
     await store.apply({ commands, lastApplied });

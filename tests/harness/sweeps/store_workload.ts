@@ -29,7 +29,7 @@ export function runStep(store: KvStore, step: number): void {
     : encodeCommand("put", putRequest({ key, value }));
   const sessionRows: [string, Uint8Array][] = step % 5 === 0 ? [[`state-${step % 3}`, value]] : [];
   store.apply({
-    commands: [{ index: step, term: 1, timeMs: 0, bytes }],
+    commands: [{ index: step, term: 1, timeMs: 0, version: 0, bytes }],
     lastApplied: step,
     sessionChanges: () => sessionRows,
   });

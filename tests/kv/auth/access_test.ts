@@ -30,7 +30,13 @@ const key = (text: string) => new TextEncoder().encode(text);
 function apply(store: KvStore, ...commands: Uint8Array[]): KvOutcome[] {
   const first = store.lastApplied() + 1;
   return store.apply({
-    commands: commands.map((bytes, at) => ({ index: first + at, term: 1, timeMs: 0, bytes })),
+    commands: commands.map((bytes, at) => ({
+      index: first + at,
+      term: 1,
+      timeMs: 0,
+      version: 0,
+      bytes,
+    })),
     lastApplied: first + commands.length - 1,
   }) as KvOutcome[];
 }

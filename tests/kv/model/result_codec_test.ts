@@ -79,7 +79,7 @@ test("session records commit with their batch and survive reopening and snapshot
     withDirectory(async (second) => {
       const calls: unknown[] = [];
       const batch = {
-        commands: [{ index: 2, term: 1, timeMs: 0, bytes: Uint8Array.of(0xff) }],
+        commands: [{ index: 2, term: 1, timeMs: 0, version: 0, bytes: Uint8Array.of(0xff) }],
         lastApplied: 2,
         sessionChanges: (results: readonly unknown[]) => {
           calls.push(results);

@@ -134,7 +134,7 @@ test("a transaction's outcome stays small regardless of how much it reads", () =
     const success = [...Array.from({ length: 127 }, () => reading), put];
     const command = encodeCommand("txn", { compare: [], success, failure: [] });
     const index = store.lastApplied() + 1;
-    const commands = [{ index, term: 1, timeMs: 0, bytes: command }];
+    const commands = [{ index, term: 1, timeMs: 0, version: 0, bytes: command }];
     const [outcome] = store.apply({ commands, lastApplied: index }) as KvOutcome[];
     assert.ok(RESULT_CODEC.encode(outcome).length < 8_000);
     const tooLarge = { code: "KV_RESPONSE_TOO_LARGE" };
@@ -152,6 +152,7 @@ test("a cached outcome resolves to the same result after later writes", () =>
       index: 5,
       term: 1,
       timeMs: 0,
+      version: 0,
       bytes: encodeCommand("put", request),
     }];
     const [outcome] = store.apply({ commands, lastApplied: 5 }) as KvOutcome[];
@@ -170,7 +171,13 @@ test("compaction interrupts affected reads without reporting corruption", () =>
     fill(store, 900);
     const request = putRequest({ key: bytes(nameOf(1)), prevKv: true });
     const index = store.lastApplied() + 1;
-    const commands = [{ index, term: 1, timeMs: 0, bytes: encodeCommand("put", request) }];
+    const commands = [{
+      index,
+      term: 1,
+      timeMs: 0,
+      version: 0,
+      bytes: encodeCommand("put", request),
+    }];
     const [outcome] = store.apply({ commands, lastApplied: index }) as KvOutcome[];
     const [newest, past] = [0, store.revision].map((revision) =>
       store.as(MEMBER).readRange(rangeRequest({ ...everything, revision }))
@@ -197,7 +204,7 @@ test("a compaction interrupts the deferred read of an older revision in a transa
     const success = [{ kind: "range", request } as const];
     const index = store.lastApplied() + 1;
     const command = encodeCommand("txn", { compare: [], success, failure: [] });
-    const commands = [{ index, term: 1, timeMs: 0, bytes: command }];
+    const commands = [{ index, term: 1, timeMs: 0, version: 0, bytes: command }];
     const [outcome] = await store.apply({ commands, lastApplied: index });
     const reading = store.as(MEMBER).readResult(outcome);
     reading.next();

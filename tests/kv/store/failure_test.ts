@@ -26,7 +26,7 @@ for (const [name, stepBytes] of [["short", undefined], ["yielding", 1024]] as co
       store.flush();
       await assert.rejects(async () =>
         await store.apply({
-          commands: [{ index: 2, term: 1, timeMs: 0, bytes: PUTS }],
+          commands: [{ index: 2, term: 1, timeMs: 0, version: 0, bytes: PUTS }],
           lastApplied: 2,
           sessionChanges() {
             throw new KvUsageError("Cannot encode the session");

@@ -90,6 +90,7 @@ async function applyInSlices(
       index: first + at,
       term: 1,
       timeMs: 0,
+      version: 0,
       bytes: command,
     })),
     lastApplied: first + commands.length - 1,
@@ -249,7 +250,13 @@ test("a hash requested mid-batch waits for the batch and its compaction", () => 
       applyAll(other, commands[0]!);
       await other.compacted();
       await other.apply({
-        commands: [{ index: other.lastApplied() + 1, term: 1, timeMs: 0, bytes: deletion }],
+        commands: [{
+          index: other.lastApplied() + 1,
+          term: 1,
+          timeMs: 0,
+          version: 0,
+          bytes: deletion,
+        }],
         lastApplied: other.lastApplied() + 1,
       });
       assert.deepEqual(hash, await other.as(MEMBER).hashKv());
@@ -264,7 +271,9 @@ test("closing the store mid-batch rolls the batch back, and it can be reapplied"
     fill(store);
     const { revision } = store;
     const index = store.lastApplied();
-    const batch = { commands: [{ index: index + 1, term: 1, timeMs: 0, bytes: deletion }] };
+    const batch = {
+      commands: [{ index: index + 1, term: 1, timeMs: 0, version: 0, bytes: deletion }],
+    };
     const applied = store.apply({ ...batch, lastApplied: index + 1 });
     const rejected = assert.rejects(Promise.resolve(applied), /as the store is closed/);
     for (let count = 0; count < 5; count++) await clock.next();

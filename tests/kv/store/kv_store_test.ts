@@ -231,7 +231,7 @@ test("malformed and unknown commands yield failures and change nothing", () =>
 test("an already applied batch is rejected and changes nothing", () =>
   withStore((store) => {
     const command = encodeCommand("put", putRequest({ key: bytes("a") }));
-    const batch = { commands: [{ index: 3, term: 1, timeMs: 0, bytes: command }] };
+    const batch = { commands: [{ index: 3, term: 1, timeMs: 0, version: 0, bytes: command }] };
     store.apply({ ...batch, lastApplied: 3 });
     assert.throws(() => store.apply({ ...batch, lastApplied: 3 }), { code: "KV_USAGE" });
     assert.throws(() => store.apply({ ...batch, lastApplied: 4 }), { code: "KV_USAGE" });

@@ -38,7 +38,7 @@ test("a full database fails the store permanently, and reopens with its committe
       const command = encodeCommand("put", putRequest({ key, value: new Uint8Array(2000) }));
       const index = applied + 1;
       store.apply({
-        commands: [{ index, term: 1, timeMs: 0, bytes: command }],
+        commands: [{ index, term: 1, timeMs: 0, version: 0, bytes: command }],
         lastApplied: index,
       });
       applied = index;

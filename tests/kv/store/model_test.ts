@@ -72,7 +72,7 @@ function writeAll(store: KvStore, model: Model, writes: readonly Write[]): void 
   const commands = writes.map((write, i) => {
     const [command, result] = applyToModel(model, write);
     expected.push(result);
-    return { index: before + 1 + i, term: 1, timeMs: 0, bytes: command };
+    return { index: before + 1 + i, term: 1, timeMs: 0, version: 0, bytes: command };
   });
   const lastApplied = before + commands.length;
   const state: [string, Uint8Array] = ["writes", bytes(String(lastApplied))];

@@ -74,7 +74,13 @@ const LONG_KEYS = [grant, ...putsOf(keysOf(STEPS + 2, STEP_BYTES), { lease: LEAS
 
 async function apply(store: KvStore, encoded: Uint8Array[]): Promise<KvOutcome[]> {
   const first = store.lastApplied() + 1;
-  const commands = encoded.map((bytes, at) => ({ index: first + at, term: 1, timeMs: 0, bytes }));
+  const commands = encoded.map((bytes, at) => ({
+    index: first + at,
+    term: 1,
+    timeMs: 0,
+    version: 0,
+    bytes,
+  }));
   return await store.apply({ commands, lastApplied: first + commands.length - 1 });
 }
 

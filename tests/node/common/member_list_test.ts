@@ -12,7 +12,7 @@ const RECORDS: MemberRecord[] = [1, 2, 3, 4].map((peerId) => ({
 }));
 
 function after(list: MemberList, ...changes: ConfChangeV2["changes"]): MemberList {
-  return afterChange(list, { transition: "auto", changes, context: undefined });
+  return afterChange(list, { transition: "auto", changes, context: undefined }, 2);
 }
 
 test("a member removed by joint consensus keeps its record until the joint configuration ends", () => {

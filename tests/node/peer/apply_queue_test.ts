@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { NO_VERSIONS } from "../../../src/node/common/versions.ts";
 import { ApplyQueue } from "../../../src/node/peer/apply_queue.ts";
 import { PeerCounters } from "../../../src/node/contract/status.ts";
 import { createConfState, createEntry, createMessage, NO_MEMBERS } from "../../../src/raft/mod.ts";
@@ -10,6 +11,7 @@ const START = {
   lacksState: false,
   confStateIndex: 0,
   members: NO_MEMBERS,
+  versions: NO_VERSIONS,
   servesSessions: false,
 };
 

@@ -242,7 +242,14 @@ test("a cached result does not change with later commands of its batch", () => {
   let index = 1;
   const apply = (...operations: SessionEntry[]) => {
     const commands = operations.map(encodeSessionEntry)
-      .map((session) => ({ index: ++index, term: 2, timeMs: 0, bytes: new Uint8Array(), session }));
+      .map((session) => ({
+        index: ++index,
+        term: 2,
+        timeMs: 0,
+        version: 0,
+        bytes: new Uint8Array(),
+        session,
+      }));
     return sessions.apply({ commands, lastApplied: index }) as unknown[];
   };
   const [session] = apply({ kind: "open", nonce: 1, timeoutMs: 60_000, owner: 0 }) as SessionKey[];

@@ -457,6 +457,7 @@ test("a batch without session entries reaches the state machine unchanged", () =
     index,
     term: 1,
     timeMs: 0,
+    version: 0,
     bytes: Uint8Array.of(index),
   }));
   const batch = { commands, lastApplied: 2 };

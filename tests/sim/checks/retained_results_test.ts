@@ -49,7 +49,9 @@ class Repeated {
       acknowledged: 0,
     };
     const first = this.#commit(command);
-    const batch = { commands: [{ index: first.index, term: 1, timeMs: 0, bytes: first.command }] };
+    const batch = {
+      commands: [{ index: first.index, term: 1, timeMs: 0, version: 0, bytes: first.command }],
+    };
     const applied = { ...batch, lastApplied: first.index } as unknown as ApplyBatch;
     this.oracle.checkState(applied, [TEN_BYTES], 5);
     this.#commit(command);

@@ -1,0 +1,63 @@
+/**
+ * Rules for a region's agreed version. See `docs/internals/membership.md`.
+ *
+ * @module
+ */
+
+import type { MemberList, Versions } from "../../raft/mod.ts";
+import { VersionError } from "../contract/errors.ts";
+
+/** The versions of a member that sets none, and of a region that has agreed on none. */
+export const NO_VERSIONS: Versions = Object.freeze({
+  version: 0,
+  machineVersion: 0,
+  build: "",
+  isHeld: false,
+});
+
+/** Returns the versions in effect for the entry at `index`, by default the latest. */
+export function agreedVersions({ upgrades }: MemberList, index = Infinity): Versions {
+  return upgrades?.findLast((upgrade) => upgrade.index < index)?.versions ?? NO_VERSIONS;
+}
+
+/** Returns whether two values are equal in all fields. */
+export function isSame(a: Versions, b: Versions): boolean {
+  return a.version === b.version && a.machineVersion === b.machineVersion && a.build === b.build &&
+    a.isHeld === b.isHeld;
+}
+
+/** Returns whether a member can apply the entries of a region at the `agreed` versions. */
+export function supports(member: Versions, agreed: Versions): boolean {
+  return member.version >= agreed.version && member.machineVersion >= agreed.machineVersion;
+}
+
+/** Returns the versions that all members support, if they differ from `agreed` and none holds. */
+export function nextVersions(agreed: Versions, members: readonly Versions[]): Versions | undefined {
+  if (members.some(({ isHeld }) => isHeld)) return undefined;
+  const [{ build }] = members;
+  const common = {
+    version: Math.min(...members.map(({ version }) => version)),
+    machineVersion: Math.min(...members.map(({ machineVersion }) => machineVersion)),
+    build: members.every((member) => member.build === build) ? build : "",
+    isHeld: false,
+  };
+  return supports(common, agreed) && !isSame(common, agreed) ? common : undefined;
+}
+
+/** Returns the error that stops a member that is too old for a member list's versions. */
+export function tooOldError(own: Versions, list: MemberList | undefined): VersionError | undefined {
+  const agreed = list === undefined ? NO_VERSIONS : agreedVersions(list);
+  if (supports(own, agreed)) return undefined;
+  const [name, needed, found] = own.version < agreed.version
+    ? ["version", agreed.version, own.version]
+    : ["schema version", agreed.machineVersion, own.machineVersion];
+  return new VersionError(
+    `the cluster is at ${name} ${needed}, but this member supports only ${found}: upgrade it`,
+  );
+}
+
+/** Throws the result of `tooOldError`, if any. */
+export function checkSupported(own: Versions, list: MemberList | undefined): void {
+  const error = tooOldError(own, list);
+  if (error !== undefined) throw error;
+}

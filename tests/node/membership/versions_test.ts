@@ -1,0 +1,212 @@
+import assert from "node:assert/strict";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { test } from "node:test";
+import {
+  inspectSurvivor,
+  recoverCluster,
+  restoreBackup,
+  saveBackup,
+} from "../../../src/backup/mod.ts";
+import { openWith } from "../../../src/embed/mod.ts";
+import { json, type LogCommand } from "../../../src/node/mod.ts";
+import { SqliteMachine } from "../../../src/sqlite/mod.ts";
+import { TestCluster, type TestClusterOptions } from "../../../src/testing/mod.ts";
+import { MemoryNetwork } from "../../../src/transport/mod.ts";
+import { fullTest } from "../../harness/tiers.ts";
+import { until } from "../../harness/wait.ts";
+
+const UNSUPPORTED = { code: "VERSION_UNSUPPORTED", mayHaveTakenEffect: false };
+const CODECS = { commands: json<null>(), results: json<number>() };
+
+/** Records the version of each command. */
+class Recorder {
+  versions: number[] = [];
+  apply(_: null, { version }: LogCommand): number {
+    this.versions.push(version);
+    return version;
+  }
+  snapshot(): Uint8Array {
+    return json().encode(this.versions);
+  }
+  restore(state: Uint8Array): void {
+    this.versions = json<number[]>().decode(state);
+  }
+}
+
+type Cluster = TestCluster<Recorder>;
+
+function openCluster(options: Partial<TestClusterOptions<Recorder>>): Promise<Cluster> {
+  const machine = () => new Recorder();
+  return TestCluster.open({ machine, ...CODECS, requestTimeoutMs: 30_000, ...options });
+}
+
+async function versionAt(cluster: Cluster, id: number): Promise<number> {
+  return (await cluster.member(id).node.propose(null)).result;
+}
+
+function published(cluster: Cluster, id: number, versions: string): Promise<unknown> {
+  const { node } = cluster.member(id);
+  return until(versions, () => node.members().map(({ version }) => version).join() === versions);
+}
+
+async function upgrade(cluster: Cluster, version: number): Promise<void> {
+  for (const { id } of cluster.members) await cluster.restart(id, { version });
+  await reached(cluster, version);
+}
+
+function reached(cluster: Cluster, version: number): Promise<unknown> {
+  return until(
+    `version ${version}`,
+    () => cluster.members.every(({ node }) => node.status().clusterVersion === version),
+  );
+}
+
+/** Gives the leader three election timeouts in which to raise the version. */
+async function idle(cluster: Cluster): Promise<void> {
+  const { node } = await cluster.leader();
+  const sent = () => node.status().counters.messagesSent;
+  const before = sent();
+  await until("30 heartbeats", () => sent() > before + 60);
+}
+
+for (const size of [1, 3]) {
+  test(`a new cluster of ${size} applies its first command at its members' version`, async () => {
+    await using cluster = await openCluster({ size, version: 3, holdVersion: true });
+    const { node } = cluster.member(size);
+    const first = await Promise.all([node.propose(null), node.propose(null, { requires: 3 })]);
+    assert.deepEqual(first.map(({ result }) => result), [3, 3]);
+    await assert.rejects(node.propose(null, { requires: 4 }), UNSUPPORTED);
+    await assert.rejects(node.propose(null, { requires: 1.5 }), { name: "ConfigError" });
+    const session = await node.openSession();
+    await assert.rejects(session.propose(null, { requires: 4 }), UNSUPPORTED);
+    assert.equal((await session.propose(null, { requires: 3 })).result, 3);
+    assert.deepEqual(cluster.member(size).machine.versions, [3, 3, 3]);
+  });
+}
+
+fullTest("the version waits for a member that is down, and is the same on replay", async () => {
+  await using cluster = await openCluster({ version: 1 });
+  await versionAt(cluster, 1);
+  await cluster.stop(3);
+  for (const id of [1, 2]) await cluster.restart(id, { version: 2 });
+  await idle(cluster);
+  await assert.rejects(cluster.member(1).node.propose(null, { requires: 2 }), UNSUPPORTED);
+  await versionAt(cluster, 1);
+  await cluster.restart(3, { version: 3 });
+  await reached(cluster, 2);
+  await published(cluster, 1, "2,2,3");
+  await versionAt(cluster, 1);
+  const { node, machine } = await cluster.restart(2);
+  await node.read();
+  assert.deepEqual(machine.versions, [1, 1, 2]);
+  await assert.rejects(cluster.restart(2, { version: 1 }), /at version 2, .* supports only 1/);
+});
+
+fullTest(
+  "the version does not rise on the stale record of a member that was rolled back",
+  async () => {
+    await using cluster = await openCluster({ version: 1 });
+    await cluster.restart(3, { version: 2 });
+    await published(cluster, 1, "1,1,2");
+    cluster.partition([3]);
+    await cluster.restart(3, { version: 1 });
+    for (const id of [1, 2]) await cluster.restart(id, { version: 2 });
+    await published(cluster, 1, "2,2,2");
+    await idle(cluster);
+    cluster.heal();
+    await published(cluster, 1, "2,2,1");
+    assert.equal(await versionAt(cluster, 3), 1);
+  },
+);
+
+fullTest("holdVersion on one member keeps a rollback possible", async () => {
+  await using cluster = await openCluster({ version: 1 });
+  for (const id of [1, 2, 3]) await cluster.restart(id, { version: 2, holdVersion: id === 1 });
+  await published(cluster, 2, "2,2,2");
+  await idle(cluster);
+  assert.equal(cluster.member(2).node.members()[0].holdVersion, true);
+  await cluster.restart(2, { version: 1 });
+  assert.equal(await versionAt(cluster, 2), 1);
+  await cluster.restart(2, { version: 2 });
+  await cluster.restart(1, { version: 2 });
+  await reached(cluster, 2);
+});
+
+fullTest("a member that is too old cannot join, and a current one gets the version", async () => {
+  await using cluster = await openCluster({});
+  await versionAt(cluster, 1);
+  await upgrade(cluster, 2);
+  await versionAt(cluster, 1);
+  await assert.rejects(cluster.add({ version: 1 }), UNSUPPORTED);
+  const { node } = await cluster.leader();
+  await assert.rejects(node.promote(4), { code: "NOT_CAUGHT_UP" });
+  await cluster.restart(4, { version: 2 });
+  await until("the promotion", () => node.status().voters.includes(4));
+  assert.equal(await versionAt(cluster, 4), 2);
+  assert.deepEqual(cluster.member(4).machine.versions, [0, 2, 2]);
+});
+
+fullTest("a backup and a recovered member keep the version", async () => {
+  const directory = mkdtempSync(join(tmpdir(), "flaredb-versions-"));
+  const [file, restored, recovered] = ["backup", "a", "b"].map((name) => join(directory, name));
+  try {
+    await using cluster = await openCluster({ version: 1 });
+    await versionAt(cluster, 1);
+    await upgrade(cluster, 2);
+    const { node, data } = cluster.member(1);
+    await saveBackup(node, file);
+    await restoreBackup({ file, data: restored, id: 1, cluster: "new", voters: [1] });
+    await cluster.stop(1);
+    await recoverCluster([inspectSurvivor(data)], recovered);
+    for (const [data, name] of [[restored, "new"], [recovered, "test"]]) {
+      const machine = new Recorder();
+      const options = {
+        id: 1,
+        cluster: name,
+        data,
+        members: { 1: "127.0.0.1:1" },
+        machine,
+        ...CODECS,
+      };
+      const open = (version: number) =>
+        openWith(() => new MemoryNetwork().transport(1), {
+          ...options,
+          version,
+          holdVersion: true,
+        });
+      await assert.rejects(open(1), UNSUPPORTED);
+      await using reopened = await open(3);
+      await reopened.propose(null as never);
+      assert.deepEqual(machine.versions, [1, 2]);
+    }
+  } finally {
+    rmSync(directory, { recursive: true });
+  }
+});
+
+fullTest("migrate() waits for all members, although the application sets no version", async () => {
+  let migrations: string[] = [];
+  await using cluster = await TestCluster.open({
+    requestTimeoutMs: 30_000,
+    machine: ({ data }) =>
+      new SqliteMachine({
+        path: `${data}/app.db`,
+        schema: "CREATE TABLE t (v)",
+        migrations,
+        apply: (db, value: number) => db.run("INSERT INTO t (v) VALUES (?)", value),
+      }),
+  });
+  await cluster.member(1).node.propose(1);
+  migrations = ["ALTER TABLE t ADD w"];
+  const { node, machine } = await cluster.restart(1);
+  await node.read();
+  await assert.rejects(machine.migrate(node, { timeoutMs: 500 }), UNSUPPORTED);
+  const migrated = machine.migrate(node, { timeoutMs: Infinity });
+  await cluster.restart(2);
+  await cluster.member(3).node.propose(2);
+  assert.equal(machine.schemaVersion, 0);
+  await cluster.restart(3);
+  assert.equal(await migrated, 1);
+});
