@@ -8,6 +8,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
 import ts from "typescript";
 import { PROJECT_ROOT } from "../project_files.ts";
+import { usedDeclarations } from "./declarations.ts";
 
 const OPTIONS: ts.CompilerOptions = {
   rootDir: PROJECT_ROOT,
@@ -44,15 +45,8 @@ export function compile(entries: readonly string[], directory: string): string[]
   const declarations = emit(program, true);
   const scripts = { ...OPTIONS, outDir: directory, removeComments: true, noCheck: true };
   const outputs = emit(ts.createProgram(roots, scripts, undefined, program), false);
-  const needed = new Set(entries.map((entry) => join(directory, entry)));
-  for (const source of needed) {
-    const path = source.replace(/\.[jt]s$/, ".d.ts");
-    const text = declarations.get(path)!;
-    outputs.set(path, rewriteSpecifiers(text));
-    for (const { fileName } of ts.preProcessFile(text).importedFiles) {
-      if (fileName.startsWith(".")) needed.add(join(dirname(path), fileName));
-    }
-  }
+  const used = usedDeclarations(declarations, entries.map((entry) => join(directory, entry)));
+  for (const [path, text] of used) outputs.set(path, rewriteSpecifiers(text));
   for (const [path, text] of outputs) {
     mkdirSync(dirname(path), { recursive: true });
     writeFileSync(path, text);

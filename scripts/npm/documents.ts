@@ -10,11 +10,12 @@ import { PROJECT_ROOT, readSource } from "../project_files.ts";
 
 const DIRECTORIES = ["docs", "examples", "proto"];
 const PAGES = ["README.md", "LICENSE", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md"];
-/** Screenshots that the README does not show. They are left out for their size. */
-const OMITTED = /^docs\/images\/(?!overview-)/;
+/** Screenshots are left out for their size. */
+const OMITTED = /^docs\/images\//;
 
 const LINK = /!?\[([^\]]+)\]\((?!https?:)([^)#\s]+)[^)\s]*\)/g;
 const IMAGE_TAG = /<img src="(?!https?:)([^"]+)"[^>]*>/g;
+const PICTURE = /<picture>.*?<\/picture>\n*/gs;
 
 /** Returns the paths of the copied files, which are the same in the project and the package. */
 export function documents(): string[] {
@@ -41,6 +42,7 @@ export function copyDocuments(directory: string): string[] {
     };
     const text = readSource(path)
       .replace(LINK, (link, label, file) => unlessMissing(link, file, label))
+      .replace(PICTURE, "")
       .replace(IMAGE_TAG, (tag, file) => unlessMissing(tag, file, ""));
     writeFileSync(copy, text);
   }

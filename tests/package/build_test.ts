@@ -124,6 +124,12 @@ fullTest("the package is at most 5.1 MB, without source maps or build machine pa
   assert.deepEqual(files.filter((path) => read(path).includes(PROJECT_ROOT)), []);
 });
 
+fullTest("the type declarations leave out what no entry point needs", () => {
+  const types = files.filter((path) => path.endsWith(".d.ts")).map(read).join("");
+  assert.match(types, /\*\/\nexport declare class RawNode\b/);
+  assert.doesNotMatch(types, /\bcheckInteger\b/);
+});
+
 fullTest("every relative link and image resolves within the package", () => {
   assert.match(read("README.md"), /\]\(docs\/guides\/embedding\.md\)/);
   for (const path of files.filter((item) => item.endsWith(".md"))) {
