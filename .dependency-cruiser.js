@@ -24,7 +24,10 @@ const MODULES = {
     portable: true,
   },
   storage: { imports: ["raft", "proto", "base", "wire"] },
-  tls: { imports: ["raft", "base/error_message.ts"], packages: ["asn1js", "pkijs", "ipaddr.js"] },
+  tls: {
+    imports: ["raft", "base/error_message.ts", "base/option_names.ts"],
+    packages: ["asn1js", "pkijs", "ipaddr.js"],
+  },
   grpc: {
     imports: [
       "raft",
@@ -78,7 +81,7 @@ const MODULES = {
   testing: { imports: ["raft", "base/option_names.ts", "transport", "node", "embed"] },
   sqlite: { imports: ["raft", "base", "node"] },
   sim: {
-    imports: ["raft", "proto", "wire", "storage", "transport", "node"],
+    imports: ["raft", "proto", "base/option_names.ts", "wire", "storage", "transport", "node"],
     packages: ["tinyqueue"],
   },
   kv: {

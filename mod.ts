@@ -34,6 +34,7 @@ export {
   StoppedError,
   TimedOutError,
   UnknownRegionError,
+  VersionError,
 } from "./src/node/mod.ts";
 export { ConfigError, RaftError } from "./src/raft/mod.ts";
 export { CertificateFiles } from "./src/tls/mod.ts";
@@ -61,6 +62,7 @@ export type {
   LeaderTask,
   LeaderTaskOptions,
   LogCommand,
+  MachineDescriptor,
   Member,
   MemberChangeResult,
   MemberStatus,
@@ -69,6 +71,7 @@ export type {
   NodeOptions,
   NodeStatus,
   NodeSummary,
+  ObservedPeer,
   Observer,
   PeerLimits,
   PeerStatus,
@@ -80,6 +83,7 @@ export type {
   RemovalOptions,
   ReplicaFactory,
   ReplicaId,
+  ReplicaMachine,
   RequestOptions,
   ResultCodec,
   SessionEndOptions,
@@ -97,6 +101,8 @@ export type {
   InitialState,
   Logger,
   LogStorage,
+  MemberList,
+  MemberRecord,
   Message,
   MessageType,
   PeerId,
@@ -124,9 +130,11 @@ export type {
   OutgoingSnapshot,
   SnapshotChunks,
   SnapshotOutcome,
+  SnapshotProgress,
   SnapshotSink,
   SnapshotTransfer,
   Transport,
+  TransportCounters,
   TransportHandler,
 } from "./src/transport/mod.ts";
 export type { RegionMessage } from "./src/wire/mod.ts";

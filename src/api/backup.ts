@@ -38,12 +38,13 @@ export type {
   DataDirectoryReport,
   ExportedSnapshot,
   ImportOptions,
+  ImportProgress,
   RestoredBackup,
   RestoreOptions,
   SavedBackup,
   Survivor,
 } from "../backup/mod.ts";
-export type { BackupOptions, RequestOptions } from "../node/mod.ts";
+export type { BackupOptions, MachineDescriptor, RequestOptions } from "../node/mod.ts";
 export type { AlarmMember } from "../proto/generated/etcd.ts";
 export type { MemberRecord, PeerId, RaftError } from "../raft/mod.ts";
 export type { NodeIdentity } from "../storage/mod.ts";

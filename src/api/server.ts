@@ -9,10 +9,11 @@
 
 export { ServerError, startEtcd } from "../server/mod.ts";
 
-export type { EtcdApiOptions } from "../etcd/mod.ts";
+export type { AutoCompactionOptions, EtcdApiOptions, JwtOptions } from "../etcd/mod.ts";
 export type { CompactionOptions } from "../node/mod.ts";
 export type { Logger, RaftError } from "../raft/mod.ts";
 export type {
+  DashboardOptions,
   EtcdOptions,
   InitialClusterOptions,
   RunningEtcd,

@@ -24,6 +24,7 @@ export type {
   Codec,
   DurableStateMachine,
   LogCommand,
+  MachineDescriptor,
   ResultCodec,
   StateMachine,
 } from "../node/mod.ts";
@@ -33,6 +34,7 @@ export type {
   Model,
   Operation,
   RandomStream,
+  SimContext,
   SimStateMachine,
   SimulatedDurableOptions,
   SimulatedOptions,

@@ -12,6 +12,7 @@ export type {
   Codec,
   DurableStateMachine,
   LogCommand,
+  MachineDescriptor,
   RequestOptions,
   ResultCodec,
 } from "../node/mod.ts";

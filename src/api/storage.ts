@@ -13,6 +13,8 @@ export type {
   HardState,
   InitialState,
   LogStorage,
+  MemberList,
+  MemberRecord,
   PeerId,
   RaftError,
   RaftLogEntry,

@@ -14,4 +14,8 @@
 
 export { storageConformance } from "../storage/conformance/mod.ts";
 
-export type { ConformanceCase, ConformanceOptions } from "../storage/conformance/mod.ts";
+export type {
+  ConformanceCase,
+  ConformanceOptions,
+  StorageUnderTest,
+} from "../storage/conformance/mod.ts";

@@ -19,6 +19,8 @@ export type {
   InitialState,
   Logger,
   LogStorage,
+  MemberList,
+  MemberRecord,
   PeerId,
   RaftLogEntry,
   Snapshot,

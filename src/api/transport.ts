@@ -5,11 +5,18 @@
  * @module
  */
 
-export { MemoryNetwork, NoResponseError, TransportError } from "../transport/mod.ts";
+export {
+  MemoryNetwork,
+  NoResponseError,
+  TransportCounters,
+  TransportError,
+} from "../transport/mod.ts";
 
 export type {
   ConfState,
   EntryType,
+  MemberList,
+  MemberRecord,
   Message,
   MessageType,
   PeerId,
@@ -24,6 +31,7 @@ export type {
   OutgoingSnapshot,
   SnapshotChunks,
   SnapshotOutcome,
+  SnapshotProgress,
   SnapshotSink,
   SnapshotTransfer,
   Transport,

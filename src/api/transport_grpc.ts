@@ -25,6 +25,8 @@ export type {
   ConfState,
   EntryType,
   Logger,
+  MemberList,
+  MemberRecord,
   Message,
   MessageType,
   PeerId,
@@ -44,9 +46,11 @@ export type {
   OutgoingSnapshot,
   SnapshotChunks,
   SnapshotOutcome,
+  SnapshotProgress,
   SnapshotSink,
   SnapshotTransfer,
   Transport,
+  TransportCounters,
   TransportHandler,
 } from "../transport/mod.ts";
 export type { RegionMessage } from "../wire/mod.ts";

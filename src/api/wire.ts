@@ -27,6 +27,8 @@ export { decodeMessage, encodeMessage } from "../wire/mod.ts";
 export type {
   ConfState,
   EntryType,
+  MemberList,
+  MemberRecord,
   Message,
   MessageType,
   PeerId,

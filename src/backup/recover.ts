@@ -8,6 +8,7 @@
  * @module
  */
 
+import { checkOptionNames, type OptionNames } from "../base/option_names.ts";
 import { ConfigError, JointQuorum, MajorityQuorum } from "../raft/mod.ts";
 import type { NodeIdentity } from "../storage/mod.ts";
 import type { RegionReport } from "../storage/sqlite/mod.ts";
@@ -80,6 +81,8 @@ export function checkRecovery(survivors: readonly Survivor[]): void {
   requireMostUpToDate(survivors);
 }
 
+const OPTION_NAMES: OptionNames<BumpOptions> = { bumpRevision: true };
+
 /**
  * Creates a single-member cluster in the new directory `data` from the first survivor, whose own
  * directory is not modified. **Acknowledged writes that it never received are lost.** Old members
@@ -94,6 +97,7 @@ export async function recoverCluster(
   data: string,
   options: BumpOptions = {},
 ): Promise<void> {
+  checkOptionNames(options, OPTION_NAMES);
   checkRecovery(survivors);
   const [{ directory, identity, region, format }] = survivors;
   const command = bumpCommand(options, format);

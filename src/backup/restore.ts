@@ -4,6 +4,7 @@
  * @module
  */
 
+import { checkOptionNames, type OptionNames } from "../base/option_names.ts";
 import { type Alarm, KV_FILE } from "../kv/mod.ts";
 import { openBackup } from "../node/backup/format.ts";
 import { type Seed, seedStorage } from "../node/backup/seed.ts";
@@ -55,6 +56,19 @@ export interface RestoredBackup {
   readonly alarms: readonly Alarm[];
 }
 
+const OPTION_NAMES: OptionNames<RestoreOptions> = {
+  file: true,
+  data: true,
+  id: true,
+  cluster: true,
+  voters: true,
+  members: true,
+  bumpRevision: true,
+  skipHashCheck: true,
+  onProgress: true,
+  signal: true,
+};
+
 /**
  * Creates the data directory of one member of a new cluster. Call it for every member with the same
  * file, voters and revision bump. Membership and the Raft log are reset, and client sessions expire.
@@ -69,6 +83,7 @@ export interface RestoredBackup {
  * @throws BackupError `BACKUP` if the file is truncated or corrupted.
  */
 export async function restoreBackup(options: RestoreOptions): Promise<RestoredBackup> {
+  checkOptionNames(options, OPTION_NAMES);
   const { file, id: nodeId, bumpRevision, signal } = options;
   signal?.throwIfAborted();
   const voters = [...options.voters].sort((a, b) => a - b);

@@ -7,6 +7,8 @@
 import { randomBytes } from "node:crypto";
 import { lstat, readdir, rename, rm } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
+import { checkOptionNames } from "../base/option_names.ts";
+import { BACKUP_OPTIONS } from "../node/contract/option_names.ts";
 import { errorMessage } from "../base/error_message.ts";
 import { createPrivateFile, syncDirectory } from "../base/files.ts";
 import { openBackup } from "../node/backup/format.ts";
@@ -45,6 +47,7 @@ export async function saveBackup(
   file: string,
   options: BackupOptions = {},
 ): Promise<SavedBackup> {
+  checkOptionNames(options, BACKUP_OPTIONS);
   return await replaceFile(file, async (partial) => {
     const bytes = "backup" in source
       ? await saveTo(partial, () => source.backup(options))

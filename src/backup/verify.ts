@@ -7,6 +7,7 @@
 
 import { existsSync } from "node:fs";
 import { isAbsolute, join } from "node:path";
+import { checkOptionNames, type OptionNames } from "../base/option_names.ts";
 import { errorMessage } from "../base/error_message.ts";
 import { KV_FILE, type StoreReport, verifyStore } from "../kv/mod.ts";
 import {
@@ -66,6 +67,8 @@ export interface DataDirectoryReport extends StorageReport {
   readonly notes: readonly string[];
 }
 
+const OPTION_NAMES: OptionNames<DataDirectoryOptions> = { logOnly: true, scratchDirectory: true };
+
 /**
  * Verifies the data directory of a stopped node without modifying its data. Corruption and a
  * locked directory are listed in the report's `problems`.
@@ -76,6 +79,7 @@ export function verifyDataDirectory(
   directory: string,
   options: DataDirectoryOptions = {},
 ): DataDirectoryReport {
+  checkOptionNames(options, OPTION_NAMES);
   const check = new MachineCheck(directory, options);
   const report = verifyStorage(check.storageOptions());
   return { ...report, machine: check.machine, store: check.store, notes: check.notes };

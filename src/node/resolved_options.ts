@@ -13,7 +13,12 @@ import { checkCompaction, type CheckedCompaction } from "./log_compaction/policy
 import { MemoryMachine } from "./region/memory_machine.ts";
 import type { Member, NodeOptions, RegionOptions, ReplicaMachine } from "./contract/options.ts";
 import { unpredictableSeed } from "./common/random.ts";
-import { NODE_OPTIONS, REGION_OPTIONS } from "./contract/option_names.ts";
+import {
+  MEMBER_OPTIONS,
+  NODE_OPTIONS,
+  OBSERVER_METHODS,
+  REGION_OPTIONS,
+} from "./contract/option_names.ts";
 import { checkLimits } from "./contract/limits.ts";
 import { ELECTION_TICK_DEFAULT } from "./peer/core.ts";
 import { Peer } from "./peer/peer.ts";
@@ -96,6 +101,7 @@ export function checkNodeOptions(
   options: NodeOptions & { readonly [INTERNALS]?: NodeInternals },
 ): CheckedNodeOptions {
   checkOptionNames(options, NODE_OPTIONS);
+  checkObserver(options.observer);
   const { id: nodeId, storage, cluster } = options;
   checkInteger("id", nodeId, 1);
   if (storage.identity.id !== nodeId) {
@@ -161,6 +167,13 @@ export function checkNodeOptions(
   };
 }
 
+/** Rejects a misspelled method. Observers may hold state, and class instances other methods too. */
+function checkObserver(observer: NodeOptions["observer"]): void {
+  if (observer?.constructor !== Object) return;
+  const methods = Object.entries(observer).filter(([, value]) => typeof value === "function");
+  checkOptionNames(Object.fromEntries(methods), OBSERVER_METHODS, "observer");
+}
+
 function checkRegions({ regions, replicas, id: nodeId, localOnly }: NodeOptions): CheckedRegion[] {
   if (!Array.isArray(regions) || (regions.length === 0 && replicas === undefined)) {
     throw new ConfigError("regions must contain at least one region, unless replicas is set");
@@ -192,6 +205,7 @@ export function checkPlacement(
   if (!Array.isArray(region.members)) {
     throw new ConfigError(`members must be an array: current value is ${String(region.members)}`);
   }
+  for (const member of region.members) checkOptionNames(member, MEMBER_OPTIONS, "members[]");
   const members = region.members.map((member) => ({
     ...member,
     nodeId: member.nodeId ?? member.peerId,

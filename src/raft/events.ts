@@ -10,6 +10,7 @@ import type { ConfChangeSingle, Message, MessageType, PeerId, Role } from "./typ
 /**
  * Protocol event type. Message types that the TLA+ specification does not model are reported as
  * `SendMessage` and `ReceiveMessage`.
+ * @ignore
  */
 export type EventName =
   | "InitState"

@@ -86,7 +86,10 @@ export interface MemberRecord {
   readonly versions?: Versions;
 }
 
-/** The versions that a member supports, or that a group has agreed on. Opaque to the Raft core. */
+/**
+ * The versions that a member supports, or that a group has agreed on. Opaque to the Raft core.
+ * @ignore
+ */
 export interface Versions {
   /** Application version. */
   readonly version: number;
@@ -98,10 +101,7 @@ export interface Versions {
   readonly isHeld: boolean;
 }
 
-/**
- * Member addresses and removed IDs, which the host stores alongside the configuration.
- * @ignore
- */
+/** Member addresses and removed IDs, which the host stores alongside the configuration. */
 export interface MemberList {
   /**
    * Member records in ascending ID order. Initial members are absent until the first membership
@@ -252,10 +252,7 @@ export interface Message {
  */
 export type ConfChangeType = "add-node" | "remove-node" | "update-node" | "add-learner";
 
-/**
- * One step of a configuration change.
- * @ignore
- */
+/** One step of a configuration change. */
 export interface ConfChangeSingle {
   /** Membership operation to perform. */
   readonly type: ConfChangeType;

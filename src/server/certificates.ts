@@ -73,7 +73,7 @@ export async function openCertificates(
   let cluster: string | undefined;
   try {
     for (const files of [tls.peer, tls.peerClient, tls.client]) {
-      opened.push(files && new CertificateFiles({ ...files, logger }));
+      opened.push(files && openFiles(files, logger));
     }
     cluster = clusterOf(tls, opened[0], opened[2], self.name);
   } catch (error) {
@@ -179,4 +179,8 @@ function isUsable(files: TlsFiles, hosts: readonly string[]): boolean {
   } catch {
     return false;
   }
+}
+
+function openFiles({ ca, certificate, privateKey }: TlsFiles, logger: Logger): CertificateFiles {
+  return new CertificateFiles({ ca, certificate, privateKey, logger });
 }

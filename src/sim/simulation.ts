@@ -4,6 +4,7 @@
  * @module
  */
 
+import { checkOptionNames, type OptionNames } from "../base/option_names.ts";
 import { checkInteger, ConfigError } from "../raft/mod.ts";
 import { RandomStream } from "./world/random.ts";
 import { Cluster, STREAMS } from "./cluster/cluster.ts";
@@ -220,7 +221,32 @@ export async function simulate(options: SimulationOptions): Promise<SimulationRe
   return result;
 }
 
+const OPTION_NAMES: OptionNames<SimulationOptions> = {
+  seed: true,
+  nodes: true,
+  regions: true,
+  steps: true,
+  clients: true,
+  faults: true,
+  environment: true,
+  machine: true,
+  durable: true,
+  workload: true,
+  trace: true,
+  linearizabilityStepsMax: true,
+};
+
+const FAULT_NAMES: OptionNames<FaultOptions> = {
+  intervalUs: true,
+  weights: true,
+  lossPerMille: true,
+  duplicatePerMille: true,
+  only: true,
+};
+
 function checkOptions(options: SimulationOptions): void {
+  checkOptionNames(options, OPTION_NAMES);
+  checkOptionNames(options.faults, FAULT_NAMES, "faults");
   const { nodes = 3, regions = 1, steps = STEPS_DEFAULT, clients = 4 } = options;
   checkInteger("seed", options.seed, 0);
   checkInteger("nodes", nodes, 1, 7);

@@ -5,6 +5,7 @@
  * @module
  */
 
+import { checkOptionNames, type OptionNames } from "../base/option_names.ts";
 import type {
   ConfState,
   InitialState,
@@ -177,6 +178,8 @@ export class MemoryStorage implements RaftStorage {
   }
 }
 
+const IDENTITY_NAMES: OptionNames<NodeIdentity> = { id: true, cluster: true };
+
 /** An in-memory {@linkcode NodeStorage}. */
 export class MemoryNodeStorage implements NodeStorage {
   /** Cluster and node that own the data. */
@@ -192,6 +195,7 @@ export class MemoryNodeStorage implements NodeStorage {
    * @throws StorageError `STORAGE_OPTION`, `STORAGE_LOCKED`, `STORAGE_IDENTITY`.
    */
   constructor(identity: NodeIdentity, disk: MemoryDisk = new MemoryDisk()) {
+    checkOptionNames(identity, IDENTITY_NAMES);
     checkIdentity(identity);
     if (disk.locked) {
       throw new StorageError(

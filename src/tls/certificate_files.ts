@@ -8,6 +8,7 @@ import type { Buffer } from "node:buffer";
 import { readFileSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { clearInterval, setInterval } from "node:timers";
+import { checkOptionNames, type OptionNames } from "../base/option_names.ts";
 import { ConfigError } from "../raft/errors.ts";
 import { type Logger, SILENT_LOGGER } from "../raft/logger.ts";
 import { type Certificates, type CertificateSource, checkCertificates } from "./certificates.ts";
@@ -48,6 +49,15 @@ export const CERTIFICATE_FILE_BYTES_MAX = 1024 * 1024;
 
 type Contents = readonly (Buffer | undefined)[];
 
+const OPTION_NAMES: OptionNames<CertificateFilesOptions> = {
+  ca: true,
+  certificate: true,
+  privateKey: true,
+  pollMs: true,
+  logger: true,
+  nowMs: true,
+};
+
 /**
  * A certificate source that polls PEM files.
  *
@@ -77,6 +87,7 @@ export class CertificateFiles implements CertificateSource {
    * @throws ConfigError if `pollMs` is out of range.
    */
   constructor(options: CertificateFilesOptions) {
+    checkOptionNames(options, OPTION_NAMES);
     const { pollMs = 2_000 } = options;
     if (!Number.isSafeInteger(pollMs) || pollMs < 10 || pollMs >= 2 ** 31) {
       throw new ConfigError(

@@ -26,7 +26,7 @@ export interface NamedMember {
  * `node-NAME.CLUSTER.flaredb`.
  *
  * - A member with a name needs the certificate for that name.
- * - A member without a name yet is whoever answers at the peer URL that it was added with. Its
+ * - A member without a name yet is the server that answers at the peer URL that it was added with. Its
  *   certificate must not be that of another member.
  * - Any member certificate of the cluster may use an ID that is not in the member list, because
  *   the list may be out of date. Repeat the check for as long as such a connection is in use.

@@ -104,10 +104,7 @@ export type SnapshotOutcome =
   /** The transfer was rejected, was aborted or could not be resumed. */
   | { readonly ok: false; readonly reason: string };
 
-/**
- * Progress of a snapshot transfer.
- * @ignore
- */
+/** Progress of a snapshot transfer. */
 export interface SnapshotProgress {
   /** Bytes the receiver is known to have stored. */
   readonly storedBytes: number;

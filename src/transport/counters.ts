@@ -5,10 +5,7 @@
  * @module
  */
 
-/**
- * Cumulative transport counters. Byte counts exclude gRPC overhead.
- * @ignore
- */
+/** Cumulative transport counters. Byte counts exclude gRPC overhead. */
 export class TransportCounters {
   /** Frames sent. `messagesSent / framesSent` is the mean batch size. */
   framesSent = 0;

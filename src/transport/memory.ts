@@ -6,6 +6,7 @@
  */
 
 import { setImmediate } from "node:timers";
+import { checkOptionNames, type OptionNames } from "../base/option_names.ts";
 import { checkInteger } from "../raft/mod.ts";
 import type { Transport } from "./contract.ts";
 import { TransportError } from "./errors.ts";
@@ -36,6 +37,8 @@ interface Event {
 
 const QUEUE_MESSAGES_MAX = 16_384;
 
+const OPTION_NAMES: OptionNames<MemoryNetworkOptions> = { mode: true, queueMessagesMax: true };
+
 /** Connects the transports of many nodes in one process. */
 export class MemoryNetwork {
   readonly #mode: "auto" | "manual";
@@ -53,6 +56,7 @@ export class MemoryNetwork {
    * @throws ConfigError if `queueMessagesMax` is not a positive integer.
    */
   constructor(options: MemoryNetworkOptions = {}) {
+    checkOptionNames(options, OPTION_NAMES);
     this.#mode = options.mode ?? "auto";
     this.#queueMessagesMax = options.queueMessagesMax ?? QUEUE_MESSAGES_MAX;
     checkInteger("queueMessagesMax", this.#queueMessagesMax, 1);

@@ -6,7 +6,7 @@
  */
 
 export * from "./contract.ts";
-export type { TransportCounters } from "./counters.ts";
+export { TransportCounters } from "./counters.ts";
 export { NoResponseError } from "./contract.ts";
 export { TransportError, type TransportErrorCode } from "./errors.ts";
 export { MemoryNetwork, type MemoryNetworkOptions } from "./memory.ts";

@@ -2,12 +2,15 @@ import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import * as backup from "../../src/backup/mod.ts";
 import { open, openMultiRegion } from "../../src/embed/mod.ts";
 import { EtcdClient } from "../../src/etcd/client/mod.ts";
 import { json, Node, RequestError } from "../../src/node/mod.ts";
+import { simulate, simulated, simulatedDurable } from "../../src/sim/mod.ts";
 import { MemoryNodeStorage } from "../../src/storage/mod.ts";
 import { SqliteNodeStorage } from "../../src/storage/sqlite/mod.ts";
 import { TestCluster } from "../../src/testing/mod.ts";
+import { CertificateFiles } from "../../src/tls/mod.ts";
 import { GrpcTransport } from "../../src/transport/grpc/mod.ts";
 import { MemoryNetwork } from "../../src/transport/mod.ts";
 import { withDirectory } from "../storage/temporary_directory.ts";
@@ -67,6 +70,41 @@ test("the parts of a node and the test cluster reject unknown options", async ()
   await assert.rejects(TestCluster.open({ machine: () => machine, ...wrong }), expected);
 });
 
+test("members and observers reject unknown keys, and an observer may hold state", async () => {
+  await assert.rejects(
+    openNode({}, { members: [{ peerId: 1, addr: "127.0.0.1:1" }] }),
+    suggests("members[].addr", "members[].address"),
+  );
+  await assert.rejects(
+    openNode({ observer: { onRoleChanged() {} } }),
+    suggests("observer.onRoleChanged", "observer.roleChanged"),
+  );
+  const first = await openNode({ observer: { roles: [], roleChanged() {} } });
+  const members = first.members();
+  await first.stop();
+  await (await openNode({}, { members })).stop();
+});
+
+test("the in-memory parts, backups and the simulator reject unknown options", async () => {
+  const wrong: object = { misspelled: 1 };
+  const expected = { code: "INVALID_CONFIG", message: /^unknown option "(faults.)?misspelled"/ };
+  const calls = [
+    () => new MemoryNodeStorage({ ...IDENTITY, ...wrong }),
+    () => new MemoryNetwork(wrong),
+    () => new CertificateFiles({ certificate: "", privateKey: "", ...wrong }),
+    () => backup.restoreBackup({ ...IDENTITY, file: "", data: "", voters: [1], ...wrong }),
+    () => backup.saveBackup({ async *backup() {} }, "", wrong),
+    () => backup.exportEtcdSnapshot("", "", wrong),
+    () => backup.recoverCluster([], "", wrong),
+    () => backup.verifyDataDirectory("", wrong),
+    () => simulate({ seed: 1, ...wrong }),
+    () => simulate({ seed: 1, faults: wrong }),
+    () => simulated({ machine: () => machine, next: () => new Uint8Array(), ...wrong }),
+    () => simulatedDurable({ machine: () => assert.fail(), next: () => 1, ...wrong }),
+  ];
+  for (const call of calls) await assert.rejects(async () => await call(), expected, String(call));
+});
+
 test("an option that resembles none is rejected with the list of names", async () => {
   await assert.rejects(openNode({ constructor: 1 }), /remove it, or use one of clock, cluster, /);
   await assert.rejects(openNode({ limits: 5 }), /limits must be an object: current value is 5/);
@@ -104,9 +142,27 @@ test("EtcdClient rejects unknown options before it connects", async () => {
   assert.throws(() => new EtcdClient({ endpoints, ...wrong }), expected);
   const client = new EtcdClient({ endpoints });
   try {
-    await assert.rejects(client.get("a", wrong), expected);
-    await assert.rejects(client.put("a", "b", wrong), expected);
-    await assert.rejects(client.delete("a", wrong), expected);
+    const calls = [
+      client.get("a", wrong),
+      client.put("a", "b", wrong),
+      client.delete("a", wrong),
+      client.txn({ compare: [], success: [], failure: [] }, wrong),
+      client.status(wrong),
+      client.memberAdd("http://127.0.0.1:2", wrong),
+      client.memberRemove(1n, wrong),
+      client.compact(1, wrong),
+      client.leaseGrant(5, wrong),
+      client.snapshot(wrong).next(),
+      client.endSession(wrong),
+      client.auth.enable(wrong),
+      client.auth.users(wrong),
+    ];
+    await Promise.all(calls.map((call) => assert.rejects(call, expected)));
+    assert.throws(
+      () => client.watch("a", { revision: 1 } as object),
+      suggests("revision", "startRevision"),
+    );
+    await assert.rejects(client.lock("a", { ttlMs: 1 } as object), suggests("ttlMs", "ttl"));
   } finally {
     client.close();
   }

@@ -19,7 +19,7 @@ test("MemberNames accepts a certificate only for the member that it names", asyn
   assert.equal(accepted(3), "a,b,c,d", "the member list may be out of date");
 
   members.push({ nodeId: 3 });
-  assert.equal(accepted(3), "", "nobody has answered at its URL");
+  assert.equal(accepted(3), "", "no server has answered at its URL");
   assert.equal(accepted(3, true), "c,d");
   assert.equal(accepted(3), "d", "the last one that answered");
   members[2] = { nodeId: 3, replaces: 2 };

@@ -6,6 +6,8 @@
 
 import { Buffer } from "node:buffer";
 import { type FileHandle, open, rm } from "node:fs/promises";
+import { checkOptionNames } from "../../base/option_names.ts";
+import { BACKUP_OPTIONS } from "../../node/contract/option_names.ts";
 import { type KeyValue, readStore, type StoreState } from "../../kv/mod.ts";
 import { BackupError } from "../../node/backup/errors.ts";
 import { type OpenBackup, openBackup } from "../../node/backup/format.ts";
@@ -43,6 +45,7 @@ export async function exportEtcdSnapshot(
   file: string,
   options: BackupOptions = {},
 ): Promise<ExportedSnapshot> {
+  checkOptionNames(options, BACKUP_OPTIONS);
   return await replaceFile(file, async (partial) => {
     const saved = `${partial}.backup`;
     try {

@@ -30,10 +30,7 @@ const REVISION_MAX = 2 ** 52;
 /** Bytes read between progress reports. */
 const PROGRESS_BYTES = 1024 * 1024;
 
-/**
- * Progress of an import, which reads the file once per phase.
- * @ignore
- */
+/** Progress of an import, which reads the file once per phase. */
 export interface ImportProgress {
   /** `"verify"` checks the SHA-256, and `"import"` writes the store. */
   readonly phase: "verify" | "import";

@@ -21,10 +21,7 @@ import type { Caller } from "../../kv/mod.ts";
 import { ConfigError } from "../../raft/mod.ts";
 import type { Tokens } from "./tokens.ts";
 
-/**
- * JWT settings, as in etcd's `--auth-token jwt,…`.
- * @ignore
- */
+/** JWT settings, as in etcd's `--auth-token jwt,…`. */
 export interface JwtOptions {
   /** The only accepted algorithm: HS, RS, PS or ES with 256, 384 or 512, or EdDSA. */
   readonly signMethod: string;

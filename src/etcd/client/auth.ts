@@ -6,6 +6,7 @@
 
 import type { AuthMethod, AuthRequests, AuthState, Permission } from "../../kv/model/mod.ts";
 import type { ClientCalls } from "./calls.ts";
+import { checkCall } from "./option_names.ts";
 import type { CallOptions } from "./options.ts";
 import { type ApiMethod, METHODS } from "../api/methods.ts";
 
@@ -43,7 +44,11 @@ export class EtcdAuth {
    * @throws EtcdError if the call fails.
    */
   async status(options: CallOptions = {}): Promise<Pick<AuthState, "isEnabled" | "revision">> {
-    const { enabled, authRevision } = await this.#calls.call(METHODS.authStatus, {}, options);
+    const { enabled, authRevision } = await this.#calls.call(
+      METHODS.authStatus,
+      {},
+      checkCall(options),
+    );
     return { isEnabled: enabled, revision: authRevision };
   }
 
@@ -86,7 +91,7 @@ export class EtcdAuth {
    * @throws EtcdError if the call fails.
    */
   async rolesOf(user: string, options: CallOptions = {}): Promise<readonly string[]> {
-    return (await this.#calls.call(METHODS.userGet, { name: user }, options)).roles;
+    return (await this.#calls.call(METHODS.userGet, { name: user }, checkCall(options))).roles;
   }
 
   /**
@@ -95,7 +100,7 @@ export class EtcdAuth {
    * @throws EtcdError if the call fails.
    */
   async users(options: CallOptions = {}): Promise<readonly string[]> {
-    return (await this.#calls.call(METHODS.userList, {}, options)).users;
+    return (await this.#calls.call(METHODS.userList, {}, checkCall(options))).users;
   }
 
   /**
@@ -140,7 +145,7 @@ export class EtcdAuth {
    * @throws EtcdError if the call fails.
    */
   async permissionsOf(role: string, options: CallOptions = {}): Promise<readonly Permission[]> {
-    return (await this.#calls.call(METHODS.roleGet, { role }, options)).permissions;
+    return (await this.#calls.call(METHODS.roleGet, { role }, checkCall(options))).permissions;
   }
 
   /**
@@ -149,7 +154,7 @@ export class EtcdAuth {
    * @throws EtcdError if the call fails.
    */
   async roles(options: CallOptions = {}): Promise<readonly string[]> {
-    return (await this.#calls.call(METHODS.roleList, {}, options)).roles;
+    return (await this.#calls.call(METHODS.roleList, {}, checkCall(options))).roles;
   }
 
   /**
@@ -182,7 +187,7 @@ export class EtcdAuth {
     await this.#calls.call(
       METHODS.auth[name] as ApiMethod<AuthRequests[Name], unknown>,
       request,
-      options,
+      checkCall(options),
     );
   }
 }

@@ -6,7 +6,7 @@
  * @module
  */
 
-import { checkOptionNames, type OptionNames } from "../../base/option_names.ts";
+import { checkOptionNames } from "../../base/option_names.ts";
 import { NO_BYTES } from "../../proto/mod.ts";
 import {
   type Alarm,
@@ -61,60 +61,13 @@ import {
   observeLeaders,
   readLeader,
 } from "./lock.ts";
+import * as names from "./option_names.ts";
 import { EtcdWatch } from "./watch.ts";
 
 /** Idle timeout of a snapshot stream. */
 const SNAPSHOT_IDLE_TIMEOUT_MS = 30_000;
 
 const textEncoder = new TextEncoder();
-
-const OPTION_NAMES: OptionNames<EtcdClientOptions> = {
-  endpoints: true,
-  tls: true,
-  credentials: true,
-  timeoutMs: true,
-  session: true,
-};
-
-const CALL_OPTIONS: OptionNames<CallOptions> = { timeoutMs: true, endpoint: true, signal: true };
-const GET_OPTIONS: OptionNames<GetOptions> = {
-  ...CALL_OPTIONS,
-  prefix: true,
-  rangeEnd: true,
-  limit: true,
-  revision: true,
-  sortOrder: true,
-  sortTarget: true,
-  serializable: true,
-  keysOnly: true,
-  countOnly: true,
-  minModRevision: true,
-  maxModRevision: true,
-  minCreateRevision: true,
-  maxCreateRevision: true,
-};
-const PUT_OPTIONS: OptionNames<PutOptions> = {
-  ...CALL_OPTIONS,
-  write: true,
-  lease: true,
-  prevKv: true,
-  ignoreValue: true,
-  ignoreLease: true,
-};
-const DELETE_OPTIONS: OptionNames<DeleteOptions> = {
-  ...CALL_OPTIONS,
-  write: true,
-  prefix: true,
-  rangeEnd: true,
-  prevKv: true,
-};
-
-const TLS_OPTION_NAMES: OptionNames<EtcdClientOptions["tls"] & object> = {
-  ca: true,
-  certificate: true,
-  privateKey: true,
-  serverName: true,
-};
 
 /**
  * A client of an etcd v3 API.
@@ -146,8 +99,9 @@ export class EtcdClient {
    * @throws ConfigError if `endpoints` is empty or an endpoint is malformed.
    */
   constructor(options: EtcdClientOptions) {
-    checkOptionNames(options, OPTION_NAMES);
-    checkOptionNames(options.tls, TLS_OPTION_NAMES, "tls");
+    checkOptionNames(options, names.CLIENT_OPTIONS);
+    checkOptionNames(options.tls, names.TLS_OPTIONS, "tls");
+    checkOptionNames(options.credentials, { user: true, password: true }, "credentials");
     this.endpoints = [...options.endpoints];
     this.#endpoints = new EndpointPool(options.endpoints, options.tls, options.credentials);
     this.#calls = new ClientCalls(this.#endpoints, options);
@@ -160,7 +114,7 @@ export class EtcdClient {
    * @throws EtcdError if the call fails.
    */
   async get(key: Bytes, options: GetOptions = {}): Promise<RangeResponse> {
-    checkOptionNames(options, GET_OPTIONS);
+    checkOptionNames(options, names.GET_OPTIONS);
     const { prefix, rangeEnd, timeoutMs, endpoint, signal, ...rest } = options;
     const request = rangeRequest({ ...rest, ...keyRange(key, prefix, rangeEnd) });
     return await this.#calls.call(METHODS.range, request, { timeoutMs, endpoint, signal });
@@ -171,8 +125,8 @@ export class EtcdClient {
    *
    * @throws EtcdError if the call fails.
    */
-  range(request: RangeRequest, options: CallOptions = {}): Promise<RangeResponse> {
-    return this.#calls.call(METHODS.range, request, options);
+  async range(request: RangeRequest, options: CallOptions = {}): Promise<RangeResponse> {
+    return await this.#calls.call(METHODS.range, request, names.checkCall(options));
   }
 
   /**
@@ -181,7 +135,7 @@ export class EtcdClient {
    * @throws EtcdError if the call fails.
    */
   async put(key: Bytes, value: Bytes, options: PutOptions = {}): Promise<PutResponse> {
-    checkOptionNames(options, PUT_OPTIONS);
+    checkOptionNames(options, names.PUT_OPTIONS);
     const { timeoutMs, endpoint, signal, write, ...rest } = options;
     const request = putRequest({ ...rest, key: toBytes(key), value: toBytes(value) });
     return await this.#calls.write(METHODS.put, METHODS.sessionPut, request, {
@@ -198,7 +152,7 @@ export class EtcdClient {
    * @throws EtcdError if the call fails.
    */
   async delete(key: Bytes, options: DeleteOptions = {}): Promise<DeleteRangeResponse> {
-    checkOptionNames(options, DELETE_OPTIONS);
+    checkOptionNames(options, names.DELETE_OPTIONS);
     const request = deleteRangeRequest({
       ...keyRange(key, options.prefix, options.rangeEnd),
       prevKv: options.prevKv ?? false,
@@ -216,8 +170,13 @@ export class EtcdClient {
    *
    * @throws EtcdError if the call fails.
    */
-  txn(request: TxnRequest, options: WriteOptions = {}): Promise<TxnResponse> {
-    return this.#calls.write(METHODS.txn, METHODS.sessionTxn, request, options);
+  async txn(request: TxnRequest, options: WriteOptions = {}): Promise<TxnResponse> {
+    return await this.#calls.write(
+      METHODS.txn,
+      METHODS.sessionTxn,
+      request,
+      names.checkCall(options, "write"),
+    );
   }
 
   /**
@@ -225,8 +184,8 @@ export class EtcdClient {
    *
    * @throws EtcdError if the call fails.
    */
-  status(options: CallOptions = {}): Promise<StatusResponse> {
-    return this.#calls.call(METHODS.status, {}, options);
+  async status(options: CallOptions = {}): Promise<StatusResponse> {
+    return await this.#calls.call(METHODS.status, {}, names.checkCall(options));
   }
 
   /**
@@ -236,7 +195,7 @@ export class EtcdClient {
    * @throws EtcdError with code `UNIMPLEMENTED` if the server is not FlareDB.
    */
   async counters(options: CallOptions = {}): Promise<Counters> {
-    const { counters } = await this.#calls.call(METHODS.counters, {}, options);
+    const { counters } = await this.#calls.call(METHODS.counters, {}, names.checkCall(options));
     return Object.fromEntries(counters.map(({ name, value }) => [name, value]));
   }
 
@@ -245,11 +204,11 @@ export class EtcdClient {
    *
    * @throws EtcdError if the call fails.
    */
-  memberList(
+  async memberList(
     options: CallOptions & { readonly linearizable?: boolean } = {},
   ): Promise<MemberListResponse> {
-    const { linearizable = true, ...call } = options;
-    return this.#calls.call(METHODS.memberList, { linearizable }, call);
+    const { linearizable = true, ...call } = names.checkCall(options, "linearizable");
+    return await this.#calls.call(METHODS.memberList, { linearizable }, call);
   }
 
   /**
@@ -257,9 +216,17 @@ export class EtcdClient {
    *
    * @throws EtcdError if the call fails.
    */
-  memberAdd(peerUrl: string, options: MemberAddOptions = {}): Promise<MemberAddResponse> {
-    const { isLearner = false, replaces = 0n, ...call } = options;
-    return this.#calls.call(METHODS.memberAdd, { peerUrls: [peerUrl], isLearner, replaces }, call);
+  async memberAdd(peerUrl: string, options: MemberAddOptions = {}): Promise<MemberAddResponse> {
+    const { isLearner = false, replaces = 0n, ...call } = names.checkCall(
+      options,
+      "isLearner",
+      "replaces",
+    );
+    return await this.#calls.call(
+      METHODS.memberAdd,
+      { peerUrls: [peerUrl], isLearner, replaces },
+      call,
+    );
   }
 
   /**
@@ -267,8 +234,8 @@ export class EtcdClient {
    *
    * @throws EtcdError if the call fails.
    */
-  memberPromote(id: bigint, options: CallOptions = {}): Promise<MemberListResponse> {
-    return this.#calls.call(METHODS.memberPromote, { id }, options);
+  async memberPromote(id: bigint, options: CallOptions = {}): Promise<MemberListResponse> {
+    return await this.#calls.call(METHODS.memberPromote, { id }, names.checkCall(options));
   }
 
   /**
@@ -276,8 +243,8 @@ export class EtcdClient {
    *
    * @throws EtcdError if the call fails.
    */
-  memberRemove(id: bigint, options: CallOptions = {}): Promise<MemberListResponse> {
-    return this.#calls.call(METHODS.memberRemove, { id }, options);
+  async memberRemove(id: bigint, options: CallOptions = {}): Promise<MemberListResponse> {
+    return await this.#calls.call(METHODS.memberRemove, { id }, names.checkCall(options));
   }
 
   /**
@@ -285,12 +252,16 @@ export class EtcdClient {
    *
    * @throws EtcdError if the call fails.
    */
-  memberUpdate(
+  async memberUpdate(
     id: bigint,
     peerUrl: string,
     options: CallOptions = {},
   ): Promise<MemberListResponse> {
-    return this.#calls.call(METHODS.memberUpdate, { id, peerUrls: [peerUrl] }, options);
+    return await this.#calls.call(
+      METHODS.memberUpdate,
+      { id, peerUrls: [peerUrl] },
+      names.checkCall(options),
+    );
   }
 
   /**
@@ -300,7 +271,7 @@ export class EtcdClient {
    * @throws EtcdError if the call fails. After a timeout, the transfer may still complete.
    */
   async moveLeader(id: bigint, options: CallOptions = {}): Promise<void> {
-    await this.#calls.call(METHODS.moveLeader, { id }, options);
+    await this.#calls.call(METHODS.moveLeader, { id }, names.checkCall(options));
   }
 
   /**
@@ -311,9 +282,10 @@ export class EtcdClient {
    */
   async compact(
     revision: number,
-    { physical = false, ...options }: CallOptions & { readonly physical?: boolean } = {},
+    options: CallOptions & { readonly physical?: boolean } = {},
   ): Promise<void> {
-    await this.#calls.call(METHODS.compact, { revision, physical }, options);
+    const { physical = false, ...call } = names.checkCall(options, "physical");
+    await this.#calls.call(METHODS.compact, { revision, physical }, call);
   }
 
   /**
@@ -322,7 +294,7 @@ export class EtcdClient {
    * @throws EtcdError if the call fails.
    */
   async defragment(options: CallOptions = {}): Promise<void> {
-    await this.#calls.call(METHODS.defragment, {}, options);
+    await this.#calls.call(METHODS.defragment, {}, names.checkCall(options));
   }
 
   /**
@@ -332,7 +304,7 @@ export class EtcdClient {
    */
   async alarms(options: CallOptions = {}): Promise<AlarmResponse["alarms"]> {
     const request = { action: AlarmAction.get, memberId: 0n, type: AlarmType.none };
-    return (await this.#calls.call(METHODS.alarm, request, options)).alarms;
+    return (await this.#calls.call(METHODS.alarm, request, names.checkCall(options))).alarms;
   }
 
   /**
@@ -344,7 +316,7 @@ export class EtcdClient {
     return (await this.#calls.call(
       METHODS.alarm,
       { action: AlarmAction.deactivate, ...alarm },
-      options,
+      names.checkCall(options),
     )).alarms;
   }
 
@@ -353,8 +325,8 @@ export class EtcdClient {
    *
    * @throws EtcdError if the call fails.
    */
-  hashKv(revision = 0, options: CallOptions = {}): Promise<HashKvResponse> {
-    return this.#calls.call(METHODS.hashKv, { revision }, options);
+  async hashKv(revision = 0, options: CallOptions = {}): Promise<HashKvResponse> {
+    return await this.#calls.call(METHODS.hashKv, { revision }, names.checkCall(options));
   }
 
   /**
@@ -362,9 +334,9 @@ export class EtcdClient {
    *
    * @throws EtcdError if the call fails.
    */
-  leaseGrant(ttl: number, options: LeaseGrantOptions = {}): Promise<LeaseGrantResponse> {
-    const { id = 0n, ...call } = options;
-    return this.#calls.call(METHODS.leaseGrant, { ttl, id }, call);
+  async leaseGrant(ttl: number, options: LeaseGrantOptions = {}): Promise<LeaseGrantResponse> {
+    const { id = 0n, ...call } = names.checkCall(options, "id");
+    return await this.#calls.call(METHODS.leaseGrant, { ttl, id }, call);
   }
 
   /**
@@ -373,7 +345,7 @@ export class EtcdClient {
    * @throws EtcdError if the call fails.
    */
   async leaseRevoke(id: bigint, options: CallOptions = {}): Promise<void> {
-    await this.#calls.call(METHODS.leaseRevoke, { id }, options);
+    await this.#calls.call(METHODS.leaseRevoke, { id }, names.checkCall(options));
   }
 
   /**
@@ -382,7 +354,7 @@ export class EtcdClient {
    * @throws EtcdError if the call fails.
    */
   async leaseKeepAlive(id: bigint, options: CallOptions = {}): Promise<number> {
-    return (await this.#calls.call(METHODS.leaseKeepAlive, { id }, options)).ttl;
+    return (await this.#calls.call(METHODS.leaseKeepAlive, { id }, names.checkCall(options))).ttl;
   }
 
   /**
@@ -391,11 +363,12 @@ export class EtcdClient {
    *
    * @throws EtcdError if the call fails.
    */
-  leaseTimeToLive(
+  async leaseTimeToLive(
     id: bigint,
-    { keys = false, ...options }: CallOptions & { readonly keys?: boolean } = {},
+    options: CallOptions & { readonly keys?: boolean } = {},
   ): Promise<LeaseTimeToLiveResponse> {
-    return this.#calls.call(METHODS.leaseTimeToLive, { id, keys }, options);
+    const { keys = false, ...call } = names.checkCall(options, "keys");
+    return await this.#calls.call(METHODS.leaseTimeToLive, { id, keys }, call);
   }
 
   /**
@@ -404,7 +377,9 @@ export class EtcdClient {
    * @throws EtcdError if the call fails.
    */
   async leases(options: CallOptions = {}): Promise<bigint[]> {
-    return (await this.#calls.call(METHODS.leases, {}, options)).leases.map(({ id }) => id);
+    return (await this.#calls.call(METHODS.leases, {}, names.checkCall(options))).leases.map((
+      { id },
+    ) => id);
   }
 
   /**
@@ -426,6 +401,7 @@ export class EtcdClient {
    * ```
    */
   watch(key: Bytes, options: WatchOptions = {}): EtcdWatch {
+    checkOptionNames(options, names.WATCH_OPTIONS);
     const { prefix, rangeEnd, startRevision = 0, signal } = options;
     const { prevKv = false, noPut = false, noDelete = false } = options;
     const range = { rangeEnd: NO_BYTES, ...keyRange(key, prefix, rangeEnd) };
@@ -454,6 +430,7 @@ export class EtcdClient {
    * ```
    */
   async lock(name: Bytes, options: LockOptions = {}): Promise<EtcdLock> {
+    checkOptionNames(options, names.LOCK_OPTIONS);
     const { slot, lease } = await acquire(this, toBytes(name), NO_BYTES, options);
     return new EtcdLock(slot, lease);
   }
@@ -465,6 +442,7 @@ export class EtcdClient {
    * @throws EtcdError if a call fails, or the reason of `options.signal` if it aborts.
    */
   async campaign(name: Bytes, value: Bytes, options: LockOptions = {}): Promise<EtcdLeadership> {
+    checkOptionNames(options, names.LOCK_OPTIONS);
     const { slot, lease } = await acquire(this, toBytes(name), toBytes(value), options);
     return new EtcdLeadership(slot, lease, this);
   }
@@ -484,6 +462,7 @@ export class EtcdClient {
    * @throws EtcdError during iteration if a call fails.
    */
   observe(name: Bytes, options: Pick<LockOptions, "signal"> = {}): AsyncGenerator<KeyValue> {
+    checkOptionNames(options, { signal: true });
     return observeLeaders(this, toBytes(name), options.signal);
   }
 
@@ -495,7 +474,7 @@ export class EtcdClient {
    * @throws EtcdError during iteration if the transfer fails.
    */
   async *snapshot(options: CallOptions = {}): AsyncGenerator<Uint8Array> {
-    const { signal } = options;
+    const { signal } = names.checkCall(options);
     const deadline = this.#calls.deadlineOf(options);
     for (let isRetry = false;; isRetry = true) {
       const endpoint = await this.#endpoints.connected(options.endpoint, deadline, signal);
@@ -531,7 +510,7 @@ export class EtcdClient {
    * @throws EtcdError if the call fails.
    */
   async endSession(options: CallOptions = {}): Promise<void> {
-    await this.#calls.endSession(options);
+    await this.#calls.endSession(names.checkCall(options));
   }
 }
 

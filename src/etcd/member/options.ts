@@ -215,10 +215,7 @@ export interface PeerMetrics {
   readonly roundTrips: Histogram;
 }
 
-/**
- * Retention policy for automatic history compaction.
- * @ignore
- */
+/** Retention policy for automatic history compaction. */
 export type AutoCompactionOptions =
   /** Retains the revisions written in the last `retentionMs` milliseconds. */
   | { readonly mode: "periodic"; readonly retentionMs: number }

@@ -7,10 +7,7 @@
 import type { PeerId, RaftError, Role } from "../../raft/mod.ts";
 import type { LogCommand } from "./state_machine.ts";
 
-/**
- * Identifies the replica that an event refers to.
- * @ignore
- */
+/** Identifies the replica that an event refers to. */
 export interface ObservedPeer {
   /** ID of the node that hosts the replica. */
   readonly nodeId: number;

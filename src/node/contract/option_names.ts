@@ -7,6 +7,7 @@
 import type { OptionNames } from "../../base/option_names.ts";
 import type { ChangesOptions } from "./changes.ts";
 import type { LeaderTaskOptions } from "./leader_task.ts";
+import type { Observer } from "./observer.ts";
 import type * as options from "./options.ts";
 
 /** The options of `Node.open` that `open` also has. */
@@ -54,6 +55,30 @@ export const REGION_OPTIONS: OptionNames<options.RegionOptions> = {
   join: true,
 };
 
+/** The methods of `Observer`. */
+export const OBSERVER_METHODS: OptionNames<Observer> = {
+  leaderChanged: true,
+  roleChanged: true,
+  committed: true,
+  messageRejected: true,
+  removed: true,
+  stopped: true,
+};
+
+/** The keys of `Member`, and of `MemberStatus` so that `members` can be `node.members()`. */
+export const MEMBER_OPTIONS: OptionNames<options.Member & options.MemberStatus> = {
+  peerId: true,
+  nodeId: true,
+  address: true,
+  clientAddress: true,
+  name: true,
+  replaces: true,
+  version: true,
+  holdVersion: true,
+  voter: true,
+  leader: true,
+};
+
 /** The keys of `NewMember`. */
 export const NEW_MEMBER_OPTIONS: OptionNames<options.NewMember> = {
   peerId: true,
@@ -78,12 +103,13 @@ export const PROPOSAL_OPTIONS: OptionNames<options.ProposalOptions> = {
   requires: true,
 };
 
-/** The keys of `ReadOptions`. */
+/** The keys of `ProposalOptions` that a `ClientSession` accepts. */
 export const SESSION_PROPOSAL_OPTIONS: OptionNames<Omit<options.ProposalOptions, "session">> = {
   ...REQUEST_OPTIONS,
   requires: true,
 };
 
+/** The keys of `ReadOptions`. */
 export const READ_OPTIONS: OptionNames<options.ReadOptions> = {
   ...REQUEST_OPTIONS,
   waitForApply: true,
@@ -130,9 +156,10 @@ export const SESSION_END_OPTIONS: OptionNames<options.SessionEndOptions> = {
   owner: true,
 };
 
-/** The keys of `LeaderTaskOptions`. */
+/** The keys of `ChangesOptions`. */
 export const CHANGES_OPTIONS: OptionNames<ChangesOptions> = { regionId: true, signal: true };
 
+/** The keys of `LeaderTaskOptions`. */
 export const LEADER_TASK_OPTIONS: OptionNames<LeaderTaskOptions> = {
   regionId: true,
   retryMs: true,

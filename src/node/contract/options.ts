@@ -116,10 +116,7 @@ export interface ReplicaId {
   readonly peerId: PeerId;
 }
 
-/**
- * A replica's state machine and codecs.
- * @ignore
- */
+/** A replica's state machine and codecs. */
 export type ReplicaMachine = Pick<RegionOptions, "machine" | "commands" | "results">;
 
 /** Supplies the state machines of regions that are created at run time. */

@@ -210,10 +210,7 @@ export interface DurableStateMachine<Result = unknown, Command = unknown> {
   close?(): void | Promise<void>;
 }
 
-/**
- * Identifies a state machine's data to tools that run without the application.
- * @ignore
- */
+/** Identifies a state machine's data to tools that run without the application. */
 export interface MachineDescriptor {
   /**
    * Name of the data format. A backup restores only into the same format. `memory`, `sqlite` and

@@ -243,7 +243,8 @@ export class ApplyQueue {
     if (this.#servesSessions) return { index, term, timeMs, version, bytes, session };
     throw new EnvelopeError(
       `entry ${index} uses client sessions, which the state machine of this replica does not ` +
-        "support: set a resultCodec on every member or on none",
+        "support: restart it with the result codec of the other members (the `results` option, " +
+        "or `resultCodec` of a DurableStateMachine)",
     );
   }
 

@@ -10,10 +10,7 @@ import type { HttpHandler, HttpResponse } from "../../etcd/mod.ts";
 import type { Node } from "../../node/mod.ts";
 import type { ReportingTransport } from "./member_reports.ts";
 
-/**
- * Dashboard options.
- * @ignore
- */
+/** Dashboard options. */
 export interface DashboardOptions {
   /** URL of the `flaredb dev` control server. Enables the buttons that stop and start nodes. */
   readonly control?: string;

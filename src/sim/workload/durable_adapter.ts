@@ -12,6 +12,7 @@ import { Buffer } from "node:buffer";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { checkOptionNames, type OptionNames } from "../../base/option_names.ts";
 import type { ApplyBatch, DurableStateMachine, LogCommand } from "../../node/mod.ts";
 import { ConfigError } from "../../raft/mod.ts";
 import { violated } from "../errors.ts";
@@ -43,6 +44,8 @@ export interface SimulatedDurableOptions<Command = Uint8Array> {
 
 type OpenMachine = (replica: { readonly data: string }) => DurableStateMachine;
 
+const OPTION_NAMES: OptionNames<SimulatedDurableOptions> = { machine: true, next: true };
+
 /**
  * Returns `simulate` options that test a `DurableStateMachine`, such as a `SqliteMachine`. In
  * addition to the checks of `simulated`, a run fails if the machine loses state when it is closed
@@ -69,8 +72,10 @@ type OpenMachine = (replica: { readonly data: string }) => DurableStateMachine;
  * ```
  */
 export function simulatedDurable<Command>(
-  { machine, next }: SimulatedDurableOptions<Command>,
+  options: SimulatedDurableOptions<Command>,
 ): Required<Pick<SimulationOptions, "machine" | "workload" | "durable">> {
+  checkOptionNames(options, OPTION_NAMES);
+  const { machine, next } = options;
   // Clients need the command codec, which only an instance can supply.
   const files = new MachineFiles(machine);
   try {

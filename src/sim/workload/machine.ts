@@ -30,10 +30,7 @@ export interface SimStateMachine<Result = unknown> {
   dispose?(): void | Promise<void>;
 }
 
-/**
- * Services of the simulator for a state machine.
- * @ignore
- */
+/** Services of the simulator for a state machine. */
 export interface SimContext {
   /**
    * Runs real asynchronous work, such as file I/O, while virtual time stands still. Calls run one

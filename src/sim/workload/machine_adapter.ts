@@ -6,6 +6,7 @@
  */
 
 import { Buffer } from "node:buffer";
+import { checkOptionNames, type OptionNames } from "../../base/option_names.ts";
 import { ApplyError, type Codec, MemoryMachine, type StateMachine } from "../../node/mod.ts";
 import { ConfigError } from "../../raft/mod.ts";
 import type { RandomStream } from "../world/random.ts";
@@ -40,6 +41,8 @@ export interface SimulatedOptions<Command = Uint8Array> {
   readonly next: (random: RandomStream) => Command;
 }
 
+const OPTION_NAMES: OptionNames<SimulatedOptions> = { machine: true, commands: true, next: true };
+
 /**
  * Returns `simulate` options that test a state machine written for `open`. A run fails if replicas
  * differ in state or results, a snapshot restores incomplete state, or a command is lost or applied
@@ -68,6 +71,7 @@ export interface SimulatedOptions<Command = Uint8Array> {
 export function simulated<Command = Uint8Array>(
   options: SimulatedOptions<Command>,
 ): Required<Pick<SimulationOptions, "machine" | "workload">> {
+  checkOptionNames(options, OPTION_NAMES);
   const { machine, commands, next } = options;
   const workload = commandWorkload(next, commands);
   return {

@@ -73,7 +73,7 @@ test("a member that lost its result codec stops at a session entry, until it has
     await cluster.leader();
     const { stopped } = await cluster.start(3);
     await openId(cluster, cluster.node(1));
-    assert.match((await cluster.complete(stopped))!.message, /set a resultCodec on every member/);
+    assert.match((await cluster.complete(stopped))!.message, /restart it with the result codec/);
     await cluster.crash(3);
     lacking = 0;
     await cluster.complete((await cluster.start(3)).read());
