@@ -19,3 +19,23 @@ export type {
   ConformanceOptions,
   StorageUnderTest,
 } from "../storage/conformance/mod.ts";
+export type {
+  ConfState,
+  EntryType,
+  HardState,
+  InitialState,
+  LogStorage,
+  MemberList,
+  MemberRecord,
+  PeerId,
+  RaftLogEntry,
+  Snapshot,
+  SnapshotMetadata,
+} from "../raft/mod.ts";
+export type {
+  LogWrite,
+  NodeIdentity,
+  NodeStorage,
+  RaftStorage,
+  RegionInit,
+} from "../storage/mod.ts";

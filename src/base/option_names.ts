@@ -4,7 +4,7 @@
  * @module
  */
 
-import { ConfigError } from "../raft/mod.ts";
+import { ConfigError } from "../raft/errors.ts";
 
 /** The names of an options type. The compiler rejects a literal that lacks or adds one. */
 export type OptionNames<Options> = Readonly<Record<keyof Options, true>>;
