@@ -13,17 +13,20 @@ import {
   type Codec,
   type DurableStateMachine,
   type Member,
+  namedMembers,
   Node,
   type NodeOptions,
+  type Placement,
   type RegionOptions,
   type ReplicaId,
   type StateMachine,
 } from "../node/mod.ts";
-import { checkInteger, ConfigError } from "../raft/mod.ts";
+import { checkInteger, ConfigError, type Logger } from "../raft/mod.ts";
 import { SqliteNodeStorage, type WriterOption } from "../storage/sqlite/mod.ts";
 import { isLocal } from "../transport/address.ts";
 import type { Transport } from "../transport/contract.ts";
 import { GrpcTransport, type TlsOptions } from "../transport/grpc/mod.ts";
+import { namedReplica, placeByName } from "./names.ts";
 import { type AdminPort, Monitoring } from "./monitoring.ts";
 
 /**
@@ -41,23 +44,36 @@ export interface OpenNodeOptions extends
     | "id"
     | "cluster"
     | "localOnly"
+    | "autoJoin"
     | "storage"
     | "transport"
     | "regions"
     | "replicas"
     | "nodes"
   > {
-  /** Node ID: a positive integer that no other node of the cluster has ever used. */
-  readonly id: number;
+  /**
+   * Member name of up to 253 characters, such as a pod's. Node IDs are then assigned internally.
+   * Or a node ID: a positive integer that no other node of the cluster has ever used.
+   */
+  readonly id: number | string;
   /** Cluster name, 1 to 128 characters. Must be the same on all nodes. */
   readonly cluster: string;
   /** Data directory, on a local file system. Created if missing. */
   readonly data: string;
   /**
-   * Peer addresses (`host:port`) of the initial members, by ID. Must be the same on all nodes. A
+   * Peer addresses (`host:port`) of the initial members, by name or ID. Must be the same on all nodes. A
    * node that is not listed waits until a member adds it with `Node.addLearner`.
    */
-  readonly members: Readonly<Record<number, string>>;
+  readonly members: Readonly<Record<number | string, string>>;
+  /**
+   * Automatic membership: a node without data bootstraps the cluster, joins it, or replaces its
+   * former self. `open` waits until one of these is possible. Requires names, and must be set on all
+   * nodes. See `docs/operations/membership.md`.
+   * @default false
+   */
+  readonly autoJoin?: boolean | undefined;
+  /** Interrupts `open` while a named node without data waits for its ID. */
+  readonly signal?: AbortSignal | undefined;
   /**
    * Peer address (`host:port`) to advertise to other nodes.
    * @default this node's entry in `members`
@@ -130,6 +146,8 @@ export const OPEN_OPTIONS: OptionNames<OpenOptions> = {
   ...SHARED_OPTIONS,
   data: true,
   members: true,
+  autoJoin: true,
+  signal: true,
   address: true,
   listen: true,
   tls: true,
@@ -142,7 +160,13 @@ export const OPEN_OPTIONS: OptionNames<OpenOptions> = {
   results: true,
 };
 
-const { admin: _admin, initialNodes: _initialNodes, ...COMMON_OPTIONS } = OPEN_OPTIONS;
+const {
+  admin: _admin,
+  initialNodes: _initialNodes,
+  autoJoin: _autoJoin,
+  signal: _signal,
+  ...COMMON_OPTIONS
+} = OPEN_OPTIONS;
 const MULTI_REGION_OPTIONS: OptionNames<OpenMultiRegionOptions> = {
   ...COMMON_OPTIONS,
   destroy: true,
@@ -153,7 +177,8 @@ const MULTI_REGION_OPTIONS: OptionNames<OpenMultiRegionOptions> = {
  *
  * The node accepts proposals immediately. They wait until a quorum is running or, in a new cluster,
  * until all initial members are. If the node was removed or has lost its data, `Node.stopped`
- * reports a `BootstrapError`.
+ * reports a `BootstrapError`. A named node without data first waits for its ID, unless it is an
+ * initial member and `autoJoin` is off.
  *
  * The node owns the state machine and closes it when it stops or fails to open.
  *
@@ -163,6 +188,7 @@ const MULTI_REGION_OPTIONS: OptionNames<OpenMultiRegionOptions> = {
  * @throws ConfigError if an option is invalid. Errors from `SqliteNodeStorage.open` and `Node.open`
  * are passed on.
  * @throws BackupError `RESTORE_REQUIRED` if `data` holds an unfinished restore or recovery.
+ * @throws VersionError if `version` is too old to join the cluster, or the reason of `signal`.
  * @throws ListenError if the admin port cannot be bound.
  *
  * @example A single-node cluster
@@ -213,9 +239,9 @@ export async function openWith(
   createTransport: TransportFactory,
   options: AnyOpenOptions,
 ): Promise<Node> {
-  const { machine, commands, results, id } = options;
-  const prepared = await prepare(createTransport, options, OPEN_OPTIONS, (members) => ({
-    regions: [{ machine, commands, results, members, join: !(id in options.members) }],
+  const { machine, commands, results } = options;
+  const prepared = await prepare(createTransport, options, OPEN_OPTIONS, (members, join) => ({
+    regions: [{ machine, commands, results, members, join }],
   })).catch(async (error) => {
     // Close the state machine as `Node.open` would, without masking the error.
     await Promise.allSettled([Promise.resolve().then(() => machine.close?.())]);
@@ -233,7 +259,9 @@ export interface OpenMultiRegionOptions<
   Command = Uint8Array,
   Result = unknown,
   Machine = StateMachine<Command, Result>,
-> extends Omit<OpenNodeOptions, "admin" | "initialNodes"> {
+> extends Omit<OpenNodeOptions, "admin" | "initialNodes" | "id" | "autoJoin" | "signal"> {
+  /** Node ID: a positive integer that no other node of the cluster has ever used. */
+  readonly id: number;
   /**
    * Opens a replica's state machine, for `Node.createRegion` and again at each start. It must be
    * empty the first time. If it throws at a start, the other regions run; see `Node.summary`.
@@ -305,6 +333,7 @@ export async function openMultiRegion(
   if ("admin" in options) {
     throw new ConfigError("admin describes a single region: remove it, or use open()");
   }
+  checkInteger("id", options.id, 1);
   const open = async (replica: ReplicaId) => ({
     machine: await machine(replica),
     commands,
@@ -321,10 +350,11 @@ export async function openMultiRegion(
 
 /** Opens the node and starts its monitoring. */
 async function start(
-  { monitoring, nodeOptions }: Awaited<ReturnType<typeof prepare>>,
+  { monitoring, nodeOptions, opened }: Awaited<ReturnType<typeof prepare>>,
 ): Promise<Node> {
   const { storage, transport, replicas } = nodeOptions;
   const node = await Node.open(nodeOptions);
+  opened.node = node;
   try {
     await monitoring.start({ node, storage, transport, isMultiRegion: replicas !== undefined });
   } catch (error) {
@@ -345,19 +375,14 @@ async function prepare(
   options: OpenNodeOptions,
   names: object,
   hosted: (
-    members: Member[],
+    members: readonly Member[],
+    join: boolean,
   ) => Pick<NodeOptions, "regions" | "replicas" | "nodes" | "initialNodes">,
 ) {
   checkOptionNames(options, names);
-  const { id, cluster, data, tls, insecure, listen, logger, storageWriter } = options;
-  checkInteger("id", id, 1);
+  const { cluster, data, tls, insecure, listen, logger, storageWriter, admin } = options;
   const { commandBytesMax = COMMAND_BYTES_BOUND } = options.limits ?? {};
   checkInteger("limits.commandBytesMax", commandBytesMax, 1, COMMAND_BYTES_BOUND);
-  const members = membersOf(options);
-  const address = members.find(({ peerId }) => peerId === id)?.address;
-  if (address === undefined) {
-    throw new ConfigError(`address is required because node ${id} is not an initial member`);
-  }
   const localOnly = tls === undefined && !insecure;
   if (localOnly && listen !== undefined && !isLocal(listen)) {
     throw new ConfigError(
@@ -365,38 +390,63 @@ async function prepare(
         `${listen}; set tls, or set insecure to allow plaintext`,
     );
   }
+  const replica = typeof options.id === "string"
+    ? namedReplica(options.id, options, localOnly)
+    : undefined;
+  const numbered = replica ? undefined : placeById(options);
   // The storage rejects an invalid `data`.
   if (typeof data === "string") requireRestored(data);
+  else if (replica) throw new ConfigError(`data must be a path: current value is ${String(data)}`);
   const monitoring = new Monitoring(options);
-  const transport = createTransport({
-    id,
-    cluster,
-    listen: listen ?? address,
-    tls,
-    insecure: tls === undefined,
-    logger,
-  });
+  const opened: { node?: Node } = {};
+  const transportOf = ({ nodeId: id, members }: Placement, logger?: Logger) => {
+    const names = replica && { cluster, members: namedMembers(members, () => opened.node) };
+    return createTransport({
+      id,
+      cluster,
+      listen: listen ?? members.find(({ nodeId }) => nodeId === id)!.address!,
+      tls: tls && names ? { names, ...tls } : tls,
+      insecure: tls === undefined,
+      logger,
+    });
+  };
+  const placement = numbered ?? await placeByName(replica!, options, transportOf);
+  const { nodeId: id, join } = placement;
+  const members = placement.members.map((member) =>
+    admin && member.nodeId === id ? { ...member, clientAddress: admin.address } : member
+  );
+  const transport = transportOf(placement, logger);
   const storage = await SqliteNodeStorage.open({ id, cluster, data, storageWriter, logger });
   const nodeOptions = {
     ...pickOptions(options, SHARED_OPTIONS),
+    id,
+    autoJoin: options.autoJoin ? replica : undefined,
     localOnly,
     storage,
     transport,
-    ...hosted(members),
+    ...hosted(members, join),
     onStop: async () => {
       await monitoring.stop();
       await options.onStop?.();
     },
   } satisfies NodeOptions;
-  return { monitoring, nodeOptions };
+  return { monitoring, nodeOptions, opened };
 }
 
-/** Returns the initial members, plus this node if `address` is set. */
-function membersOf({ id, members, address, admin }: OpenNodeOptions): Member[] {
+/** Returns the placement of a node whose options contain node IDs. */
+function placeById({ id, cluster, members, address, autoJoin }: OpenNodeOptions): Placement {
+  const nodeId = id as number;
+  checkInteger("id", nodeId, 1);
+  if (autoJoin) {
+    throw new ConfigError(
+      `autoJoin assigns node IDs, so id must be a name: current value is ${id}`,
+    );
+  }
   const addresses = address === undefined ? members : { ...members, [id]: address };
-  return Object.entries(addresses).map(([peerId, address]) => ({
-    peerId: Number(peerId),
-    address,
-    ...(admin && Number(peerId) === id && { clientAddress: admin.address }),
-  }));
+  if (addresses[id] === undefined) {
+    throw new ConfigError(`address is required because node ${id} is not an initial member`);
+  }
+  const list = Object.entries(addresses)
+    .map(([key, address]) => ({ peerId: Number(key), nodeId: Number(key), address }));
+  return { cluster, nodeId, members: list, join: !(id in members) };
 }

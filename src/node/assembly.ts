@@ -13,6 +13,7 @@ import { PeerDirectory } from "./common/peer_directory.ts";
 import { NodeRequestError, StoppedError } from "./contract/errors.ts";
 import { decodeBootstrapRequest } from "./bootstrap/codec.ts";
 import { BootstrapCoordinator } from "./bootstrap/coordinator.ts";
+import { Admission } from "./join/admission.ts";
 import { MemberForwarding } from "./membership/forwarding.ts";
 import { MemberMonitor } from "./membership/monitor.ts";
 import { UnknownPeers } from "./membership/unknown_peers.ts";
@@ -51,6 +52,7 @@ export interface NodeComponents extends Pick<NodeContext, "transfers" | "notifie
   readonly bootstrap: BootstrapCoordinator;
   readonly forwarding: MemberForwarding;
   readonly unknownPeers: UnknownPeers;
+  readonly admission: Admission;
   readonly calls: Calls;
   readonly requests: ApplicationRequests;
   readonly sessions: ClientSessions;
@@ -122,6 +124,7 @@ export function createComponents(
     members,
     change,
     electionTick,
+    isAutomatic: options.autoJoin !== undefined,
     destroy,
   });
   const scheduler: Scheduler = new Scheduler({
@@ -174,6 +177,18 @@ export function createComponents(
   const mayBeAbsent = (regionId: number): boolean =>
     replicas !== undefined || options.storage.tombstones().has(regionId);
   const tasks = new LeaderTasks(clock, options.logger);
+  const admission = new Admission({
+    nodeId,
+    clock,
+    logger,
+    fail,
+    options,
+    calls,
+    members,
+    forwarding,
+    bootstrap,
+    electionTick,
+  });
   const router = new Router({
     nodeId,
     directory,
@@ -186,6 +201,7 @@ export function createComponents(
     bootstrap,
     receiver,
     scheduler,
+    admission,
     respond,
     mayBeAbsent,
     fail,
@@ -237,6 +253,7 @@ export function createComponents(
     bootstrap,
     forwarding,
     unknownPeers,
+    admission,
     calls,
     requests,
     sessions,
@@ -271,6 +288,7 @@ export async function startTicking(components: NodeComponents): Promise<() => vo
     sender.tick();
     forwarding.tick();
     unknownPeers.tick();
+    components.admission.tick();
     sessions.tick();
   });
 }

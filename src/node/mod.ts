@@ -62,3 +62,16 @@ export {
 } from "./contract/status.ts";
 export { throwIfCancelled } from "./common/cancellation.ts";
 export { afterChange, NAME_LENGTH_MAX } from "./common/member_list.ts";
+export { type ClusterDescription, discover, isName } from "./join/codec.ts";
+export {
+  findPlacement,
+  holdsMember,
+  isStoredAs,
+  type NamedReplica,
+  type Placement,
+  type PlacementOptions,
+  type StoredMember,
+  storedPlacement,
+} from "./join/placement.ts";
+export { namedMembers } from "./join/named_members.ts";
+export { checkMemberAddresses } from "./resolved_options.ts";

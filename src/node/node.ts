@@ -28,7 +28,7 @@ import {
 import type { Change, ChangesOptions } from "./contract/changes.ts";
 import type { MemberChangeResult, ProposalResult, ReadResult } from "./contract/events.ts";
 import type { Leadership, LeaderTask, LeaderTaskOptions } from "./contract/leader_task.ts";
-import { NAME_LENGTH_MAX } from "./common/member_list.ts";
+import { MembershipError } from "./contract/errors.ts";
 import * as names from "./contract/option_names.ts";
 import { streamBackup } from "./backup/stream.ts";
 import type {
@@ -358,19 +358,25 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
    */
   async addLearner(member: NewMember, options: RequestOptions = {}): Promise<MemberChangeResult> {
     checkOptionNames(options, names.REQUEST_OPTIONS);
-    const change = { kind: "add-learner", member: this.#recordOf(member) } as const;
+    const change = { kind: "add-learner", member: this.#recordOf(member, options) } as const;
     return await this.#components.calls.changeMembers(change, options);
   }
 
   /**
-   * Promotes a learner to a voter.
+   * Promotes a learner, given by ID or name, to a voter.
    *
    * @throws MembershipError `NOT_CAUGHT_UP` if the learner does not respond, or lacks more than
    * 1,024 committed entries and does not receive them within an election timeout. See
    * `addLearner` for other errors.
    */
-  async promote(peerId: PeerId, options: RequestOptions = {}): Promise<MemberChangeResult> {
+  async promote(
+    member: PeerId | string,
+    options: RequestOptions = {},
+  ): Promise<MemberChangeResult> {
     checkOptionNames(options, names.REQUEST_OPTIONS);
+    const peerId = typeof member === "string"
+      ? (await this.#named(member, options)).at(-1)!
+      : member;
     return await this.#components.calls.changeMembers({ kind: "promote", peerId }, options);
   }
 
@@ -380,7 +386,7 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
    * `addLearner` for errors.
    */
   async updateMember(
-    member: Pick<Member, "peerId" | "address" | "clientAddress"> & { readonly name?: string },
+    member: Pick<Member, "peerId" | "address" | "clientAddress" | "name">,
     options: RequestOptions = {},
   ): Promise<MemberChangeResult> {
     checkOptionNames(options, names.REQUEST_OPTIONS);
@@ -388,29 +394,32 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
     const { peerId, address, clientAddress, name } = member;
     checkInteger("peerId", peerId, 1);
     checkMemberAddresses("", member, this.#components.options.localOnly);
-    if (name !== undefined && name.length > NAME_LENGTH_MAX) {
-      throw new ConfigError(`name must have at most ${NAME_LENGTH_MAX} characters: got ${name}`);
-    }
     const nodeId = members.nodeOf(calls.region(options.regionId).peer, peerId) || peerId;
     const record = { peerId, nodeId, address, clientAddress, name };
     return await calls.changeMembers({ kind: "update", member: record }, options);
   }
 
   /**
-   * Removes a member. Its ID can never be reused. The leader transfers leadership before it is
+   * Removes a member, given by ID or name. Its ID can never be reused, but its name can. The leader transfers leadership before it is
    * removed.
    *
    * @throws MembershipError `QUORUM_AT_RISK` if too few remaining voters are active. See
    * `addLearner` for other errors.
    */
-  async remove(peerId: PeerId, options: RemovalOptions = {}): Promise<MemberChangeResult> {
+  async remove(member: PeerId | string, options: RemovalOptions = {}): Promise<MemberChangeResult> {
     checkOptionNames(options, names.REMOVAL_OPTIONS);
     const { force = false } = options;
-    return await this.#components.calls.changeMembers({ kind: "remove", peerId, force }, options);
+    const remove = (peerId: PeerId) =>
+      this.#components.calls.changeMembers({ kind: "remove", peerId, force }, options);
+    if (typeof member !== "string") return await remove(member);
+    // An unfinished replacement has the same name. It goes first, or it would be promoted.
+    const [peerId, ...successors] = await this.#named(member, options);
+    for (const successor of successors) await remove(successor);
+    return await remove(peerId);
   }
 
   /**
-   * Replaces a voter with a new member or a learner, without reducing the number of voters. Calls
+   * Replaces a voter, given by ID or name, with a new member or a learner, without reducing the number of voters. Calls
    * `addLearner` with `replaces`, and waits until the leader has swapped the two through joint
    * consensus (thesis §4.3). Idempotent.
    *
@@ -418,16 +427,25 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
    * it, remove the learner or replace the voter with another member. See `addLearner` for errors.
    */
   async replace(
-    peerId: PeerId,
+    voter: PeerId | string,
     by: NewMember,
     options: RequestOptions = {},
   ): Promise<MemberChangeResult> {
     checkOptionNames(options, names.REQUEST_OPTIONS);
-    checkInteger("peerId", peerId, 1);
+    const replaces = typeof voter === "string" ? (await this.#named(voter, options))[0] : voter;
+    checkInteger("peerId", replaces, 1);
     const { calls, members } = this.#components;
-    const nodeId = by.nodeId ??
-      (members.nodeOf(calls.region(options.regionId).peer, by.peerId) || by.peerId);
-    return await calls.replace(this.#recordOf({ ...by, nodeId, replaces: peerId }), options);
+    const { peer } = calls.region(options.regionId);
+    const {
+      peerId = members.list(peer).find((member) =>
+        !member.voter && by.name !== undefined && member.name === by.name
+      )?.peerId,
+    } = by;
+    const nodeId = by.nodeId ?? (members.nodeOf(peer, peerId ?? 0) || peerId);
+    return await calls.replace(
+      this.#recordOf({ ...by, peerId, nodeId, replaces }, options),
+      options,
+    );
   }
 
   /**
@@ -567,16 +585,26 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
     await this.stop();
   }
 
+  /** Returns the current IDs of the members with a name, ascending. There is at least one. */
+  async #named(name: string, options: RequestOptions): Promise<PeerId[]> {
+    // A stale member list could lack the name's latest ID.
+    await this.#components.calls.read(options);
+    const found = this.members(options.regionId).filter((member) => member.name === name);
+    if (found.length > 0) return found.map(({ peerId }) => peerId);
+    throw new MembershipError("UNKNOWN_PEER", `no member has the name "${name}"`, false);
+  }
+
   /** Validates a new member. */
-  #recordOf(member: NewMember): MemberRecord {
+  #recordOf(member: NewMember, { regionId }: RequestOptions): MemberRecord {
     checkOptionNames(member, names.NEW_MEMBER_OPTIONS);
-    const { peerId, nodeId = peerId, address, clientAddress, becomesVoter, replaces } = member;
+    const { name, address, clientAddress, becomesVoter, replaces } = member;
+    const { peerId = name ? this.nextPeerId(regionId) : undefined!, nodeId = peerId } = member;
     checkInteger("peerId", peerId, 1);
     checkInteger("nodeId", nodeId, 1);
     checkMemberAddresses("", member, this.#components.options.localOnly);
     if (replaces !== undefined) checkInteger("replaces", replaces, 1);
     const goal = becomesVoter || replaces !== undefined ? { becomesVoter: true, replaces } : {};
-    const record = { peerId, nodeId, address, clientAddress, ...goal };
+    const record = { peerId, nodeId, address, clientAddress, ...(name && { name }), ...goal };
     return this.#components.members.withAddress(record);
   }
 

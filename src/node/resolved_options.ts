@@ -12,6 +12,7 @@ import { type Clock, SYSTEM_CLOCK } from "./contract/clock.ts";
 import { checkCompaction, type CheckedCompaction } from "./log_compaction/policy.ts";
 import { MemoryMachine } from "./region/memory_machine.ts";
 import type { Member, NodeOptions, RegionOptions, ReplicaMachine } from "./contract/options.ts";
+import { NAME_LENGTH_MAX } from "./common/member_list.ts";
 import { unpredictableSeed } from "./common/random.ts";
 import {
   MEMBER_OPTIONS,
@@ -88,7 +89,8 @@ export interface CheckedNodeOptions extends NodeInternals {
  */
 export const ELECTIONS_MAX = 64;
 
-const TICK_MS_DEFAULT = 100;
+/** Default tick interval in milliseconds. */
+export const TICK_MS_DEFAULT = 100;
 const REQUEST_TIMEOUT_MS_DEFAULT = 5_000;
 const SNAPSHOT_SENDS_MAX_DEFAULT = 2;
 
@@ -138,6 +140,9 @@ export function checkNodeOptions(
   }
   if (options.seed !== undefined) checkInteger("seed", options.seed, 0);
   const regions = checkRegions(options);
+  if (options.autoJoin !== undefined && options.quiesce) {
+    throw new ConfigError("autoJoin needs heartbeats to tell which members respond: unset quiesce");
+  }
   if (regions.length === 0) {
     // Validate these now: a node without regions has no `Peer` that would.
     const { heartbeatTick = 1, electionTick = ELECTION_TICK_DEFAULT } = options;
@@ -259,15 +264,20 @@ export function checkMachine(replica: ReplicaMachine): CheckedMachine {
 }
 
 /**
- * Validates a member's addresses.
+ * Validates a member's addresses and name.
  *
  * @throws ConfigError if an address cannot be dialled, or violates `localOnly`.
  */
 export function checkMemberAddresses(
   prefix: string,
-  { address, clientAddress }: Pick<Member, "address" | "clientAddress">,
+  { address, clientAddress, name }: Pick<Member, "address" | "clientAddress" | "name">,
   localOnly: boolean | undefined,
 ): void {
+  if (name !== undefined && name.length > NAME_LENGTH_MAX) {
+    throw new ConfigError(
+      `${prefix}name must have at most ${NAME_LENGTH_MAX} characters: got ${name}`,
+    );
+  }
   if (address !== undefined) checkReachable(`${prefix}address`, address);
   // Nodes never dial a client address, and a wildcard works for clients on the same machine.
   if (clientAddress !== undefined) checkReachable(`${prefix}clientAddress`, clientAddress, true);

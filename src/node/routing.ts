@@ -46,6 +46,7 @@ export interface RouterDeps
   readonly scheduler: Scheduler;
   /** Returns whether messages for a region are expected although this node does not host it. */
   readonly mayBeAbsent: (regionId: number) => boolean;
+  readonly admission: Pick<Required<TransportHandler>, "describe">;
   /** Handles an RPC from another node. */
   readonly respond: (fromNodeId: number, request: Uint8Array) => Promise<Uint8Array>;
 }
@@ -124,6 +125,11 @@ export class Router implements TransportHandler {
   /** Handles an RPC from another node. */
   respond(fromNodeId: number, request: Uint8Array): Promise<Uint8Array> {
     return this.#deps.respond(fromNodeId, request);
+  }
+
+  /** Handles a discovery request. */
+  describe(request: Uint8Array, mayClaim: (name: string) => boolean): Promise<Uint8Array> {
+    return this.#deps.admission.describe(request, mayClaim);
   }
 
   /** Whether a node hosts a known peer, or was added by the application. */

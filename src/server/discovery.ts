@@ -7,20 +7,15 @@
 import { setTimeout } from "node:timers/promises";
 import { errorMessage } from "../base/error_message.ts";
 import { makePrivateDirectory } from "../base/files.ts";
-import type { Node } from "../node/mod.ts";
-import * as pb from "../proto/generated/raft.ts";
+import { type ClusterDescription, discover } from "../node/mod.ts";
 import { SILENT_LOGGER } from "../raft/mod.ts";
-import { isAddress } from "../transport/address.ts";
 import { GrpcTransport } from "../transport/grpc/mod.ts";
 import { openCertificates } from "./certificates.ts";
 import { ServerError } from "./errors.ts";
 import { resolveOptions, type ServerOptions } from "./options.ts";
 
-/** Time in milliseconds that a member waits for a quorum before it responds with stale data. */
-const READ_MS = 2_000;
-
 /** Timeout of one request in milliseconds. */
-const REQUEST_MS = READ_MS + 2_000;
+const REQUEST_MS = 4_000;
 
 /** Delay between rounds of requests in milliseconds. */
 const RETRY_MS = 500;
@@ -30,24 +25,6 @@ const DISCOVERY_MS = 60_000;
 
 /** Interval in milliseconds at which a member that waits to bootstrap looks for another cluster. */
 const BOOTSTRAP_CHECK_MS = 3_000;
-
-/** A cluster's ID and members according to one member. */
-export interface ClusterDescription {
-  readonly clusterId: string;
-  readonly members: readonly { nodeId: number; name?: string; address?: string }[];
-  /** Node IDs of the voters. */
-  readonly voters: readonly number[];
-  /** Whether the member list includes every change that completed before the request. */
-  readonly isCurrent: boolean;
-}
-
-/** Encodes the response to a discovery request. */
-export async function describeCluster(node: Node, clusterId: string): Promise<Uint8Array> {
-  const current = await node.read({ timeoutMs: READ_MS }).then(() => true, () => false);
-  const members = node.members();
-  const voters = members.filter(({ voter }) => voter).map(({ nodeId }) => nodeId);
-  return pb.ClusterDescription.encode({ clusterId, members, voters, current });
-}
 
 /**
  * Polls the other members until one returns a description that `accepts` approves.
@@ -61,21 +38,9 @@ export async function discoverCluster(
   accepts: (cluster: ClusterDescription) => boolean,
   signal?: AbortSignal,
 ): Promise<ClusterDescription> {
-  const options = resolveOptions({ ...serverOptions, logger: SILENT_LOGGER });
-  const { clusterId, nodeId, peerListen: listen } = options;
-  const peers = options.members.flatMap((member) => member.nodeId === nodeId ? [] : member.peer!);
-  makePrivateDirectory(options.data);
-  const certificates = await openCertificates(options, () => options.members);
-  let transport: GrpcTransport | undefined;
-  try {
-    const { peerTls: tls } = certificates;
-    transport = new GrpcTransport({
-      cluster: clusterId,
-      id: nodeId,
-      listen,
-      tls,
-      insecure: tls === undefined,
-    });
+  const { members, nodeId } = serverOptions;
+  const peers = members.flatMap((member) => member.nodeId === nodeId ? [] : member.peer!);
+  return await withTransport(serverOptions, async (transport) => {
     const deadline = performance.now() + DISCOVERY_MS;
     for (let round = 0;; round++) {
       signal?.throwIfAborted();
@@ -87,6 +52,23 @@ export async function discoverCluster(
       if (round === 0) serverOptions.logger?.warn(`waiting for the cluster to join: ${outcome}`);
       await setTimeout(RETRY_MS);
     }
+  });
+}
+
+/** Runs `work` with a peer transport that is not started. The IDs in the options are placeholders. */
+export async function withTransport<Result>(
+  serverOptions: ServerOptions,
+  work: (transport: GrpcTransport) => Promise<Result>,
+): Promise<Result> {
+  const options = resolveOptions({ ...serverOptions, logger: SILENT_LOGGER });
+  const { clusterId: cluster, nodeId: id, peerListen: listen } = options;
+  makePrivateDirectory(options.data);
+  const certificates = await openCertificates(options, () => options.members);
+  let transport: GrpcTransport | undefined;
+  try {
+    const { peerTls: tls } = certificates;
+    transport = new GrpcTransport({ cluster, id, listen, tls, insecure: tls === undefined });
+    return await work(transport);
   } finally {
     await transport?.close();
     certificates.close();
@@ -124,9 +106,9 @@ function askAll(
   accepts: (cluster: ClusterDescription) => boolean,
 ): Promise<ClusterDescription | string> {
   const attempts = peers.map(async (peer) => {
-    const cluster = decode(await transport.discover(peer, REQUEST_MS));
+    const cluster = await discover(transport, peer, {}, REQUEST_MS);
     if (accepts(cluster)) return cluster;
-    throw new Error(cluster.isCurrent ? `it is in "${cluster.clusterId}"` : "it has no quorum");
+    throw new Error(cluster.current ? `it is in "${cluster.clusterId}"` : "it has no quorum");
   });
   return Promise.any(attempts).catch(({ errors }: AggregateError) =>
     errors.map((error, at) =>
@@ -134,18 +116,4 @@ function askAll(
     )
       .join("; ")
   );
-}
-
-function decode(bytes: Uint8Array): ClusterDescription {
-  const { clusterId, members, voters, current } = pb.ClusterDescription.decode(bytes);
-  return {
-    clusterId,
-    members: members.map(({ nodeId, name, address }) => ({
-      nodeId,
-      name: name || undefined,
-      address: isAddress(address) ? address : undefined,
-    })),
-    voters,
-    isCurrent: current,
-  };
 }

@@ -6,6 +6,7 @@
  * - A new cluster derives its IDs from the initial members (`initial_cluster.ts`).
  * - A joining member asks the cluster which learner has its peer URL. The cluster chose that ID at
  *   `member add`, and never reuses one.
+ * - With `autoJoin`, a member without data asks the cluster for an ID (`node/join/placement.ts`).
  *
  * None of this admits a voter that lost its data. If it bootstraps again, the other members reject
  * its new disk ID. If it joins, the cluster lists its URL as a voter.
@@ -13,17 +14,29 @@
  * @module
  */
 
+import {
+  type AutoJoin,
+  type ClusterDescription,
+  findPlacement,
+  holdsMember,
+  isStoredAs,
+  type Placement,
+  storedPlacement,
+} from "../node/mod.ts";
 import { requireRestored } from "../node/backup/data_directory.ts";
 import { ConfigError } from "../raft/mod.ts";
 import { discardUnusedStorage, readStoredNode, type StoredNode } from "../storage/sqlite/mod.ts";
-import { endpointsOf, isWildcard, urlsOf } from "../transport/address.ts";
-import { type ClusterDescription, discoverCluster } from "./discovery.ts";
+import { endpointsOf, isWildcard, sharesEndpoint, urlsOf } from "../transport/address.ts";
+import { discoverCluster, withTransport } from "./discovery.ts";
+import { advertised } from "./advertised.ts";
+import { SERVER_DEFAULTS } from "./defaults.ts";
 import { ServerError } from "./errors.ts";
 import {
   DEFAULT_NAME,
   type InitialCluster,
+  listedCluster,
+  memberRecords,
   resolveInitialCluster,
-  sharesEndpoint,
 } from "./initial_cluster.ts";
 import { lostDataError } from "./membership.ts";
 import type { EtcdOptions, Identity, ServerMember } from "./options.ts";
@@ -47,6 +60,7 @@ export async function resolveIdentity(options: IdentityOptions): Promise<Identit
   }
   requireRestored(options.data);
   const stored = readStoredNode(options.data);
+  if (options.autoJoin) return await resolveAutomatically(stored, options);
   if (stored?.isUsed) {
     return fromRecords(stored, options) ?? await withoutRecords(stored, options);
   }
@@ -54,6 +68,87 @@ export async function resolveIdentity(options: IdentityOptions): Promise<Identit
   const identity = state === "existing" ? await asNewMember(initial, options) : identityOf(initial);
   if (stored !== undefined) discardUnusedStorage(options.data);
   return identity;
+}
+
+/**
+ * Returns the configuration that all replicas share under automatic membership.
+ *
+ * @throws ConfigError if `initialCluster` is missing or malformed.
+ */
+export function autoJoinOf({ initialCluster, initialClusterToken }: EtcdOptions): AutoJoin {
+  if (initialCluster === undefined) {
+    throw new ConfigError("--auto-join needs --initial-cluster: list the same members everywhere");
+  }
+  const listed = listedCluster({ initialCluster, initialClusterToken });
+  const members = memberRecords(listed);
+  if (members.every(({ address }) => address !== undefined)) {
+    return { cluster: listed.clusterId, members };
+  }
+  throw new ConfigError(
+    `--auto-join needs reachable URLs in --initial-cluster: got ${initialCluster}`,
+  );
+}
+
+async function resolveAutomatically(
+  stored: StoredNode | undefined,
+  options: IdentityOptions,
+): Promise<Identity> {
+  const shared = autoJoinOf(options);
+  const resumed = holdsMember(stored) ? fromRecords(stored!, options) : undefined;
+  if (resumed !== undefined) return resumed;
+  const { name = DEFAULT_NAME, initialAdvertisePeerUrls: urls } = options;
+  const listed = shared.members.find((member) => member.name === name);
+  // This checks the advertised URLs against the list.
+  if (listed !== undefined) resolveInitialCluster(options);
+  const address = listed?.address ??
+    advertised(
+      (urls ?? urlsOf([options.peerListen ?? []].flat(), hasPeerTls(options))).join(",") ||
+        undefined,
+    );
+  if (address === undefined) {
+    throw new ConfigError(
+      `--name "${name}" is not listed in --initial-cluster: set --initial-advertise-peer-urls to ` +
+        "a URL that the other members can reach",
+    );
+  }
+  const replica = { ...shared, name, address };
+  if (holdsMember(stored)) return fromPlacement(storedPlacement(stored!, replica));
+  const placeholder = {
+    clusterId: shared.cluster,
+    nodeId: 1,
+    members: [{ nodeId: 1, name, peer: address }],
+  };
+  const {
+    tickMs = SERVER_DEFAULTS.tickMs,
+    electionTick = SERVER_DEFAULTS.electionTick,
+    logger,
+    signal,
+  } = options;
+  const placement = await withTransport(
+    { ...options, ...placeholder },
+    (transport) =>
+      findPlacement({
+        ...replica,
+        isAutomatic: true,
+        stored,
+        transport,
+        tickMs,
+        electionTick,
+        logger,
+        signal,
+      }),
+  );
+  if (!isStoredAs(stored, placement)) discardUnusedStorage(options.data, holdsMember);
+  return fromPlacement(placement);
+}
+
+function fromPlacement({ cluster: clusterId, nodeId, members, join }: Placement): Identity {
+  const list = members.map(({ nodeId, name, address }) => ({ nodeId, name, peer: address }));
+  return { clusterId, nodeId, members: list, join };
+}
+
+function hasPeerTls({ tls = {} }: IdentityOptions): boolean {
+  return tls.peer !== undefined || tls.peerAuto === true;
 }
 
 function initialClusterOf(options: IdentityOptions): InitialCluster {
@@ -66,11 +161,12 @@ function initialClusterOf(options: IdentityOptions): InitialCluster {
 }
 
 /** Returns the URLs of the peer listeners. As in etcd, a wildcard is advertised as `localhost`. */
-function listenerUrls({ peerListen = FREE_PORT, tls = {} }: IdentityOptions): string[] {
+function listenerUrls(options: IdentityOptions): string[] {
+  const { peerListen = FREE_PORT } = options;
   const reachable = endpointsOf(peerListen, "peerListen").map(({ text, host }) =>
     isWildcard(host) ? text.replace(/[^/]+(?=:\d+$)/, "localhost") : text
   );
-  return [...new Set(urlsOf(reachable, tls.peer !== undefined || tls.peerAuto === true))];
+  return [...new Set(urlsOf(reachable, hasPeerTls(options)))];
 }
 
 /** Returns this member's URLs in `initialCluster`, unless that is absent or no longer valid. */
@@ -143,7 +239,7 @@ async function withoutRecords(
 async function asNewMember(initial: InitialCluster, options: IdentityOptions): Promise<Identity> {
   const { peer } = initial.members[initial.nodeId - 1];
   // A stale member list could include a removed member at the same URL.
-  const cluster = await discover(initial, options, ({ isCurrent }) => isCurrent);
+  const cluster = await discover(initial, options, ({ current }) => current);
   const { clusterId, members, voters } = cluster;
   const matches = members.filter(({ address }) => sharesEndpoint(peer, address));
   // A replacement may have the URL of the voter that it replaces.

@@ -10,7 +10,13 @@
 import { createHash } from "node:crypto";
 import { isIP } from "node:net";
 import { ConfigError, type MemberRecord } from "../raft/mod.ts";
-import { type Endpoint, endpointsOf, isWildcard, parseEndpoint } from "../transport/address.ts";
+import {
+  type Endpoint,
+  endpointsOf,
+  isWildcard,
+  parseEndpoint,
+  socketOf,
+} from "../transport/address.ts";
 import { advertised } from "./advertised.ts";
 
 /** etcd's settings that describe a new cluster. */
@@ -84,6 +90,7 @@ export function resolveInitialCluster(options: InitialClusterOptions): InitialCl
   const list = options.initialCluster ??
     (ownUrls ?? [DEFAULT_PEER_URL]).map((url) => `${name}=${url}`).join(",");
   const members = parseInitialCluster(list);
+  const clusterId = clusterIdOf(members, options);
   const self = members.find((member) => member.name === name);
   if (self === undefined) {
     throw new ConfigError(
@@ -101,17 +108,33 @@ export function resolveInitialCluster(options: InitialClusterOptions): InitialCl
         `${self.peerUrls.join(", ")}: correct --name or the URLs`,
     );
   }
+  return { clusterId, nodeId: self.nodeId, members };
+}
+
+/**
+ * Derives the IDs of the members in `initialCluster`, which need not include this one.
+ *
+ * @throws ConfigError if the list is malformed.
+ */
+export function listedCluster(
+  options: InitialClusterOptions & { readonly initialCluster: string },
+): Omit<InitialCluster, "nodeId"> {
+  const members = parseInitialCluster(options.initialCluster);
+  return { clusterId: clusterIdOf(members, options), members };
+}
+
+function clusterIdOf(members: readonly InitialMember[], options: InitialClusterOptions): string {
   const sockets = members.map(({ peer }) => endpointsOf(peer).map(socketOf));
   const inputs = [options.initialClusterToken ?? "etcd-cluster", sockets];
   const hash = createHash("sha256").update(JSON.stringify(inputs)).digest("hex");
-  return { clusterId: `etcd-${hash.slice(0, 16)}`, nodeId: self.nodeId, members };
+  return `etcd-${hash.slice(0, 16)}`;
 }
 
 /**
  * Returns the members as records for `RestoreOptions.members`, so that a restored member starts
  * without `--initial-cluster`, as in etcd.
  */
-export function memberRecords({ members }: InitialCluster): MemberRecord[] {
+export function memberRecords({ members }: Pick<InitialCluster, "members">): MemberRecord[] {
   return members.map(({ nodeId, name, peer }) => ({
     peerId: nodeId,
     nodeId,
@@ -156,17 +179,6 @@ function parseInitialCluster(list: string): InitialMember[] {
     const peerUrls = entries.flatMap((entry) => entry.name === name ? entry.endpoint.text : []);
     return { nodeId: position + 1, name, peerUrls, peer: peerUrls.join(",") };
   });
-}
-
-/** Whether two member addresses have a socket address in common. */
-export function sharesEndpoint(left: string, right: string | undefined): boolean {
-  const sockets = endpointsOf(right ?? []).map(socketOf);
-  return endpointsOf(left).some((endpoint) => sockets.includes(socketOf(endpoint)));
-}
-
-/** Returns an endpoint without its scheme. Host names are case-insensitive. */
-function socketOf({ address, port }: Endpoint): string {
-  return port === undefined ? address : address.toLowerCase();
 }
 
 function parseUrl(flag: string, url: string): Endpoint {

@@ -5,7 +5,7 @@
  */
 
 import type { KvStore } from "../kv/mod.ts";
-import { type Node, wasBootstrappedAlone } from "../node/mod.ts";
+import { BootstrapError, type Node, wasBootstrappedAlone } from "../node/mod.ts";
 import type { RaftError } from "../raft/mod.ts";
 import type { NodeStorage } from "../storage/mod.ts";
 import { ServerError } from "./errors.ts";
@@ -18,6 +18,13 @@ export function toServerError(
 ): RaftError | undefined {
   switch (error?.code) {
     case "DISK_LOST":
+      // A restart resolves this, so it must not be reported as permanent.
+      if (options.autoJoin) {
+        return new BootstrapError(
+          "DISK_LOST",
+          "the cluster was bootstrapped without this data directory: restart to join it",
+        );
+      }
       return lostDataError(options);
     case "REMOVED":
       return removedError(options);
@@ -54,12 +61,13 @@ export function repeatedBootstrapError(
 
 /** Creates the error for a node that was removed from its cluster. */
 export function removedError(
-  { nodeId, clusterId, data }: ServerOptions,
+  { nodeId, clusterId, data, autoJoin }: ServerOptions,
 ): ServerError {
   return new ServerError(
     "MEMBER_REMOVED",
     `node ${nodeId} was removed from the cluster "${clusterId}", and its ID cannot be reused. ` +
-      `Its data in ${data} is obsolete`,
+      `Its data in ${data} is obsolete` +
+      (autoJoin ? ": delete it to join again with --auto-join" : ""),
   );
 }
 

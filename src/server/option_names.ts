@@ -15,6 +15,7 @@ const ETCD_OPTIONS: OptionNames<EtcdOptions> = {
   initialAdvertisePeerUrls: true,
   data: true,
   initialClusterState: true,
+  autoJoin: true,
   advertiseClientUrls: true,
   tls: true,
   signal: true,

@@ -55,6 +55,14 @@ export interface EtcdOptions extends InitialClusterOptions, EtcdApiOptions {
    */
   readonly initialClusterState?: "new" | "existing";
   /**
+   * Automatic membership: a member without data bootstraps, joins or replaces its former self,
+   * regardless of `initialClusterState`. `startEtcd` waits until one of these is possible. See
+   * `docs/operations/membership.md`.
+   *
+   * @default {false}
+   */
+  readonly autoJoin?: boolean;
+  /**
    * Client URLs of this member in the member list.
    *
    * @default those of the client listeners

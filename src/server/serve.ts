@@ -12,18 +12,18 @@ import { type ClusterMember, EtcdServer, RequestLatency, Tracing } from "../etcd
 import { membershipOf, membersOf } from "../etcd/member/node_membership.ts";
 import { KV_FILE, type KvOutcome, KvStore } from "../kv/mod.ts";
 import { countersOf, DiskSpaceMonitor, warnOfEnvironment } from "../monitor/mod.ts";
-import { Node, StoppedError } from "../node/mod.ts";
+import { namedMembers, Node } from "../node/mod.ts";
 import type { Logger, RaftError } from "../raft/mod.ts";
 import { SqliteNodeStorage } from "../storage/sqlite/mod.ts";
-import type { NamedMember } from "../tls/mod.ts";
 import { urlsOf } from "../transport/address.ts";
 import type { TlsOptions } from "../transport/grpc/mod.ts";
 import { advertised, ifBound, publish, warnOfUnreachable, withBoundPorts } from "./advertised.ts";
 import { type OpenCertificates, openCertificates } from "./certificates.ts";
 import { ElectionLog, ReportingTransport, reportOf } from "./dashboard/member_reports.ts";
 import { dashboardRoutes } from "./dashboard/routes.ts";
-import { describeCluster, warnOfOtherCluster } from "./discovery.ts";
+import { warnOfOtherCluster } from "./discovery.ts";
 import { ServerError } from "./errors.ts";
+import { autoJoinOf } from "./identity.ts";
 import { repeatedBootstrapError, toServerError } from "./membership.ts";
 import { type ResolvedOptions, resolveOptions, type ServerOptions } from "./options.ts";
 import { PeerProbe } from "./peer_probe.ts";
@@ -71,7 +71,7 @@ export async function serve(serverOptions: ServerOptions): Promise<RunningServer
   const keys = [tls.peer, tls.peerClient, tls.client].flatMap((files) => files?.privateKey ?? []);
   warnOfEnvironment([options.data, ...keys], logger);
   let node: Node | undefined;
-  const certificates = await openCertificates(options, namedMembers(options, () => node));
+  const certificates = await openCertificates(options, namedMembers(options.members, () => node));
   const space = new DiskSpaceMonitor(options.data, logger);
   try {
     const opened = await openNode(options, certificates.peerTls, logger);
@@ -126,26 +126,6 @@ export async function serve(serverOptions: ServerOptions): Promise<RunningServer
     // Prefer the node's own fatal error, such as its removal, over the failure that it caused.
     throw toServerError(await node?.stopped, options) ?? error;
   }
-}
-
-/** Returns a function that lists the members, with configured names until theirs are replicated. */
-function namedMembers(
-  { members: configured }: ResolvedOptions,
-  nodeOf: () => Node | undefined,
-): () => readonly NamedMember[] {
-  let stored: readonly NamedMember[] = [];
-  return () => {
-    try {
-      stored = nodeOf()?.members() ?? stored;
-    } catch (error) {
-      if (!(error instanceof StoppedError)) throw error;
-    }
-    if (stored.length === 0) return configured;
-    return stored.map(({ nodeId, name, replaces }) => {
-      name ??= configured.find((member) => member.nodeId === nodeId)?.name;
-      return { nodeId, name, replaces };
-    });
-  };
 }
 
 /** Listen addresses with their bound ports. */
@@ -233,8 +213,10 @@ async function openNode(
   });
   const foreignMember = new Promise<number>((resolve) => transport.onForeignMember(resolve));
   const { storage, store } = await openData(options, transport, logger);
-  const members = options.members.map(({ nodeId, peer, client }) => ({
+  const members = options.members.map(({ nodeId, name, peer, client }) => ({
     peerId: nodeId,
+    // A replica that loses its data finds its predecessor by name, even before that is published.
+    ...(options.autoJoin && { name }),
     address: advertised(peer),
     clientAddress: ifBound(client),
   }));
@@ -246,6 +228,7 @@ async function openNode(
     storage,
     transport: tracing?.transport(transport) ?? transport,
     regions: [{ machine: store, members, join: options.join }],
+    autoJoin: options.autoJoin ? autoJoinOf(options) : undefined,
     tickMs: options.tickMs,
     electionTick: options.electionTick,
     heartbeatTick: options.heartbeatTick,
@@ -257,7 +240,6 @@ async function openNode(
   const requestLatency = new RequestLatency();
   const components = { node, store, storage, transport, elections, requestLatency, tracing };
   transport.report = () => reportOf(components);
-  transport.serveDiscovery(() => describeCluster(node, clusterId));
   return { ...components, foreignMember, probe: new PeerProbe(node, transport) };
 }
 

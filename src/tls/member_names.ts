@@ -78,6 +78,11 @@ export class MemberNames {
         `it has ${certificateNames(certificate)}`;
   }
 
+  /** Returns whether a certificate is that of the member `name`. */
+  hasName(certificate: Uint8Array, name: string): boolean {
+    return this.#namesIn(certificate).includes(name);
+  }
+
   #namesIn(certificate: Uint8Array): readonly string[] {
     let names = this.#parsed.get(certificate);
     if (names === undefined) {

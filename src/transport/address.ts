@@ -198,3 +198,14 @@ function canonicalHost(host: string): string {
 export function isWildcardAddress(address: string): boolean {
   return isWildcard(address.replace(/^\[|\]?:\d+$/g, ""));
 }
+
+/** Whether two member addresses have a socket address in common. */
+export function sharesEndpoint(left: string, right: string | undefined): boolean {
+  const sockets = endpointsOf(right ?? []).map(socketOf);
+  return endpointsOf(left).some((endpoint) => sockets.includes(socketOf(endpoint)));
+}
+
+/** Returns an endpoint without its scheme. Host names are case-insensitive. */
+export function socketOf({ address, port }: Endpoint): string {
+  return port === undefined ? address : address.toLowerCase();
+}

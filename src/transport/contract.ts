@@ -43,6 +43,12 @@ export interface TransportHandler {
    */
   respond?(fromNodeId: number, request: Uint8Array): Promise<Uint8Array>;
   /**
+   * Handles another transport's `discover` call. Without this method, all such calls fail.
+   *
+   * @param mayClaim Returns whether the caller's credentials allow it to use a member name.
+   */
+  describe?(request: Uint8Array, mayClaim: (name: string) => boolean): Promise<Uint8Array>;
+  /**
    * Returns whether a node is a member of the cluster. A transport may accept only small messages
    * from a node that is neither a member nor registered with `addNode`.
    *
@@ -166,6 +172,11 @@ export interface Transport {
     timeoutMs: number,
     options?: { readonly reuseConnection?: boolean },
   ): Promise<Uint8Array>;
+  /**
+   * Like `request`, but to the `describe` handler of whichever node listens at `address`. Names no
+   * cluster or node ID, and works before `start`. Needed only for members that join by name.
+   */
+  discover?(address: string, request: Uint8Array, timeoutMs: number): Promise<Uint8Array>;
   /** Returns the features from a node's latest handshake; undefined if it never connected. */
   featuresOf(nodeId: number): readonly string[] | undefined;
   /** Returns a copy of the transport's counters. */

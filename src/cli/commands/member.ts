@@ -20,7 +20,7 @@ import { addCallOptions } from "../common/endpoints.ts";
 import { CommandFailedError, UsageError } from "../common/errors.ts";
 import { table } from "../common/format.ts";
 import { memberFailure } from "./member_errors.ts";
-import { checkMemberName, findMember, memberName } from "../common/member_id.ts";
+import { findMember, memberName } from "../common/member_id.ts";
 import { displayedCommand } from "../common/runtime.ts";
 import type { Terminal } from "../common/terminal.ts";
 
@@ -38,7 +38,7 @@ export function defineMember(command: Command, terminal: Terminal): void {
         "flaredb member list",
         "flaredb member add 10.0.0.4:2380",
         "flaredb member replace 2 10.0.0.5:2380 --endpoints 10.0.0.1:2379",
-        "flaredb member remove 3",
+        "flaredb member remove flaredb-3",
       ),
     );
   const run = (call: Call) => runCall(call, group.opts(), terminal);
@@ -64,7 +64,7 @@ export function defineMember(command: Command, terminal: Terminal): void {
 
   group.command("promote")
     .description("Promote a learner to a voter")
-    .argument("<id>", "node ID or member ID", checkMemberName)
+    .argument("<member>", "name, node ID or member ID", nonEmpty)
     .action((id) =>
       run(change(id, "", async (client, member) => ({
         ...await client.memberPromote(member.id),
@@ -74,7 +74,7 @@ export function defineMember(command: Command, terminal: Terminal): void {
 
   group.command("remove")
     .description("Remove a member permanently; its ID is never reused")
-    .argument("<id>", "node ID or member ID", checkMemberName)
+    .argument("<member>", "name, node ID or member ID", nonEmpty)
     .action((id) =>
       run(change(id, "", async (client, member) => {
         const { members } = await client.memberRemove(member.id);
@@ -86,13 +86,13 @@ export function defineMember(command: Command, terminal: Terminal): void {
 
   group.command("replace")
     .description("Atomically replace a running or failed voter once the new member has caught up")
-    .argument("<id>", "node ID or member ID", checkMemberName)
+    .argument("<member>", "name, node ID or member ID", nonEmpty)
     .argument("<address>", "advertised peer URL or HOST:PORT", peerAddress)
     .action((id, address) => run(add(address, id, false)));
 
   group.command("update")
     .description("Update the peer address of a member")
-    .argument("<id>", "node ID or member ID", checkMemberName)
+    .argument("<member>", "name, node ID or member ID", nonEmpty)
     .argument("<address>", "advertised peer URL or HOST:PORT", peerAddress)
     .action((id, address) =>
       run(change(id, address, async (client, member, before) => ({
@@ -100,6 +100,11 @@ export function defineMember(command: Command, terminal: Terminal): void {
         text: `Member ${memberName(member)} updated: its peer address is now ${address}.`,
       })))
     );
+}
+
+function nonEmpty(text: string): string {
+  if (text !== "") return text;
+  throw new UsageError("the member must be a name or ID from `flaredb member list`: it is empty");
 }
 
 function peerAddress(text: string): string {

@@ -1,35 +1,28 @@
 /**
- * Member arguments, which accept either a node ID or the member ID that etcd's tools use.
+ * Member arguments, which accept a name, a node ID or the member ID that etcd's tools use.
  *
  * @module
  */
 
-import { InvalidArgumentError } from "@commander-js/extra-typings";
 import { formatMemberId, type Member } from "../../etcd/client/mod.ts";
 import { CommandFailedError } from "./errors.ts";
 
-/** Commander parser for a node ID or member ID. Returns it in normalized form. */
-export function checkMemberName(text: string): string {
-  const normalized = text.toLowerCase().replace(/^0x/, "");
-  if (/^[0-9a-f]{1,20}$/.test(normalized) && !/^0+$/.test(normalized)) return normalized;
-  throw new InvalidArgumentError("Expected a node ID or member ID from `flaredb member list`.");
-}
-
 /**
- * Finds a member by node ID, hexadecimal member ID (as etcdctl prints it) or decimal member ID (as
+ * Finds a member by name, node ID, hexadecimal member ID (as etcdctl prints it) or decimal member ID (as
  * in etcdctl's JSON). Returns undefined if none matches.
  *
  * @throws CommandFailedError if several members match.
  */
-export function findMember(members: readonly Member[], normalized: string): Member | undefined {
-  const found = members.filter(({ id, nodeId }) =>
-    [String(nodeId), formatMemberId(id), String(id)].includes(normalized)
+export function findMember(members: readonly Member[], text: string): Member | undefined {
+  const normalized = text.toLowerCase().replace(/^0x/, "");
+  const found = members.filter(({ id, nodeId, name }) =>
+    name === text || [String(nodeId), formatMemberId(id), String(id)].includes(normalized)
   );
   if (found.length <= 1) return found[0];
   throw new CommandFailedError(
-    `ID ${normalized} matches members ${
+    `${text} matches members ${
       found.map(memberName).join(" and ")
-    }: use the member's other ID`,
+    }: use an ID that only one of them has`,
   );
 }
 

@@ -39,6 +39,7 @@ export function etcdOptions(settings: Settings): EtcdOptions & { readonly data: 
     name: settings.name,
     initialCluster: settings["initial-cluster"],
     initialClusterState: settings["initial-cluster-state"],
+    autoJoin: settings["auto-join"],
     initialClusterToken: settings["initial-cluster-token"],
     initialAdvertisePeerUrls: settings["initial-advertise-peer-urls"],
     advertiseClientUrls: settings["advertise-client-urls"],

@@ -94,6 +94,12 @@ const CLUSTER = {
     type: optionalText("token"),
     help: "distinguishes new clusters with the same peer URLs (default: etcd-cluster)",
   },
+  "auto-join": {
+    type: BOOLEAN,
+    own: true,
+    default: "false",
+    help: "without data, bootstrap, join the cluster or replace the member of this name",
+  },
   "strict-reconfig-check": {
     type: BOOLEAN,
     default: "true",

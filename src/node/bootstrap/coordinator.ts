@@ -91,6 +91,11 @@ export class BootstrapCoordinator {
     return this.#isComplete;
   }
 
+  /** This node's durable bootstrap state. */
+  get report(): BootstrapReport {
+    return this.#bootstrap!.report;
+  }
+
   /** Human-readable reason why bootstrap is waiting, or undefined once it is complete. */
   get waitsFor(): string | undefined {
     return this.#isComplete ? undefined : this.#waitsFor;

@@ -39,6 +39,7 @@ export const NODE_OPTIONS: OptionNames<options.NodeOptions> = {
   storage: true,
   transport: true,
   localOnly: true,
+  autoJoin: true,
   nodes: true,
   regions: true,
   replicas: true,
@@ -85,6 +86,7 @@ export const NEW_MEMBER_OPTIONS: OptionNames<options.NewMember> = {
   nodeId: true,
   address: true,
   clientAddress: true,
+  name: true,
   becomesVoter: true,
   replaces: true,
 };

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Logger, PeerId } from "../../raft/mod.ts";
+import type { Logger, MemberRecord, PeerId } from "../../raft/mod.ts";
 import type { NodeStorage } from "../../storage/contract.ts";
 import type { Transport } from "../../transport/contract.ts";
 import type { Clock } from "./clock.ts";
@@ -29,10 +29,28 @@ export interface Member {
   readonly address?: string;
   /** Client address (`host:port`). Only reported in member lists. */
   readonly clientAddress?: string;
+  /** Name of up to 253 characters, which outlasts the member's IDs. */
+  readonly name?: string;
+}
+
+/**
+ * The configuration that all replicas share under automatic membership.
+ * @ignore
+ */
+export interface AutoJoin {
+  /** Configured cluster name. A restore may have given the storage another. */
+  readonly cluster: string;
+  /** The initial members, with names and addresses. */
+  readonly members: readonly MemberRecord[];
 }
 
 /** A member to add to a running region. */
-export interface NewMember extends Member {
+export interface NewMember extends Omit<Member, "peerId"> {
+  /**
+   * ID of the replica. Required without `name`.
+   * @default `Node.nextPeerId()`
+   */
+  readonly peerId?: PeerId;
   /**
    * Whether the leader promotes the learner automatically once it catches up.
    * @default false
@@ -52,7 +70,7 @@ export interface MemberStatus {
   readonly address: string | undefined;
   /** Client address, if known. */
   readonly clientAddress: string | undefined;
-  /** Name set by `updateMember`, if any. */
+  /** The member's name, if it has one. */
   readonly name?: string;
   /** Peer ID of the voter that this learner replaces once it has caught up. */
   readonly replaces?: PeerId;
@@ -190,6 +208,11 @@ export interface NodeOptions {
    * @default {}
    */
   readonly nodes?: Readonly<Record<number, string>>;
+  /**
+   * Admits empty replicas to the only region. Set by `open` and the server.
+   * @internal
+   */
+  readonly autoJoin?: AutoJoin | undefined;
   /** Regions to host. At least one is required, unless `replicas` is set. */
   readonly regions: readonly RegionOptions[];
   /**

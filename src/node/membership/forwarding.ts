@@ -265,6 +265,12 @@ export class MemberForwarding {
     return await cancellable(operation, response, signal, () => true);
   }
 
+  /** Submits a change that is valid only while this replica leads. It is never forwarded. */
+  changeAsLeader(region: Region, change: MemberChange, deadline: number): Promise<unknown> {
+    this.#checkRunning(region);
+    return this.#changeLocally({ operation: operationOf(change), region, deadline }, change);
+  }
+
   #changeLocally(call: Call, change: MemberChange): Promise<MemberChangeResult> {
     const { operation, region: { peer, inbox }, deadline, signal } = call;
     const members = () => this.#deps.members.prepare(peer, change);

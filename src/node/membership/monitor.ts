@@ -40,6 +40,8 @@ export interface MemberMonitorDeps
   readonly change: (region: Region, change: MemberChange, deadline: number) => Promise<unknown>;
   /** Election timeout, in ticks. */
   readonly electionTick: number;
+  /** Whether replicas replace the voters of their name without an operator. */
+  readonly isAutomatic: boolean;
   /** Destroys a removed replica. If undefined, the node stops once all its replicas are removed. */
   readonly destroy: ((region: Region) => Promise<void>) | undefined;
 }
@@ -128,7 +130,16 @@ export class MemberMonitor {
     if (update !== undefined) monitored.nextUpdateTick = monitored.ticks + electionTick;
     const change = update ??
       (state === "leader" ? promotionOf(region, monitored.promotions++) : undefined);
-    if (change !== undefined) this.#change(region, monitored, change);
+    if (change === undefined || this.#displaces(region, change)) return;
+    this.#change(region, monitored, change);
+  }
+
+  /** Returns whether an automatic replacement would remove a voter that responds again. */
+  #displaces({ peer }: Region, change: MemberChange): boolean {
+    if (!this.#deps.isAutomatic || change.kind !== "swap") return false;
+    const [voter, learner] = [change.removed, change.promoted].map((id) => peer.recordOf(id));
+    if (voter?.name === undefined || voter.name !== learner?.name) return false;
+    return !peer.isSilent(change.removed, voter.address === learner.address);
   }
 
   #of(region: Region): MonitorState {
@@ -163,7 +174,8 @@ export class MemberMonitor {
     }
     if (![...regions.values()].every((hosted) => this.#of(hosted).removalReported)) return;
     const text = `node ${nodeId} was removed from its cluster: ` +
-      "its ID and data cannot be used again";
+      "its ID and data cannot be used again" +
+      (this.#deps.isAutomatic ? ". To join again, start it with an empty data directory" : "");
     fail(new BootstrapError("REMOVED", text));
   }
 

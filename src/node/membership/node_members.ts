@@ -184,6 +184,11 @@ export class NodeMembers {
     return this.#configured.get(peer.regionId)?.get(peer.id)?.address;
   }
 
+  /** Returns this node's name, if it has one. */
+  ownName(peer: Peer): string | undefined {
+    return this.#recordOf(peer, peer.id)?.name;
+  }
+
   /** Adopts the address that a member advertises for itself. */
   moved(peer: Peer, peerId: PeerId, address: string | undefined): void {
     const record = this.#recordOf(peer, peerId);
@@ -209,12 +214,22 @@ export class NodeMembers {
     if (configured === undefined) return undefined;
     if (recorded === undefined) {
       // Initial members know each other's peer address from their options, but nothing else.
-      const isNeeded = configured.clientAddress !== undefined && !peer.isRemoved(peerId);
+      const isNeeded = (configured.clientAddress ?? configured.name) !== undefined &&
+        !peer.isRemoved(peerId);
       return isNeeded ? { kind: "update", member: configured } : undefined;
     }
     const { address = recorded.address, clientAddress = recorded.clientAddress } = configured;
-    if (address === recorded.address && clientAddress === recorded.clientAddress) return undefined;
-    return { kind: "update", member: { peerId, nodeId: recorded.nodeId, address, clientAddress } };
+    const name = recorded.name === undefined ? configured.name : undefined;
+    const isSame = address === recorded.address && clientAddress === recorded.clientAddress;
+    if (isSame && name === undefined) return undefined;
+    const member = {
+      peerId,
+      nodeId: recorded.nodeId,
+      address,
+      clientAddress,
+      ...(name && { name }),
+    };
+    return { kind: "update", member };
   }
 
   /** Builds the records for a change: all addresses and versions, and pending automatic promotions. */
@@ -273,6 +288,7 @@ export class NodeMembers {
       ...recorded,
       address: configured.address ?? recorded.address,
       clientAddress: configured.clientAddress ?? recorded.clientAddress,
+      name: recorded.name ?? configured.name,
     };
   }
 

@@ -414,6 +414,13 @@ export class MemberChanges {
     if (isMember(peerId, confState)) {
       return new MembershipError("ALREADY_MEMBER", `peer ${peerId} is already a member`, false);
     }
+    const namesake = this.#peers.list().records.find((record) =>
+      member.name !== undefined && record.name === member.name && record.peerId !== replaces
+    );
+    if (namesake !== undefined) {
+      const text = `peer ${namesake.peerId} already has the name "${member.name}"`;
+      return new MembershipError("ALREADY_MEMBER", text, false);
+    }
     const other = members.find((id) => this.#peers.nodeOf(id) === nodeId);
     if (other === undefined) return rejectReplacing(replaces, confState);
     const text = `node ${nodeId} already hosts peer ${other} of this region`;

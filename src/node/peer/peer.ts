@@ -120,6 +120,7 @@ export class Peer {
   /** The highest term among entries that were skipped for lack of state. */
   #skippedTerm = 0;
   readonly #electionTick: number;
+  readonly #heartbeatTick: number;
   #leaderlessTicks = 0;
   readonly #versions: Versions;
   /** Remaining ticks for which proposals wait for the first agreed version of a new region. */
@@ -142,6 +143,7 @@ export class Peer {
     const electionTick = options.electionTick ?? ELECTION_TICK_DEFAULT;
     this.#electionTick = electionTick;
     this.#disk = new DiskWatchdog(electionTick, this.#logger, this.#name);
+    this.#heartbeatTick = options.heartbeatTick ?? 1;
     this.#activity = new FollowerActivity(electionTick);
     this.#nodeOf = options.nodeOf ?? (() => 0);
     const limits = checkLimits(options.limits);
@@ -461,6 +463,19 @@ export class Peer {
     return this.#activity.isAlive(peerId, timeouts);
   }
 
+  /**
+   * Returns whether this leader has heard nothing from another member for an election timeout.
+   *
+   * @param isSuperseded Whether another process answers at its address. Half the time then suffices.
+   * @internal
+   */
+  isSilent(peerId: PeerId, isSuperseded: boolean): boolean {
+    const ticks = isSuperseded
+      ? Math.max(this.#electionTick / 2, 2 * this.#heartbeatTick)
+      : this.#electionTick;
+    return peerId !== this.id && this.#activity.silentTicks(peerId) > ticks;
+  }
+
   /** The best target for a leadership transfer. 0 if there is none or this peer is not leader. */
   get successor(): PeerId {
     return mostAdvancedVoter(this.id, this.progress, (id) => this.isAlive(id));
@@ -551,7 +566,9 @@ export class Peer {
       case "messages":
         for (const message of event.messages) {
           if (this.#quiescence?.admits(message) === false) continue;
-          if (isFromLeader(message) && message.term >= this.term) this.#leaderlessTicks = 0;
+          const isLeader = isFromLeader(message) && message.term >= this.term;
+          if (isLeader) this.#leaderlessTicks = 0;
+          this.#activity.heard(message.from, isLeader);
           if (this.#snapshotRequests.admits(message)) this.#input.receive(message, effects);
           this.#quiescence?.received(message);
           if (this.state === "leader") this.#changes.received(message);

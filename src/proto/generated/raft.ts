@@ -26,7 +26,9 @@ const codec = /* @__PURE__ */ bundle(() => ({
   "eraftpb.ConfChangeSingle": {"fields":{"changeType":{"id":1,"type":".eraftpb.ConfChangeType","options":{"protoName":"change_type"}},"nodeId":{"id":2,"type":"uint64","options":{"protoName":"node_id"}}}},
   "eraftpb.ConfChangeV2": {"fields":{"transition":{"id":1,"type":".eraftpb.ConfChangeTransition"},"changes":{"id":2,"type":".eraftpb.ConfChangeSingle","rule":"repeated"},"context":{"id":3,"type":"bytes"}}},
   "flaredb.raft.v1.PeerRequest": {"fields":{"bootstrap":{"id":1,"type":".flaredb.raft.v1.BootstrapReport"},"memberRole":{"id":2,"type":".flaredb.raft.v1.MemberRoleRequest","options":{"protoName":"member_role"}},"memberChange":{"id":3,"type":".flaredb.raft.v1.MemberChangeRequest","options":{"protoName":"member_change"}},"dashboard":{"id":4,"type":".flaredb.raft.v1.DashboardRequest"},"application":{"id":5,"type":"bytes"},"introduction":{"id":6,"type":".flaredb.raft.v1.Introduction"}},"oneofs":{"request":{"oneof":["bootstrap","memberRole","memberChange","dashboard","application","introduction"]}}},
-  "flaredb.raft.v1.ClusterDescription": {"fields":{"clusterId":{"id":1,"type":"string","options":{"protoName":"cluster_id"}},"members":{"id":2,"type":".eraftpb.Member","rule":"repeated"},"voters":{"id":3,"type":"uint64","rule":"repeated"},"current":{"id":4,"type":"bool"}}},
+  "flaredb.raft.v1.DiscoveryRequest": {"fields":{"cluster":{"id":1,"type":"string"},"join":{"id":2,"type":".flaredb.raft.v1.JoinRequest"},"announcement":{"id":3,"type":".flaredb.raft.v1.ClusterDescription"}}},
+  "flaredb.raft.v1.JoinRequest": {"fields":{"name":{"id":1,"type":"string"},"address":{"id":2,"type":"string"},"token":{"id":3,"type":"string"},"version":{"id":4,"type":"uint64"},"disk":{"id":5,"type":"string"}}},
+  "flaredb.raft.v1.ClusterDescription": {"fields":{"clusterId":{"id":1,"type":"string","options":{"protoName":"cluster_id"}},"members":{"id":2,"type":".eraftpb.Member","rule":"repeated"},"voters":{"id":3,"type":"uint64","rule":"repeated"},"current":{"id":4,"type":"bool"},"disks":{"id":5,"type":"string","rule":"repeated"},"exists":{"id":6,"type":"bool"},"name":{"id":7,"type":"string"},"token":{"id":8,"type":"string"},"assignedId":{"id":9,"type":"uint64","options":{"protoName":"assigned_id"}},"refusal":{"id":10,"type":"string"},"version":{"id":11,"type":"uint64"}}},
   "flaredb.raft.v1.BootstrapReport": {"fields":{"diskId":{"id":1,"type":"string","options":{"protoName":"disk_id"}},"origin":{"id":2,"type":"string"},"initialNodes":{"id":3,"type":"uint64","rule":"repeated","options":{"protoName":"initial_nodes"}},"disks":{"id":4,"type":".flaredb.raft.v1.BootstrapDisk","rule":"repeated"},"complete":{"id":5,"type":"bool"},"states":{"id":6,"type":".flaredb.raft.v1.InitialState","rule":"repeated"}}},
   "flaredb.raft.v1.InitialState": {"fields":{"regionId":{"id":1,"type":"uint64","options":{"protoName":"region_id"}},"digest":{"id":2,"type":"string"}}},
   "flaredb.raft.v1.BootstrapDisk": {"fields":{"nodeId":{"id":1,"type":"uint64","options":{"protoName":"node_id"}},"diskId":{"id":2,"type":"string","options":{"protoName":"disk_id"}}}},
@@ -294,7 +296,35 @@ export interface PeerRequest {
 /** @ignore */
 export const PeerRequest: Codec<PeerRequest> = /* @__PURE__ */ codec(".flaredb.raft.v1.PeerRequest");
 
-/** Response to a discovery request: an Ask whose Hello has no cluster ID and no node IDs, from a joining etcd server that knows only peer URLs. */
+/** The body of an Ask whose Hello has no cluster ID and no node IDs, because one side may have no ID yet. Response: ClusterDescription. An empty request asks for one that a quorum has confirmed. */
+export interface DiscoveryRequest {
+  /** The sender's configured cluster ID. Set only with automatic membership. */
+  readonly cluster: string;
+  /** `flaredb.raft.v1.DiscoveryRequest.join`. */
+  readonly join?: JoinRequest;
+  /** The sender's own cluster, which the receiver must not bootstrap again. */
+  readonly announcement?: ClusterDescription;
+}
+/** @ignore */
+export const DiscoveryRequest: Codec<DiscoveryRequest> = /* @__PURE__ */ codec(".flaredb.raft.v1.DiscoveryRequest");
+
+/** Asks the leader to add an empty replica as a learner, which replaces any voter of its name. */
+export interface JoinRequest {
+  /** `flaredb.raft.v1.JoinRequest.name`. */
+  readonly name: string;
+  /** `flaredb.raft.v1.JoinRequest.address`. */
+  readonly address: string;
+  /** A random value that the sender also returns to discovery requests at `address`. */
+  readonly token: string;
+  /** Application version. */
+  readonly version: number;
+  /** The sender's disk ID, if its bootstrap was interrupted. */
+  readonly disk: string;
+}
+/** @ignore */
+export const JoinRequest: Codec<JoinRequest> = /* @__PURE__ */ codec(".flaredb.raft.v1.JoinRequest");
+
+/** A cluster according to one replica. */
 export interface ClusterDescription {
   /** `flaredb.raft.v1.ClusterDescription.cluster_id`. */
   readonly clusterId: string;
@@ -304,6 +334,20 @@ export interface ClusterDescription {
   readonly voters: readonly number[];
   /** Whether a quorum confirmed the list after the request arrived. */
   readonly current: boolean;
+  /** Disk IDs of the initial members, if the responder has completed bootstrap. */
+  readonly disks: readonly string[];
+  /** Whether the responder knows that the cluster was bootstrapped or restored. */
+  readonly exists: boolean;
+  /** The responder's name and, until it has an ID, its JoinRequest.token. */
+  readonly name: string;
+  /** `flaredb.raft.v1.ClusterDescription.token`. */
+  readonly token: string;
+  /** The ID that the leader assigned for this JoinRequest, or why it assigned none. */
+  readonly assignedId: number;
+  /** `flaredb.raft.v1.ClusterDescription.refusal`. */
+  readonly refusal: string;
+  /** The agreed application version. */
+  readonly version: number;
 }
 /** @ignore */
 export const ClusterDescription: Codec<ClusterDescription> = /* @__PURE__ */ codec(".flaredb.raft.v1.ClusterDescription");

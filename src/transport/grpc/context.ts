@@ -47,8 +47,6 @@ export class Context {
   identity = "";
   /** The transport handler. Only set between `start` and `close`. */
   handler: TransportHandler | undefined;
-  /** Responds to discovery requests. Without it, they are rejected. */
-  describe: (() => Promise<Uint8Array>) | undefined;
   /** Called with the node ID of each caller for which `isForeignMember` holds. */
   onForeignMember: ((nodeId: number) => void) | undefined;
   readonly #waiting = new Set<Flushable>();

@@ -174,7 +174,9 @@ async function respond(context: Context, call: AskCall): Promise<Uint8Array> {
   const { handler, counters, log } = context;
   if (handler === undefined) throw rejection(GrpcStatus.UNAVAILABLE, "the node is shutting down");
   if (hello.toNode === ANY_NODE) {
-    return await context.describe!().catch((error) => {
+    const certificate = peerCertificate(call);
+    const mayClaim = (name: string) => context.options.tls?.mayClaim(name, certificate) ?? true;
+    return await handler.describe!(body, mayClaim).catch((error) => {
       throw rejection(GrpcStatus.UNAVAILABLE, errorMessage(error));
     });
   }
@@ -204,7 +206,7 @@ function open(context: Context, call: AskCall): AskRequest {
   }
   // A node without a cluster identity may send requests, which it needs to bootstrap or join.
   const identity = request.hello.identity && context.identity;
-  const isDiscovery = request.hello.toNode === ANY_NODE && context.describe !== undefined;
+  const isDiscovery = request.hello.toNode === ANY_NODE && context.handler?.describe !== undefined;
   const rejected = isDiscovery
     ? callerRejection(request.hello, context.options, peerCertificate(call))
     : rejectionOf(request.hello, context.options, identity, peerCertificate(call));

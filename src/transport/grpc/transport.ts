@@ -197,18 +197,12 @@ export class GrpcTransport implements Transport {
   }
 
   /**
-   * Requests the cluster ID and member list from the node at `address`, without naming a cluster or
-   * node ID. The transport need not be started. Fails if certificates must carry node names.
+   * Sends a request to whichever node listens at `address`. Fails if certificates must carry node IDs.
    *
    * @throws NoResponseError if the request fails or takes more than `timeoutMs` milliseconds.
    */
-  discover(address: string, timeoutMs: number): Promise<Uint8Array> {
-    return this.#requestClient.request(ANY_NODE, address, new Uint8Array(), timeoutMs);
-  }
-
-  /** Sets the function that responds to other transports' `discover` calls. */
-  serveDiscovery(describe: () => Promise<Uint8Array>): void {
-    this.#context.describe = describe;
+  discover(address: string, request: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
+    return this.#requestClient.request(ANY_NODE, address, request, timeoutMs);
   }
 
   /**

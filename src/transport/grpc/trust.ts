@@ -181,6 +181,13 @@ export class PeerTrust {
     return `must carry the name ${name}: ${found}`;
   }
 
+  /** Returns whether a caller with this certificate may join the cluster under a member name. */
+  mayClaim(name: string, certificate: Uint8Array | undefined): boolean {
+    // A plaintext listener beside TLS serves the existing members, but admits no new one.
+    if (certificate === undefined) return this.listener.clientCertificates === "none";
+    return this.#peerName === undefined || this.#names?.hasName(certificate, name) === true;
+  }
+
   /** Whether certificates are bound to names, so that `nameRejection` follows the membership. */
   get bindsNames(): boolean {
     return this.#names !== undefined;

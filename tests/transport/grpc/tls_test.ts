@@ -65,12 +65,12 @@ test("discovery is refused where certificates must carry node names", () =>
       tls: { certificates, trust: "etcd", skipAddressCheck: true },
     });
     for (const trust of ["etcd", "flaredb"] as const) {
-      const { transport } = await start(2, {
+      const { transport, recorder } = await start(2, {
         tls: { certificates: both, trust, skipAddressCheck: true },
       });
-      transport.serveDiscovery(() => Promise.resolve(Uint8Array.of(7)));
+      Object.assign(recorder, { describe: () => Promise.resolve(Uint8Array.of(7)) });
       const address = transport.address().replace("127.0.0.1", "localhost");
-      const response = outsider.transport.discover(address, 60_000);
+      const response = outsider.transport.discover(address, new Uint8Array(), 60_000);
       if (trust === "etcd") assert.deepEqual([...await response], [7]);
       else {
         await assert.rejects(response);

@@ -25,6 +25,8 @@ export interface StoredNode {
   readonly identity: NodeIdentity;
   /** False if the database holds nothing but the IDs: the node never reached another member. */
   readonly isUsed: boolean;
+  /** The bootstrap record, if any. */
+  readonly bootstrap: string | undefined;
   /** Stored state of each region, without its log. */
   readonly regions: readonly RegionRow[];
 }
@@ -41,10 +43,16 @@ export function readStoredNode(directory: string): StoredNode | undefined {
 /**
  * Deletes the log database if it holds nothing but IDs, so that a node whose first start failed can
  * start with other IDs. See {@linkcode readStoredNode} for errors.
+ *
+ * @param isUsed Decides, under the directory lock, whether the database must be kept.
  */
-export function discardUnusedStorage(directory: string): void {
+export function discardUnusedStorage(
+  directory: string,
+  isUsed: (stored: StoredNode) => boolean = (stored) => stored.isUsed,
+): void {
   whileLocked(directory, (path) => {
-    if (read(path)?.isUsed !== false) return;
+    const stored = read(path);
+    if (stored === undefined || isUsed(stored)) return;
     // A WAL without its database counts as corruption, so it goes first.
     for (const suffix of ["-shm", "-wal", ""]) {
       rmSync(path + suffix, { force: true });
@@ -77,7 +85,7 @@ function read(path: string): StoredNode | undefined {
         );
       },
     );
-    const isUsed = regions.length > 0 || readBootstrapRecord(database, path) !== undefined;
-    return { identity, isUsed, regions };
+    const bootstrap = readBootstrapRecord(database, path);
+    return { identity, isUsed: regions.length > 0 || bootstrap !== undefined, bootstrap, regions };
   });
 }

@@ -1,0 +1,218 @@
+/**
+ * A member's side of discovery: describes the cluster and, with automatic membership, admits empty
+ * replicas and announces the cluster to initial members that may have lost their data.
+ *
+ * @module
+ */
+
+import { errorMessage } from "../../base/error_message.ts";
+import type { JoinRequest } from "../../proto/generated/raft.ts";
+import { NO_PEER, RaftError } from "../../raft/mod.ts";
+import { sharesEndpoint } from "../../transport/address.ts";
+import type { BootstrapCoordinator } from "../bootstrap/coordinator.ts";
+import { BootstrapError, NodeRequestError } from "../contract/errors.ts";
+import type { MemberChange } from "../contract/events.ts";
+import type { NodeOptions } from "../contract/options.ts";
+import type { MemberForwarding } from "../membership/forwarding.ts";
+import type { NodeMembers } from "../membership/node_members.ts";
+import type { NodeContext } from "../node_context.ts";
+import type { Region } from "../region/region.ts";
+import type { Calls } from "../requests/calls.ts";
+import { checkMemberAddresses } from "../resolved_options.ts";
+import {
+  type ClusterDescription,
+  decodeDiscoveryRequest,
+  discover,
+  type DiscoveryRequest,
+  type DiscoveryTransport,
+  encodeDescription,
+  NO_CLUSTER,
+} from "./codec.ts";
+import { isSameReplica, otherClusterText } from "./placement.ts";
+
+/** Timeout of each step of a response: a read, a callback or a membership change. */
+const STEP_MS = 2_000;
+
+/** Dependencies of `Admission`. */
+export interface AdmissionDeps extends Pick<NodeContext, "nodeId" | "clock" | "logger" | "fail"> {
+  readonly options: NodeOptions;
+  readonly calls: Calls;
+  readonly members: NodeMembers;
+  readonly forwarding: MemberForwarding;
+  readonly bootstrap: BootstrapCoordinator;
+  /** Election timeout, in ticks. */
+  readonly electionTick: number;
+}
+
+/** Responds to discovery requests for the default region. */
+export class Admission {
+  readonly #deps: AdmissionDeps;
+  /** Addresses with an announcement in flight. */
+  readonly #announcing = new Set<string>();
+  /** Names with an admission in progress. */
+  readonly #admitting = new Set<string>();
+  #ticks = 0;
+
+  constructor(deps: AdmissionDeps) {
+    this.#deps = deps;
+  }
+
+  /** Implements `TransportHandler.describe`. */
+  async describe(bytes: Uint8Array, mayClaim: (name: string) => boolean): Promise<Uint8Array> {
+    const { calls, options: { autoJoin, storage } } = this.#deps;
+    const { cluster, join, announcement } = decodeDiscoveryRequest(bytes);
+    if (cluster === undefined) {
+      const current = await calls.read({ timeoutMs: STEP_MS }).then(() => true, () => false);
+      return encodeDescription({ ...this.#description(), current });
+    }
+    if (cluster !== storage.identity.cluster && cluster !== autoJoin?.cluster) {
+      throw new NodeRequestError(otherClusterText(autoJoin?.cluster ?? storage.identity.cluster));
+    }
+    if (announcement !== undefined) this.#checkBootstrap(announcement);
+    const outcome = join === undefined ? {} : await this.#respond(join, mayClaim(join.name));
+    return encodeDescription({ ...this.#description(), ...outcome });
+  }
+
+  /**
+   * Announces the cluster to the initial members that may be empty, twice per election timeout.
+   * They know no other member, and would otherwise bootstrap again if all of them are empty.
+   */
+  tick(): void {
+    const { options: { autoJoin }, electionTick, calls, members, nodeId } = this.#deps;
+    if (autoJoin === undefined || ++this.#ticks % (electionTick >> 1 || 1) !== 0) return;
+    const { peer } = calls.region(undefined);
+    const isLeader = peer.state === "leader";
+    if (!isLeader && peer.activeLeader !== NO_PEER) return;
+    const active = members.list(peer).filter((member) =>
+      member.nodeId === nodeId || (isLeader && !peer.isSilent(member.peerId, true))
+    );
+    // One initial member with data prevents bootstrap, and is known to the others.
+    const isInitial = (address: string | undefined) =>
+      autoJoin.members.some((initial) => sharesEndpoint(initial.address!, address));
+    if (active.some(({ address }) => isInitial(address))) return;
+    const request = { cluster: autoJoin.cluster, announcement: this.#description() };
+    for (const { address } of autoJoin.members) {
+      if (this.#announcing.has(address!)) continue;
+      this.#announcing.add(address!);
+      this.#send(address!, request).catch(() => {}).finally(() =>
+        this.#announcing.delete(address!)
+      );
+    }
+  }
+
+  #send(address: string, request: DiscoveryRequest): Promise<ClusterDescription> {
+    return discover(this.#deps.options.transport as DiscoveryTransport, address, request, STEP_MS);
+  }
+
+  #description(): ClusterDescription {
+    const { calls, members, bootstrap, options: { storage } } = this.#deps;
+    const { peer } = calls.region(undefined);
+    const list = members.list(peer);
+    const { disks, isBootstrapped, origin, initialNodes } = bootstrap.report;
+    return {
+      ...NO_CLUSTER,
+      clusterId: storage.identity.cluster,
+      members: members.records(peer),
+      voters: list.filter(({ voter }) => voter).map(({ nodeId }) => nodeId),
+      disks: isBootstrapped ? disks.map(([, disk]) => disk) : [],
+      exists: isBootstrapped || origin !== "" || initialNodes.length === 0,
+      name: members.ownName(peer) ?? "",
+      version: peer.agreedVersions.version,
+    };
+  }
+
+  /** Stops an empty node that is bootstrapping a cluster which turns out to exist. */
+  #checkBootstrap({ disks }: ClusterDescription): void {
+    const { bootstrap, options, fail } = this.#deps;
+    const { disk, isBootstrapped, origin, initialNodes } = bootstrap.report;
+    if (!options.autoJoin || isBootstrapped || origin !== "" || initialNodes.length === 0) return;
+    if (disks.length === 0 || disks.includes(disk)) return;
+    const text = "this node has no data, but its cluster already exists: restart it to join";
+    fail(new BootstrapError("DISK_LOST", text));
+  }
+
+  async #respond(join: JoinRequest, isOwner: boolean): Promise<Partial<ClusterDescription>> {
+    const { calls, bootstrap, options } = this.#deps;
+    if (!isOwner) {
+      return { refusal: `it did not present a peer certificate for the name "${join.name}"` };
+    }
+    const region = calls.region(undefined);
+    const { establishedTerm, agreedVersions } = region.peer;
+    if (!bootstrap.isComplete || establishedTerm === 0) return {};
+    // The description tells the replica that it is too old, or that it is an initial member.
+    if (join.version < agreedVersions.version) return {};
+    if (bootstrap.report.disks.some(([, disk]) => disk === join.disk)) return {};
+    if (options.autoJoin === undefined) {
+      return { refusal: "automatic membership is off on the leader: enable it on all members" };
+    }
+    if (this.#admitting.has(join.name)) return { refusal: "its name is already being added" };
+    this.#admitting.add(join.name);
+    try {
+      return { assignedId: await this.#admit(region, join) };
+    } catch (error) {
+      if (!(error instanceof RaftError)) throw error;
+      return { refusal: errorMessage(error) };
+    } finally {
+      this.#admitting.delete(join.name);
+    }
+  }
+
+  /**
+   * Adds a learner and returns its ID. No ID is returned twice: the learner of an earlier attempt
+   * is removed, because its replica may have acknowledged entries.
+   */
+  async #admit(region: Region, join: JoinRequest): Promise<number> {
+    const { members, forwarding, clock, logger, options } = this.#deps;
+    const { peer } = region;
+    const { name, address } = join;
+    const term = peer.establishedTerm;
+    const change = async (change: MemberChange): Promise<void> => {
+      if (peer.establishedTerm === term) {
+        await forwarding.changeAsLeader(region, change, clock.now() + STEP_MS);
+      }
+      if (peer.term !== term) throw new NodeRequestError("the leader changed");
+    };
+    checkMemberAddresses("", join, options.localOnly);
+    this.#predecessors(region, join);
+    const { token } = await this.#send(address, { cluster: options.autoJoin!.cluster })
+      .catch((error) => {
+        throw new NodeRequestError(`the leader cannot reach it at ${address}: ${error.message}`);
+      });
+    if (token !== join.token) throw new NodeRequestError(`another process answers at ${address}`);
+    for (const { peerId, voter } of this.#predecessors(region, join)) {
+      if (!voter) await change({ kind: "remove", peerId, force: false });
+    }
+    const [former, ...others] = this.#predecessors(region, join);
+    if (others.length > 0 || former?.voter === false || peer.establishedTerm !== term) {
+      throw new NodeRequestError("another membership change is in progress");
+    }
+    const peerId = members.nextPeerId(peer);
+    const replaces = former?.peerId;
+    const member = { peerId, nodeId: peerId, name, address, becomesVoter: true, replaces };
+    await change({ kind: "add-learner", member });
+    logger.info(
+      `added member "${name}" at ${address} as node ${peerId}` +
+        (former ? `, to replace node ${former.nodeId}` : ""),
+    );
+    return peerId;
+  }
+
+  /**
+   * Returns the members that a replica would succeed.
+   *
+   * @throws NodeRequestError if one of them still responds.
+   */
+  #predecessors({ peer }: Region, join: JoinRequest) {
+    const found = this.#deps.members.list(peer).filter((member) => isSameReplica(member, join));
+    for (const { peerId, nodeId, address, voter } of found) {
+      // A learner may be starting, so it gets no shorter wait.
+      const isSuperseded = voter && sharesEndpoint(join.address, address);
+      if (peer.isSilent(peerId, isSuperseded)) continue;
+      throw new NodeRequestError(
+        `node ${nodeId} has the name "${join.name}" and still responds: ` +
+          "stop it, or give this replica another name",
+      );
+    }
+    return found;
+  }
+}
