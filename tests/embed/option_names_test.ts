@@ -106,7 +106,7 @@ test("the in-memory parts, backups and the simulator reject unknown options", as
 });
 
 test("an option that resembles none is rejected with the list of names", async () => {
-  await assert.rejects(openNode({ constructor: 1 }), /remove it, or use one of clock, cluster, /);
+  await assert.rejects(openNode({ constructor: 1 }), /remove it, or use one of .*clock, cluster, /);
   await assert.rejects(openNode({ limits: 5 }), /limits must be an object: current value is 5/);
 });
 

@@ -120,7 +120,17 @@ export class ReadRequest {
 }
 
 /** A membership change. */
-export type MemberChange =
+export type MemberChange = MemberChangeKind & {
+  /**
+   * A condition that must hold on the leader when it proposes the change. Such a change is never
+   * forwarded.
+   * @internal
+   */
+  readonly precondition?: () => boolean;
+};
+
+/** @ignore */
+type MemberChangeKind =
   | { readonly kind: "add-learner"; readonly member: MemberRecord }
   /** Updates a member's record without changing its voting status. */
   | { readonly kind: "update"; readonly member: MemberRecord }

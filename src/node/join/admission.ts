@@ -12,10 +12,11 @@ import { sharesEndpoint } from "../../transport/address.ts";
 import type { BootstrapCoordinator } from "../bootstrap/coordinator.ts";
 import { BootstrapError, NodeRequestError } from "../contract/errors.ts";
 import type { MemberChange } from "../contract/events.ts";
-import type { NodeOptions } from "../contract/options.ts";
+import type { MemberStatus, NodeOptions } from "../contract/options.ts";
 import type { MemberForwarding } from "../membership/forwarding.ts";
 import type { NodeMembers } from "../membership/node_members.ts";
 import type { NodeContext } from "../node_context.ts";
+import type { Peer } from "../peer/peer.ts";
 import type { Region } from "../region/region.ts";
 import type { Calls } from "../requests/calls.ts";
 import { checkMemberAddresses } from "../resolved_options.ts";
@@ -166,11 +167,10 @@ export class Admission {
     const { peer } = region;
     const { name, address } = join;
     const term = peer.establishedTerm;
-    const change = async (change: MemberChange): Promise<void> => {
-      if (peer.establishedTerm === term) {
-        await forwarding.changeAsLeader(region, change, clock.now() + STEP_MS);
-      }
-      if (peer.term !== term) throw new NodeRequestError("the leader changed");
+    const change = (change: MemberChange, former: MemberStatus | undefined) => {
+      const precondition = () =>
+        peer.establishedTerm === term && (former === undefined || isGone(peer, former, join));
+      return forwarding.change(region, { ...change, precondition }, clock.now() + STEP_MS);
     };
     checkMemberAddresses("", join, options.localOnly);
     this.#predecessors(region, join);
@@ -179,17 +179,19 @@ export class Admission {
         throw new NodeRequestError(`the leader cannot reach it at ${address}: ${error.message}`);
       });
     if (token !== join.token) throw new NodeRequestError(`another process answers at ${address}`);
-    for (const { peerId, voter } of this.#predecessors(region, join)) {
-      if (!voter) await change({ kind: "remove", peerId, force: false });
+    for (const member of this.#predecessors(region, join)) {
+      if (!member.voter) {
+        await change({ kind: "remove", peerId: member.peerId, force: false }, member);
+      }
     }
     const [former, ...others] = this.#predecessors(region, join);
-    if (others.length > 0 || former?.voter === false || peer.establishedTerm !== term) {
+    if (others.length > 0 || former?.voter === false) {
       throw new NodeRequestError("another membership change is in progress");
     }
     const peerId = members.nextPeerId(peer);
     const replaces = former?.peerId;
     const member = { peerId, nodeId: peerId, name, address, becomesVoter: true, replaces };
-    await change({ kind: "add-learner", member });
+    await change({ kind: "add-learner", member }, former);
     logger.info(
       `added member "${name}" at ${address} as node ${peerId}` +
         (former ? `, to replace node ${former.nodeId}` : ""),
@@ -204,15 +206,21 @@ export class Admission {
    */
   #predecessors({ peer }: Region, join: JoinRequest) {
     const found = this.#deps.members.list(peer).filter((member) => isSameReplica(member, join));
-    for (const { peerId, nodeId, address, voter } of found) {
-      // A learner may be starting, so it gets no shorter wait.
-      const isSuperseded = voter && sharesEndpoint(join.address, address);
-      if (peer.isSilent(peerId, isSuperseded)) continue;
-      throw new NodeRequestError(
-        `node ${nodeId} has the name "${join.name}" and still responds: ` +
-          "stop it, or give this replica another name",
-      );
-    }
-    return found;
+    const active = found.find((member) => !isGone(peer, member, join));
+    if (active === undefined) return found;
+    throw new NodeRequestError(
+      `node ${active.nodeId} has the name "${join.name}" and still responds: ` +
+        "stop it, or give this replica another name",
+    );
   }
+}
+
+/** Returns whether a member has been silent for long enough to be succeeded by a replica. */
+function isGone(
+  leader: Peer,
+  { peerId, address, voter }: MemberStatus,
+  join: JoinRequest,
+): boolean {
+  // A learner may be starting, so it gets no shorter wait.
+  return leader.isSilent(peerId, voter && sharesEndpoint(join.address, address));
 }

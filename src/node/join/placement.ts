@@ -224,7 +224,7 @@ class Search {
 
   start(): void {
     this.#isRunning = !this.#isStopped;
-    this.#pollAll();
+    this.#pollAll(() => true);
   }
 
   stop(): void {
@@ -236,7 +236,9 @@ class Search {
     if (!this.#isRunning) return;
     const overdue = ++this.#ticks - PATIENCE_TIMEOUTS * this.#electionTick;
     if (overdue >= 0 && overdue % (WARNING_TIMEOUTS * this.#electionTick) === 0) this.#warn();
-    if (overdue < 0 || overdue % (this.#electionTick >> 1 || 1) === 0) this.#pollAll();
+    // Only a member that may become the leader is worth polling at every tick.
+    const isRound = this.#ticks % (this.#electionTick >> 1 || 1) === 0;
+    this.#pollAll(({ response }) => isRound || (overdue < 0 && Boolean(response?.disks.length)));
     const initial = initialPlacement(this.#options);
     const hasListened = this.#ticks >= LISTEN_TIMEOUTS * this.#electionTick;
     if (initial && hasListened && !this.#cluster && this.#blockers().length === 0) {
@@ -277,9 +279,10 @@ class Search {
     }
   }
 
-  #pollAll(): void {
+  #pollAll(isDue: (contact: Contact) => boolean): void {
     for (const [address, contact] of this.#contacts) {
-      if (this.#isRunning && !contact.isBusy) this.#poll(address, contact).catch(this.#reject);
+      if (!this.#isRunning || contact.isBusy || !isDue(contact)) continue;
+      this.#poll(address, contact).catch(this.#reject);
     }
   }
 

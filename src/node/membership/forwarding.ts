@@ -256,19 +256,13 @@ export class MemberForwarding {
     this.#checkRunning(region);
     const { leader, state } = region.peer;
     if (state === "leader") return await this.#changeLocally(call, change);
-    if (change.kind === "upgrade") {
-      throw new MembershipError("DROPPED", "the leader changed during the upgrade", false);
+    if (change.kind === "upgrade" || change.precondition !== undefined) {
+      throw new MembershipError("DROPPED", "the leader changed before it made the change", false);
     }
     const nodeId = this.#deps.members.nodeOf(region.peer, leader);
     if (nodeId === 0) throw new NotLeaderError(leader, 0);
     const response = this.#forward(nodeId, region, change, deadline);
     return await cancellable(operation, response, signal, () => true);
-  }
-
-  /** Submits a change that is valid only while this replica leads. It is never forwarded. */
-  changeAsLeader(region: Region, change: MemberChange, deadline: number): Promise<unknown> {
-    this.#checkRunning(region);
-    return this.#changeLocally({ operation: operationOf(change), region, deadline }, change);
   }
 
   #changeLocally(call: Call, change: MemberChange): Promise<MemberChangeResult> {

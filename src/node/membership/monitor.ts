@@ -130,16 +130,26 @@ export class MemberMonitor {
     if (update !== undefined) monitored.nextUpdateTick = monitored.ticks + electionTick;
     const change = update ??
       (state === "leader" ? promotionOf(region, monitored.promotions++) : undefined);
-    if (change === undefined || this.#displaces(region, change)) return;
-    this.#change(region, monitored, change);
+    const guarded = change && this.#withoutDisplacing(region, change);
+    if (guarded !== undefined) this.#change(region, monitored, guarded);
   }
 
-  /** Returns whether an automatic replacement would remove a voter that responds again. */
-  #displaces({ peer }: Region, change: MemberChange): boolean {
-    if (!this.#deps.isAutomatic || change.kind !== "swap") return false;
-    const [voter, learner] = [change.removed, change.promoted].map((id) => peer.recordOf(id));
-    if (voter?.name === undefined || voter.name !== learner?.name) return false;
-    return !peer.isSilent(change.removed, voter.address === learner.address);
+  /**
+   * Keeps an automatic replacement from removing a voter that responds again. The learner waits, or
+   * is removed if it is silent itself.
+   */
+  #withoutDisplacing({ peer }: Region, change: MemberChange): MemberChange | undefined {
+    if (!this.#deps.isAutomatic || change.kind !== "swap") return change;
+    const { removed, promoted } = change;
+    const [voter, learner] = [peer.recordOf(removed), peer.recordOf(promoted)];
+    if (voter?.name === undefined || voter.name !== learner?.name) return change;
+    const isReplaceable = () => peer.isSilent(removed, voter.address === learner.address);
+    if (isReplaceable()) return { ...change, precondition: isReplaceable };
+    const precondition = () =>
+      peer.isSilent(promoted, false) && peer.status().learners.includes(promoted);
+    return precondition()
+      ? { kind: "remove", peerId: promoted, force: false, precondition }
+      : undefined;
   }
 
   #of(region: Region): MonitorState {
@@ -288,6 +298,8 @@ function describe(change: MemberChange): string {
     case "swap":
       return `${id(change.promoted)} has caught up and replaced ` +
         `${id(change.removed)}`;
+    case "remove":
+      return `removed ${id(change.peerId)}, which is silent while the voter of its name responds`;
     case "upgrade":
       return `all members support version ${change.versions.version} ` +
         `and schema version ${change.versions.machineVersion}`;

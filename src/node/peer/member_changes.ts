@@ -172,6 +172,9 @@ export class MemberChanges {
   #advance(queued: Queued, status: Status, effects: PeerEffects): Outcome {
     const { request, request: { change } } = queued;
     const { id, softState: { leader, role }, confState, hardState, leadTransferee } = status;
+    if (change.precondition?.() === false) {
+      return new MembershipError("DROPPED", "the members or the leader changed meanwhile", false);
+    }
     const isDone = change.kind === "transfer"
       ? leader === change.peerId
       : role === "leader" && change.kind === "add-learner" && this.#isRecorded(change, confState);
