@@ -52,7 +52,7 @@ export interface OpenNodeOptions extends
     | "nodes"
   > {
   /**
-   * Member name of up to 253 characters, such as a pod's. Node IDs are then assigned internally.
+   * Member name of up to 253 characters, not all digits, such as a pod's. Node IDs are then assigned internally.
    * Or a node ID: a positive integer that no other node of the cluster has ever used.
    */
   readonly id: number | string;
@@ -390,7 +390,7 @@ async function prepare(
         `${listen}; set tls, or set insecure to allow plaintext`,
     );
   }
-  const replica = typeof options.id === "string"
+  const replica = typeof options.id === "string" && /\D/.test(options.id)
     ? namedReplica(options.id, options, localOnly)
     : undefined;
   const numbered = replica ? undefined : placeById(options);

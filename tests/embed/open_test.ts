@@ -103,7 +103,7 @@ test("open() rejects invalid options by name before creating anything", async ()
   const options = { id: 1, cluster: "a", data: "", members: { 1: "127.0.0.1:1" }, machine };
   const rejected = (message: RegExp) => ({ code: "INVALID_CONFIG", message });
   // An unparsed command-line argument.
-  const id = 1.5;
+  const id = "1" as unknown as number;
   await assert.rejects(open({ ...options, id }), rejected(/^id must be an integer >= 1/));
   // A command this large could cost the leader its leadership.
   const limits = { commandBytesMax: 2 ** 24 + 1 };

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Command } from "@commander-js/extra-typings";
+import { type Command, InvalidArgumentError } from "@commander-js/extra-typings";
 import {
   type EtcdClient,
   EtcdError,
@@ -64,7 +64,7 @@ export function defineMember(command: Command, terminal: Terminal): void {
 
   group.command("promote")
     .description("Promote a learner to a voter")
-    .argument("<member>", "name, node ID or member ID", nonEmpty)
+    .argument("<member>", "name, node ID or member ID", memberArgument)
     .action((id) =>
       run(change(id, "", async (client, member) => ({
         ...await client.memberPromote(member.id),
@@ -74,7 +74,7 @@ export function defineMember(command: Command, terminal: Terminal): void {
 
   group.command("remove")
     .description("Remove a member permanently; its ID is never reused")
-    .argument("<member>", "name, node ID or member ID", nonEmpty)
+    .argument("<member>", "name, node ID or member ID", memberArgument)
     .action((id) =>
       run(change(id, "", async (client, member) => {
         const { members } = await client.memberRemove(member.id);
@@ -86,13 +86,13 @@ export function defineMember(command: Command, terminal: Terminal): void {
 
   group.command("replace")
     .description("Atomically replace a running or failed voter once the new member has caught up")
-    .argument("<member>", "name, node ID or member ID", nonEmpty)
+    .argument("<member>", "name, node ID or member ID", memberArgument)
     .argument("<address>", "advertised peer URL or HOST:PORT", peerAddress)
     .action((id, address) => run(add(address, id, false)));
 
   group.command("update")
     .description("Update the peer address of a member")
-    .argument("<member>", "name, node ID or member ID", nonEmpty)
+    .argument("<member>", "name, node ID or member ID", memberArgument)
     .argument("<address>", "advertised peer URL or HOST:PORT", peerAddress)
     .action((id, address) =>
       run(change(id, address, async (client, member, before) => ({
@@ -102,9 +102,9 @@ export function defineMember(command: Command, terminal: Terminal): void {
     );
 }
 
-function nonEmpty(text: string): string {
-  if (text !== "") return text;
-  throw new UsageError("the member must be a name or ID from `flaredb member list`: it is empty");
+function memberArgument(text: string): string {
+  if (/^[^-]/.test(text)) return text;
+  throw new InvalidArgumentError("Expected a name or ID from `flaredb member list`.");
 }
 
 function peerAddress(text: string): string {

@@ -30,7 +30,7 @@ test("invalid member arguments exit with 2 and an explanation", async () => {
       /cannot advertise wildcard address .* with --listen-peer-urls 0\.0\.0\.0:1/,
     ],
     [["promote"], /missing required argument 'member'/],
-    [["promote", ""], /must be a name or ID/],
+    [["promote", ""], /Expected a name or ID/],
     [["remove", "-1"], /'-1' is invalid/],
     [["remove", "4", "5"], /too many arguments for 'remove'/],
     [["remove", "4", "--learner"], /unknown option '--learner'/],
