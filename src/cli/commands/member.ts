@@ -103,7 +103,7 @@ export function defineMember(command: Command, terminal: Terminal): void {
 }
 
 function memberArgument(text: string): string {
-  if (/^[^-]/.test(text)) return text;
+  if (/^[^-]/.test(text) && !/:\d+$/.test(text)) return text;
   throw new InvalidArgumentError("Expected a name or ID from `flaredb member list`.");
 }
 
