@@ -84,6 +84,7 @@ fullTest(
       assert.deepEqual(graph.external.filter((item) => !item.startsWith("node:")), [
         "@commander-js/extra-typings",
         "@grpc/grpc-js",
+        "asn1js",
         "protobufjs/light.js",
       ], command);
       assert.ok(!graph.external.includes("node:sqlite"), command);

@@ -14,7 +14,7 @@ import {
   malformedResponse,
 } from "../../grpc/client/mod.ts";
 import { ConfigError } from "../../raft/errors.ts";
-import { certificateIsForHost, certificateNames } from "../../tls/mod.ts";
+import { certificateIsForHost, certificateNames } from "../../tls/node_name.ts";
 import { parseEndpoint } from "../../transport/address.ts";
 import type { ApiMethod } from "../api/methods.ts";
 import type { EtcdClientTls } from "./options.ts";
