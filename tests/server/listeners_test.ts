@@ -56,7 +56,10 @@ class Site {
     return server;
   }
 
-  client(endpoint: string, tls?: EtcdClientTls): EtcdClient {
+  client(endpoint: string, given?: EtcdClientTls): EtcdClient {
+    // Issued certificates also have a serial number, which is not an option.
+    const { ca, certificate, privateKey, serverName } = given ?? {};
+    const tls = given && { ca, certificate, privateKey, serverName };
     const client = new EtcdClient({ endpoints: [endpoint], tls, timeoutMs: TIMEOUT_MS });
     this.#clients.push(client);
     return client;

@@ -14,8 +14,9 @@ import type { Codec, DurableStateMachine, LogCommand } from "../contract/state_m
 import { DuplicateResult } from "../sessions/machine.ts";
 import { decodeSessionEntry } from "../sessions/operation.ts";
 
-/** Limits of a reader's queue. An empty queue accepts a command of any size. */
+/** Maximum length of a reader's queue. An empty queue accepts a command of any size. */
 export const QUEUE_ENTRIES_MAX = 10_000;
+/** Maximum total size of the commands in a reader's queue. */
 export const QUEUE_BYTES_MAX = 16 * 1024 * 1024;
 
 /** Estimated memory of a value, apart from its contents. */
