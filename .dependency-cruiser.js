@@ -106,6 +106,7 @@ const MODULES = {
   admin: {
     imports: [
       "raft",
+      "grpc",
       "base/option_names.ts",
       "tls",
       "transport/address.ts",

@@ -10,9 +10,11 @@ import { checkOptionNames, type OptionNames } from "../base/option_names.ts";
 import type { AdminPort, AdminTarget } from "../embed/mod.ts";
 import { serveAdmin } from "../etcd/admin_server.ts";
 import { membershipOf, membersOf } from "../etcd/member/node_membership.ts";
+import { CallRejection, GrpcStatus } from "../grpc/mod.ts";
 import { ConfigError } from "../raft/mod.ts";
 import type { Certificates, CertificateSource } from "../tls/mod.ts";
-import { checkAddress, checkReachable, isLocal } from "../transport/address.ts";
+import { checkAddress, checkReachable, isLocal, urlsOf } from "../transport/address.ts";
+import { multiRegionView } from "./multi_region.ts";
 
 /** Maximum backup bytes per gRPC message. A state machine's chunks can have any size. */
 const MESSAGE_BYTES = 512 * 1024;
@@ -59,7 +61,7 @@ const OPTION_NAMES: OptionNames<AdminPortOptions> = {
 };
 
 /**
- * Creates the `admin` option of `open`. The port serves `flaredb status`, `member`, `doctor` and
+ * Creates the `admin` option of `open` or `openMultiRegion`. The port serves `flaredb status`, `member`, `doctor` and
  * `snapshot save`, and `/metrics`, `/livez` and `/readyz` over HTTP. It closes with the node.
  *
  * @throws ConfigError if an address is invalid or unprotected.
@@ -82,10 +84,11 @@ export function adminPort(options: AdminPortOptions): AdminPort {
 }
 
 async function serve(
-  { node, cluster, data, tls, insecure, logger, counters, durations }: AdminTarget,
+  target: AdminTarget,
   listen: string,
-  { certificates, clientNames }: AdminPortOptions,
+  { address, certificates, clientNames }: AdminPortOptions,
 ): Promise<() => Promise<void>> {
+  const { node, cluster, data, tls, insecure, logger, counters, durations, isMultiRegion } = target;
   const settings = () => ({
     tls: { peer: tls, client: certificates },
     insecurePeer: insecure,
@@ -94,22 +97,32 @@ async function serve(
   });
   const dataBytes = () => fileBytes(data) + fileBytes(join(data, "snapshots"));
   const close = await serveAdmin({
-    node,
+    ...(isMultiRegion ? multiRegionView(target, urlsOf(address, certificates !== undefined)) : {
+      node,
+      members: () => membersOf(node, settings()),
+      membership: membershipOf(node, settings()),
+    }),
     clusterId: cluster,
-    members: () => membersOf(node, settings()),
-    membership: membershipOf(node, settings()),
     listen,
     tls: certificates === undefined ? "insecure" : { certificates, clientNames },
     hostNames: [],
     counters,
     durations,
     dataBytes,
-    backup: (signal) => ({
-      // As on the client port, a backup needs no quorum.
-      chunks: toMessages(node.backup({ stale: true, signal })),
-      estimatedBytes: dataBytes(),
-      logBytes: () => fileBytes(data, "-wal"),
-    }),
+    backup: (signal, regionId) => {
+      if (regionId === undefined ? isMultiRegion : !node.regionIds().includes(regionId)) {
+        const details = regionId === undefined
+          ? "flaredb: this node has many regions: choose one with --region"
+          : `flaredb: this node does not host region ${regionId}`;
+        throw new CallRejection({ code: GrpcStatus.INVALID_ARGUMENT, details });
+      }
+      return {
+        // As on the client port, a backup needs no quorum.
+        chunks: toMessages(node.backup({ stale: true, signal, regionId })),
+        estimatedBytes: dataBytes(),
+        logBytes: () => fileBytes(data, "-wal"),
+      };
+    },
     logger,
   });
   logger.info(`serving the admin port on ${listen} (${certificates ? "mutual TLS" : "no TLS"})`);

@@ -12,6 +12,7 @@ export { type BackupDescription, type OpenBackup, openBackup } from "../node/bac
 export { type ExportedSnapshot, exportEtcdSnapshot } from "./etcd/export.ts";
 export type { ImportOptions, ImportProgress } from "./etcd/import.ts";
 export { checkRecovery, inspectSurvivor, recoverCluster, type Survivor } from "./recover.ts";
+export { recoverRegions, type RecoverRegionsOptions } from "./recover_regions.ts";
 export { restoreBackup, type RestoredBackup, type RestoreOptions } from "./restore.ts";
 export type { BumpOptions } from "./revision_bump.ts";
 export { type BackupClient, saveBackup, type SavedBackup } from "./save.ts";

@@ -9,13 +9,19 @@
  */
 
 import { checkOptionNames, type OptionNames } from "../base/option_names.ts";
-import { ConfigError, JointQuorum, MajorityQuorum } from "../raft/mod.ts";
+import {
+  ConfigError,
+  type ConfState,
+  JointQuorum,
+  MajorityQuorum,
+  type PeerId,
+} from "../raft/mod.ts";
 import type { NodeIdentity } from "../storage/mod.ts";
 import type { RegionReport } from "../storage/sqlite/mod.ts";
 import { BackupError } from "../node/backup/errors.ts";
 import { bumpCommand, type BumpOptions } from "./revision_bump.ts";
 import { copyAsSingleMember } from "./single_member.ts";
-import { verifyDataDirectory } from "./verify.ts";
+import { type DataDirectoryReport, verifyDataDirectory } from "./verify.ts";
 
 /** Verified state of a surviving member, from {@linkcode inspectSurvivor}. */
 export interface Survivor {
@@ -35,28 +41,17 @@ export interface Survivor {
  * Verifies the data directory of a stopped member and reads its Raft state.
  *
  * @param scratchDirectory Directory for temporary database copies.
- * @throws BackupError `SURVIVOR_UNUSABLE` if the directory is locked, corrupted or empty.
+ * @throws BackupError `SURVIVOR_UNUSABLE` if the directory is locked, corrupted, empty or
+ * that of a multi-region node.
  * @throws StorageError if the directory contains no node data.
  */
 export function inspectSurvivor(directory: string, scratchDirectory?: string): Survivor {
-  const { valid, locked, problems, identity, regions, machine, notes } = verifyDataDirectory(
-    directory,
-    {
-      scratchDirectory,
-    },
-  );
-  if (locked) throw new BackupError("SURVIVOR_UNUSABLE", problems[0]);
-  if (!valid) {
+  const { identity, regions, machine, notes } = verifySurvivor(directory, scratchDirectory);
+  if (machine?.format === "multi-region" || regions.length > 1) {
     throw new BackupError(
       "SURVIVOR_UNUSABLE",
-      `${directory} failed verification: ${problems[0]}. If it is corrupted, use the ` +
-        "directory of another member or restore a backup",
-    );
-  }
-  if (regions.length > 1) {
-    throw new BackupError(
-      "SURVIVOR_UNUSABLE",
-      `${directory} has ${regions.length} regions, but recovery supports only one`,
+      `${directory} belongs to a multi-region node: name the lost nodes with ` +
+        "`flaredb recover --lost-nodes`, or call recoverRegions()",
     );
   }
   const region = regions.at(0);
@@ -67,6 +62,29 @@ export function inspectSurvivor(directory: string, scratchDirectory?: string): S
     );
   }
   return { directory, identity, region, format: machine?.format ?? "kv", notes };
+}
+
+/** Verifies a data directory, and throws `SURVIVOR_UNUSABLE` if it is locked or corrupted. */
+export function verifySurvivor(directory: string, scratchDirectory?: string): DataDirectoryReport {
+  const report = verifyDataDirectory(directory, { scratchDirectory });
+  if (report.valid) return report;
+  const [problem] = report.problems;
+  throw new BackupError(
+    "SURVIVOR_UNUSABLE",
+    report.locked
+      ? problem
+      : `${directory} failed verification: ${problem}. If it is corrupted, use the ` +
+        "directory of another member or restore a backup",
+  );
+}
+
+/** Returns whether the given peers can elect a leader. */
+export function hasQuorum(
+  { voters, votersOutgoing }: ConfState,
+  peers: readonly PeerId[],
+): boolean {
+  const quorum = new JointQuorum(new MajorityQuorum(voters), new MajorityQuorum(votersOutgoing));
+  return voters.length > 0 && quorum.voteResult(new Map(peers.map((id) => [id, true]))) === "won";
 }
 
 /**
@@ -106,11 +124,9 @@ export async function recoverCluster(
 
 /** Rejects recovery if the survivors form a quorum and can therefore restart without data loss. */
 function requireLostQuorum(survivors: readonly Survivor[]): void {
-  const votes = new Map(survivors.map(({ region }) => [region.peerId, true]));
+  const peerIds = survivors.map(({ region }) => region.peerId);
   for (const { region: { confState } } of survivors) {
-    const [incoming, outgoing] = [confState.voters, confState.votersOutgoing];
-    const quorum = new JointQuorum(new MajorityQuorum(incoming), new MajorityQuorum(outgoing));
-    if (incoming.length === 0 || quorum.voteResult(votes) !== "won") continue;
+    if (!hasQuorum(confState, peerIds)) continue;
     throw new BackupError(
       "QUORUM_INTACT",
       "the survivors form a quorum. Start them normally: they will elect a leader without " +

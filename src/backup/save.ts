@@ -21,7 +21,9 @@ export interface BackupClient {
   /** The members' addresses. A download that fails with a `retryable` error tries the next. */
   readonly endpoints: readonly unknown[];
   /** Streams a backup file. */
-  snapshot(options: { timeoutMs: number; signal?: AbortSignal }): AsyncIterable<Uint8Array>;
+  snapshot(
+    options: { timeoutMs: number; signal?: AbortSignal; regionId?: number },
+  ): AsyncIterable<Uint8Array>;
 }
 
 /** Result of {@linkcode saveBackup}. */
@@ -37,7 +39,7 @@ export interface SavedBackup {
  * replaced only after the backup has been synced and verified. Temporary files that a killed save
  * to the same path left behind are removed once they have been unmodified for an hour.
  *
- * @param options Options for `Node.backup`. A client uses only `signal`.
+ * @param options Options for `Node.backup`. A client uses only `signal` and `regionId`.
  * @throws The errors of `Node.backup`, or EtcdError if no endpoint delivers a backup.
  * @throws CancelledError if `signal` aborts. `file` is then unchanged.
  * @throws BackupError `BACKUP_NOT_DURABLE` if the file's directory cannot be synced.
@@ -51,7 +53,7 @@ export async function saveBackup(
   return await replaceFile(file, async (partial) => {
     const bytes = "backup" in source
       ? await saveTo(partial, () => source.backup(options))
-      : await saveFromAny(source, partial, options.signal);
+      : await saveFromAny(source, partial, options);
     // Verify the checksum now, so that corruption is not first discovered during a restore.
     const { index } = await openBackup(partial, options.signal);
     return { bytes, index };
@@ -129,11 +131,14 @@ const SAVE_TIMEOUT_MS = 86_400_000;
 async function saveFromAny(
   client: BackupClient,
   path: string,
-  signal?: AbortSignal,
+  { signal, regionId }: BackupOptions,
 ): Promise<number> {
   for (let left = client.endpoints.length - 1;; left--) {
     try {
-      return await saveTo(path, () => client.snapshot({ timeoutMs: SAVE_TIMEOUT_MS, signal }));
+      return await saveTo(
+        path,
+        () => client.snapshot({ timeoutMs: SAVE_TIMEOUT_MS, signal, regionId }),
+      );
     } catch (error) {
       if (left === 0 || !(error as { retryable?: boolean }).retryable) throw error;
     }

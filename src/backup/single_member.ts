@@ -24,6 +24,7 @@ import {
   createEntry,
   decodeConfChange,
   type MemberList,
+  type PeerId,
   toConfChangeV2,
 } from "../raft/mod.ts";
 import type { NodeIdentity, RaftStorage } from "../storage/mod.ts";
@@ -76,7 +77,7 @@ function copyAll(from: string, to: string, excluded: string): void {
 }
 
 /** Returns the member list after all entries of the log, including those not yet applied. */
-function membersAtEnd(region: RaftStorage): MemberList {
+export function membersAtEnd(region: RaftStorage): MemberList {
   let list = region.members();
   const end = region.lastIndex() + 1;
   let next = Math.max(region.confStateIndex() + 1, region.firstIndex());
@@ -103,31 +104,46 @@ async function becomeSoleMember(
   });
   try {
     const region = storage.region(regionId)!;
-    const { peerId } = region;
-    const { hardState, confState } = region.initialState();
-    // Append an entry in a new term, as a new leader would. Committing it also commits all
-    // earlier entries.
-    const term = hardState.currentTerm + 1;
-    const index = region.lastIndex() + 1;
-    const entries = [createEntry({ index, term, command })];
-    await region.append({
-      entries,
-      hardState: { ...hardState, currentTerm: term, votedFor: peerId },
-    });
-    // Saving the configuration at this index supersedes earlier joint or uncommitted changes.
-    const { records, removed } = region.members();
-    const { upgrades } = membersAtEnd(region);
-    const old = [confState.voters, confState.votersOutgoing, confState.learners].flat();
-    await region.saveConfState(createConfState({ voters: [peerId] }), index, {
-      records: records.filter((record) => record.peerId === peerId)
-        .map(({ becomesVoter: _, replaces: __, ...record }) => record),
-      removed: [...new Set([...removed, ...old])].filter((id) => id !== peerId)
-        .sort((a, b) => a - b),
-      ...(upgrades && { upgrades }),
-    });
+    await appendInNewTerm(region, command);
+    await saveSoleMember(region);
     const machine = recordedMachine(storage.bootstrapRecord());
     await storage.saveBootstrapRecord(soleBootstrap(identity.id, machine));
   } finally {
     await storage.close();
   }
+}
+
+/** Appends an entry in a new term, as a new leader would. */
+export async function appendInNewTerm(
+  region: RaftStorage,
+  command: Uint8Array | undefined,
+): Promise<void> {
+  const { hardState } = region.initialState();
+  const term = hardState.currentTerm + 1;
+  await region.append({
+    entries: [createEntry({ index: region.lastIndex() + 1, term, command })],
+    hardState: { ...hardState, currentTerm: term, votedFor: region.peerId },
+  });
+}
+
+/**
+ * Atomically commits the whole log and removes all other members. Saving the configuration at the
+ * last index supersedes earlier joint or uncommitted changes.
+ *
+ * @param known Further peers to remove, which the log may not mention.
+ */
+export async function saveSoleMember(
+  region: RaftStorage,
+  known: readonly PeerId[] = [],
+): Promise<void> {
+  const { peerId } = region;
+  const { voters, votersOutgoing, learners } = region.initialState().confState;
+  const { upgrades, records, removed } = membersAtEnd(region);
+  const old = [voters, votersOutgoing, learners, removed, known, records.map((it) => it.peerId)];
+  await region.saveConfState(createConfState({ voters: [peerId] }), region.lastIndex(), {
+    records: region.members().records.filter((record) => record.peerId === peerId)
+      .map(({ becomesVoter: _, replaces: __, ...record }) => record),
+    removed: [...new Set(old.flat())].filter((id) => id !== peerId).sort((a, b) => a - b),
+    ...(upgrades && { upgrades }),
+  });
 }

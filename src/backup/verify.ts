@@ -15,6 +15,7 @@ import {
   INITIAL_INDEX,
   type MachineDescriptor,
   newestStoredSnapshot,
+  readMachineCatalog,
   recordedMachine,
 } from "../node/mod.ts";
 import { verifyDatabase } from "../sqlite/verify.ts";
@@ -82,7 +83,11 @@ export function verifyDataDirectory(
   checkOptionNames(options, OPTION_NAMES);
   const check = new MachineCheck(directory, options);
   const report = verifyStorage(check.storageOptions());
-  return { ...report, machine: check.machine, store: check.store, notes: check.notes };
+  const notes = [...check.notes].slice(0, NOTES_MAX);
+  if (check.notes.size > NOTES_MAX) {
+    notes.push(`${check.notes.size - NOTES_MAX} more notes omitted`);
+  }
+  return { ...report, machine: check.machine, store: check.store, notes };
 }
 
 /** Returns the options that make `dumpStorage` check the state machine too. */
@@ -93,11 +98,16 @@ export function storageChecks(directory: string, options: DataDirectoryOptions):
 /** The state machine assumed if the bootstrap record is missing or unreadable. */
 const KEY_VALUE_STORE: MachineDescriptor = { format: "kv", path: KV_FILE };
 
-/** Verifies the state machine that a directory's bootstrap record describes. */
+/** Maximum number of notes in a report. */
+const NOTES_MAX = 20;
+
+type LogBounds = Pick<RegionReport, "peerId" | "firstIndex" | "lastIndex" | "lastTerm">;
+
+/** Verifies the state machines that a directory's bootstrap record or catalog describes. */
 class MachineCheck {
   machine: MachineDescriptor | undefined;
   store: VerifiedStore | undefined;
-  readonly notes: string[] = [];
+  readonly notes = new Set<string>();
   readonly #problems: string[] = [];
   readonly #directory: string;
   readonly #options: DataDirectoryOptions;
@@ -112,15 +122,29 @@ class MachineCheck {
     const { logOnly, scratchDirectory } = this.#options;
     if (logOnly) return { directory, scratchDirectory };
     let durable: { index: number | undefined } | undefined;
-    const durableIndex = () => (durable ??= { index: this.#verifyDurable() }).index;
+    const durableIndex = () =>
+      (durable ??= { index: this.#verifyDurable(this.machine ?? KEY_VALUE_STORE) }).index;
+    let catalog: ReturnType<typeof readMachineCatalog> | undefined;
+    const machineOf = (regionId: number) => catalog ? catalog.get(regionId) : this.machine;
     return {
       directory,
       scratchDirectory,
-      onBootstrapRecord: (record) => void (this.machine = recordedMachine(record)),
-      appliedIndex: (regionId, log) =>
-        this.machine?.format === "memory" ? this.#verifyMemory(regionId, log) : durableIndex(),
+      onBootstrapRecord: (record) => {
+        this.machine = recordedMachine(record);
+        if (this.machine?.format === "multi-region") catalog = readMachineCatalog(directory);
+      },
+      appliedIndex: (regionId, log) => {
+        const entry = catalog?.get(regionId);
+        if (catalog !== undefined && entry?.peerId !== log.peerId) {
+          this.notes.add(`Only the log of region ${regionId} was verified: its format is unknown`);
+          return undefined;
+        }
+        if (machineOf(regionId)?.format === "memory") return this.#verifyMemory(regionId, log);
+        return entry === undefined ? durableIndex() : this.#verifyDurable(entry);
+      },
       hasReceivedSnapshot: (regionId, index, term) =>
-        this.machine?.format !== "memory" && checkStoredSnapshot(directory, regionId, index, term),
+        machineOf(regionId)?.format !== "memory" &&
+        checkStoredSnapshot(directory, regionId, index, term),
       checkOtherFiles: (report, regions) => {
         const applied = durableIndex() ?? 0;
         for (const problem of this.#problems) report(problem);
@@ -131,10 +155,7 @@ class MachineCheck {
   }
 
   /** Returns the index of the snapshot that the next start will restore, or 0. */
-  #verifyMemory(
-    regionId: number,
-    log: Pick<RegionReport, "firstIndex" | "lastIndex" | "lastTerm">,
-  ): number {
+  #verifyMemory(regionId: number, log: LogBounds): number {
     const corrupt: string[] = [];
     const index = newestStoredSnapshot(
       this.#directory,
@@ -143,16 +164,15 @@ class MachineCheck {
       (text) => corrupt.push(text),
     );
     if (index === 0 && log.firstIndex - 1 > INITIAL_INDEX) this.#problems.push(...corrupt);
-    else this.notes.push(...corrupt.map((text) => `${text}: the log can rebuild its state`));
+    else for (const text of corrupt) this.notes.add(`${text}: the log can rebuild its state`);
     return index;
   }
 
   /** Returns a durable state machine's applied index: 0 if it has no data, undefined if unknown. */
-  #verifyDurable(): number | undefined {
-    const { format, path } = this.machine ?? KEY_VALUE_STORE;
-    if (format === "memory") return undefined;
+  #verifyDurable({ format, path }: MachineDescriptor): number | undefined {
+    if (format === "memory" || format === "multi-region") return undefined;
     if (path !== undefined && isAbsolute(path)) {
-      this.notes.push(
+      this.notes.add(
         `The state in ${path} is outside the data directory: it is neither verified nor copied`,
       );
       return undefined;
@@ -160,7 +180,7 @@ class MachineCheck {
     const file = path === undefined ? undefined : join(this.#directory, path);
     if (file !== undefined && !existsSync(file)) return 0;
     if (format !== "kv" && format !== "sqlite") {
-      this.notes.push(`Only the log was verified: the state machine has format "${format}"`);
+      this.notes.add(`Only the log was verified: the state machine has format "${format}"`);
       return undefined;
     }
     // A restored node records its path at its first start.

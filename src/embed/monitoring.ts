@@ -26,12 +26,16 @@ import {
   type CertificateSource,
   certificateSource,
 } from "../tls/mod.ts";
-import type { TlsOptions } from "../transport/grpc/mod.ts";
+import { GrpcTransport, type TlsOptions } from "../transport/grpc/mod.ts";
 
 /** The node that an admin port serves. */
 export interface AdminTarget {
   /** The open node. */
   readonly node: Node;
+  /** Whether the node was opened with `openMultiRegion`. */
+  readonly isMultiRegion: boolean;
+  /** Returns whether a multi-region node has a connection to another node. */
+  readonly isConnected: (nodeId: number) => boolean;
   /** Cluster name. */
   readonly cluster: string;
   /** Data directory. */
@@ -134,8 +138,12 @@ export class Monitoring {
     if (admin === undefined) return;
     const { insecure = false, logger = SILENT_LOGGER } = this.#options;
     const counters = () => countersOf(sources);
+    const { transport } = components;
+    const isConnected = (nodeId: number) =>
+      transport instanceof GrpcTransport && transport.connectedMs(nodeId) !== undefined;
+    const target = { node, isMultiRegion, isConnected, cluster, data, tls, insecure, logger };
     this.#cleanups.push(
-      await admin.serve({ node, cluster, data, tls, insecure, logger, counters, durations }),
+      await admin.serve({ ...target, counters, durations }),
     );
   }
 

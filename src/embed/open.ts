@@ -161,7 +161,6 @@ export const OPEN_OPTIONS: OptionNames<OpenOptions> = {
 };
 
 const {
-  admin: _admin,
   initialNodes: _initialNodes,
   autoJoin: _autoJoin,
   signal: _signal,
@@ -259,7 +258,7 @@ export interface OpenMultiRegionOptions<
   Command = Uint8Array,
   Result = unknown,
   Machine = StateMachine<Command, Result>,
-> extends Omit<OpenNodeOptions, "admin" | "initialNodes" | "id" | "autoJoin" | "signal"> {
+> extends Omit<OpenNodeOptions, "initialNodes" | "id" | "autoJoin" | "signal"> {
   /** Node ID: a positive integer that no other node of the cluster has ever used. */
   readonly id: number;
   /**
@@ -329,9 +328,6 @@ export async function openMultiRegion(
   const { machine, commands, results, destroy } = options;
   if (typeof machine !== "function") {
     throw new ConfigError("machine must be a function that returns a replica's state machine");
-  }
-  if ("admin" in options) {
-    throw new ConfigError("admin describes a single region: remove it, or use open()");
   }
   checkInteger("id", options.id, 1);
   const open = async (replica: ReplicaId) => ({

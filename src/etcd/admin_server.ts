@@ -5,7 +5,13 @@
  * @module
  */
 
-import { GrpcServer, type Method, SMALL_REQUEST_BYTES } from "../grpc/mod.ts";
+import {
+  CallRejection,
+  GrpcServer,
+  GrpcStatus,
+  type Method,
+  SMALL_REQUEST_BYTES,
+} from "../grpc/mod.ts";
 import { EMBEDDED_SUFFIX } from "./api/embedded.ts";
 import { METHODS } from "./api/methods.ts";
 import { API_METHODS } from "./api/services.ts";
@@ -27,7 +33,7 @@ export interface AdminServerOptions
   /** Returns the size of the node's data in bytes. */
   readonly dataBytes: () => number;
   /** Opens a backup of the local state, which `signal` cancels. */
-  readonly backup: (signal: AbortSignal) => BackupSource;
+  readonly backup: (signal: AbortSignal, regionId: number | undefined) => BackupSource;
 }
 
 /**
@@ -48,10 +54,16 @@ export async function serveAdmin(given: AdminServerOptions): Promise<() => Promi
   addClusterMethods(methods, options);
   served.set(
     METHODS.snapshot.path,
-    snapshotMethod(options, ({ signal }) => options.backup(signal)),
+    snapshotMethod(options, async ({ signal, requests }) => {
+      for await (const { regionId } of requests) {
+        return options.backup(signal, regionId || undefined);
+      }
+      throw new CallRejection({ code: GrpcStatus.INVALID_ARGUMENT, details: "missing request" });
+    }),
   );
+  const name = `flaredb: ${options.regions ? "a multi-region" : "an embedded"} node`;
   for (const path of API_METHODS.keys()) {
-    if (!served.has(path)) served.set(path, unimplementedMethod(path, "flaredb: an embedded node"));
+    if (!served.has(path)) served.set(path, unimplementedMethod(path, name));
   }
   const server: GrpcServer = new GrpcServer({
     tls: serverTls(options),

@@ -11,10 +11,11 @@ import type { CheckedNodeOptions } from "./resolved_options.ts";
 import { ELECTION_TICK_DEFAULT } from "./peer/core.ts";
 import { PeerDirectory } from "./common/peer_directory.ts";
 import { NodeRequestError, StoppedError } from "./contract/errors.ts";
-import { decodeBootstrapRequest } from "./bootstrap/codec.ts";
+import { decodeBootstrapRecord, decodeBootstrapRequest } from "./bootstrap/codec.ts";
 import { BootstrapCoordinator } from "./bootstrap/coordinator.ts";
 import { Admission } from "./join/admission.ts";
 import { MemberForwarding } from "./membership/forwarding.ts";
+import { checkNotLost, LOST_CHECK_TIMEOUTS } from "./membership/lost_nodes.ts";
 import { MemberMonitor } from "./membership/monitor.ts";
 import { UnknownPeers } from "./membership/unknown_peers.ts";
 import { NodeMembers } from "./membership/node_members.ts";
@@ -64,6 +65,9 @@ export interface NodeComponents extends Pick<NodeContext, "transfers" | "notifie
   readonly tasks: LeaderTasks;
   readonly scheduler: Scheduler;
   readonly lifecycle: RegionLifecycle;
+  /** Returns an error if a recovery declared this node lost. Undefined if none could. */
+  readonly checkNotLost: (() => Promise<RaftError | undefined>) | undefined;
+  readonly fail: (error: RaftError) => void;
 }
 
 /**
@@ -102,7 +106,12 @@ export function createComponents(
     // A quiesced leader sends nothing that the stranded replica could admit.
     onStranded: (strandedNodeId) => scheduler.recovered(strandedNodeId),
   });
+  const isLost = (other: number): boolean => {
+    const record = options.storage.bootstrapRecord();
+    return record !== undefined && (decodeBootstrapRecord(record).lostNodes ?? []).includes(other);
+  };
   const forwarding = new MemberForwarding({
+    isLost,
     transport,
     transfers,
     clock,
@@ -265,6 +274,10 @@ export function createComponents(
     tasks,
     scheduler,
     lifecycle,
+    checkNotLost: replicas === undefined || options.storage.directory === undefined
+      ? undefined
+      : () => checkNotLost({ nodeId, directory, transport }),
+    fail,
   };
 }
 
@@ -274,6 +287,11 @@ export async function startTicking(components: NodeComponents): Promise<() => vo
   const { bootstrap, scheduler, transfers, unknownPeers } = components;
   await options.transport.start(router);
   bootstrap.start();
+  const lost = components.checkNotLost && await components.checkNotLost();
+  if (lost !== undefined) throw lost;
+  if (components.calls.isStopped) return () => {};
+  const lostCheckTicks = LOST_CHECK_TIMEOUTS * (options.electionTick ?? ELECTION_TICK_DEFAULT);
+  let ticks = 0;
   for (const region of regions.values()) {
     const { peerId, voters } = region.peer.status();
     // A sole voter can campaign without waiting for the election timeout.
@@ -290,6 +308,8 @@ export async function startTicking(components: NodeComponents): Promise<() => vo
     unknownPeers.tick();
     components.admission.tick();
     sessions.tick();
+    if (++ticks % lostCheckTicks !== 0) return;
+    void components.checkNotLost?.().then((error) => error && components.fail(error));
   });
 }
 
@@ -334,14 +354,20 @@ export function statusOf(components: NodeComponents, region: Region): NodeStatus
 }
 
 /** Counts the regions of a node by state. */
-export function summaryOf({ regions, lifecycle, counters }: NodeComponents): NodeSummary {
+export function summaryOf(components: NodeComponents): NodeSummary {
+  const { regions, lifecycle, counters, bootstrap: { waitsFor } } = components;
   const summary = { regions: regions.size, leaders: 0, quiesced: 0, leaderless: 0 };
   for (const { peer } of regions.values()) {
     if (peer.state === "leader") summary.leaders++;
     if (peer.isQuiesced) summary.quiesced++;
     if (peer.leader === NO_PEER) summary.leaderless++;
   }
-  return { ...summary, failures: new Map(lifecycle.failures), nodeCounters: { ...counters } };
+  return {
+    ...summary,
+    ...(waitsFor !== undefined && { waitsFor }),
+    failures: new Map(lifecycle.failures),
+    nodeCounters: { ...counters },
+  };
 }
 
 /**

@@ -17,7 +17,12 @@ export type * from "./contract/leader_task.ts";
 export { codecWithErrors, decodeCommand, toApplyError } from "./common/apply_errors.ts";
 export { EPOCH_BOUND } from "./common/integers.ts";
 export * from "./bootstrap/protocol.ts";
-export { recordedMachine, soleBootstrap, wasBootstrappedAlone } from "./bootstrap/codec.ts";
+export {
+  recordedMachine,
+  soleBootstrap,
+  wasBootstrappedAlone,
+  withLostNodes,
+} from "./bootstrap/codec.ts";
 export { type CheckedLimits, checkLimits, type PeerLimits } from "./contract/limits.ts";
 export { PROMOTION_LAG_MAX } from "./peer/member_changes.ts";
 export { type MemberRole, requestMemberRole } from "./membership/request_codec.ts";
@@ -75,3 +80,4 @@ export {
 } from "./join/placement.ts";
 export { namedMembers } from "./join/named_members.ts";
 export { checkMemberAddresses } from "./resolved_options.ts";
+export { readMachineCatalog } from "./region/machine_catalog.ts";

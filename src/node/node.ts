@@ -476,6 +476,7 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
    *
    * @throws ConfigError if an option is invalid, `NodeOptions.replicas` is not set, the node hosts
    * another or a removed replica of the region, or `peerId` is not above that of a destroyed one.
+   * @throws BackupError if `backup` is unreadable, corrupt or of another state machine.
    * @throws RecoveryError if the state machine is not empty, or this node is not in `members`.
    * @throws SnapshotStoreError or StateMachineError if a destroyed replica's data cannot be deleted.
    * @throws StorageError, StoppedError, or TimedOutError while the cluster is not bootstrapped.

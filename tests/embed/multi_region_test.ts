@@ -148,7 +148,7 @@ test("openMultiRegion() rejects invalid options before it creates any region", (
     const own = nodeOptions(directory, await reservePorts(1), 1);
     const cases: [object, RegExp][] = [
       [{ machine: {} }, /machine must be a function/],
-      [{ admin: {} }, /admin describes a single region/],
+      [{ admin: {} }, /admin must be the result of adminPort/],
       [{ metrics: {} }, /must be a prom-client Registry/],
       [{ electionTick: 1 }, /electionTick must be/],
       [{ limits: { pendingReadsMax: 0 } }, /pendingReadsMax must be/],

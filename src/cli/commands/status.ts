@@ -72,6 +72,7 @@ async function fetchStatus(endpoint: string, client: EtcdClient) {
       raftTerm: status.raftTerm,
       raftIndex: status.raftIndex,
       raftAppliedIndex: status.raftAppliedIndex,
+      regions: status.regions,
       errors: status.errors,
     };
   } catch (error) {
@@ -99,17 +100,22 @@ function row(report: EndpointReport): string[] {
   if ("error" in report) {
     return [report.endpoint, ..."-".repeat(9).split(""), "status unavailable"];
   }
+  const { regions } = report;
+  const position = [report.revision, report.raftTerm, report.raftIndex, report.raftAppliedIndex];
   return [
     report.endpoint,
     report.nodeId ? String(report.nodeId) : "-",
     report.memberId,
-    report.isLeader ? "leader" : report.leaderId === "0" ? "no leader" : "follower",
+    regions
+      ? `leads ${regions.led} of ${regions.open} regions, ${regions.quiesced} quiesced`
+      : report.isLeader
+      ? "leader"
+      : report.leaderId === "0"
+      ? "no leader"
+      : "follower",
     report.version || "-",
     byteSize(report.dbSizeBytes),
-    String(report.revision),
-    String(report.raftTerm),
-    String(report.raftIndex),
-    String(report.raftAppliedIndex),
+    ...position.map((value) => regions ? "-" : String(value)),
     report.errors.join("; ") || "-",
   ];
 }

@@ -46,3 +46,12 @@ export function byteSize(bytes: number): string {
   for (; value >= 1024 && unit < units.length - 1; unit++) value /= 1024;
   return unit === 0 ? `${bytes} B` : `${value.toFixed(1)} ${units[unit]}`;
 }
+
+/** Maximum number of rows of a {@linkcode boundedTable}. */
+const ROWS_MAX = 50;
+
+/** Formats a table of the first rows, and counts the others. */
+export function boundedTable(heading: string[], rows: readonly string[][]): string {
+  const omitted = rows.length > ROWS_MAX ? `… and ${rows.length - ROWS_MAX} more\n` : "";
+  return table([heading, ...rows.slice(0, ROWS_MAX)]) + omitted;
+}

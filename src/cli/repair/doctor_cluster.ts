@@ -40,7 +40,7 @@ export interface MemberReport {
   readonly error?: string;
   readonly status?:
     & Pick<StatusResponse, "version" | "errors" | "raftIndex" | "raftAppliedIndex">
-    & Pick<StatusResponse, "dbSizeBytes" | "dbSizeQuotaBytes">;
+    & Pick<StatusResponse, "dbSizeBytes" | "dbSizeQuotaBytes" | "regions">;
   /** Result of `EtcdClient.counters()`. */
   readonly counters?: Readonly<Record<string, number | undefined>>;
   /** Lower and upper bounds on how far the member's clock is ahead of the local clock. */
@@ -87,6 +87,11 @@ async function examineMember(member: Member, options: EtcdClientOptions): Promis
 
 /** Returns the problems found, each with a suggested fix. Cluster-wide problems come first. */
 export function diagnoseCluster(reports: readonly MemberReport[]): string[] {
+  // A multi-region node judges its regions itself, and knows no other node's admin port.
+  const hosts = reports.filter(({ status }) => status?.regions !== undefined);
+  if (hosts.length > 0) {
+    return [...checkClocks(hosts), ...hosts.flatMap((report) => checkMember(report, 0, false))];
+  }
   const newest = Math.max(...reports.map(({ status }) => status?.raftIndex ?? 0));
   // The admin port of an embedded node is optional, so a member without one may well be running.
   const unchecked = reports.some(({ status }) => status !== undefined && isEmbedded(status))

@@ -12,6 +12,9 @@ import { errorMessage } from "../common/errors.ts";
 import { runtimeWarning } from "../../base/runtime.ts";
 import { SLOW_DISK_MS } from "./doctor_cluster.ts";
 
+/** Maximum number of regions that are reported individually. */
+const REGIONS_MAX = 10;
+
 /** Diagnostic data collected from a data directory. */
 export interface DirectoryReport {
   readonly data:
@@ -93,10 +96,13 @@ function checkData({ locked, problems, regions, machine }: DirectoryReport["data
   }
   if (machine?.format === "multi-region") {
     // On a multi-region node, a missing region or a removed replica is not a fault of the node.
-    return regions.filter(({ hasLostEntries }) => hasLostEntries).map(({ regionId, peerId }) =>
+    const lost = regions.filter(({ hasLostEntries }) => hasLostEntries);
+    const findings = lost.slice(0, REGIONS_MAX).map(({ regionId, peerId }) =>
       `Peer ${peerId} of region ${regionId} has lost acknowledged log entries and cannot vote: ` +
       "replace it (`Node.replace`)."
     );
+    if (lost.length > REGIONS_MAX) findings.push(`So have ${lost.length - REGIONS_MAX} more.`);
+    return findings;
   }
   const region = regions.at(0);
   if (region === undefined) {

@@ -6,10 +6,16 @@
 
 import { resolve } from "node:path";
 import type { Command } from "@commander-js/extra-typings";
-import { checkRecovery, inspectSurvivor, recoverCluster, type Survivor } from "../../backup/mod.ts";
+import {
+  checkRecovery,
+  inspectSurvivor,
+  recoverCluster,
+  recoverRegions,
+  type Survivor,
+} from "../../backup/mod.ts";
 import { examples, nonEmpty } from "../common/command.ts";
 import { CommandFailedError, failureOf, UsageError } from "../common/errors.ts";
-import { table } from "../common/format.ts";
+import { boundedTable, table } from "../common/format.ts";
 import type { Terminal } from "../common/terminal.ts";
 import {
   type BumpFlags,
@@ -25,11 +31,14 @@ export function defineRecover(command: Command, terminal: Terminal): void {
     .description(
       "Create a new single-member cluster from a surviving member after permanent loss of " +
         "quorum. The member keeps its ID and its original directory is not modified. Without " +
-        "--yes, only report which writes may be lost. All surviving nodes must be stopped.",
+        "--yes, only report which writes may be lost. All surviving nodes must be stopped. " +
+        "With --lost-nodes, recover a multi-region node in place: only its regions that have " +
+        "no quorum without those nodes are changed.",
     )
     .argument("<dir>", "data directory to recover from; must have the most up-to-date log")
     .argument("[other-dirs...]", "data directories of other survivors, for comparison")
     .option("--data-dir <dir>", "new data directory; must not contain data", nonEmpty)
+    .option("--lost-nodes <ids>", "multi-region only: IDs of the lost nodes, comma-separated")
     .option("--yes", "confirm recovery; acknowledged writes may be lost")
     .addOption(bumpOption())
     .addOption(markCompactedOption())
@@ -40,14 +49,61 @@ export function defineRecover(command: Command, terminal: Terminal): void {
         "flaredb recover /var/lib/flaredb",
         "flaredb recover /var/lib/flaredb --data-dir /var/lib/flaredb-recovered --yes \\",
         "    --bump-revision 1000000000 --mark-compacted",
+        "flaredb recover /var/lib/tenants --lost-nodes 2,3 --yes",
       ),
     )
-    .action((directory, others, flags) => runRecover([directory, ...others], flags, terminal));
+    .action((directory, others, flags) =>
+      flags.lostNodes === undefined
+        ? runRecover([directory, ...others], flags, terminal)
+        : runRecoverRegions([directory, ...others], flags.lostNodes, flags, terminal)
+    );
+}
+
+type RecoverFlags = BumpFlags & { dataDir?: string; yes?: boolean; scratch?: string };
+
+async function runRecoverRegions(
+  directories: readonly string[],
+  lost: string,
+  flags: RecoverFlags,
+  terminal: Terminal,
+): Promise<void> {
+  if (!/^[1-9]\d*(,[1-9]\d*)*$/.test(lost)) {
+    throw new UsageError(`--lost-nodes must be node IDs such as 2,3: got "${lost}"`);
+  }
+  if (flags.dataDir !== undefined || bumpOf(flags)) {
+    throw new UsageError("--lost-nodes recovers in place: remove --data-dir and --bump-revision");
+  }
+  const [data, ...others] = directories.map((directory) => resolve(directory));
+  const regions = await recoverRegions({
+    data,
+    others,
+    lostNodes: lost.split(",").map(Number),
+    dryRun: !flags.yes,
+    scratchDirectory: flags.scratch,
+  }).catch((error) => {
+    throw failureOf("cannot recover", error);
+  });
+  if (regions.length === 0) {
+    return terminal.out("No region of this node needs recovery: start it normally.\n");
+  }
+  const rows = regions.map((it) => [it.regionId, it.nodeId, it.lastIndex].map(String));
+  const nodes = [...new Set(regions.map(({ nodeId }) => nodeId))].sort((a, b) => a - b);
+  terminal.out(
+    `${boundedTable(["REGION", "CONTINUES ON NODE", "LAST INDEX"], rows)}\n` +
+      `Regions without a quorum: ${regions.length}. Their writes after the last index are lost.\n` +
+      `Each is recovered by running this command on the node that continues it (${nodes}).\n`,
+  );
+  if (!flags.yes) {
+    throw new CommandFailedError(
+      `no changes were made. If the nodes ${lost} are permanently lost, add --yes`,
+    );
+  }
+  terminal.out(`Recovered ${data}. Start the node, then add replicas with \`node.addLearner\`.\n`);
 }
 
 async function runRecover(
   directories: readonly string[],
-  flags: BumpFlags & { dataDir?: string; yes?: boolean; scratch?: string },
+  flags: RecoverFlags,
   terminal: Terminal,
 ): Promise<void> {
   const bumpRevision = bumpOf(flags);

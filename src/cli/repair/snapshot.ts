@@ -10,7 +10,7 @@ import { saveBackup } from "../../backup/save.ts";
 import { BackupError } from "../../node/backup/errors.ts";
 import { examples, nonEmpty } from "../common/command.ts";
 import { addCallOptions, type CallFlags, withClient } from "../common/endpoints.ts";
-import { failureOf } from "../common/errors.ts";
+import { failureOf, UsageError } from "../common/errors.ts";
 import { byteSize } from "../common/format.ts";
 import type { Terminal } from "../common/terminal.ts";
 import { defineRestore } from "./restore.ts";
@@ -36,6 +36,7 @@ export function defineSnapshot(command: Command, terminal: Terminal): void {
         "complete and durable. `etcdctl snapshot save` produces the same file.",
     )
     .argument("<file>", "output file")
+    .option("--region <id>", "region to save, on a multi-region node")
     .action((file, flags) => save(flags, resolve(file), terminal));
 
   defineRestore(command.command("restore"), terminal);
@@ -52,8 +53,20 @@ export function defineSnapshot(command: Command, terminal: Terminal): void {
     .action((file, flags) => exportForEtcd(flags, resolve(file), terminal));
 }
 
-async function save(flags: CallFlags, file: string, terminal: Terminal): Promise<void> {
-  const { bytes, index } = await withClient(flags, terminal, (etcd) => saveBackup(etcd, file))
+async function save(
+  flags: CallFlags & { region?: string },
+  file: string,
+  terminal: Terminal,
+): Promise<void> {
+  const regionId = flags.region === undefined ? undefined : Number(flags.region);
+  if (regionId !== undefined && !(Number.isSafeInteger(regionId) && regionId > 0)) {
+    throw new UsageError(`--region must be a positive integer: got "${flags.region}"`);
+  }
+  const { bytes, index } = await withClient(
+    flags,
+    terminal,
+    (etcd) => saveBackup(etcd, file, { regionId }),
+  )
     .catch(failTo("save"));
   terminal.out(`saved ${byteSize(bytes)} in ${file}, as of index ${index}\n`);
 }

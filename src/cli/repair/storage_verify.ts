@@ -14,7 +14,7 @@ import {
 } from "../../backup/verify.ts";
 import type { RegionReport, StorageReport } from "../../storage/sqlite/mod.ts";
 import { EXIT_CODE } from "../common/errors.ts";
-import { byteSize, table } from "../common/format.ts";
+import { boundedTable, byteSize } from "../common/format.ts";
 import type { Terminal } from "../common/terminal.ts";
 
 /** Verifies a data directory and prints the report. Returns exit code 1 if it has problems. */
@@ -97,7 +97,7 @@ function describeWal(wal: NonNullable<StorageReport["wal"]>): string {
 
 function describeRegions(regions: readonly RegionReport[]): string {
   const heading = "  REGION,PEER,TERM,VOTE,LOG,LAST TERM,COMMIT,APPLIED,SNAPSHOT,VOTERS,LEARNERS";
-  return table([heading.split(","), ...regions.map(row)]);
+  return boundedTable(heading.split(","), regions.map(row));
 }
 
 function row(region: RegionReport): string[] {

@@ -473,7 +473,12 @@ export class EtcdClient {
    *
    * @throws EtcdError during iteration if the transfer fails.
    */
-  async *snapshot(options: CallOptions = {}): AsyncGenerator<Uint8Array> {
+  async *snapshot(
+    { regionId = 0, ...options }: CallOptions & {
+      /** The region to back up, on the admin port of a multi-region node. */
+      readonly regionId?: number | undefined;
+    } = {},
+  ): AsyncGenerator<Uint8Array> {
     const { signal } = names.checkCall(options);
     const deadline = this.#calls.deadlineOf(options);
     for (let isRetry = false;; isRetry = true) {
@@ -481,7 +486,7 @@ export class EtcdClient {
       const { login, token } = this.#endpoints;
       const failure = yield* endpoint.channel.stream(
         METHODS.snapshot.path,
-        NO_BYTES,
+        METHODS.snapshot.request.encode({ regionId }),
         (bytes) => METHODS.snapshot.response.decode(bytes).blob,
         { deadline, silenceMs: SNAPSHOT_IDLE_TIMEOUT_MS, signal },
       );

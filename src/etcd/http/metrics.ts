@@ -40,7 +40,11 @@ export async function metricsText({ families }: Metrics): Promise<string> {
 export function memberMetrics(options: MemberOptions, counts: ServerCounts): Metrics {
   const { node, clusterId, version } = options;
   const status = node.status();
-  const metrics = raftMetrics(status, options.counters(), options.durations());
+  const metrics = raftMetrics(
+    options.regions?.summary() ?? status,
+    options.counters(),
+    options.durations(),
+  );
   const id = formatMemberId(memberIdOf(clusterId, status.nodeId));
   const minor = STORAGE_VERSION.split(".").slice(0, 2).join(".");
   metrics.add("etcd_server_id", "Member ID in hexadecimal.", [{ server_id: id }, 1]);

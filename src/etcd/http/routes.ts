@@ -183,7 +183,7 @@ function checksOf(
 type Run = (name: string) => Promise<string | undefined>;
 
 async function health(
-  { node }: MemberOptions,
+  { node, regions }: MemberOptions,
   state: MonitoredState,
   run: Run,
   parameters: URLSearchParams,
@@ -193,8 +193,9 @@ async function health(
   const alarm = state.alarms().sort().findLast((name) => !excluded.includes(name));
   let reason = "";
   if (alarm !== undefined) reason = `ALARM ${alarm}`;
-  else if (!isSerializable && node.status().leaderNodeId === 0) reason = "RAFT NO LEADER";
-  else {
+  else if (!isSerializable && !regions && node.status().leaderNodeId === 0) {
+    reason = "RAFT NO LEADER";
+  } else {
     const failure = await run(isSerializable ? "serializable_read" : "linearizable_read");
     if (failure !== undefined) reason = `RANGE ERROR:${failure}`;
   }

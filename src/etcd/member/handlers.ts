@@ -6,6 +6,7 @@
 
 import { createHash } from "node:crypto";
 import { type Call, CallRejection, type StatusError } from "../../grpc/mod.ts";
+import type { NodeSummary } from "../../node/mod.ts";
 import { memberIdOf } from "../api/member_id.ts";
 import type { Member, ResponseHeader, StatusResponse } from "../api/messages.ts";
 import { EtcdStatus } from "../api/statuses.ts";
@@ -49,6 +50,7 @@ export class MemberHandlers {
   status(): StatusResponse {
     const status = this.#options.node.status();
     const size = this.#state.size();
+    const { regions } = this.#options;
     return {
       header: this.header(status.term),
       version: this.#options.version,
@@ -61,7 +63,7 @@ export class MemberHandlers {
       raftIndex: status.commitIndex,
       raftTerm: status.term,
       raftAppliedIndex: status.lastApplied,
-      errors: errorsOf(status),
+      errors: errorsOf(status, regions),
       isLearner: status.learners.includes(status.peerId),
       storageVersion: STORAGE_VERSION,
       // Clients expect this field even when no downgrade is in progress.
@@ -70,6 +72,7 @@ export class MemberHandlers {
       leaderNodeId: status.leaderNodeId,
       appVersion: status.version ?? 0,
       clusterAppVersion: status.clusterVersion ?? 0,
+      ...(regions && { regions: countsOf(regions.summary()) }),
     };
   }
 
@@ -132,10 +135,18 @@ function toMember(clusterId: string, member: ClusterMember): Member {
 }
 
 /** Lists the problems that prevent a member from serving requests. */
-function errorsOf({ waitsFor, problem, leaderNodeId }: ReplicatedNodeStatus) {
+function errorsOf(
+  { waitsFor, problem, leaderNodeId }: ReplicatedNodeStatus,
+  regions: MemberOptions["regions"],
+) {
   if (waitsFor !== undefined) return [`flaredb: the cluster is not bootstrapped: ${waitsFor}`];
+  if (regions !== undefined) return regions.problems().map((text) => `flaredb: ${text}`);
   return [
     ...(leaderNodeId === 0 ? [EtcdStatus.noLeader.details] : []),
     ...(problem === undefined ? [] : [`flaredb: ${problem}`]),
   ];
+}
+
+function countsOf({ regions, leaders, quiesced, leaderless, failures }: NodeSummary) {
+  return { open: regions, led: leaders, quiesced, leaderless, failed: failures.size };
 }

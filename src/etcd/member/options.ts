@@ -10,7 +10,7 @@ import type { Histogram } from "../../base/histogram.ts";
 import { memoryBudget } from "../../base/memory.ts";
 import type { GrpcServerLimits, HttpHandler, ServerTls } from "../../grpc/mod.ts";
 import { IGNORE_VALUE_BYTES_DEFAULT, type KvOutcome, type KvStore } from "../../kv/mod.ts";
-import type { SessionPosition } from "../../node/mod.ts";
+import type { NodeSummary, SessionPosition } from "../../node/mod.ts";
 import { checkInteger, type Logger, type RaftLogEntry, SILENT_LOGGER } from "../../raft/mod.ts";
 import { listenEndpoints } from "../../transport/address.ts";
 import type { RequestLatency } from "./request_latency.ts";
@@ -460,7 +460,11 @@ export type MemberOptions =
   & Pick<CheckedServerOptions, "clusterId" | "members" | "membership" | "version" | "logger">
   & Pick<CheckedServerOptions, "counters" | "durations" | "listen" | "tls">
   & Pick<CheckedServerOptions, "hostNames" | "requestTimeoutMs" | "snapshotStallMs">
-  & { readonly node: Pick<ReplicatedNode, "read" | "status" | "transferLeader"> };
+  & {
+    readonly node: Pick<ReplicatedNode, "read" | "status" | "transferLeader">;
+    /** The regions of a multi-region node, which has no leader or log of its own. */
+    readonly regions?: { summary(): NodeSummary; problems(): string[] };
+  };
 
 /** Default timeouts of the client port and the admin port. */
 export const TIMEOUT_DEFAULTS = {

@@ -11,13 +11,15 @@ import { freeBytes } from "../../base/free_bytes.ts";
 import { CallRejection, GrpcStatus, type StreamCall, type StreamMethod } from "../../grpc/mod.ts";
 import { type BackupChunk, backupChunks } from "../../node/backup/format.ts";
 import type { StoreView } from "../../kv/mod.ts";
-import { METHODS } from "../api/methods.ts";
+import { METHODS, type RequestOf } from "../api/methods.ts";
 import { type LogLimit, Slots, SnapshotMonitor } from "./snapshot_deadline.ts";
 import {
   type CheckedServerOptions,
   type MemberOptions,
   STORAGE_VERSION,
 } from "../member/options.ts";
+
+type SnapshotCall = StreamCall<RequestOf<"snapshot">, Uint8Array>;
 
 /** A backup to stream to one client. */
 export interface BackupSource {
@@ -57,17 +59,17 @@ export function storeBackup(
 /** Creates the `Maintenance.Snapshot` method. */
 export function snapshotMethod(
   options: MemberOptions,
-  open: (call: StreamCall<undefined, Uint8Array>) => BackupSource,
-): StreamMethod<undefined, Uint8Array> {
+  open: (call: SnapshotCall) => BackupSource | Promise<BackupSource>,
+): StreamMethod<RequestOf<"snapshot">, Uint8Array> {
   const slots = new Slots();
   return {
     kind: "stream",
-    decode: () => undefined,
+    decode: (bytes) => METHODS.snapshot.request.decode(bytes),
     encode: (response) => response,
     handle: async (call) => {
       if (!await slots.take(call.signal)) return;
       try {
-        await serveSnapshot(call, options, open(call), slots);
+        await serveSnapshot(call, options, await open(call), slots);
       } finally {
         slots.release();
       }
@@ -76,7 +78,7 @@ export function snapshotMethod(
 }
 
 async function serveSnapshot(
-  call: StreamCall<undefined, Uint8Array>,
+  call: SnapshotCall,
   { snapshotStallMs, logger }: MemberOptions,
   { chunks, estimatedBytes, logBytes, logLimit, recycle }: BackupSource,
   slots: Slots,

@@ -6,16 +6,23 @@
  */
 
 import { join } from "node:path";
-import { createConfState, createEntry, type MemberRecord } from "../../raft/mod.ts";
-import type { NodeStorage } from "../../storage/contract.ts";
+import {
+  createConfState,
+  createEntry,
+  type MemberRecord,
+  RaftError,
+  type SnapshotMetadata,
+} from "../../raft/mod.ts";
+import type { NodeStorage, RaftStorage, RegionInit } from "../../storage/contract.ts";
 import { restoredBootstrap } from "../bootstrap/codec.ts";
 import { encodeProposalId } from "../common/envelope.ts";
 import type { MachineDescriptor } from "../contract/state_machine.ts";
-import { INITIAL_TERM } from "../region/recovery.ts";
+import { INITIAL_INDEX, INITIAL_TERM } from "../region/recovery.ts";
 import { SESSION_TIMEOUT_MS_MAX } from "../sessions/limits.ts";
 import { encodeSessionEntry } from "../sessions/operation.ts";
 import { FileSnapshotStore } from "../snapshots/file_store.ts";
 import { SNAPSHOT_DIRECTORY } from "../snapshots/snapshot_file.ts";
+import type { SnapshotStore, StoredSnapshot } from "../snapshots/store.ts";
 import type { OpenBackup } from "./format.ts";
 
 /** The starting point of a restored cluster, which must be the same on all of its members. */
@@ -51,23 +58,75 @@ export async function seedStorage(
   const initial = { index, term, confState: createConfState({ voters }), ...members };
   if (seed.state !== undefined) {
     const snapshots = new FileSnapshotStore(join(storage.directory, SNAPSHOT_DIRECTORY));
-    const writer = await snapshots.create(regionId, initial);
-    try {
-      for await (const chunk of seed.state()) await writer.write(chunk);
-      await writer.seal();
-    } catch (error) {
-      await writer.discard();
-      throw error;
-    }
+    await storeState(snapshots, regionId, initial, seed.state());
   }
   // Include the voters, so that nodes restored with different quorums reject each other.
   const origin = `${seed.origin} for ${voters.join(", ")}`;
   await storage.saveBootstrapRecord(restoredBootstrap(origin, seed.machine));
   const region = await storage.createRegion({ regionId, peerId: storage.identity.id, initial });
+  return await beginLog(region, seed.hasSessions, command);
+}
+
+/**
+ * Stores a backup as the only replica of a new region on a running node. If the node crashes, the
+ * replica is either absent or completed by `finishSeeding`.
+ *
+ * @param write Waits for a storage write.
+ */
+export async function seedRegion(
+  { storage, snapshots }: { storage: NodeStorage; snapshots: SnapshotStore },
+  init: RegionInit,
+  backup: OpenBackup,
+  write: (pending: Promise<unknown>) => Promise<void>,
+): Promise<void> {
+  const { index, versions } = backup;
+  const upgrades = versions && { upgrades: [{ index, versions }] };
+  const initial = { ...init.initial!, index, members: { ...init.initial!.members!, ...upgrades } };
+  const stored = await storeState(snapshots, init.regionId, initial, backup.state());
+  try {
+    await write(storage.createRegion({ ...init, initial }));
+  } catch (error) {
+    // After a disk failure the replica may exist, and the next start needs its snapshot.
+    if (error instanceof RaftError && error.code === "STORAGE_LIMIT") await stored.remove();
+    throw error;
+  }
+  await write(beginLog(storage.region(init.regionId)!, backup.hasSessions, undefined));
+}
+
+/** Completes a `seedRegion` that was interrupted before it could expire the sessions. */
+export async function finishSeeding(log: RaftStorage, mayHaveSessions: boolean): Promise<void> {
+  const isInterrupted = log.initialState().hardState.currentTerm === 0 &&
+    log.lastIndex() > INITIAL_INDEX;
+  if (isInterrupted) await beginLog(log, mayHaveSessions, undefined);
+}
+
+async function storeState(
+  snapshots: SnapshotStore,
+  regionId: number,
+  metadata: SnapshotMetadata,
+  state: AsyncIterable<Uint8Array>,
+): Promise<StoredSnapshot> {
+  const writer = await snapshots.create(regionId, metadata);
+  try {
+    for await (const chunk of state) await writer.write(chunk);
+    return await writer.seal();
+  } catch (error) {
+    await writer.discard();
+    throw error;
+  }
+}
+
+/** Appends the first entries after a backup, and returns the last index. */
+async function beginLog(
+  region: RaftStorage,
+  hasSessions: boolean,
+  command: Uint8Array | undefined,
+): Promise<number> {
+  const [index, term] = [region.lastIndex(), INITIAL_TERM];
   // The first entry expires all sessions, whose clients may have seen writes after the backup.
   // Every member has these entries, so the first leader commits them.
   const expiry = encodeSessionEntry({ kind: "clock", elapsedMs: SESSION_TIMEOUT_MS_MAX });
-  const context = seed.hasSessions ? encodeProposalId(0, 0, 0, 0, expiry) : undefined;
+  const context = hasSessions ? encodeProposalId(0, 0, 0, 0, expiry) : undefined;
   const entries = [createEntry({ index: index + 1, term, context })];
   if (command !== undefined) entries.push(createEntry({ index: index + 2, term, command }));
   await region.append({

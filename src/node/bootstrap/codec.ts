@@ -20,6 +20,8 @@ export interface StoredBootstrap extends BootstrapRecord {
   readonly machine?: MachineDescriptor | undefined;
   /** Combined hash of the initial state machines that this node reported. */
   readonly stateDigest?: string | undefined;
+  /** Nodes that a recovery of this node's regions declared lost. */
+  readonly lostNodes?: readonly number[] | undefined;
 }
 
 /** Encodes this node's bootstrap state as a request to another node. */
@@ -149,6 +151,13 @@ export function wasBootstrappedAlone(record: string | undefined): boolean {
   if (record === undefined) return false;
   const { origin, disks } = decodeBootstrapRecord(record);
   return origin === "" && disks.length === 1;
+}
+
+/** Returns a stored bootstrap record with further lost nodes. */
+export function withLostNodes(text: string, nodeIds: readonly number[]): string {
+  const record = decodeBootstrapRecord(text);
+  const lostNodes = [...new Set([...record.lostNodes ?? [], ...nodeIds])];
+  return encodeBootstrapRecord({ ...record, lostNodes });
 }
 
 function parseObject(text: string): Record<string, unknown> {

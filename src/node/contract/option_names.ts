@@ -135,6 +135,7 @@ export const CREATE_REGION_OPTIONS: OptionNames<options.CreateRegionOptions> = {
   peerId: true,
   members: true,
   join: true,
+  backup: true,
 };
 
 /** The keys of `SessionOptions`. */

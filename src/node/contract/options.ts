@@ -157,6 +157,12 @@ export interface CreateRegionOptions
   extends Pick<RegionOptions, "peerId" | "members" | "join">, RequestOptions {
   /** Region ID, from 1 to 2^53-2. */
   readonly regionId: number;
+  /**
+   * Path of a backup file to start from, of any region or cluster. `members` must list only this
+   * node, which must not host the region. Client sessions in the backup expire.
+   * @default the region starts empty
+   */
+  readonly backup?: string | undefined;
 }
 
 /** The options of `Node.open`. */

@@ -245,6 +245,8 @@ export interface NodeSummary {
   readonly leaderless: number;
   /** Stored replicas that failed to open, with the error, by region ID. They keep their data. */
   readonly failures: ReadonlyMap<number, Error>;
+  /** The reason why bootstrap is waiting. Absent once it is complete. */
+  readonly waitsFor?: string;
   /** Node counters since startup. */
   readonly nodeCounters: Readonly<NodeCounters>;
 }

@@ -31,6 +31,7 @@ import {
   encodeMemberRole,
   type MemberRole,
 } from "./request_codec.ts";
+import { NODE_REGION_ID } from "../scheduling/liveness.ts";
 import type { Region } from "../region/region.ts";
 import type { NodeMembers } from "./node_members.ts";
 import type { UnknownPeers } from "./unknown_peers.ts";
@@ -41,6 +42,8 @@ export interface MemberForwardingDeps
   extends Pick<NodeContext, "transport" | "transfers" | "clock"> {
   readonly regions: ReadonlyMap<number, Region>;
   readonly members: NodeMembers;
+  /** Returns whether a recovery declared a node lost. */
+  readonly isLost: (nodeId: number) => boolean;
   readonly unknownPeers: UnknownPeers;
 }
 
@@ -214,6 +217,10 @@ export class MemberForwarding {
     if (request.kind === "introduction") {
       this.#deps.unknownPeers.introduced(fromNodeId, request.address);
       return new Uint8Array(0);
+    }
+    if (request.kind === "role" && request.regionId === NODE_REGION_ID) {
+      const role = this.#deps.isLost(fromNodeId) ? "removed" : "none";
+      return encodeMemberRole({ role, members: [] });
     }
     const region = this.#deps.regions.get(request.regionId);
     if (region === undefined || this.#stopped) {

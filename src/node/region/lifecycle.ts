@@ -8,6 +8,10 @@
 import { errorMessage } from "../../base/error_message.ts";
 import { checkInteger, ConfigError, type PeerId, RaftError } from "../../raft/mod.ts";
 import { cancellable, throwIfCancelled } from "../common/cancellation.ts";
+import { BackupError } from "../backup/errors.ts";
+import { type OpenBackup, openBackup } from "../backup/format.ts";
+import { finishSeeding, seedRegion } from "../backup/seed.ts";
+import { describeMachine, formatOf } from "../bootstrap/initial_state.ts";
 import type { BootstrapCoordinator } from "../bootstrap/coordinator.ts";
 import {
   RecoveryError,
@@ -27,6 +31,7 @@ import type { Calls } from "../requests/calls.ts";
 import type { LeaderTasks } from "../requests/leader_tasks.ts";
 import type { NodeContext } from "../node_context.ts";
 import type { NodeMembers } from "../membership/node_members.ts";
+import { MachineCatalog } from "./machine_catalog.ts";
 import { hostRegion, type HostRegionOptions } from "./open.ts";
 import { regionInitOf } from "./recovery.ts";
 import type { Region } from "./region.ts";
@@ -64,6 +69,7 @@ export class RegionLifecycle {
   readonly #machines = new Map<number, CheckedMachine>();
   /** The latest unfinished creation or destruction, by region ID. Never rejects. */
   readonly #changes = new Map<number, Promise<unknown>>();
+  #catalog: MachineCatalog | undefined;
 
   constructor(deps: LifecycleDeps) {
     this.#deps = deps;
@@ -115,6 +121,13 @@ export class RegionLifecycle {
     if (placement.join && placement.members.every((member) => member.nodeId === nodeId)) {
       throw new ConfigError(`members must list a current member of region ${placement.regionId}`);
     }
+    // Initial members cannot compare their backups, and different ones would diverge silently.
+    if (options.backup !== undefined && (placement.join || placement.members.length !== 1)) {
+      throw new ConfigError(
+        `members must list only this node to restore region ${placement.regionId}: ` +
+          "add the other replicas afterwards, with join and addLearner",
+      );
+    }
     const deadline = calls.deadline(options);
     if (!bootstrap.isComplete && !calls.isStopped) {
       await bootstrap.wait("region creation", deadline, options.signal);
@@ -124,7 +137,7 @@ export class RegionLifecycle {
     const created = this.#change(placement.regionId, () => {
       throwIfCancelled("region creation", options.signal);
       hasBegun = true;
-      return this.#create({ ...placement, members: addressed });
+      return this.#create({ ...placement, members: addressed }, options.backup);
     });
     await cancellable("region creation", created, options.signal, () => hasBegun);
   }
@@ -167,18 +180,24 @@ export class RegionLifecycle {
     return done;
   }
 
-  async #create(placement: Placement): Promise<void> {
+  async #create(placement: Placement, backup: string | undefined): Promise<void> {
     const { regions, options: { storage }, members } = this.#deps;
     const { regionId, peerId, join } = placement;
     const existing = storage.region(regionId)?.peerId;
     if (existing === undefined) {
-      await this.#store(placement);
+      await this.#store(placement, backup === undefined ? undefined : await openBackup(backup));
       const region = await this.#openWhileRunning(placement);
       // One member campaigns immediately. Rotating by region ID spreads the leaders over the nodes.
       const { voters } = region.peer.status();
       const campaigns = !join && voters[regionId % voters.length] === peerId;
       if (this.#host(region) && campaigns) region.inbox.push({ type: "campaign" });
       return;
+    }
+    if (backup !== undefined) {
+      throw new ConfigError(
+        `cannot restore region ${regionId}, because this node hosts its peer ${existing}: ` +
+          "destroy the region on all members first, or restore under another regionId",
+      );
     }
     const peer = regions.get(regionId)?.peer;
     if (peer?.isRemoved(existing)) {
@@ -198,8 +217,8 @@ export class RegionLifecycle {
   }
 
   /** Opens the state machine of a new replica, and stores the replica. */
-  async #store(placement: Placement): Promise<void> {
-    const { storage } = this.#deps.options;
+  async #store(placement: Placement, backup: OpenBackup | undefined): Promise<void> {
+    const { options: { storage }, snapshots } = this.#deps;
     const { regionId, peerId } = placement;
     if (this.#isDestroyed(placement)) {
       const destroyed = storage.tombstones().get(regionId);
@@ -211,9 +230,12 @@ export class RegionLifecycle {
     const init = regionInitOf(placement, true);
     await this.#purge(regionId);
     try {
-      checkEmpty(await this.#openMachine(placement));
+      const checked = await this.#openMachine(placement);
+      checkEmpty(checked);
+      if (backup !== undefined) checkRestorable(checked, backup);
       this.#throwIfStopped(false);
-      await this.#write(storage.createRegion(init));
+      if (backup === undefined) await this.#write(storage.createRegion(init));
+      else await seedRegion({ storage, snapshots }, init, backup, (write) => this.#write(write));
     } catch (error) {
       await this.#closeMachine(regionId);
       throw error;
@@ -238,6 +260,8 @@ export class RegionLifecycle {
     let checked: CheckedRegion | undefined;
     try {
       checked = await this.#openMachine(placement);
+      const log = this.#deps.options.storage.region(regionId)!;
+      await finishSeeding(log, checked.stateMachine.resultCodec !== undefined);
       return await this.#open(checked, isBootstrapped);
     } catch (error) {
       const isStorageError = error instanceof RaftError && error.code.startsWith("STORAGE_");
@@ -334,7 +358,23 @@ export class RegionLifecycle {
 
   #open(checked: CheckedRegion, isBootstrapped: boolean): Promise<Region> {
     this.#deps.members.configure(checked.regionId, checked.members);
+    this.#recordMachine(checked);
     return hostRegion(checked, isBootstrapped, this.#deps);
+  }
+
+  /** Records a replica's state machine for offline verification. */
+  #recordMachine(checked: CheckedRegion): void {
+    const { options: { storage, replicas }, checked: { regions }, notifier } = this.#deps;
+    const { directory } = storage;
+    // The bootstrap record describes the state machine of a single-region node.
+    if (directory === undefined || (replicas === undefined && regions.length === 1)) return;
+    const { regionId, peerId } = checked;
+    try {
+      this.#catalog ??= new MachineCatalog(directory, storage.regionIds());
+      this.#catalog.record({ regionId, peerId, ...describeMachine([checked], directory, false) });
+    } catch (error) {
+      notifier.warnOnce("catalog", `cannot record the state machines: ${errorMessage(error)}`);
+    }
   }
 
   /** Adds a region, replacing its placeholder. Returns the result of `Scheduler.add`. */
@@ -413,4 +453,16 @@ function checkEmpty({ regionId, stateMachine }: CheckedRegion): void {
     `the state machine of new region ${regionId} must be empty, but it has applied index ` +
       `${lastApplied}: delete the data of earlier replicas in \`replicas.destroy\``,
   );
+}
+
+/** Throws unless a state machine can load a backup. */
+function checkRestorable({ regionId, stateMachine }: CheckedRegion, backup: OpenBackup): void {
+  const format = formatOf(stateMachine);
+  const problem = format !== backup.format
+    ? `the backup has format "${backup.format}", but the state machine has format "${format}"`
+    : backup.hasSessions && stateMachine.resultCodec === undefined
+    ? "the backup has client sessions, but the state machine has no result codec"
+    : undefined;
+  if (problem === undefined) return;
+  throw new BackupError("BACKUP", `cannot restore region ${regionId}: ${problem}`);
 }

@@ -100,7 +100,8 @@ const codec = /* @__PURE__ */ bundle(() => ({
   "etcdserverpb.AlarmMember": {"fields":{"memberId":{"id":1,"type":"uint64","options":{"protoName":"memberID","jstype":"JS_STRING"}},"type":{"id":2,"type":".etcdserverpb.AlarmType","options":{"protoName":"alarm"}}}},
   "etcdserverpb.AlarmResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}},"alarms":{"id":2,"type":".etcdserverpb.AlarmMember","rule":"repeated"}}},
   "etcdserverpb.StatusRequest": {"fields":{}},
-  "etcdserverpb.StatusResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}},"version":{"id":2,"type":"string"},"dbSizeBytes":{"id":3,"type":"int64","options":{"protoName":"dbSize"}},"leader":{"id":4,"type":"uint64","options":{"jstype":"JS_STRING"}},"raftIndex":{"id":5,"type":"uint64"},"raftTerm":{"id":6,"type":"uint64"},"raftAppliedIndex":{"id":7,"type":"uint64"},"errors":{"id":8,"type":"string","rule":"repeated"},"dbSizeInUseBytes":{"id":9,"type":"int64","options":{"protoName":"dbSizeInUse"}},"isLearner":{"id":10,"type":"bool"},"storageVersion":{"id":11,"type":"string"},"dbSizeQuotaBytes":{"id":12,"type":"int64","options":{"protoName":"dbSizeQuota"}},"downgradeInfo":{"id":13,"type":".etcdserverpb.DowngradeInfo"},"nodeId":{"id":1001,"type":"uint64","options":{"protoName":"nodeID"}},"leaderNodeId":{"id":1002,"type":"uint64","options":{"protoName":"leaderNodeID"}},"appVersion":{"id":1010,"type":"uint64"},"clusterAppVersion":{"id":1011,"type":"uint64"}}},
+  "etcdserverpb.StatusResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}},"version":{"id":2,"type":"string"},"dbSizeBytes":{"id":3,"type":"int64","options":{"protoName":"dbSize"}},"leader":{"id":4,"type":"uint64","options":{"jstype":"JS_STRING"}},"raftIndex":{"id":5,"type":"uint64"},"raftTerm":{"id":6,"type":"uint64"},"raftAppliedIndex":{"id":7,"type":"uint64"},"errors":{"id":8,"type":"string","rule":"repeated"},"dbSizeInUseBytes":{"id":9,"type":"int64","options":{"protoName":"dbSizeInUse"}},"isLearner":{"id":10,"type":"bool"},"storageVersion":{"id":11,"type":"string"},"dbSizeQuotaBytes":{"id":12,"type":"int64","options":{"protoName":"dbSizeQuota"}},"downgradeInfo":{"id":13,"type":".etcdserverpb.DowngradeInfo"},"nodeId":{"id":1001,"type":"uint64","options":{"protoName":"nodeID"}},"leaderNodeId":{"id":1002,"type":"uint64","options":{"protoName":"leaderNodeID"}},"appVersion":{"id":1010,"type":"uint64"},"clusterAppVersion":{"id":1011,"type":"uint64"},"regions":{"id":1020,"type":".etcdserverpb.RegionCounts"}}},
+  "etcdserverpb.RegionCounts": {"fields":{"open":{"id":1,"type":"uint64"},"led":{"id":2,"type":"uint64"},"quiesced":{"id":3,"type":"uint64"},"leaderless":{"id":4,"type":"uint64"},"failed":{"id":5,"type":"uint64"}}},
   "etcdserverpb.DowngradeInfo": {"fields":{"enabled":{"id":1,"type":"bool"},"targetVersion":{"id":2,"type":"string"}}},
   "etcdserverpb.DefragmentRequest": {"fields":{}},
   "etcdserverpb.DefragmentResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":false}}}},
@@ -108,7 +109,7 @@ const codec = /* @__PURE__ */ bundle(() => ({
   "etcdserverpb.HashResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}},"hash":{"id":2,"type":"uint32"}}},
   "etcdserverpb.HashKVRequest": {"fields":{"revision":{"id":1,"type":"int64"}}},
   "etcdserverpb.HashKVResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}},"hash":{"id":2,"type":"uint32"},"compactRevision":{"id":3,"type":"int64","options":{"protoName":"compact_revision"}},"hashRevision":{"id":4,"type":"int64","options":{"protoName":"hash_revision"}}}},
-  "etcdserverpb.SnapshotRequest": {"fields":{}},
+  "etcdserverpb.SnapshotRequest": {"fields":{"regionId":{"id":1001,"type":"uint64","options":{"protoName":"regionID"}}}},
   "etcdserverpb.SnapshotResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":false}},"remainingBytes":{"id":2,"type":"uint64","options":{"protoName":"remaining_bytes"}},"blob":{"id":3,"type":"bytes"},"version":{"id":4,"type":"string"}}},
   "etcdserverpb.MoveLeaderRequest": {"fields":{"id":{"id":1,"type":"uint64","options":{"protoName":"targetID","jstype":"JS_STRING"}}}},
   "etcdserverpb.MoveLeaderResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":false}}}},
@@ -1305,9 +1306,27 @@ export interface StatusResponse {
   readonly appVersion: number;
   /** FlareDB extension: agreed application version. */
   readonly clusterAppVersion: number;
+  /** FlareDB extension: set only by a multi-region node. */
+  readonly regions?: RegionCounts;
 }
 /** @ignore */
 export const StatusResponse: Codec<StatusResponse> = /* @__PURE__ */ codec(".etcdserverpb.StatusResponse");
+
+/** The replicas of a multi-region node, by state. */
+export interface RegionCounts {
+  /** Replicas that are open. */
+  readonly open: number;
+  /** Replicas that lead their region. */
+  readonly led: number;
+  /** Replicas that have quiesced. */
+  readonly quiesced: number;
+  /** Replicas that know no leader. */
+  readonly leaderless: number;
+  /** Replicas that failed to open. */
+  readonly failed: number;
+}
+/** @ignore */
+export const RegionCounts: Codec<RegionCounts> = /* @__PURE__ */ codec(".etcdserverpb.RegionCounts");
 
 /** `etcdserverpb.DowngradeInfo`. */
 export interface DowngradeInfo {
@@ -1373,6 +1392,8 @@ export const HashKVResponse: Codec<HashKVResponse> = /* @__PURE__ */ codec(".etc
 
 /** `etcdserverpb.SnapshotRequest`. */
 export interface SnapshotRequest {
+  /** FlareDB extension: the region to back up on a multi-region node. */
+  readonly regionId: number;
 }
 /** @ignore */
 export const SnapshotRequest: Codec<SnapshotRequest> = /* @__PURE__ */ codec(".etcdserverpb.SnapshotRequest");

@@ -49,7 +49,7 @@ export interface VerifyOptions {
    */
   readonly appliedIndex?: (
     regionId: number,
-    log: Pick<RegionReport, "firstIndex" | "lastIndex" | "lastTerm">,
+    log: Pick<RegionReport, "peerId" | "firstIndex" | "lastIndex" | "lastTerm">,
   ) => number | undefined;
   /**
    * Returns whether a received snapshot with this index and term is on disk, so that startup can
@@ -261,7 +261,7 @@ function inspect(
     ?.map((region) => {
       const guarded = <T>(callback: () => T): T | undefined => attempt(report, path, callback);
       const { truncatedIndex: index, truncatedTerm: term, lastIndex, lastTerm } = region.state;
-      const log = { firstIndex: index + 1, lastIndex, lastTerm };
+      const log = { peerId: region.peerId, firstIndex: index + 1, lastIndex, lastTerm };
       const applied = guarded(() => options.appliedIndex?.(region.regionId, log));
       const arrived = (): boolean =>
         guarded(() => options.hasReceivedSnapshot?.(region.regionId, index, term)) === true;
