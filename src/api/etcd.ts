@@ -51,3 +51,4 @@ export type {
   StatusResponse,
 } from "../proto/generated/etcd.ts";
 export type { RaftError } from "../raft/mod.ts";
+export type { Divergence, ReplicaCheck } from "../node/mod.ts";

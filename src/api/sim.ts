@@ -22,6 +22,7 @@ export { InvariantViolation, simulate, simulated, simulatedDurable } from "../si
 export type {
   ApplyBatch,
   Codec,
+  Digestible,
   DurableStateMachine,
   LogCommand,
   MachineDescriptor,

@@ -10,6 +10,7 @@ export { SqlError, SqliteMachine } from "../sqlite/mod.ts";
 export type {
   ApplyBatch,
   Codec,
+  Digestible,
   DurableStateMachine,
   LogCommand,
   MachineDescriptor,

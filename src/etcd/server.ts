@@ -8,7 +8,7 @@
 import { GrpcServer, type HttpHandler, type Method, type Methods } from "../grpc/mod.ts";
 import { AutoCompaction } from "./member/auto_compaction.ts";
 import { addClusterMethods } from "./services/cluster.ts";
-import { CorruptionCheck } from "./member/corruption_check.ts";
+import { CorruptionAlarm } from "./member/corruption_alarm.ts";
 import { listenOn, serverTls } from "./member/listener.ts";
 import { addMemberMethods } from "./services/maintenance.ts";
 import {
@@ -41,7 +41,7 @@ export class EtcdServer {
   readonly #server: GrpcServer;
   readonly #probes: HttpHandler;
   #bound = { client: [] as string[], http: [] as string[], metrics: [] as string[] };
-  /** Background tasks: lease expiry, automatic compaction and corruption checks. */
+  /** Background tasks: lease expiry, automatic compaction and the CORRUPT alarm. */
   readonly #background: readonly { start(): void; stop(): void }[];
 
   /**
@@ -55,12 +55,13 @@ export class EtcdServer {
     const { limits, requestBytesMax, logger } = this.#options;
     const handlers = new EtcdHandlers(this.#options);
     const lessor = new Lessor(this.#options.node, this.#options.store);
+    const alarm = new CorruptionAlarm(this.#options);
     this.#background = [
       lessor,
       new AutoCompaction(this.#options),
-      new CorruptionCheck(this.#options),
+      alarm,
     ];
-    const methods = allMethods(handlers, this.#options, lessor);
+    const methods = allMethods(handlers, this.#options, lessor, alarm);
     const http = httpHandlers(
       this.#options,
       handlers,
@@ -121,6 +122,7 @@ function allMethods(
   handlers: EtcdHandlers,
   options: CheckedServerOptions,
   lessor: Lessor,
+  alarm: CorruptionAlarm,
 ): Methods {
   const methods = servedMethods(handlers, options, lessor);
   for (const path of API_METHODS.keys()) {
@@ -128,7 +130,8 @@ function allMethods(
   }
   for (const [path, method] of HEALTH_METHODS) methods.set(path, method);
   for (const [path, method] of methods) {
-    const guarded = handlers.authenticator.guard(path, handlers.calls.timed(path, method));
+    const timed = handlers.calls.timed(path, method);
+    const guarded = alarm.guard(path, handlers.authenticator.guard(path, timed));
     methods.set(path, options.tracing?.method(path, guarded) ?? guarded);
   }
   options.requestLatency?.observe(methods);

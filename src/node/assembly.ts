@@ -14,6 +14,7 @@ import { NodeRequestError, StoppedError } from "./contract/errors.ts";
 import { decodeBootstrapRecord, decodeBootstrapRequest } from "./bootstrap/codec.ts";
 import { BootstrapCoordinator } from "./bootstrap/coordinator.ts";
 import { Admission } from "./join/admission.ts";
+import { DivergenceMonitor } from "./divergence/monitor.ts";
 import { MemberForwarding } from "./membership/forwarding.ts";
 import { checkNotLost, LOST_CHECK_TIMEOUTS } from "./membership/lost_nodes.ts";
 import { MemberMonitor } from "./membership/monitor.ts";
@@ -55,6 +56,7 @@ export interface NodeComponents extends Pick<NodeContext, "transfers" | "notifie
   readonly unknownPeers: UnknownPeers;
   readonly admission: Admission;
   readonly calls: Calls;
+  readonly divergence: DivergenceMonitor;
   readonly requests: ApplicationRequests;
   readonly sessions: ClientSessions;
   readonly snapshots: SnapshotStore;
@@ -169,6 +171,7 @@ export function createComponents(
     if (report !== undefined) return await bootstrap.respond(fromNodeId, report);
     if (bootstrap.isComplete) {
       return await (requests.respond(fromNodeId, request) ??
+        divergence.respond(fromNodeId, request) ??
         forwarding.respond(fromNodeId, request));
     }
     throw new NodeRequestError(`the cluster is not bootstrapped: ${bootstrap.waitsFor}`);
@@ -181,6 +184,19 @@ export function createComponents(
     defaultRegionId: checked.regions[0]?.regionId,
     prioritize: (region) => scheduler.prioritize(region),
     requestTimeoutMs: checked.requestTimeoutMs,
+  });
+  const divergence = new DivergenceMonitor({
+    transport,
+    clock,
+    logger,
+    fail,
+    regions,
+    members,
+    calls,
+    electionTick,
+    tickMs: checked.tickMs,
+    checkIntervalMs: checked.checkIntervalMs,
+    quiesce: checked.quiesce,
   });
   // The members of a region are created and destroyed at different times.
   const mayBeAbsent = (regionId: number): boolean =>
@@ -249,6 +265,7 @@ export function createComponents(
     scheduler,
     tasks,
     monitor,
+    divergence,
   });
   const sessions = new ClientSessions(calls, 2 * electionTick * checked.tickMs, checked.entropy);
   return {
@@ -265,6 +282,7 @@ export function createComponents(
     admission,
     calls,
     requests,
+    divergence,
     sessions,
     snapshots,
     receiver,
@@ -308,6 +326,7 @@ export async function startTicking(components: NodeComponents): Promise<() => vo
     unknownPeers.tick();
     components.admission.tick();
     sessions.tick();
+    components.divergence.tick(now);
     if (++ticks % lostCheckTicks !== 0) return;
     void components.checkNotLost?.().then((error) => error && components.fail(error));
   });
@@ -344,7 +363,8 @@ export function statusOf(components: NodeComponents, region: Region): NodeStatus
     ...peer,
     ...sessions,
     counters: { ...peer.counters, ...sessions.counters },
-    problem: peer.problem ?? region.snapshotProblem,
+    problem: peer.problem ?? region.comparison.problem ?? region.snapshotProblem,
+    divergences: region.comparison.divergences,
     outgoingSnapshots: sender.status(region.regionId),
     incomingSnapshot: receiver.status(region.regionId),
     installingSnapshot: region.installingIndex,

@@ -55,6 +55,7 @@ export { SequenceNumbers } from "./sessions/sequence_numbers.ts";
 export { checkStoredSnapshot, newestStoredSnapshot } from "./snapshots/store_check.ts";
 export * from "./contract/state_machine.ts";
 export {
+  type Divergence,
   type IncomingSnapshotStatus,
   NodeCounters,
   type NodeStatus,
@@ -62,6 +63,7 @@ export {
   type OutgoingSnapshotStatus,
   PeerCounters,
   type PeerStatus,
+  type ReplicaCheck,
   SessionCounters,
   type SessionStatus,
 } from "./contract/status.ts";

@@ -58,7 +58,7 @@ import {
   summaryOf,
 } from "./assembly.ts";
 import type { ClientSession } from "./sessions/client_session.ts";
-import type { NodeStatus, NodeSummary } from "./contract/status.ts";
+import type { NodeStatus, NodeSummary, ReplicaCheck } from "./contract/status.ts";
 
 /**
  * One process of a cluster. Requests, including membership changes, work on any member and are
@@ -458,6 +458,30 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
   async transferLeader(to: PeerId, options: RequestOptions = {}): Promise<void> {
     checkOptionNames(options, names.REQUEST_OPTIONS);
     await this.#components.calls.transferLeader(to, options);
+  }
+
+  /**
+   * Compares all members now: the outcomes of their commands and, if the state machine has one, its
+   * digest at one log index. `timeoutMs` limits the wait for that index to commit. The call then
+   * waits for as long as members are hashing or catching up. See `docs/guides/divergence.md`.
+   *
+   * @throws The errors of `propose`.
+   */
+  async checkReplicas(options: RequestOptions = {}): Promise<ReplicaCheck> {
+    checkOptionNames(options, names.REQUEST_OPTIONS);
+    return await this.#components.divergence.check(options);
+  }
+
+  /**
+   * Replaces the state of a member in `status().divergences` with a snapshot from the leader, and
+   * resolves once it is restored. Does nothing to any other member. Can be called on any member.
+   *
+   * @throws MembershipError `UNKNOWN_PEER`, StoppedError or UnknownRegionError.
+   * @throws TimedOutError or CancelledError. A rebuild that has begun continues.
+   */
+  async rebuild(peerId: PeerId, options: RequestOptions = {}): Promise<void> {
+    checkOptionNames(options, names.REQUEST_OPTIONS);
+    await this.#components.divergence.rebuild(peerId, options);
   }
 
   /**

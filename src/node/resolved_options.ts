@@ -22,6 +22,7 @@ import {
 } from "./contract/option_names.ts";
 import { checkLimits } from "./contract/limits.ts";
 import { ELECTION_TICK_DEFAULT } from "./peer/core.ts";
+import { type DivergenceMarks, marksOf } from "./divergence/marks.ts";
 import { Peer } from "./peer/peer.ts";
 import type { PeerOptions } from "./contract/peer_options.ts";
 import { NODE_REGION_ID } from "./scheduling/liveness.ts";
@@ -56,6 +57,8 @@ export interface CheckedRegion extends Placement, CheckedMachine {}
 /** Key of the internal option through which the simulator supplies `NodeInternals`. */
 export const INTERNALS: unique symbol = Symbol("node internals");
 
+const CHECK_INTERVAL_MS_DEFAULT = 3_600_000;
+
 /** Settings that only the simulator overrides. */
 export interface NodeInternals {
   /** See `ELECTIONS_MAX`. */
@@ -65,12 +68,14 @@ export interface NodeInternals {
   /** Overrides the client session limits. */
   readonly sessionLimits: SessionLimits | undefined;
   readonly snapshots: SnapshotStore;
+  readonly marks: DivergenceMarks;
   /** Creates a replica's peer. The simulator observes its effects through a subclass. */
   readonly createPeer: (options: PeerOptions) => Peer;
 }
 
 /** Options for a node with defaults applied. */
 export interface CheckedNodeOptions extends NodeInternals {
+  readonly checkIntervalMs: number;
   readonly nodeId: number;
   readonly snapshotSendsMax: number;
   readonly compaction: CheckedCompaction;
@@ -123,6 +128,8 @@ export function checkNodeOptions(
   checkInteger("requestTimeoutMs", requestTimeoutMs, 1);
   const snapshotSendsMax = options.snapshotSendsMax ?? SNAPSHOT_SENDS_MAX_DEFAULT;
   checkInteger("snapshotSendsMax", snapshotSendsMax, 1);
+  const { checkIntervalMs = CHECK_INTERVAL_MS_DEFAULT } = options;
+  checkInteger("checkIntervalMs", checkIntervalMs, 0);
   if (options.sessionClockMs !== undefined) {
     checkInteger("sessionClockMs", options.sessionClockMs, 1);
   }
@@ -164,6 +171,8 @@ export function checkNodeOptions(
     clock: options.clock ?? SYSTEM_CLOCK,
     entropy: unpredictableSeed,
     sessionLimits: undefined,
+    checkIntervalMs,
+    marks: marksOf(storage),
     snapshots: storage.directory === undefined
       ? new MemorySnapshotStore()
       : new FileSnapshotStore(join(storage.directory, SNAPSHOT_DIRECTORY)),

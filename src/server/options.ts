@@ -48,6 +48,13 @@ export interface EtcdOptions extends InitialClusterOptions, EtcdApiOptions {
    */
   readonly data?: string;
   /**
+   * Interval between corruption checks in milliseconds; 0 disables them. Each check reads the whole
+   * store on every member.
+   *
+   * @default {3600000}
+   */
+  readonly corruptCheckMs?: number;
+  /**
    * Whether to bootstrap a new cluster, or to join an existing one after `member add`. Ignored if
    * the member has data.
    *

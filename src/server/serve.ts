@@ -233,6 +233,7 @@ async function openNode(
     electionTick: options.electionTick,
     heartbeatTick: options.heartbeatTick,
     compaction: options.compaction,
+    checkIntervalMs: options.corruptCheckMs,
     limits: { commandBytesMax: options.requestBytesMax + COMMAND_OVERHEAD_BYTES },
     observer: Object.assign(elections, tracing?.observer),
     logger,

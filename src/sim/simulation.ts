@@ -10,6 +10,7 @@ import { RandomStream } from "./world/random.ts";
 import { Cluster, STREAMS } from "./cluster/cluster.ts";
 import { runAvailabilityDrill } from "./checks/availability.ts";
 import { checkBareMajority } from "./checks/majority.ts";
+import { runDivergenceDrill } from "./checks/divergence.ts";
 import { converge } from "./checks/convergence.ts";
 import { checkQuiescence } from "./checks/quiescence.ts";
 import type { Environment, FaultOptions } from "./world/environment.ts";
@@ -135,6 +136,8 @@ export interface SimulationResult {
 const STEPS_DEFAULT = 3_000;
 /** Per-mille probability that a single-region run ends with an availability drill. */
 const DRILL_PER_MILLE = 700;
+/** Per-mille probability that a run ends with injected divergence. Until then, none may be reported. */
+const DIVERGENCE_PER_MILLE = 250;
 const WRITE_DRAWS_MAX = 10_000;
 
 /**
@@ -190,6 +193,11 @@ export async function simulate(options: SimulationOptions): Promise<SimulationRe
     await converge(cluster, workload, lastWrite);
     if (hasFaults && !cluster.isMultiRegion && random.hits(DRILL_PER_MILLE)) {
       await runAvailabilityDrill(cluster, membership, command, random);
+      await converge(cluster, workload, lastWrite);
+    }
+    const injection = new RandomStream(seed, STREAMS.divergence);
+    if (hasFaults && injection.hits(DIVERGENCE_PER_MILLE)) {
+      await runDivergenceDrill(cluster, membership, command, injection);
       await converge(cluster, workload, lastWrite);
     }
     run.isUndecided = checkHistories(cluster, workload.model, options.linearizabilityStepsMax);

@@ -114,16 +114,13 @@ export class DatabaseFile {
 
   /** Streams the committed state. Returns undefined if another program's reader prevents it. */
   snapshot(): SnapshotChunks | undefined {
-    if (this.#snapshots === 0) {
-      if (!this.checkpoint("TRUNCATE")) return undefined;
-      this.#pin.exec("BEGIN; SELECT count(*) FROM sqlite_schema");
-    }
+    if (!this.#pinFiles()) return undefined;
     const frames = this.#snapshots === 0 ? 0 : Number(this.run("PRAGMA wal_checkpoint")[0].log);
     if (frames < 0) return undefined;
     this.#snapshots++;
     let isOpen = true;
     const release = (): void => {
-      if (isOpen && --this.#snapshots === 0 && this.#closers.length > 0) this.#pin.exec("COMMIT");
+      if (isOpen) this.#release();
       isOpen = false;
     };
     const spare: Uint8Array[] = [];
@@ -143,6 +140,43 @@ export class DatabaseFile {
       }),
       recycle: (chunk) => void (chunk.length === CHUNK_BYTES && spare.push(chunk)),
     };
+  }
+
+  /**
+   * Runs `read` on a connection that sees the state as of the first chunk. It counts as a snapshot,
+   * so that others can start meanwhile.
+   *
+   * @throws StateMachineError if the database is closed, or another program's reader prevents it.
+   */
+  *view<Chunk>(read: (connection: DatabaseSync) => Iterable<Chunk>): Generator<Chunk> {
+    if (!this.#pinFiles()) {
+      throw new StateMachineError(`another connection is reading ${this.#path}`);
+    }
+    this.#snapshots++;
+    let connection: DatabaseSync | undefined;
+    try {
+      connection = new DatabaseSync(this.#path, { readOnly: true });
+      connection.exec("BEGIN; SELECT count(*) FROM sqlite_schema");
+      for (const chunk of read(connection)) {
+        yield chunk;
+        this.#checkOpen();
+      }
+    } finally {
+      connection?.close();
+      this.#release();
+    }
+  }
+
+  /** Blocks checkpoints, unless a snapshot does already. Returns false if a reader prevents it. */
+  #pinFiles(): boolean {
+    if (this.#snapshots > 0) return true;
+    if (!this.checkpoint("TRUNCATE")) return false;
+    this.#pin.exec("BEGIN; SELECT count(*) FROM sqlite_schema");
+    return true;
+  }
+
+  #release(): void {
+    if (--this.#snapshots === 0 && this.#closers.length > 0) this.#pin.exec("COMMIT");
   }
 
   /** Closes the database. Open snapshots fail at their next chunk. Idempotent. */

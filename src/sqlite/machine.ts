@@ -32,7 +32,7 @@ import { ConfigError } from "../raft/mod.ts";
 import { localBuild } from "./build.ts";
 import { SqlError, type SqliteMachineOptions, type SqlReader } from "./contract.ts";
 import { DatabaseFile, removeDatabase, writeSnapshot } from "./database_file.ts";
-import { digestOf } from "./digest.ts";
+import { contentOf, digestOf } from "./digest.ts";
 import { entryCodec, fingerprint, isCommand, Migration, originOf } from "./entries.ts";
 import { Executor } from "./executor.ts";
 import { type Metadata, METADATA_SCHEMA, MetadataTables } from "./metadata.ts";
@@ -98,6 +98,8 @@ export class SqliteMachine<Command = unknown, Result = unknown>
   readonly descriptor: MachineDescriptor;
   /** The number of migrations and, during a runtime upgrade, `build`. Read by the node. */
   readonly release: { readonly version: number; readonly build: string };
+  /** Format of `digestChunks`, which is the same in all application versions. */
+  readonly digestFormat: string = "sqlite 1";
   /** Codec for log entries. */
   readonly commandCodec: Codec<Command>;
   /** Codec for cached results, including `ApplyError`s. */
@@ -210,6 +212,13 @@ export class SqliteMachine<Command = unknown, Result = unknown>
    */
   digest(): string {
     return digestOf(this.#live.file.reader, this.#metadata.scripts);
+  }
+
+  /** Yields the schema and all rows as of the first chunk. Called by the node to compare members. */
+  digestChunks(): Iterable<string> {
+    const { scripts } = this.#metadata;
+    this.#write(({ file }) => file.checkpoint("PASSIVE"));
+    return this.#live.file.view((connection) => contentOf(connection, scripts));
   }
 
   /** Applies a batch in one transaction. Called by the node. */

@@ -12,6 +12,7 @@ import {
 } from "../../src/backup/mod.ts";
 import { runCommandLine } from "../../src/cli/mod.ts";
 import { EtcdClient } from "../../src/etcd/mod.ts";
+import { encodeCommand, KvStore, putRequest } from "../../src/kv/mod.ts";
 import { memberRecords, resolveInitialCluster } from "../../src/server/initial_cluster.ts";
 import { type EtcdOptions, type RunningEtcd, startEtcd } from "../../src/server/mod.ts";
 import { FakeTerminal } from "../cli/fake_terminal.ts";
@@ -19,7 +20,7 @@ import { withClient } from "../harness/process_cluster.ts";
 import { reservePorts } from "../harness/reserved_ports.ts";
 import { fullTest } from "../harness/tiers.ts";
 import { until } from "../harness/wait.ts";
-import { withDirectory } from "../kv/support.ts";
+import { bytes, withDirectory } from "../kv/support.ts";
 import { createTestCa, issue } from "../tls/support.ts";
 import { Lines } from "../transport/support.ts";
 
@@ -495,4 +496,50 @@ fullTest(
       await c.stop();
       assert.equal(await (await start("c", { tls: tls.c })).ready, true);
     }, "https"),
+);
+
+fullTest(
+  "doctor finds a member with other data, which raises CORRUPT until it is rebuilt",
+  () =>
+    withMembers(async ({ directory, bootstrap }) => {
+      const servers = await bootstrap(["a", "b", "c"]);
+      const victim = servers[2];
+      const wrong = encodeCommand("put", putRequest({ key: bytes("k"), value: bytes("wrong") }));
+      const { apply } = KvStore.prototype;
+      KvStore.prototype.apply = function (batch) {
+        if (!this.path.startsWith(join(directory, "c"))) return apply.call(this, batch);
+        const commands = batch.commands.map((command) => ({
+          ...command,
+          bytes: wrong,
+        }));
+        return apply.call(this, { ...batch, commands });
+      };
+      try {
+        await call(victim.endpoints, (client) => client.put("k", "right"));
+      } finally {
+        KvStore.prototype.apply = apply;
+      }
+      const run = async (...args: string[]) => {
+        const terminal = new FakeTerminal();
+        await runCommandLine(args, terminal);
+        return terminal.output;
+      };
+      const found = /Member (\d+) has diverged at index \d+/;
+      const [, id] = found.exec(await run("doctor", servers[0].endpoints[0])) ??
+        assert.fail("not found");
+      await call(servers[0].endpoints, async (client) => {
+        await until("the alarm is raised", async () => (await client.alarms()).length > 0);
+        await assert.rejects(client.put("k", "more"), /corrupt cluster/);
+      });
+      const read = () =>
+        call(victim.endpoints, (client) => client.get("k", { serializable: true, timeoutMs: 500 }));
+      await until("it rejects reads", () => read().then(() => false, () => true));
+      await run("member", "rebuild", id, "--endpoints", servers[0].endpoints[0]);
+      await run("alarm", "disarm", "--endpoints", servers[0].endpoints[0]);
+      await until("it serves again", () => read().then(() => true, () => false));
+      assert.doesNotMatch(
+        await run("doctor", servers[0].endpoints[0]),
+        /diverged|inconsistent|compared/,
+      );
+    }),
 );

@@ -24,6 +24,9 @@ import { findMember, memberName } from "../common/member_id.ts";
 import { displayedCommand } from "../common/runtime.ts";
 import type { Terminal } from "../common/terminal.ts";
 
+/** Time to wait for a rebuild, which transfers all data. */
+const REBUILD_MS = 600_000;
+
 /** Defines `flaredb member`. */
 export function defineMember(command: Command, terminal: Terminal): void {
   const group = addCallOptions(command)
@@ -89,6 +92,19 @@ export function defineMember(command: Command, terminal: Terminal): void {
     .argument("<member>", "name, node ID or member ID", memberArgument)
     .argument("<address>", "advertised peer URL or HOST:PORT", peerAddress)
     .action((id, address) => run(add(address, id, false)));
+
+  group.command("rebuild")
+    .description("Replace the data of a diverged member with a snapshot from the leader")
+    .argument("<member>", "name, node ID or member ID", memberArgument)
+    .action((id) =>
+      run(change(id, "", async (client, member, members) => {
+        await client.rebuild(member.nodeId, { timeoutMs: REBUILD_MS });
+        return {
+          members,
+          text: `Member ${memberName(member)} is in service, with no known divergence.`,
+        };
+      }))
+    );
 
   group.command("update")
     .description("Update the peer address of a member")

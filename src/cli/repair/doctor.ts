@@ -29,7 +29,7 @@ export function defineDoctor(command: Command, terminal: Terminal, setExitCode: 
     .description(
       "Diagnose problems and suggest fixes. For a cluster, check every member's " +
         "reachability, replication lag, voting status, alarms, disk space and latency, clock, " +
-        "version and certificates. For a data directory, run `storage verify` and check " +
+        "version and certificates, and compare the members' data. For a data directory, run `storage verify` and check " +
         "permissions and the disk. Exits with 1 if problems are found, or 3 if the endpoint " +
         "does not respond.",
     )

@@ -12,6 +12,7 @@ import {
   type Member,
   type StatusResponse,
 } from "../../etcd/client/mod.ts";
+import { GrpcStatus } from "../../grpc/status.ts";
 import { EXPIRY_WARNING_DAYS } from "../../tls/mod.ts";
 import { FREE_FRACTION_MIN } from "../../monitor/disk_space.ts";
 import { describeFailure, explain } from "../common/endpoints.ts";
@@ -33,6 +34,9 @@ export const SLOW_DISK_MS = 20;
 /** Maximum tolerated clock skew in milliseconds. */
 const CLOCK_MS_MAX = 1_000;
 
+/** Time to wait for the comparison of the members, each of which reads all its data. */
+const CHECK_MS = 600_000;
+
 /** Diagnostic data collected from one member. */
 export interface MemberReport {
   readonly member: Member;
@@ -45,6 +49,10 @@ export interface MemberReport {
   readonly counters?: Readonly<Record<string, number | undefined>>;
   /** Lower and upper bounds on how far the member's clock is ahead of the local clock. */
   readonly aheadMs?: readonly [least: number, most: number];
+  /** Set if the member's data differs from the others'. */
+  readonly divergence?: { readonly index: number; readonly isStopped: boolean };
+  /** The reason why the member's data was not compared, although the cluster has a leader. */
+  readonly uncompared?: string;
 }
 
 /**
@@ -56,9 +64,42 @@ export async function examineCluster(options: EtcdClientOptions): Promise<Member
   const client = new EtcdClient(options);
   try {
     const { members } = await client.memberList({ linearizable: false });
-    return await Promise.all(members.map((member) => examineMember(member, options)));
+    const reports = await Promise.all(members.map((member) => examineMember(member, options)));
+    return await compareMembers(reports, options);
   } catch (error) {
     throw error instanceof EtcdError ? explain(error, false) : error;
+  } finally {
+    client.close();
+  }
+}
+
+/** Has a serving member compare the data of all members, and adds the results to their reports. */
+async function compareMembers(
+  reports: MemberReport[],
+  options: EtcdClientOptions,
+): Promise<MemberReport[]> {
+  const serving = reports.find(({ status }) =>
+    status?.errors.every((text) => /alarm:|replicas differ/.test(text))
+  );
+  if (serving === undefined || checkQuorum(reports).length > 0 && !isEmbedded(serving.status!)) {
+    return reports;
+  }
+  const client = new EtcdClient({ ...options, endpoints: serving.member.clientUrls });
+  try {
+    const { divergences, unchecked } = await client.checkReplicas({ timeoutMs: CHECK_MS });
+    return reports.map((report) => ({
+      ...report,
+      divergence: divergences.find(({ peerId }) => peerId === report.member.nodeId),
+      uncompared: unchecked.includes(report.member.nodeId)
+        ? "it lags, or no majority has a digest of the same format"
+        : undefined,
+    }));
+  } catch (error) {
+    if (!(error instanceof EtcdError)) throw error;
+    // A multi-region node checks its regions only through `Node.checkReplicas`.
+    if (error.status === GrpcStatus.UNIMPLEMENTED) return reports;
+    const uncompared = describeFailure(error).replace(/\.$/, "");
+    return reports.map((report) => report === serving ? { ...report, uncompared } : report);
   } finally {
     client.close();
   }
@@ -103,6 +144,7 @@ export function diagnoseCluster(reports: readonly MemberReport[]): string[] {
   return [
     ...new Set([
       ...quorum,
+      ...reports.flatMap(checkData),
       ...checkVersions(reports),
       ...checkClocks(reports),
       ...reports.flatMap((report) =>
@@ -111,6 +153,24 @@ export function diagnoseCluster(reports: readonly MemberReport[]): string[] {
           : checkMember(report, newest, quorum.length === 0)
       ),
     ]),
+  ];
+}
+
+function checkData({ member, status, divergence, uncompared }: MemberReport): string[] {
+  const name = memberName(member);
+  if (divergence === undefined) {
+    if (uncompared === undefined || status === undefined) return [];
+    return [`Member ${name} could not be compared with the others: ${uncompared}.`];
+  }
+  // The member's own status is reported separately.
+  if (status?.errors.some((text) => /has diverged/.test(text))) return [];
+  const rebuild = `\`flaredb member rebuild ${name}\``;
+  return [
+    divergence.isStopped
+      ? `Member ${name} has diverged at index ${divergence.index} and stopped serving: fix the ` +
+        `cause, then run ${rebuild}.`
+      : `Member ${name} differs from another at index ${divergence.index}, and no majority ` +
+        `agrees: if its data is the wrong one, run ${rebuild}.`,
   ];
 }
 
@@ -241,7 +301,7 @@ function describeStatusError(subject: string, text: string): string {
       "`flaredb defrag`, then `flaredb alarm disarm`.";
   }
   if (/alarm:CORRUPT/.test(text)) {
-    return `Members have inconsistent data (${text}): replace that member, then run ` +
+    return `Members have inconsistent data (${text}): rebuild that member, then run ` +
       "`flaredb alarm disarm`.";
   }
   return `${subject} reports: ${text.replace(/^(etcdserver|flaredb): /, "")}.`;

@@ -200,9 +200,9 @@ const STORE = {
   },
   "corrupt-check-time": {
     type: DURATION,
-    default: "0",
+    default: "1h",
     experimental: true,
-    help: "interval between corruption checks, which read all data, such as 12h; 0 disables them",
+    help: "interval between corruption checks, which read all data; 0 disables them",
   },
   "watch-progress-notify-interval": {
     type: DURATION,

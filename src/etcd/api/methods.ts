@@ -142,6 +142,8 @@ export const METHODS = {
   leader: readMethod(pb.ElectionService.Leader),
   observe: readMethod(pb.ElectionService.Observe),
   counters: readMethod(pb.DiagnosticsService.Counters),
+  check: readMethod(pb.DiagnosticsService.Check),
+  rebuild: readMethod(pb.DiagnosticsService.Rebuild),
   sessionOpen: readMethod(pb.SessionsService.Open),
   sessionClose: readMethod(pb.SessionsService.Close),
   sessionPut: writeMethod(pb.SessionsService.Put, ZERO_COPY),

@@ -22,6 +22,7 @@ import {
 } from "../../kv/model/mod.ts";
 import { EtcdAuth } from "./auth.ts";
 import { ConfigError } from "../../raft/errors.ts";
+import type { ReplicaCheck } from "../../node/mod.ts";
 import { METHODS } from "../api/methods.ts";
 import type {
   Bytes,
@@ -197,6 +198,25 @@ export class EtcdClient {
   async counters(options: CallOptions = {}): Promise<Counters> {
     const { counters } = await this.#calls.call(METHODS.counters, {}, names.checkCall(options));
     return Object.fromEntries(counters.map(({ name, value }) => [name, value]));
+  }
+
+  /**
+   * Compares the state of all members at one log index, which reads all their data. Peer IDs in the
+   * result are node IDs.
+   *
+   * @throws EtcdError if the call fails.
+   */
+  checkReplicas(options: CallOptions = {}): Promise<ReplicaCheck> {
+    return this.#calls.call(METHODS.check, {}, options);
+  }
+
+  /**
+   * Replaces the state of a member that differs from the others with a snapshot from the leader.
+   *
+   * @throws EtcdError if the call fails. A rebuild that has begun continues.
+   */
+  async rebuild(nodeId: number, options: CallOptions = {}): Promise<void> {
+    await this.#calls.call(METHODS.rebuild, { nodeId }, options);
   }
 
   /**

@@ -10,7 +10,7 @@ import type { Histogram } from "../../base/histogram.ts";
 import { memoryBudget } from "../../base/memory.ts";
 import type { GrpcServerLimits, HttpHandler, ServerTls } from "../../grpc/mod.ts";
 import { IGNORE_VALUE_BYTES_DEFAULT, type KvOutcome, type KvStore } from "../../kv/mod.ts";
-import type { NodeSummary, SessionPosition } from "../../node/mod.ts";
+import type { Divergence, NodeSummary, ReplicaCheck, SessionPosition } from "../../node/mod.ts";
 import { checkInteger, type Logger, type RaftLogEntry, SILENT_LOGGER } from "../../raft/mod.ts";
 import { listenEndpoints } from "../../transport/address.ts";
 import type { RequestLatency } from "./request_latency.ts";
@@ -25,6 +25,8 @@ export interface ReplicatedNodeStatus {
   readonly waitsFor?: string;
   /** The reason why the node can never catch up with its leader, if there is one. */
   readonly problem?: string;
+  /** The members known to differ from the others. */
+  readonly divergences?: readonly Divergence[];
   /** ID of this node. */
   readonly nodeId: number;
   /** Raft peer ID of this node's replica. */
@@ -78,6 +80,10 @@ export interface ReplicatedNode {
    * `Maintenance.MoveLeader` returns `UNIMPLEMENTED`.
    */
   transferLeader?(nodeId: number, options?: ReplicatedNodeCall): Promise<void>;
+  /** Compares the members. If absent, `Diagnostics.Check` returns `UNIMPLEMENTED`. */
+  checkReplicas?(options?: ReplicatedNodeCall): Promise<ReplicaCheck>;
+  /** Rebuilds a diverged member. If absent, `Diagnostics.Rebuild` returns `UNIMPLEMENTED`. */
+  rebuild?(peerId: number, options?: ReplicatedNodeCall): Promise<void>;
   /** Returns the node's current status. */
   status(): ReplicatedNodeStatus;
   /** Opens a client session for `owner`. If absent, the Sessions service is disabled. */
@@ -112,7 +118,6 @@ export type ReadableStore = Pick<
   | "leases"
   | "onLeaseChange"
   | "onLogin"
-  | "onHash"
 >;
 
 /** A cluster member, as input to `MemberList` responses. */
@@ -266,13 +271,6 @@ export interface EtcdApiOptions {
    * @default no automatic compaction
    */
   readonly autoCompaction?: AutoCompactionOptions;
-  /**
-   * Interval between corruption checks in milliseconds, at most 2^31 - 1. Each check reads the
-   * whole store on every member.
-   *
-   * @default 0 (disabled), as in etcd
-   */
-  readonly corruptCheckMs?: number;
   /**
    * Maximum number of operations in a transaction.
    *
@@ -461,7 +459,10 @@ export type MemberOptions =
   & Pick<CheckedServerOptions, "counters" | "durations" | "listen" | "tls">
   & Pick<CheckedServerOptions, "hostNames" | "requestTimeoutMs" | "snapshotStallMs">
   & {
-    readonly node: Pick<ReplicatedNode, "read" | "status" | "transferLeader">;
+    readonly node: Pick<
+      ReplicatedNode,
+      "read" | "status" | "transferLeader" | "checkReplicas" | "rebuild"
+    >;
     /** The regions of a multi-region node, which has no leader or log of its own. */
     readonly regions?: { summary(): NodeSummary; problems(): string[] };
   };
@@ -494,7 +495,6 @@ export function checkServerOptions(options: EtcdServerOptions): CheckedServerOpt
     httpListen: options.httpListen ?? [],
     metricsListen: options.metricsListen ?? [],
     snapshotStallMs: options.snapshotStallMs ?? TIMEOUT_DEFAULTS.snapshotStallMs,
-    corruptCheckMs: options.corruptCheckMs ?? 0,
     watchProgressMs: options.watchProgressMs ?? 600_000,
     leaseTtlMin: options.leaseTtlMin ?? 2,
     clusterIdentity: options.clusterIdentity ?? (() => ""),
@@ -522,7 +522,6 @@ export function checkServerOptions(options: EtcdServerOptions): CheckedServerOpt
   for (const name of limits) checkInteger(name, checked[name], 1);
   checkInteger("snapshotStallMs", checked.snapshotStallMs, 1, LONGEST_TIMER_MS);
   checkInteger("watchProgressMs", checked.watchProgressMs, 1, LONGEST_TIMER_MS);
-  checkInteger("corruptCheckMs", checked.corruptCheckMs, 0, LONGEST_TIMER_MS);
   const hasTls = options.tls !== "insecure";
   listenEndpoints("listen", checked.listen, hasTls);
   for (const name of ["httpListen", "metricsListen"] as const) {

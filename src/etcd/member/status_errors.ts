@@ -55,6 +55,8 @@ export function statusOfError(error: unknown, knowsLeader: () => boolean): Statu
       return !mayHaveTakenEffect(error) && !knowsLeader()
         ? EtcdStatus.noLeader
         : EtcdStatus.timedOut;
+    case "DIVERGED":
+      return { code: GrpcStatus.UNAVAILABLE, details: `flaredb: ${details}` };
     case "INVALID_CONFIG":
       return { code: GrpcStatus.INVALID_ARGUMENT, details: `flaredb: ${details}` };
     default:

@@ -20,6 +20,9 @@ import {
   SERVER_VERSION,
 } from "../member/options.ts";
 
+/** Longest wait for a rebuild, which continues afterwards. */
+const REBUILD_MS_MAX = 600_000;
+
 /** Registers `KV.Compact` and the unary Maintenance methods that use the store. */
 export function addMaintenanceMethods(methods: AsyncMethods, options: CheckedServerOptions): void {
   const { store } = options;
@@ -61,13 +64,26 @@ export function addMaintenanceMethods(methods: AsyncMethods, options: CheckedSer
   });
 }
 
-/** Registers `Status`, `MoveLeader` and `Diagnostics.Counters`, which need no store. */
+/** Registers `Status`, `MoveLeader` and `Diagnostics`, which need no store. */
 export function addMemberMethods(methods: MemberMethods, options: MemberOptions): void {
   methods.add(METHODS.status, () => methods.handlers.status());
   methods.add(METHODS.counters, () => {
     const counters = Object.entries(options.counters());
     return { counters: counters.map(([name, value]) => ({ name, value })) };
   });
+  const { node } = options;
+  if (options.regions === undefined && node.checkReplicas && node.rebuild) {
+    methods.add(
+      METHODS.check,
+      (_, call) => node.checkReplicas!({ timeoutMs: methods.handlers.remaining(call) }),
+    );
+    methods.add(METHODS.rebuild, async ({ nodeId }, call) => {
+      await node.rebuild!(nodeId, {
+        timeoutMs: Math.max(0, Math.min(call.deadline - Date.now(), REBUILD_MS_MAX)),
+      });
+      return {};
+    });
+  }
   methods.add(METHODS.moveLeader, async (request, call) => {
     await moveLeader(options, request.id, methods.handlers.remaining(call));
     return {};

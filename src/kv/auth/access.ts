@@ -197,7 +197,6 @@ export class Access {
       // Internal commands: only members propose them, so they need no authorization.
       case "lease-expire":
       case "bump-revision":
-      case "hash":
       case "login":
         return;
     }

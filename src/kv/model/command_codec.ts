@@ -32,7 +32,6 @@ const FIELDS: Readonly<Record<Exclude<keyof KvRequests, "auth">, RequestField>> 
   "lease-revoke": "leaseRevoke",
   "alarm": "alarm",
   "lease-expire": "leaseExpiry",
-  "hash": "hash",
   "login": "login",
 };
 

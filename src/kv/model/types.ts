@@ -8,7 +8,6 @@
 import type {
   AlarmMember as Alarm,
   DeleteRangeRequest,
-  HistoryHash as KvHash,
   KeyValue,
   PutRequest,
   RangeRequest,
@@ -17,7 +16,17 @@ import { NO_BYTES } from "../../proto/mod.ts";
 import type { AuthChange, AuthFailureReason, Login } from "./auth_messages.ts";
 
 export { NO_BYTES };
-export type { Alarm, DeleteRangeRequest, KeyValue, KvHash, PutRequest, RangeRequest };
+export type { Alarm, DeleteRangeRequest, KeyValue, PutRequest, RangeRequest };
+
+/** A hash of the key history. */
+export interface KvHash {
+  /** Unsigned 32-bit hash. */
+  readonly hash: number;
+  /** Last revision included. */
+  readonly revision: number;
+  /** Compacted revision, or -1 for none. Hashes are comparable only if this is equal. */
+  readonly compactedRevision: number;
+}
 
 /** Lease ID of a key that is not attached to a lease. */
 export const NO_LEASE = 0n;
@@ -107,8 +116,6 @@ export interface KvRequests {
    * restarts all TTLs.
    */
   readonly "lease-expire": { readonly id: bigint; readonly term: number; readonly index: number };
-  /** Makes each member compare its key history hash with the leader's. */
-  readonly "hash": KvHash;
   /** Raises an alarm, or clears it; `action` is one of {@linkcode AlarmAction}. */
   readonly "alarm": Alarm & { readonly action: number };
   /** Changes users or roles, or enables or disables authentication. */

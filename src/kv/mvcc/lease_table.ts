@@ -127,7 +127,6 @@ export class AlarmTable {
 /** Commands that are still applied while the CORRUPT alarm is active, as in etcd. */
 const ALLOWED_WHEN_CORRUPT: ReadonlySet<KvCommand["kind"]> = new Set<KvCommand["kind"]>([
   "bump-revision",
-  "hash",
   "alarm",
   "auth",
   "login",

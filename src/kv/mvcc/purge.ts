@@ -18,7 +18,7 @@
 
 import { PAGE_BYTES } from "../../base/sqlite.ts";
 import type { Clock } from "../../node/contract/clock.ts";
-import type { VersionId } from "../index/version_slots.ts";
+import type { VersionId, VersionSlots } from "../index/version_slots.ts";
 import type { KvHash } from "../model/types.ts";
 import { extendHash } from "../sqlite/row_checksum.ts";
 import type { Meta } from "../sqlite/schema.ts";
@@ -90,10 +90,10 @@ export class Purge {
       if (isOver || bytes >= STEP_BYTES) break;
       this.#position = versions.sequence(id) + 1;
       // Members purge at their own pace, so rows of earlier compactions may remain.
-      if (hashing !== undefined && !this.#isUnreachable(id, hashing.compactedRevision)) {
+      if (hashing !== undefined && !isUnreachable(versions, id, hashing.compactedRevision)) {
         hashing.hash = extendHash(hashing.hash, versions.checksum(id));
       }
-      if (this.#isUnreachable(id, this.#targetRevision)) {
+      if (isUnreachable(versions, id, this.#targetRevision)) {
         removed.push(id);
         bytes += Math.min(keptBytes, ISOLATED_ROW_BYTES) + versions.recordBytes(id);
         keptBytes = 0;
@@ -112,11 +112,15 @@ export class Purge {
     this.#targetRevision = this.#meta.compactedRevision;
     this.#hashing = compactedRevision === undefined ? undefined : { compactedRevision, hash: 0 };
   }
+}
 
-  #isUnreachable(id: VersionId, compactedRevision: number): boolean {
-    const { versions } = this.#versions.index;
-    if (versions.revision(id) >= compactedRevision) return false;
-    const next = versions.next(id);
-    return !versions.isLive(id) || next !== 0 && versions.revision(next) <= compactedRevision;
-  }
+/** Returns whether no read or watch needs a version after a compaction at `compactedRevision`. */
+export function isUnreachable(
+  versions: VersionSlots,
+  id: VersionId,
+  compactedRevision: number,
+): boolean {
+  if (versions.revision(id) >= compactedRevision) return false;
+  const next = versions.next(id);
+  return !versions.isLive(id) || next !== 0 && versions.revision(next) <= compactedRevision;
 }

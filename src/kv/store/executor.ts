@@ -23,7 +23,6 @@ import {
   type DeleteRangeRequest,
   type KvFailure,
   type KvFailureReason,
-  type KvHash,
   type KvOutcome,
   type KvRequests,
   NO_BYTES,
@@ -58,8 +57,6 @@ export type Execution<Outcome = KvOutcome> = Generator<undefined, Outcome, undef
 
 /** Listener for commands whose effects lie outside the tables. Its methods must not throw. */
 export interface ExecutorListener {
-  /** Called with the leader's key history hash when a `hash` command is applied. */
-  hashed(expected: KvHash): void;
   /** Called with the new revision when a `bump-revision` command is applied. */
   bumped(revision: number): void;
 }
@@ -144,9 +141,6 @@ export class Executor {
         return yield* this.#revokeLease(command.request.id);
       case "lease-expire":
         return yield* this.#expireLease(command.request, entry.term);
-      case "hash":
-        this.#listener.hashed(command.request);
-        return this.#done();
       case "alarm":
         if (command.request.action === AlarmAction.activate && this.#alarms.all.length >= limit) {
           return this.#failure("too-many-alarms", `Cannot raise more than ${limit} alarms`);

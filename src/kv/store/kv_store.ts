@@ -45,7 +45,7 @@ import { prepareSchema } from "../sqlite/schema.ts";
 import { checkStoreOptions, type KvStoreOptions, type StoreLimits } from "./options.ts";
 import { type StoreListener, StoreTables } from "./tables.ts";
 import { StoreView } from "./view.ts";
-import type { Alarm, KvHash, KvOutcome, Lease } from "../model/types.ts";
+import type { Alarm, KvOutcome, Lease } from "../model/types.ts";
 import { Maintenance } from "./maintenance.ts";
 import { WatchDispatcher } from "../watch/dispatcher.ts";
 
@@ -76,6 +76,8 @@ export class KvStore implements DurableStateMachine<KvOutcome> {
   readonly path: string;
   /** Description for backups and offline tools. */
   readonly descriptor: MachineDescriptor;
+  /** Format of `digestChunks`. */
+  readonly digestFormat: string = "kv 1";
   /** Codec for the command outcomes that client sessions cache. */
   readonly resultCodec: ResultCodec<KvOutcome> = RESULT_CODEC;
   /**
@@ -85,8 +87,6 @@ export class KvStore implements DurableStateMachine<KvOutcome> {
   onLeaseChange: ((id: bigint | undefined) => void) | undefined;
   /** Called when a user's login is applied. Must not throw. */
   onLogin: ((login: Login) => void) | undefined;
-  /** Called with the leader's key history hash when a `hash` command is applied. Must not throw. */
-  onHash: ((expected: KvHash) => void) | undefined;
   /** Commit latency since open, in seconds. Most commits do not include a sync. */
   readonly commitDurations: Histogram = new Histogram();
   /** Operations since open. The server adds the reads that it serves. */
@@ -163,7 +163,6 @@ export class KvStore implements DurableStateMachine<KvOutcome> {
       changed: () => this.#watchers.recheck(this.#tables.access),
       loggedIn: (login) => this.onLogin?.(login),
       leaseChanged: (id) => this.onLeaseChange?.(id),
-      hashed: (expected) => this.onHash?.(expected),
       bumped: (revision) => this.#watchers.cancelBefore(revision),
     };
     try {
@@ -418,6 +417,14 @@ export class KvStore implements DurableStateMachine<KvOutcome> {
    */
   snapshot(): SnapshotChunks {
     return this.#database.snapshot();
+  }
+
+  /**
+   * Yields the store's state as of the first chunk, for the node to compare members. Verifies the
+   * checksum of every row that it reads. Compacted rows are not deleted until it ends.
+   */
+  digestChunks(): Iterable<Uint8Array | string> {
+    return this.#maintenance.digestChunks();
   }
 
   /**

@@ -9,6 +9,7 @@ import { PAGE_BYTES } from "../../base/sqlite.ts";
 import type { Clock } from "../../node/contract/clock.ts";
 import type { LiveDatabase } from "./live_database.ts";
 import { checkRevision } from "../mvcc/range.ts";
+import { stateChunks } from "../verify/digest.ts";
 import { hashRecords, hashVersions } from "../verify/state_hash.ts";
 import type { KvHash } from "../model/types.ts";
 
@@ -29,6 +30,8 @@ export class Maintenance {
   readonly #database: LiveDatabase;
   readonly #clock: Clock;
   #purging: Promise<void> | undefined;
+  /** Number of digests being read. The purge waits for them. */
+  #digests = 0;
   /** Resolves when the most recently queued task finishes. */
   #last: Promise<void> = Promise.resolve();
 
@@ -117,6 +120,26 @@ export class Maintenance {
     );
   }
 
+  /** See `KvStore.digestChunks`. */
+  *digestChunks(): Generator<Uint8Array | string> {
+    const database = this.#database;
+    database.expectAvailable("hash");
+    const reader = database.guard("hash", () => database.openReader());
+    this.#digests++;
+    try {
+      const chunks = stateChunks(database.tables, reader);
+      for (;;) {
+        database.expectAvailable("hash");
+        const next = database.guard("hash", () => chunks.next());
+        if (next.done === true) return;
+        yield next.value;
+      }
+    } finally {
+      this.#digests--;
+      database.closeReader(reader);
+    }
+  }
+
   /** Queues a full-database task. Tasks run one at a time, after any pending compaction. */
   #enqueue<T>(task: () => Promise<T>): Promise<T> {
     const result = this.#last.then(async () => {
@@ -143,6 +166,7 @@ export class Maintenance {
       await this.#pause();
       const tables = this.#database.writable;
       if (tables === undefined || tables.purge.isDone) return;
+      if (this.#digests > 0) continue;
       try {
         this.#database.change("compact", ({ purge }) => {
           this.#database.pinReaders();

@@ -16,9 +16,12 @@
  * The term binds a proposal to one leader, which appends it at most once and only in that term (see
  * `../peer/forwarded_proposals.ts`).
  *
- * A member ignores an unknown version from 2 to 127 and applies the entry as if it had no context.
+ * A member ignores an unknown version from 3 to 127 and applies the entry as if it had no context.
  * An unknown version from 128 to 255 stops the member. Version 128 is used by client sessions: the
  * version 1 fields, followed by the encoding in `sessions/operation.ts`.
+ *
+ * Version 2 has the fields of version 1 and marks a check entry. It carries no command: members take
+ * a digest of their state at its index.
  *
  * Read context (13 bytes): version 1, epoch (6 bytes), round number (6 bytes).
  *
@@ -44,7 +47,11 @@ export interface ProposalId {
 const VERSION = 1;
 const MUST_UNDERSTAND = 0x80;
 
+const CHECK_VERSION = 2;
 const SESSION_VERSION = 128;
+
+/** Proposing this very array appends a check entry instead of a command. */
+export const CHECK_COMMAND: Uint8Array = new Uint8Array(0);
 
 /** Size of a version 1 entry context, which is also the prefix of version 128. */
 const PROPOSAL_BYTES = 33;
@@ -74,6 +81,17 @@ export function encodeProposalId(
   return bytes;
 }
 
+/** Turns a version 1 context into that of a check entry, in place. */
+export function asCheck(context: Uint8Array): Uint8Array {
+  context[0] = CHECK_VERSION;
+  return context;
+}
+
+/** Returns whether an entry context marks a check entry. */
+export function isCheck(context: Uint8Array | undefined): boolean {
+  return context?.[0] === CHECK_VERSION && context.length === PROPOSAL_BYTES;
+}
+
 /**
  * Decodes the proposal ID of an entry context. Returns undefined if absent or of unknown version.
  */
@@ -90,7 +108,7 @@ export function decodeProposalId(context: Uint8Array | undefined): ProposalId | 
 function isProposal(context: Uint8Array | undefined): context is Uint8Array {
   if (context === undefined || context.length < PROPOSAL_BYTES) return false;
   const isPlain = context[0] === VERSION && context.length === PROPOSAL_BYTES;
-  return isPlain || context[0] === SESSION_VERSION;
+  return isPlain || context[0] === SESSION_VERSION || isCheck(context);
 }
 
 /** Sets the time of an entry context in place. Ignores a context without a proposal ID. */

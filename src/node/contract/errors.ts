@@ -133,6 +133,16 @@ export class StoppedError extends RequestError {
   }
 }
 
+/** This member's state differs from the majority's, so it serves no requests. Use another member. */
+export class DivergedError extends RequestError {
+  /** Creates the error for a member that differed at log index `index`. */
+  constructor(index: number, mayHaveTakenEffect: boolean) {
+    const text = `this member has diverged from the majority at index ${index}: use another ` +
+      "member, and rebuild this one";
+    super("DIVERGED", text, mayHaveTakenEffect);
+  }
+}
+
 /**
  * The state machine's `apply` threw for this command, as it does on every member. A
  * `SqliteMachine` rolls the command back; an in-memory state machine keeps its partial changes.

@@ -205,6 +205,10 @@ export type PeerEvent =
   }
   /** The last snapshot could not be restored. Directly follows its `appended` event, if any. */
   | { readonly type: "state-lost" }
+  /** The state differed from the majority's at `index`. It is kept, but no longer used. */
+  | { readonly type: "diverged"; readonly index: number }
+  /** A diverged replica may request a snapshot to replace its state. */
+  | { readonly type: "rebuild" }
   /** The snapshot that `Peer.beginRestore` accepted has been restored. */
   | { readonly type: "state-restored"; readonly index: number }
   /** The outstanding configuration is durable. */
@@ -243,7 +247,12 @@ export interface AppendWork {
  * a configuration with `saveConfState` and sends `configuration-saved`.
  */
 export type ApplyWork =
-  | { readonly type: "batch"; readonly batch: ApplyBatch }
+  | {
+    readonly type: "batch";
+    readonly batch: ApplyBatch;
+    /** Whether the batch ends with a check entry, after which members take a digest. */
+    readonly isCheck?: boolean;
+  }
   | {
     readonly type: "configuration";
     readonly confState: ConfState;

@@ -24,6 +24,7 @@ export const SHARED_OPTIONS = {
   heartbeatTick: true,
   requestTimeoutMs: true,
   sessionClockMs: true,
+  checkIntervalMs: true,
   compaction: true,
   limits: true,
   logger: true,

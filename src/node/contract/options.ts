@@ -260,6 +260,12 @@ export interface NodeOptions {
    */
   readonly sessionClockMs?: number;
   /**
+   * Interval at which the members compare their state machines' digests, in milliseconds; 0 disables
+   * periodic checks. Extended as needed to keep hashing below 1% of the time.
+   * @default 3600000
+   */
+  readonly checkIntervalMs?: number;
+  /**
    * Log compaction thresholds and retention.
    * @default see `CompactionOptions`
    */

@@ -80,6 +80,30 @@ export function json<Value>(): Codec<Value> {
 export type ResultCodec<Result = unknown> = Codec<Result>;
 
 /**
+ * Optional methods with which members compare their state at the same log index. A member whose
+ * digest differs from the majority's stops serving, so it must depend on the applied commands alone:
+ * not on batching, restarts, snapshots or the runtime. See `docs/guides/divergence.md`.
+ */
+export interface Digestible {
+  /**
+   * Returns a hash or canonical form of the state. Blocks the event loop. At bootstrap, the initial
+   * members compare it, or else their `snapshot()`.
+   */
+  digest?(): string;
+  /**
+   * Incremental alternative to `digest`, for large state. Yields a canonical form of the state as of
+   * the first chunk, in chunks that each take a few milliseconds at most. A durable state machine
+   * applies batches meanwhile; an in-memory one is paused. The node calls `return` to cancel.
+   */
+  digestChunks?(): Iterable<Uint8Array | string>;
+  /**
+   * Name of the digest's format. Members compare only digests of the same format.
+   * @default the member's application `version`
+   */
+  readonly digestFormat?: string | undefined;
+}
+
+/**
  * A deterministic in-memory state machine (Raft §2). The same commands in the same order must
  * produce the same state and results on every member, so `apply` must not depend on clocks,
  * randomness or other external input.
@@ -90,7 +114,7 @@ export type ResultCodec<Result = unknown> = Codec<Result>;
  * @typeParam Command Command type: bytes, or the value type of the `commands` codec.
  * @typeParam Result Result of a command, returned to the proposer.
  */
-export interface StateMachine<Command = Uint8Array, Result = unknown> {
+export interface StateMachine<Command = Uint8Array, Result = unknown> extends Digestible {
   /**
    * Applies one command synchronously and returns its result. An exception fails the command with
    * `ApplyError` on every member and rolls nothing back. The member stops instead if the error is
@@ -112,12 +136,6 @@ export interface StateMachine<Command = Uint8Array, Result = unknown> {
    * concurrently, so swap in the new state only after the last chunk.
    */
   restoreChunks?(chunks: AsyncIterable<Uint8Array>): Promise<void>;
-  /**
-   * Returns a hash of the state, which must be equal on all initial members at bootstrap. Needed
-   * only if equal states can produce different snapshot bytes.
-   * @default a hash of `snapshot()`
-   */
-  digest?(): string;
   /** Releases resources when the node stops. */
   close?(): void | Promise<void>;
 }
@@ -130,7 +148,7 @@ export interface StateMachine<Command = Uint8Array, Result = unknown> {
  * @typeParam Result Result of a command, returned to the proposer.
  * @typeParam Command Value type of `commandCodec`.
  */
-export interface DurableStateMachine<Result = unknown, Command = unknown> {
+export interface DurableStateMachine<Result = unknown, Command = unknown> extends Digestible {
   /**
    * Applies a batch and records its `lastApplied` atomically. The write need not be durable on
    * return: after a crash, the log is replayed from `lastApplied()`.
@@ -200,12 +218,6 @@ export interface DurableStateMachine<Result = unknown, Command = unknown> {
    * @default { format: "custom" }
    */
   readonly descriptor?: MachineDescriptor | undefined;
-  /**
-   * Returns a hash of the state, which must be equal on all initial members at bootstrap. Needed
-   * only if equal states can produce different snapshot bytes.
-   * @default a hash of `snapshot()`
-   */
-  digest?(): string;
   /** Releases resources when the node stops. */
   close?(): void | Promise<void>;
 }

@@ -130,7 +130,7 @@ export interface PeerStatus {
   readonly isDiskStalled: boolean;
   /** Whether the replica is idle and has stopped its Raft timers. See `NodeOptions.quiesce`. */
   readonly isQuiesced: boolean;
-  /** Describes a fault that needs attention: lost log entries, lost state or failing snapshots. */
+  /** Describes a fault that needs attention: lost entries or state, divergence, failing snapshots. */
   readonly problem: string | undefined;
   /** Replica counters since startup. */
   readonly counters: Readonly<PeerCounters>;
@@ -214,10 +214,32 @@ export interface IncomingSnapshotStatus {
   readonly receivedBytes: number;
 }
 
+/** A member whose state differs from that of other members. */
+export interface Divergence {
+  /** Peer ID of the member. */
+  readonly peerId: PeerId;
+  /** Index of the command whose outcome differed, or of the check at which the digest did. */
+  readonly index: number;
+  /** True if a majority outvoted the member, which stopped serving. False if there is no majority. */
+  readonly isStopped: boolean;
+}
+
+/** The result of `Node.checkReplicas`. */
+export interface ReplicaCheck {
+  /** The log index at which the members were compared. */
+  readonly index: number;
+  /** The members that differ, including those found earlier. */
+  readonly divergences: readonly Divergence[];
+  /** Members that are down or lag, or whose digest could not be compared with a majority's. */
+  readonly unchecked: readonly PeerId[];
+}
+
 /** The state of a node's replica of one region, with the counters of the node. */
 export interface NodeStatus extends PeerStatus, Omit<SessionStatus, "counters"> {
   /** Replica counters since startup. */
   readonly counters: Readonly<PeerCounters & SessionCounters>;
+  /** The members known to differ, including this one. See `docs/guides/divergence.md`. */
+  readonly divergences: readonly Divergence[];
   /** Snapshots being sent to other nodes. */
   readonly outgoingSnapshots: readonly OutgoingSnapshotStatus[];
   /** The snapshot being received, if any. */

@@ -1,6 +1,6 @@
 /**
  * Feeds committed entries to the state machine in order, one batch at a time. A batch ends at the
- * next configuration change, or earlier if it would take too long to apply.
+ * next configuration change or check entry, or earlier if it would take too long to apply.
  *
  * A configuration change is applied to the core and persisted before any batch includes its index,
  * so the state machine is never ahead of the stored configuration.
@@ -21,7 +21,7 @@ import {
   toConfChangeV2,
   type Versions,
 } from "../../raft/mod.ts";
-import { sessionPartOf, timeOf } from "../common/envelope.ts";
+import { isCheck, sessionPartOf, timeOf } from "../common/envelope.ts";
 import { EnvelopeError, resultCountError } from "../contract/errors.ts";
 import type { ApplyWork } from "../contract/events.ts";
 import { afterChange } from "../common/member_list.ts";
@@ -170,7 +170,7 @@ export class ApplyQueue {
     this.#lacksState = false;
   }
 
-  /** Records that the state machine could not be restored from the last snapshot. */
+  /** Records that the state machine could not be restored, or has diverged. */
   loseState(): void {
     this.#lacksState = true;
   }
@@ -180,7 +180,7 @@ export class ApplyQueue {
    * will cover them. The replica thus keeps its configuration current, as elections require.
    */
   skip(): Pick<AppliedEntries, "entries" | "responses"> | undefined {
-    if (!this.#lacksState || this.#savingConfiguration) return undefined;
+    if (!this.#lacksState || this.#savingConfiguration || this.#inFlight) return undefined;
     const end = this.#entries.findIndex((entry) => this.#changesConfiguration(entry));
     const entries = this.#entries.splice(0, end === -1 ? Infinity : end);
     if (entries.length === 0) return undefined;
@@ -216,7 +216,10 @@ export class ApplyQueue {
   #nextBatch(): ApplyWork {
     const endMax = Math.min(this.#entries.length, this.#entriesMax);
     let end = 1;
-    while (end < endMax && !this.#changesConfiguration(this.#entries[end])) end++;
+    while (
+      end < endMax && !this.#changesConfiguration(this.#entries[end]) &&
+      !isCheck(this.#entries[end - 1].context)
+    ) end++;
     const entries = end === this.#entries.length ? this.#entries : this.#entries.slice(0, end);
     const commands: LogCommand[] = [];
     for (const entry of entries) if (carriesCommand(entry)) commands.push(this.#commandOf(entry));
@@ -226,7 +229,7 @@ export class ApplyQueue {
     const lastApplied = entries[entries.length - 1].index;
     const batch: ApplyBatch = { commands, lastApplied };
     this.#inFlight = { batch, entries };
-    return { type: "batch", batch };
+    return { type: "batch", batch, ...isCheck(entries[end - 1].context) && { isCheck: true } };
   }
 
   /**
@@ -293,8 +296,9 @@ export class ApplyQueue {
   }
 }
 
-/** Distinguishes commands from a leader's no-op entry. Even an empty command has a context. */
+/** Distinguishes commands from no-op and check entries. Even an empty command has a context. */
 function carriesCommand(entry: RaftLogEntry): boolean {
+  if (isCheck(entry.context)) return false;
   return entry.type === "normal" && (entry.context !== undefined || entry.command.length > 0);
 }
 

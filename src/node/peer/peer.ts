@@ -36,7 +36,7 @@ import { CoreOutput } from "./core_output.ts";
 import { DiskWatchdog, mostAdvancedVoter } from "./disk_watchdog.ts";
 import { encodeProposalId } from "../common/envelope.ts";
 import { agreedVersions, isSame, NO_VERSIONS } from "../common/versions.ts";
-import { InternalError, StoppedError } from "../contract/errors.ts";
+import { DivergedError, InternalError, StoppedError } from "../contract/errors.ts";
 import {
   createPeerEffects,
   type LeaderState,
@@ -53,7 +53,7 @@ import type { PeerOptions } from "../contract/peer_options.ts";
 import { ProposalQueue } from "./proposals.ts";
 import { Quiescence } from "./quiescence.ts";
 import { ReadQueue } from "./reads.ts";
-import { LOST_STATE_PROBLEM, SnapshotRequests } from "./snapshot_request.ts";
+import { divergedProblem, LOST_STATE_PROBLEM, SnapshotRequests } from "./snapshot_request.ts";
 import { describeCore, PeerCounters, type PeerStatus } from "../contract/status.ts";
 
 /** Events that wake a quiesced replica, apart from messages. */
@@ -66,6 +66,7 @@ const WAKING_EVENTS: ReadonlySet<PeerEvent["type"]> = new Set<PeerEvent["type"]>
   "campaign",
   "snapshot-received",
   "unquiesce",
+  "diverged",
 ]);
 
 /** Election timeouts under a leader for which a new region's proposals wait for its version. */
@@ -125,6 +126,8 @@ export class Peer {
   readonly #versions: Versions;
   /** Remaining ticks for which proposals wait for the first agreed version of a new region. */
   #firstVersionTicks = 0;
+  #divergedIndex: number;
+  #isRebuilding = false;
   #stopped = false;
 
   /**
@@ -173,9 +176,10 @@ export class Peer {
       isEstablished: () => this.#appliedTerm === this.term || this.#skippedTerm === this.term,
     }, electionTick);
     this.#appends = new AppendQueue(storage.initialState().hardState, counters);
+    this.#divergedIndex = options.divergedIndex ?? 0;
     const applied = {
       lastApplied,
-      lacksState: options.lastApplied < base,
+      lacksState: options.lastApplied < base || this.#divergedIndex > 0,
       confStateIndex: options.storage.confStateIndex(),
       members: options.storage.members(),
       servesSessions: options.servesSessions ?? false,
@@ -188,10 +192,11 @@ export class Peer {
       core: this.#core,
       electionTick,
       lacksState: () => this.lacksState,
+      keepsState: () => this.#divergedIndex > 0 && !this.#isRebuilding,
       isSnapshotFailing: options.isSnapshotFailing ?? (() => false),
       isAlive: (peerId) => this.isAlive(peerId),
     });
-    if (this.lacksState) this.#logger.error(`${this.#name} ${LOST_STATE_PROBLEM}`);
+    if (this.lacksState) this.#logger.error(`${this.#name} ${this.#stateProblem}`);
     this.#lostLog = new LogLossDetector(
       this.#logger,
       this.#name,
@@ -248,7 +253,7 @@ export class Peer {
    */
   get establishedTerm(): number {
     const isEstablished = this.state === "leader" && this.#appliedTerm === this.term;
-    return isEstablished && !this.isRemoved(this.id) ? this.term : 0;
+    return isEstablished && !this.lacksState && !this.isRemoved(this.id) ? this.term : 0;
   }
 
   /** The current term. */
@@ -272,6 +277,15 @@ export class Peer {
    */
   get lacksState(): boolean {
     return this.#applies.lacksState;
+  }
+
+  /** The index at which the state differed from the majority's, or 0. Implies `lacksState`. */
+  get divergedIndex(): number {
+    return this.#divergedIndex;
+  }
+
+  get #stateProblem(): string {
+    return this.#divergedIndex > 0 ? divergedProblem(this.#divergedIndex) : LOST_STATE_PROBLEM;
   }
 
   /** Peer ID of the leader, or 0 if unknown. */
@@ -340,6 +354,7 @@ export class Peer {
   #advance(now: number, effects: PeerEffects): void {
     this.#input.releaseProposals(effects);
     this.#refresh();
+    if (this.#divergedIndex > 0) this.#rejectRequests(effects);
     const skipped = this.#applies.skip();
     if (skipped !== undefined) {
       this.#skippedTerm = skipped.entries[skipped.entries.length - 1].term;
@@ -361,6 +376,16 @@ export class Peer {
     this.#reads.settleApplied(this.lastApplied, effects);
     this.#counters.messagesSent += effects.messages.length + effects.snapshots.length;
     effects.leaderState = this.#leaderStateChange();
+  }
+
+  /** Rejects the pending proposals and reads of a diverged replica. */
+  #rejectRequests(effects: PeerEffects): void {
+    const ended = createPeerEffects();
+    for (const waiting of [this.#proposals, this.#reads]) waiting.stop(undefined, ended);
+    for (const { request, error: { mayHaveTakenEffect } } of ended.rejected) {
+      const error = new DivergedError(this.#divergedIndex, mayHaveTakenEffect);
+      effects.rejected.push({ request, error });
+    }
   }
 
   /** Returns the leader, role and term if any changed since the last call. */
@@ -518,7 +543,7 @@ export class Peer {
       pendingAppends: this.#appends.count,
       isDiskStalled: this.#disk.isStalled,
       isQuiesced: this.isQuiesced,
-      problem: this.#lostLog.problem ?? (this.lacksState ? LOST_STATE_PROBLEM : undefined),
+      problem: this.#lostLog.problem ?? (this.lacksState ? this.#stateProblem : undefined),
       counters: { ...this.#counters },
     };
   }
@@ -585,6 +610,13 @@ export class Peer {
         this.#logger.error(`${this.#name} ${LOST_STATE_PROBLEM}`);
         this.#snapshotRequests.isRestoring = false;
         return this.#applies.loseState();
+      case "diverged":
+        this.#divergedIndex = event.index;
+        this.#logger.error(`${this.#name} ${this.#stateProblem}`);
+        return this.#applies.loseState();
+      case "rebuild":
+        this.#isRebuilding = this.#divergedIndex > 0;
+        return;
       case "state-restored":
         return this.#replayAfter(event.index);
       case "configuration-saved":
@@ -657,6 +689,13 @@ export class Peer {
     const skipped = index + 1 < end ? this.#storage.entries(index + 1, end, Infinity) : [];
     this.#applies.replay(index, skipped);
     this.#snapshotRequests.isRestoring = false;
+    this.#restored();
+  }
+
+  /** Called when a snapshot has replaced the state. */
+  #restored(): void {
+    this.#divergedIndex = 0;
+    this.#isRebuilding = false;
     this.#proposals.disableRetries();
   }
 
@@ -682,7 +721,7 @@ export class Peer {
   }
 
   #appended(id: number, effects: PeerEffects): void {
-    this.#output.appended(id, () => this.#proposals.disableRetries(), effects);
+    this.#output.appended(id, () => this.#restored(), effects);
     if (this.#disk.isStalled) this.#watchDisk();
   }
 

@@ -12,7 +12,13 @@
 
 import { ChurnMap } from "../../base/churn_map.ts";
 import type { PeerId, RaftLogEntry } from "../../raft/mod.ts";
-import { decodeProposalId, encodeProposalId, type ProposalId } from "../common/envelope.ts";
+import {
+  asCheck,
+  CHECK_COMMAND,
+  decodeProposalId,
+  encodeProposalId,
+  type ProposalId,
+} from "../common/envelope.ts";
 import {
   CancelledError,
   CommandTooLargeError,
@@ -164,9 +170,10 @@ export class ProposalQueue {
     return this.#submitted.get(id.sequence);
   }
 
-  #contextOf({ session, sequence }: ProposalRequest, term: number): Uint8Array {
+  #contextOf({ command, session, sequence }: ProposalRequest, term: number): Uint8Array {
     const { peerId, epoch } = this.#options;
-    return encodeProposalId(peerId, epoch, sequence, term, session);
+    const context = encodeProposalId(peerId, epoch, sequence, term, session);
+    return command === CHECK_COMMAND ? asCheck(context) : context;
   }
 
   #nextBatch(): ProposalRequest[] {

@@ -30,6 +30,13 @@ export const LOST_STATE_PROBLEM: string =
   "receives a snapshot. If no voter has intact state, promote a learner that has, or restore " +
   "the cluster from a backup";
 
+/** Returns the log and status message of a replica that has diverged. */
+export function divergedProblem(index: number): string {
+  return `the state has diverged from the majority's at index ${index}: the replica keeps its ` +
+    "data, votes and stores entries, but serves no requests. Fix the cause, then rebuild it with " +
+    "`flaredb member rebuild` or `node.rebuild`";
+}
+
 /** Election timeouts that members with state are given to elect a leader among themselves. */
 const CAMPAIGN_DELAY_TIMEOUTS = 4;
 
@@ -42,6 +49,8 @@ export interface SnapshotRequestsDeps {
   readonly core: RawNode;
   readonly electionTick: number;
   readonly lacksState: () => boolean;
+  /** Whether the state has diverged, and must be kept until an operator asks for a rebuild. */
+  readonly keepsState: () => boolean;
   /** Whether this replica is backing off after a failed snapshot. */
   readonly isSnapshotFailing: () => boolean;
   readonly isAlive: (peerId: PeerId) => boolean;
@@ -147,14 +156,14 @@ export class SnapshotRequests {
 
   /** Repeats the snapshot request, and forgets a silent leader so that this replica can vote. */
   #follow(): void {
-    const { core, electionTick, isSnapshotFailing } = this.#deps;
+    const { core, electionTick, keepsState, isSnapshotFailing } = this.#deps;
     this.#stuckTicks = 0;
     this.#stateless.clear();
     this.#tried.clear();
     this.#offered.ticks++;
     if (++this.#silentTicks > electionTick) core.forgetLeader();
     if (this.#silentTicks > CAMPAIGN_DELAY_TIMEOUTS * electionTick) core.tick();
-    if (this.isRestoring || isSnapshotFailing() || this.#mayBlockCommit()) {
+    if (this.isRestoring || keepsState() || isSnapshotFailing() || this.#mayBlockCommit()) {
       return core.withdrawSnapshotRequest();
     }
     try {

@@ -22,6 +22,7 @@ import {
 } from "../contract/errors.ts";
 import type { CreateRegionOptions, ReplicaId } from "../contract/options.ts";
 import type { DurableStateMachine } from "../contract/state_machine.ts";
+import type { DivergenceMonitor } from "../divergence/monitor.ts";
 import { rejectEnded } from "../event_loop.ts";
 import type { MemberMonitor } from "../membership/monitor.ts";
 import type { Scheduler } from "../scheduling/scheduler.ts";
@@ -55,6 +56,7 @@ export interface LifecycleDeps
   readonly calls: Calls;
   readonly monitor: MemberMonitor;
   readonly scheduler: Scheduler;
+  readonly divergence: DivergenceMonitor;
   readonly sender: SnapshotSender;
   readonly receiver: SnapshotReceiver;
   readonly tasks: LeaderTasks;
@@ -287,6 +289,7 @@ export class RegionLifecycle {
     await this.#write(this.#deps.options.storage.destroyRegion(regionId));
     this.#deps.logger.info(`region ${regionId} peer ${peerId}: was destroyed`);
     await region.removeSnapshots();
+    if (region.peer.divergedIndex > 0) this.#deps.checked.marks.set(region, 0);
     await this.#closeMachine(regionId);
     await this.#deleteData({ regionId, peerId });
   }
@@ -303,6 +306,7 @@ export class RegionLifecycle {
     }
     regions.delete(regionId);
     scheduler.remove(region);
+    this.#deps.divergence.release(region);
     rejectEnded(region.destroy(calls.now()));
     region.feed.stop(new UnknownRegionError(region.regionId));
     const { tasks, transfers, sender, receiver, monitor, notifier } = this.#deps;
@@ -383,6 +387,7 @@ export class RegionLifecycle {
     this.#dropPlaceholder(region.regionId);
     regions.set(region.regionId, region);
     members.refresh(region.peer);
+    this.#deps.divergence.changed(region, false);
     return scheduler.add(region);
   }
 
@@ -393,6 +398,7 @@ export class RegionLifecycle {
     if (placeholder === undefined) return;
     regions.delete(regionId);
     scheduler.remove(placeholder);
+    this.#deps.divergence.release(placeholder);
     // Otherwise an event in its inbox would schedule it again.
     rejectEnded(placeholder.stop(undefined, calls.now()));
   }

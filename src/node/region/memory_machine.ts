@@ -34,6 +34,10 @@ export class MemoryMachine implements DurableStateMachine {
   readonly descriptor: MachineDescriptor = { format: "memory" };
   /** The wrapped state machine's `digest`, if it has one. */
   readonly digest?: () => string;
+  /** The wrapped state machine's `digestChunks`, if it has one. Applies are paused meanwhile. */
+  readonly digestChunks?: () => Iterable<Uint8Array | string>;
+  /** The wrapped state machine's `digestFormat`. */
+  readonly digestFormat: string | undefined;
   /** Receives each result before the next command is applied. Set by the node. */
   feed: { add(command: LogCommand, result: unknown): void } | undefined;
   readonly #machine: StateMachine<unknown>;
@@ -43,6 +47,8 @@ export class MemoryMachine implements DurableStateMachine {
   #rows = new Map<string, Uint8Array>();
   /** Resolves when the snapshot that is being read has ended. */
   #reading: Promise<void> | undefined;
+  /** Resolves when the digest that is being read has ended. */
+  #hashing: Promise<void> | undefined;
 
   /**
    * Wraps a state machine.
@@ -53,6 +59,8 @@ export class MemoryMachine implements DurableStateMachine {
   constructor(machine: StateMachine<unknown>, commands?: Codec, results?: Codec) {
     this.#machine = machine;
     if (machine.digest !== undefined) this.digest = machine.digest.bind(machine);
+    if (machine.digestChunks !== undefined) this.digestChunks = () => this.#digestChunks();
+    this.digestFormat = machine.digestFormat;
     this.#commands = commands;
     this.resultCodec = results && codecWithErrors(results);
   }
@@ -77,9 +85,10 @@ export class MemoryMachine implements DurableStateMachine {
     return this.#rows;
   }
 
-  /** Applies a batch and returns one result per command. Async only while a snapshot is read. */
+  /** Applies a batch and returns one result per command. Async only while the state is read. */
   apply(batch: ApplyBatch): unknown[] | Promise<unknown[]> {
-    if (this.#reading !== undefined) return this.#reading.then(() => this.apply(batch));
+    const paused = this.#reading ?? this.#hashing;
+    if (paused !== undefined) return paused.then(() => this.apply(batch));
     const cached: unknown[] = [];
     const results = batch.commands.map((command) => {
       const result = this.#applyOne(command);
@@ -139,6 +148,17 @@ export class MemoryMachine implements DurableStateMachine {
   /** Closes the wrapped state machine. */
   async close(): Promise<void> {
     await this.#machine.close?.();
+  }
+
+  *#digestChunks(): Generator<Uint8Array | string> {
+    let ended = (): void => {};
+    this.#hashing = new Promise((resolve) => ended = resolve);
+    try {
+      yield* this.#machine.digestChunks!();
+    } finally {
+      this.#hashing = undefined;
+      ended();
+    }
   }
 
   async *#chunks(rows: Uint8Array, ended: () => void): AsyncGenerator<Uint8Array, void> {

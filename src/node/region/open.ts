@@ -39,6 +39,7 @@ export interface HostRegionOptions {
   readonly regions: ReadonlyMap<number, Region>;
   readonly eventLoop: { readonly wake: (region: Region) => void };
   readonly scheduler: { readonly liveness: NodeLiveness | undefined };
+  readonly divergence: { readonly changed: (region: Region, isUrgent: boolean) => void };
   readonly fail: (error: RaftError) => void;
 }
 
@@ -96,6 +97,7 @@ export async function hostRegion(
     storage,
     lastApplied,
     versions,
+    divergedIndex: checked.marks.get(region),
     epoch: checked.entropy() % EPOCH_BOUND,
     random: (bound) => random.below(bound),
     electionTick: options.electionTick,
@@ -136,6 +138,9 @@ export async function hostRegion(
     compaction,
     logger,
     clock,
+    marks: checked.marks,
+    digestFormat: stateMachine.digestFormat ?? `version ${options.version ?? 0}`,
+    compare: deps.divergence.changed,
     wake,
     fail,
   });

@@ -18,6 +18,7 @@ import type { Clock } from "../contract/clock.ts";
 import type { CheckedCompaction } from "../log_compaction/policy.ts";
 import { Compactor } from "../log_compaction/compactor.ts";
 import {
+  DivergedError,
   InvalidCommandError,
   SnapshotStoreError,
   StateMachineError,
@@ -26,6 +27,8 @@ import {
 } from "../contract/errors.ts";
 import type { AppendWork, ApplyWork, PeerEffects, PeerEvent } from "../contract/events.ts";
 import type { ChangeFeed } from "./change_feed.ts";
+import { Comparison, type ComparisonDeps } from "../divergence/comparison.ts";
+import type { DivergenceMarks } from "../divergence/marks.ts";
 import { Inbox } from "./inbox.ts";
 import type { Peer } from "../peer/peer.ts";
 import { restoreReceived } from "./recovery.ts";
@@ -67,6 +70,10 @@ export interface RegionDeps {
   readonly compaction: CheckedCompaction;
   readonly logger: Logger;
   readonly clock: Clock;
+  readonly marks: DivergenceMarks;
+  readonly digestFormat: string;
+  /** Schedules a comparison with the other members. */
+  readonly compare: (region: Region, isUrgent: boolean) => void;
   /** Schedules processing of the inbox. */
   readonly wake: (region: Region) => void;
   /** Reports a fatal storage or state machine error. */
@@ -93,6 +100,12 @@ export class Region implements ReceivingRegion, SendingRegion {
   installs = 0;
   readonly snapshotFailures: SnapshotFailures;
   readonly receiveFailures: SnapshotFailures;
+  /** Compares the current state with the other members'. Replaced together with the state. */
+  comparison: Comparison;
+  readonly #comparisonDeps: ComparisonDeps;
+  readonly #marks: DivergenceMarks;
+  /** Whether the state has diverged and, if so, how far its replacement has come. */
+  #divergence: "none" | "kept" | "discarding" | "rebuilding";
   readonly #stored: SnapshotRetention;
   readonly #electionTimeoutMs: number;
   readonly #snapshots: SnapshotStore;
@@ -144,6 +157,12 @@ export class Region implements ReceivingRegion, SendingRegion {
     );
     this.#clock = deps.clock;
     this.#fail = deps.fail;
+    const { peer, stateMachine: machine, digestFormat, clock, logger, compare } = deps;
+    const changed = (isUrgent: boolean) => compare(this, isUrgent);
+    this.#comparisonDeps = { peer, machine, digestFormat, clock, logger, changed };
+    this.comparison = new Comparison(this.#comparisonDeps);
+    this.#marks = deps.marks;
+    this.#divergence = peer.divergedIndex > 0 ? "kept" : "none";
   }
 
   get regionId(): number {
@@ -204,7 +223,55 @@ export class Region implements ReceivingRegion, SendingRegion {
   }
 
   leadsIn(term: number): boolean {
-    return this.peer.state === "leader" && this.peer.term === term;
+    return this.peer.state === "leader" && this.peer.term === term && this.#divergence === "none";
+  }
+
+  /** Whether the state has diverged, and no snapshot may replace it yet. */
+  get keepsState(): boolean {
+    return this.#divergence === "kept" || this.#divergence === "discarding";
+  }
+
+  /** Takes a state out of service that differed from the majority's at `index`. */
+  diverged(index: number): void {
+    if (this.#divergence !== "none") return;
+    this.#divergence = "kept";
+    this.comparison.cancel();
+    this.inbox.push({ type: "diverged", index });
+    this.comparison.announce();
+    this.#mark(index);
+  }
+
+  /** Lets a snapshot replace the state, if it differs from that of other members. */
+  rebuild(): void {
+    const { disputedIndex } = this.comparison.verdict;
+    // Without a majority, at least one voter must keep its state.
+    const isSpare = this.peer.status().voters.some((id) =>
+      id !== this.peerId &&
+      !this.comparison.divergences.some(({ peerId, isStopped }) => peerId === id && isStopped)
+    );
+    if (!isSpare || this.installing) return;
+    if (disputedIndex > 0) this.diverged(disputedIndex);
+    if (this.#divergence !== "kept") return;
+    this.#divergence = "discarding";
+    this.#installing = this.#discardSnapshots().then(() => {
+      this.#divergence = "rebuilding";
+      this.inbox.push({ type: "rebuild" });
+    }, (error) => this.#storageFailed(error));
+  }
+
+  /** Deletes the snapshots of a diverged state, which a restart could prefer to the received one. */
+  async #discardSnapshots(): Promise<void> {
+    await this.#stored.saving;
+    this.#stored.replace(undefined);
+    await this.#snapshots.purge(this.regionId);
+  }
+
+  #mark(divergedIndex: number): void {
+    try {
+      this.#marks.set(this, divergedIndex);
+    } catch (error) {
+      this.#storageFailed(error);
+    }
   }
 
   hasPeer(peerId: PeerId): boolean {
@@ -230,6 +297,7 @@ export class Region implements ReceivingRegion, SendingRegion {
   }
 
   install(message: Message, stored: StoredSnapshot): void {
+    if (this.keepsState) return void stored.remove();
     this.#received = stored;
     this.inbox.push({ type: "snapshot-received", message });
   }
@@ -244,6 +312,7 @@ export class Region implements ReceivingRegion, SendingRegion {
   }
 
   openSnapshot(index: number): { metadata: SnapshotMetadata; chunks: SnapshotChunks } | undefined {
+    if (this.#divergence !== "none") throw new DivergedError(this.#marks.get(this), false);
     if (this.installing || this.#stopped) return undefined;
     const stored = this.#stored;
     const isStored = (stored.newest?.metadata.index ?? -1) >= index;
@@ -345,6 +414,13 @@ export class Region implements ReceivingRegion, SendingRegion {
   /** Reports a failed restore, or keeps or deletes the restored snapshot. */
   #settleRestored(stored: StoredSnapshot, isRestored: boolean): void {
     this.sessions?.reload();
+    this.comparison = new Comparison(this.#comparisonDeps, stored.metadata.index);
+    if (isRestored && this.#divergence !== "none") {
+      this.#divergence = "none";
+      this.#mark(0);
+      this.comparison.announce();
+      this.#logger.info(`region ${this.regionId} peer ${this.peerId}: was rebuilt from a snapshot`);
+    }
     if (!isRestored) this.inbox.push({ type: "state-lost" });
     else if (this.retention === undefined) void stored.remove();
     else this.retention.replace(stored);
@@ -354,6 +430,7 @@ export class Region implements ReceivingRegion, SendingRegion {
   stop(cause: RaftError | undefined, now: number): PeerEffects {
     this.#stopped = true;
     this.#cancelWake?.();
+    this.comparison.cancel();
     this.#retentionStopped ??= this.#stored.stop();
     const requests = this.inbox.take().filter(({ type }) => REQUEST_EVENTS.has(type));
     return this.peer.handle([{ type: "stop", cause }, ...requests], now);
@@ -469,7 +546,10 @@ export class Region implements ReceivingRegion, SendingRegion {
 
   /** Restores the state machine. Returns false if another snapshot is needed. */
   async #restore(stored: StoredSnapshot): Promise<boolean> {
+    // A paused batch resumes once the digest has ended, and may start another.
+    this.comparison.cancel();
     await this.#applying;
+    this.comparison.cancel();
     const checkRunning = (): void => {
       if (this.#stopped) throw new SnapshotStoreError("the node is stopping");
     };
@@ -497,7 +577,7 @@ export class Region implements ReceivingRegion, SendingRegion {
 
   /** Applies a batch or saves a configuration; the completion comes back as an event. */
   apply(work: ApplyWork): void {
-    if (work.type === "batch") return this.#applyBatch(work.batch);
+    if (work.type === "batch") return this.#applyBatch(work.batch, work.isCheck ?? false);
     const done: PeerEvent = { type: "configuration-saved" };
     this.#write(() => this.#storage.saveConfState(work.confState, work.index, work.members), done);
   }
@@ -510,7 +590,7 @@ export class Region implements ReceivingRegion, SendingRegion {
     }
   }
 
-  #applyBatch(batch: ApplyBatch): void {
+  #applyBatch(batch: ApplyBatch, isCheck: boolean): void {
     this.feed.applying();
     try {
       const start = this.#clock.now();
@@ -518,9 +598,9 @@ export class Region implements ReceivingRegion, SendingRegion {
         ? applyInTimeOrder(this.stateMachine, batch)
         : this.sessions.apply(batch);
       const blockedMs = this.#clock.now() - start;
-      if (Array.isArray(results)) return this.#applied(batch, results, blockedMs);
+      if (Array.isArray(results)) return this.#applied(batch, results, blockedMs, isCheck);
       this.#applying = Promise.resolve(results)
-        .then((resolved) => this.#applied(batch, resolved, blockedMs))
+        .then((resolved) => this.#applied(batch, resolved, blockedMs, isCheck))
         .catch((error) => this.#stateMachineFailed(error));
     } catch (error) {
       this.#stateMachineFailed(error);
@@ -528,7 +608,7 @@ export class Region implements ReceivingRegion, SendingRegion {
   }
 
   /** Completes a batch. Checks `lastApplied()`, because snapshots and restarts rely on it. */
-  #applied(batch: ApplyBatch, results: unknown[], blockedMs: number): void {
+  #applied(batch: ApplyBatch, results: unknown[], blockedMs: number, isCheck: boolean): void {
     const found = this.stateMachine.lastApplied();
     if (found !== batch.lastApplied) {
       throw new StateMachineError(
@@ -536,6 +616,7 @@ export class Region implements ReceivingRegion, SendingRegion {
       );
     }
     this.feed.applied(batch.commands, results);
+    if (!this.#stopped) this.comparison.applied(batch, results, isCheck);
     this.inbox.push({ type: "applied", results, blockedMs });
   }
 

@@ -6,6 +6,7 @@
  */
 
 import { checkInteger, ConfigError, type MemberRecord, type PeerId } from "../../raft/mod.ts";
+import { CHECK_COMMAND } from "../common/envelope.ts";
 import { SessionError, StoppedError, UnknownRegionError } from "../contract/errors.ts";
 import {
   type MemberChange,
@@ -99,7 +100,11 @@ export class Calls {
         throw new SessionError("SESSIONS_UNSUPPORTED", text, false);
       }
       const isCommand = operation === undefined || operation.kind === "command";
-      const bytes = isCommand ? region.encode(command) : NO_COMMAND;
+      const bytes = command === CHECK_COMMAND
+        ? CHECK_COMMAND
+        : isCommand
+        ? region.encode(command)
+        : NO_COMMAND;
       const session = operation && encodeSessionOperation(operation);
       const { regionId, signal, requires = 0 } = options;
       const submit = ({ inbox }: Region) =>

@@ -11,6 +11,11 @@ const codec = /* @__PURE__ */ bundle(() => ({
   "flaredb.v1.CountersRequest": {"fields":{}},
   "flaredb.v1.Counter": {"fields":{"name":{"id":1,"type":"string"},"value":{"id":2,"type":"uint64"}}},
   "flaredb.v1.CountersResponse": {"fields":{"counters":{"id":1,"type":".flaredb.v1.Counter","rule":"repeated"}}},
+  "flaredb.v1.CheckRequest": {"fields":{}},
+  "flaredb.v1.CheckResponse": {"fields":{"index":{"id":1,"type":"uint64"},"divergences":{"id":2,"type":".flaredb.v1.DivergedMember","rule":"repeated"},"unchecked":{"id":3,"type":"uint64","rule":"repeated"}}},
+  "flaredb.v1.DivergedMember": {"fields":{"peerId":{"id":1,"type":"uint64","options":{"protoName":"peer_id"}},"index":{"id":2,"type":"uint64"},"isStopped":{"id":3,"type":"bool","options":{"protoName":"is_stopped"}}}},
+  "flaredb.v1.RebuildRequest": {"fields":{"nodeId":{"id":1,"type":"uint64","options":{"protoName":"node_id"}}}},
+  "flaredb.v1.RebuildResponse": {"fields":{}},
   "flaredb.v1.SessionOpenRequest": {"fields":{"timeoutMs":{"id":1,"type":"uint64","options":{"protoName":"timeout_ms","overflow":"clamp"}}}},
   "flaredb.v1.SessionOpenResponse": {"fields":{"id":{"id":1,"type":"string","options":{"protoName":"session"}}}},
   "flaredb.v1.SessionCloseRequest": {"fields":{"id":{"id":1,"type":"string","options":{"protoName":"session"}}}},
@@ -19,14 +24,13 @@ const codec = /* @__PURE__ */ bundle(() => ({
   "flaredb.v1.SessionPutRequest": {"fields":{"position":{"id":1,"type":".flaredb.v1.SessionPosition","options":{"always":true}},"request":{"id":2,"type":".etcdserverpb.PutRequest","options":{"always":true}}}},
   "flaredb.v1.SessionDeleteRangeRequest": {"fields":{"position":{"id":1,"type":".flaredb.v1.SessionPosition","options":{"always":true}},"request":{"id":2,"type":".etcdserverpb.DeleteRangeRequest","options":{"always":true}}}},
   "flaredb.v1.SessionTxnRequest": {"fields":{"position":{"id":1,"type":".flaredb.v1.SessionPosition","options":{"always":true}},"request":{"id":2,"type":".etcdserverpb.TxnRequest","options":{"always":true}}}},
-  "flaredb.kv.Command": {"fields":{"version":{"id":1,"type":"uint32"},"caller":{"id":2,"type":".flaredb.kv.Caller"},"ignoreValueLimit":{"id":3,"type":"uint64","options":{"protoName":"ignore_value_limit"}},"limit":{"id":11,"type":"uint64"},"put":{"id":4,"type":".etcdserverpb.PutRequest"},"deleteRange":{"id":5,"type":".etcdserverpb.DeleteRangeRequest","options":{"protoName":"delete_range"}},"txn":{"id":6,"type":".etcdserverpb.TxnRequest"},"compaction":{"id":7,"type":".etcdserverpb.CompactionRequest"},"leaseGrant":{"id":8,"type":".etcdserverpb.LeaseGrantRequest","options":{"protoName":"lease_grant"}},"leaseRevoke":{"id":9,"type":".etcdserverpb.LeaseRevokeRequest","options":{"protoName":"lease_revoke"}},"alarm":{"id":10,"type":".etcdserverpb.AlarmRequest"},"leaseExpiry":{"id":20,"type":".flaredb.kv.LeaseExpiry","options":{"protoName":"lease_expiry"}},"hash":{"id":22,"type":".flaredb.kv.HistoryHash"},"revisionBump":{"id":23,"type":".flaredb.kv.RevisionBump","options":{"protoName":"revision_bump"}},"authEnable":{"id":1000,"type":".etcdserverpb.AuthEnableRequest","options":{"protoName":"auth_enable"}},"authDisable":{"id":1011,"type":".etcdserverpb.AuthDisableRequest","options":{"protoName":"auth_disable"}},"login":{"id":1012,"type":".flaredb.kv.Login"},"authUserAdd":{"id":1100,"type":".etcdserverpb.AuthUserAddRequest","options":{"protoName":"auth_user_add"}},"authUserDelete":{"id":1101,"type":".etcdserverpb.AuthUserDeleteRequest","options":{"protoName":"auth_user_delete"}},"authUserChangePassword":{"id":1103,"type":".etcdserverpb.AuthUserChangePasswordRequest","options":{"protoName":"auth_user_change_password"}},"authUserGrantRole":{"id":1104,"type":".etcdserverpb.AuthUserGrantRoleRequest","options":{"protoName":"auth_user_grant_role"}},"authUserRevokeRole":{"id":1105,"type":".etcdserverpb.AuthUserRevokeRoleRequest","options":{"protoName":"auth_user_revoke_role"}},"authRoleAdd":{"id":1200,"type":".etcdserverpb.AuthRoleAddRequest","options":{"protoName":"auth_role_add"}},"authRoleDelete":{"id":1201,"type":".etcdserverpb.AuthRoleDeleteRequest","options":{"protoName":"auth_role_delete"}},"authRoleGrantPermission":{"id":1203,"type":".etcdserverpb.AuthRoleGrantPermissionRequest","options":{"protoName":"auth_role_grant_permission"}},"authRoleRevokePermission":{"id":1204,"type":".etcdserverpb.AuthRoleRevokePermissionRequest","options":{"protoName":"auth_role_revoke_permission"}}},"oneofs":{"_ignoreValueLimit":{"oneof":["ignoreValueLimit"]},"_limit":{"oneof":["limit"]},"request":{"oneof":["put","deleteRange","txn","compaction","leaseGrant","leaseRevoke","alarm","leaseExpiry","hash","revisionBump","authEnable","authDisable","login","authUserAdd","authUserDelete","authUserChangePassword","authUserGrantRole","authUserRevokeRole","authRoleAdd","authRoleDelete","authRoleGrantPermission","authRoleRevokePermission"]}}},
+  "flaredb.kv.Command": {"fields":{"version":{"id":1,"type":"uint32"},"caller":{"id":2,"type":".flaredb.kv.Caller"},"ignoreValueLimit":{"id":3,"type":"uint64","options":{"protoName":"ignore_value_limit"}},"limit":{"id":11,"type":"uint64"},"put":{"id":4,"type":".etcdserverpb.PutRequest"},"deleteRange":{"id":5,"type":".etcdserverpb.DeleteRangeRequest","options":{"protoName":"delete_range"}},"txn":{"id":6,"type":".etcdserverpb.TxnRequest"},"compaction":{"id":7,"type":".etcdserverpb.CompactionRequest"},"leaseGrant":{"id":8,"type":".etcdserverpb.LeaseGrantRequest","options":{"protoName":"lease_grant"}},"leaseRevoke":{"id":9,"type":".etcdserverpb.LeaseRevokeRequest","options":{"protoName":"lease_revoke"}},"alarm":{"id":10,"type":".etcdserverpb.AlarmRequest"},"leaseExpiry":{"id":20,"type":".flaredb.kv.LeaseExpiry","options":{"protoName":"lease_expiry"}},"revisionBump":{"id":23,"type":".flaredb.kv.RevisionBump","options":{"protoName":"revision_bump"}},"authEnable":{"id":1000,"type":".etcdserverpb.AuthEnableRequest","options":{"protoName":"auth_enable"}},"authDisable":{"id":1011,"type":".etcdserverpb.AuthDisableRequest","options":{"protoName":"auth_disable"}},"login":{"id":1012,"type":".flaredb.kv.Login"},"authUserAdd":{"id":1100,"type":".etcdserverpb.AuthUserAddRequest","options":{"protoName":"auth_user_add"}},"authUserDelete":{"id":1101,"type":".etcdserverpb.AuthUserDeleteRequest","options":{"protoName":"auth_user_delete"}},"authUserChangePassword":{"id":1103,"type":".etcdserverpb.AuthUserChangePasswordRequest","options":{"protoName":"auth_user_change_password"}},"authUserGrantRole":{"id":1104,"type":".etcdserverpb.AuthUserGrantRoleRequest","options":{"protoName":"auth_user_grant_role"}},"authUserRevokeRole":{"id":1105,"type":".etcdserverpb.AuthUserRevokeRoleRequest","options":{"protoName":"auth_user_revoke_role"}},"authRoleAdd":{"id":1200,"type":".etcdserverpb.AuthRoleAddRequest","options":{"protoName":"auth_role_add"}},"authRoleDelete":{"id":1201,"type":".etcdserverpb.AuthRoleDeleteRequest","options":{"protoName":"auth_role_delete"}},"authRoleGrantPermission":{"id":1203,"type":".etcdserverpb.AuthRoleGrantPermissionRequest","options":{"protoName":"auth_role_grant_permission"}},"authRoleRevokePermission":{"id":1204,"type":".etcdserverpb.AuthRoleRevokePermissionRequest","options":{"protoName":"auth_role_revoke_permission"}}},"oneofs":{"_ignoreValueLimit":{"oneof":["ignoreValueLimit"]},"_limit":{"oneof":["limit"]},"request":{"oneof":["put","deleteRange","txn","compaction","leaseGrant","leaseRevoke","alarm","leaseExpiry","revisionBump","authEnable","authDisable","login","authUserAdd","authUserDelete","authUserChangePassword","authUserGrantRole","authUserRevokeRole","authRoleAdd","authRoleDelete","authRoleGrantPermission","authRoleRevokePermission"]}}},
   "flaredb.kv.CommandVersion": {"fields":{"version":{"id":1,"type":"uint32"}}},
   "flaredb.kv.LeaseCommand": {"fields":{"leaseGrant":{"id":8,"type":".etcdserverpb.LeaseGrantRequest","options":{"protoName":"lease_grant"}},"leaseRevoke":{"id":9,"type":".etcdserverpb.LeaseRevokeRequest","options":{"protoName":"lease_revoke"}},"leaseExpiry":{"id":20,"type":".flaredb.kv.LeaseExpiry","options":{"protoName":"lease_expiry"}}},"oneofs":{"request":{"oneof":["leaseGrant","leaseRevoke","leaseExpiry"]}}},
   "flaredb.kv.Caller": {"fields":{"user":{"id":1,"type":"string"},"revision":{"id":2,"type":"int64"},"isMember":{"id":3,"type":"bool","options":{"protoName":"is_member"}}}},
   "flaredb.kv.Login": {"fields":{"user":{"id":1,"type":"string"},"revision":{"id":2,"type":"int64"},"tokenHash":{"id":3,"type":"string","options":{"protoName":"token_hash"}}}},
   "flaredb.kv.LeaseExpiry": {"fields":{"id":{"id":1,"type":"int64","options":{"protoName":"ID","jstype":"JS_STRING"}},"term":{"id":2,"type":"uint64"},"index":{"id":3,"type":"uint64"}}},
   "flaredb.kv.RevisionBump": {"fields":{"amount":{"id":1,"type":"uint64"}}},
-  "flaredb.kv.HistoryHash": {"fields":{"hash":{"id":1,"type":"uint32"},"revision":{"id":2,"type":"int64"},"compactedRevision":{"id":3,"type":"int64","options":{"protoName":"compacted_revision"}}}},
   "flaredb.kv.LeaseQueries": {"fields":{"queries":{"id":1,"type":".flaredb.kv.LeaseQuery","rule":"repeated"}}},
   "flaredb.kv.LeaseQuery": {"fields":{"id":{"id":1,"type":"int64","options":{"protoName":"ID","jstype":"JS_STRING"}},"renew":{"id":2,"type":"bool"}}},
   "flaredb.kv.LeaseReports": {"fields":{"reports":{"id":1,"type":".flaredb.kv.LeaseReport","rule":"repeated"}}},
@@ -196,6 +200,50 @@ export interface CountersResponse {
 /** @ignore */
 export const CountersResponse: Codec<CountersResponse> = /* @__PURE__ */ codec(".flaredb.v1.CountersResponse");
 
+/** `flaredb.v1.CheckRequest`. */
+export interface CheckRequest {
+}
+/** @ignore */
+export const CheckRequest: Codec<CheckRequest> = /* @__PURE__ */ codec(".flaredb.v1.CheckRequest");
+
+/** `flaredb.v1.CheckResponse`. */
+export interface CheckResponse {
+  /** The log index at which the members were compared. */
+  readonly index: number;
+  /** `flaredb.v1.CheckResponse.divergences`. */
+  readonly divergences: readonly DivergedMember[];
+  /** Node IDs of the members that could not be compared. */
+  readonly unchecked: readonly number[];
+}
+/** @ignore */
+export const CheckResponse: Codec<CheckResponse> = /* @__PURE__ */ codec(".flaredb.v1.CheckResponse");
+
+/** `flaredb.v1.DivergedMember`. */
+export interface DivergedMember {
+  /** Equal to the node ID. */
+  readonly peerId: number;
+  /** The log index at which it differed. */
+  readonly index: number;
+  /** False if no majority agrees. */
+  readonly isStopped: boolean;
+}
+/** @ignore */
+export const DivergedMember: Codec<DivergedMember> = /* @__PURE__ */ codec(".flaredb.v1.DivergedMember");
+
+/** `flaredb.v1.RebuildRequest`. */
+export interface RebuildRequest {
+  /** `flaredb.v1.RebuildRequest.node_id`. */
+  readonly nodeId: number;
+}
+/** @ignore */
+export const RebuildRequest: Codec<RebuildRequest> = /* @__PURE__ */ codec(".flaredb.v1.RebuildRequest");
+
+/** `flaredb.v1.RebuildResponse`. */
+export interface RebuildResponse {
+}
+/** @ignore */
+export const RebuildResponse: Codec<RebuildResponse> = /* @__PURE__ */ codec(".flaredb.v1.RebuildResponse");
+
 /** `flaredb.v1.SessionOpenRequest`. */
 export interface SessionOpenRequest {
   /** Idle timeout; 0 for the server's default. */
@@ -294,8 +342,6 @@ export interface Command {
   readonly alarm?: AlarmRequest;
   /** `flaredb.kv.Command.lease_expiry`. */
   readonly leaseExpiry?: LeaseExpiry;
-  /** `flaredb.kv.Command.hash`. */
-  readonly hash?: HistoryHash;
   /** `flaredb.kv.Command.revision_bump`. */
   readonly revisionBump?: RevisionBump;
   /** `flaredb.kv.Command.auth_enable`. */
@@ -327,7 +373,7 @@ export interface Command {
   /** Name of the field that is set. Ignored when encoding. */
   readonly _limit?: "limit";
   /** Name of the field that is set. Ignored when encoding. */
-  readonly request?: "put" | "deleteRange" | "txn" | "compaction" | "leaseGrant" | "leaseRevoke" | "alarm" | "leaseExpiry" | "hash" | "revisionBump" | "authEnable" | "authDisable" | "login" | "authUserAdd" | "authUserDelete" | "authUserChangePassword" | "authUserGrantRole" | "authUserRevokeRole" | "authRoleAdd" | "authRoleDelete" | "authRoleGrantPermission" | "authRoleRevokePermission";
+  readonly request?: "put" | "deleteRange" | "txn" | "compaction" | "leaseGrant" | "leaseRevoke" | "alarm" | "leaseExpiry" | "revisionBump" | "authEnable" | "authDisable" | "login" | "authUserAdd" | "authUserDelete" | "authUserChangePassword" | "authUserGrantRole" | "authUserRevokeRole" | "authRoleAdd" | "authRoleDelete" | "authRoleGrantPermission" | "authRoleRevokePermission";
 }
 /** @ignore */
 export const Command: Codec<Command> = /* @__PURE__ */ codec(".flaredb.kv.Command");
@@ -397,18 +443,6 @@ export interface RevisionBump {
 }
 /** @ignore */
 export const RevisionBump: Codec<RevisionBump> = /* @__PURE__ */ codec(".flaredb.kv.RevisionBump");
-
-/** Hash of the key history. Each member compares the leader's with its own. */
-export interface HistoryHash {
-  /** Unsigned 32-bit hash. */
-  readonly hash: number;
-  /** Last revision included. */
-  readonly revision: number;
-  /** -1 for none. Hashes are comparable only if this is equal. */
-  readonly compactedRevision: number;
-}
-/** @ignore */
-export const HistoryHash: Codec<HistoryHash> = /* @__PURE__ */ codec(".flaredb.kv.HistoryHash");
 
 /** `flaredb.kv.LeaseQueries`. */
 export interface LeaseQueries {
@@ -1953,8 +1987,12 @@ export const HealthListEntry: Codec<HealthListEntry> = /* @__PURE__ */ codec(".g
 /** Methods of `flaredb.v1.Diagnostics`. */
 export const DiagnosticsService: {
   readonly Counters: Method<CountersRequest, CountersResponse>;
+  readonly Check: Method<CheckRequest, CheckResponse>;
+  readonly Rebuild: Method<RebuildRequest, RebuildResponse>;
 } = {
   Counters: { path: "/flaredb.v1.Diagnostics/Counters", request: CountersRequest, response: CountersResponse, requestStream: false, responseStream: false },
+  Check: { path: "/flaredb.v1.Diagnostics/Check", request: CheckRequest, response: CheckResponse, requestStream: false, responseStream: false },
+  Rebuild: { path: "/flaredb.v1.Diagnostics/Rebuild", request: RebuildRequest, response: RebuildResponse, requestStream: false, responseStream: false },
 };
 
 /** Methods of `flaredb.v1.Sessions`. */

@@ -25,7 +25,7 @@ const codec = /* @__PURE__ */ bundle(() => ({
   "eraftpb.ConfChange": {"fields":{"id":{"id":1,"type":"uint64"},"changeType":{"id":2,"type":".eraftpb.ConfChangeType","options":{"protoName":"change_type"}},"nodeId":{"id":3,"type":"uint64","options":{"protoName":"node_id"}},"context":{"id":4,"type":"bytes"}}},
   "eraftpb.ConfChangeSingle": {"fields":{"changeType":{"id":1,"type":".eraftpb.ConfChangeType","options":{"protoName":"change_type"}},"nodeId":{"id":2,"type":"uint64","options":{"protoName":"node_id"}}}},
   "eraftpb.ConfChangeV2": {"fields":{"transition":{"id":1,"type":".eraftpb.ConfChangeTransition"},"changes":{"id":2,"type":".eraftpb.ConfChangeSingle","rule":"repeated"},"context":{"id":3,"type":"bytes"}}},
-  "flaredb.raft.v1.PeerRequest": {"fields":{"bootstrap":{"id":1,"type":".flaredb.raft.v1.BootstrapReport"},"memberRole":{"id":2,"type":".flaredb.raft.v1.MemberRoleRequest","options":{"protoName":"member_role"}},"memberChange":{"id":3,"type":".flaredb.raft.v1.MemberChangeRequest","options":{"protoName":"member_change"}},"dashboard":{"id":4,"type":".flaredb.raft.v1.DashboardRequest"},"application":{"id":5,"type":"bytes"},"introduction":{"id":6,"type":".flaredb.raft.v1.Introduction"}},"oneofs":{"request":{"oneof":["bootstrap","memberRole","memberChange","dashboard","application","introduction"]}}},
+  "flaredb.raft.v1.PeerRequest": {"fields":{"bootstrap":{"id":1,"type":".flaredb.raft.v1.BootstrapReport"},"memberRole":{"id":2,"type":".flaredb.raft.v1.MemberRoleRequest","options":{"protoName":"member_role"}},"memberChange":{"id":3,"type":".flaredb.raft.v1.MemberChangeRequest","options":{"protoName":"member_change"}},"dashboard":{"id":4,"type":".flaredb.raft.v1.DashboardRequest"},"application":{"id":5,"type":"bytes"},"introduction":{"id":6,"type":".flaredb.raft.v1.Introduction"},"comparison":{"id":10,"type":".flaredb.raft.v1.ComparisonRequest"}},"oneofs":{"request":{"oneof":["bootstrap","memberRole","memberChange","dashboard","application","introduction","comparison"]}}},
   "flaredb.raft.v1.DiscoveryRequest": {"fields":{"cluster":{"id":1,"type":"string"},"join":{"id":2,"type":".flaredb.raft.v1.JoinRequest"},"announcement":{"id":3,"type":".flaredb.raft.v1.ClusterDescription"}}},
   "flaredb.raft.v1.JoinRequest": {"fields":{"name":{"id":1,"type":"string"},"address":{"id":2,"type":"string"},"token":{"id":3,"type":"string"},"version":{"id":4,"type":"uint64"},"disk":{"id":5,"type":"string"}}},
   "flaredb.raft.v1.ClusterDescription": {"fields":{"clusterId":{"id":1,"type":"string","options":{"protoName":"cluster_id"}},"members":{"id":2,"type":".eraftpb.Member","rule":"repeated"},"voters":{"id":3,"type":"uint64","rule":"repeated"},"current":{"id":4,"type":"bool"},"disks":{"id":5,"type":"string","rule":"repeated"},"exists":{"id":6,"type":"bool"},"name":{"id":7,"type":"string"},"token":{"id":8,"type":"string"},"assignedId":{"id":9,"type":"uint64","options":{"protoName":"assigned_id"}},"refusal":{"id":10,"type":"string"},"version":{"id":11,"type":"uint64"}}},
@@ -47,6 +47,11 @@ const codec = /* @__PURE__ */ bundle(() => ({
   "flaredb.raft.v1.TraceContexts": {"fields":{"contexts":{"id":1,"type":".flaredb.raft.v1.TraceContext","rule":"repeated"}}},
   "flaredb.raft.v1.TraceContext": {"fields":{"entry":{"id":1,"type":"uint32"},"headers":{"id":2,"type":".flaredb.raft.v1.TraceHeader","rule":"repeated"}}},
   "flaredb.raft.v1.TraceHeader": {"fields":{"name":{"id":1,"type":"string"},"value":{"id":2,"type":"string"}}},
+  "flaredb.raft.v1.ComparisonRequest": {"fields":{"queries":{"id":1,"type":".flaredb.raft.v1.ComparisonQuery","rule":"repeated"}}},
+  "flaredb.raft.v1.ComparisonQuery": {"fields":{"regionId":{"id":1,"type":"uint64","options":{"protoName":"region_id"}},"verdict":{"id":2,"type":".flaredb.raft.v1.ReplicaVerdict"},"firstIndex":{"id":3,"type":"uint64","options":{"protoName":"first_index"}},"lastIndex":{"id":4,"type":"uint64","options":{"protoName":"last_index"}},"digestIndex":{"id":5,"type":"uint64","options":{"protoName":"digest_index"}},"urgent":{"id":6,"type":"bool"},"rebuild":{"id":7,"type":"bool"}}},
+  "flaredb.raft.v1.ComparisonResponse": {"fields":{"reports":{"id":1,"type":".flaredb.raft.v1.ComparisonReport","rule":"repeated"}}},
+  "flaredb.raft.v1.ComparisonReport": {"fields":{"regionId":{"id":1,"type":"uint64","options":{"protoName":"region_id"}},"verdict":{"id":2,"type":".flaredb.raft.v1.ReplicaVerdict"},"lastApplied":{"id":3,"type":"uint64","options":{"protoName":"last_applied"}},"firstIndex":{"id":4,"type":"uint64","options":{"protoName":"first_index"}},"lastIndex":{"id":5,"type":"uint64","options":{"protoName":"last_index"}},"failures":{"id":6,"type":"uint64","rule":"repeated"},"digest":{"id":7,"type":"string"},"digestFormat":{"id":8,"type":"string","options":{"protoName":"digest_format"}},"hashing":{"id":9,"type":"bool"}}},
+  "flaredb.raft.v1.ReplicaVerdict": {"fields":{"peerId":{"id":1,"type":"uint64","options":{"protoName":"peer_id"}},"divergedIndex":{"id":2,"type":"uint64","options":{"protoName":"diverged_index"}},"disputedIndex":{"id":3,"type":"uint64","options":{"protoName":"disputed_index"}},"restoredIndex":{"id":4,"type":"uint64","options":{"protoName":"restored_index"}},"comparedIndex":{"id":5,"type":"uint64","options":{"protoName":"compared_index"}},"verifiedIndex":{"id":6,"type":"uint64","options":{"protoName":"verified_index"}}}},
   "flaredb.raft.v1.DashboardRequest": {"fields":{}},
   "flaredb.raft.v1.DashboardReport": {"fields":{"nodeId":{"id":1,"type":"uint64","options":{"protoName":"node_id"}},"role":{"id":2,"type":"string"},"term":{"id":3,"type":"uint64"},"leaderNodeId":{"id":4,"type":"uint64","options":{"protoName":"leader_node_id"}},"commitIndex":{"id":5,"type":"uint64","options":{"protoName":"commit_index"}},"lastApplied":{"id":6,"type":"uint64","options":{"protoName":"last_applied"}},"lastIndex":{"id":7,"type":"uint64","options":{"protoName":"last_index"}},"problem":{"id":8,"type":"string"},"followers":{"id":9,"type":".flaredb.raft.v1.DashboardFollower","rule":"repeated"},"version":{"id":10,"type":"string"},"startedAt":{"id":11,"type":"double","options":{"protoName":"started_at"}},"cpuSeconds":{"id":12,"type":"double","options":{"protoName":"cpu_seconds"}},"memoryBytes":{"id":13,"type":"uint64","options":{"protoName":"memory_bytes"}},"revision":{"id":14,"type":"uint64"},"bytes":{"id":15,"type":"uint64"},"inUseBytes":{"id":16,"type":"uint64","options":{"protoName":"in_use_bytes"}},"elections":{"id":17,"type":".flaredb.raft.v1.DashboardElection","rule":"repeated"},"reads":{"id":18,"type":".flaredb.raft.v1.DashboardHistogram"},"writes":{"id":19,"type":".flaredb.raft.v1.DashboardHistogram"},"syncs":{"id":20,"type":".flaredb.raft.v1.DashboardHistogram"}}},
   "flaredb.raft.v1.DashboardFollower": {"fields":{"nodeId":{"id":1,"type":"uint64","options":{"protoName":"node_id"}},"matchIndex":{"id":2,"type":"uint64","options":{"protoName":"match_index"}},"state":{"id":3,"type":"string"}}},
@@ -290,8 +295,10 @@ export interface PeerRequest {
   readonly application?: Uint8Array;
   /** Response: empty. Fails unless a replica of the receiver has long lacked a known leader. */
   readonly introduction?: Introduction;
+  /** Response: ComparisonResponse. A peer that does not support it is left out of comparisons. */
+  readonly comparison?: ComparisonRequest;
   /** Name of the field that is set. Ignored when encoding. */
-  readonly request?: "bootstrap" | "memberRole" | "memberChange" | "dashboard" | "application" | "introduction";
+  readonly request?: "bootstrap" | "memberRole" | "memberChange" | "dashboard" | "application" | "introduction" | "comparison";
 }
 /** @ignore */
 export const PeerRequest: Codec<PeerRequest> = /* @__PURE__ */ codec(".flaredb.raft.v1.PeerRequest");
@@ -567,6 +574,84 @@ export interface TraceHeader {
 }
 /** @ignore */
 export const TraceHeader: Codec<TraceHeader> = /* @__PURE__ */ codec(".flaredb.raft.v1.TraceHeader");
+
+/** Asks for the outcomes and digests of replicas. See docs/internals/divergence.md. */
+export interface ComparisonRequest {
+  /** At most 256, each for another region. */
+  readonly queries: readonly ComparisonQuery[];
+}
+/** @ignore */
+export const ComparisonRequest: Codec<ComparisonRequest> = /* @__PURE__ */ codec(".flaredb.raft.v1.ComparisonRequest");
+
+/** `flaredb.raft.v1.ComparisonQuery`. */
+export interface ComparisonQuery {
+  /** `flaredb.raft.v1.ComparisonQuery.region_id`. */
+  readonly regionId: number;
+  /** The sender's own verdict. Required. */
+  readonly verdict?: ReplicaVerdict;
+  /** The log entries whose outcomes are requested. */
+  readonly firstIndex: number;
+  /** `flaredb.raft.v1.ComparisonQuery.last_index`. */
+  readonly lastIndex: number;
+  /** The check entry whose digest is requested, or 0. */
+  readonly digestIndex: number;
+  /** Asks the receiver to run its own comparison now. */
+  readonly urgent: boolean;
+  /** Asks the receiver to replace its state with a snapshot, if it differs from other members. */
+  readonly rebuild: boolean;
+}
+/** @ignore */
+export const ComparisonQuery: Codec<ComparisonQuery> = /* @__PURE__ */ codec(".flaredb.raft.v1.ComparisonQuery");
+
+/** `flaredb.raft.v1.ComparisonResponse`. */
+export interface ComparisonResponse {
+  /** Omits the regions in which the sender is not a known member. */
+  readonly reports: readonly ComparisonReport[];
+}
+/** @ignore */
+export const ComparisonResponse: Codec<ComparisonResponse> = /* @__PURE__ */ codec(".flaredb.raft.v1.ComparisonResponse");
+
+/** A replica without valid state sets only the first two fields. */
+export interface ComparisonReport {
+  /** `flaredb.raft.v1.ComparisonReport.region_id`. */
+  readonly regionId: number;
+  /** `flaredb.raft.v1.ComparisonReport.verdict`. */
+  readonly verdict?: ReplicaVerdict;
+  /** `flaredb.raft.v1.ComparisonReport.last_applied`. */
+  readonly lastApplied: number;
+  /** The part of the requested entries whose outcomes follow. May be empty. */
+  readonly firstIndex: number;
+  /** `flaredb.raft.v1.ComparisonReport.last_index`. */
+  readonly lastIndex: number;
+  /** Indexes of the commands that threw, ascending. */
+  readonly failures: readonly number[];
+  /** Empty if the replica has no digest at the requested index. */
+  readonly digest: string;
+  /** `flaredb.raft.v1.ComparisonReport.digest_format`. */
+  readonly digestFormat: string;
+  /** Whether that digest is still being computed. */
+  readonly hashing: boolean;
+}
+/** @ignore */
+export const ComparisonReport: Codec<ComparisonReport> = /* @__PURE__ */ codec(".flaredb.raft.v1.ComparisonReport");
+
+/** A replica's conclusions about itself. An index of 0 means none. */
+export interface ReplicaVerdict {
+  /** `flaredb.raft.v1.ReplicaVerdict.peer_id`. */
+  readonly peerId: number;
+  /** Where a majority outvoted it. */
+  readonly divergedIndex: number;
+  /** Where it differs from a voter, and neither has a majority. */
+  readonly disputedIndex: number;
+  /** Its commit index when a snapshot last replaced its state. */
+  readonly restoredIndex: number;
+  /** The index up to which it has finished comparing. */
+  readonly comparedIndex: number;
+  /** The last index at which a majority had its digest. Without a digest, `compared_index`. */
+  readonly verifiedIndex: number;
+}
+/** @ignore */
+export const ReplicaVerdict: Codec<ReplicaVerdict> = /* @__PURE__ */ codec(".flaredb.raft.v1.ReplicaVerdict");
 
 /** `flaredb.raft.v1.DashboardRequest`. */
 export interface DashboardRequest {

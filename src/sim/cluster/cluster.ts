@@ -37,6 +37,7 @@ export const STREAMS = {
   lifecycle: 5,
   drills: 6,
   majority: 7,
+  divergence: 20,
   faults: 1000,
 } as const;
 

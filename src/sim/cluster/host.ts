@@ -20,11 +20,17 @@ import {
   RequestError,
   type RequestOptions,
 } from "../../node/mod.ts";
-import { INTERNALS, type NodeInternals, type PeerOptions } from "../../node/simulation.ts";
+import {
+  INTERNALS,
+  memoryMarks,
+  type NodeInternals,
+  type PeerOptions,
+} from "../../node/simulation.ts";
 import type { PeerId, RaftError } from "../../raft/mod.ts";
 import type { RandomStream } from "../world/random.ts";
 import type { RareEvent } from "../world/coverage.ts";
 import { Disk } from "./disk.ts";
+import { SILENT_LOGGER } from "../../raft/mod.ts";
 import { InvariantViolation, violated } from "../errors.ts";
 import { describeTurn, traceTurn } from "../world/fingerprint.ts";
 import { HostClock } from "./host_clock.ts";
@@ -216,6 +222,7 @@ export class Host {
       heartbeatTick,
       requestTimeoutMs,
       sessionClockMs,
+      checkIntervalMs: environment.checkIntervalMs,
       snapshotSendsMax: 1,
       limits: environment.limits,
       compaction: environment.compaction,
@@ -229,6 +236,14 @@ export class Host {
         initialNodes: this.#initialMembers.length > 0 ? this.#initialMembers : others,
       },
       tickMs: environment.tickUs / 1_000,
+      logger: {
+        ...SILENT_LOGGER,
+        error: (text) => {
+          const regionId = Number(/^region (\d+) .*the replicas differ/.exec(text)?.[1]);
+          if (this.replicas.get(regionId)?.mayDispute !== false) return;
+          this.#world.fail(new InvariantViolation("equal-state", `false alarm: ${text}`));
+        },
+      },
       observer: {
         removed: ({ regionId }) => this.replicas.get(regionId)!.isRetired = true,
         stopped: (_, error) => error && enter(() => this.#failed(error)),
@@ -237,6 +252,7 @@ export class Host {
       clock: this.#clockOf(enter),
       [INTERNALS]: {
         electionsMax: 1,
+        marks: memoryMarks(this.contents),
         entropy: () => this.#random.epoch(),
         sessionLimits: environment.sessionLimits ?? undefined,
         snapshots: new HostSnapshots(this.contents, write, this.snapshotFaults),
@@ -414,6 +430,7 @@ export class Host {
       if (quiescedLeader !== 0 && replica.peer!.leader === 0) coverage.add("quiesced leaders lost");
       traceTurn(trace, replica, events.length, effects);
       if (trace.verbose) this.#world.line(describeTurn(replica, events, effects));
+      replica.checkDiverged(effects);
       inspect(replica, effects, this.#handler.replicasOf(replica.regionId));
       const { applied, readable, changed, rejected } = effects;
       if (applied.length + readable.length + changed.length + rejected.length > 0) {

@@ -85,6 +85,10 @@ class OnDisk implements DurableStateMachine {
     void write(() => replica.keep(saved));
   }
 
+  digestChunks(): Iterable<string> {
+    return this.#options.replica.digestChunks();
+  }
+
   snapshot(): SnapshotChunks {
     this.#options.snapshotting();
     const { sessionRows, machine } = this.#options.replica.state;
@@ -123,6 +127,7 @@ class InMemory extends MemoryMachine {
         if (options.replica.state === state) options.snapshotting();
         return state.machine.save();
       },
+      digestChunks: () => options.replica.digestChunks(),
       restore: (bytes) => void (restored.bytes = bytes.slice()),
     });
     this.#restored = restored;

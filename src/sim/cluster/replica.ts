@@ -5,7 +5,14 @@
  * @module
  */
 
-import { type ApplyBatch, INITIAL_INDEX, type Member, type Peer } from "../../node/mod.ts";
+import {
+  type ApplyBatch,
+  ApplyError,
+  INITIAL_INDEX,
+  type Member,
+  type Peer,
+  type PeerEffects,
+} from "../../node/mod.ts";
 import type { ConfState, PeerId } from "../../raft/mod.ts";
 import type { RandomStream } from "../world/random.ts";
 import { violated } from "../errors.ts";
@@ -77,6 +84,15 @@ export class Replica {
   isRetired = false;
   /** Whether the replica has read a damaged snapshot, and so may lack its state. */
   hasReadDamage = false;
+  /**
+   * Makes the next command throw or corrupt the state on this replica only, at `index` once it is
+   * applied. Lasts until a received snapshot replaces the state.
+   */
+  injected: { readonly kind: "outcome" | "state"; index: number } | undefined;
+  /** Whether divergence was injected into some member of the region. */
+  mayDispute = false;
+  /** Whether the operator has asked to rebuild this replica. */
+  isRebuilding = false;
   /** Last term in which this replica was leader. */
   ledTerm = 0;
   /** Initial log for an empty disk. */
@@ -129,7 +145,7 @@ export class Replica {
   begin(peer: Peer): void {
     const { currentTerm, commitIndex } = this.durable.state.hardState;
     const { truncatedIndex } = this.written;
-    const lacksState = this.hasReadDamage && peer.lacksState;
+    const lacksState = (this.hasReadDamage || this.injected !== undefined) && peer.lacksState;
     const applied = lacksState
       ? 0
       : Math.max(this.state.lastApplied(), Math.min(truncatedIndex, INITIAL_INDEX));
@@ -198,12 +214,40 @@ export class Replica {
     this.oracle.checkBatch(batch, Math.max(this.state.lastApplied(), INITIAL_INDEX));
     const results = await apply();
     this.world.trace.add(this.oracle.checkState(batch, results, this.state.digest()));
-    return results;
+    const { injected } = this;
+    if (injected?.index !== 0 || batch.commands.length === 0) return results;
+    injected.index = batch.commands[0].index;
+    return injected.kind === "state"
+      ? results
+      : results.with(0, new ApplyError("injected failure"));
+  }
+
+  /** Yields the state's digest as of the first chunk, for the node to compare. */
+  *digestChunks(): Generator<string> {
+    const isCorrupt = this.injected?.kind === "state" && this.injected.index > 0;
+    yield `${this.state.digest()} ${isCorrupt}`;
+  }
+
+  /** Checks that only a replica with injected divergence stops, and that it sends no snapshot. */
+  checkDiverged({ snapshots }: PeerEffects): void {
+    const { divergedIndex } = this.peer!;
+    if (divergedIndex === 0) return;
+    this.seenApplied = 0;
+    if (this.injected === undefined && !this.isRebuilding) {
+      violated("equal-state", `false alarm: ${this.name} stopped at index ${divergedIndex}`);
+    }
+    if (snapshots.length > 0) violated("equal-state", `diverged ${this.name} sends a snapshot`);
   }
 
   /** Checks the state machine's digest after a snapshot restore. */
   restored(): void {
     const isStart = this.peer === undefined;
+    if (!isStart && this.injected?.index) {
+      if (this.peer!.divergedIndex > 0 && !this.isRebuilding) {
+        violated("equal-state", `the data of diverged ${this.name} is replaced without a rebuild`);
+      }
+      this.injected = undefined;
+    }
     this.world.coverage.add(
       isStart ? "machines restored from the stored snapshot" : "snapshots installed",
     );

@@ -112,6 +112,8 @@ export const RARE_EVENTS = [
   "availability drills",
   "writes committed by a bare majority",
   "majorities that needed a stale member",
+  "divergences injected",
+  "diverged members stopped",
 ] as const;
 
 /** Name of a coverage event. */

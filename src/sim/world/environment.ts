@@ -101,6 +101,8 @@ export interface Environment {
   readonly sessionLimits: SessionLimits | null;
   /** Interval at which the leader advances the session clock, in milliseconds. */
   readonly sessionClockMs: number;
+  /** Interval at which the members compare their digests, in milliseconds. */
+  readonly checkIntervalMs: number;
   /** Whether messages are wire-encoded instead of passed as objects. */
   readonly encodesMessages: boolean;
   /** Per-replica queue and size limits. */

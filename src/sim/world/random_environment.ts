@@ -85,6 +85,7 @@ export function drawEnvironment(random: RandomStream, faults: FaultOptions): Env
     usesSessions: random.hits(600),
     sessionLimits: random.hits(350) ? SMALL_SESSION_LIMITS : null,
     sessionClockMs: random.skewed(20, 500),
+    checkIntervalMs: 300,
     encodesMessages: random.hits(350),
     limits: random.hits(300) ? random.pick([SMALL_LIMITS, SMALL_ENTRY_WINDOW]) : {},
     delayMinUs,

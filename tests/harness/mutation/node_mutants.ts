@@ -71,8 +71,8 @@ export const NODE_MUTANTS: readonly Mutant[] = [
   ...mutantsOf("node/peer/peer.ts", [
     [
       "reports a definite outcome for proposals that a snapshot may include",
-      "() => this.#proposals.disableRetries()",
-      "() => {}",
+      "this.#proposals.disableRetries();",
+      "",
     ],
   ]),
   ...mutantsOf("node/peer/apply_queue.ts", [

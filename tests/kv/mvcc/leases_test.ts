@@ -212,11 +212,10 @@ test("the CORRUPT alarm blocks key writes until it is cleared", () =>
         encodeCommand("put", putRequest({ key: bytes("a") })),
         encodeCommand("delete-range", deleteRangeRequest({ key: bytes("a") })),
         encodeCommand("lease-revoke", { id: 1n }),
-        encodeCommand("hash", { hash: 0, revision: 1, compactedRevision: -1 }),
         encodeCommand("alarm", { action: AlarmAction.deactivate, ...alarm }),
         encodeCommand("put", putRequest({ key: bytes("a") })),
       ].map((command) => kindOf(store, command)),
-      ["corrupt", "corrupt", "corrupt", "done 1", "done 1", "put 2"],
+      ["corrupt", "corrupt", "corrupt", "done 1", "put 2"],
     );
   }));
 

@@ -1,4 +1,4 @@
-/** Checks compaction, lease, alarm, hash and auth commands against `proto/etcd/command.proto`. */
+/** Checks compaction, lease, alarm and auth commands against `proto/etcd/command.proto`. */
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -15,7 +15,6 @@ import { reflect } from "../model/reflection.ts";
 /** A lease ID beyond the safe integer range, and a negative ID. */
 const [LARGE, NEGATIVE] = [2n ** 63n - 1n, -5n];
 const alarm = { memberId: 2n ** 64n - 1n, type: 1 };
-const hash = { hash: 2 ** 32 - 1, revision: 2 ** 53 - 1, compactedRevision: -1 };
 
 const CASES: readonly (readonly [command: KvCommand, proto: object])[] = [
   [{ kind: "compact", request: { revision: 7 } }, { compaction: { revision: "7" } }],
@@ -36,10 +35,6 @@ const CASES: readonly (readonly [command: KvCommand, proto: object])[] = [
   [
     { kind: "alarm", request: { action: AlarmAction.deactivate, ...alarm } },
     { alarm: { action: "DEACTIVATE", memberID: String(alarm.memberId), alarm: "NOSPACE" } },
-  ],
-  [
-    { kind: "hash", request: hash },
-    { hash: { hash: hash.hash, revision: String(hash.revision), compactedRevision: "-1" } },
   ],
   [
     { kind: "auth", request: { method: "RoleAdd", request: { name: "r" } } },

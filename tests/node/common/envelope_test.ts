@@ -38,7 +38,7 @@ test("decodeProposalId() returns undefined for other bytes", () => {
   const bytes = encodeProposalId(1, 2, 3, 4);
   assert.equal(decodeProposalId(undefined), undefined);
   assert.equal(decodeProposalId(bytes.subarray(1)), undefined);
-  assert.equal(decodeProposalId(new Uint8Array([2, ...bytes.subarray(1)])), undefined);
+  assert.equal(decodeProposalId(new Uint8Array([3, ...bytes.subarray(1)])), undefined);
 });
 
 test("an unknown envelope version throws only if its top bit is set", () => {

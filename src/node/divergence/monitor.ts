@@ -1,0 +1,288 @@
+/**
+ * Exchanges the reports with which replicas detect divergence, and starts digest checks. One
+ * request per node carries the queries of many regions, outside the Raft log. A region without new
+ * commands causes no traffic, and a comparison does not wake a quiesced one.
+ *
+ * @module
+ */
+
+import {
+  type ComparisonQuery,
+  type ComparisonReport,
+  ComparisonResponse,
+  PeerRequest,
+} from "../../proto/generated/raft.ts";
+import type { PeerId } from "../../raft/mod.ts";
+import { throwIfCancelled } from "../common/cancellation.ts";
+import { CHECK_COMMAND } from "../common/envelope.ts";
+import { decodePayload } from "../common/payloads.ts";
+import { InternalError, MembershipError, TimedOutError } from "../contract/errors.ts";
+import type { RequestOptions } from "../contract/options.ts";
+import type { ReplicaCheck } from "../contract/status.ts";
+import type { NodeMembers } from "../membership/node_members.ts";
+import type { NodeContext } from "../node_context.ts";
+import type { Region } from "../region/region.ts";
+import type { Calls } from "../requests/calls.ts";
+import { divergenceOf, type Reports } from "./comparison.ts";
+
+/** Timeout of a request for reports. */
+const REQUEST_MS = 2_000;
+
+/** Regions in one request. */
+const QUERIES_MAX = 256;
+
+/** Failures after which a response omits the remaining regions' outcomes, to stay within 64 KiB. */
+const RESPONSE_FAILURES_MAX = 4_096;
+
+/** Longest pause, in rounds, between attempts to decide a comparison. */
+const BACKOFF_ROUNDS_MAX = 8;
+
+/** Minimum ratio of the time between periodic checks to the time that a digest takes. */
+const CHECK_COST_RATIO = 100;
+
+/** Election timeouts without progress after which a requested check ends. */
+const STALL_TIMEOUTS = 3;
+
+/** Dependencies of a `DivergenceMonitor`. */
+export interface DivergenceMonitorDeps
+  extends Pick<NodeContext, "transport" | "clock" | "logger" | "fail"> {
+  readonly regions: ReadonlyMap<number, Region>;
+  readonly members: NodeMembers;
+  readonly calls: Calls;
+  /** Election timeout in ticks, which is also the time between rounds. */
+  readonly electionTick: number;
+  readonly tickMs: number;
+  /** See `NodeOptions.checkIntervalMs`. */
+  readonly checkIntervalMs: number;
+  /** Whether regions without new commands are exempt from periodic checks. */
+  readonly quiesce: boolean;
+}
+
+/** A region's query, and the members to send it to. */
+interface Inquiry {
+  readonly region: Region;
+  readonly query: ComparisonQuery;
+  readonly peerIds: readonly PeerId[];
+}
+
+/** Runs the comparisons of all regions of a node. */
+export class DivergenceMonitor {
+  readonly #deps: DivergenceMonitorDeps;
+  /** Regions with something to compare, and the tick from which their next round is due. */
+  readonly #pending = new Map<Region, number>();
+  /** Regions that await a periodic check: when it is due, and the index of their previous one. */
+  readonly #unchecked = new Map<Region, { readonly dueAt: number; readonly after: number }>();
+  /** The region whose periodic check this node started last. */
+  #checking: Region | undefined;
+  #ticks = 0;
+  #isUrgent = false;
+  #isBusy = false;
+
+  constructor(deps: DivergenceMonitorDeps) {
+    this.#deps = deps;
+  }
+
+  /** Schedules a region for the next round, which starts at the next tick if `isUrgent`. */
+  readonly changed = (region: Region, isUrgent: boolean): void => {
+    if (isUrgent || !this.#pending.has(region)) this.#pending.set(region, 0);
+    this.#isUrgent ||= isUrgent;
+    if (this.#unchecked.get(region)?.after !== region.comparison.checkIndex) this.#plan(region);
+  };
+
+  /** Forgets a region that was destroyed or replaced. */
+  release(region: Region): void {
+    this.#pending.delete(region);
+    this.#unchecked.delete(region);
+    if (this.#checking === region) this.#checking = undefined;
+  }
+
+  tick(now: number): void {
+    const isDue = ++this.#ticks % this.#deps.electionTick === 0;
+    this.#startPeriodicCheck(now);
+    if (this.#isBusy || this.#pending.size === 0 || !(isDue || this.#isUrgent)) return;
+    this.#isBusy = true;
+    this.#isUrgent = false;
+    this.#round().then(() => this.#isBusy = false, (cause) => {
+      this.#deps.fail(new InternalError(`cannot compare the replicas: ${cause}`, { cause }));
+    });
+  }
+
+  /** Handles a `PeerRequest`, or returns undefined if it is of another kind. */
+  respond(fromNodeId: number, request: Uint8Array): Uint8Array | undefined {
+    const { comparison } = decodePayload(PeerRequest, request);
+    if (comparison === undefined) return undefined;
+    const { regions, members } = this.#deps;
+    const reports: Partial<ComparisonReport>[] = [];
+    let failures = 0;
+    for (const query of comparison.queries.slice(0, QUERIES_MAX)) {
+      const region = regions.get(query.regionId);
+      if (region === undefined || region.isStopped || query.verdict === undefined) continue;
+      const { peerId } = query.verdict;
+      if (members.nodeOf(region.peer, peerId) !== fromNodeId) continue;
+      if (!otherMembers(region).includes(peerId)) continue;
+      region.comparison.heard(query.verdict);
+      if (query.rebuild) region.rebuild();
+      if (query.urgent && region.comparison.isPending) this.changed(region, true);
+      const report = region.comparison.report(query);
+      const count = report.failures?.length ?? 0;
+      if (failures + count > RESPONSE_FAILURES_MAX) {
+        reports.push({ ...report, lastIndex: 0, failures: [] });
+      } else {
+        failures += count;
+        reports.push(report);
+      }
+    }
+    return ComparisonResponse.encode({ reports });
+  }
+
+  /** Implements `Node.checkReplicas`. */
+  async check(options: RequestOptions): Promise<ReplicaCheck> {
+    const { calls, clock, electionTick, tickMs } = this.#deps;
+    const { index } = await calls.propose(CHECK_COMMAND, options);
+    for (let progress = "", progressAt = 0;; await this.#pause("check", options)) {
+      const region = calls.region(options.regionId);
+      const peerIds = otherMembers(region);
+      const query = { ...statusQuery(region), digestIndex: index, urgent: true };
+      if (region.comparison.isPending) this.changed(region, true);
+      const [reports] = await this.#ask([{ region, query, peerIds }]);
+      const all = [region.comparison.report(query), ...reports.values()];
+      const verdicts = all.map(({ verdict }) => verdict!);
+      const state = all.map(({ lastApplied = 0 }) => Math.min(lastApplied, index)).join();
+      if (state !== progress || all.some(({ hashing }) => hashing)) progressAt = clock.now();
+      progress = state;
+      const isDone = verdicts.every((it) => it.comparedIndex >= index || it.divergedIndex > 0);
+      if (!isDone && clock.now() - progressAt < STALL_TIMEOUTS * electionTick * tickMs) continue;
+      const decided = verdicts.filter((it) => it.verifiedIndex >= index || divergenceOf(it));
+      return {
+        index,
+        divergences: region.comparison.divergences,
+        unchecked: [region.peerId, ...peerIds].sort((a, b) => a - b)
+          .filter((id) => !decided.some(({ peerId }) => peerId === id)),
+      };
+    }
+  }
+
+  /** Implements `Node.rebuild`. */
+  async rebuild(peerId: PeerId, options: RequestOptions): Promise<void> {
+    const { calls } = this.#deps;
+    const deadline = calls.deadline(options);
+    throwIfCancelled("rebuild", options.signal);
+    for (;; await this.#pause("rebuild", options)) {
+      const region = calls.region(options.regionId);
+      let verdict: ComparisonReport["verdict"];
+      if (peerId === region.peerId) {
+        region.rebuild();
+        verdict = region.comparison.verdict;
+      } else if (otherMembers(region).includes(peerId)) {
+        const query = { ...statusQuery(region), rebuild: true };
+        const [reports] = await this.#ask([{ region, query, peerIds: [peerId] }]);
+        verdict = reports.get(peerId)?.verdict;
+      } else throw new MembershipError("UNKNOWN_PEER", `peer ${peerId} is not a member`, false);
+      if (verdict !== undefined && divergenceOf(verdict) === undefined) return;
+      if (calls.now() < deadline) continue;
+      const reason = verdict === undefined ? "does not respond" : "has no snapshot yet";
+      throw new TimedOutError("rebuild", true, `peer ${peerId} ${reason}`);
+    }
+  }
+
+  async #pause(operation: string, { signal }: RequestOptions): Promise<void> {
+    const { clock, tickMs } = this.#deps;
+    await new Promise<void>((resolve) => clock.after(tickMs, resolve));
+    throwIfCancelled(operation, signal);
+  }
+
+  /** Sets the time of a region's next periodic check, if it needs one. */
+  #plan(region: Region): void {
+    const { checkIntervalMs, quiesce, clock } = this.#deps;
+    const { hasDigest, hasNewCommands, checkIndex } = region.comparison;
+    this.#unchecked.delete(region);
+    if (checkIntervalMs === 0 || !hasDigest || region.isStopped) return;
+    if (quiesce && !hasNewCommands) return;
+    this.#unchecked.set(region, { dueAt: clock.now() + checkIntervalMs, after: checkIndex });
+  }
+
+  /** Starts at most one check per tick, and none while this node's previous one is hashing. */
+  #startPeriodicCheck(now: number): void {
+    if (this.#checking?.comparison.isHashing) return;
+    const { calls, logger, checkIntervalMs } = this.#deps;
+    // The map is ordered by due time.
+    for (const [region, { dueAt, after }] of this.#unchecked) {
+      if (dueAt > now) return;
+      const extraMs = CHECK_COST_RATIO * region.comparison.digestMs - checkIntervalMs;
+      const leads = !region.isStopped && region.peer.establishedTerm !== 0;
+      if (leads && now < dueAt + extraMs) continue;
+      this.#plan(region);
+      if (!leads || after !== region.comparison.checkIndex) continue;
+      if (otherMembers(region).length === 0) continue;
+      this.#checking = region;
+      calls.propose(CHECK_COMMAND, { regionId: region.regionId }).catch((error) =>
+        logger.debug(`region ${region.regionId}: skipped a periodic check: ${error.message}`)
+      );
+      return;
+    }
+  }
+
+  async #round(): Promise<void> {
+    const due = [...this.#pending].filter(([, tick]) => tick <= this.#ticks);
+    for (let start = 0; start < due.length; start += QUERIES_MAX) {
+      const inquiries = [];
+      for (const [region] of due.slice(start, start + QUERIES_MAX)) {
+        const { comparison } = region;
+        this.#pending.delete(region);
+        if (region.isStopped || !comparison.isPending) continue;
+        const query = comparison.query();
+        inquiries.push({ region, comparison, query, peerIds: otherMembers(region) });
+      }
+      const responses = await this.#ask(inquiries);
+      for (const [at, { region, comparison, query, peerIds }] of inquiries.entries()) {
+        // A snapshot may have replaced the state that the query was about.
+        if (region.isStopped || region.comparison !== comparison) continue;
+        const reports = responses[at];
+        const index = region.installing
+          ? 0
+          : comparison.judge(query, reports, reports.size === peerIds.length);
+        if (index > 0) region.diverged(index);
+        if (!comparison.isPending || this.#pending.has(region)) continue;
+        const rounds = Math.min(Math.max(0, comparison.attempts - 1), BACKOFF_ROUNDS_MAX);
+        this.#pending.set(region, this.#ticks + rounds * this.#deps.electionTick);
+      }
+    }
+  }
+
+  /** Sends one request to each node. Members that fail to respond are missing from the result. */
+  async #ask(inquiries: readonly Inquiry[]): Promise<Reports[]> {
+    const { members, transport } = this.#deps;
+    const results = inquiries.map(() => new Map<PeerId, ComparisonReport>());
+    const targets = inquiries.flatMap(({ region, query, peerIds }, at) =>
+      peerIds.map((peerId) => ({ region, query, peerId, reports: results[at] }))
+    );
+    const byNode = Map.groupBy(
+      targets,
+      ({ region, peerId }) => members.nodeOf(region.peer, peerId),
+    );
+    byNode.delete(0);
+    await Promise.allSettled([...byNode].map(async ([nodeId, sent]) => {
+      const request = PeerRequest.encode({ comparison: { queries: sent.map((it) => it.query) } });
+      const bytes = await transport.request(nodeId, request, REQUEST_MS, { reuseConnection: true });
+      const { reports } = decodePayload(ComparisonResponse, bytes);
+      const byRegion = new Map(reports.map((report) => [report.regionId, report]));
+      for (const { region, peerId, reports } of sent) {
+        const report = byRegion.get(region.regionId);
+        if (report?.verdict?.peerId !== peerId) continue;
+        reports.set(peerId, report);
+        region.comparison.heard(report.verdict);
+      }
+    }));
+    return results;
+  }
+}
+
+function otherMembers({ peer }: Region): PeerId[] {
+  const { voters, votersOutgoing, learners } = peer.status();
+  return [...new Set([...voters, ...votersOutgoing, ...learners])].filter((id) => id !== peer.id);
+}
+
+/** Returns a query that asks for no outcomes. */
+function statusQuery({ comparison }: Region): ComparisonQuery {
+  return { ...comparison.query(), lastIndex: 0, digestIndex: 0 };
+}

@@ -1,0 +1,72 @@
+/**
+ * Records which of a replica's recent commands threw, by log index. The record does not depend on
+ * batching, and costs nothing while all commands succeed.
+ *
+ * @module
+ */
+
+import { ApplyError } from "../contract/errors.ts";
+import type { ApplyBatch } from "../contract/state_machine.ts";
+
+/** Failures at which the older half is forgotten. */
+const FAILURES_MAX = 128 * 1024;
+
+/** Failures in one range, so that it fits in a peer response. */
+export const RANGE_FAILURES_MAX = 4_096;
+
+/** The outcomes of the entries from `firstIndex` to `lastIndex`, which may be none. */
+export interface Outcomes {
+  readonly firstIndex: number;
+  readonly lastIndex: number;
+  /** Indexes of the commands that threw, ascending. */
+  readonly failures: readonly number[];
+}
+
+/** The outcomes of the entries that a replica has applied since it started or was restored. */
+export class OutcomeLog {
+  #firstIndex: number;
+  #lastIndex: number;
+  #failures: number[] = [];
+
+  constructor(lastApplied: number) {
+    this.#firstIndex = lastApplied + 1;
+    this.#lastIndex = lastApplied;
+  }
+
+  get lastIndex(): number {
+    return this.#lastIndex;
+  }
+
+  /** Records the next batch. A session duplicate counts as a success, since it is not applied. */
+  add({ commands, lastApplied }: ApplyBatch, results: readonly unknown[]): void {
+    for (let at = 0; at < commands.length; at++) {
+      if (results[at] instanceof ApplyError) this.#failures.push(commands[at].index);
+    }
+    this.#lastIndex = lastApplied;
+    if (this.#failures.length < FAILURES_MAX) return;
+    this.#failures = this.#failures.slice(-FAILURES_MAX / 2);
+    this.#firstIndex = this.#failures[0];
+  }
+
+  /** Returns the known part of a range. It ends early after `RANGE_FAILURES_MAX` failures. */
+  range(first: number, last: number): Outcomes {
+    const [start, end] = [this.#position(first), this.#position(last + 1)];
+    const failures = this.#failures.slice(start, Math.min(end, start + RANGE_FAILURES_MAX));
+    return {
+      firstIndex: Math.max(first, this.#firstIndex),
+      lastIndex: start + failures.length < end ? failures.at(-1)! : Math.min(last, this.#lastIndex),
+      failures,
+    };
+  }
+
+  /** Returns the number of failures before `index`. */
+  #position(index: number): number {
+    let [low, high] = [0, this.#failures.length];
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if (this.#failures[middle] < index) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  }
+}
