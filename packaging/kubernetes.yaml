@@ -1,15 +1,16 @@
-# A three-member FlareDB cluster with peer and client TLS. Create the certificates first:
+# A FlareDB cluster of three members with peer and client TLS, which can scale to five. Install it
+# with bash. The CA's key stays on your machine, and each pod mounts only its own key:
 #
 #   flaredb cert ca --dir certs
-#   for id in 1 2 3; do
-#     flaredb cert node --dir certs --name flaredb-$id --cluster shop \
-#       --hosts flaredb,flaredb-client,flaredb-$id.flaredb
+#   for pod in flaredb-{0..4}; do
+#     flaredb cert node --dir certs --name $pod --cluster shop \
+#       --hosts $pod.flaredb,flaredb-client,127.0.0.1
 #   done
-#   kubectl create secret generic flaredb --from-file certs
+#   kubectl create secret generic flaredb --from-file=certs/{ca.pem,node-flaredb-{0..4}.{pem,key}}
 #   kubectl apply --filename packaging/kubernetes.yaml
 #
 # Any client that can reach the flaredb-client service has full access until authentication is
-# enabled. See docs/operations/security.md.
+# enabled. See docs/operations/security.md, and docs/operations/deployment.md for scaling.
 apiVersion: v1
 kind: Service
 metadata:
@@ -51,8 +52,7 @@ metadata:
 spec:
   serviceName: flaredb
   replicas: 3
-  # The pods are flaredb-1 to flaredb-3.
-  ordinals: { start: 1 }
+  # Bootstrap needs all initial members, and readiness needs a quorum.
   podManagementPolicy: Parallel
   selector:
     matchLabels: { app: flaredb }
@@ -61,6 +61,8 @@ spec:
       labels: { app: flaredb }
     spec:
       automountServiceAccountToken: false
+      # Service links would define FLAREDB_* variables, which the server reads as settings.
+      enableServiceLinks: false
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532
@@ -84,20 +86,23 @@ spec:
             - start
             - --name=$(NAME)
             - --data-dir=/data/flaredb
-            - --initial-cluster=flaredb-1=https://flaredb-1.flaredb:2380,flaredb-2=https://flaredb-2.flaredb:2380,flaredb-3=https://flaredb-3.flaredb:2380
+            - --auto-join
+            # The initial members. Keep this list when you scale.
+            - --initial-cluster=flaredb-0=https://flaredb-0.flaredb:2380,flaredb-1=https://flaredb-1.flaredb:2380,flaredb-2=https://flaredb-2.flaredb:2380
+            - --initial-advertise-peer-urls=https://$(NAME).flaredb:2380
             - --tls-trust=flaredb
             - --listen-peer-urls=https://0.0.0.0:2380
             - --peer-trusted-ca-file=/certs/ca.pem
-            - --peer-cert-file=/certs/node-$(NAME).pem
-            - --peer-key-file=/certs/node-$(NAME).key
+            - --peer-cert-file=/certs/node.pem
+            - --peer-key-file=/certs/node.key
             - --listen-client-urls=https://0.0.0.0:2379
             - --advertise-client-urls=https://$(NAME).flaredb:2379
-            - --cert-file=/certs/node-$(NAME).pem
-            - --key-file=/certs/node-$(NAME).key
+            - --cert-file=/certs/node.pem
+            - --key-file=/certs/node.key
           ports:
             - { name: client, containerPort: 2379 }
             - { name: peer, containerPort: 2380 }
-          # Allow time for the node to verify its data at startup.
+          # The port opens once the node has verified its data or, without data, found its cluster.
           startupProbe:
             httpGet: { path: /livez, port: client, scheme: HTTPS }
             periodSeconds: 5
@@ -120,7 +125,9 @@ spec:
             capabilities: { drop: [ALL] }
           volumeMounts:
             - { name: data, mountPath: /data }
-            - { name: certs, mountPath: /certs, readOnly: true }
+            - { name: certs, mountPath: /certs/ca.pem, subPath: ca.pem }
+            - { name: certs, mountPath: /certs/node.pem, subPathExpr: node-$(NAME).pem }
+            - { name: certs, mountPath: /certs/node.key, subPathExpr: node-$(NAME).key }
             - { name: tmp, mountPath: /tmp }
       volumes:
         - name: certs

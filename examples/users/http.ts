@@ -52,6 +52,12 @@ export function serve<Result>(
     response.end();
   }
 
+  /** Whether this member is up to date and a voter, so that a rolling update may stop the next. */
+  async function isReady(): Promise<boolean> {
+    const isCurrent = await node.read({ timeoutMs: 2_000 }).then(() => true, () => false);
+    return isCurrent && node.members().some(({ nodeId, voter }) => voter && nodeId === node.nodeId);
+  }
+
   const calls: Record<string, (request: IncomingMessage) => Promise<unknown>> = {
     "POST /add": (request) => write("add", request),
     "POST /edit": (request) => write("edit", request),
@@ -71,6 +77,8 @@ export function serve<Result>(
     if (request.method === "GET" && request.url === "/changes") {
       return pushChanges(response).catch(() => response.destroy()); // an EventSource reconnects
     }
+    if (request.url === "/livez") return reply(200, {});
+    if (request.url === "/readyz") return reply(await isReady() ? 200 : 503, {});
     const call = calls[`${request.method} ${request.url}`];
     if (call === undefined) return reply(404, { message: `calls: ${Object.keys(calls)}` });
     try {

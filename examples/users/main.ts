@@ -5,6 +5,7 @@ import { open } from "@flaredb/raft";
 import { adminPort } from "@flaredb/raft/admin";
 import { SqliteMachine } from "@flaredb/raft/sqlite";
 import { type Command, serve } from "./http.ts";
+import { replicaOptions } from "./replica.ts";
 
 const flags = parseArgs({ strict: false }).values as Record<string, string>;
 const { id, cluster = "users", data = `${cluster}-${id}`, members = "1,2,3", port = 7000 } = flags;
@@ -27,10 +28,11 @@ const node = await open({
   data,
   members: Object.fromEntries(members.split(",").map((id) => [id, address(id)])),
   address: address(id),
-  admin: adminPort({ address: address(id, 20) }),
+  admin: adminPort({ address: flags.admin ?? address(id, 20) }),
   machine,
+  ...flags.name ? replicaOptions(flags) : {}, // the same command on every replica
 });
-serve(address(id, 10), node, machine);
+serve(flags.http ?? address(id, 10), node, machine);
 for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => node.stop());
 
 const error = await node.stopped;

@@ -23,6 +23,7 @@ export const EXAMPLES: readonly string[] = [
   "job_queue/queue.ts",
   "users/http.ts",
   "users/main.ts",
+  "users/replica.ts",
 ];
 
 /** Program that runs three nodes in one process, at the addresses in its arguments. */

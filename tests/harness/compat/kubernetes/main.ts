@@ -5,6 +5,7 @@
  *
  *     deno task compat kubernetes --runtime node --kills 3
  *
+ * It also submits this project's manifests; `--manifests` does only that.
  * With `--migrate`, it moves the API server from etcd to FlareDB and back instead.
  *
  * @module
@@ -30,6 +31,7 @@ import {
   kubectlAt,
   useCustomResources,
 } from "./scenarios.ts";
+import { applyManifests } from "./manifests.ts";
 import { migrate } from "./migration.ts";
 import { Resource } from "./resource.ts";
 import { findRuntime, runArguments, RUNTIMES } from "../../../../scripts/npm/runtimes.ts";
@@ -48,13 +50,14 @@ function readOptions() {
       ),
     )
     .option("--kills <n>", "member kills: the leader, then each in turn", integer(0), MEMBER_COUNT)
-    .option("--apiserver <path>", "kube-apiserver 1.37 or later", "kube-apiserver")
+    .option("--apiserver <path>", "kube-apiserver 1.37 or later (1.34 for --manifests)", "kube-apiserver")
     .option("--kubectl <path>", "kubectl executable", "kubectl")
     .option("--etcd <path>", "run against this etcd for comparison")
     .addOption(
       new Option("--migrate <directory>", "migrate from and to the etcd, etcdctl and etcdutl there")
         .conflicts("etcd"),
     )
+    .addOption(new Option("--manifests", "only check the manifests").conflicts("migrate"))
     .option("--keep", "keep data and logs", false)
     .parse().opts<{
     runtime: keyof typeof SYSTEMS;
@@ -63,6 +66,7 @@ function readOptions() {
     kubectl: string;
     etcd?: string;
     migrate?: string;
+    manifests?: true;
     keep: boolean;
   }>();
   return { ...values, runtime: SYSTEMS[values.runtime] };
@@ -153,7 +157,12 @@ async function killMembers(options: Options, store: Store, directory: string): P
     const server = await ApiServer.start(apiserver, directory, members.endpoints, certificates);
     log("kube-apiserver is ready");
     const client = kubectlAt(kubectl, server.kubectlOptions(certificates), directory);
-    await runWorkloads(server, members, client, kills).finally(() => server.stop());
+    try {
+      log(await applyManifests(client));
+      if (!options.manifests) await runWorkloads(server, members, client, kills);
+    } finally {
+      await server.stop();
+    }
   } finally {
     await members.stop();
   }
