@@ -7,7 +7,7 @@
 import { setTimeout } from "node:timers/promises";
 import type { Node } from "../node/mod.ts";
 import { ConfigError, type Logger } from "../raft/mod.ts";
-import { endpointsOf, isWildcard, withPort } from "../transport/address.ts";
+import { type Endpoint, endpointsOf, isWildcard, withPort } from "../transport/address.ts";
 
 /** Delay between attempts to publish the name and addresses, in milliseconds. */
 const RETRY_MS = 100;
@@ -45,6 +45,25 @@ export function warnOfUnreachable(
   }
   if (client !== undefined) return;
   logger.warn("advertising no client URL, as all are wildcards: set --advertise-client-urls");
+}
+
+/**
+ * Warns if no peer listener has the scheme of the stored peer URL, which the other members dial.
+ * This is no error, because a proxy may terminate TLS.
+ */
+export function warnOfSchemeMismatch(
+  stored: string | undefined,
+  listenUrls: readonly string[],
+  logger: Logger,
+): void {
+  const served = endpointsOf(listenUrls).map(({ isSecure }) => isSecure);
+  const isServed = ({ isSecure }: Endpoint) => isSecure === undefined || served.includes(isSecure);
+  if (stored === undefined || endpointsOf(stored).some(isServed)) return;
+  logger.warn(
+    `the other members dial ${stored}, but this member listens on ${listenUrls}: restarting a ` +
+      "majority like this loses the quorum. Listen on both URLs until you have changed the " +
+      "address with `flaredb member update`",
+  );
 }
 
 /**

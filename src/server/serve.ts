@@ -17,7 +17,14 @@ import type { Logger, RaftError } from "../raft/mod.ts";
 import { SqliteNodeStorage } from "../storage/sqlite/mod.ts";
 import { urlsOf } from "../transport/address.ts";
 import type { TlsOptions } from "../transport/grpc/mod.ts";
-import { advertised, ifBound, publish, warnOfUnreachable, withBoundPorts } from "./advertised.ts";
+import {
+  advertised,
+  ifBound,
+  publish,
+  warnOfSchemeMismatch,
+  warnOfUnreachable,
+  withBoundPorts,
+} from "./advertised.ts";
 import { type OpenCertificates, openCertificates } from "./certificates.ts";
 import { ElectionLog, ReportingTransport, reportOf } from "./dashboard/member_reports.ts";
 import { dashboardRoutes } from "./dashboard/routes.ts";
@@ -87,6 +94,8 @@ export async function serve(serverOptions: ServerOptions): Promise<RunningServer
     const { name, peer, client } = options.members.find(({ nodeId }) => nodeId === options.nodeId)!;
     const stored = node.members().find(({ nodeId }) => nodeId === options.nodeId);
     warnOfUnreachable({ peer, client: client ?? stored?.clientAddress }, logger);
+    const peerUrls = urlsOf(bound.peer, tls.peer !== undefined);
+    if (node.members().length > 1) warnOfSchemeMismatch(stored?.address, peerUrls, logger);
     const published = { name, ...own, address: advertised(own.address) };
     const ready = publish(node, published, stopping.signal);
     // Tools that launch etcd wait for this log message.
@@ -111,7 +120,7 @@ export async function serve(serverOptions: ServerOptions): Promise<RunningServer
       ready,
       clientUrls: urlsOf(bound.client, tls.client !== undefined),
       clientHttpUrls: urlsOf(bound.http, tls.client !== undefined),
-      peerUrls: urlsOf(bound.peer, tls.peer !== undefined),
+      peerUrls,
       metricsUrls: urlsOf(bound.metrics, tls.client !== undefined),
       stopped: Promise.race([
         opened.node.stopped.then((error) => lostData ?? toServerError(error, options)),

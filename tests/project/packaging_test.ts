@@ -41,7 +41,8 @@ const SERVICES: readonly Service[] = [{
   data: "/data/users",
   admin: { port: 7021 },
   write: async (set, pod, name) => (await set.call(pod, "/add", { name }))?.id,
-  read: async (set, pod) => (await set.call(pod, "/users"))?.map(({ name, id }: Json) => [name, id]),
+  read: async (set, pod) =>
+    (await set.call(pod, "/users"))?.map(({ name, id }: Json) => [name, id]),
 }];
 
 /** Writes through every running pod until it is stopped. */

@@ -109,12 +109,21 @@ export function defineMember(command: Command, terminal: Terminal): void {
   group.command("update")
     .description("Update the peer address of a member")
     .argument("<member>", "name, node ID or member ID", memberArgument)
-    .argument("<address>", "advertised peer URL or HOST:PORT", peerAddress)
-    .action((id, address) =>
-      run(change(id, address, async (client, member, before) => ({
-        ...await client.memberUpdate(member.id, `${schemeOf(before)}://${address}`),
-        text: `Member ${memberName(member)} updated: its peer address is now ${address}.`,
-      })))
+    .argument("<address>", "advertised peer URL, or HOST:PORT to keep the scheme", peerUrl)
+    .action((id, { scheme, address }) =>
+      run(change(id, address, async (client, member, before) => {
+        const current = schemeOf(member.peerUrls.length > 0 ? [member] : before);
+        const url = `${scheme ?? current}://${address}`;
+        const { members } = await client.memberUpdate(member.id, url);
+        const name = memberName(member);
+        if (scheme !== undefined && scheme !== current) {
+          terminal.error(
+            `warning: member ${name} is unreachable unless it listens on ${url}. Check it with ` +
+              "`flaredb status` before you update another member, or the quorum may be lost\n",
+          );
+        }
+        return { members, text: `Member ${name} updated: its peer address is now ${address}.` };
+      }))
     );
 }
 
@@ -133,6 +142,10 @@ function peerAddress(text: string): string {
   }
   if (address.port !== 0) return formatAddress(address);
   throw new UsageError("the port of the peer address must be from 1 to 65535: got 0");
+}
+
+function peerUrl(text: string): { scheme: string | undefined; address: string } {
+  return { scheme: /^https?(?=:\/\/)/.exec(text.trim())?.[0], address: peerAddress(text) };
 }
 
 function tableOf(members: readonly Member[], leader: bigint): string {

@@ -50,7 +50,11 @@ function readOptions() {
       ),
     )
     .option("--kills <n>", "member kills: the leader, then each in turn", integer(0), MEMBER_COUNT)
-    .option("--apiserver <path>", "kube-apiserver 1.37 or later (1.34 for --manifests)", "kube-apiserver")
+    .option(
+      "--apiserver <path>",
+      "kube-apiserver 1.37 or later (1.34 for --manifests)",
+      "kube-apiserver",
+    )
     .option("--kubectl <path>", "kubectl executable", "kubectl")
     .option("--etcd <path>", "run against this etcd for comparison")
     .addOption(
