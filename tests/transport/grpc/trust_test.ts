@@ -123,6 +123,10 @@ test("plaintext beside TLS requires allowPlaintext, to listen and to dial", asyn
   assert.notEqual(await dial(etcd(LOCAL), mixed, second), "ok");
 });
 
+test("a node with TLS reports a plaintext peer as a risk to the quorum", async () => {
+  assert.match(await dial(etcd(LOCAL), undefined), /does not use TLS.*quorum/);
+});
+
 test("peers connect over Unix sockets, and try the next URL after a failure", () =>
   withDirectory(async (directory) => {
     const tls = etcd(ca.issue({ commonName: "peer", hosts: ["localhost"] }));
