@@ -60,9 +60,8 @@ export function warnOfSchemeMismatch(
   const isServed = ({ isSecure }: Endpoint) => isSecure === undefined || served.includes(isSecure);
   if (stored === undefined || endpointsOf(stored).some(isServed)) return;
   logger.warn(
-    `the other members dial ${stored}, but this member listens on ${listenUrls}: restarting a ` +
-      "majority like this loses the quorum. Listen on both URLs until you have changed the " +
-      "address with `flaredb member update`",
+    `the other members dial ${stored}, but this member listens on ${listenUrls}: ` +
+      "restarting a majority like this loses the quorum; listen on both URLs",
   );
 }
 

@@ -113,10 +113,5 @@ export class PeerClient extends Client {
 /** Reduces the description of a failed connection attempt to its cause, for log lines. */
 function summarize({ code, details }: StatusError): StatusError {
   const cause = /^No connection established\. Last error: (?:Error: )?(.*)/.exec(details)?.[1];
-  const text = cause?.replace(/\. Resolution note: .*/, "") ?? details;
-  // A plaintext listener closes the connection when it receives a TLS handshake.
-  const hint = /before secure TLS connection/.test(text)
-    ? ". If that node does not use TLS yet, restart it with TLS: the two cannot form a quorum"
-    : "";
-  return { code, details: text + hint };
+  return { code, details: cause?.replace(/\. Resolution note: .*/, "") ?? details };
 }

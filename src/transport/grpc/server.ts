@@ -35,6 +35,13 @@ export type RaftHandlers = {
 /** Maximum number of concurrent calls on one connection. */
 const CALLS_MAX = 16;
 
+/** First byte of a TLS connection. */
+const TLS_HANDSHAKE = 0x16;
+
+const MIXED_TLS =
+  "it uses TLS, but this listener does not. Nodes that differ in this cannot form " +
+  'a quorum: see "Turning on peer TLS" in docs/operations/security.md';
+
 /**
  * Serves `RaftService`. Connections are accepted here and injected into grpc-js, which cannot limit
  * or evict them itself.
@@ -71,7 +78,12 @@ export class PeerServer {
           return true;
         },
         serveConnection: (socket, httpVersion) => {
-          if (httpVersion === 1) return void socket.destroy();
+          if (httpVersion === 1) {
+            if (trust === undefined && socket.read(1)?.[0] === TLS_HANDSHAKE) {
+              context.recordRejection("rejectedHandshake", `${socket.remoteAddress}`, MIXED_TLS);
+            }
+            return void socket.destroy();
+          }
           slots.replaceSocket(socket);
           if (!trust?.checksConnections) return injector.injectConnection(socket);
           const { remoteAddress } = socket;
@@ -115,11 +127,19 @@ export class PeerServer {
   }
 }
 
-/** Returns the caller's verified certificate in DER, or undefined without TLS. */
+/**
+ * Returns the caller's verified certificate in DER, or undefined without TLS. It is empty if the
+ * TLS connection has closed, which must not pass for plaintext.
+ */
 export function peerCertificate(
   call: Pick<ServerStream, "getAuthContext">,
 ): Uint8Array | undefined {
-  return call.getAuthContext().sslPeerCertificate?.raw;
+  try {
+    return call.getAuthContext().sslPeerCertificate?.raw;
+  } catch {
+    // grpc-js throws for a closed TLS socket, whose buffered messages it still delivers.
+    return new Uint8Array();
+  }
 }
 
 /** Ends a stream with an error status, unless it has ended already. */

@@ -168,6 +168,7 @@ export class PeerTrust {
     isDialed = false,
   ): string | undefined {
     if (this.#peerName === undefined) return undefined;
+    if (certificate?.length === 0) return "is unknown, because the connection has closed";
     // TLS listeners require a certificate, so a caller without one came through plaintext.
     if (certificate === undefined && this.#hasPlaintextListener) return undefined;
     if (this.#names !== undefined) {
@@ -183,6 +184,7 @@ export class PeerTrust {
 
   /** Returns whether a caller with this certificate may join the cluster under a member name. */
   mayClaim(name: string, certificate: Uint8Array | undefined): boolean {
+    if (certificate?.length === 0) return false;
     // A plaintext listener beside TLS serves the existing members, but admits no new one.
     if (certificate === undefined) return this.listener.clientCertificates === "none";
     return this.#peerName === undefined || this.#names?.hasName(certificate, name) === true;

@@ -4,7 +4,10 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
 import { SILENT_LOGGER } from "../../../src/raft/mod.ts";
+import { endpointsOf } from "../../../src/transport/address.ts";
 import { GrpcTransport, type TlsOptions } from "../../../src/transport/grpc/mod.ts";
+import { peerCertificate } from "../../../src/transport/grpc/server.ts";
+import { PeerTrust } from "../../../src/transport/grpc/trust.ts";
 import { TIMEOUT_MS } from "../../harness/wait.ts";
 import { ForeignCa, type Issued } from "../../tls/foreign_pki.ts";
 import { withDirectory } from "../../tls/support.ts";
@@ -123,8 +126,22 @@ test("plaintext beside TLS requires allowPlaintext, to listen and to dial", asyn
   assert.notEqual(await dial(etcd(LOCAL), mixed, second), "ok");
 });
 
-test("a node with TLS reports a plaintext peer as a risk to the quorum", async () => {
-  assert.match(await dial(etcd(LOCAL), undefined), /does not use TLS.*quorum/);
+test("a plaintext node reports a peer with TLS as a risk to the quorum", async () => {
+  assert.match(await dial(etcd(LOCAL), undefined), /it uses TLS, but .*quorum/);
+});
+
+test("a call that outlives its TLS connection is rejected, also beside a plaintext listener", () => {
+  const certificate = peerCertificate({
+    getAuthContext() {
+      throw new TypeError("the socket has no certificate");
+    },
+  });
+  const certificates = ca.issue({ commonName: "a", hosts: ["node-a.shop.flaredb"] });
+  const names = { cluster: "shop", members: () => [] };
+  const listen = endpointsOf("http://127.0.0.1:0");
+  const trust = new PeerTrust({ certificates, names, allowPlaintext: true }, "shop", 1, listen);
+  assert.match(trust.nameRejection(2, certificate)!, /connection has closed/);
+  assert.equal(trust.mayClaim("a", certificate), false);
 });
 
 test("peers connect over Unix sockets, and try the next URL after a failure", () =>
