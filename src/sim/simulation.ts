@@ -11,6 +11,7 @@ import { Cluster, STREAMS } from "./cluster/cluster.ts";
 import { runAvailabilityDrill } from "./checks/availability.ts";
 import { checkBareMajority } from "./checks/majority.ts";
 import { runDivergenceDrill } from "./checks/divergence.ts";
+import { checkHealing, checkLostMajority } from "./checks/healing.ts";
 import { converge } from "./checks/convergence.ts";
 import { checkQuiescence } from "./checks/quiescence.ts";
 import type { Environment, FaultOptions } from "./world/environment.ts";
@@ -50,6 +51,12 @@ export interface SimulationOptions {
    * @default 1
    */
   readonly regions?: number;
+  /**
+   * Whether the nodes have names and automatic membership. Requires one region.
+   *
+   * @default false
+   */
+  readonly autoJoin?: boolean;
   /**
    * Number of events to run before faults stop.
    *
@@ -171,6 +178,7 @@ export async function simulate(options: SimulationOptions): Promise<SimulationRe
     nodes: options.nodes ?? 3,
     regions: options.regions ?? 1,
     clients: options.clients ?? 4,
+    autoJoin: options.autoJoin ?? false,
     createMachine: () => machine(context),
     createWorkload,
   });
@@ -178,7 +186,8 @@ export async function simulate(options: SimulationOptions): Promise<SimulationRe
   const faults = new Faults(cluster, membership, seed, options.faults?.only);
   const run = { violation: undefined as InvariantViolation | undefined, isUndecided: false };
   try {
-    const steps = options.steps ?? STEPS_DEFAULT;
+    // Pods poll each other before they bootstrap, which takes many events.
+    const steps = (options.steps ?? STEPS_DEFAULT) * (options.autoJoin ? 2 : 1);
     await world.run(() => world.steps >= steps);
     faults.end();
     for (const region of cluster.regions) region.clients.end();
@@ -191,7 +200,11 @@ export async function simulate(options: SimulationOptions): Promise<SimulationRe
     }
     if (cluster.isMultiRegion) await checkQuiescence(cluster, membership, command, random);
     await converge(cluster, workload, lastWrite);
-    if (hasFaults && !cluster.isMultiRegion && random.hits(DRILL_PER_MILLE)) {
+    if (hasFaults && options.autoJoin) {
+      await checkHealing(cluster, random);
+      await converge(cluster, workload, lastWrite);
+      if (membership.isIdle) await checkLostMajority(cluster);
+    } else if (hasFaults && !cluster.isMultiRegion && random.hits(DRILL_PER_MILLE)) {
       await runAvailabilityDrill(cluster, membership, command, random);
       await converge(cluster, workload, lastWrite);
     }
@@ -233,6 +246,7 @@ const OPTION_NAMES: OptionNames<SimulationOptions> = {
   seed: true,
   nodes: true,
   regions: true,
+  autoJoin: true,
   steps: true,
   clients: true,
   faults: true,
@@ -258,7 +272,7 @@ function checkOptions(options: SimulationOptions): void {
   const { nodes = 3, regions = 1, steps = STEPS_DEFAULT, clients = 4 } = options;
   checkInteger("seed", options.seed, 0);
   checkInteger("nodes", nodes, 1, 7);
-  checkInteger("regions", regions, 1, 2);
+  checkInteger("regions", regions, 1, options.autoJoin ? 1 : 2);
   checkInteger("steps", steps, 1);
   checkInteger("clients", clients, 0, 64);
   for (const number of options.faults?.only ?? []) {

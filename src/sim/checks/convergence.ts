@@ -106,6 +106,8 @@ export async function waitFor(
 
 /** Returns the reason a region has not converged, or undefined if it has. */
 export function divergence(cluster: Cluster, region: SimRegion): string | undefined {
+  const pods = cluster.pods?.divergence();
+  if (pods !== undefined) return pods;
   const members = membersOf(region);
   const down = members.find((replica) => !cluster.isLive(replica));
   if (down !== undefined) return `${down.name} is not running`;

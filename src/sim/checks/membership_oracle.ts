@@ -20,6 +20,8 @@ function roleOf({ voters, learners, learnersNext }: ConfState, peerId: PeerId): 
 
 /** Checks that every role change in a region has a request that may have taken effect. */
 export class RequestOracle {
+  /** False if the members change roles without requests. */
+  isEnabled = true;
   /** Requests for each role change, less those reported to have had no effect and those used. */
   readonly #balances = new Map<string, number>();
   /** Index at which each role change first took effect. */
@@ -37,7 +39,7 @@ export class RequestOracle {
 
   /** Checks that a successful request's change has taken effect. */
   checkResponse(change: RoleChange, index: number): void {
-    if (index >= (this.#indexes.get(change.join()) ?? Infinity)) return;
+    if (!this.isEnabled || index >= (this.#indexes.get(change.join()) ?? Infinity)) return;
     const [peerId, role] = change;
     violated("exactly-once", `a call returned index ${index}, where ${peerId} is not yet ${role}`);
   }
@@ -56,7 +58,7 @@ export class RequestOracle {
   #add(change: RoleChange, count: number): void {
     const balance = (this.#balances.get(change.join()) ?? 0) + count;
     this.#balances.set(change.join(), balance);
-    if (balance >= 0) return;
+    if (balance >= 0 || !this.isEnabled) return;
     const [peerId, role] = change;
     violated("exactly-once", `peer ${peerId} became ${role} through a call that had no effect`);
   }

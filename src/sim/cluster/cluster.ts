@@ -4,7 +4,7 @@
  * @module
  */
 
-import { INITIAL_INDEX, INITIAL_TERM, SESSION_LIMITS } from "../../node/mod.ts";
+import { INITIAL_INDEX, INITIAL_TERM, type NamedReplica, SESSION_LIMITS } from "../../node/mod.ts";
 import { type ConfState, createConfState, type PeerId } from "../../raft/mod.ts";
 import { RandomStream } from "../world/random.ts";
 import { Clients } from "../workload/clients.ts";
@@ -13,6 +13,7 @@ import { LogImage } from "../../storage/log_image.ts";
 import type { SimStateMachine, Workload } from "../workload/machine.ts";
 import { Network, type NetworkHandler } from "./network.ts";
 import type { Packet } from "./packet.ts";
+import { Pods } from "./pods.ts";
 import { ProbeRead } from "../workload/calls.ts";
 import { type Attempt, RegionOracle } from "../checks/region_oracle.ts";
 import { Replica } from "./replica.ts";
@@ -59,6 +60,7 @@ export interface ClusterOptions {
   readonly nodes: number;
   readonly regions: number;
   readonly clients: number;
+  readonly autoJoin: boolean;
   readonly createMachine: () => SimStateMachine;
   readonly createWorkload: () => Workload;
 }
@@ -70,6 +72,7 @@ export class Cluster implements HostHandler, NetworkHandler {
   readonly hosts = new Map<number, Host>();
   readonly regions: SimRegion[] = [];
   readonly isMultiRegion: boolean;
+  readonly pods: Pods | undefined;
   readonly #options: ClusterOptions;
   readonly #initialMembers: readonly number[];
   #nextHostId = 1;
@@ -86,6 +89,8 @@ export class Cluster implements HostHandler, NetworkHandler {
     this.#initialMembers = Array.from({ length: options.nodes }, (_, at) => at + 1);
     for (const _ of this.#initialMembers) this.#createHost(this.#initialMembers);
     for (let regionId = 1; regionId <= options.regions; regionId++) this.#createRegion(regionId);
+    this.pods = options.autoJoin ? new Pods(this, this.#initialMembers) : undefined;
+    if (options.autoJoin) this.region(1).oracle.requests.isEnabled = false;
     // Stagger node startup, as in a real deployment.
     const { startsWithinUs } = options.world.environment;
     const random = new RandomStream(options.seed, STREAMS.bootstrap);
@@ -194,6 +199,14 @@ export class Cluster implements HostHandler, NetworkHandler {
     return replica;
   }
 
+  /** Creates a pod's host, with an empty replica. */
+  addHost(id: number, pod: NamedReplica): Host {
+    const host = this.#createHost([], id);
+    host.pod = pod;
+    this.#createReplica(this.region(1), host, 0, createConfState(), true);
+    return host;
+  }
+
   /** Destroys a member's replica. The operator repeats the request if the node crashes. */
   doom(replica: Replica): void {
     replica.isDoomed = true;
@@ -240,6 +253,7 @@ export class Cluster implements HostHandler, NetworkHandler {
 
   /** Whether a healthy initial member other than `host` has completed bootstrap. */
   isBootstrappedWithout(host: Host): boolean {
+    if (this.pods !== undefined) return this.pods.isAnchoredWithout(host.pod!.name);
     return this.#initialMembers.some((id) => {
       const { isLost, isCorrupted, hasBootstrapped } = this.hosts.get(id)!;
       return id !== host.id && !isLost && !isCorrupted && hasBootstrapped;
@@ -252,6 +266,7 @@ export class Cluster implements HostHandler, NetworkHandler {
    * identity.
    */
   get canBootstrapAgain(): boolean {
+    if (this.pods?.hasCommitted) return false;
     const hosts = [...this.hosts.values()];
     const [initialMembers, joining] = [true, false].map((isInitial) =>
       hosts.filter(({ id }) => this.#initialMembers.includes(id) === isInitial)
@@ -295,8 +310,7 @@ export class Cluster implements HostHandler, NetworkHandler {
     }
   }
 
-  #createHost(initialMembers: readonly number[]): Host {
-    const id = this.#nextHostId++;
+  #createHost(initialMembers: readonly number[], id = this.#nextHostId++): Host {
     const random = new RandomStream(this.#options.seed, STREAMS.hosts + 16 * id);
     const host = new Host(id, this.world, random, this, initialMembers);
     this.hosts.set(id, host);

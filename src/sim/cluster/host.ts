@@ -9,16 +9,22 @@ import {
   BootstrapError,
   type Clock,
   createPeerEffects,
+  findPlacement,
+  holdsMember,
+  type NamedReplica,
   Node,
   type NodeOptions,
   type NodeStatus,
   Peer,
   type PeerEffects,
   type PeerEvent,
+  type Placement,
   type RegionOptions,
   type ReplicaFactory,
   RequestError,
   type RequestOptions,
+  type StoredMember,
+  storedPlacement,
 } from "../../node/mod.ts";
 import {
   INTERNALS,
@@ -40,6 +46,7 @@ import { inspect, type Replicas } from "../checks/effect_checks.ts";
 import { createMachine } from "./machines.ts";
 import type { Network } from "./network.ts";
 import { ObservedPeer } from "./observed_peer.ts";
+import type { Pods } from "./pods.ts";
 import type { Replica } from "./replica.ts";
 import { SnapshotFaults } from "./snapshot_faults.ts";
 import type { World } from "../world/world.ts";
@@ -49,6 +56,8 @@ export interface HostHandler {
   readonly network: Network;
   /** Whether nodes quiesce, and create and destroy replicas while they run. */
   readonly isMultiRegion: boolean;
+  /** Set if membership is automatic. */
+  readonly pods: Pods | undefined;
   /** All simulated nodes, by ID. */
   readonly hosts: ReadonlyMap<number, Host>;
   /** Returns all past and present replicas of a region. */
@@ -99,6 +108,8 @@ export class Host {
   readonly replicas = new Map<number, Replica>();
   /** Calls that the running process has not answered yet. */
   readonly calls = new Set<Pick<NodeCall<unknown>, "name" | "timeoutMs" | "signal">>();
+  /** The node's name and addresses, if membership is automatic. */
+  pod: NamedReplica | undefined;
   /** Transport of the running process. */
   transport: HostTransport | undefined;
   /** Whether the node's process is running. */
@@ -162,8 +173,28 @@ export class Host {
     return bootstrap !== undefined && JSON.parse(bootstrap).isBootstrapped === true;
   }
 
-  /** Starts the process. The node participates once the cluster is bootstrapped. */
-  start(): void {
+  /** Whether the node's disk holds the state of a member. */
+  get holdsMember(): boolean {
+    return holdsMember(this.#stored);
+  }
+
+  get #stored(): StoredMember {
+    const regions = [...this.replicas.values()].flatMap((replica) =>
+      replica.isCreated ? replica.durable : []
+    );
+    return {
+      identity: { cluster: "simulated", id: this.id },
+      bootstrap: this.contents.bootstrap,
+      regions,
+    };
+  }
+
+  /**
+   * Starts the process. The node participates once the cluster is bootstrapped.
+   *
+   * @param assigned The placement that this pod has just obtained.
+   */
+  start(assigned?: Placement): void {
     if (this.isRunning || this.isLost) return;
     this.isRunning = true;
     this.incarnation++;
@@ -179,17 +210,51 @@ export class Host {
       if (this.incarnation === incarnation) this.#enter(action);
     };
     this.#world.requestFlush();
-    Node.open(this.#options(enter)).then((node) =>
+    if (this.pod === undefined || assigned !== undefined) return this.#open(enter, assigned);
+    if (this.holdsMember) return this.#open(enter, storedPlacement(this.#stored, this.pod));
+    this.#findPlacement(enter, this.pod);
+  }
+
+  /** Runs the search of a pod without data, as `open` does. */
+  #findPlacement(enter: Enter, pod: NamedReplica): void {
+    const { environment: { electionTick, tickUs }, coverage } = this.#world;
+    if (this.#initialMembers.length === 0) {
+      if (this.contents.bootstrap !== undefined) coverage.add("assigned IDs abandoned");
+      this.#handler.diskLost(this);
+    }
+    const clock = this.#clockOf((action) => this.#settle(enter, action));
+    findPlacement({
+      ...pod,
+      isAutomatic: true,
+      stored: this.#stored,
+      transport: this.#connect(enter),
+      tickMs: tickUs / 1_000,
+      electionTick,
+      clock,
+      entropy: () => this.#random.epoch(),
+    }).then((placement) =>
+      this.#settle(enter, () => {
+        if (!placement.join && placement.nodeId === this.id) this.#open(enter, placement);
+        else this.#handler.pods!.joined(this, placement);
+      })
+    ).catch((error) => enter(() => this.#failed(error)));
+  }
+
+  #open(enter: Enter, placement: Placement | undefined): void {
+    Node.open(this.#options(enter, placement)).then((node) =>
       enter(() => {
         this.#node = node;
         this.#begin();
       }), (error) => enter(() => this.#failed(error)));
   }
 
-  #options(enter: Enter): NodeOptions & { [INTERNALS]: NodeInternals } {
+  #options(
+    enter: Enter,
+    placement: Placement | undefined,
+  ): NodeOptions & { [INTERNALS]: NodeInternals } {
     const { incarnation } = this;
     const { environment } = this.#world;
-    const { hosts, network, isMultiRegion } = this.#handler;
+    const { hosts, isMultiRegion } = this.#handler;
     const others = [...hosts.keys()].filter((id) => id !== this.id);
     const write = this.#writer(enter);
     const machineOf = (replica: Replica) => ({
@@ -207,15 +272,6 @@ export class Host {
         return machineOf(this.replicas.get(regionId)!);
       },
     };
-    this.transport = new HostTransport({
-      nodeId: this.id,
-      world: this.#world,
-      network,
-      transportOf: (nodeId) => hosts.get(nodeId)?.transport,
-      enter,
-      isRunning: () => this.incarnation === incarnation,
-      identified: (identity) => this.#identified(identity),
-    });
     const { electionTick, heartbeatTick, requestTimeoutMs, sessionClockMs } = environment;
     return {
       electionTick,
@@ -228,9 +284,14 @@ export class Host {
       compaction: environment.compaction,
       id: this.id,
       storage: new HostStorage(this.id, this.contents, this.replicas, write),
-      transport: this.transport,
+      transport: this.#connect(enter),
+      autoJoin: this.pod,
       regions: [...this.replicas.values()].filter(({ isConfigured }) => isConfigured)
-        .map((replica) => ({ ...this.#placementOf(replica), ...machineOf(replica) })),
+        .map((replica) => ({
+          ...this.#placementOf(replica),
+          ...placement && { members: placement.members, join: placement.join },
+          ...machineOf(replica),
+        })),
       ...isMultiRegion && {
         replicas,
         initialNodes: this.#initialMembers.length > 0 ? this.#initialMembers : others,
@@ -263,6 +324,21 @@ export class Host {
             : new Peer(options),
       },
     };
+  }
+
+  #connect(enter: Enter): HostTransport {
+    const { incarnation } = this;
+    const { hosts, network, pods } = this.#handler;
+    return this.transport = new HostTransport({
+      nodeId: this.id,
+      world: this.#world,
+      network,
+      transportOf: (nodeId) => hosts.get(nodeId)?.transport,
+      transportAt: (address) => pods?.at(address),
+      enter,
+      isRunning: () => this.incarnation === incarnation,
+      identified: (identity) => this.#identified(identity),
+    });
   }
 
   #placementOf(
@@ -378,6 +454,11 @@ export class Host {
         `node ${this.id} belongs to cluster ${identity}, but node ${other.id} to ${otherIdentity}`;
       this.#world.fail(new InvariantViolation("one-bootstrap", text));
     }
+    try {
+      this.#handler.pods?.identified(this, identity);
+    } catch (error) {
+      this.#world.fail(error);
+    }
     this.#begin();
   }
 
@@ -432,6 +513,7 @@ export class Host {
       if (trace.verbose) this.#world.line(describeTurn(replica, events, effects));
       replica.checkDiverged(effects);
       inspect(replica, effects, this.#handler.replicasOf(replica.regionId));
+      this.#handler.pods?.inspect(replica, events, effects);
       const { applied, readable, changed, rejected } = effects;
       if (applied.length + readable.length + changed.length + rejected.length > 0) {
         this.#world.requestFlush();
@@ -467,6 +549,10 @@ export class Host {
     const violation = violationIn(error);
     if (violation !== undefined) return this.#world.fail(violation);
     if (!(error instanceof BootstrapError)) return this.#world.fail(error);
+    if (error.code === "DISK_LOST" && this.pod !== undefined && !this.holdsMember) {
+      this.crash(false);
+      return this.#world.schedule(1_000, () => this.start());
+    }
     if (error.code === "DISK_LOST") return this.#failStart("lost disks detected at startup");
     if (error.code !== "REMOVED") return this.#world.fail(error);
     for (const { oracle, peerId, name } of this.replicas.values()) {

@@ -30,6 +30,8 @@ export interface HostTransportOptions {
   readonly network: Network;
   /** Returns a node's transport, or undefined if the node is not running. */
   readonly transportOf: (nodeId: number) => HostTransport | undefined;
+  /** Returns the transport of the process at an address, if any. */
+  readonly transportAt: (address: string) => HostTransport | undefined;
   /** Runs an action in the node's process: deferred while paused, dropped after a crash. */
   readonly enter: (action: () => void) => void;
   /** Returns whether the process is still running. A crashed one sends nothing. */
@@ -164,7 +166,33 @@ export class HostTransport implements Transport {
   }
 
   request(to: number, request: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
-    const { nodeId: from, network, world, transportOf } = this.#options;
+    const receiver = () => this.#options.transportOf(to);
+    return this.#ask(to, receiver, timeoutMs, (other, handler) => {
+      if (this.identity !== "" && other.identity !== this.identity) return undefined;
+      return handler.respond?.(this.#options.nodeId, request) ?? Promise.reject("it has no ID");
+    });
+  }
+
+  discover(address: string, request: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
+    const other = this.#options.transportAt(address);
+    const to = other === undefined ? 0 : other.#options.nodeId;
+    const receiver = () => other === this.#options.transportOf(to) ? other : undefined;
+    return this.#ask(
+      to,
+      receiver,
+      timeoutMs,
+      (_, handler) => handler.describe!(request, () => true),
+    );
+  }
+
+  /** @param respond Returns the receiver's response, or undefined to drop the request. */
+  #ask(
+    to: number,
+    receiver: () => HostTransport | undefined,
+    timeoutMs: number,
+    respond: (other: HostTransport, handler: TransportHandler) => Promise<Uint8Array> | undefined,
+  ): Promise<Uint8Array> {
+    const { nodeId: from, network, world } = this.#options;
     return new Promise((resolve, reject) => {
       if (!this.#options.isRunning()) return;
       const fail = (reason: string): void =>
@@ -175,12 +203,11 @@ export class HostTransport implements Transport {
       );
       world.schedule(timeoutUs, () => fail("timed out waiting for a response"));
       network.carry(from, to, () => {
-        const other = transportOf(to);
+        const other = receiver();
         if (other === undefined) return fail("the target node is unavailable");
-        if (this.identity !== "" && other.identity !== this.identity) return;
         const sendReply = (action: () => void): void => network.carry(to, from, action);
         other.deliver((handler) => {
-          handler.respond!(from, request).then(
+          respond(other, handler)?.then(
             (response) => sendReply(() => this.deliver(() => resolve(response))),
             (error) => sendReply(() => fail(String(error))),
           );

@@ -85,6 +85,9 @@ export class Membership {
 
   /** Requests a change of this kind, if the current configuration allows it. */
   change(region: SimRegion, kind: MembershipChange, random: RandomStream): void {
+    const { pods } = this.#cluster;
+    if (pods !== undefined && kind === "replace") return pods.duplicate(random);
+    if (pods !== undefined && kind !== "remove") return pods.scaleUp(random);
     const confState = region.oracle.configuration;
     if (this.#reusesId(region, kind, random)) return;
     const steps = this.#steps(region, confState, kind, random);
@@ -131,11 +134,12 @@ export class Membership {
 
   /** Calls `Node.remove` on a replica's node. */
   remove(through: Replica, peerId: PeerId, force: boolean, signal?: AbortSignal): void {
+    const member = this.#cluster.hosts.get(peerId)?.pod?.name ?? peerId;
     this.#call(through, {
-      name: `remove(${peerId})`,
+      name: `remove(${member})`,
       changes: [[peerId, "removed"]],
       signal,
-      run: (node, options) => node.remove(peerId, { ...options, force }),
+      run: (node, options) => node.remove(member, { ...options, force }),
     });
   }
 
@@ -197,7 +201,9 @@ export class Membership {
   }
 
   /** Performs operator repairs: leaves explicit joint configurations and replaces lost members. */
-  repair(region: SimRegion): void {
+  repair(region: SimRegion, hasFaults = true): void {
+    const { pods } = this.#cluster;
+    if (pods !== undefined) return pods.repair((host) => this.canLoseDisk(host.id), hasFaults);
     const { configuration } = region.oracle;
     if (configuration.votersOutgoing.length > 0) {
       if (!configuration.autoLeave) {

@@ -31,7 +31,7 @@ export interface SimArguments {
 const SIZES = ["nodes", "regions", "steps", "clients"] as const;
 const SWEEP_ONLY = ["seeds", "from", "jobs", "stopAfter", "json"];
 const SINGLE_RUN_ONLY = ["verbose", "shrink", "history"];
-const WORLD = [...SIZES, "loss", "duplicates", "world"];
+const WORLD = [...SIZES, "loss", "duplicates", "world", "autoJoin"];
 
 function simCommand(): Command {
   return task("sim")
@@ -64,6 +64,7 @@ function simCommand(): Command {
     .optionsGroup("World (default: derived from the seed):")
     .option("--nodes <n>", "number of nodes", integer(1, 7))
     .option("--regions <n>", "number of regions", integer(1, 2))
+    .option("--auto-join", "use names and automatic membership")
     .option("--steps <n>", "number of steps", integer(1))
     .option("--clients <n>", "number of clients", integer(0, 64))
     .option("--only <list>", "inject only the faults with these numbers", list(integer(0)))
@@ -100,10 +101,10 @@ export function parseSimArguments(
 }
 
 function optionsOfRuns(values: OptionValues): Partial<SimulationOptions> {
-  const { only, loss, duplicates, world, nodes, regions, steps, clients } = values;
+  const { only, loss, duplicates, world, nodes, regions, steps, clients, autoJoin } = values;
   const faults = omitUndefined({ only, lossPerMille: loss, duplicatePerMille: duplicates });
   const environment = world && parseWorld(world);
-  return omitUndefined({ faults, environment, nodes, regions, steps, clients });
+  return omitUndefined({ faults, environment, nodes, regions, steps, clients, autoJoin });
 }
 
 function omitUndefined<T extends object>(object: T): Partial<T> {
@@ -118,11 +119,14 @@ export function eventsOf({ store }: SimArguments): readonly string[] {
 
 /**
  * Returns a seed's options. Even seeds use 5 nodes instead of 3; multiples of 4 use two regions.
+ * A quarter use automatic membership, unless the options describe a scenario.
  */
 export function runOfSeed(seed: number, options: Partial<SimulationOptions>): SimulationOptions {
   const nodes = seed % 2 === 0 ? 5 : 3;
-  const regions = seed % 4 === 0 ? 2 : 1;
-  return { seed, nodes, regions, ...options };
+  const regions = seed % 4 === 0 && !options.autoJoin ? 2 : 1;
+  const isDrawn = options.regions !== 2 && !options.environment && !options.faults?.weights;
+  const autoJoin = isDrawn && [3, 6].includes(seed % 8);
+  return { seed, nodes, regions, ...autoJoin && { autoJoin }, ...options };
 }
 
 /** Returns the shell command that reproduces a run. */
@@ -131,6 +135,7 @@ export function commandOf(options: SimulationOptions): string {
   for (const name of SIZES) {
     if (options[name] !== undefined) words.push(`--${name} ${options[name]}`);
   }
+  if (options.autoJoin) words.push("--auto-join");
   const { only, lossPerMille, duplicatePerMille } = options.faults ?? {};
   if (only !== undefined) words.push(`--only "${only.join()}"`);
   if (lossPerMille !== undefined) words.push(`--loss ${lossPerMille}`);
