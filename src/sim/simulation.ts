@@ -15,7 +15,7 @@ import { checkHealing, checkLostMajority } from "./checks/healing.ts";
 import { converge } from "./checks/convergence.ts";
 import { checkQuiescence } from "./checks/quiescence.ts";
 import type { Environment, FaultOptions } from "./world/environment.ts";
-import { drawEnvironment } from "./world/random_environment.ts";
+import { drawEnvironment, withChurn } from "./world/random_environment.ts";
 import { InvariantViolation, violated } from "./errors.ts";
 import { Faults, type InjectedFault } from "./faults/faults.ts";
 import { traceEnd } from "./world/fingerprint.ts";
@@ -161,7 +161,7 @@ export async function simulate(options: SimulationOptions): Promise<SimulationRe
     if (!Object.hasOwn(drawn, name)) throw new ConfigError(`environment has no setting "${name}"`);
   }
   const environment: Environment = {
-    ...drawn,
+    ...options.autoJoin && !options.faults?.weights ? withChurn(drawn) : drawn,
     ...options.environment,
     ...options.durable && { inMemory: false },
   };
@@ -186,8 +186,12 @@ export async function simulate(options: SimulationOptions): Promise<SimulationRe
   const faults = new Faults(cluster, membership, seed, options.faults?.only);
   const run = { violation: undefined as InvariantViolation | undefined, isUndecided: false };
   try {
-    // Pods poll each other before they bootstrap, which takes many events.
-    const steps = (options.steps ?? STEPS_DEFAULT) * (options.autoJoin ? 2 : 1);
+    let steps = options.steps ?? STEPS_DEFAULT;
+    if (cluster.pods !== undefined) {
+      // Pods poll each other before they bootstrap, and a replacement takes several round trips.
+      await world.run(() => world.steps >= steps || cluster.pods!.hasCommitted);
+      steps = world.steps + 2 * steps;
+    }
     await world.run(() => world.steps >= steps);
     faults.end();
     for (const region of cluster.regions) region.clients.end();

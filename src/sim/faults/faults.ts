@@ -292,6 +292,8 @@ export class Faults {
 
   #startTargeted(kind: TargetedKind, region: SimRegion, random: RandomStream): void {
     if (this.#scripts.has(region)) return;
+    // This script chooses IDs and promotes learners, which pods do themselves.
+    if (kind === "split-majorities" && this.#cluster.pods !== undefined) return;
     const context = new FaultContext(this.#cluster, this.#membership, region, random);
     const script = SCRIPTS[kind](context);
     this.#scripts.set(region, { script, context });

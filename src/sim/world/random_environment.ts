@@ -68,6 +68,22 @@ const SMALL_SESSION_LIMITS: SessionLimits = {
 /** Per-mille probability that a run uses an environment profile. */
 const PROFILE_PER_MILLE = 180;
 
+/** Shares of the faults that are added in runs with automatic membership. */
+const CHURN_SHARES: Partial<Readonly<Record<FaultKind, number>>> = {
+  "restart-wiped": 0.4,
+  "replace": 0.15,
+  "add-learner": 0.05,
+  "remove": 0.03,
+};
+
+/** Adds wiped, duplicated, added and removed pods to an environment's faults. */
+export function withChurn(environment: Environment): Environment {
+  const total = environment.faultWeights.reduce((sum, weight) => sum + weight, 0);
+  const faultWeights = environment.faultWeights
+    .map((weight, at) => weight + Math.ceil(total * (CHURN_SHARES[FAULT_KINDS[at]] ?? 0)));
+  return { ...environment, faultWeights };
+}
+
 /** Generates a random environment, honoring the overrides in `faults`. */
 export function drawEnvironment(random: RandomStream, faults: FaultOptions): Environment {
   const delayMinUs = random.between(50, 800);
