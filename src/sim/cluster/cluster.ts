@@ -89,7 +89,9 @@ export class Cluster implements HostHandler, NetworkHandler {
     this.#initialMembers = Array.from({ length: options.nodes }, (_, at) => at + 1);
     for (const _ of this.#initialMembers) this.#createHost(this.#initialMembers);
     for (let regionId = 1; regionId <= options.regions; regionId++) this.#createRegion(regionId);
-    this.pods = options.autoJoin ? new Pods(this, this.#initialMembers) : undefined;
+    this.pods = options.autoJoin
+      ? new Pods(this, this.#initialMembers, new RandomStream(options.seed, STREAMS.lifecycle))
+      : undefined;
     if (options.autoJoin) this.region(1).oracle.requests.isEnabled = false;
     // Stagger node startup, as in a real deployment.
     const { startsWithinUs } = options.world.environment;
@@ -145,6 +147,7 @@ export class Cluster implements HostHandler, NetworkHandler {
   /** Heals the network, and repairs and starts every node that is not lost. */
   heal(): void {
     this.network.heal();
+    this.pods?.heal();
     for (const host of this.hosts.values()) {
       host.crashPoint = undefined;
       host.clock.rate = 1;

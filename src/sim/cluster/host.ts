@@ -135,6 +135,8 @@ export class Host {
   readonly #changing = new Set<number>();
   /** Whether the process crashes at the end of the current event loop turn. */
   #isCrashing = false;
+  /** Whether the leader assigned this ID to the pod. */
+  #wasAssigned = false;
   #pausedUntil = 0;
   #machineSlowUntil = 0;
   #backlog: (() => void)[] = [];
@@ -210,6 +212,7 @@ export class Host {
       if (this.incarnation === incarnation) this.#enter(action);
     };
     this.#world.requestFlush();
+    this.#wasAssigned ||= assigned !== undefined;
     if (this.pod === undefined || assigned !== undefined) return this.#open(enter, assigned);
     if (this.holdsMember) return this.#open(enter, storedPlacement(this.#stored, this.pod));
     this.#findPlacement(enter, this.pod);
@@ -219,7 +222,7 @@ export class Host {
   #findPlacement(enter: Enter, pod: NamedReplica): void {
     const { environment: { electionTick, tickUs }, coverage } = this.#world;
     if (this.#initialMembers.length === 0) {
-      if (this.contents.bootstrap !== undefined) coverage.add("assigned IDs abandoned");
+      if (this.#wasAssigned && !this.isWiped) coverage.add("assigned IDs abandoned");
       this.#handler.diskLost(this);
     }
     const clock = this.#clockOf((action) => this.#settle(enter, action));

@@ -26,6 +26,9 @@ const UNASSIGNED_ID = 500;
 /** Maximum number of distinct names. */
 const NAMES_MAX = 6;
 
+/** Per-mille probability that a pod crashes about when it stores its new ID. */
+const CRASH_PER_MILLE = 200;
+
 /** Maximum factor by which a simulated clock runs fast. */
 const CLOCK_RATE_MAX = 2;
 
@@ -35,11 +38,15 @@ export class Pods {
   readonly #initial: readonly MemberRecord[];
   /** Virtual time at which each replica last processed a message from each peer. */
   readonly #heard = new Map<Replica, Map<number, number>>();
+  readonly #random: RandomStream;
+  #hasFaults: boolean;
   #nextId = UNASSIGNED_ID;
   /** The identity under which an entry was committed. */
   #identity: string | undefined;
 
-  constructor(cluster: Cluster, initialIds: readonly number[]) {
+  constructor(cluster: Cluster, initialIds: readonly number[], random: RandomStream) {
+    this.#random = random;
+    this.#hasFaults = cluster.world.environment.faultIntervalUs !== Infinity;
     this.#cluster = cluster;
     this.#initial = initialIds.map((id) => {
       return { peerId: id, nodeId: id, name: `pod-${id}`, address: `pod-${id}:1` };
@@ -55,6 +62,11 @@ export class Pods {
   /** Whether the cluster has committed an entry. */
   get hasCommitted(): boolean {
     return this.#cluster.region(1).oracle.commitIndex > INITIAL_INDEX;
+  }
+
+  /** Ends the crashes of pods that have just been assigned an ID. */
+  heal(): void {
+    this.#hasFaults = false;
   }
 
   /** Returns the transport that an address resolves to: that of the newest pod that is running. */
@@ -89,7 +101,7 @@ export class Pods {
    * Recreates the pods of members that have none, with empty disks. After the faults, also deletes
    * each pod whose name belongs to a healthy voter.
    */
-  repair(canLose: (host: Host) => boolean, hasFaults: boolean): void {
+  repair(canLose: (host: Host) => boolean): void {
     const region = this.#cluster.region(1);
     const records = this.#cluster.leaderOf(region)?.peer!.members.records ?? this.#initial;
     const { voters, learners } = region.oracle.configuration;
@@ -99,7 +111,7 @@ export class Pods {
         records.find(({ peerId }) => peerId === id)?.name;
       if (name !== undefined && this.#named(name).length === 0) this.#start(this.#pod(name));
     }
-    if (hasFaults) return;
+    if (this.#hasFaults) return;
     for (const host of this.hosts) {
       const isSpare = this.#named(host.pod!.name).some((other) =>
         other !== host && other.isUp && voters.includes(other.id)
@@ -129,6 +141,13 @@ export class Pods {
     this.#cluster.lose(from);
     const host = this.#cluster.addHost(nodeId, from.pod!);
     host.start(placement);
+    if (!this.#hasFaults || !this.#random.hits(CRASH_PER_MILLE)) return;
+    const { world } = this.#cluster;
+    world.schedule(this.#random.below(2 * world.environment.diskMaxUs), () => {
+      if (!this.#hasFaults) return;
+      host.crash(false);
+      host.start();
+    });
   }
 
   /** Checks that only one identity ever commits, even if no node of the first is left running. */

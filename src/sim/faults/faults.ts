@@ -252,7 +252,7 @@ export class Faults {
   /** Schedules the simulated operator's periodic repairs, which continue after faults stop. */
   #scheduleRepair(): void {
     this.#world.schedule(REPAIR_INTERVAL_US, () => {
-      for (const region of this.#cluster.regions) this.#membership.repair(region, !this.#isOver);
+      for (const region of this.#cluster.regions) this.#membership.repair(region);
       this.#scheduleRepair();
     });
   }

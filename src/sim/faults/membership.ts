@@ -201,9 +201,9 @@ export class Membership {
   }
 
   /** Performs operator repairs: leaves explicit joint configurations and replaces lost members. */
-  repair(region: SimRegion, hasFaults = true): void {
+  repair(region: SimRegion): void {
     const { pods } = this.#cluster;
-    if (pods !== undefined) return pods.repair((host) => this.canLoseDisk(host.id), hasFaults);
+    if (pods !== undefined) return pods.repair((host) => this.canLoseDisk(host.id));
     const { configuration } = region.oracle;
     if (configuration.votersOutgoing.length > 0) {
       if (!configuration.autoLeave) {
