@@ -11,6 +11,16 @@ export const AVAILABILITY_MUTANTS: readonly Mutant[] = [
   ...mutantsOf("node/membership/unknown_peers.ts", [
     ["an unknown candidate is never admitted", "directory.admit(regionId, peerId, nodeId);", ""],
   ]),
+  ...mutantsOf("node/assembly.ts", [
+    ["members never announce their cluster", "components.admission.tick();", ""],
+  ]),
+  ...mutantsOf("node/peer/peer.ts", [
+    [
+      "a replica displaces a member that responds",
+      "silentTicks(peerId) > ticks",
+      "silentTicks(peerId) >= 0",
+    ],
+  ]),
   ...mutantsOf("node/snapshots/sender.ts", [
     ["a stored snapshot is never sent", "isUsable ? stored.index : current.index", "current.index"],
     [
