@@ -178,7 +178,7 @@ export async function simulate(options: SimulationOptions): Promise<SimulationRe
     nodes: options.nodes ?? 3,
     regions: options.regions ?? 1,
     clients: options.clients ?? 4,
-    autoJoin: options.autoJoin ?? false,
+    autoJoin: options.autoJoin,
     createMachine: () => machine(context),
     createWorkload,
   });

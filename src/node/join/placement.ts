@@ -54,7 +54,7 @@ export interface Placement {
   readonly join: boolean;
 }
 
-/** What a replica's storage holds. */
+/** The contents of a replica's storage. */
 export interface StoredMember {
   readonly identity: { readonly cluster: string; readonly id: number };
   readonly bootstrap: string | undefined;
@@ -351,7 +351,7 @@ class Search {
     const contacts = [...this.#contacts];
     const failures = contacts.filter(([, { response }]) => response === undefined)
       .map(([address, { failure = "no response" }]) => `; ${address}: ${failure}`).join("");
-    const refusal = contacts.find(([, { response }]) => response?.refusal)?.[1].response!.refusal;
+    const refusal = contacts.find(([, { response }]) => response?.refusal)?.[1].response?.refusal;
     if (refusal !== undefined) return refusal;
     if (contacts.some(([, { response }]) => response?.current)) {
       return "the cluster lists no learner with its name or address: add it, or enable autoJoin";

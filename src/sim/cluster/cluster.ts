@@ -60,7 +60,7 @@ export interface ClusterOptions {
   readonly nodes: number;
   readonly regions: number;
   readonly clients: number;
-  readonly autoJoin: boolean;
+  readonly autoJoin?: boolean | undefined;
   readonly createMachine: () => SimStateMachine;
   readonly createWorkload: () => Workload;
 }

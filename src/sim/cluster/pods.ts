@@ -103,11 +103,11 @@ export class Pods {
    */
   repair(canLose: (host: Host) => boolean): void {
     const region = this.#cluster.region(1);
-    const records = this.#cluster.leaderOf(region)?.peer!.members.records ?? this.#initial;
+    const records = this.#cluster.leaderOf(region)?.peer?.members.records ?? this.#initial;
     const { voters, learners } = region.oracle.configuration;
     const members = [...voters, ...learners];
     for (const id of members) {
-      const name = this.#cluster.hosts.get(id)?.pod!.name ??
+      const name = this.#cluster.hosts.get(id)?.pod?.name ??
         records.find(({ peerId }) => peerId === id)?.name;
       if (name !== undefined && this.#named(name).length === 0) this.#start(this.#pod(name));
     }
