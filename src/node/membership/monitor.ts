@@ -109,7 +109,10 @@ export class MemberMonitor {
       return;
     }
     const { leader, state, lastApplied } = region.peer;
-    monitored.leaderlessTicks = leader === 0 || lastApplied === 0
+    // A learner never campaigns, so it keeps a leader that has removed it and gone silent.
+    const isAbandoned = !region.peer.isQuiesced &&
+      region.peer.leaderlessTicks > LEADERLESS_TIMEOUTS * electionTick;
+    monitored.leaderlessTicks = leader === 0 || isAbandoned || lastApplied === 0
       ? monitored.leaderlessTicks + 1
       : 0;
     if (monitored.busy) return;
