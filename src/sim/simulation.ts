@@ -207,7 +207,6 @@ export async function simulate(options: SimulationOptions): Promise<SimulationRe
     if (hasFaults && options.autoJoin) {
       await checkHealing(cluster, random);
       await converge(cluster, workload, lastWrite);
-      if (membership.isIdle) await checkLostMajority(cluster);
     } else if (hasFaults && !cluster.isMultiRegion && random.hits(DRILL_PER_MILLE)) {
       await runAvailabilityDrill(cluster, membership, command, random);
       await converge(cluster, workload, lastWrite);
@@ -217,6 +216,8 @@ export async function simulate(options: SimulationOptions): Promise<SimulationRe
       await runDivergenceDrill(cluster, membership, command, injection);
       await converge(cluster, workload, lastWrite);
     }
+    // The cluster does not recover from this drill, so it comes last.
+    if (hasFaults && options.autoJoin && membership.isIdle) await checkLostMajority(cluster);
     run.isUndecided = checkHistories(cluster, workload.model, options.linearizabilityStepsMax);
   } catch (error) {
     run.violation = asViolation(error);
