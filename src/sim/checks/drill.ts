@@ -88,10 +88,19 @@ export class Drill {
     this.sever([leader, ...followers], [follower]);
   }
 
-  /** Proposes a command. Returns a function that reports whether it has committed. */
+  /**
+   * Proposes a command. Returns a function that reports whether it has committed, and that proposes
+   * it again if backpressure rejected it.
+   */
   write(through: Replica = this.leader): () => boolean {
-    const attempt = this.cluster.propose(through, this.command, Infinity);
-    return () => attempt.committedIndex > 0;
+    const attempt = through.oracle.propose(this.command);
+    const propose = () =>
+      this.call(through, (node, options) => node.propose(attempt.command, options));
+    let outcome = propose();
+    return () => {
+      if (outcome.error?.code === "OVERLOADED") outcome = propose();
+      return attempt.committedIndex > 0;
+    };
   }
 
   /** Calls a method of a replica's node, by default without a deadline. */
