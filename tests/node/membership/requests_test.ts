@@ -143,7 +143,7 @@ test("a wildcard address is rejected before the change is proposed", () =>
       message: /ddress must be an address that others can connect to/,
     };
     await assert.rejects(node.addLearner({ peerId: 4, address: anywhere }), rejected);
-    await assert.rejects(node.updateMember({ peerId: 1, clientAddress: anywhere }), rejected);
+    await assert.rejects(node.updateMember({ peerId: 1, address: anywhere }), rejected);
     await assert.rejects(
       join(cluster, { peerId: 4 }, "anywhere/4", {
         members: [{ peerId: 1, address: anywhere }],

@@ -11,8 +11,8 @@ test("an invalid transport option is rejected with its name", () => {
   };
   assert.equal(checkOptions(good).messageBytesMax, 64 * 1024 * 1024);
   const bad: [string, Partial<GrpcTransportOptions>][] = [
-    ["clusterId", { cluster: "" }],
-    ["clusterId", { cluster: "é".repeat(65) }],
+    ["cluster", { cluster: "" }],
+    ["cluster", { cluster: "é".repeat(65) }],
     ["nodeId", { id: 0 }],
     ["nodeId", { id: 2 ** 53 }],
     ["listen", { listen: "127.0.0.1" }],
