@@ -224,7 +224,8 @@ export class Replica {
 
   /** Yields the state's digest as of the first chunk, for the node to compare. */
   *digestChunks(): Generator<string> {
-    const isCorrupt = this.injected?.kind === "state" && this.injected.index > 0;
+    // A command that threw on this replica only is missing from its state too.
+    const isCorrupt = (this.injected?.index ?? 0) > 0;
     yield `${this.state.digest()} ${isCorrupt}`;
   }
 
