@@ -48,6 +48,6 @@ export type {
 } from "../backup/mod.ts";
 export type { BackupOptions, MachineDescriptor, RequestOptions } from "../node/mod.ts";
 export type { AlarmMember } from "../proto/generated/etcd.ts";
-export type { MemberRecord, PeerId, RaftError } from "../raft/mod.ts";
+export type { MemberRecord, PeerId, RaftError, Versions } from "../raft/mod.ts";
 export type { NodeIdentity } from "../storage/mod.ts";
 export type { StorageReport } from "../storage/sqlite/mod.ts";

@@ -47,7 +47,6 @@ export {
   StoppedError,
   TimedOutError,
   UnknownRegionError,
-  VersionError,
 } from "../node/mod.ts";
 
 export type {

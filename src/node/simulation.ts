@@ -13,3 +13,4 @@ export { formatSessionId, parseSessionId } from "./sessions/operation.ts";
 export { encodeRows, takeRows } from "./sessions/rows.ts";
 export { MemorySnapshotStore } from "./snapshots/memory_store.ts";
 export type { SnapshotWriter, StoredSnapshot, StoredSnapshots } from "./snapshots/store.ts";
+export { decodeChangeContext } from "./common/member_list.ts";

@@ -39,6 +39,8 @@ export type Invariant =
   | "tombstone"
   /** Replicas at the same applied index have the same state. */
   | "equal-state"
+  /** The application version depends on the log alone, and rises only with all members. */
+  | "version"
   /** A command is applied at most once, and never if it was reported as dropped. */
   | "exactly-once"
   /** Reads and writes take effect at one moment between call and response. */

@@ -96,6 +96,11 @@ export class TestProcess {
     }
   }
 
+  /** Writes a line to standard input. */
+  writeLine(line: string): void {
+    this.#child.stdin?.write(`${line}\n`);
+  }
+
   kill(signal: Signal): void {
     // After ChildProcess.kill(), Deno does not report the real exit status.
     if (this.isRunning && this.pid !== 0) killPid(this.pid, signal);

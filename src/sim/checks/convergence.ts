@@ -117,6 +117,11 @@ export function divergence(cluster: Cluster, region: SimRegion): string | undefi
   const leader = leaders[0].peer!;
   const waiting = region.oracle.configuration.learners.find((id) => leader.recordOf(id)?.replaces);
   if (waiting !== undefined) return `the replacement by peer ${waiting} is incomplete`;
+  const releases = members.map(({ peer }) => peer!.versions);
+  const common = Math.min(...releases.map(({ version }) => version));
+  if (common > leader.agreedVersions.version && !releases.some(({ isHeld }) => isHeld)) {
+    return `the version has not risen to ${common}`;
+  }
   for (const replica of members) {
     const reason = difference(leaders[0], replica);
     if (reason !== undefined) return reason;

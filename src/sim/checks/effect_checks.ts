@@ -35,7 +35,7 @@ export function inspect(replica: Replica, effects: PeerEffects, replicas: Replic
       replica.world.coverage.add("messages rejected by wiped voters");
     }
   }
-  if (effects.apply !== undefined) inspectApply(replica, effects.apply);
+  if (effects.apply !== undefined) inspectApply(replica, effects.apply, replicas);
 }
 
 function checkFailure(replica: Replica, effects: PeerEffects): void {
@@ -291,10 +291,13 @@ function holds(log: LogImage, term: number, index: number): boolean {
   return log.truncatedIndex >= index || log.termAt(index) === term;
 }
 
-function inspectApply(replica: Replica, work: ApplyWork): void {
+function inspectApply(replica: Replica, work: ApplyWork, replicas: Replicas): void {
   const { coverage } = replica.world;
   if (work.type === "batch") {
-    const { lastApplied } = work.batch;
+    const { lastApplied, commands } = work.batch;
+    for (const command of commands) {
+      replica.oracle.versions.checkCommand(command, replica.peer!.versions.version);
+    }
     const term = replica.oracle.committedTerm(lastApplied);
     if (term !== undefined && !holds(replica.durable, term, lastApplied)) {
       violated("durability", `${replica.name} applies ${lastApplied} before it is durable`);
@@ -310,6 +313,14 @@ function inspectApply(replica: Replica, work: ApplyWork): void {
   replica.confState = work.confState;
   replica.confIndex = work.index;
   if (!replica.oracle.configured(work.index, work.confState)) return;
+  const { upgrades = [] } = work.members;
+  const version = upgrades.find(({ index }) => index === work.index)?.versions.version;
+  if (version !== undefined) coverage.add("version upgrades");
+  replica.oracle.versions.configured(
+    replica.world.now,
+    version === undefined ? undefined : { version, isFirst: upgrades.length === 1 },
+    [...work.confState.voters, ...work.confState.learners].flatMap((id) => replicas.get(id) ?? []),
+  );
   for (const event of membershipEvents(before, work.confState)) coverage.add(event);
   const leads = replica.peer!.state === "leader";
   if (leads && !work.confState.voters.includes(replica.peerId)) coverage.add("leaders removed");

@@ -12,6 +12,7 @@ import { markCommand, markOf } from "../cluster/replicated_state.ts";
 import { everyQuorumOverlaps, sameConfState } from "./quorums.ts";
 import { OpenChanges, RequestOracle } from "./membership_oracle.ts";
 import type { SessionOracle, SessionOutcome } from "./session_oracle.ts";
+import { VersionOracle } from "./version_oracle.ts";
 import { hashBytes, hashValue, mix } from "../world/trace.ts";
 
 /** An entry written by at least one replica, identified by its index and term. */
@@ -35,6 +36,8 @@ export interface Attempt {
   appliedIndex: number;
   /** Whether the proposal was reported to the client as dropped. */
   isDropped: boolean;
+  /** The version that the proposal requires, if any. */
+  requires?: number;
 }
 
 /** Records a region's global history and checks Raft's safety properties against it. */
@@ -43,6 +46,8 @@ export class RegionOracle {
   readonly leaders = new Map<number, PeerId>();
   /** Outcomes of membership change requests. */
   readonly requests: RequestOracle = new RequestOracle();
+  /** The application versions that the log implies. */
+  readonly versions: VersionOracle = new VersionOracle();
   readonly #known: KnownEntry[][] = [];
   readonly #committed: (KnownEntry | undefined)[] = [];
   /** The highest index that a leader of each term committed. */
@@ -187,6 +192,7 @@ export class RegionOracle {
     }
     const hash = entryHash(entry);
     variants.push({ entry, previousTerm, hash });
+    this.versions.write(entry);
     if (entry.type !== "normal") this.#openChanges.add(entry);
     return hash;
   }
@@ -358,10 +364,11 @@ export class RegionOracle {
       const entry = this.#committed[this.#decidedIndex + 1]?.entry;
       if (entry === undefined) return;
       this.#decidedIndex++;
-      if (entry.type !== "normal") continue;
-      const attempt = entry.command.length === 0
+      const attempt = entry.type !== "normal" || entry.command.length === 0
         ? undefined
         : this.#attempts[markOf(entry.command)];
+      this.versions.commit(entry, attempt?.requires);
+      if (entry.type !== "normal") continue;
       const outcome = this.sessions.commit(entry, attempt?.session);
       this.#outcomes[entry.index] = outcome;
       if (attempt !== undefined && outcome.type === "applied") attempt.appliedIndex = entry.index;

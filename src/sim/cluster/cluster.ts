@@ -6,6 +6,7 @@
 
 import { INITIAL_INDEX, INITIAL_TERM, type NamedReplica, SESSION_LIMITS } from "../../node/mod.ts";
 import { type ConfState, createConfState, type PeerId } from "../../raft/mod.ts";
+import { FAULT_KINDS } from "../world/environment.ts";
 import { RandomStream } from "../world/random.ts";
 import { Clients } from "../workload/clients.ts";
 import { Host, type HostHandler } from "./host.ts";
@@ -39,6 +40,7 @@ export const STREAMS = {
   drills: 6,
   majority: 7,
   divergence: 20,
+  releases: 8,
   faults: 1000,
 } as const;
 
@@ -75,12 +77,14 @@ export class Cluster implements HostHandler, NetworkHandler {
   readonly pods: Pods | undefined;
   readonly #options: ClusterOptions;
   readonly #initialMembers: readonly number[];
+  readonly #releases: RandomStream;
   #nextHostId = 1;
 
   constructor(options: ClusterOptions) {
     this.#options = options;
     this.world = options.world;
     this.isMultiRegion = options.regions > 1;
+    this.#releases = new RandomStream(options.seed, STREAMS.releases);
     this.network = new Network(
       options.world,
       new RandomStream(options.seed, STREAMS.network),
@@ -99,6 +103,11 @@ export class Cluster implements HostHandler, NetworkHandler {
     for (const host of this.hosts.values()) {
       this.world.schedule(random.below(startsWithinUs), () => host.start());
     }
+  }
+
+  /** The highest application version that is deployed. */
+  get newestVersion(): number {
+    return Math.max(0, ...[...this.hosts.values()].map(({ release }) => release.version));
   }
 
   region(regionId: number): SimRegion {
@@ -316,6 +325,11 @@ export class Cluster implements HostHandler, NetworkHandler {
   #createHost(initialMembers: readonly number[], id = this.#nextHostId++): Host {
     const random = new RandomStream(this.#options.seed, STREAMS.hosts + 16 * id);
     const host = new Host(id, this.world, random, this, initialMembers);
+    // In runs with upgrades, nodes start at mixed versions, so a new one may be too old.
+    if (this.world.environment.faultWeights[FAULT_KINDS.indexOf("upgrade")] > 0) {
+      const newest = Math.max(1, this.newestVersion);
+      host.release.version = this.#releases.hits(200) ? newest - 1 : newest;
+    }
     this.hosts.set(id, host);
     return host;
   }

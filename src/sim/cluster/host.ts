@@ -25,6 +25,7 @@ import {
   type RequestOptions,
   type StoredMember,
   storedPlacement,
+  VersionError,
 } from "../../node/mod.ts";
 import {
   INTERNALS,
@@ -124,6 +125,8 @@ export class Host {
   isWiped = false;
   /** Process generation, incremented on each start and crash. */
   incarnation = 0;
+  /** The application release that the next process runs. */
+  release = { version: 0, holdVersion: false };
   /** If set, the process crashes at this point of its next event loop turn. */
   crashPoint: CrashPoint | undefined;
   readonly #world: World;
@@ -137,6 +140,8 @@ export class Host {
   #isCrashing = false;
   /** Whether the leader assigned this ID to the pod. */
   #wasAssigned = false;
+  /** The application version of the running process. */
+  #version = 0;
   #pausedUntil = 0;
   #machineSlowUntil = 0;
   #backlog: (() => void)[] = [];
@@ -203,6 +208,7 @@ export class Host {
     this.crashPoint = undefined;
     this.#isCrashing = false;
     this.#pausedUntil = 0;
+    this.#version = this.release.version;
     if (this.#world.trace.verbose) this.#world.line(`node ${this.id} starts`);
     for (const replica of this.replicas.values()) {
       if (!replica.recover()) return this.#failStart("corrupt disks detected at startup");
@@ -283,6 +289,7 @@ export class Host {
       sessionClockMs,
       checkIntervalMs: environment.checkIntervalMs,
       snapshotSendsMax: 1,
+      ...this.release,
       limits: environment.limits,
       compaction: environment.compaction,
       id: this.id,
@@ -469,6 +476,7 @@ export class Host {
   #begin(): void {
     if (this.#node === undefined || this.transport!.identity === "") return;
     for (const error of this.#node.summary().failures.values()) {
+      if (error instanceof VersionError) return this.#upgrade();
       if (!(error instanceof InjectedOpenError)) this.#world.fail(error);
       this.#world.coverage.add("replicas that failed to open");
     }
@@ -485,7 +493,8 @@ export class Host {
       if (events[0]?.type !== "stop") return this.#inspected(replica, events, handle);
       // Report an unexpected error now: the process may crash before the node has stopped.
       const { cause } = events[0];
-      if (cause !== undefined && !(cause instanceof BootstrapError)) this.#failed(cause);
+      const isExpected = cause instanceof BootstrapError || cause instanceof VersionError;
+      if (cause !== undefined && !isExpected) this.#failed(cause);
       replica.crash(false);
       this.#world.requestFlush();
       return handle();
@@ -507,6 +516,7 @@ export class Host {
     try {
       const { isQuiesced, quiescedLeader } = replica.peer!;
       const effects = handle();
+      if (effects.failure instanceof VersionError) return effects;
       const { trace, coverage } = this.#world;
       if (isQuiesced !== replica.peer!.isQuiesced) {
         coverage.add(isQuiesced ? "quiesced replicas woken" : "replicas quiesced");
@@ -547,10 +557,11 @@ export class Host {
     return { ...rest, messages, snapshots, appends };
   }
 
-  /** Handles a fatal node error. Only disk loss and member removal are expected. */
+  /** Handles a fatal node error. Only disk loss, removal and an old version are expected. */
   #failed(error: RaftError): void {
     const violation = violationIn(error);
     if (violation !== undefined) return this.#world.fail(violation);
+    if (error instanceof VersionError) return this.#upgrade();
     if (!(error instanceof BootstrapError)) return this.#world.fail(error);
     if (error.code === "DISK_LOST" && this.pod !== undefined && !this.holdsMember) {
       this.crash(false);
@@ -568,6 +579,20 @@ export class Host {
     this.#world.coverage.add("members stopped after removal");
     this.crash(false);
     this.isLost = true;
+  }
+
+  /** Restarts a node that stopped as too old with a release that is new enough. */
+  #upgrade(): void {
+    const replicas = [...this.replicas.values()];
+    const version = Math.max(...replicas.map(({ oracle }) => oracle.versions.written));
+    if (version <= this.#version) {
+      const text = `node ${this.id} stopped as too old at version ${this.#version}`;
+      return this.#world.fail(new InvariantViolation("version", text));
+    }
+    this.#world.coverage.add("members stopped as too old");
+    this.crash(true);
+    this.release = { version, holdVersion: false };
+    this.#world.schedule(1_000, () => this.start());
   }
 
   #failStart(event: RareEvent): void {

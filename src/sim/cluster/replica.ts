@@ -20,6 +20,7 @@ import type { LogImage } from "../../storage/log_image.ts";
 import type { SimStateMachine } from "../workload/machine.ts";
 import { ReplicatedState, type SavedState } from "./replicated_state.ts";
 import type { RegionOracle } from "../checks/region_oracle.ts";
+import type { ReplicaRun } from "../checks/version_oracle.ts";
 import type { World } from "../world/world.ts";
 
 /** Options for a simulated replica. */
@@ -95,6 +96,8 @@ export class Replica {
   isRebuilding = false;
   /** Last term in which this replica was leader. */
   ledTerm = 0;
+  /** The release and end of each run of this replica. */
+  readonly runs: ReplicaRun[] = [];
   /** Initial log for an empty disk. */
   readonly #image: LogImage;
   readonly #createMachine: () => SimStateMachine;
@@ -160,6 +163,7 @@ export class Replica {
     this.seenCommit = Math.max(commitIndex, applied);
     this.seenApplied = applied;
     this.peer = peer;
+    this.runs.push({ ...peer.versions, endUs: Infinity });
     if (
       peer.term === currentTerm && peer.commitIndex >= this.seenCommit &&
       peer.lastApplied === applied && (lacksState || applied >= truncatedIndex)
@@ -180,6 +184,7 @@ export class Replica {
   crash(writesSurvive: boolean): void {
     const isOnDisk = !this.world.environment.inMemory;
     if (writesSurvive && isOnDisk && this.peer !== undefined) this.keep(this.state.save());
+    if (this.peer !== undefined) this.runs.at(-1)!.endUs = this.world.now;
     this.count();
     this.peer = undefined;
   }

@@ -173,6 +173,23 @@ export class Faults {
         wait += random.between(5_000, 80_000);
       }
     },
+    "upgrade": ({ random }) => {
+      // Completes a partial upgrade, or else starts the next one.
+      const hosts = [...this.#cluster.hosts.values()].filter(({ isLost }) => !isLost);
+      const newest = this.#cluster.newestVersion;
+      const old = hosts.filter(({ release }) => release.version < newest || release.holdVersion);
+      const version = old.length > 0 ? newest : newest + 1;
+      let wait = 0;
+      for (const each of old.length > 0 ? old : hosts) {
+        const [holdVersion, downUs] = [random.hits(100), random.between(1_000, 30_000)];
+        this.#later(wait, () => this.#deploy(each, { version, holdVersion }, downUs));
+        wait += random.between(5_000, 80_000);
+      }
+    },
+    "rollback": ({ host, random }) => {
+      const version = Math.max(0, host.release.version - 1);
+      this.#deploy(host, { version, holdVersion: false }, random.skewed(1_000, 200_000));
+    },
     "pause": ({ host, random }) => {
       const { environment: { electionTick, tickUs }, coverage } = this.#world;
       const durationUs = random.between(20_000, 600_000);
@@ -356,6 +373,11 @@ export class Faults {
   #crash(host: Host, writesSurvive: boolean, downUs: number): void {
     host.crash(writesSurvive);
     this.#restartLater(host, downUs);
+  }
+
+  #deploy(host: Host, release: Host["release"], downUs: number): void {
+    this.#crash(host, true, downUs);
+    host.release = release;
   }
 
   #restartLater(host: Host, delayUs: number): void {

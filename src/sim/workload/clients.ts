@@ -13,6 +13,7 @@ import type { RandomStream } from "../world/random.ts";
 import { ClientSessions } from "./client_sessions.ts";
 import { traceResponse } from "../world/fingerprint.ts";
 import type { HistoryOperation } from "../checks/history.ts";
+import { violated } from "../errors.ts";
 import type { Host } from "../cluster/host.ts";
 import { inspectRead } from "../checks/effect_checks.ts";
 import type { Operation, Workload } from "./machine.ts";
@@ -26,6 +27,8 @@ const RETRY_PER_MILLE = 850;
 const ATTEMPTS_MAX = 12;
 /** Per-mille probability that a client cancels a request or disconnects. */
 const INTERRUPT_PER_MILLE = 60;
+/** Per-mille probability that a write requires the current or the next application version. */
+const REQUIRES_PER_MILLE = 150;
 /** Per-mille probability that a client starts a pause of all clients, and its maximum length. */
 const PAUSE_PER_MILLE = 60;
 const PAUSE_US_MAX = 500_000;
@@ -206,10 +209,20 @@ export class Clients {
       sequence: pending.session.sequence,
       acknowledged: pending.session.acknowledged,
     };
+    const { committed } = this.#options.oracle.versions;
+    const isGated = committed > 0 && random.hits(REQUIRES_PER_MILLE);
+    const requires = attempt.requires = isGated ? committed + random.below(2) : undefined;
     host.call({
       ...request,
       name: "propose",
-      run: (node, options) => node.propose(attempt.command, { ...options, session }),
+      run: (node, options) => node.propose(attempt.command, { ...options, session, requires }),
+      reject(error) {
+        if (error.code === "VERSION_UNSUPPORTED") {
+          world.coverage.add("proposals rejected for their version");
+          if (requires! <= committed) violated("version", `version ${requires} was rejected`);
+        }
+        request.reject(error);
+      },
       resolve: ({ index, result }) => this.#written(call, index, result),
     });
   }

@@ -36,6 +36,8 @@ export const FAULT_WEIGHTS = {
   "crash-mid-event": 8,
   "crash-all": 3,
   "rolling-restart": 2,
+  "upgrade": 4,
+  "rollback": 2,
   "pause": 6,
   "slow-machine": 5,
   "clock-skew": 4,

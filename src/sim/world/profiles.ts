@@ -41,6 +41,10 @@ export const PROFILES: readonly Profile[] = [
     settings: {},
   },
   {
+    weights: { "upgrade": 6, "rollback": 4, "add-learner": 1, "promote": 1, "partition": 2 },
+    settings: { faultIntervalUs: 80_000 },
+  },
+  {
     weights: { "restart-wiped": 6, "crash": 3, "partition": 1 },
     settings: { startsWithinUs: 150_000, faultIntervalUs: 15_000 },
   },

@@ -18,6 +18,7 @@ import { NODE_MUTANTS } from "./node_mutants.ts";
 import { REGION_MUTANTS } from "./region_mutants.ts";
 import { SESSION_MUTANTS } from "./session_mutants.ts";
 import { STORE_MUTANTS } from "./store_mutants.ts";
+import { VERSION_MUTANTS } from "./version_mutants.ts";
 import { WORLD_MUTANTS } from "./world_mutants.ts";
 
 /** Number of seeds that must pass on the unmodified sources first. */
@@ -31,6 +32,7 @@ export const SIM_MUTANTS: readonly Mutant[] = [
   ...REGION_MUTANTS,
   ...SESSION_MUTANTS,
   ...STORE_MUTANTS,
+  ...VERSION_MUTANTS,
   ...WORLD_MUTANTS,
 ];
 

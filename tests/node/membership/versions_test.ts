@@ -148,6 +148,22 @@ fullTest("a member that is too old cannot join, and a current one gets the versi
   assert.deepEqual(cluster.member(4).machine.versions, [0, 2, 2]);
 });
 
+fullTest("a member that is too old stops before it restores a snapshot", async () => {
+  const compaction = { entriesMax: 1, keepEntries: 0, laggingEntriesMax: 1 };
+  await using cluster = await openCluster({ size: 1, version: 2, compaction });
+  const { node } = cluster.member(1);
+  await until(
+    "compaction",
+    async () => await versionAt(cluster, 1) > 0 && node.status().firstIndex > 5,
+  );
+  await assert.rejects(cluster.add({ version: 1 }), UNSUPPORTED);
+  const { machine } = await cluster.restart(2, { version: 1 });
+  await until("the second stop", () => cluster.members.length === 1);
+  assert.deepEqual(machine.versions, []);
+  await cluster.restart(2, { version: 2 });
+  assert.equal(await versionAt(cluster, 2), 2);
+});
+
 fullTest("a backup and a recovered member keep the version", async () => {
   const directory = mkdtempSync(join(tmpdir(), "flaredb-versions-"));
   const [file, restored, recovered] = ["backup", "a", "b"].map((name) => join(directory, name));
