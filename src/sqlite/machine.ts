@@ -96,7 +96,7 @@ export class SqliteMachine<Command = unknown, Result = unknown>
   readonly db: SqlReader = sqlReader((sql, read) => this.#query(sql, read));
   /** Description for backups and offline tools. */
   readonly descriptor: MachineDescriptor;
-  /** The number of migrations and, during a runtime upgrade, `build`. Read by the node. */
+  /** The number of migrations, and a name for their text and `build`. Read by the node. */
   readonly release: { readonly version: number; readonly build: string };
   /** Format of `digestChunks`, which is the same in all application versions. */
   readonly digestFormat: string = "sqlite 1";
@@ -132,7 +132,9 @@ export class SqliteMachine<Command = unknown, Result = unknown>
     this.#path = resolve(options.path);
     this.descriptor = { format: "sqlite", path: this.#path };
     this.#scripts = [schema, ...migrations];
-    const build = options.compatibleBuilds?.length ? this.build : "";
+    const canMigrate = migrations.length > 0 || options.compatibleBuilds !== undefined;
+    // A failed migration may be edited, so equal counts do not imply equal scripts.
+    const build = canMigrate ? `${this.build} ${fingerprint(JSON.stringify(migrations))}` : "";
     this.release = { version: migrations.length, build };
     const initial = this.#metadata = { lastApplied: 0, timeMs: 0, scripts: [origin.schema] };
     this.commandCodec = entryCodec(commands, origin) as Codec<Command>;
@@ -180,7 +182,7 @@ export class SqliteMachine<Command = unknown, Result = unknown>
     node: {
       propose(command: Command, options: RequestOptions): Promise<unknown>;
       read(options: RequestOptions): Promise<unknown>;
-      status(regionId?: number): { machineRelease: { version: number; build: string } };
+      status(regionId?: number): { machineRelease: { build: string } };
     },
     options: RequestOptions = {},
   ): Promise<number> {
@@ -188,14 +190,12 @@ export class SqliteMachine<Command = unknown, Result = unknown>
     const { regionId, timeoutMs = MIGRATE_TIMEOUT_MS_DEFAULT } = options;
     const deadline = performance.now() + timeoutMs;
     await node.read(options);
-    for (;;) {
-      const missing = this.#missingFrom(node.status(regionId).machineRelease);
-      if (missing === undefined) break;
+    while (!this.#mayMigrate(node.status(regionId).machineRelease.build)) {
       throwIfCancelled("migration", options.signal);
       if (performance.now() >= deadline) {
         throw new VersionError(
-          `not all members are known to have ${missing}: retry once all are upgraded and ` +
-            "running, and none sets holdVersion",
+          `not all members are known to have the same ${latest} migrations and SQLite build ` +
+            `${this.build}: retry once all are upgraded and running, and none sets holdVersion`,
         );
       }
       await sleep(MIGRATE_POLL_MS);
@@ -308,12 +308,11 @@ export class SqliteMachine<Command = unknown, Result = unknown>
     this.#lock.close();
   }
 
-  /** Describes what `migrate` needs and the members have not agreed on. */
-  #missingFrom(agreed: this["release"]): string | undefined {
-    const { version } = this.release;
-    if (Math.max(agreed.version, this.schemaVersion) < version) return `migration ${version}`;
-    const isAgreed = [this.#metadata.build ?? this.build, agreed.build].includes(this.build);
-    return isAgreed ? undefined : `SQLite build ${this.build}`;
+  /** Whether `migrate` would change nothing, or all members have the same release. */
+  #mayMigrate(agreedBuild: string): boolean {
+    const { build = this.build } = this.#metadata;
+    const isCurrent = this.schemaVersion === this.release.version && build === this.build;
+    return isCurrent || agreedBuild === this.release.build;
   }
 
   get #live(): OpenDatabase {

@@ -340,6 +340,13 @@ test(
     await assert.rejects(create(TABLE).machine.restore(replica.machine.snapshot(), 1), mismatch);
     assert.throws(() => replica.restart(), mismatch);
     replica.restart({ compatibleBuilds: [other] });
+    const mixed = {
+      read: () => Promise.resolve(),
+      status: () => ({ machineRelease: { build: "" } }),
+      propose: () => assert.fail("the build changed before all members had it"),
+    };
+    const unsupported = { code: "VERSION_UNSUPPORTED" };
+    await assert.rejects(replica.machine.migrate(mixed, { timeoutMs: 0 }), unsupported);
     await replica.migrate();
     replica.restart();
     assert.equal(replica.run(foreign), 1, "a mismatched proposer does not stop the other members");

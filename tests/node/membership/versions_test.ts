@@ -215,6 +215,13 @@ fullTest("migrate() waits for all members, although the application sets no vers
       }),
   });
   await cluster.member(1).node.propose(1);
+  migrations = ["ALTER TABLE missing ADD w"];
+  const first = await cluster.restart(1);
+  await first.node.read();
+  await assert.rejects(first.machine.migrate(first.node, { timeoutMs: 500 }), UNSUPPORTED);
+  for (const id of [2, 3]) await cluster.restart(id);
+  await assert.rejects(first.machine.migrate(first.node, { timeoutMs: 60_000 }), { code: "APPLY" });
+  // The members now have the same number of migrations, but not the same text.
   migrations = ["ALTER TABLE t ADD w"];
   const { node, machine } = await cluster.restart(1);
   await node.read();
