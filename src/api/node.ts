@@ -47,6 +47,7 @@ export {
   StoppedError,
   TimedOutError,
   UnknownRegionError,
+  VersionError,
 } from "../node/mod.ts";
 
 export type {
