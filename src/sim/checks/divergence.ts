@@ -26,7 +26,9 @@ export async function runDivergenceDrill(
   const members = membersOf(region);
   // A damaged snapshot would add a second member without state.
   if (members.some((it) => cluster.hostOf(it).snapshotFaults.mayLoseState)) return;
-  const kind = random.pick(["outcome", "state"] as const);
+  // Digests of different application versions are not compared.
+  const isMixed = new Set(members.map(({ peer }) => peer!.versions.version)).size > 1;
+  const kind = isMixed ? "outcome" : random.pick(["outcome", "state"] as const);
   const victim = random.pick(members);
   const name = `the ${kind} of ${victim.name} diverges`;
   if (cluster.world.trace.verbose) cluster.world.line(`drill: ${name}`);
