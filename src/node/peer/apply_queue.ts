@@ -297,7 +297,7 @@ export class ApplyQueue {
 }
 
 /** Distinguishes commands from no-op and check entries. Even an empty command has a context. */
-function carriesCommand(entry: RaftLogEntry): boolean {
+export function carriesCommand(entry: RaftLogEntry): boolean {
   if (isCheck(entry.context)) return false;
   return entry.type === "normal" && (entry.context !== undefined || entry.command.length > 0);
 }

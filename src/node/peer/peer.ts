@@ -28,7 +28,7 @@ import {
 } from "../../raft/mod.ts";
 import { FollowerActivity } from "./follower_activity.ts";
 import { AppendQueue } from "./append_queue.ts";
-import { ApplyQueue } from "./apply_queue.ts";
+import { ApplyQueue, carriesCommand } from "./apply_queue.ts";
 import { coreStorage, createCore, describeSnapshot, ELECTION_TICK_DEFAULT } from "./core.ts";
 import { CommitNotifier } from "./commit_notifier.ts";
 import { CoreInput } from "./core_input.ts";
@@ -71,6 +71,9 @@ const WAKING_EVENTS: ReadonlySet<PeerEvent["type"]> = new Set<PeerEvent["type"]>
 
 /** Election timeouts under a leader for which a new region's proposals wait for its version. */
 const FIRST_VERSION_TIMEOUTS = 3;
+
+/** Entries without a command, such as those of elections, up to which a region counts as new. */
+const NEW_LOG_ENTRIES_MAX = 64;
 
 /** One replica of one region. */
 export class Peer {
@@ -161,7 +164,7 @@ export class Peer {
     const base = options.storage.firstIndex() - 1;
     const lastApplied = Math.max(options.lastApplied, base);
     const versions = this.#versions = options.versions ?? NO_VERSIONS;
-    if (options.storage.lastIndex() === 1 && !isSame({ ...versions, isHeld: false }, NO_VERSIONS)) {
+    if (!isSame({ ...versions, isHeld: false }, NO_VERSIONS) && isNewLog(options.storage)) {
       this.#firstVersionTicks = FIRST_VERSION_TIMEOUTS * electionTick;
     }
     const describe = () => this.snapshotMetadata(this.lastApplied);
@@ -772,6 +775,16 @@ export class Peer {
   get #name(): string {
     return `region ${this.regionId} peer ${this.id}:`;
   }
+}
+
+/** Returns whether a log starts at the initial snapshot, is short, and has no command yet. */
+function isNewLog(log: LogStorage): boolean {
+  const [first, last] = [log.firstIndex(), log.lastIndex()];
+  if (first !== 2 || last > NEW_LOG_ENTRIES_MAX) return false;
+  for (let index = first; index <= last; index++) {
+    if (log.entries(index, index + 1, Infinity).some(carriesCommand)) return false;
+  }
+  return true;
 }
 
 function isFromLeader({ type }: Message): boolean {

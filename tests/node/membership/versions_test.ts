@@ -86,6 +86,12 @@ for (const size of [1, 3]) {
   });
 }
 
+fullTest("a cluster that restarts before its first command still counts as new", async () => {
+  await using cluster = await openCluster({ size: 1 });
+  const { node } = await cluster.restart(1, { version: 2, holdVersion: true });
+  assert.equal((await node.propose(null, { requires: 2 })).result, 2);
+});
+
 fullTest("the version waits for a member that is down, and is the same on replay", async () => {
   await using cluster = await openCluster({ version: 1 });
   await versionAt(cluster, 1);
@@ -108,6 +114,7 @@ fullTest(
   "the version does not rise on the stale record of a member that was rolled back",
   async () => {
     await using cluster = await openCluster({ version: 1 });
+    await versionAt(cluster, 1);
     await cluster.restart(3, { version: 2 });
     await published(cluster, 1, "1,1,2");
     cluster.partition([3]);
@@ -123,6 +130,7 @@ fullTest(
 
 fullTest("holdVersion on one member keeps a rollback possible", async () => {
   await using cluster = await openCluster({ version: 1 });
+  await versionAt(cluster, 1);
   for (const id of [1, 2, 3]) await cluster.restart(id, { version: 2, holdVersion: id === 1 });
   await published(cluster, 2, "2,2,2");
   await idle(cluster);
