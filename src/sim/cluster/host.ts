@@ -235,6 +235,7 @@ export class Host {
     findPlacement({
       ...pod,
       isAutomatic: true,
+      version: this.#version,
       stored: this.#stored,
       transport: this.#connect(enter),
       tickMs: tickUs / 1_000,
