@@ -140,6 +140,7 @@ export class Pods {
     this.#cluster.world.coverage.add("IDs assigned to pods");
     this.#cluster.lose(from);
     const host = this.#cluster.addHost(nodeId, from.pod!);
+    host.release = from.release;
     host.start(placement);
     if (!this.#hasFaults || !this.#random.hits(CRASH_PER_MILLE)) return;
     const { world } = this.#cluster;
