@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ApplyBatch, SessionOperation } from "../../../src/node/mod.ts";
+import { encodeProposalId } from "../../../src/node/common/envelope.ts";
+import { encodeSessionOperation } from "../../../src/node/sessions/operation.ts";
 import { type ConfState, createConfState, type RaftLogEntry } from "../../../src/raft/mod.ts";
 import { Coverage } from "../../../src/sim/mod.ts";
 import { RetainedResults } from "../../../src/sim/checks/retained_results.ts";
@@ -41,7 +43,8 @@ class Repeated {
   constructor(sessionResultBytesMax: number) {
     const limits = { sessionsMax: 3, sessionResultBytesMax, resultBytesMax: 1000 };
     this.oracle = new RegionOracle(1, VOTERS, new SessionOracle(new Coverage(), limits));
-    this.#commit({ kind: "open", nonce: 9, owner: 0, timeoutMs: 1000 });
+    const open = encodeSessionOperation({ kind: "open", nonce: 9, owner: 0, timeoutMs: 1000 });
+    this.#append(new Uint8Array(0), encodeProposalId(1, 1, 1, 1, open));
     const command: SessionOperation = {
       kind: "command",
       session: { index: 2, nonce: 9 },
@@ -59,24 +62,27 @@ class Repeated {
 
   #commit(operation: SessionOperation): RaftLogEntry {
     const attempt = this.oracle.propose(new Uint8Array(1), operation);
+    this.attempts.push(attempt);
+    return this.#append(attempt.command);
+  }
+
+  #append(command: Uint8Array, context?: Uint8Array): RaftLogEntry {
     const index = ++this.#last;
-    const { command } = attempt;
-    const entry: RaftLogEntry = { index, term: 1, type: "normal", command, context: undefined };
+    const entry: RaftLogEntry = { index, term: 1, type: "normal", command, context };
     this.oracle.written(entry, 1);
     this.oracle.commits(index, 1);
-    this.attempts.push(attempt);
     return entry;
   }
 }
 
 test("the oracle detects a missing result that should have been retained", () => {
   const { oracle, attempts } = new Repeated(10);
-  assert.throws(() => oracle.checkRejection(attempts[2], "RESULT_FORGOTTEN"), /exactly-once/);
-  oracle.checkResponse(attempts[2], 3, TEN_BYTES);
+  assert.throws(() => oracle.checkRejection(attempts[1], "RESULT_FORGOTTEN"), /exactly-once/);
+  oracle.checkResponse(attempts[1], 3, TEN_BYTES);
 });
 
 test("the oracle detects a retained result that exceeds the limit", () => {
   const { oracle, attempts } = new Repeated(9);
-  assert.throws(() => oracle.checkResponse(attempts[2], 3, TEN_BYTES), /exactly-once/);
-  oracle.checkRejection(attempts[2], "RESULT_FORGOTTEN");
+  assert.throws(() => oracle.checkResponse(attempts[1], 3, TEN_BYTES), /exactly-once/);
+  oracle.checkRejection(attempts[1], "RESULT_FORGOTTEN");
 });
