@@ -524,9 +524,15 @@ fullTest(
         await runCommandLine(args, terminal);
         return terminal.output;
       };
+      const watch = await fetch(`${victim.endpoints[0]}/v3/watch`, {
+        method: "POST",
+        body: JSON.stringify({ create_request: { key: btoa("k") } }),
+        signal: AbortSignal.timeout(60_000),
+      });
       const found = /Member (\d+) has diverged at index \d+/;
       const [, id] = found.exec(await run("doctor", servers[0].endpoints[0])) ??
         assert.fail("not found");
+      assert.match(await watch.text(), /"created":true[^]*diverged/);
       await call(servers[0].endpoints, async (client) => {
         await until("the alarm is raised", async () => (await client.alarms()).length > 0);
         await assert.rejects(client.put("k", "more"), /corrupt cluster/);

@@ -1,6 +1,6 @@
 /**
  * Reflects the node's divergence detection in the etcd API: the leader raises the CORRUPT alarm,
- * and a member that has diverged rejects the calls that would read its store.
+ * and a member that has diverged rejects the calls that would read its store, and ends its streams.
  *
  * @module
  */
@@ -22,6 +22,8 @@ export class CorruptionAlarm {
   readonly #options: CheckedServerOptions;
   /** Divergences that need no further alarm, so that an operator can disarm it. */
   #raised = new Set<string>();
+  /** Ends each open stream that reads the store. */
+  readonly #streams = new Set<(error: CallRejection) => void>();
   #divergedIndex = 0;
   #timer: ReturnType<typeof setInterval> | undefined;
 
@@ -43,10 +45,21 @@ export class CorruptionAlarm {
     if (!READS_STORE.test(path)) return method;
     const admit: Method["admit"] = (call) => {
       if (this.#divergedIndex === 0) return method.admit?.(call) ?? Infinity;
-      const details = `flaredb: ${new DivergedError(this.#divergedIndex, false).message}`;
-      return Promise.reject(new CallRejection({ code: GrpcStatus.UNAVAILABLE, details }));
+      return Promise.reject(this.#rejection());
     };
-    return { ...method, admit };
+    if (method.kind === "unary") return { ...method, admit };
+    const handle: typeof method.handle = (call) => {
+      const { promise, resolve, reject } = Promise.withResolvers<void>();
+      method.handle(call).then(resolve, reject);
+      this.#streams.add(reject);
+      return promise.finally(() => this.#streams.delete(reject));
+    };
+    return { ...method, admit, handle };
+  }
+
+  #rejection(): CallRejection {
+    const details = `flaredb: ${new DivergedError(this.#divergedIndex, false).message}`;
+    return new CallRejection({ code: GrpcStatus.UNAVAILABLE, details });
   }
 
   #poll(): void {
@@ -61,6 +74,8 @@ export class CorruptionAlarm {
     const { divergences = [], peerId, nodeId, leaderNodeId } = status;
     const own = divergences.find((it) => it.peerId === peerId && it.isStopped);
     this.#divergedIndex = own?.index ?? 0;
+    // They would go silent, and their clients would not fail over.
+    if (own !== undefined) { for (const end of this.#streams) end(this.#rejection()); }
     const before = this.#raised;
     this.#raised = new Set();
     for (const { peerId, index, isStopped } of divergences) {
