@@ -15,7 +15,7 @@ export type Command = { type: "add" | "edit"; name: string; bio: string };
 const BODY_LENGTH_MAX = 1_000_000;
 
 /** Error codes for which a retry may succeed, later or on another member. */
-const RETRYABLE_ERRORS = ["TIMED_OUT", "OVERLOADED", "STOPPED"];
+const RETRYABLE_ERRORS = ["TIMED_OUT", "OVERLOADED", "STOPPED", "DIVERGED"];
 
 /** Starts the HTTP server on `address` (`host:port`). */
 export function serve<Result>(

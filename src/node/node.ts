@@ -218,14 +218,15 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
    * The iteration ends when the node stops. To end it earlier, leave the loop, call `return()` or
    * abort `signal`.
    *
-   * @throws UnknownRegionError or StoppedError. The iteration throws them if the region is destroyed
-   * or the node fails, `CancelledError` if `signal` is aborted, and `ConfigError` if
-   * `structuredClone` cannot copy a result.
+   * @throws UnknownRegionError, StoppedError or DivergedError. The iteration throws them if the region
+   * is destroyed, the node fails or the member diverges, `CancelledError` if `signal` is aborted,
+   * and `ConfigError` if `structuredClone` cannot copy a result.
    */
   changes(options: ChangesOptions = {}): AsyncIterableIterator<Change<Command, Result>> {
     checkOptionNames(options, names.CHANGES_OPTIONS);
-    const { feed } = this.#components.calls.region(options.regionId);
-    return feed.open(options.signal) as AsyncIterableIterator<Change<Command, Result>>;
+    const region = this.#components.calls.region(options.regionId);
+    region.throwIfDiverged();
+    return region.feed.open(options.signal) as AsyncIterableIterator<Change<Command, Result>>;
   }
 
   /**

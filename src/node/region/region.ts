@@ -238,7 +238,13 @@ export class Region implements ReceivingRegion, SendingRegion {
     this.comparison.cancel();
     this.inbox.push({ type: "diverged", index });
     this.comparison.announce();
+    this.feed.stop(new DivergedError(index, false));
     this.#mark(index);
+  }
+
+  /** Throws `DivergedError` from the moment the state has diverged until it is rebuilt. */
+  throwIfDiverged(): void {
+    if (this.#divergence !== "none") throw new DivergedError(this.#marks.get(this), false);
   }
 
   /** Lets a snapshot replace the state, if it differs from that of other members. */
@@ -312,7 +318,7 @@ export class Region implements ReceivingRegion, SendingRegion {
   }
 
   openSnapshot(index: number): { metadata: SnapshotMetadata; chunks: SnapshotChunks } | undefined {
-    if (this.#divergence !== "none") throw new DivergedError(this.#marks.get(this), false);
+    this.throwIfDiverged();
     if (this.installing || this.#stopped) return undefined;
     const stored = this.#stored;
     const isStored = (stored.newest?.metadata.index ?? -1) >= index;

@@ -52,12 +52,16 @@ fullTest(
       const { id, node } = await cluster.leader();
       const other = cluster.member(id % 3 + 1);
       await assert.rejects(node.propose({ throwsOn: [1, 2, 3] }), { code: "APPLY" });
+      const changes = node.changes();
       const { index } = await node.propose({ throwsOn: [1, 2, 3].filter((it) => it !== id) });
       await reported(cluster.members, 1);
       assert.deepEqual(other.node.status().divergences, [{ peerId: id, index, isStopped: true }]);
       const error = { code: "DIVERGED", message: new RegExp(`index ${index}:`) };
       await assert.rejects(node.propose({}), { ...error, mayHaveTakenEffect: false });
       await assert.rejects(node.backup({ stale: true }).next(), error);
+      assert.throws(() => node.changes(), error);
+      assert.equal((await changes.next()).value?.index, index);
+      await assert.rejects(changes.next(), error);
       await until("it resigns", () => node.status().role !== "leader");
 
       await cluster.restart(id);
@@ -65,6 +69,7 @@ fullTest(
       await other.node.rebuild(id, { timeoutMs: 60_000 });
       await cluster.member(id).node.read();
       assert.equal(cluster.member(id).machine.sum, 0);
+      await cluster.member(id).node.changes().return!();
       await reported(cluster.members, 0);
       await cluster.restart(id);
       await cluster.member(id).node.read({ timeoutMs: 60_000 });
