@@ -14,7 +14,6 @@
 import { checkOptionNames } from "../base/option_names.ts";
 import {
   checkInteger,
-  ConfigError,
   type MemberRecord,
   type PeerId,
   type RaftError,
