@@ -25,7 +25,8 @@ export interface RecoverRegionsOptions {
   readonly lostNodes: readonly number[];
   /**
    * Data directories of other stopped survivors, or copies of them, which are only read. Required
-   * for each node that shares a region without a quorum with this one.
+   * for each node that shares a region without a quorum with this one. That includes nodes to which
+   * a region moved while this one was offline. Their absence cannot be detected, and splits it.
    *
    * @default none
    */

@@ -179,6 +179,18 @@ clusterTest("each region continues on its most up-to-date survivor", 4, async (c
   }
 });
 
+clusterTest("a move that the survivor missed is found in another's directory", 4, async (c) => {
+  await c.create(1, [1, 2, 3]);
+  await c.stop(1);
+  await c.grow(1, 2, 4);
+  await c.nodes[4].remove(3, at(1));
+  await until("node 4 applies the removal", () => !peers(c.nodes[4], 1).includes(3));
+  await c.stop(2, 3, 4);
+  const recover = (...ids: number[]) => flaredb("recover", ...ids.map(c.data), "--lost-nodes=2,3");
+  assert.match((await recover(1)).text, /without a quorum: 1\.[^]*recovery would split it/);
+  assert.match((await recover(1, 4)).text, /No region of this node needs recovery/);
+});
+
 clusterTest("an interrupted recovery can be repeated", 2, async (c) => {
   for (const regionId of [1, 2]) await c.create(regionId, [1, 2]);
   await c.stop(1, 2);

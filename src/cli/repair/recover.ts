@@ -94,6 +94,10 @@ async function runRecoverRegions(
       `Each is recovered by running this command on the node that continues it (${nodes}).\n`,
   );
   if (!flags.yes) {
+    terminal.out(
+      "Only the given directories were compared. If one of these regions moved to another node " +
+        "while they were offline, recovery would split it: add that node's directory.\n",
+    );
     throw new CommandFailedError(
       `no changes were made. If the nodes ${lost} are permanently lost, add --yes`,
     );
