@@ -5,8 +5,6 @@
  */
 
 import type { Buffer } from "node:buffer";
-import { readFileSync } from "node:fs";
-import { readFile } from "node:fs/promises";
 import { clearInterval, setInterval } from "node:timers";
 import { checkOptionNames, type OptionNames } from "../base/option_names.ts";
 import { ConfigError } from "../raft/errors.ts";
@@ -14,6 +12,7 @@ import { type Logger, SILENT_LOGGER } from "../raft/logger.ts";
 import { type Certificates, type CertificateSource, checkCertificates } from "./certificates.ts";
 import { CertificateError } from "./errors.ts";
 import { certificateExpiryMs, ExpiryMonitor } from "./expiry.ts";
+import { readCertificateFile, readCertificateFileAsync } from "./read_file.ts";
 import { errorMessage } from "../base/error_message.ts";
 
 /** Options for `CertificateFiles`. */
@@ -43,9 +42,6 @@ export interface CertificateFilesOptions {
    */
   readonly nowMs?: () => number;
 }
-
-/** Maximum size of a certificate or key file: 1 MiB. */
-export const CERTIFICATE_FILE_BYTES_MAX = 1024 * 1024;
 
 type Contents = readonly (Buffer | undefined)[];
 
@@ -148,7 +144,7 @@ export class CertificateFiles implements CertificateSource {
     try {
       const before = this.#found;
       this.#found = await Promise.all(
-        this.#paths.map((path) => path === undefined ? undefined : readAsync(path)),
+        this.#paths.map((path) => path === undefined ? undefined : readCertificateFileAsync(path)),
       );
       if (same(this.#found, this.#used)) this.#lastFailure = "";
       else if (same(this.#found, before)) this.#use(this.#found);
@@ -199,40 +195,6 @@ export class CertificateFiles implements CertificateSource {
     this.#lastFailure = reason;
     this.#logger.warn(`Keeping the old certificates: ${reason}`);
   }
-}
-
-/**
- * Reads a certificate or key file synchronously.
- *
- * @throws CertificateError if the file is unreadable or too large.
- */
-export function readCertificateFile(path: string): Buffer {
-  try {
-    return checkSize(path, readFileSync(path));
-  } catch (error) {
-    throw unreadable(path, error);
-  }
-}
-
-async function readAsync(path: string): Promise<Buffer> {
-  try {
-    return checkSize(path, await readFile(path));
-  } catch (error) {
-    throw unreadable(path, error);
-  }
-}
-
-function unreadable(path: string, cause: unknown): CertificateError {
-  if (cause instanceof CertificateError) return cause;
-  return new CertificateError(`Cannot read ${path}: ${errorMessage(cause)}`, { cause });
-}
-
-function checkSize(path: string, bytes: Buffer): Buffer {
-  if (bytes.length <= CERTIFICATE_FILE_BYTES_MAX) return bytes;
-  throw new CertificateError(
-    `A certificate file must have at most ${CERTIFICATE_FILE_BYTES_MAX} bytes: ` +
-      `${path} has ${bytes.length}`,
-  );
 }
 
 function same(contents: Contents, other: Contents): boolean {

@@ -6,7 +6,7 @@
 
 import process from "node:process";
 import type { EtcdClientTls } from "../../etcd/client/mod.ts";
-import { readCertificateFile } from "../../tls/certificate_files.ts";
+import { readCertificateFile } from "../../tls/read_file.ts";
 import { UsageError } from "./errors.ts";
 
 /** Paths passed as `--cacert`, `--cert` and `--key`. */
