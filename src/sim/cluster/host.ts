@@ -47,10 +47,17 @@ import { inspect, type Replicas } from "../checks/effect_checks.ts";
 import { createMachine } from "./machines.ts";
 import type { Network } from "./network.ts";
 import { ObservedPeer } from "./observed_peer.ts";
-import type { Pods } from "./pods.ts";
 import type { Replica } from "./replica.ts";
 import { SnapshotFaults } from "./snapshot_faults.ts";
 import type { World } from "../world/world.ts";
+
+/** Callbacks of a simulated node whose membership is automatic. Implemented by `Pods`. */
+export interface PodHandler {
+  at(address: string): HostTransport | undefined;
+  joined(from: Host, placement: Placement): void;
+  identified(host: Host, identity: string): void;
+  inspect(replica: Replica, events: readonly PeerEvent[], effects: PeerEffects): void;
+}
 
 /** Cluster services and callbacks used by a simulated node. */
 export interface HostHandler {
@@ -58,7 +65,7 @@ export interface HostHandler {
   /** Whether nodes quiesce, and create and destroy replicas while they run. */
   readonly isMultiRegion: boolean;
   /** Set if membership is automatic. */
-  readonly pods: Pods | undefined;
+  readonly pods: PodHandler | undefined;
   /** All simulated nodes, by ID. */
   readonly hosts: ReadonlyMap<number, Host>;
   /** Returns all past and present replicas of a region. */

@@ -13,10 +13,11 @@ import {
   type Placement,
 } from "../../node/mod.ts";
 import { decodeConfChange, type MemberRecord, toConfChangeV2 } from "../../raft/mod.ts";
+import type { RegionOracle } from "../checks/region_oracle.ts";
 import { violated } from "../errors.ts";
 import type { RandomStream } from "../world/random.ts";
-import type { Cluster } from "./cluster.ts";
-import type { Host } from "./host.ts";
+import type { World } from "../world/world.ts";
+import type { Host, PodHandler } from "./host.ts";
 import type { HostTransport } from "./host_transport.ts";
 import type { Replica } from "./replica.ts";
 
@@ -32,9 +33,21 @@ const CRASH_PER_MILLE = 200;
 /** Maximum factor by which a simulated clock runs fast. */
 const CLOCK_RATE_MAX = 2;
 
+/** Cluster services used by the pods. */
+interface PodCluster {
+  readonly world: World;
+  readonly hosts: ReadonlyMap<number, Host>;
+  region(regionId: number): { readonly oracle: RegionOracle };
+  /** Returns the leader of a region that `region` returned. */
+  leaderOf(region: { readonly oracle: RegionOracle }): Replica | undefined;
+  addHost(id: number, pod: NamedReplica): Host;
+  lose(host: Host): void;
+  diskLost(host: Host): void;
+}
+
 /** The pods of a cluster with one region. */
-export class Pods {
-  readonly #cluster: Cluster;
+export class Pods implements PodHandler {
+  readonly #cluster: PodCluster;
   readonly #initial: readonly MemberRecord[];
   /** Virtual time at which each replica last processed a message from each peer. */
   readonly #heard = new Map<Replica, Map<number, number>>();
@@ -44,7 +57,7 @@ export class Pods {
   /** The identity under which an entry was committed. */
   #identity: string | undefined;
 
-  constructor(cluster: Cluster, initialIds: readonly number[], random: RandomStream) {
+  constructor(cluster: PodCluster, initialIds: readonly number[], random: RandomStream) {
     this.#random = random;
     this.#hasFaults = cluster.world.environment.faultIntervalUs !== Infinity;
     this.#cluster = cluster;
