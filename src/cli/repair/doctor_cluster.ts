@@ -8,11 +8,11 @@ import {
   EtcdClient,
   type EtcdClientOptions,
   EtcdError,
+  GrpcStatus,
   isEmbedded,
   type Member,
   type StatusResponse,
 } from "../../etcd/client/mod.ts";
-import { GrpcStatus } from "../../grpc/status.ts";
 import { EXPIRY_WARNING_DAYS } from "../../tls/mod.ts";
 import { FREE_FRACTION_MIN } from "../../monitor/disk_space.ts";
 import { describeFailure, explain } from "../common/endpoints.ts";
