@@ -47,8 +47,9 @@ export type {
   PutResponse,
   RangeRequest,
   RangeResponse,
+  RegionCounts,
   ResponseHeader,
   StatusResponse,
 } from "../proto/generated/etcd.ts";
-export type { RaftError } from "../raft/mod.ts";
+export type { PeerId, RaftError } from "../raft/mod.ts";
 export type { Divergence, ReplicaCheck } from "../node/mod.ts";
