@@ -225,7 +225,7 @@ function manualFeed() {
   let index = 0;
   const feed = new ChangeFeed({ lastApplied: () => index });
   const apply = (bytes: Uint8Array, result?: unknown) =>
-    feed.applied([{ index: ++index, term: 1, timeMs: 0, bytes }], [result]);
+    feed.applied([{ index: ++index, term: 1, timeMs: 0, version: 0, bytes }], [result]);
   return { feed, apply };
 }
 

@@ -490,6 +490,6 @@ test("a command whose apply returns a thenable is rejected without running it", 
     snapshot: () => new Uint8Array(),
     restore: () => {},
   });
-  const commands = [{ index: 1, term: 1, timeMs: 0, bytes: new Uint8Array() }];
+  const commands = [{ index: 1, term: 1, timeMs: 0, version: 0, bytes: new Uint8Array() }];
   assert.match(String(machine.apply({ commands, lastApplied: 1 })), /must be synchronous/);
 });

@@ -7,6 +7,7 @@ import {
   type PeerEvent,
   SYSTEM_CLOCK,
 } from "../../../src/node/mod.ts";
+import { memoryMarks } from "../../../src/node/divergence/marks.ts";
 import { checkCompaction } from "../../../src/node/log_compaction/policy.ts";
 import { SnapshotFailures } from "../../../src/node/snapshots/failures.ts";
 import { MemorySnapshotStore } from "../../../src/node/snapshots/memory_store.ts";
@@ -61,6 +62,9 @@ test("writes complete in order when one waits for a snapshot install", async () 
     compaction: checkCompaction({}),
     logger: SILENT_LOGGER,
     clock: SYSTEM_CLOCK,
+    marks: memoryMarks(storage),
+    digestFormat: "",
+    compare: () => {},
     wake: () => {},
     fail: (error) => assert.fail(error),
   });
