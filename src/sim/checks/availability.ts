@@ -214,6 +214,9 @@ const MEMBER_DRILLS: Drills = {
     drill.filter([leader], membersOf(drill.region), (message) => !hasEntries(message));
     for (let count = 0; count < BACKLOG_ENTRIES; count++) drill.write();
     await drill.ticks(1);
+    // Behind another change, the promotion is checked only after the backlog has committed.
+    const backlog = leader.peer!.logEntries(leader.peer!.commitIndex + 1, Infinity);
+    if (backlog.some(({ type }) => type !== "normal")) return cluster.network.heal();
     oracle.requests.requested([[peerId, "voter"]]);
     const outcome = drill.call(leader, (node, options) => node.promote(peerId, options));
     await drill.ticks(drill.electionTick + 2);
