@@ -284,6 +284,8 @@ export class Cluster implements HostHandler, NetworkHandler {
       hosts.filter(({ id }) => this.#initialMembers.includes(id) === isInitial)
     );
     const isBootstrapped = initialMembers.some(({ hasBootstrapped }) => hasBootstrapped);
+    // An empty pod that has seen a bootstrapped member never bootstraps.
+    if (this.pods !== undefined && isBootstrapped) return false;
     return initialMembers.every(({ isLost }) => !isLost) &&
       joining.every(({ hasBootstrapped, isRunning }) =>
         !hasBootstrapped && !(isBootstrapped && isRunning)
