@@ -360,6 +360,8 @@ async function openApi(
     clusterIdentity: () => transport.identity,
     tracing,
     // A lease must outlast an election, as in etcd.
+    // As in etcd, a request may outlast an election.
+    requestTimeoutMs: 5_000 + 2 * Math.max(1_000, options.electionTick * options.tickMs),
     leaseTtlMin: Math.max(2, Math.ceil(1.5 * options.electionTick * options.tickMs / 1000)),
   });
   await etcd.start();
