@@ -73,137 +73,173 @@ async function idle(cluster: Cluster): Promise<void> {
 
 for (const size of [1, 3]) {
   test(`a new cluster of ${size} applies its first command at its members' version`, async () => {
-    await using cluster = await openCluster({ size, version: 3, holdVersion: true });
-    const { node } = cluster.member(size);
-    const first = await Promise.all([node.propose(null), node.propose(null, { requires: 3 })]);
-    assert.deepEqual(first.map(({ result }) => result), [3, 3]);
-    await assert.rejects(node.propose(null, { requires: 4 }), UNSUPPORTED);
-    await assert.rejects(node.propose(null, { requires: 1.5 }), { name: "ConfigError" });
-    const session = await node.openSession();
-    await assert.rejects(session.propose(null, { requires: 4 }), UNSUPPORTED);
-    assert.equal((await session.propose(null, { requires: 3 })).result, 3);
-    assert.deepEqual(cluster.member(size).machine.versions, [3, 3, 3]);
+    const cluster = await openCluster({ size, version: 3, holdVersion: true });
+    try {
+      const { node } = cluster.member(size);
+      const first = await Promise.all([node.propose(null), node.propose(null, { requires: 3 })]);
+      assert.deepEqual(first.map(({ result }) => result), [3, 3]);
+      await assert.rejects(node.propose(null, { requires: 4 }), UNSUPPORTED);
+      await assert.rejects(node.propose(null, { requires: 1.5 }), { name: "ConfigError" });
+      const session = await node.openSession();
+      await assert.rejects(session.propose(null, { requires: 4 }), UNSUPPORTED);
+      assert.equal((await session.propose(null, { requires: 3 })).result, 3);
+      assert.deepEqual(cluster.member(size).machine.versions, [3, 3, 3]);
+    } finally {
+      await cluster.close();
+    }
   });
 }
 
 fullTest("a cluster that restarts before its first command still counts as new", async () => {
-  await using cluster = await openCluster({ size: 1 });
-  const { node } = await cluster.restart(1, { version: 2, holdVersion: true });
-  assert.equal((await node.propose(null, { requires: 2 })).result, 2);
+  const cluster = await openCluster({ size: 1 });
+  try {
+    const { node } = await cluster.restart(1, { version: 2, holdVersion: true });
+    assert.equal((await node.propose(null, { requires: 2 })).result, 2);
+  } finally {
+    await cluster.close();
+  }
 });
 
 fullTest("the version waits for a member that is down, and is the same on replay", async () => {
-  await using cluster = await openCluster({ version: 1 });
-  await versionAt(cluster, 1);
-  await cluster.stop(3);
-  for (const id of [1, 2]) await cluster.restart(id, { version: 2 });
-  await idle(cluster);
-  await assert.rejects(cluster.member(1).node.propose(null, { requires: 2 }), UNSUPPORTED);
-  await versionAt(cluster, 1);
-  await cluster.restart(3, { version: 3 });
-  await reached(cluster, 2);
-  await published(cluster, 1, "2,2,3");
-  await versionAt(cluster, 1);
-  const { node, machine } = await cluster.restart(2);
-  await node.read();
-  assert.deepEqual(machine.versions, [1, 1, 2]);
-  await assert.rejects(cluster.restart(2, { version: 1 }), /at version 2, .* supports only 1/);
+  const cluster = await openCluster({ version: 1 });
+  try {
+    await versionAt(cluster, 1);
+    await cluster.stop(3);
+    for (const id of [1, 2]) await cluster.restart(id, { version: 2 });
+    await idle(cluster);
+    await assert.rejects(cluster.member(1).node.propose(null, { requires: 2 }), UNSUPPORTED);
+    await versionAt(cluster, 1);
+    await cluster.restart(3, { version: 3 });
+    await reached(cluster, 2);
+    await published(cluster, 1, "2,2,3");
+    await versionAt(cluster, 1);
+    const { node, machine } = await cluster.restart(2);
+    await node.read();
+    assert.deepEqual(machine.versions, [1, 1, 2]);
+    await assert.rejects(cluster.restart(2, { version: 1 }), /at version 2, .* supports only 1/);
+  } finally {
+    await cluster.close();
+  }
 });
 
 fullTest(
   "the version does not rise on the stale record of a member that was rolled back",
   async () => {
-    await using cluster = await openCluster({ version: 1 });
-    await versionAt(cluster, 1);
-    await cluster.restart(3, { version: 2 });
-    await published(cluster, 1, "1,1,2");
-    cluster.partition([3]);
-    await cluster.restart(3, { version: 1 });
-    for (const id of [1, 2]) await cluster.restart(id, { version: 2 });
-    await published(cluster, 1, "2,2,2");
-    await idle(cluster);
-    cluster.heal();
-    await published(cluster, 1, "2,2,1");
-    assert.equal(await versionAt(cluster, 3), 1);
+    const cluster = await openCluster({ version: 1 });
+    try {
+      await versionAt(cluster, 1);
+      await cluster.restart(3, { version: 2 });
+      await published(cluster, 1, "1,1,2");
+      cluster.partition([3]);
+      await cluster.restart(3, { version: 1 });
+      for (const id of [1, 2]) await cluster.restart(id, { version: 2 });
+      await published(cluster, 1, "2,2,2");
+      await idle(cluster);
+      cluster.heal();
+      await published(cluster, 1, "2,2,1");
+      assert.equal(await versionAt(cluster, 3), 1);
+    } finally {
+      await cluster.close();
+    }
   },
 );
 
 fullTest("holdVersion on one member keeps a rollback possible", async () => {
-  await using cluster = await openCluster({ version: 1 });
-  await versionAt(cluster, 1);
-  for (const id of [1, 2, 3]) await cluster.restart(id, { version: 2, holdVersion: id === 1 });
-  await published(cluster, 2, "2,2,2");
-  await idle(cluster);
-  assert.equal(cluster.member(2).node.members()[0].holdVersion, true);
-  await cluster.restart(2, { version: 1 });
-  assert.equal(await versionAt(cluster, 2), 1);
-  await cluster.restart(2, { version: 2 });
-  await cluster.restart(1, { version: 2 });
-  await reached(cluster, 2);
+  const cluster = await openCluster({ version: 1 });
+  try {
+    await versionAt(cluster, 1);
+    for (const id of [1, 2, 3]) await cluster.restart(id, { version: 2, holdVersion: id === 1 });
+    await published(cluster, 2, "2,2,2");
+    await idle(cluster);
+    assert.equal(cluster.member(2).node.members()[0].holdVersion, true);
+    await cluster.restart(2, { version: 1 });
+    assert.equal(await versionAt(cluster, 2), 1);
+    await cluster.restart(2, { version: 2 });
+    await cluster.restart(1, { version: 2 });
+    await reached(cluster, 2);
+  } finally {
+    await cluster.close();
+  }
 });
 
 fullTest("a member that is too old cannot join, and a current one gets the version", async () => {
-  await using cluster = await openCluster({});
-  await versionAt(cluster, 1);
-  await upgrade(cluster, 2);
-  await versionAt(cluster, 1);
-  await assert.rejects(cluster.add({ version: 1 }), UNSUPPORTED);
-  const { node } = await cluster.leader();
-  await assert.rejects(node.promote(4), { code: "NOT_CAUGHT_UP" });
-  await cluster.restart(4, { version: 2 });
-  await until("the promotion", () => node.status().voters.includes(4));
-  assert.equal(await versionAt(cluster, 4), 2);
-  assert.deepEqual(cluster.member(4).machine.versions, [0, 2, 2]);
+  const cluster = await openCluster({});
+  try {
+    await versionAt(cluster, 1);
+    await upgrade(cluster, 2);
+    await versionAt(cluster, 1);
+    await assert.rejects(cluster.add({ version: 1 }), UNSUPPORTED);
+    const { node } = await cluster.leader();
+    await assert.rejects(node.promote(4), { code: "NOT_CAUGHT_UP" });
+    await cluster.restart(4, { version: 2 });
+    await until("the promotion", () => node.status().voters.includes(4));
+    assert.equal(await versionAt(cluster, 4), 2);
+    assert.deepEqual(cluster.member(4).machine.versions, [0, 2, 2]);
+  } finally {
+    await cluster.close();
+  }
 });
 
 fullTest("a member that is too old stops before it restores a snapshot", async () => {
   const compaction = { entriesMax: 1, keepEntries: 0, laggingEntriesMax: 1 };
-  await using cluster = await openCluster({ size: 1, version: 2, compaction });
-  const { node } = cluster.member(1);
-  await until(
-    "compaction",
-    async () => await versionAt(cluster, 1) > 0 && node.status().firstIndex > 5,
-  );
-  await assert.rejects(cluster.add({ version: 1 }), UNSUPPORTED);
-  const { machine } = await cluster.restart(2, { version: 1 });
-  await until("the second stop", () => cluster.members.length === 1);
-  assert.deepEqual(machine.versions, []);
-  await cluster.restart(2, { version: 2 });
-  assert.equal(await versionAt(cluster, 2), 2);
+  const cluster = await openCluster({ size: 1, version: 2, compaction });
+  try {
+    const { node } = cluster.member(1);
+    await until(
+      "compaction",
+      async () => await versionAt(cluster, 1) > 0 && node.status().firstIndex > 5,
+    );
+    await assert.rejects(cluster.add({ version: 1 }), UNSUPPORTED);
+    const { machine } = await cluster.restart(2, { version: 1 });
+    await until("the second stop", () => cluster.members.length === 1);
+    assert.deepEqual(machine.versions, []);
+    await cluster.restart(2, { version: 2 });
+    assert.equal(await versionAt(cluster, 2), 2);
+  } finally {
+    await cluster.close();
+  }
 });
 
 fullTest("a backup and a recovered member keep the version", async () => {
   const directory = mkdtempSync(join(tmpdir(), "flaredb-versions-"));
   const [file, restored, recovered] = ["backup", "a", "b"].map((name) => join(directory, name));
   try {
-    await using cluster = await openCluster({ version: 1 });
-    await versionAt(cluster, 1);
-    await upgrade(cluster, 2);
-    const { node, data } = cluster.member(1);
-    await saveBackup(node, file);
-    await restoreBackup({ file, data: restored, id: 1, cluster: "new", voters: [1] });
-    await cluster.stop(1);
-    await recoverCluster([inspectSurvivor(data)], recovered);
-    for (const [data, name] of [[restored, "new"], [recovered, "test"]]) {
-      const machine = new Recorder();
-      const options = {
-        id: 1,
-        cluster: name,
-        data,
-        members: { 1: "127.0.0.1:1" },
-        machine,
-        ...CODECS,
-      };
-      const open = (version: number) =>
-        openWith(() => new MemoryNetwork().transport(1), {
-          ...options,
-          version,
-          holdVersion: true,
-        });
-      await assert.rejects(open(1), UNSUPPORTED);
-      await using reopened = await open(3);
-      await reopened.propose(null as never);
-      assert.deepEqual(machine.versions, [1, 2]);
+    const cluster = await openCluster({ version: 1 });
+    try {
+      await versionAt(cluster, 1);
+      await upgrade(cluster, 2);
+      const { node, data } = cluster.member(1);
+      await saveBackup(node, file);
+      await restoreBackup({ file, data: restored, id: 1, cluster: "new", voters: [1] });
+      await cluster.stop(1);
+      await recoverCluster([inspectSurvivor(data)], recovered);
+      for (const [data, name] of [[restored, "new"], [recovered, "test"]]) {
+        const machine = new Recorder();
+        const options = {
+          id: 1,
+          cluster: name,
+          data,
+          members: { 1: "127.0.0.1:1" },
+          machine,
+          ...CODECS,
+        };
+        const open = (version: number) =>
+          openWith(() => new MemoryNetwork().transport(1), {
+            ...options,
+            version,
+            holdVersion: true,
+          });
+        await assert.rejects(open(1), UNSUPPORTED);
+        const reopened = await open(3);
+        try {
+          await reopened.propose(null as never);
+          assert.deepEqual(machine.versions, [1, 2]);
+        } finally {
+          await reopened.stop();
+        }
+      }
+    } finally {
+      await cluster.close();
     }
   } finally {
     rmSync(directory, { recursive: true });
@@ -212,7 +248,7 @@ fullTest("a backup and a recovered member keep the version", async () => {
 
 fullTest("migrate() waits for all members, although the application sets no version", async () => {
   let migrations: string[] = [];
-  await using cluster = await TestCluster.open({
+  const cluster = await TestCluster.open({
     requestTimeoutMs: 30_000,
     machine: ({ data }) =>
       new SqliteMachine({
@@ -222,22 +258,28 @@ fullTest("migrate() waits for all members, although the application sets no vers
         apply: (db, value: number) => db.run("INSERT INTO t (v) VALUES (?)", value),
       }),
   });
-  await cluster.member(1).node.propose(1);
-  migrations = ["ALTER TABLE missing ADD w"];
-  const first = await cluster.restart(1);
-  await first.node.read();
-  await assert.rejects(first.machine.migrate(first.node, { timeoutMs: 500 }), UNSUPPORTED);
-  for (const id of [2, 3]) await cluster.restart(id);
-  await assert.rejects(first.machine.migrate(first.node, { timeoutMs: 60_000 }), { code: "APPLY" });
-  // The members now have the same number of migrations, but not the same text.
-  migrations = ["ALTER TABLE t ADD w"];
-  const { node, machine } = await cluster.restart(1);
-  await node.read();
-  await assert.rejects(machine.migrate(node, { timeoutMs: 500 }), UNSUPPORTED);
-  const migrated = machine.migrate(node, { timeoutMs: Infinity });
-  await cluster.restart(2);
-  await cluster.member(3).node.propose(2);
-  assert.equal(machine.schemaVersion, 0);
-  await cluster.restart(3);
-  assert.equal(await migrated, 1);
+  try {
+    await cluster.member(1).node.propose(1);
+    migrations = ["ALTER TABLE missing ADD w"];
+    const first = await cluster.restart(1);
+    await first.node.read();
+    await assert.rejects(first.machine.migrate(first.node, { timeoutMs: 500 }), UNSUPPORTED);
+    for (const id of [2, 3]) await cluster.restart(id);
+    await assert.rejects(first.machine.migrate(first.node, { timeoutMs: 60_000 }), {
+      code: "APPLY",
+    });
+    // The members now have the same number of migrations, but not the same text.
+    migrations = ["ALTER TABLE t ADD w"];
+    const { node, machine } = await cluster.restart(1);
+    await node.read();
+    await assert.rejects(machine.migrate(node, { timeoutMs: 500 }), UNSUPPORTED);
+    const migrated = machine.migrate(node, { timeoutMs: Infinity });
+    await cluster.restart(2);
+    await cluster.member(3).node.propose(2);
+    assert.equal(machine.schemaVersion, 0);
+    await cluster.restart(3);
+    assert.equal(await migrated, 1);
+  } finally {
+    await cluster.close();
+  }
 });
