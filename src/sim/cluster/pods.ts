@@ -129,7 +129,10 @@ export class Pods implements PodHandler {
       const isSpare = this.#named(host.pod!.name).some((other) =>
         other !== host && other.isUp && voters.includes(other.id)
       );
-      if (isSpare && !voters.includes(host.id) && canLose(host)) this.#cluster.lose(host);
+      if (!isSpare || voters.includes(host.id)) continue;
+      // A pod that still waits for an ID has nothing to lose.
+      const isWaiting = !host.holdsMember && !members.includes(host.id);
+      if (isWaiting || canLose(host)) this.#cluster.lose(host);
     }
   }
 
