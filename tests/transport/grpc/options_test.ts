@@ -13,8 +13,8 @@ test("an invalid transport option is rejected with its name", () => {
   const bad: [string, Partial<GrpcTransportOptions>][] = [
     ["cluster", { cluster: "" }],
     ["cluster", { cluster: "é".repeat(65) }],
-    ["nodeId", { id: 0 }],
-    ["nodeId", { id: 2 ** 53 }],
+    ["id", { id: 0 }],
+    ["id", { id: 2 ** 53 }],
     ["listen", { listen: "127.0.0.1" }],
     ["listen", { listen: "127.0.0.1:65536" }],
     ["messageBytesMax", { messageBytesMax: 1023 }],
