@@ -13,13 +13,13 @@ import {
   type Model,
 } from "../../../src/sim/mod.ts";
 
-/** Runs a seed with few faults, so that clients make progress, and returns its histories by file. */
+/** Runs a seed and returns the histories it wrote, by file name. */
 async function writtenHistories(seed: number): Promise<Map<string, HistoryOperation[]>> {
   const directory = mkdtempSync(join(tmpdir(), "flaredb-histories-"));
   try {
     const file = join(directory, "history.json");
-    const calm = ["--only", "0", "--loss", "0"];
-    const args = parseSimArguments(["--seed", String(seed), "--history", file, ...calm]);
+    // Clients of two regions are mostly idle, so that the regions quiesce.
+    const args = parseSimArguments(["--seed", String(seed), "--history", file, "--steps", "8000"]);
     assert.equal(await oneRun(runOfSeed(seed, args.options), args, () => {}), 0);
     return new Map(
       readdirSync(directory).sort().map((name) => {
