@@ -74,6 +74,7 @@ export const TASKS: Readonly<Record<string, Task>> = {
   bench: {
     subcommands: {
       micro: [run("scripts/bench/micro/main.ts")],
+      library: [run("scripts/bench/library/main.ts")],
       cluster: [run("scripts/bench/cluster/main.ts")],
       loads: [run("scripts/bench/loads/main.ts")],
       regions: [run("scripts/bench/regions/main.ts")],

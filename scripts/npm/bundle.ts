@@ -14,9 +14,9 @@ import { PROJECT_ROOT } from "../project_files.ts";
 export const COMMAND_DIRECTORY = "src/cli";
 
 /** Writes the bundle into a package directory and returns its sorted relative paths. */
-export function bundleCommand(directory: string): string[] {
+export function bundleCommand(directory: string, checkout = PROJECT_ROOT): string[] {
   const { outputs, inputs } = buildSync({
-    absWorkingDir: PROJECT_ROOT,
+    absWorkingDir: checkout,
     entryPoints: [`${COMMAND_DIRECTORY}/main.ts`],
     entryNames: "[name]",
     outdir: join(directory, COMMAND_DIRECTORY),

@@ -5,38 +5,30 @@
  */
 
 import { count } from "../../markdown_table.ts";
-import type { Measurement } from "./benchmark.ts";
-import { goClientFigures, isEtcd, type SystemFigures } from "./statistics.ts";
+import type { Result } from "../comparison.ts";
 
-const CLIENTS = 64;
 const NAME_WIDTH = 170;
 const BAR_WIDTH = 210;
 const PANEL_WIDTH = BAR_WIDTH + 70;
 const ROW_HEIGHT = 26;
 const TOP = 34;
 
-/**
- * Returns an SVG of Go-client throughput at 64 clients, or else at the first measured count.
- */
-export function chart(figures: readonly SystemFigures[]): string {
-  const systems = goClientFigures(figures);
-  const clients = systems[0].measurements.some((result) => result.clients === CLIENTS)
-    ? CLIENTS
-    : systems[0].measurements[0].clients;
+/** Returns an SVG of the put and get throughput with `clients` clients. */
+export function chart(systems: readonly Result[], clients: number): string {
   const width = NAME_WIDTH + 2 * PANEL_WIDTH;
   const height = TOP + systems.length * ROW_HEIGHT + 4;
-  const names = systems.map(({ system }, row) =>
-    `<text x="${NAME_WIDTH - 10}" y="${middle(row)}" text-anchor="end">${system}</text>`
+  const names = systems.map(({ name }, row) =>
+    `<text x="${NAME_WIDTH - 10}" y="${middle(row)}" text-anchor="end">${name}</text>`
   );
   const panels = (["put", "get"] as const).flatMap((operation, at) => {
     const left = NAME_WIDTH + at * PANEL_WIDTH;
-    const rates = systems.map(({ measurements }) => rateOf(measurements, operation, clients));
+    const rates = systems.map(({ loads }) => loads[`${operation}, ${clients}`].rate);
     const maxRate = Math.max(...rates);
     const title = `<text class="title" x="${left}" y="18">${operation}s per second</text>`;
     return [
       title,
       ...systems.map((result, row) =>
-        bar(left, row, rates[row] / maxRate, isEtcd(result), rates[row])
+        bar(left, row, rates[row] / maxRate, result.isReference, rates[row])
       ),
     ];
   });
@@ -58,13 +50,4 @@ function bar(left: number, row: number, share: number, etcd: boolean, rate: numb
 
 function middle(row: number): number {
   return TOP + row * ROW_HEIGHT + 14;
-}
-
-function rateOf(
-  measurements: readonly Measurement[],
-  operation: Measurement["operation"],
-  clients: number,
-): number {
-  return measurements.find((result) => result.operation === operation && result.clients === clients)
-    ?.callsPerSecond ?? 0;
 }

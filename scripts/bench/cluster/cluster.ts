@@ -26,8 +26,6 @@ export interface MemberCommand {
 export interface System {
   /** Display name with version. */
   readonly name: string;
-  /** Whether members serve FlareDB's counters RPC. */
-  readonly hasCounters: boolean;
   /** Arguments that prevent log compaction. FlareDB still compacts at 64 MiB. */
   readonly keepLog: readonly string[];
   /** Returns the command line that starts a member. */
@@ -52,7 +50,6 @@ export function flaredbSystem(
   const run = name === "deno" ? [first, ...flags, ...rest] : [...flags, first, ...rest];
   return {
     name: `FlareDB on ${title}`,
-    hasCounters: true,
     keepLog: ["--snapshot-count", "100000000"],
     command: (member, all) => ({
       program: path,
@@ -69,7 +66,6 @@ export function flaredbSystem(
 export function etcdSystem(path: string, version: string): System {
   return {
     name: `etcd ${version}`,
-    hasCounters: false,
     keepLog: ["--snapshot-count", "100000000"],
     command: (member, all) => ({
       program: path,

@@ -1,5 +1,5 @@
 /**
- * Measures CPU time, memory, member counters and fsync latency.
+ * Measures CPU time, memory, disk writes and fsync latency.
  *
  * @module
  */
@@ -15,7 +15,6 @@ import {
 } from "node:fs";
 import { cpus } from "node:os";
 import { join } from "node:path";
-import type { Counters } from "../../../src/etcd/mod.ts";
 
 /** USER_HZ, the unit of CPU times in /proc on Linux. */
 const TICKS_PER_SECOND = 100;
@@ -71,48 +70,6 @@ function statusMib(pid: number, field: RegExp): number {
   } catch {
     return NaN;
   }
-}
-
-/** Sums the counters of several members. */
-export function sum(counters: readonly Counters[]): Counters {
-  const total: Record<string, number> = {};
-  for (const sample of counters) {
-    for (const [name, value] of Object.entries(sample)) total[name] = (total[name] ?? 0) + value;
-  }
-  return total;
-}
-
-/** Average batch sizes over all members. A value is NaN if there were no batches. */
-export interface Batching {
-  /** Entries per proposal message passed to the Raft core. */
-  readonly entriesPerProposal: number;
-  /** Log entries per storage transaction, and therefore per fsync. */
-  readonly entriesPerTransaction: number;
-  /** Raft messages per peer transport frame. */
-  readonly messagesPerFrame: number;
-  /** Reads served per ReadIndex round. */
-  readonly readsPerRound: number;
-}
-
-/** Returns the counter increments between two samples. */
-export function difference(before: Counters, after: Counters): Counters {
-  return Object.fromEntries(
-    Object.entries(after).map(([name, value]) => [name, value - (before[name] ?? 0)]),
-  );
-}
-
-/** Computes average batch sizes from counter increments. */
-export function batching(counted: Counters): Batching {
-  const ratio = (many: string, few: string): number => {
-    const [part, whole] = [counted[many] ?? 0, counted[few] ?? 0];
-    return whole > 0 ? part / whole : NaN;
-  };
-  return {
-    entriesPerProposal: ratio("peer.proposalEntries", "peer.proposalMessages"),
-    entriesPerTransaction: ratio("storage.entries", "storage.transactions"),
-    messagesPerFrame: ratio("transport.messagesSent", "transport.framesSent"),
-    readsPerRound: ratio("peer.reads", "peer.readRounds"),
-  };
 }
 
 /** Returns a quantile (0 to 1) of sorted values, or NaN if there are none. */

@@ -7,7 +7,7 @@
 import { spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { homedir, tmpdir } from "node:os";
-import { join } from "node:path";
+import { basename, join, resolve } from "node:path";
 import process from "node:process";
 import { bundleCommand, COMMAND_DIRECTORY } from "../../npm/bundle.ts";
 import { findRuntime, type Runtime, RUNTIMES } from "../../npm/runtimes.ts";
@@ -29,6 +29,8 @@ export interface SystemChoice {
   readonly runtimes: readonly Runtime["name"][];
   /** Extra runtime flags for each member, such as profiler flags. */
   readonly runtimeFlags: readonly string[];
+  /** Another checkout to measure beside this one. Its dependencies must be installed. */
+  readonly baseline?: string;
   /** Whether to measure etcd: if installed, always (failing if it is missing), or never. */
   readonly etcd: "found" | "required" | "never";
 }
@@ -46,24 +48,34 @@ export function findPrograms(names: readonly Runtime["name"][]): RuntimeProgram[
   });
 }
 
+/** Returns each available runtime with this checkout, and again with `baseline` if it is given. */
+export function findBuilds(names: readonly Runtime["name"][], baseline?: string) {
+  return findPrograms(names).flatMap((runtime) => {
+    const current = { runtime, checkout: PROJECT_ROOT };
+    if (baseline === undefined) return [current];
+    const checkout = resolve(baseline);
+    const title = `${runtime.title} (${basename(checkout)})`;
+    return [current, { runtime: { ...runtime, title }, checkout }];
+  });
+}
+
 /**
  * Bundles the CLI into a temporary directory, as in the npm package, and returns its entry point.
  * Running from source would add 40 MiB on Node for type stripping.
  */
-function buildCommand(): string {
+function buildCommand(checkout: string): string {
   const directory = mkdtempSync(join(tmpdir(), "flaredb-command-"));
   process.once("exit", () => rmSync(directory, { recursive: true, force: true }));
   writeFileSync(join(directory, "package.json"), '{"type":"module"}');
-  symlinkSync(join(PROJECT_ROOT, "node_modules"), join(directory, "node_modules"));
-  bundleCommand(directory);
+  symlinkSync(join(checkout, "node_modules"), join(directory, "node_modules"));
+  bundleCommand(directory, checkout);
   return join(directory, COMMAND_DIRECTORY, "main.js");
 }
 
 /** Returns the available systems and reports the missing ones. */
-export function findSystems({ runtimes, runtimeFlags, etcd }: SystemChoice): System[] {
-  const main = buildCommand();
-  const systems = findPrograms(runtimes).map((runtime) =>
-    flaredbSystem(runtime, main, runtimeFlags)
+export function findSystems({ runtimes, runtimeFlags, baseline, etcd }: SystemChoice): System[] {
+  const systems = findBuilds(runtimes, baseline).map(({ runtime, checkout }) =>
+    flaredbSystem(runtime, buildCommand(checkout), runtimeFlags)
   );
   if (etcd === "never") return systems;
   const cache = process.env.XDG_CACHE_HOME || join(homedir(), ".cache");

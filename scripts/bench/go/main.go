@@ -1,4 +1,4 @@
-// Command bench provides the Go baselines: `bench core`, `bench load` and `bench store`.
+// Command bench provides the Go baselines: `bench core`, `bench load`, `bench fill` and `bench store`.
 package main
 
 import (
@@ -20,6 +20,10 @@ func main() {
 		fmt.Println(benchCore(numbers[0], numbers[1], numbers[2]))
 	case "load":
 		benchLoad(os.Args[2:])
+	case "fill":
+		keys, err := strconv.Atoi(os.Args[2])
+		must(err)
+		fill(keys, os.Args[3:])
 	case "store":
 		benchStore(os.Args[2], os.Args[3])
 	}

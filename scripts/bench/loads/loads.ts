@@ -4,9 +4,10 @@
  * @module
  */
 
-import { benchmark, type BenchmarkOptions } from "../cluster/benchmark.ts";
+import { benchmark } from "../cluster/benchmark.ts";
 import type { System } from "../cluster/cluster.ts";
 import { count } from "../../markdown_table.ts";
+import { goProgram } from "../go_program.ts";
 import { million } from "./million.ts";
 import { store } from "./store.ts";
 import { watchers } from "./watchers.ts";
@@ -16,9 +17,8 @@ import type { LoadOptions, Rows } from "./types.ts";
 export const LOADS: Readonly<
   Record<string, (system: System, options: LoadOptions) => Promise<Rows>>
 > = {
-  large: (system, options) =>
-    rate(system, options, "puts of 4 KiB", { operations: ["put"], valueBytes: 4096 }),
-  mixed: (system, options) => rate(system, options, "90% gets, 10% puts", { operations: ["mix"] }),
+  large: (system, options) => rate(system, options, "puts of 4 KiB", "put", 4096),
+  mixed: (system, options) => rate(system, options, "90% gets, 10% puts", "mix", 256),
   watchers,
   million,
   store,
@@ -28,19 +28,13 @@ async function rate(
   system: System,
   { seconds, directory }: LoadOptions,
   label: string,
-  load: Pick<BenchmarkOptions, "operations"> & Partial<BenchmarkOptions>,
+  operation: string,
+  bytes: number,
 ): Promise<Rows> {
-  const options: BenchmarkOptions = {
-    clients: [64],
-    goClients: [],
-    seconds,
-    warmupSeconds: seconds,
-    valueBytes: 256,
-    target: "all",
-    connectionsPerMember: 2,
-    directory,
-    ...load,
-  };
-  const { measurements: [{ callsPerSecond }] } = await benchmark(system, options, () => {});
-  return { [`${label}, 64 clients: calls/s`]: count(callsPerSecond) };
+  const program = goProgram();
+  if (program === undefined) return {};
+  const loads = { [label]: { operation, inFlight: 64, bytes } };
+  const options = { program, loads, seconds, warmupSeconds: seconds, directory };
+  const figures = await benchmark(system, options);
+  return { [`${label}, 64 clients: calls/s`]: count(figures[label].rate) };
 }

@@ -15,27 +15,33 @@ import { markdownTable } from "../../markdown_table.ts";
 import { OPTIONAL_STEPS } from "./store.ts";
 import type { Rows } from "./types.ts";
 
-const { only: names, runtime: runtimes, etcd, rounds, seconds, keys, watchers, storeKeys, skip } =
-  task(
-    "bench loads",
+const { only: names, runtime: runtimes, baseline, etcd, rounds, ...parameters } = task(
+  "bench loads",
+)
+  .option("--only <list>", "loads to run", subset(Object.keys(LOADS)), Object.keys(LOADS))
+  .option("--runtime <list>", "runtimes to measure", subset(RUNTIME_NAMES), RUNTIME_NAMES)
+  .option("--seconds <n>", "duration of each rate measurement", integer(1, 600), 5)
+  .option("--rounds <n>", "measurements per system; the table shows medians", integer(1, 99), 1)
+  .option("--keys <n>", "keys written by the `million` load", integer(1, 9_999_999), 1_000_000)
+  .option(
+    "--store-keys <n>",
+    "keys written by the `store` load",
+    integer(300, 1_500_000),
+    300_000,
   )
-    .option("--only <list>", "loads to run", subset(Object.keys(LOADS)), Object.keys(LOADS))
-    .option("--runtime <list>", "runtimes to measure", subset(RUNTIME_NAMES), RUNTIME_NAMES)
-    .option("--seconds <n>", "duration of each rate measurement", integer(1, 600), 5)
-    .option("--rounds <n>", "measurements per system; the table shows medians", integer(1, 99), 1)
-    .option("--keys <n>", "keys written by the `million` load", integer(1, 9_999_999), 1_000_000)
-    .option(
-      "--store-keys <n>",
-      "keys written by the `store` load",
-      integer(300, 1_500_000),
-      300_000,
-    )
-    .option("--skip <list>", "steps of the `store` load to leave out", subset(OPTIONAL_STEPS), [])
-    .option("--watchers <list>", "watcher counts", list(integer(1, 10_000)), [1, 100, 1000])
-    .option("--no-etcd", "do not measure etcd")
-    .parse().opts();
-const systems = findSystems({ runtimes, runtimeFlags: [], etcd: etcd ? "found" : "never" });
+  .option("--skip <list>", "steps of the `store` load to leave out", subset(OPTIONAL_STEPS), [])
+  .option("--watchers <list>", "watcher counts", list(integer(1, 10_000)), [1, 100, 1000])
+  .option("--baseline <directory>", "another checkout to measure")
+  .option("--no-etcd", "do not measure etcd")
+  .parse().opts();
+const systems = findSystems({
+  runtimes,
+  runtimeFlags: [],
+  baseline,
+  etcd: etcd ? "found" : "never",
+});
 const hasEtcd = systems.at(-1)?.name.startsWith("etcd") === true;
+const { seconds, keys, watchers, storeKeys, skip } = parameters;
 const options = { seconds, keys, watchers, storeKeys, skip, directory: tmpdir() };
 
 // Run the exit handlers, which kill the members.

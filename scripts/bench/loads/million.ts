@@ -5,26 +5,23 @@
  * @module
  */
 
-import { Buffer } from "node:buffer";
+import { execFile } from "node:child_process";
 import { setTimeout } from "node:timers/promises";
+import { promisify } from "node:util";
 import { EtcdClient } from "../../../src/etcd/client/mod.ts";
 import { type Cluster, startCluster, type System } from "../cluster/cluster.ts";
-import { Http2Connection } from "../cluster/http2_connection.ts";
-import { PUT_PATH } from "../cluster/load.ts";
 import { residentMib } from "../cluster/measurements.ts";
-import { putRequest } from "../cluster/workload.ts";
+import { goProgram } from "../go_program.ts";
 import { count, fixed } from "../../markdown_table.ts";
 import type { LoadOptions, Rows } from "./types.ts";
 
-const CALLS_IN_FLIGHT = 256;
 const POLL_MS = 20;
 const TIMEOUT_MS = 600_000;
 
-/** A value small enough that a million entries do not trigger size-based log compaction. */
-const VALUE = Buffer.alloc(24, "value ");
-
 /** Writes the keys while one member is down, then times that member's catch-up and restart. */
 export async function million(system: System, { directory, keys }: LoadOptions): Promise<Rows> {
+  const program = goProgram();
+  if (program === undefined) return {};
   const cluster = await startCluster(system, directory, system.keepLog);
   try {
     const endpoint = cluster.endpoints[2];
@@ -34,7 +31,7 @@ export async function million(system: System, { directory, keys }: LoadOptions):
     const member = memberAt(endpoint);
     await members.kill(member.id, "SIGTERM");
     const begun = performance.now();
-    await fill(cluster.endpoints.slice(0, 2), keys);
+    await promisify(execFile)(program, ["fill", `${keys}`, ...cluster.endpoints.slice(0, 2)]);
     const perSecond = keys / (performance.now() - begun) * 1000;
     const memory = cluster.endpoints.slice(0, 2).map((address) =>
       residentMib(memberAt(address).process.pid)
@@ -62,27 +59,6 @@ export async function million(system: System, { directory, keys }: LoadOptions):
 
 function nameOf(key: number): string {
   return `load/${String(key).padStart(7, "0")}`;
-}
-
-async function fill(endpoints: readonly string[], keys: number): Promise<void> {
-  const connections = await Promise.all(
-    endpoints.map((address) => Http2Connection.connect(address)),
-  );
-  let [next, completed] = [0, 0];
-  await new Promise<void>((resolve, reject) => {
-    const put = (connection: Http2Connection): void => {
-      if (next === keys) return;
-      const request = putRequest(Buffer.from(nameOf(next++)), VALUE);
-      connection.call(PUT_PATH, request, (response, failure) => {
-        if (response === undefined) return reject(new Error(`a put failed: ${failure}`));
-        if (++completed === keys) resolve();
-        put(connection);
-      });
-    };
-    for (let call = 0; call < CALLS_IN_FLIGHT; call++) put(connections[call % connections.length]);
-    for (const connection of connections) connection.flush();
-  });
-  for (const connection of connections) connection.close();
 }
 
 async function secondsUntil(cluster: Cluster, condition: () => Promise<boolean>): Promise<number> {

@@ -4,38 +4,41 @@
  * @module
  */
 
-import { spawn } from "node:child_process";
-import { createInterface } from "node:readline";
-import { Http2Connection } from "../cluster/http2_connection.ts";
+import { Buffer } from "node:buffer";
+import { Client, credentials } from "@grpc/grpc-js";
+import { JsonProcess } from "../json_process.ts";
 import { commandOf } from "../../../tests/harness/sweeps/sweep.ts";
-import { PATH, type ServerKind } from "./call_server.ts";
+import { PATH, same, type ServerKind } from "./call_server.ts";
 import { compare, type Comparison, type Cost } from "./measure.ts";
 
 const CALLS_IN_FLIGHT = 64;
-const REQUEST = new Uint8Array(40).fill(7);
+const REQUEST = Buffer.alloc(40, 7);
 
 /** Starts a server in a child process, so that its CPU time can be measured separately. */
-async function startServer(kind: ServerKind): Promise<{ call: Cost; stop: () => void }> {
-  const [program, ...args] = commandOf(import.meta.resolve("./call_server.ts"), [kind]);
-  const server = spawn(program, args, { stdio: ["pipe", "pipe", "inherit"] });
-  const lines = createInterface(server.stdout)[Symbol.asyncIterator]();
-  const read = async (): Promise<number> => Number((await lines.next()).value);
-  const connection = await Http2Connection.connect(`127.0.0.1:${await read()}`);
-  const cpuTime = (): Promise<number> => {
-    server.stdin.write("\n");
-    return read();
-  };
+async function startServer(kind: ServerKind): Promise<{ call: Cost; stop: () => Promise<void> }> {
+  const server = new JsonProcess(commandOf(import.meta.resolve("./call_server.ts"), [kind]));
+  const client = new Client(`127.0.0.1:${await server.read()}`, credentials.createInsecure());
+  const request = () =>
+    new Promise((resolve, reject) =>
+      client.makeUnaryRequest(
+        PATH,
+        same,
+        same,
+        REQUEST,
+        (error) => error ? reject(error) : resolve(null),
+      )
+    );
   const call = async (times: number): Promise<number> => {
-    const before = await cpuTime();
+    const before = await server.call<number>(null);
     let left = times;
     await Promise.all(Array.from({ length: CALLS_IN_FLIGHT }, async () => {
-      while (left-- > 0) await connection.request(PATH, REQUEST);
+      while (left-- > 0) await request();
     }));
-    return await cpuTime() - before;
+    return await server.call<number>(null) - before;
   };
-  const stop = (): void => {
-    connection.close();
-    server.kill();
+  const stop = (): Promise<void> => {
+    client.close();
+    return server.kill();
   };
   return { call, stop };
 }
@@ -47,8 +50,8 @@ export async function benchCall(): Promise<Comparison[]> {
   for (const baseline of ["node:http2", "grpc-js"] as const) {
     const other = await startServer(baseline);
     measured.push(await compare("call: unary no-op", own.call, baseline, other.call));
-    other.stop();
+    await other.stop();
   }
-  own.stop();
+  await own.stop();
   return measured;
 }

@@ -24,7 +24,8 @@ function framed(message: Buffer): Buffer {
   return Buffer.concat([prefix, message]);
 }
 
-const same = <Bytes>(bytes: Bytes): Bytes => bytes;
+/** Codec that leaves a message as it is. */
+export const same = <Bytes>(bytes: Bytes): Bytes => bytes;
 
 function serveOurs(): Promise<number> {
   const method: UnaryMethod<Uint8Array, Uint8Array> = {
@@ -83,9 +84,9 @@ const SERVERS = { "src/grpc": serveOurs, "grpc-js": serveGrpcJs, "node:http2": s
 export type ServerKind = keyof typeof SERVERS;
 
 if (import.meta.main) {
-  console.log(await SERVERS[process.argv[2] as ServerKind]());
+  console.log(`${await SERVERS[process.argv[2] as ServerKind]()}`);
   process.stdin.on("data", () => {
     const { user, system } = process.cpuUsage();
-    console.log(user + system);
+    console.log(`${user + system}`);
   });
 }

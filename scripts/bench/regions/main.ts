@@ -5,13 +5,10 @@
  * @module
  */
 
-import { spawn } from "node:child_process";
-import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import process from "node:process";
-import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { Option } from "commander";
@@ -27,6 +24,7 @@ import {
 import { integer, list, task } from "../../options.ts";
 import { PROJECT_ROOT } from "../../project_files.ts";
 import { median } from "../cluster/measurements.ts";
+import { JsonProcess } from "../json_process.ts";
 import type { MemberOptions, Operations } from "./member.ts";
 
 const MEMBER = fileURLToPath(new URL("member.ts", import.meta.url));
@@ -55,22 +53,17 @@ const executable = runtime.path;
 /** A node's process. It exits when this process does, because its standard input ends. */
 class Member {
   readonly options: MemberOptions;
-  readonly #child;
-  readonly #lines: AsyncIterator<string>;
+  readonly #process: JsonProcess;
 
   private constructor(options: MemberOptions) {
     this.options = options;
-    const args = [...runArguments(runtimeName, MEMBER), JSON.stringify(options)];
-    this.#child = spawn(executable, args, {
-      cwd: options.checkout,
-      stdio: ["pipe", "pipe", "inherit"],
-    });
-    this.#lines = createInterface({ input: this.#child.stdout })[Symbol.asyncIterator]();
+    const command = [executable, ...runArguments(runtimeName, MEMBER), JSON.stringify(options)];
+    this.#process = new JsonProcess(command, options.checkout);
   }
 
   static async start(options: MemberOptions): Promise<Member> {
     const member = new Member(options);
-    await member.#response();
+    await member.#process.read();
     return member;
   }
 
@@ -78,18 +71,11 @@ class Member {
     name: Name,
     argument = 1,
   ): Promise<Awaited<ReturnType<Operations[Name]>>> {
-    this.#child.stdin.write(`${JSON.stringify([name, argument])}\n`);
-    return this.#response();
+    return this.#process.call([name, argument]);
   }
 
-  async kill(): Promise<void> {
-    if (this.#child.kill("SIGKILL")) await once(this.#child, "exit");
-  }
-
-  async #response<Value>(): Promise<Value> {
-    const { done, value } = await this.#lines.next();
-    if (done) throw new Error(`node ${this.options.nodeId} has exited`);
-    return JSON.parse(value);
+  kill(): Promise<void> {
+    return this.#process.kill();
   }
 }
 

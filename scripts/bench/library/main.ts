@@ -1,0 +1,99 @@
+/**
+ * `deno task bench library`: compares `open()`, on each runtime, with hashicorp/raft and
+ * dragonboat. A cluster is three processes on loopback with an empty state machine. Every write is
+ * synced, and the callers run inside the leader. Run it on an idle machine.
+ *
+ * @module
+ */
+
+import { mkdtempSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { buildGo } from "../../../tests/harness/compat/clients/programs.ts";
+import { reservePorts } from "../../../tests/harness/reserved_ports.ts";
+import { until } from "../../../tests/harness/wait.ts";
+import { subset } from "../../options.ts";
+import { findBuilds } from "../cluster/systems.ts";
+import {
+  compare,
+  comparisonTask,
+  type Contender,
+  describeRun,
+  type Figures,
+  measureLoad,
+  type Round,
+  tables,
+} from "../comparison.ts";
+import { JsonProcess } from "../json_process.ts";
+
+const MEMBER = fileURLToPath(new URL("member.ts", import.meta.url));
+const GO_MODULE = fileURLToPath(new URL("go", import.meta.url));
+
+/** Loads by name. The last number of a title is the number of calls in flight. */
+const LOADS = {
+  write1: { title: "write 256 B, 1", operation: "write", inFlight: 1, bytes: 256 },
+  write16: { title: "write 256 B, 16", operation: "write", inFlight: 16, bytes: 256 },
+  write256: { title: "write 256 B, 256", operation: "write", inFlight: 256, bytes: 256 },
+  large: { title: "write 16 KiB, 64", operation: "write", inFlight: 64, bytes: 16_384 },
+  read1: { title: "linearizable read, 1", operation: "read", inFlight: 1, bytes: 0 },
+  read256: { title: "linearizable read, 256", operation: "read", inFlight: 256, bytes: 0 },
+};
+type LoadName = keyof typeof LOADS;
+const LOAD_NAMES = Object.keys(LOADS) as LoadName[];
+const WARMUP: readonly LoadName[] = ["write256", "write16", "read1"];
+
+const options = comparisonTask("bench library", 3)
+  .option("--only <list>", "loads to run", subset(LOAD_NAMES), LOAD_NAMES)
+  .option("--no-go", "do not measure the Go libraries")
+  .parse().opts();
+
+/** Measures a new cluster. `command` starts a member, given its ID, directory and the addresses. */
+async function measure(command: readonly string[], hasReads = true): Promise<Round> {
+  const directory = mkdtempSync(join(options.directory, "flaredb-library-"));
+  const addresses = (await reservePorts(3)).map((port) => `127.0.0.1:${port}`);
+  const members = ["1", "2", "3"].map((id) =>
+    new JsonProcess([...command, id, join(directory, id), ...addresses])
+  );
+  const pids = members.map(({ pid }) => pid);
+  const leader = () =>
+    until("a leader", async () => {
+      const isLeader = await Promise.all(members.map((member) => member.call<boolean>(null)));
+      return members[isLeader.indexOf(true)];
+    });
+  const supported = (names: readonly LoadName[]) =>
+    names.map((name) => LOADS[name]).filter(({ operation }) => hasReads || operation === "write");
+  try {
+    for (const load of supported(WARMUP)) {
+      await (await leader()).call({ ...load, ms: options.warmupSeconds * 1000 });
+    }
+    const round: Record<string, Figures> = {};
+    for (const load of supported(options.only)) {
+      round[load.title] = await measureLoad(await leader(), pids, load, options.seconds);
+    }
+    return round;
+  } finally {
+    await Promise.all(members.map((member) => member.kill()));
+    rmSync(directory, { recursive: true, force: true });
+  }
+}
+
+const builds = findBuilds(options.runtime, options.baseline);
+const contenders: Contender[] = builds.map(({ runtime: { name, path, title }, checkout }) => {
+  // Deno resolves a checkout's dependencies through its configuration file.
+  const run = name === "deno" ? ["run", "-A", "--config", join(checkout, "deno.json")] : [];
+  const command = [path, ...run, ...options.runtimeFlags, MEMBER, checkout];
+  return { name: title, isReference: false, measure: () => measure(command) };
+});
+if (options.go) {
+  const program = join(buildGo("bench-library", GO_MODULE), "library");
+  contenders.push(
+    {
+      name: "hashicorp/raft",
+      isReference: true,
+      measure: () => measure([program, "hashicorp"], false),
+    },
+    { name: "dragonboat", isReference: true, measure: () => measure([program, "dragonboat"]) },
+  );
+}
+const results = await compare(contenders, options.rounds);
+console.log(`${describeRun(results, options.directory)}\n\n${tables(results)}`);

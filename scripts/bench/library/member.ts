@@ -1,0 +1,52 @@
+/**
+ * One member of the library benchmark: `member.ts CHECKOUT ID DIRECTORY ADDRESS...`. It runs each
+ * load that it reads from standard input, and answers the request `null` with whether it leads.
+ *
+ * @module
+ */
+
+import { join } from "node:path";
+import process from "node:process";
+import { createInterface } from "node:readline";
+import { setTimeout as sleep } from "node:timers/promises";
+import { pathToFileURL } from "node:url";
+import type * as library from "../../../mod.ts";
+import type { Load, LoadResponse } from "../comparison.ts";
+
+const [checkout, id, data, ...addresses] = process.argv.slice(2);
+const { open }: typeof library = await import(pathToFileURL(join(checkout, "mod.ts")).href);
+const node = await open({
+  id: Number(id),
+  cluster: "bench",
+  data,
+  members: Object.fromEntries(addresses.map((address, at) => [at + 1, address])),
+  machine: { apply: () => 1, snapshot: () => new Uint8Array(1), restore() {} },
+});
+
+async function run(
+  { operation, inFlight, bytes, ms }: Load & { ms: number },
+): Promise<LoadResponse> {
+  const latencies: number[] = [];
+  const failures: string[] = [];
+  const end = performance.now() + ms;
+  await Promise.all(Array.from({ length: inFlight }, async () => {
+    const command = new Uint8Array(bytes);
+    for (let start = performance.now(); start < end; start = performance.now()) {
+      try {
+        await (operation === "write" ? node.propose(command) : node.read());
+        latencies.push(performance.now() - start);
+      } catch (error) {
+        failures.push(String(error));
+        await sleep(20);
+      }
+    }
+  }));
+  const calls = latencies.length;
+  return { calls, failures, p99Ms: Float64Array.from(latencies).sort()[Math.floor(calls * 0.99)] };
+}
+
+for await (const line of createInterface(process.stdin)) {
+  const load = JSON.parse(line);
+  console.log(JSON.stringify(load === null ? node.status().role === "leader" : await run(load)));
+}
+process.exit();

@@ -1,0 +1,41 @@
+/** Tests the statistics and tables of `deno task bench library` and `cluster`. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { percentile } from "../../scripts/bench/cluster/measurements.ts";
+import { compare, type Contender, tables } from "../../scripts/bench/comparison.ts";
+
+/** A system whose rate and p99 latency are both the next of `values` in each round. */
+function contender(
+  name: string,
+  isReference: boolean,
+  loads: string[],
+  values: number[],
+): Contender {
+  const measure = () => {
+    const value = values.shift()!;
+    const rest = { cpuUs: 1, writtenKib: 1, residentMib: 1, otherCores: 0 };
+    const figures = { rate: value, p99Ms: value, ...rest };
+    return Promise.resolve(Object.fromEntries(loads.map((load) => [load, figures])));
+  };
+  return { name, isReference, measure };
+}
+
+test("tables() compares each median with the best reference that ran the load", async () => {
+  const results = await compare([
+    contender("own", false, ["write", "read"], [900, 200, 100]),
+    contender("first", true, ["write"], [400, 400, 400]),
+    contender("second", true, ["write", "read"], [100, 100, 100]),
+  ], 3);
+  const rows = (metric: "rate" | "p99Ms") =>
+    tables(results, [metric]).replaceAll(/ +/g, " ").split("\n").slice(2);
+  const read = "| read | 200 (2.00) | – | 100 |";
+  assert.deepEqual(rows("rate"), ["| write | 200 (0.50) | 400 | 100 |", read]);
+  assert.deepEqual(rows("p99Ms"), ["| write | 200 (2.00) | 400 | 100 |", read]);
+});
+
+test("percentile() returns the requested quantile, or NaN without values", () => {
+  const ascending = Float64Array.from({ length: 100 }, (_, at) => at + 1);
+  assert.equal(percentile(ascending, 0.5), 51);
+  assert.equal(percentile(ascending, 0.99), 100);
+  assert.ok(Number.isNaN(percentile(new Float64Array(), 0.5)));
+});
