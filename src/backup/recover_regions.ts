@@ -5,10 +5,13 @@
  * Each region goes to the survivor with the most up-to-date log, and ties to the lowest node ID.
  * Recovery only extends that log, so the runs on all survivors agree, in any order.
  *
+ * Lost nodes may have moved a region to any other node, where it still has a quorum. Recovering it
+ * from a replica that missed the move would split it, so every node must be inspected or lost.
+ *
  * @module
  */
 
-import { withLostNodes } from "../node/mod.ts";
+import { recordedNodes, withLostNodes } from "../node/mod.ts";
 import { BackupError } from "../node/backup/errors.ts";
 import { checkOptionNames, type OptionNames } from "../base/option_names.ts";
 import { checkInteger, ConfigError, type PeerId } from "../raft/mod.ts";
@@ -24,13 +27,20 @@ export interface RecoverRegionsOptions {
   /** IDs of all nodes that are permanently lost. They can never run again. */
   readonly lostNodes: readonly number[];
   /**
-   * Data directories of other stopped survivors, or copies of them, which are only read. Required
-   * for each node that shares a region without a quorum with this one. That includes nodes to which
-   * a region moved while this one was offline. Their absence cannot be detected, and splits it.
+   * Data directories of all other surviving nodes, or copies taken while they were stopped. They
+   * are only read. A node that shares no region with this one counts too: a region may have moved
+   * there while this node was offline.
    *
    * @default none
    */
   readonly others?: readonly string[] | undefined;
+  /**
+   * Confirms that `data`, `others` and `lostNodes` cover every node of the cluster. Required to
+   * change anything, because no directory records a node that was added while it was offline.
+   *
+   * @default {false}
+   */
+  readonly allNodesListed?: boolean | undefined;
   /**
    * Only reports what would be recovered.
    *
@@ -49,6 +59,7 @@ const OPTION_NAMES: OptionNames<RecoverRegionsOptions> = {
   data: true,
   lostNodes: true,
   others: true,
+  allNodesListed: true,
   dryRun: true,
   scratchDirectory: true,
 };
@@ -75,20 +86,31 @@ type Replica = RegionReport & { readonly nodeId: number };
  * region is recovered atomically; repeat the call if it is interrupted.
  *
  * @returns This node's regions that had no quorum, by ascending ID.
- * @throws ConfigError if an option is invalid, or `others` lacks a survivor that must be compared.
+ * @throws ConfigError if an option is invalid, or a region needs recovery and a known node is
+ * neither listed nor lost, or `allNodesListed` is not set.
  * @throws BackupError `SURVIVOR_UNUSABLE` if a directory is locked, corrupted or of another cluster.
  * @throws StorageError if a directory contains no node data, or the disk fails.
  */
 export async function recoverRegions(options: RecoverRegionsOptions): Promise<RegionRecovery[]> {
   checkOptionNames(options, OPTION_NAMES);
-  const { data, lostNodes, dryRun } = options;
+  const { data, dryRun } = options;
   const { identity, nodeIds, replicas } = inspect(options);
   const storage = await SqliteNodeStorage.open({ data, ...identity, storageWriter: "direct" });
   try {
-    const sources = storage.regionIds().flatMap((regionId) =>
-      sourceOf(storage.region(regionId)!, replicas.get(regionId)!, nodeIds, lostNodes) ?? []
+    const recorded = recordedNodes(storage.bootstrapRecord());
+    const lostNodes = [...new Set([...options.lostNodes, ...recorded.lost])];
+    const logs = storage.regionIds().map((regionId) => storage.region(regionId)!);
+    const sources = logs.flatMap((log) =>
+      sourceOf(log, replicas.get(log.regionId)!, lostNodes) ?? []
     );
-    if (!dryRun && sources.length > 0) {
+    if (sources.length === 0) return [];
+    const members = [
+      ...[...replicas.values()].flat().flatMap(({ members }) => members.records),
+      ...logs.flatMap((log) => membersAtEnd(log).records),
+    ];
+    const known = [...recorded.initial, ...members.map(({ nodeId }) => nodeId)];
+    requireAllNodes(sources[0].regionId, known, [...nodeIds, ...lostNodes], options);
+    if (!dryRun) {
       // The fence comes first, so that no recovered region ever runs without it.
       await storage.saveBootstrapRecord(withLostNodes(storage.bootstrapRecord()!, lostNodes));
       const own = sources.filter(({ nodeId }) => nodeId === identity.id);
@@ -136,11 +158,33 @@ function inspect({ data, others = [], lostNodes, scratchDirectory }: RecoverRegi
   return { identity, nodeIds, replicas };
 }
 
+/** Rejects a recovery unless every node that could host the region is accounted for. */
+function requireAllNodes(
+  regionId: number,
+  known: readonly number[],
+  listed: readonly number[],
+  { allNodesListed, dryRun }: RecoverRegionsOptions,
+): void {
+  const text = (ids: readonly number[]) => [...new Set(ids)].sort((a, b) => a - b).join(", ");
+  const missing = known.filter((nodeId) => !listed.includes(nodeId));
+  if (missing.length > 0) {
+    throw new ConfigError(
+      `region ${regionId} seems to have no quorum, but an unlisted node (${text(missing)}) may ` +
+        "have a more up-to-date log: add each one's data directory, or list it as lost",
+    );
+  }
+  if (dryRun || allNodesListed === true) return;
+  throw new ConfigError(
+    `recovery would split region ${regionId} if it moved to a node that was added while the ` +
+      "survivors were offline: list any such node, and confirm that the cluster has no nodes " +
+      `other than ${text(listed)} with --all-nodes-listed (allNodesListed)`,
+  );
+}
+
 /** Returns the replica to continue a region from, or undefined if it needs no recovery. */
 function sourceOf(
   log: RaftStorage,
   replicas: readonly Replica[],
-  inspected: ReadonlySet<number>,
   lostNodes: readonly number[],
 ): Replica | undefined {
   const current = replicas.filter(({ peerId, lastIndex }) =>
@@ -154,13 +198,6 @@ function sourceOf(
   const unableToVote = current.filter((replica) => replica.hasLostEntries).map((it) => it.peerId);
   const voting = surviving.map(({ peerId }) => peerId).filter((id) => !unableToVote.includes(id));
   if (hasQuorum(newest.confState, voting)) return undefined;
-  const missing = surviving.find(({ nodeId }) => !inspected.has(nodeId));
-  if (missing !== undefined) {
-    throw new ConfigError(
-      `region ${log.regionId} has no quorum, and node ${missing.nodeId} may have a more ` +
-        "up-to-date log: add its data directory for comparison, or list it as lost",
-    );
-  }
   return current.reduce((a, b) =>
     (b.lastTerm - a.lastTerm || b.lastIndex - a.lastIndex || a.nodeId - b.nodeId) > 0 ? b : a
   );

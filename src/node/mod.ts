@@ -19,6 +19,7 @@ export { EPOCH_BOUND } from "./common/integers.ts";
 export * from "./bootstrap/protocol.ts";
 export {
   recordedMachine,
+  recordedNodes,
   soleBootstrap,
   wasBootstrappedAlone,
   withLostNodes,

@@ -128,16 +128,18 @@ clusterTest("recover changes only regions without a quorum, and fences the lost"
   await c.create(3, [1, 2, 4]);
   const session = { id: await c.nodes[1].openSessionId(at(2)), sequence: 1, acknowledged: 0 };
   await c.nodes[1].propose(5, { ...at(2), session });
-  await c.stop(1, 2, 3);
+  await c.stop(1, 2, 3, 4);
   const regions = () => verifyDataDirectory(c.data(1)).regions;
   const before = regions();
   assert.match((await flaredb("recover", c.data(1))).text, /multi-region node.*--lost-nodes/);
-  const command = ["recover", c.data(1), "--lost-nodes", "2,3"];
+  const command = ["recover", c.data(1), c.data(4), "--lost-nodes", "2,3"];
   assert.match((await flaredb(...command)).text, /without a quorum: 2\.[^]*no changes were made/);
+  assert.match((await flaredb(...command, "--yes")).text, /other than 1, 2, 3, 4 with --all-nodes/);
   assert.deepEqual(regions(), before);
-  assert.equal((await flaredb(...command, "--yes")).code, 0);
+  assert.equal((await flaredb(...command, "--all-nodes-listed", "--yes")).code, 0);
   assert.deepEqual(regions()[2], before[2]);
 
+  await c.start(4);
   const node = await c.start(1);
   assert.equal((await node.propose(5, { ...at(2), session })).result, 6);
   assert.deepEqual([await add(node, 1, 1), await add(node, 3, 1)], [2, 2]);
@@ -150,7 +152,7 @@ clusterTest("recover changes only regions without a quorum, and fences the lost"
 clusterTest("lost nodes that kept running stop once they reach a recovered node", 3, async (c) => {
   await c.create(2, [1, 2, 3]);
   await c.stop(1);
-  await recoverRegions({ data: c.data(1), lostNodes: [2, 3] });
+  await recoverRegions({ data: c.data(1), lostNodes: [2, 3], allNodesListed: true });
   await add(c.nodes[2], 2, 100);
   const node = await c.start(1);
   for (const id of [2, 3]) assert.equal((await c.nodes[id].stopped)?.code, "REMOVED");
@@ -163,8 +165,13 @@ clusterTest("each region continues on its most up-to-date survivor", 4, async (c
   await add(c.nodes[2], 1, 10);
   await c.stop(2, 3, 4);
   const recover = (id: number, others: number[]) =>
-    recoverRegions({ data: c.data(id), others: others.map(c.data), lostNodes: [3, 4] });
-  await assert.rejects(recover(1, []), /node 2 may have a more up-to-date log/);
+    recoverRegions({
+      data: c.data(id),
+      others: others.map(c.data),
+      lostNodes: [3, 4],
+      allNodesListed: true,
+    });
+  await assert.rejects(recover(1, []), /node \(2\) may have a more up-to-date log/);
   await assert.rejects(recover(1, [3]), /also as lost/);
   const plan = await recover(1, [2]);
   assert.equal(plan[0].nodeId, 2);
@@ -179,16 +186,19 @@ clusterTest("each region continues on its most up-to-date survivor", 4, async (c
   }
 });
 
-clusterTest("a move that the survivor missed is found in another's directory", 4, async (c) => {
+clusterTest("a survivor that missed a move cannot recover the region alone", 4, async (c) => {
   await c.create(1, [1, 2, 3]);
   await c.stop(1);
   await c.grow(1, 2, 4);
   await c.nodes[4].remove(3, at(1));
   await until("node 4 applies the removal", () => !peers(c.nodes[4], 1).includes(3));
   await c.stop(2, 3, 4);
-  const recover = (...ids: number[]) => flaredb("recover", ...ids.map(c.data), "--lost-nodes=2,3");
-  assert.match((await recover(1)).text, /without a quorum: 1\.[^]*recovery would split it/);
+  const recover = (...ids: number[]) =>
+    flaredb("recover", ...ids.map(c.data), "--lost-nodes=2,3", "--all-nodes-listed", "--yes");
+  const before = verifyDataDirectory(c.data(1)).regions;
+  assert.match((await recover(1)).text, /unlisted node \(4\) may have a more up-to-date log/);
   assert.match((await recover(1, 4)).text, /No region of this node needs recovery/);
+  assert.deepEqual(verifyDataDirectory(c.data(1)).regions, before);
 });
 
 clusterTest("an interrupted recovery can be repeated", 2, async (c) => {
@@ -198,7 +208,7 @@ clusterTest("an interrupted recovery can be repeated", 2, async (c) => {
     await storage.saveBootstrapRecord(withLostNodes(storage.bootstrapRecord()!, [2]));
     await saveSoleMember(storage.region(1)!);
   });
-  const recover = () => recoverRegions({ data: c.data(1), lostNodes: [2] });
+  const recover = () => recoverRegions({ data: c.data(1), lostNodes: [2], allNodesListed: true });
   assert.deepEqual((await recover()).map(({ regionId }) => regionId), [2]);
   assert.deepEqual(await recover(), []);
   const node = await c.start(1);

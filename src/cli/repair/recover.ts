@@ -33,12 +33,13 @@ export function defineRecover(command: Command, terminal: Terminal): void {
         "quorum. The member keeps its ID and its original directory is not modified. Without " +
         "--yes, only report which writes may be lost. All surviving nodes must be stopped. " +
         "With --lost-nodes, recover a multi-region node in place: only its regions that have " +
-        "no quorum without those nodes are changed.",
+        "no quorum without those nodes are changed. It needs the directories of all survivors.",
     )
     .argument("<dir>", "data directory to recover from; must have the most up-to-date log")
     .argument("[other-dirs...]", "data directories of other survivors, for comparison")
     .option("--data-dir <dir>", "new data directory; must not contain data", nonEmpty)
     .option("--lost-nodes <ids>", "multi-region only: IDs of the lost nodes, comma-separated")
+    .option("--all-nodes-listed", "multi-region only: confirm that the cluster has no other nodes")
     .option("--yes", "confirm recovery; acknowledged writes may be lost")
     .addOption(bumpOption())
     .addOption(markCompactedOption())
@@ -49,7 +50,7 @@ export function defineRecover(command: Command, terminal: Terminal): void {
         "flaredb recover /var/lib/flaredb",
         "flaredb recover /var/lib/flaredb --data-dir /var/lib/flaredb-recovered --yes \\",
         "    --bump-revision 1000000000 --mark-compacted",
-        "flaredb recover /var/lib/tenants --lost-nodes 2,3 --yes",
+        "flaredb recover /var/lib/tenants --lost-nodes 2,3 --all-nodes-listed --yes",
       ),
     )
     .action((directory, others, flags) =>
@@ -59,7 +60,12 @@ export function defineRecover(command: Command, terminal: Terminal): void {
     );
 }
 
-type RecoverFlags = BumpFlags & { dataDir?: string; yes?: boolean; scratch?: string };
+type RecoverFlags = BumpFlags & {
+  dataDir?: string;
+  yes?: boolean;
+  scratch?: string;
+  allNodesListed?: boolean;
+};
 
 async function runRecoverRegions(
   directories: readonly string[],
@@ -78,6 +84,7 @@ async function runRecoverRegions(
     data,
     others,
     lostNodes: lost.split(",").map(Number),
+    allNodesListed: flags.allNodesListed,
     dryRun: !flags.yes,
     scratchDirectory: flags.scratch,
   }).catch((error) => {
@@ -94,12 +101,9 @@ async function runRecoverRegions(
       `Each is recovered by running this command on the node that continues it (${nodes}).\n`,
   );
   if (!flags.yes) {
-    terminal.out(
-      "Only the given directories were compared. If one of these regions moved to another node " +
-        "while they were offline, recovery would split it: add that node's directory.\n",
-    );
     throw new CommandFailedError(
-      `no changes were made. If the nodes ${lost} are permanently lost, add --yes`,
+      `no changes were made. If the nodes ${lost} are permanently lost, and the directories of ` +
+        "all others are listed, including recently added ones, add --all-nodes-listed --yes",
     );
   }
   terminal.out(`Recovered ${data}. Start the node, then add replicas with \`node.addLearner\`.\n`);

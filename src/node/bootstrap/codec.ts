@@ -153,6 +153,14 @@ export function wasBootstrappedAlone(record: string | undefined): boolean {
   return origin === "" && disks.length === 1;
 }
 
+/** Returns the IDs of the initial nodes and of the lost nodes in a stored bootstrap record. */
+export function recordedNodes(
+  text: string | undefined,
+): Record<"initial" | "lost", readonly number[]> {
+  const { disks = [], lostNodes = [] } = text === undefined ? {} : decodeBootstrapRecord(text);
+  return { initial: disks.map(([nodeId]) => nodeId), lost: lostNodes };
+}
+
 /** Returns a stored bootstrap record with further lost nodes. */
 export function withLostNodes(text: string, nodeIds: readonly number[]): string {
   const record = decodeBootstrapRecord(text);
