@@ -203,8 +203,11 @@ function startCommandOf(added: Member, members: readonly Member[]): string {
 }
 
 /** Returns the call that starts a new member of an embedded cluster. */
-function openCallOf({ nodeId, peerUrls }: Member): string {
-  return `  open({ ...options, id: ${nodeId}, address: "${withoutScheme(peerUrls[0])}" })\n` +
+function openCallOf({ nodeId, peerUrls }: Member, members: readonly Member[]): string {
+  // The admin port calls a member without a name `node-ID`.
+  const hasNames = members.some(({ name, nodeId }) => name !== "" && name !== `node-${nodeId}`);
+  const id = hasNames ? '"NAME"' : nodeId;
+  return `  open({ ...options, id: ${id}, address: "${withoutScheme(peerUrls[0])}" })\n` +
     "Use an empty data directory, and do not add the new member to `members`.";
 }
 

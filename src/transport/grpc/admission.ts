@@ -17,6 +17,8 @@ export interface StreamRejection {
   readonly reason: string;
   /** Less detailed reason to send to an unauthenticated peer. */
   readonly publicReason?: string;
+  /** Whether it occurs in normal operation. Only the caller logs it then. */
+  readonly isExpected?: boolean;
 }
 
 /**
@@ -40,12 +42,7 @@ export function rejectionOf(
       reason: `cluster must be ${quoted(options.cluster)}: found ${quoted(hello.clusterId)}`,
     };
   }
-  if (hello.toNode !== options.id) {
-    return {
-      counter: "rejectedTarget",
-      reason: `node ID mismatch: dialed node ${hello.toNode} but reached node ${options.id}`,
-    };
-  }
+  if (hello.toNode !== options.id) return targetRejection(hello, options.id, identity);
   if (hello.fromNode < 1 || hello.fromNode === options.id) {
     return {
       counter: "rejectedHandshake",
@@ -53,6 +50,20 @@ export function rejectionOf(
     };
   }
   return identityRejection(hello, identity);
+}
+
+function targetRejection(hello: Hello, id: number, identity: string): StreamRejection {
+  const counter = "rejectedTarget";
+  // Members dial a lost node until its successor, which may have the same address, replaces it.
+  if (hello.identity !== "" && (identity === "" || identity === hello.identity)) {
+    const reason = "a replica with another node ID answers at this address. This is expected " +
+      "while a member is being replaced; otherwise correct the address";
+    return { counter, reason, isExpected: true };
+  }
+  return {
+    counter,
+    reason: `node ID mismatch: dialed node ${hello.toNode} but reached node ${id}`,
+  };
 }
 
 /** Checks the protocol version and the certificate, which is all that discovery requires. */
@@ -93,7 +104,14 @@ function identityRejection(hello: Hello, identity: string): StreamRejection | un
     : `node ${hello.fromNode} belongs to another cluster named ${quoted(hello.clusterId)}: ` +
       `its identity is ${hello.identity}`;
   const expected = identity !== "" && hello.identity !== "" ? `, expected ${identity}` : "";
-  return { counter: "rejectedCluster", reason: reason + expected, publicReason: reason };
+  // Members finish bootstrapping or joining at different times.
+  const isExpected = identity === "";
+  return {
+    counter: "rejectedCluster",
+    reason: reason + expected,
+    publicReason: reason,
+    isExpected,
+  };
 }
 
 /** Prevents impersonation: a peer's certificate must have the name of the node it claims to be. */
@@ -115,11 +133,22 @@ export function certificateRejection(
 export function rejectStream(
   context: Context,
   call: ServerStream,
-  { counter, reason, publicReason = reason }: StreamRejection,
+  rejection: StreamRejection,
 ): void {
   if (!call.writable) return;
-  context.recordRejection(counter, nameOf(undefined, call.getPeer()), reason);
-  failStream(call, { code: GrpcStatus.FAILED_PRECONDITION, details: publicReason });
+  const details = recordRejection(context, nameOf(undefined, call.getPeer()), rejection);
+  failStream(call, { code: GrpcStatus.FAILED_PRECONDITION, details });
+}
+
+/** Counts and logs a rejection, and returns the reason to send to the caller. */
+export function recordRejection(
+  context: Context,
+  sender: string,
+  { counter, reason, publicReason = reason, isExpected }: StreamRejection,
+): string {
+  if (isExpected) context.counters[counter]++;
+  else context.recordRejection(counter, sender, reason);
+  return publicReason;
 }
 
 /** Accepts the stream of a node. Sending the welcome lifts the limits of `call_limits.ts`. */

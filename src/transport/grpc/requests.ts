@@ -16,7 +16,7 @@ import {
   encodeAskResponse,
 } from "../../wire/mod.ts";
 import { NoResponseError } from "../errors.ts";
-import { callerRejection, nameOf, rejectionOf } from "./admission.ts";
+import { callerRejection, nameOf, recordRejection, rejectionOf } from "./admission.ts";
 import { PeerClient } from "./client.ts";
 import { ANY_NODE, type Context } from "./context.ts";
 import { peerCertificate } from "./server.ts";
@@ -214,8 +214,7 @@ function open(context: Context, call: AskCall): AskRequest {
     if (!isDiscovery) context.slots.identify(peer, request.hello.fromNode);
     return request;
   }
-  context.recordRejection(rejected.counter, sender, rejected.reason);
-  throw rejection(GrpcStatus.FAILED_PRECONDITION, rejected.publicReason ?? rejected.reason);
+  throw rejection(GrpcStatus.FAILED_PRECONDITION, recordRejection(context, sender, rejected));
 }
 
 function rejection(code: StatusError["code"], details: string): CallRejection {
