@@ -14,6 +14,7 @@ import {
   type NamedReplica,
   type Placement,
   type PlacementOptions,
+  sightingIn,
   storedPlacement,
 } from "../node/mod.ts";
 import { ConfigError } from "../raft/mod.ts";
@@ -74,6 +75,7 @@ export async function placeByName(
     ...replica,
     ...{ tickMs, electionTick, version, logger, clock, signal, stored },
     isAutomatic: autoJoin,
+    sighting: sightingIn(data),
     transport: transport as Required<Transport>,
   });
   if (!isStoredAs(stored, placement)) discardUnusedStorage(data, holdsMember);

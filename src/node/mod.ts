@@ -81,6 +81,7 @@ export {
   type StoredMember,
   storedPlacement,
 } from "./join/placement.ts";
+export { sightingIn } from "./join/sighting.ts";
 export { namedMembers } from "./join/named_members.ts";
 export { checkMemberAddresses } from "./resolved_options.ts";
 export { readMachineCatalog } from "./region/machine_catalog.ts";

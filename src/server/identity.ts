@@ -21,6 +21,7 @@ import {
   holdsMember,
   isStoredAs,
   type Placement,
+  sightingIn,
   storedPlacement,
 } from "../node/mod.ts";
 import { requireRestored } from "../node/backup/data_directory.ts";
@@ -131,6 +132,7 @@ async function resolveAutomatically(
         ...replica,
         isAutomatic: true,
         stored,
+        sighting: sightingIn(options.data),
         transport,
         tickMs,
         electionTick,

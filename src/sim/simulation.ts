@@ -217,7 +217,9 @@ export async function simulate(options: SimulationOptions): Promise<SimulationRe
       await converge(cluster, workload, lastWrite);
     }
     // The cluster does not recover from this drill, so it comes last.
-    if (hasFaults && options.autoJoin && membership.isIdle) await checkLostMajority(cluster);
+    if (hasFaults && options.autoJoin && membership.isIdle) {
+      await checkLostMajority(cluster, random);
+    }
     run.isUndecided = checkHistories(cluster, workload.model, options.linearizabilityStepsMax);
   } catch (error) {
     run.violation = asViolation(error);

@@ -135,6 +135,7 @@ fullTest(
         lastId = nodeId;
         for (const host of "abc") await replicas.expect(host, "abc");
       }
+      assert.deepEqual(replicas.warnings.filter((line) => /mismatch|Rejected peer/.test(line)), []);
       await replicas.nodes.get("b")!.stop();
       await assert.rejects(replicas.start("b", { id: "a" }), /belongs to the member "b"/);
       await replicas.start("b");
@@ -194,6 +195,52 @@ fullTest(
       for (const host of "abc") await replicas.expect(host, "abc");
       await replicas.wipe("a");
       assert.ok((await replicas.start("a")).nodeId > 3);
+      await replicas.expect("a", "abc");
+    }),
+);
+
+fullTest(
+  "a wiped initial member that has seen its cluster does not bootstrap after a restart",
+  () =>
+    withReplicas("a", async (replicas) => {
+      await replicas.bootstrap();
+      await replicas.start("b");
+      await replicas.expect("b", "ab");
+      await replicas.wipe("a");
+      const abort = new AbortController();
+      const waiting = replicas.start("a", { signal: abort.signal });
+      await replicas.logged(/^a: .*the cluster exists.*flaredb recover/).finally(() =>
+        abort.abort()
+      );
+      await assert.rejects(waiting);
+      await replicas.nodes.get("b")!.stop({ handoverMs: 0 });
+      replicas.warnings.length = 0;
+      void replicas.start("a");
+      await replicas.logged(/^a: .*the cluster exists.*flaredb recover/);
+    }),
+);
+
+fullTest(
+  "a cluster that formed while the survivors were down never merges, and both sides report it",
+  () =>
+    withReplicas("a", async (replicas) => {
+      await replicas.bootstrap();
+      await Promise.all(["b", "c"].map((name) => replicas.start(name)));
+      for (const host of "abc") await replicas.expect(host, "abc");
+      await Promise.all([..."bc"].map((host) => replicas.nodes.get(host)!.stop({ handoverMs: 0 })));
+      await replicas.wipe("a");
+      const a = await replicas.start("a");
+      await a.propose(Uint8Array.of(1), LONG);
+      const [b, c] = await Promise.all(["b", "c"].map((name) => replicas.start(name)));
+      for (const host of "abc") {
+        await replicas.logged(new RegExp(`^${host}: two clusters.*flaredb recover`));
+      }
+      await b.propose(Uint8Array.of(0), LONG);
+      await Promise.all([a, b, c].map((node) => node.read(LONG)));
+      assert.deepEqual([..."abc"].map((host) => replicas.sums.get(host)), [1, 7, 7]);
+      assert.equal(a.members().length, 1);
+      await replicas.wipe("a");
+      await replicas.start("a");
       await replicas.expect("a", "abc");
     }),
 );

@@ -15,6 +15,7 @@ fullTest("pods join, replace themselves and never form a second cluster under fa
     "wiped followers back in time",
     "wiped leaders back in time",
     "all initial members wiped",
+    "survivors known only from DNS",
   ] as const;
   assert.deepEqual(events.filter((event) => coverage.get(event) === 0), []);
 });

@@ -21,6 +21,7 @@ import type { Region } from "../region/region.ts";
 import type { Calls } from "../requests/calls.ts";
 import { checkMemberAddresses } from "../resolved_options.ts";
 import {
+  areDistinct,
   type ClusterDescription,
   decodeDiscoveryRequest,
   discover,
@@ -29,10 +30,13 @@ import {
   encodeDescription,
   NO_CLUSTER,
 } from "./codec.ts";
-import { isSameReplica, otherClusterText } from "./placement.ts";
+import { isSameReplica, otherClusterText, twoClustersText, WARNING_TIMEOUTS } from "./placement.ts";
 
 /** Timeout of each step of a response: a read, a callback or a membership change. */
 const STEP_MS = 2_000;
+
+/** Election timeouts between announcements that serve only to detect a second cluster. */
+const DETECTION_TIMEOUTS = 10;
 
 /** Dependencies of `Admission`. */
 export interface AdmissionDeps extends Pick<NodeContext, "nodeId" | "clock" | "logger" | "fail"> {
@@ -52,7 +56,11 @@ export class Admission {
   readonly #announcing = new Set<string>();
   /** Names with an admission in progress. */
   readonly #admitting = new Set<string>();
+  /** An initial address at which a member of this cluster answered the last announcement. */
+  #confirmed: string | undefined;
   #ticks = 0;
+  /** Earliest value of `#ticks` at which a second cluster is reported again. */
+  #nextReportTick = 0;
 
   constructor(deps: AdmissionDeps) {
     this.#deps = deps;
@@ -69,7 +77,10 @@ export class Admission {
     if (cluster !== storage.identity.cluster && cluster !== autoJoin?.cluster) {
       throw new NodeRequestError(otherClusterText(autoJoin?.cluster ?? storage.identity.cluster));
     }
-    if (announcement !== undefined) this.#checkBootstrap(announcement);
+    if (announcement !== undefined) {
+      this.#checkBootstrap(announcement);
+      this.#reportRival(announcement);
+    }
     const outcome = join === undefined ? {} : await this.#respond(join, mayClaim(join.name));
     return encodeDescription({ ...this.#description(), ...outcome });
   }
@@ -80,25 +91,41 @@ export class Admission {
    */
   tick(): void {
     const { options: { autoJoin }, electionTick, calls, members, nodeId } = this.#deps;
-    if (autoJoin === undefined || ++this.#ticks % (electionTick >> 1 || 1) !== 0) return;
+    const roundTicks = electionTick >> 1 || 1;
+    if (autoJoin === undefined || ++this.#ticks % roundTicks !== 0) return;
     const { peer } = calls.region(undefined);
     const isLeader = peer.state === "leader";
-    if (!isLeader && peer.activeLeader !== NO_PEER) return;
-    const active = members.list(peer).filter((member) =>
-      member.nodeId === nodeId || (isLeader && !peer.isSilent(member.peerId, true))
+    const active = members.list(peer).filter(({ nodeId: id, peerId }) =>
+      id === nodeId || (isLeader ? !peer.isSilent(peerId, true) : peerId === peer.activeLeader)
     );
+    const inactive = autoJoin.members.map(({ address }) => address!)
+      .filter((initial) => !active.some(({ address }) => sharesEndpoint(initial, address)));
     // One initial member with data prevents bootstrap, and is known to the others.
-    const isInitial = (address: string | undefined) =>
-      autoJoin.members.some((initial) => sharesEndpoint(initial.address!, address));
-    if (active.some(({ address }) => isInitial(address))) return;
-    const request = { cluster: autoJoin.cluster, announcement: this.#description() };
-    for (const { address } of autoJoin.members) {
-      if (this.#announcing.has(address!)) continue;
-      this.#announcing.add(address!);
-      this.#send(address!, request).catch(() => {}).finally(() =>
-        this.#announcing.delete(address!)
-      );
-    }
+    const isAnchored = inactive.length < autoJoin.members.length;
+    const isFollower = !isLeader && peer.activeLeader !== NO_PEER;
+    const isDetecting = this.#ticks % (2 * DETECTION_TIMEOUTS * roundTicks) === 0;
+    if (isAnchored && (isFollower || !isDetecting)) return;
+    // A follower may reach initial members that its leader cannot. One of them is enough.
+    const targets = isFollower && this.#confirmed !== undefined ? [this.#confirmed] : inactive;
+    this.#confirmed = undefined;
+    for (const address of targets) void this.#announce(address, autoJoin.cluster);
+  }
+
+  async #announce(address: string, cluster: string): Promise<void> {
+    if (this.#announcing.has(address)) return;
+    this.#announcing.add(address);
+    const announcement = this.#description();
+    const response = await this.#send(address, { cluster, announcement }).catch(() => NO_CLUSTER);
+    this.#announcing.delete(address);
+    if (areDistinct(announcement, response)) this.#reportRival(response, announcement);
+    else if (response.disks.length > 0) this.#confirmed = address;
+  }
+
+  /** Logs an error if another replica belongs to a second cluster with this configuration. */
+  #reportRival(other: ClusterDescription, own = this.#description()): void {
+    if (!areDistinct(own, other) || this.#ticks < this.#nextReportTick) return;
+    this.#nextReportTick = this.#ticks + WARNING_TIMEOUTS * this.#deps.electionTick;
+    this.#deps.logger.error(twoClustersText(own, other));
   }
 
   #send(address: string, request: DiscoveryRequest): Promise<ClusterDescription> {
@@ -109,7 +136,7 @@ export class Admission {
     const { calls, members, bootstrap, options: { storage } } = this.#deps;
     const { peer } = calls.region(undefined);
     const list = members.list(peer);
-    const { disks, isBootstrapped, origin, initialNodes } = bootstrap.report;
+    const { disk, disks, isBootstrapped, origin, initialNodes } = bootstrap.report;
     return {
       ...NO_CLUSTER,
       clusterId: storage.identity.cluster,
@@ -119,6 +146,7 @@ export class Admission {
       exists: isBootstrapped || origin !== "" || initialNodes.length === 0,
       name: members.ownName(peer) ?? "",
       version: peer.agreedVersions.version,
+      unusedDisk: isBootstrapped ? "" : disk,
     };
   }
 

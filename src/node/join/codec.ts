@@ -44,7 +44,13 @@ export const NO_CLUSTER: ClusterDescription = {
   assignedId: 0,
   refusal: "",
   version: 0,
+  unusedDisk: "",
 };
+
+/** Returns whether two descriptions are of separately bootstrapped clusters. */
+export function areDistinct({ disks }: ClusterDescription, other: ClusterDescription): boolean {
+  return disks.length > 0 && other.disks.length > 0 && `${disks}` !== `${other.disks}`;
+}
 
 /**
  * Sends a discovery request.
@@ -59,6 +65,11 @@ export async function discover(
   timeoutMs: number,
 ): Promise<ClusterDescription> {
   const bytes = await transport.discover(address, pb.DiscoveryRequest.encode(request), timeoutMs);
+  return decodeDescription(bytes);
+}
+
+/** @throws NodeRequestError if the description is malformed. */
+export function decodeDescription(bytes: Uint8Array): ClusterDescription {
   return fromMessage(decodePayload(pb.ClusterDescription, bytes));
 }
 

@@ -16,18 +16,22 @@ import { decodeBootstrapRecord } from "../bootstrap/codec.ts";
 import { unpredictableSeed } from "../common/random.ts";
 import { NO_VERSIONS, tooOldError } from "../common/versions.ts";
 import { type Clock, SYSTEM_CLOCK } from "../contract/clock.ts";
-import { NodeRequestError } from "../contract/errors.ts";
+import { NodeRequestError, RecoveryError } from "../contract/errors.ts";
 import type { AutoJoin, NodeOptions } from "../contract/options.ts";
 import { ELECTION_TICK_DEFAULT } from "../peer/core.ts";
 import { TICK_MS_DEFAULT } from "../resolved_options.ts";
 import {
+  areDistinct,
   type ClusterDescription,
+  decodeDescription,
   decodeDiscoveryRequest,
   discover,
   type DiscoveryTransport,
   encodeDescription,
   NO_CLUSTER,
 } from "./codec.ts";
+import { HeadlessService, type Lookup } from "./headless_service.ts";
+import { type Sighting, SIGHTING_FILE } from "./sighting.ts";
 
 /** Election timeouts for which an empty initial member listens for announcements. */
 const LISTEN_TIMEOUTS = 3;
@@ -36,7 +40,7 @@ const LISTEN_TIMEOUTS = 3;
 const PATIENCE_TIMEOUTS = 5;
 
 /** Election timeouts between repeats of that warning. */
-const WARNING_TIMEOUTS = 60;
+export const WARNING_TIMEOUTS = 60;
 
 /** Timeout of a discovery request. It covers the responder's own waits. */
 const REQUEST_MS = 8_000;
@@ -78,11 +82,14 @@ export interface PlacementOptions
   /** Whether to ask the leader for an ID. Otherwise the replica waits until it is added. */
   readonly isAutomatic: boolean;
   readonly stored: StoredMember | undefined;
+  readonly sighting: Sighting;
   /** A transport with a placeholder ID. It is started, and closed before the search ends. */
   readonly transport: DiscoveryTransport & Pick<Transport, "start" | "close">;
   readonly signal?: AbortSignal | undefined;
   /** Returns an unpredictable integer. */
   readonly entropy?: () => number;
+  /** Defaults to the system's resolver. */
+  readonly lookup?: Lookup;
 }
 
 /**
@@ -141,6 +148,7 @@ export function isSameReplica(
  * if it has other IDs. Waits for as long as the replica can neither bootstrap nor join.
  *
  * @throws VersionError if `version` is below the cluster's.
+ * @throws RecoveryError if the sighting is corrupt.
  * @throws The transport's error if it cannot listen, or the reason of `signal`.
  */
 export async function findPlacement(options: PlacementOptions): Promise<Placement> {
@@ -183,9 +191,23 @@ function initialPlacement(
   };
 }
 
+function readSighting(sighting: Sighting): ClusterDescription | undefined {
+  const bytes = sighting.get();
+  try {
+    return bytes && decodeDescription(bytes);
+  } catch {
+    throw new RecoveryError(
+      `the file ${SIGHTING_FILE} in the data directory is corrupt: delete it once a member with ` +
+        "data is running",
+    );
+  }
+}
+
 /** The state of one polled address. */
 interface Contact {
   isBusy: boolean;
+  /** Whether it has yet to be polled. */
+  isNew: boolean;
   /** The latest response, unless a later request failed. */
   response?: ClusterDescription | undefined;
   failure?: string;
@@ -202,7 +224,8 @@ class Search {
   readonly #token: string;
   /** The disk ID of an interrupted bootstrap. */
   readonly #disk: string | undefined;
-  /** The latest description of a bootstrapped cluster. Once set, this replica never bootstraps. */
+  readonly #service: HeadlessService;
+  /** The latest description of a bootstrapped cluster. */
   #cluster: ClusterDescription | undefined;
   #isRunning = false;
   #isStopped = false;
@@ -219,7 +242,10 @@ class Search {
     this.#electionTick = options.electionTick ?? ELECTION_TICK_DEFAULT;
     this.#token = `${entropy()}-${entropy()}`;
     this.#disk = stored?.bootstrap && decodeBootstrapRecord(stored.bootstrap).disk;
+    this.#service = new HeadlessService(members, options.lookup);
     this.#addContacts(members.filter(({ name }) => name !== options.name));
+    this.#cluster = options.isAutomatic ? readSighting(options.sighting) : undefined;
+    this.#addContacts(this.#cluster?.members ?? []);
   }
 
   start(): void {
@@ -238,29 +264,68 @@ class Search {
     if (overdue >= 0 && overdue % (WARNING_TIMEOUTS * this.#electionTick) === 0) this.#warn();
     // Only a member that may become the leader is worth polling at every tick.
     const isRound = this.#ticks % (this.#electionTick >> 1 || 1) === 0;
-    this.#pollAll(({ response }) => isRound || (overdue < 0 && Boolean(response?.disks.length)));
+    this.#pollAll(({ response, isNew }) =>
+      isRound || isNew || (overdue < 0 && Boolean(response?.disks.length))
+    );
     const initial = initialPlacement(this.#options);
+    if (initial === undefined || this.#hasEvidence()) return;
+    if (isRound) this.#service.refresh([this.#options.address, ...this.#contacts.keys()]);
     const hasListened = this.#ticks >= LISTEN_TIMEOUTS * this.#electionTick;
-    if (initial && hasListened && !this.#cluster && this.#blockers().length === 0) {
+    if (hasListened && this.#blockers().length === 0 && this.#silentPods()?.length === 0) {
       this.#resolve(initial);
     }
   }
 
   /** Responds to another replica's discovery request. */
   describe(bytes: Uint8Array): Uint8Array {
-    const { cluster, announcement } = decodeDiscoveryRequest(bytes);
+    const { cluster, announcement, join } = decodeDiscoveryRequest(bytes);
     const { name, cluster: clusterId } = this.#options;
     if (cluster !== clusterId) throw new NodeRequestError(otherClusterText(clusterId));
-    if (announcement !== undefined) this.#learn(announcement);
-    const { members = [], exists = false } = this.#cluster ?? {};
+    if (announcement !== undefined && !this.#isStopped) this.#learn(announcement);
+    // Another empty replica may know of a cluster, and accounts for one of the service's pods.
+    if (join !== undefined) this.#addContacts([join]);
     return encodeDescription({
       ...NO_CLUSTER,
       clusterId,
-      members,
-      exists,
+      members: this.#cluster?.members ?? [],
+      exists: this.#knowsCluster(),
       name,
       token: this.#token,
+      unusedDisk: this.#disk ?? "",
     });
+  }
+
+  #responses(): ClusterDescription[] {
+    return [...this.#contacts.values()].flatMap(({ response }) => response ?? []);
+  }
+
+  /**
+   * Returns whether this replica has seen a cluster that may have committed entries. It cannot have
+   * if so many of its initial disks are still unused that the rest are no majority.
+   */
+  #knowsCluster(): boolean {
+    if (this.#cluster === undefined) return false;
+    const { disks } = this.#cluster;
+    const unused = [this.#disk, ...this.#responses().map(({ unusedDisk }) => unusedDisk)];
+    return 2 * disks.filter((disk) => !unused.includes(disk)).length > disks.length;
+  }
+
+  /** Returns whether this replica or another knows of a cluster, which rules out bootstrap. */
+  #hasEvidence(): boolean {
+    return this.#knowsCluster() || this.#responses().some(({ exists }) => exists);
+  }
+
+  /** Returns the service's pods that do not respond, and so may hold data. */
+  #silentPods(): string[] | undefined {
+    const responding = [...this.#contacts].filter(([, { response }]) => response !== undefined);
+    return this.#service.podsExcept([this.#options.address, ...responding.map(([at]) => at)]);
+  }
+
+  /** Returns two clusters that both respond. Choosing between them is up to the operator. */
+  #rivals(): [ClusterDescription, ClusterDescription] | undefined {
+    const [first, ...others] = this.#responses().filter(({ disks }) => disks.length > 0);
+    const second = others.find((other) => areDistinct(first, other));
+    return second && [first, second];
   }
 
   /** Returns the other initial members that are not known to be empty. */
@@ -271,11 +336,11 @@ class Search {
     });
   }
 
-  #addContacts(members: readonly MemberRecord[]): void {
+  #addContacts(members: readonly Pick<MemberRecord, "address">[]): void {
     for (const { address } of members) {
       if (address === undefined || address === this.#options.address) continue;
       if (this.#contacts.has(address) || this.#contacts.size >= CONTACTS_MAX) continue;
-      this.#contacts.set(address, { isBusy: false });
+      this.#contacts.set(address, { isBusy: false, isNew: true });
     }
   }
 
@@ -290,11 +355,12 @@ class Search {
     const { transport, cluster, name, address, version = 0, isAutomatic } = this.#options;
     const join = { name, address, version, token: this.#token, disk: this.#disk ?? "" };
     contact.isBusy = true;
+    contact.isNew = false;
     try {
       contact.response = await discover(
         transport,
         to,
-        isAutomatic ? { cluster, join } : {},
+        isAutomatic ? { cluster, ...!this.#rivals() && { join } } : {},
         REQUEST_MS,
       );
     } catch (error) {
@@ -324,7 +390,7 @@ class Search {
         !voters.includes(member.nodeId) && isSameReplica(member, this.#options)
       );
     const nodeId = added?.nodeId ?? response.assignedId;
-    if (nodeId === 0) return;
+    if (nodeId === 0 || this.#rivals()) return;
     const others = members.filter((member) => !isSameReplica(member, this.#options))
       .map(({ peerId, nodeId, name, address }) => ({ peerId, nodeId, name, address }));
     this.stop();
@@ -336,7 +402,12 @@ class Search {
   #learn(description: ClusterDescription): void {
     this.#addContacts(description.members);
     if (description.disks.length === 0) return;
+    const { isAutomatic, sighting } = this.#options;
+    // Two clusters that both respond would otherwise cause a write for each response.
+    const isNews = this.#cluster === undefined ||
+      (areDistinct(this.#cluster, description) && !this.#rivals());
     this.#cluster = description;
+    if (isAutomatic && isNews) sighting.set(encodeDescription(description));
     const initial = initialPlacement(this.#options);
     // The others completed bootstrap with this disk, and their quorum may depend on it.
     if (initial && description.disks.includes(this.#disk!)) this.#resolve(initial);
@@ -348,6 +419,8 @@ class Search {
   }
 
   #reason(): string {
+    const rivals = this.#rivals();
+    if (rivals !== undefined) return twoClustersText(...rivals);
     const contacts = [...this.#contacts];
     const failures = contacts.filter(([, { response }]) => response === undefined)
       .map(([address, { failure = "no response" }]) => `; ${address}: ${failure}`).join("");
@@ -356,14 +429,30 @@ class Search {
     if (contacts.some(([, { response }]) => response?.current)) {
       return "the cluster lists no learner with its name or address: add it, or enable autoJoin";
     }
-    if (this.#cluster !== undefined || contacts.some(([, { response }]) => response?.exists)) {
+    if (this.#hasEvidence()) {
       return "the cluster exists, but no leader is reachable. If a majority of its voters lost " +
-        `their data, stop a surviving member and run \`flaredb recover\` on it${failures}`;
+        "their data, stop a surviving member and run `flaredb recover` on it. If all did, " +
+        `stop all replicas, and restore a backup or delete their data directories${failures}`;
     }
-    const names = this.#blockers().map(({ name }) => name).join(", ") || "none";
-    return "no cluster was found, and bootstrap needs all initial members " +
-      `(missing: ${names})${failures}`;
+    const names = this.#blockers().map(({ name }) => name).join(", ");
+    if (names !== "") {
+      return "no cluster was found, and bootstrap needs all initial members " +
+        `(missing: ${names})${failures}`;
+    }
+    return `the service ${this.#service.host} has pods that do not respond and may hold data ` +
+      `(${this.#silentPods()?.join(", ") ?? "the DNS lookup is pending"}). Start them or, if a ` +
+      `majority of the voters lost their data, run \`flaredb recover\` on one of them${failures}`;
   }
+}
+
+/** Describes two separately bootstrapped clusters with one configuration, and the fix. */
+export function twoClustersText(...clusters: [ClusterDescription, ClusterDescription]): string {
+  const [first, second] = clusters.map(({ name, members }) =>
+    `"${name}" is in one with the members ${members.map((it) => it.name ?? it.nodeId).join(", ")}`
+  );
+  return `two clusters share this configuration: ${first}, and ${second}. They never merge, so ` +
+    "clients see different data. Stop the members of the one to discard, and move their data " +
+    "directories away. If the other has no quorum, run `flaredb recover` on one of its members";
 }
 
 /** Describes the rejection of a discovery request from another cluster. */

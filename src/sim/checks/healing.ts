@@ -52,9 +52,10 @@ export async function checkHealing(cluster: Cluster, random: RandomStream): Prom
 
 /**
  * Wipes and restarts a majority of a converged cluster's voters, initial members first, but never
- * all. The cluster does not recover from this.
+ * all. In half of the runs the survivors are down, so that only DNS shows that they exist. The
+ * cluster does not recover from this.
  */
-export async function checkLostMajority(cluster: Cluster): Promise<void> {
+export async function checkLostMajority(cluster: Cluster, random: RandomStream): Promise<void> {
   const { world } = cluster;
   const { electionTick, tickUs } = world.environment;
   const hosts = cluster.pods!.hosts.sort((a, b) => a.pod!.name < b.pod!.name ? -1 : 1);
@@ -64,6 +65,8 @@ export async function checkLostMajority(cluster: Cluster): Promise<void> {
   const initial = hosts.filter(({ pod }) => pod!.members.some(({ name }) => name === pod!.name));
   if (initial.length < hosts.length) wiped.push(...initial.slice(wiped.length));
   for (const host of wiped) cluster.forget(host);
+  const areSurvivorsDown = random.hits(500);
+  if (areSurvivorsDown) { for (const host of hosts) host.crash(false); }
   for (const host of wiped) host.start();
   const end = world.now + WAITING_TIMEOUTS * electionTick * tickUs;
   await world.run(() => world.now > end);
@@ -71,6 +74,7 @@ export async function checkLostMajority(cluster: Cluster): Promise<void> {
     wiped.some(({ pod }) => pod!.name === name)
   );
   world.coverage.add(isAllInitial ? "all initial members wiped" : "majorities wiped");
+  if (isAllInitial && areSurvivorsDown) world.coverage.add("survivors known only from DNS");
   const moved = wiped.find(({ isLost, isUp }) => isLost || isUp);
   if (moved !== undefined) violated("one-bootstrap", `${moved.pod!.name} started without a quorum`);
 }

@@ -252,6 +252,7 @@ export class Cluster implements HostHandler, NetworkHandler {
     host.crash(false);
     this.diskLost(host);
     host.contents.bootstrap = undefined;
+    host.contents.sighting = undefined;
     host.contents.snapshots.clear();
     host.contents.tombstones.clear();
     host.isWiped = true;
@@ -284,8 +285,6 @@ export class Cluster implements HostHandler, NetworkHandler {
       hosts.filter(({ id }) => this.#initialMembers.includes(id) === isInitial)
     );
     const isBootstrapped = initialMembers.some(({ hasBootstrapped }) => hasBootstrapped);
-    // An empty pod that has seen a bootstrapped member never bootstraps.
-    if (this.pods !== undefined && isBootstrapped) return false;
     return initialMembers.every(({ isLost }) => !isLost) &&
       joining.every(({ hasBootstrapped, isRunning }) =>
         !hasBootstrapped && !(isBootstrapped && isRunning)

@@ -33,6 +33,13 @@ const CRASH_PER_MILLE = 200;
 /** Maximum factor by which a simulated clock runs fast. */
 const CLOCK_RATE_MAX = 2;
 
+/** Host name of the pods' headless service. */
+const SERVICE = "pods";
+
+function addressOf(name: string): string {
+  return `${name}.${SERVICE}:1`;
+}
+
 /** Cluster services used by the pods. */
 interface PodCluster {
   readonly world: World;
@@ -62,7 +69,7 @@ export class Pods implements PodHandler {
     this.#hasFaults = cluster.world.environment.faultIntervalUs !== Infinity;
     this.#cluster = cluster;
     this.#initial = initialIds.map((id) => {
-      return { peerId: id, nodeId: id, name: `pod-${id}`, address: `pod-${id}:1` };
+      return { peerId: id, nodeId: id, name: `pod-${id}`, address: addressOf(`pod-${id}`) };
     });
     for (const { nodeId, name } of this.#initial) cluster.hosts.get(nodeId)!.pod = this.#pod(name!);
   }
@@ -86,6 +93,11 @@ export class Pods implements PodHandler {
   at(address: string): HostTransport | undefined {
     return this.hosts.findLast((host) => host.pod!.address === address && host.isRunning)
       ?.transport;
+  }
+
+  /** Resolves a host name. The service lists all pods, running or not, by name in place of IP. */
+  lookup(host: string): string[] {
+    return host === SERVICE ? this.hosts.map(({ pod }) => `${pod!.name}.${SERVICE}`) : [host];
   }
 
   /** Starts a pod with an empty disk, under a name that no pod has. */
@@ -144,7 +156,7 @@ export class Pods implements PodHandler {
     return this.hosts.some((host) => {
       const other = host.pod!.name;
       return other !== name && this.#isInitial(other) && this.#named(other).length === 1 &&
-        host.pod!.address === `${other}:1` && !host.isCorrupted && host.holdsMember;
+        host.pod!.address === addressOf(other) && !host.isCorrupted && host.holdsMember;
     });
   }
 
@@ -218,7 +230,7 @@ export class Pods implements PodHandler {
     host.start();
   }
 
-  #pod(name: string, address = `${name}:1`): NamedReplica {
+  #pod(name: string, address = addressOf(name)): NamedReplica {
     return { cluster: "simulated", members: this.#initial, name, address };
   }
 

@@ -108,6 +108,7 @@ export const RARE_EVENTS = [
   "wiped leaders back in time",
   "majorities wiped",
   "all initial members wiped",
+  "survivors known only from DNS",
   "replicas quiesced",
   "quiesced replicas woken",
   "quiesced leaders lost",
