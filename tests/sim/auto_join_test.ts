@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { Coverage } from "../../src/sim/mod.ts";
+import { Coverage, simulate } from "../../src/sim/mod.ts";
 import { runSeeds } from "../harness/sim/seeds.ts";
 import { fullTest } from "../harness/tiers.ts";
 
@@ -18,4 +18,19 @@ fullTest("pods join, replace themselves and never form a second cluster under fa
     "survivors known only from DNS",
   ] as const;
   assert.deepEqual(events.filter((event) => coverage.get(event) === 0), []);
+});
+
+fullTest("at default timing, a wiped voter is back within three election timeouts", async () => {
+  const environment = { electionTick: 10, heartbeatTick: 1 };
+  const options = { autoJoin: true, steps: 200, environment, faults: { weights: { crash: 1 } } };
+  const coverage = new Coverage();
+  const seeds = 100;
+  for (let seed = 0; seed < seeds; seed++) {
+    const result = await simulate({ ...options, seed });
+    assert.equal(result.violation, undefined, `seed ${seed}`);
+    coverage.addAll(result.coverage);
+  }
+  const followers = coverage.get("wiped followers back in time");
+  assert.equal(followers + coverage.get("wiped leaders back in time"), seeds);
+  assert.ok(followers > 0 && coverage.get("wiped leaders back in time after a split vote") > 0);
 });

@@ -38,6 +38,9 @@ const STEP_MS = 2_000;
 /** Election timeouts between announcements that serve only to detect a second cluster. */
 const DETECTION_TIMEOUTS = 10;
 
+/** Ticks after which an election without a winner is taken for a split vote. */
+const SPLIT_VOTE_TICKS = 3;
+
 /** Dependencies of `Admission`. */
 export interface AdmissionDeps extends Pick<NodeContext, "nodeId" | "clock" | "logger" | "fail"> {
   readonly options: NodeOptions;
@@ -61,6 +64,8 @@ export class Admission {
   #ticks = 0;
   /** Earliest value of `#ticks` at which a second cluster is reported again. */
   #nextReportTick = 0;
+  /** The election that a replica waits for. Undefined while there is a leader. */
+  #election: { term: number; sinceTick: number; isRepeated?: true } | undefined;
 
   constructor(deps: AdmissionDeps) {
     this.#deps = deps;
@@ -92,8 +97,10 @@ export class Admission {
   tick(): void {
     const { options: { autoJoin }, electionTick, calls, members, nodeId } = this.#deps;
     const roundTicks = electionTick >> 1 || 1;
-    if (autoJoin === undefined || ++this.#ticks % roundTicks !== 0) return;
+    if (autoJoin === undefined) return;
     const { peer } = calls.region(undefined);
+    if (peer.leader !== NO_PEER) this.#election = undefined;
+    if (++this.#ticks % roundTicks !== 0) return;
     const isLeader = peer.state === "leader";
     const active = members.list(peer).filter(({ nodeId: id, peerId }) =>
       id === nodeId || (isLeader ? !peer.isSilent(peerId, true) : peerId === peer.activeLeader)
@@ -167,7 +174,9 @@ export class Admission {
     }
     const region = calls.region(undefined);
     const { establishedTerm, agreedVersions } = region.peer;
-    if (!bootstrap.isComplete || establishedTerm === 0) return {};
+    if (!bootstrap.isComplete) return {};
+    this.#resolveSplitVote(region, join);
+    if (establishedTerm === 0) return {};
     // The description tells the replica that it is too old, or that it is an initial member.
     if (join.version < agreedVersions.version) return {};
     if (bootstrap.report.disks.some(([, disk]) => disk === join.disk)) return {};
@@ -184,6 +193,20 @@ export class Admission {
     } finally {
       this.#admitting.delete(join.name);
     }
+  }
+
+  /**
+   * Repeats a stalled election for a waiting replica, which saves an election timeout or two. Only
+   * the first voter does, and only once, so that an election that is merely slow still completes.
+   */
+  #resolveSplitVote({ peer, inbox }: Region, join: JoinRequest): void {
+    const { leader, state, term } = peer;
+    if (leader !== NO_PEER || state === "pre-candidate" || this.#election?.isRepeated) return;
+    if (this.#election?.term !== term) this.#election = { term, sinceTick: this.#ticks };
+    if (this.#ticks - this.#election.sinceTick < SPLIT_VOTE_TICKS) return;
+    this.#election.isRepeated = true;
+    const first = this.#deps.members.list(peer).find((it) => it.voter && !isSameReplica(it, join));
+    if (first?.peerId === peer.id) inbox.push({ type: "campaign" });
   }
 
   /**
