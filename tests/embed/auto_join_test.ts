@@ -135,7 +135,10 @@ fullTest(
         lastId = nodeId;
         for (const host of "abc") await replicas.expect(host, "abc");
       }
-      assert.deepEqual(replicas.warnings.filter((line) => /mismatch|Rejected peer/.test(line)), []);
+      assert.deepEqual(
+        replicas.warnings.filter((line) => /mismatch|Rejected peer|Failed to/.test(line)),
+        [],
+      );
       await replicas.nodes.get("b")!.stop();
       await assert.rejects(replicas.start("b", { id: "a" }), /belongs to the member "b"/);
       await replicas.start("b");

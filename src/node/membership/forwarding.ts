@@ -215,8 +215,8 @@ export class MemberForwarding {
   async respond(fromNodeId: number, bytes: Uint8Array): Promise<Uint8Array> {
     const request = decodeMemberRequest(bytes);
     if (request.kind === "introduction") {
-      this.#deps.unknownPeers.introduced(fromNodeId, request.address);
-      return new Uint8Array(0);
+      const isNeeded = this.#deps.unknownPeers.introduced(fromNodeId, request.address);
+      return new Uint8Array(isNeeded ? 0 : 1);
     }
     if (request.kind === "role" && request.regionId === NODE_REGION_ID) {
       const role = this.#deps.isLost(fromNodeId) ? "removed" : "none";

@@ -11,7 +11,6 @@
 
 import { type MessageType, NO_PEER, type PeerId } from "../../raft/mod.ts";
 import { checkReachable } from "../../transport/address.ts";
-import { NodeRequestError } from "../contract/errors.ts";
 import type { NodeContext } from "../node_context.ts";
 import type { NodeMembers } from "./node_members.ts";
 import type { Region } from "../region/region.ts";
@@ -97,18 +96,18 @@ export class UnknownPeers {
   /**
    * Records the address of a node that receives no responses from this one.
    *
-   * @throws NodeRequestError unless a replica is stranded or has a provisional peer.
+   * @returns Whether it was needed: a replica is stranded or has a provisional peer.
    * @throws ConfigError if the address is a wildcard.
    */
-  introduced(nodeId: number, address: string | undefined): void {
+  introduced(nodeId: number, address: string | undefined): boolean {
     const isNeeded = this.#admitting.size > 0 ||
       [...this.#deps.regions.values()].some((region) => this.#isStranded(region));
-    if (!isNeeded) throw new NodeRequestError("no replica of this node lacks a known leader");
-    if (address === undefined) return;
+    if (!isNeeded || address === undefined) return isNeeded;
     checkReachable("address", address);
     this.#addresses.delete(nodeId);
     this.#addresses.set(nodeId, address);
     if (this.#addresses.size > SENDERS_MAX) this.#addresses.delete(first(this.#addresses.keys()));
+    return true;
   }
 
   /** Ends provisional admissions that are no longer needed, and sends introductions. */
@@ -211,7 +210,7 @@ export class UnknownPeers {
     const request = encodeMemberRequest({ kind: "introduction", address: own?.address });
     this.#introducing.add(nodeId);
     transport.request(nodeId, request, REQUEST_MS)
-      .then(() => onStranded(nodeId), () => {})
+      .then((response) => response.length === 0 && onStranded(nodeId), () => {})
       .finally(() => this.#introducing.delete(nodeId));
   }
 }
