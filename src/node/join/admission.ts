@@ -201,7 +201,7 @@ export class Admission {
    */
   #resolveSplitVote({ peer, inbox }: Region, join: JoinRequest): void {
     const { leader, state, term } = peer;
-    if (leader !== NO_PEER || state === "pre-candidate" || this.#election?.isRepeated) return;
+    if (leader !== NO_PEER || state === "precandidate" || this.#election?.isRepeated) return;
     if (this.#election?.term !== term) this.#election = { term, sinceTick: this.#ticks };
     if (this.#ticks - this.#election.sinceTick < SPLIT_VOTE_TICKS) return;
     this.#election.isRepeated = true;
