@@ -3,6 +3,7 @@ import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { type Node, open, type OpenOptions } from "../../mod.ts";
+import { adminPort } from "../../src/admin/mod.ts";
 import { reservePorts } from "../harness/reserved_ports.ts";
 import { fullTest } from "../harness/tiers.ts";
 import { until } from "../harness/wait.ts";
@@ -306,6 +307,25 @@ fullTest(
       await a.addLearner({ name: "c", address, becomesVoter: true }, LONG);
       assert.equal((await opening).nodeId, 3);
       await replicas.expect("c", "abc");
+    }),
+);
+
+fullTest(
+  "member add prints a name as the id if the members have names",
+  () =>
+    withReplicas("a", async (replicas) => {
+      const address = replicas.address("spare");
+      await replicas.bootstrap(() => ({ autoJoin: false, admin: adminPort({ address }) }));
+      const { text } = await flaredb(
+        "member",
+        "add",
+        replicas.address("b"),
+        "--endpoints",
+        address,
+      );
+      assert.match(text, /id: "NAME", address/);
+      await replicas.start("b", { autoJoin: false });
+      await replicas.expect("b", "ab");
     }),
 );
 

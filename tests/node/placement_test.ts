@@ -8,6 +8,7 @@ import {
   encodeDescription,
   NO_CLUSTER,
 } from "../../src/node/join/codec.ts";
+import { Admission, type AdmissionDeps } from "../../src/node/join/admission.ts";
 import { findPlacement, type Placement } from "../../src/node/join/placement.ts";
 import { SYSTEM_CLOCK } from "../../src/node/contract/clock.ts";
 import * as pb from "../../src/proto/generated/raft.ts";
@@ -150,4 +151,37 @@ test("a replica that reaches two clusters joins neither until one is stopped", a
   replica.responses.delete("db-2");
   await replica.run();
   assert.equal(replica.placement?.nodeId, 4);
+});
+
+test("a follower announces its cluster unless its leader is an initial member", async () => {
+  const members = [1, 2, 3, 4, 5].map((id) => ({ peerId: id, nodeId: id, address: `db-${id}:1` }));
+  const peer = { state: "follower", leader: 1, activeLeader: 1, agreedVersions: { version: 0 } };
+  const dialed: string[] = [];
+  let disks = ["disk"];
+  const discover = (address: string) => {
+    dialed.push(address);
+    return Promise.resolve(encodeDescription({ ...NO_CLUSTER, disks }));
+  };
+  const admission = new Admission({
+    nodeId: 5,
+    electionTick: 2,
+    calls: { region: () => ({ peer }) },
+    members: { list: () => members, records: () => members, ownName: () => "db-5" },
+    bootstrap: { report: { isBootstrapped: true, disks: [[1, "disk"]] } },
+    options: {
+      autoJoin: { cluster: "shop", members: members.slice(0, 3) },
+      storage: { identity: { cluster: "shop" } },
+      transport: { discover },
+    },
+  } as unknown as AdmissionDeps);
+  const announcements = async () => {
+    admission.tick();
+    await setImmediate();
+    return dialed.splice(0).length;
+  };
+  assert.equal(await announcements(), 0);
+  peer.leader = peer.activeLeader = 4;
+  assert.deepEqual([await announcements(), await announcements()], [3, 1]);
+  disks = [];
+  assert.deepEqual([await announcements(), await announcements()], [1, 3]);
 });

@@ -57,8 +57,8 @@ export async function checkHealing(cluster: Cluster, random: RandomStream): Prom
 
 /**
  * Wipes and restarts a majority of a converged cluster's voters, initial members first, but never
- * all. In half of the runs the survivors are down, so that only DNS shows that they exist. The
- * cluster does not recover from this.
+ * all. In half of the runs the survivors are down, so that only DNS shows that they exist. In the
+ * others only their announcements do. The cluster does not recover from this.
  */
 export async function checkLostMajority(cluster: Cluster, random: RandomStream): Promise<void> {
   const { world } = cluster;
@@ -71,6 +71,7 @@ export async function checkLostMajority(cluster: Cluster, random: RandomStream):
   if (initial.length < hosts.length) wiped.push(...initial.slice(wiped.length));
   for (const host of wiped) cluster.forget(host);
   const areSurvivorsDown = random.hits(500);
+  cluster.pods!.hasService = areSurvivorsDown;
   if (areSurvivorsDown) { for (const host of hosts) host.crash(false); }
   for (const host of wiped) host.start();
   const end = world.now + WAITING_TIMEOUTS * electionTick * tickUs;

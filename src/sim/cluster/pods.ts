@@ -54,6 +54,8 @@ interface PodCluster {
 
 /** The pods of a cluster with one region. */
 export class Pods implements PodHandler {
+  /** Whether DNS lists the pods. */
+  hasService = true;
   readonly #cluster: PodCluster;
   readonly #initial: readonly MemberRecord[];
   /** Virtual time at which each replica last processed a message from each peer. */
@@ -97,7 +99,8 @@ export class Pods implements PodHandler {
 
   /** Resolves a host name. The service lists all pods, running or not, by name in place of IP. */
   lookup(host: string): string[] {
-    return host === SERVICE ? this.hosts.map(({ pod }) => `${pod!.name}.${SERVICE}`) : [host];
+    if (host !== SERVICE) return [host];
+    return this.hasService ? this.hosts.map(({ pod }) => `${pod!.name}.${SERVICE}`) : [];
   }
 
   /** Starts a pod with an empty disk, under a name that no pod has. */
