@@ -153,35 +153,58 @@ test("a replica that reaches two clusters joins neither until one is stopped", a
   assert.equal(replica.placement?.nodeId, 4);
 });
 
-test("a follower announces its cluster unless its leader is an initial member", async () => {
-  const members = [1, 2, 3, 4, 5].map((id) => ({ peerId: id, nodeId: id, address: `db-${id}:1` }));
-  const peer = { state: "follower", leader: 1, activeLeader: 1, agreedVersions: { version: 0 } };
-  const dialed: string[] = [];
-  let disks = ["disk"];
+/** Creates the `Admission` of a follower. Of the five members, the first three are initial. */
+function member(id: number) {
+  const members = [1, 2, 3, 4, 5].map((id) => {
+    return { peerId: id, nodeId: id, name: `db-${id}`, address: `db-${id}:1`, voter: true };
+  });
+  const agreedVersions = { version: 0 };
+  const peer = { id, state: "follower", leader: 1, activeLeader: 1, term: 2, agreedVersions };
+  const world = { dialed: [] as string[], disks: ["disk"], inbox: [] as unknown[] };
   const discover = (address: string) => {
-    dialed.push(address);
-    return Promise.resolve(encodeDescription({ ...NO_CLUSTER, disks }));
+    world.dialed.push(address);
+    return Promise.resolve(encodeDescription({ ...NO_CLUSTER, disks: world.disks }));
   };
   const admission = new Admission({
-    nodeId: 5,
+    nodeId: id,
     electionTick: 2,
-    calls: { region: () => ({ peer }) },
-    members: { list: () => members, records: () => members, ownName: () => "db-5" },
-    bootstrap: { report: { isBootstrapped: true, disks: [[1, "disk"]] } },
+    calls: { region: () => ({ peer: { ...peer, establishedTerm: 0 }, inbox: world.inbox }) },
+    members: { list: () => members, records: () => members, ownName: () => `db-${id}` },
+    bootstrap: { isComplete: true, report: { isBootstrapped: true, disks: [[1, "disk"]] } },
     options: {
       autoJoin: { cluster: "shop", members: members.slice(0, 3) },
       storage: { identity: { cluster: "shop" } },
       transport: { discover },
     },
   } as unknown as AdmissionDeps);
+  return { admission, peer, world };
+}
+
+test("a follower announces its cluster unless its leader is an initial member", async () => {
+  const { admission, peer, world } = member(5);
   const announcements = async () => {
     admission.tick();
     await setImmediate();
-    return dialed.splice(0).length;
+    return world.dialed.splice(0).length;
   };
   assert.equal(await announcements(), 0);
   peer.leader = peer.activeLeader = 4;
   assert.deepEqual([await announcements(), await announcements()], [3, 1]);
-  disks = [];
+  world.disks = [];
   assert.deepEqual([await announcements(), await announcements()], [1, 3]);
+});
+
+test("the first surviving voter repeats a split vote once while a replica waits", async () => {
+  const join = { name: "db-1", address: "db-1:1", token: "1", version: 0, disk: "" };
+  for (const [id, expected] of [[2, [3]], [3, []]] as const) {
+    const { admission, peer, world } = member(id);
+    Object.assign(peer, { state: "candidate", leader: 0, activeLeader: 0 });
+    const campaigns = [];
+    for (let tick = 0; tick < 10; tick++) {
+      await admission.describe(pb.DiscoveryRequest.encode({ cluster: "shop", join }), () => true);
+      if (world.inbox.pop()) campaigns.push(tick);
+      admission.tick();
+    }
+    assert.deepEqual(campaigns, expected);
+  }
 });

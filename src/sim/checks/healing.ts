@@ -37,18 +37,13 @@ export async function checkHealing(cluster: Cluster, random: RandomStream): Prom
   host.start();
   await world.run(() => oracle.isRemoved(host.id) || world.now > end);
   if (oracle.isRemoved(host.id)) {
-    if (host.id === leader.nodeId && !oracle.leaders.has(term + 1)) {
-      world.coverage.add("wiped leaders back in time after a split vote");
-    }
     return world.coverage.add(
       host.id === leader.nodeId ? "wiped leaders back in time" : "wiped followers back in time",
     );
   }
-  // One split vote is resolved early, if the election timeout leaves time for it.
-  const splitVotesMax = electionTick < 10 ? 0 : 1;
-  const terms = cluster.pods!.hosts.map((each) => each.status(1)?.term ?? 0);
-  if (Math.max(...terms) > term + 1 + splitVotesMax) return;
-  if (splitVotesMax === 0 && host.id === leader.nodeId && !oracle.leaders.has(term + 1)) return;
+  // A split vote may cost another election timeout.
+  if (cluster.pods!.hosts.some((each) => (each.status(1)?.term ?? 0) > term + 1)) return;
+  if (host.id === leader.nodeId && !oracle.leaders.has(term + 1)) return;
   violated(
     "availability",
     `${host.pod!.name} is no voter ${HEALING_TIMEOUTS} election timeouts after its start`,

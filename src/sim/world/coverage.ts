@@ -106,7 +106,6 @@ export const RARE_EVENTS = [
   "voters replaced by their namesake",
   "wiped followers back in time",
   "wiped leaders back in time",
-  "wiped leaders back in time after a split vote",
   "majorities wiped",
   "all initial members wiped",
   "survivors known only from DNS",
