@@ -21,6 +21,15 @@ const WORKERS = [
       serve(parentPort, workerData);`,
   },
   {
+    file: "src/sqlite/checkpoint_script.ts",
+    constant: "CHECKPOINT_SCRIPT",
+    description: "checkpoint thread",
+    entry: `
+      import { parentPort, workerData } from "node:worker_threads";
+      import { serve } from "./src/sqlite/checkpoint_thread.ts";
+      serve(parentPort, workerData);`,
+  },
+  {
     file: "src/etcd/auth/bcrypt_script.ts",
     constant: "BCRYPT_SCRIPT",
     description: "password hashing thread",

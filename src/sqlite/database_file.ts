@@ -2,9 +2,11 @@
  * The database file: connections, checkpoints and snapshots.
  *
  * A snapshot is streamed from the live files, because the driver's `backup` blocks the event loop
- * on Deno and Bun and needs space for a copy. A read transaction that starts on an empty WAL blocks
- * all checkpoints, so the main file is immutable and the WAL append-only until it ends. A snapshot
- * that starts while another is open also includes the WAL frames committed so far.
+ * on Deno and Bun and needs space for a copy. A read transaction that starts after a complete
+ * checkpoint blocks all others, so the main file is immutable and the WAL append-only until it ends.
+ * A snapshot that starts while another is open also includes the WAL frames committed so far.
+ *
+ * A WAL that has grown large meanwhile is checkpointed by a worker thread while writes continue.
  *
  * Format: `SQL1`, the sizes of the main file and the WAL (8 bytes each, big-endian), then both.
  *
@@ -29,6 +31,7 @@ import {
   writeSettings,
 } from "../base/sqlite.ts";
 import { type SnapshotChunks, StateMachineError } from "../node/mod.ts";
+import { Checkpointer } from "./checkpointer.ts";
 
 const MAGIC = 0x53514c31;
 const HEADER_BYTES = 20;
@@ -40,6 +43,20 @@ const WAL_HEADER_BYTES = 32;
 const WAL_FRAME_BYTES = 24 + PAGE_BYTES;
 /** Bytes of a received snapshot between syncs. One large sync would stall the Raft log's. */
 const SYNC_BYTES = 16 * 1024 * 1024;
+const SETTINGS = writeSettings({ synchronous: "normal", cacheBytes: CACHE_BYTES });
+const BEGIN_READ_SQL = "BEGIN; SELECT count(*) FROM sqlite_schema";
+/** A checkpoint in another thread may hold the write lock for an instant, to read the WAL index. */
+const THREAD_BUSY_SQL = "PRAGMA busy_timeout = 5000";
+
+/** A background checkpoint, which lasts until little of the WAL is left to copy. */
+interface CatchUp {
+  /** Never rejects. */
+  readonly ended: Promise<void>;
+  /** Whether writes must wait for the end. */
+  blocksWrites: boolean;
+  /** Set at the end: whether the files were pinned for the snapshots that started meanwhile. */
+  hasPinned?: boolean;
+}
 
 /** An open database in WAL mode. The caller must be its only writer. */
 export class DatabaseFile {
@@ -53,6 +70,11 @@ export class DatabaseFile {
   readonly #wal: number;
   readonly #closers: (() => void)[] = [];
   #snapshots = 0;
+  #isPinned = false;
+  #checkpointer: Checkpointer | undefined;
+  #catchUp: CatchUp | undefined;
+  /** The error of a background checkpoint. */
+  #failure: unknown;
   /** Size of the WAL when it was last synced during the open snapshots. */
   #syncedWalBytes = 0;
   #keepsWal = false;
@@ -69,9 +91,7 @@ export class DatabaseFile {
       this.run("PRAGMA busy_timeout = 0");
       this.run(`PRAGMA page_size = ${PAGE_BYTES}`);
       checkJournal(this.run(journalSql("wal")).map(Object.values), "wal");
-      for (const sql of writeSettings({ synchronous: "normal", cacheBytes: CACHE_BYTES })) {
-        this.run(sql);
-      }
+      for (const sql of SETTINGS) this.run(sql);
       this.run(`PRAGMA journal_size_limit = ${WAL_BYTES_MAX}`);
       this.run("SELECT count(*) FROM sqlite_schema");
       // Windows can sync only through a writable descriptor.
@@ -89,6 +109,17 @@ export class DatabaseFile {
     return fstatSync(this.#wal).size > WAL_BYTES_MAX;
   }
 
+  /** Resolves when the background checkpoint has ended, if one is running. */
+  get caughtUp(): Promise<void> | undefined {
+    return this.#catchUp?.ended;
+  }
+
+  /** Returns a promise if the next write must wait for it. Throws if a checkpoint has failed. */
+  backpressure(): Promise<void> | undefined {
+    if (this.#failure !== undefined) throw this.#failure;
+    return this.#catchUp?.blocksWrites ? this.#catchUp.ended : undefined;
+  }
+
   /** Runs a statement on the writable connection. */
   run(sql: string): Record<string, unknown>[] {
     return this.writer.prepare(sql).all();
@@ -96,10 +127,12 @@ export class DatabaseFile {
 
   /** Returns true if all commits are now durable in the main file. A reader can prevent that. */
   checkpoint(mode: "PASSIVE" | "TRUNCATE"): boolean {
+    if (this.#failure !== undefined) throw this.#failure;
+    if (this.#catchUp !== undefined) return false;
     // The WAL grows during a snapshot. Syncing or truncating all of it at once would block the
     // event loop for long enough to cause an election, so both happen in steps.
     const { size } = fstatSync(this.#wal);
-    if (this.#snapshots > 0) {
+    if (this.#isPinned) {
       if (size - this.#syncedWalBytes > WAL_BYTES_MAX) {
         fsyncSync(this.#wal);
         this.#syncedWalBytes = size;
@@ -114,9 +147,13 @@ export class DatabaseFile {
 
   /** Streams the committed state. Returns undefined if another program's reader prevents it. */
   snapshot(): SnapshotChunks | undefined {
-    if (!this.#pinFiles()) return undefined;
-    const frames = this.#snapshots === 0 ? 0 : Number(this.run("PRAGMA wal_checkpoint")[0].log);
-    if (frames < 0) return undefined;
+    let frames = 0;
+    if (this.#isPinned) {
+      const [{ busy, log, checkpointed }] = this.run("PRAGMA wal_checkpoint");
+      if (busy !== 0) return undefined;
+      // The next write may overwrite a WAL that is completely checkpointed.
+      if (log !== checkpointed) frames = Number(log);
+    } else if (!this.#pinFiles()) return undefined;
     this.#snapshots++;
     let isOpen = true;
     const release = (): void => {
@@ -128,6 +165,7 @@ export class DatabaseFile {
       frames && WAL_HEADER_BYTES + frames * WAL_FRAME_BYTES,
       spare,
       release,
+      this.#catchUp,
     );
     return {
       [Symbol.asyncIterator]: () => ({
@@ -144,20 +182,26 @@ export class DatabaseFile {
 
   /**
    * Runs `read` on a connection that sees the state as of the first chunk. It counts as a snapshot,
-   * so that others can start meanwhile.
+   * so that others can start meanwhile. Chunks are empty until a background checkpoint has ended,
+   * which needs turns of the event loop.
    *
    * @throws StateMachineError if the database is closed, or another program's reader prevents it.
    */
-  *view<Chunk>(read: (connection: DatabaseSync) => Iterable<Chunk>): Generator<Chunk> {
-    if (!this.#pinFiles()) {
-      throw new StateMachineError(`another connection is reading ${this.#path}`);
-    }
+  *view(read: (connection: DatabaseSync) => Iterable<string>): Generator<string> {
+    if (!this.#isPinned && !this.#pinFiles()) throw this.#pinError();
+    const catchUp = this.#catchUp;
     this.#snapshots++;
     let connection: DatabaseSync | undefined;
     try {
-      connection = new DatabaseSync(this.#path, { readOnly: true });
-      connection.exec("BEGIN; SELECT count(*) FROM sqlite_schema");
-      for (const chunk of read(connection)) {
+      if (catchUp === undefined) {
+        connection = new DatabaseSync(this.#path, { readOnly: true });
+        connection.exec(BEGIN_READ_SQL);
+      } else {
+        while (catchUp.hasPinned === undefined) yield "";
+        this.#checkOpen();
+        if (!catchUp.hasPinned) throw this.#pinError();
+      }
+      for (const chunk of read(connection ?? this.#pin)) {
         yield chunk;
         this.#checkOpen();
       }
@@ -167,20 +211,62 @@ export class DatabaseFile {
     }
   }
 
-  /** Blocks checkpoints, unless a snapshot does already. Returns false if a reader prevents it. */
+  /**
+   * Blocks checkpoints, or else writes until the background checkpoint has ended and does so.
+   * Returns false if a reader prevents it.
+   */
   #pinFiles(): boolean {
-    if (this.#snapshots > 0) return true;
-    if (!this.checkpoint("TRUNCATE")) return false;
-    this.#pin.exec("BEGIN; SELECT count(*) FROM sqlite_schema");
-    return true;
+    if (this.#catchUp !== undefined) return this.#catchUp.blocksWrites = true;
+    if (!this.checkpoint("PASSIVE")) return false;
+    this.#pin.exec(BEGIN_READ_SQL);
+    return this.#isPinned = true;
+  }
+
+  #pinError(): unknown {
+    return this.#failure ?? new StateMachineError(`another connection is reading ${this.#path}`);
   }
 
   #release(): void {
-    if (--this.#snapshots === 0 && this.#closers.length > 0) this.#pin.exec("COMMIT");
+    if (--this.#snapshots > 0 || !this.#isPinned || this.#closers.length === 0) return;
+    this.#pin.exec("COMMIT");
+    this.#isPinned = false;
+    if (fstatSync(this.#wal).size <= 2 * WAL_BYTES_MAX) return;
+    const { promise: ended, resolve } = Promise.withResolvers<void>();
+    const catchUp = this.#catchUp = { ended, blocksWrites: false };
+    void this.#runCatchUp(catchUp).then(resolve);
+  }
+
+  /** Repeats a background checkpoint until one is short, so that few frames were added during it. */
+  async #runCatchUp(catchUp: CatchUp): Promise<void> {
+    try {
+      this.run(THREAD_BUSY_SQL);
+      this.#checkpointer ??= new Checkpointer(this.#path, [THREAD_BUSY_SQL, ...SETTINGS]);
+      for (let position = 0, frames = Infinity; frames * WAL_FRAME_BYTES > WAL_BYTES_MAX;) {
+        // Before SQLite 3.51.3, a checkpoint that races with a WAL reset can corrupt the database.
+        // A reader excludes one or the other.
+        this.#pin.exec(BEGIN_READ_SQL);
+        const copied = await this.#checkpointer.checkpoint() - position;
+        if (this.#closers.length === 0) return;
+        this.#pin.exec("COMMIT");
+        // The disk does not keep up with the writes.
+        if (copied > frames * 3 / 4) catchUp.blocksWrites = true;
+        [position, frames] = [position + copied, copied];
+      }
+      this.run("PRAGMA busy_timeout = 0");
+      this.#catchUp = undefined;
+      catchUp.hasPinned = this.#snapshots > 0 && this.#pinFiles();
+    } catch (error) {
+      this.#failure = error;
+    } finally {
+      this.#catchUp = undefined;
+      catchUp.hasPinned ??= false;
+    }
   }
 
   /** Closes the database. Open snapshots fail at their next chunk. Idempotent. */
   close(): void {
+    this.#checkpointer?.close();
+    this.#keepsWal ||= this.#failure !== undefined || this.#checkpointer?.hasFailed === true;
     while (this.#closers.length > 0) this.#closers.pop()!();
   }
 
@@ -194,9 +280,12 @@ export class DatabaseFile {
     walBytes: number,
     spare: Uint8Array[],
     release: () => void,
+    catchUp: CatchUp | undefined,
   ): AsyncGenerator<Uint8Array, void> {
     try {
+      if (catchUp !== undefined) await catchUp.ended;
       this.#checkOpen();
+      if (catchUp?.hasPinned === false) throw this.#pinError();
       const mainBytes = fstatSync(this.#main).size;
       const header = new DataView(new ArrayBuffer(HEADER_BYTES));
       header.setUint32(0, MAGIC);

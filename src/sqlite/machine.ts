@@ -221,9 +221,11 @@ export class SqliteMachine<Command = unknown, Result = unknown>
     return this.#live.file.view((connection) => contentOf(connection, scripts));
   }
 
-  /** Applies a batch in one transaction. Called by the node. */
-  apply(batch: ApplyBatch): Result[] {
+  /** Applies a batch in one transaction, which may wait for a checkpoint. Called by the node. */
+  apply(batch: ApplyBatch): Result[] | Promise<Result[]> {
     return this.#write(({ file, tables, reads }) => {
+      const backpressure = file.backpressure();
+      if (backpressure !== undefined) return backpressure.then(() => this.apply(batch));
       const next = { ...this.#metadata, lastApplied: batch.lastApplied };
       file.writer.exec("BEGIN IMMEDIATE");
       const results = batch.commands.map((entry) => this.#applyOne(entry, next));
@@ -255,7 +257,7 @@ export class SqliteMachine<Command = unknown, Result = unknown>
     return this.#durableIndex;
   }
 
-  /** Checkpoints the WAL, unless a snapshot is being read. */
+  /** Checkpoints the WAL, unless a snapshot is being read or a background checkpoint is running. */
   flush(): void {
     if (this.#write(({ file }) => file.checkpoint("PASSIVE"))) {
       this.#durableIndex = this.lastApplied();
@@ -285,6 +287,7 @@ export class SqliteMachine<Command = unknown, Result = unknown>
     try {
       await writeSnapshot(staged, chunks);
       this.#prepareRestored(staged, lastApplied);
+      await this.#live.file.caughtUp;
       this.#write(() => {
         this.#closeDatabase();
         // The last connection deletes the WAL. A leftover one would corrupt the new file.

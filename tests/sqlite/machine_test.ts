@@ -1,10 +1,11 @@
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
-import { copyFileSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { copyFileSync, existsSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { connect, whileConnected } from "../../src/base/sqlite.ts";
 import { SqliteMachine } from "../../src/sqlite/mod.ts";
-import { rejected, TIME_MS, withReplicas } from "./support.ts";
+import { until } from "../harness/wait.ts";
+import { rejected, type Replica, TIME_MS, withReplicas } from "./support.ts";
 
 const TABLE = "CREATE TABLE t (a); INSERT INTO t VALUES (1)";
 const ADD_COLUMN = "ALTER TABLE t ADD b DEFAULT 2";
@@ -55,6 +56,21 @@ test(
     assert.throws(() => old.restart({ schema: "" }), /the schema differs/);
   }),
 );
+
+/** Grows the WAL during a snapshot, and ends the snapshot. */
+async function withBacklog(replica: Replica): Promise<Replica> {
+  const snapshot = replica.machine.snapshot()[Symbol.asyncIterator]();
+  replica.sql("INSERT INTO t VALUES (zeroblob(?))", 17 * 2 ** 20);
+  await snapshot.return!();
+  return replica;
+}
+
+function checkpointed({ machine }: Replica): Promise<unknown> {
+  return until("the WAL is checkpointed", () => {
+    machine.flush();
+    return machine.durableIndex() === machine.lastApplied();
+  });
+}
 
 test(
   "overlapping snapshots each hold the state of their call",
@@ -147,7 +163,7 @@ test(
     replica.sql("INSERT INTO t VALUES (zeroblob(?))", 20 * 2 ** 20);
     assert.equal(replica.machine.durableIndex(), 0);
     await snapshot.return!();
-    replica.machine.flush();
+    await checkpointed(replica);
     const sizes = [walMib()];
     for (let count = 0; count < 3; count++) {
       replica.sql("INSERT INTO t VALUES (1)");
@@ -156,6 +172,64 @@ test(
     assert.deepEqual(sizes, [20, 12, 8, 8]);
     replica.restart();
     assert.deepEqual(replica.sql("SELECT count(*) FROM t"), [5]);
+  }),
+);
+
+test(
+  "a large WAL is checkpointed in the background while batches are applied",
+  withReplicas(async (create) => {
+    const [replica, copy] = [await withBacklog(create(TABLE)), create(TABLE)];
+    replica.sql("UPDATE t SET a = 2 WHERE rowid = 1");
+    replica.machine.flush();
+    assert.equal(replica.machine.durableIndex(), 0);
+    await checkpointed(replica);
+    copy.machine.close();
+    copyFileSync(replica.path, copy.path);
+    copy.restart();
+    assert.equal(copy.machine.digest(), replica.machine.digest());
+  }),
+);
+
+test(
+  "a snapshot and a digest that start during a background checkpoint hold the state of their call",
+  withReplicas(async (create) => {
+    const [replica, copy] = [await withBacklog(create(TABLE)), create(TABLE)];
+    replica.sql("UPDATE t SET a = 2 WHERE rowid = 1");
+    const [digest, index] = [replica.machine.digest(), replica.machine.lastApplied()];
+    const chunks = replica.machine.digestChunks()[Symbol.iterator]();
+    let content = chunks.next().value;
+    const deleting = replica.start((db) => db.run("DELETE FROM t"));
+    const snapshot = replica.machine.snapshot();
+    await deleting;
+    assert.deepEqual(replica.sql("SELECT count(*) FROM t"), [0]);
+    await copy.machine.restore(snapshot, index);
+    assert.equal(copy.machine.digest(), digest);
+    for (let next; !(next = chunks.next()).done;) content += next.value;
+    assert.ok(content === [...copy.machine.digestChunks()].join(""));
+  }),
+);
+
+test(
+  "close() and restore() are safe at any point of a background checkpoint",
+  withReplicas(async (create) => {
+    const [replica, source] = [create(TABLE), create(TABLE)];
+    const { size } = statSync(replica.path);
+    for (const isStarted of [false, true]) {
+      const before = statSync(replica.path).size;
+      await withBacklog(replica);
+      if (isStarted) await until("it copies", () => statSync(replica.path).size > before);
+      const waiting = replica.machine.snapshot();
+      replica.machine.close();
+      assert.ok(!existsSync(`${replica.path}-wal`));
+      await assert.rejects(Array.fromAsync(waiting), /closed or replaced/);
+      replica.restart();
+      assert.deepEqual(replica.sql("SELECT count(*) FROM t"), [isStarted ? 3 : 2]);
+    }
+    await withBacklog(replica);
+    await replica.machine.restore(source.machine.snapshot(), 9);
+    replica.restart();
+    assert.equal(replica.machine.digest(), source.machine.digest());
+    assert.ok(statSync(replica.path).size < size + 2 ** 20);
   }),
 );
 

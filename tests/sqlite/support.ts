@@ -43,8 +43,15 @@ export class Replica {
     return this.machine.commandCodec.encode(WORK.push(work) - 1);
   }
 
-  /** Applies one batch. */
+  /** Applies one batch, which must not wait. */
   apply(...entries: (Work | Uint8Array)[]): unknown[] {
+    const results = this.start(...entries);
+    if (Array.isArray(results)) return results;
+    throw new Error("the batch waits for a checkpoint");
+  }
+
+  /** Passes one batch to the machine. */
+  start(...entries: (Work | Uint8Array)[]): unknown[] | Promise<unknown[]> {
     let index = this.machine.lastApplied();
     const commands = entries.map((entry) => {
       const bytes = entry instanceof Uint8Array ? entry : this.encode(entry);

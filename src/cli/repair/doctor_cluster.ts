@@ -34,8 +34,8 @@ export const SLOW_DISK_MS = 20;
 /** Maximum tolerated clock skew in milliseconds. */
 const CLOCK_MS_MAX = 1_000;
 
-/** Time to wait for the comparison of the members, each of which reads all its data. */
-const CHECK_MS = 600_000;
+/** Time to wait while the members read all their data. The server ends a check that stalls. */
+const CHECK_MS = 24 * 3_600_000;
 
 /** Diagnostic data collected from one member. */
 export interface MemberReport {

@@ -8,8 +8,11 @@ import { createHash } from "node:crypto";
 import type { Clock } from "../contract/clock.ts";
 import type { Digestible } from "../contract/state_machine.ts";
 
-/** Time spent hashing per event loop turn, in milliseconds. */
-const SLICE_MS = 4;
+/**
+ * Bounds on the time spent hashing per event loop turn, in milliseconds. Between them it equals the
+ * time that other work took, so that a busy node still finishes.
+ */
+const [SLICE_MS_MIN, SLICE_MS_MAX] = [1, 25];
 
 /** The digest of a state machine as of one log index. */
 export class Digest {
@@ -65,9 +68,12 @@ export class Digest {
     } catch (cause) {
       error = cause ?? new Error("the digest failed");
     }
-    this.busyMs += this.#clock.now() - start;
+    const end = this.#clock.now();
+    this.busyMs += end - start;
     if (this.value === "" && error === undefined) {
-      this.#cancelStep = this.#clock.after(0, () => this.#step(SLICE_MS));
+      this.#cancelStep = this.#clock.after(0, () => {
+        this.#step(Math.min(Math.max(this.#clock.now() - end, SLICE_MS_MIN), SLICE_MS_MAX));
+      });
       return;
     }
     this.cancel();

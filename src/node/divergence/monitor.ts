@@ -43,6 +43,9 @@ const CHECK_COST_RATIO = 100;
 /** Election timeouts without progress after which a requested check ends. */
 const STALL_TIMEOUTS = 3;
 
+/** Election timeouts for which a check awaits a member that went silent while it was hashing. */
+const SILENT_TIMEOUTS = 10;
+
 /** Dependencies of a `DivergenceMonitor`. */
 export interface DivergenceMonitorDeps
   extends Pick<NodeContext, "transport" | "clock" | "logger" | "fail"> {
@@ -139,6 +142,9 @@ export class DivergenceMonitor {
   async check(options: RequestOptions): Promise<ReplicaCheck> {
     const { calls, clock, electionTick, tickMs } = this.#deps;
     const { index } = await calls.propose(CHECK_COMMAND, options);
+    const timeoutMs = electionTick * tickMs;
+    /** When each member was last seen hashing, unless it has reported since. */
+    const hashingAt = new Map<PeerId, number>();
     for (let progress = "", progressAt = 0;; await this.#pause("check", options)) {
       const region = calls.region(options.regionId);
       const peerIds = otherMembers(region);
@@ -148,10 +154,13 @@ export class DivergenceMonitor {
       const all = [region.comparison.report(query), ...reports.values()];
       const verdicts = all.map(({ verdict }) => verdict!);
       const state = all.map(({ lastApplied = 0 }) => Math.min(lastApplied, index)).join();
-      if (state !== progress || all.some(({ hashing }) => hashing)) progressAt = clock.now();
+      const now = clock.now();
+      if (state !== progress || all.some(({ hashing }) => hashing)) progressAt = now;
       progress = state;
+      for (const [id, { hashing }] of reports) hashingAt.set(id, hashing ? now : -Infinity);
+      if (now - Math.max(...hashingAt.values()) < SILENT_TIMEOUTS * timeoutMs) continue;
       const isDone = verdicts.every((it) => it.comparedIndex >= index || it.divergedIndex > 0);
-      if (!isDone && clock.now() - progressAt < STALL_TIMEOUTS * electionTick * tickMs) continue;
+      if (!isDone && now - progressAt < STALL_TIMEOUTS * timeoutMs) continue;
       const decided = verdicts.filter((it) => it.verifiedIndex >= index || divergenceOf(it));
       return {
         index,
