@@ -11,23 +11,35 @@
  * Exits with 1 if the delay exceeds its target, or if the default writer delays heartbeats or loses
  * leadership.
  *
+ * With `--divergence MIB`, runs the benchmark in `divergence.ts` instead.
+ *
  * @module
  */
 
 import { spawnSync } from "node:child_process";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
-import { integer, task } from "../../options.ts";
+import { integer, subset, task } from "../../options.ts";
 import { runProcess, straceMissing } from "../../../tests/harness/sweeps/sweep.ts";
+import { measureDivergence } from "./divergence.ts";
 
 const SCRIPT = fileURLToPath(new URL("./process.ts", import.meta.url));
 const RUNTIMES = [["deno", "run", "-A", "--no-check"], ["node"], ["bun"]];
+const NAMES = RUNTIMES.map(([name]) => name);
 const SLOW_SYNC_MICROSECONDS = 20_000;
 const LOG_MIB = "256";
 
-const [seconds] = task("bench loop")
+const command = task("bench loop")
   .argument("[seconds]", "duration of each measurement", integer(1), 10)
-  .parse().processedArgs.map(String);
+  .option(
+    "--divergence <MiB>",
+    "measure divergence detection and a check of a database of this size",
+    integer(1),
+  )
+  .option("--runtimes <list>", "runtimes to measure", subset(NAMES), NAMES)
+  .parse();
+const [seconds] = command.processedArgs.map(String);
+const { divergence, runtimes } = command.opts<{ divergence?: number; runtimes: string[] }>();
 
 async function run(name: string, command: readonly string[]): Promise<void> {
   const { code, lines, errors } = await runProcess(command, {}, 120_000 + 1000 * Number(seconds));
@@ -40,8 +52,14 @@ async function run(name: string, command: readonly string[]): Promise<void> {
 const missing = straceMissing();
 for (const runtime of RUNTIMES) {
   const [name] = runtime;
+  if (!runtimes.includes(name)) continue;
   if (spawnSync(name, ["--version"]).status !== 0) {
     console.log(`${name.padEnd(6)} not installed`);
+    continue;
+  }
+  if (divergence !== undefined) {
+    const print = (line: string) => console.log(`${name.padEnd(6)} ${line}`);
+    if (!await measureDivergence(runtime, divergence, Number(seconds), print)) process.exitCode = 1;
     continue;
   }
   await run(name, [...runtime, SCRIPT, "loop", seconds]);

@@ -13,6 +13,7 @@ import { encodeCommand, KvStore, putRequest } from "../../../src/kv/mod.ts";
 import { Node } from "../../../src/node/mod.ts";
 import { SqliteNodeStorage, type WriterOption } from "../../../src/storage/sqlite/mod.ts";
 import { MemoryNetwork, type Transport } from "../../../src/transport/mod.ts";
+import { describe, LoopProbe, quantile } from "./probe.ts";
 
 const VALUE_BYTES = 256;
 const TARGET_MS = 5;
@@ -35,43 +36,6 @@ const MIB = 1024 * 1024;
 function exceeded(what: string): void {
   console.error(what);
   process.exitCode = 1;
-}
-
-/** Samples event loop delay with a 1 ms timer. */
-class LoopProbe {
-  #delays: number[] = [];
-  #running = true;
-
-  constructor() {
-    let last = performance.now();
-    const tick = (): void => {
-      const now = performance.now();
-      this.#delays.push(Math.max(0, now - last - 1));
-      last = now;
-      if (this.#running) setTimeout(tick, 1);
-    };
-    setTimeout(tick, 1);
-  }
-
-  /** Returns the delays since the last call, in ascending order. */
-  take(): number[] {
-    const delays = this.#delays.sort((a, b) => a - b);
-    this.#delays = [];
-    return delays;
-  }
-
-  stop(): void {
-    this.#running = false;
-  }
-}
-
-function quantile(sorted: readonly number[], part: number): number {
-  return sorted[Math.min(sorted.length - 1, Math.floor(sorted.length * part))] ?? NaN;
-}
-
-function describe(sorted: readonly number[]): string {
-  const [p50, p99, p999] = [0.5, 0.99, 0.999].map((part) => quantile(sorted, part).toFixed(2));
-  return `p50 ${p50} ms, p99 ${p99} ms, p99.9 ${p999} ms, max ${quantile(sorted, 1).toFixed(2)} ms`;
 }
 
 function sleep(timeMs: number): Promise<void> {
