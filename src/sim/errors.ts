@@ -49,7 +49,7 @@ export type Invariant =
   | "no-exception"
   /** Key-value responses and watch events match the committed commands. */
   | "store-semantics"
-  /** A watcher receives each matching event exactly once, in order. */
+  /** A watcher or a reader of `changes()` receives each matching event exactly once, in order. */
   | "watch-order"
   /** A lease lasts for its granted TTL, and expires promptly once keep-alives stop. */
   | "lease-life"

@@ -146,7 +146,7 @@ function difference(leader: Replica, replica: Replica): string | undefined {
   if (state.digest() !== leader.state.digest()) {
     return `state of ${replica.name} differs from the leader's`;
   }
-  return undefined;
+  return replica.reader?.lag;
 }
 
 /** Returns the members that still have their disks. */

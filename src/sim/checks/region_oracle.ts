@@ -6,7 +6,7 @@
  */
 
 import type { ConfState, PeerId, RaftLogEntry } from "../../raft/mod.ts";
-import type { ApplyBatch, SessionOperation } from "../../node/mod.ts";
+import { type ApplyBatch, RequestError, type SessionOperation } from "../../node/mod.ts";
 import { violated } from "../errors.ts";
 import { markCommand, markOf } from "../cluster/replicated_state.ts";
 import { everyQuorumOverlaps, sameConfState } from "./quorums.ts";
@@ -57,6 +57,8 @@ export class RegionOracle {
   readonly #addedAt = new Map<PeerId, number>();
   readonly #digests: (number | undefined)[] = [];
   readonly #results: (number | undefined)[] = [];
+  /** Hashes of the cloned results of the commands that succeeded, which `Node.changes` yields. */
+  readonly #changes: (number | undefined)[] = [];
   /** Proposals, indexed by their command's unique prefix. */
   readonly #attempts: Attempt[] = [];
   readonly #removed = new Set<PeerId>();
@@ -299,6 +301,9 @@ export class RegionOracle {
       hash = mix(hash, result);
       if (this.#results[index] === undefined) {
         this.sessions.retained.settle(index, results[position]);
+        if (!(results[position] instanceof RequestError)) {
+          this.#changes[index] = hashOfClone(results[position]);
+        }
       }
       if ((this.#results[index] ??= result) !== result) {
         violated("equal-state", `replicas returned different results for index ${index}`);
@@ -306,6 +311,19 @@ export class RegionOracle {
     }
     this.checkDigest(batch.lastApplied, digest);
     return hash;
+  }
+
+  /** Returns the index of the first successful command in `(after, last]`, if there is one. */
+  nextChange(after: number, last: number): number | undefined {
+    for (let index = after + 1; index <= last; index++) {
+      if (this.#changes[index] !== undefined) return index;
+    }
+  }
+
+  /** Whether the successful command at `index` has these bytes and a clone of this result. */
+  isChange(index: number, command: Uint8Array, result: unknown): boolean {
+    return hashBytes(command) === hashBytes(this.#committed[index]!.entry.command) &&
+      hashValue(result) === this.#changes[index];
   }
 
   /** Checks that all replicas have the same state digest at `index`. */
@@ -391,6 +409,15 @@ export class RegionOracle {
       violated("exactly-once", `a command is committed at index ${entry.index} that ${before}`);
     }
     attempt.committedIndex = entry.index;
+  }
+}
+
+function hashOfClone(result: unknown): number {
+  try {
+    return hashValue(structuredClone(result));
+  } catch {
+    // Such a result ends the iteration.
+    return 0;
   }
 }
 

@@ -43,6 +43,7 @@ import { describeTurn, traceTurn } from "../world/fingerprint.ts";
 import { HostClock } from "./host_clock.ts";
 import { type DiskContents, HostSnapshots, HostStorage, type Write } from "./host_storage.ts";
 import { HostTransport } from "./host_transport.ts";
+import { ChangeReader } from "../checks/changes.ts";
 import { inspect, type Replicas } from "../checks/effect_checks.ts";
 import { createMachine } from "./machines.ts";
 import type { Network } from "./network.ts";
@@ -499,7 +500,18 @@ export class Host {
       this.#world.coverage.add("replicas that failed to open");
     }
     this.isUp = true;
+    this.#followChanges(this.#node);
     this.#handler.started(this);
+  }
+
+  /** Adds readers in every third process only, because they make a follower learn commits sooner. */
+  #followChanges(node: Node): void {
+    if ((this.id + this.incarnation) % 3 !== 0) return;
+    for (const replica of this.replicas.values()) {
+      const { regionId, peer } = replica;
+      if (peer?.divergedIndex !== 0 || !node.regionIds().includes(regionId)) continue;
+      replica.reader = new ChangeReader(replica, node.changes({ regionId }));
+    }
   }
 
   /** Creates a peer whose effects are all checked. */

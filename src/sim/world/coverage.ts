@@ -127,6 +127,8 @@ export const RARE_EVENTS = [
   "majorities that needed a stale member",
   "divergences injected",
   "diverged members stopped",
+  "changes followed",
+  "change readers reloaded",
 ] as const;
 
 /** Name of a coverage event. */
