@@ -72,6 +72,8 @@ export class Comparison {
   #verifiedIndex = 0;
   /** A difference that no majority has decided. */
   #dispute: Difference | undefined;
+  /** Members that received a snapshot of the disputed state, and so only repeat their leader. */
+  readonly #copies = new Set<PeerId>();
   /** Voters whose outcomes no longer count, with the index at which they differed. */
   readonly #discredited = new Map<PeerId, number>();
   /** The differences that other members have reported about themselves. */
@@ -227,6 +229,7 @@ export class Comparison {
       this.#discredited.delete(peerId);
     }
     const dispute = this.#dispute;
+    if (restoredIndex >= (dispute?.index ?? Infinity)) this.#copies.add(peerId);
     if (dispute?.peerIds.includes(peerId) && restoredIndex >= dispute.index) {
       const peerIds = dispute.peerIds.filter((id) => id !== peerId);
       this.#setDispute(peerIds.length === 0 ? undefined : { ...dispute, peerIds });
@@ -248,8 +251,11 @@ export class Comparison {
     this.attempts++;
     if (peer.lacksState) return 0;
     const config = peer.status();
+    if (!this.#dispute?.peerIds.some((id) => isVoter(config, id))) this.#copies.clear();
     const voters = new Map(
-      [...reports].filter(([id, { lastApplied }]) => lastApplied > 0 && isVoter(config, id)),
+      [...reports].filter(([id, { lastApplied }]) =>
+        lastApplied > 0 && isVoter(config, id) && !this.#copies.has(id)
+      ),
     );
     const outvotedAt = this.#judgeOutcomes(query, config, voters) ||
       this.#judgeDigest(query, config, voters);
@@ -317,11 +323,12 @@ export class Comparison {
       this.#setDispute(difference);
     }
     return [...config.voters, ...config.votersOutgoing]
-      .every((voter) => voter === id || reached.includes(voter));
+      .every((voter) => voter === id || reached.includes(voter) || this.#copies.has(voter));
   }
 
   #setDispute(dispute: Difference | undefined): void {
     this.#dispute = dispute;
+    if (dispute === undefined) this.#copies.clear();
     this.announce();
   }
 

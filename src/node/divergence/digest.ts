@@ -14,6 +14,9 @@ import type { Digestible } from "../contract/state_machine.ts";
  */
 const [SLICE_MS_MIN, SLICE_MS_MAX] = [1, 25];
 
+/** When each node last stopped hashing. The digests of its regions do not count as other work. */
+const HASHED_AT = new WeakMap<Clock, number>();
+
 /** The digest of a state machine as of one log index. */
 export class Digest {
   readonly index: number;
@@ -70,9 +73,11 @@ export class Digest {
     }
     const end = this.#clock.now();
     this.busyMs += end - start;
+    HASHED_AT.set(this.#clock, end);
     if (this.value === "" && error === undefined) {
       this.#cancelStep = this.#clock.after(0, () => {
-        this.#step(Math.min(Math.max(this.#clock.now() - end, SLICE_MS_MIN), SLICE_MS_MAX));
+        const otherMs = this.#clock.now() - HASHED_AT.get(this.#clock)!;
+        this.#step(Math.min(Math.max(otherMs, SLICE_MS_MIN), SLICE_MS_MAX));
       });
       return;
     }

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { json, type Node } from "../../../src/node/mod.ts";
 import { SqliteMachine } from "../../../src/sqlite/mod.ts";
-import { TestCluster } from "../../../src/testing/mod.ts";
+import { TestCluster, type TestClusterOptions } from "../../../src/testing/mod.ts";
 import { fullTest } from "../../harness/tiers.ts";
 import { until } from "../../harness/wait.ts";
 import { withResource } from "../support/cluster.ts";
@@ -30,7 +30,7 @@ class Sum {
 const QUIET = { debug() {}, info() {}, warn() {}, error() {} };
 
 async function withSums(
-  options: { size?: number; checkIntervalMs?: number; quiesce?: boolean; electionTick?: number },
+  options: Partial<Omit<TestClusterOptions<Sum>, "machine">>,
   body: (cluster: TestCluster<Sum>) => Promise<void>,
 ): Promise<void> {
   const machine = ({ id }: { id: number }) => new Sum(id);
@@ -103,6 +103,40 @@ fullTest(
       await reported(cluster.members, 0);
       assert.deepEqual(cluster.members.map(({ machine }) => machine.sum), [1, 1, 1]);
     }),
+);
+
+fullTest(
+  "a member that receives the leader's snapshot does not decide a difference",
+  () =>
+    withSums(
+      { compaction: { entriesMax: 4, keepEntries: 0, laggingEntriesMax: 1 } },
+      async (cluster) => {
+        const options = { timeoutMs: 60_000 };
+        const { id, node } = await cluster.leader();
+        const [right, down] = [cluster.member(id % 3 + 1), (id + 1) % 3 + 1];
+        await cluster.stop(down);
+        await node.propose({ driftsOn: [id] }, options);
+        await node.checkReplicas(options);
+        await reported([{ node }, right], 2);
+        await until("the log is compacted", async () => {
+          const { index } = await node.propose({}, options);
+          return index > 50 && node.status().firstIndex > 20;
+        });
+        await cluster.restart(down);
+        await cluster.member(down).node.read(options);
+        assert.equal(cluster.member(down).machine.sum, cluster.member(id).machine.sum);
+        const { divergences } = await node.checkReplicas(options);
+        assert.deepEqual(divergences.map(({ isStopped }) => isStopped), [false, false]);
+
+        await node.transferLeader(right.id, options);
+        await right.node.rebuild(id, options);
+        await until("the copy is outvoted", async () => {
+          const { divergences } = await right.node.checkReplicas(options);
+          return divergences.length === 1 && divergences[0].peerId === down &&
+            divergences[0].isStopped;
+        });
+      },
+    ),
 );
 
 fullTest(
