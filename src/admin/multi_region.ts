@@ -1,6 +1,6 @@
 /**
- * Presents a multi-region node to the admin server. Everything is read from local state, so that
- * no request wakes a quiesced region, and the output does not grow with the number of regions.
+ * Presents a multi-region node to the admin server. Apart from a check or rebuild, everything is
+ * read from local state and wakes no region. The output does not grow with the number of regions.
  *
  * @module
  */
@@ -8,6 +8,7 @@
 import type { AdminTarget } from "../embed/mod.ts";
 import type { AdminServerOptions } from "../etcd/admin_server.ts";
 import { CallRejection, GrpcStatus } from "../grpc/mod.ts";
+import { type Node, RequestError, UnknownRegionError } from "../node/mod.ts";
 import { urlsOf } from "../transport/address.ts";
 
 /** Maximum number of IDs that one problem names. */
@@ -15,6 +16,9 @@ const IDS_MAX = 10;
 
 /** Maximum characters of an application's error message in a problem. */
 const MESSAGE_LENGTH_MAX = 300;
+
+/** Regions that are checked concurrently. */
+const CHECKS_MAX = 16;
 
 /** Returns the server options that describe a multi-region node. */
 export function multiRegionView(
@@ -46,8 +50,80 @@ export function multiRegionView(
         clientUrls: id === nodeId ? clientUrls : [],
       }));
     },
-    regions: { summary: () => node.summary(), problems: () => problemsOf(target) },
+    regions: {
+      summary: () => node.summary(),
+      problems: () => problemsOf(target),
+      check: (timeoutMs, call) => checkRegions(node, timeoutMs, call),
+      rebuild: (nodeId, regionId, timeoutMs) => rebuildRegions(node, nodeId, regionId, timeoutMs),
+    },
   };
+}
+
+/** Checks the regions that can commit an entry, and returns the nodes with an unchecked replica. */
+async function checkRegions(
+  node: Node,
+  timeoutMs: number,
+  call: { readonly isOver: boolean },
+): Promise<number[]> {
+  const unchecked = new Set<number>();
+  const regionIds = node.regionIds().values();
+  await Promise.all(Array.from({ length: CHECKS_MAX }, async () => {
+    for (const regionId of regionIds) {
+      if (call.isOver) return;
+      let members: ReturnType<Node["members"]> = [];
+      try {
+        // The status reports a region without a leader.
+        if (node.status(regionId).leaderNodeId === 0) continue;
+        members = node.members(regionId);
+        const result = await node.checkReplicas({ regionId, timeoutMs });
+        for (const { peerId, nodeId } of members) {
+          if (result.unchecked.includes(peerId)) unchecked.add(nodeId);
+        }
+      } catch (error) {
+        if (error instanceof UnknownRegionError) continue;
+        if (!(error instanceof RequestError)) throw error;
+        if (error.code === "DIVERGED") continue;
+        for (const { nodeId } of members) unchecked.add(nodeId);
+      }
+    }
+  }));
+  return [...unchecked];
+}
+
+/** Returns the replicas of a region that differ, with their nodes. */
+function divergencesOf(node: Node, regionId: number) {
+  return node.status(regionId).divergences.map((divergence) => ({
+    ...divergence,
+    regionId,
+    nodeId: node.members(regionId).find(({ peerId }) => peerId === divergence.peerId)?.nodeId ?? 0,
+  }));
+}
+
+async function rebuildRegions(
+  node: Node,
+  nodeId: number,
+  selectedId: number,
+  timeoutMs: number,
+): Promise<void> {
+  const reject = (code: number, text: string): never => {
+    throw new CallRejection({ code, details: `flaredb: ${text}` });
+  };
+  const regionIds = node.regionIds().filter((id) => selectedId === 0 || id === selectedId);
+  if (selectedId !== 0 && regionIds.length === 0) {
+    reject(GrpcStatus.INVALID_ARGUMENT, `this node does not host region ${selectedId}`);
+  }
+  const deadline = performance.now() + timeoutMs;
+  const disputed: number[] = [];
+  const replicas = regionIds.flatMap((id) => divergencesOf(node, id));
+  for (const { regionId, peerId, isStopped } of replicas.filter((it) => it.nodeId === nodeId)) {
+    if (isStopped || selectedId !== 0) {
+      const remainingMs = Math.max(0, Math.round(deadline - performance.now()));
+      await node.rebuild(peerId, { regionId, timeoutMs: remainingMs });
+    } else disputed.push(regionId);
+  }
+  // Only the operator can tell which replica is right.
+  const [problem] = describe("regions without a majority", disputed, "rebuild each with --region");
+  if (problem !== undefined) reject(GrpcStatus.FAILED_PRECONDITION, problem);
 }
 
 const NO_REGION = {
@@ -65,9 +141,19 @@ function problemsOf({ node, isConnected }: AdminTarget): string[] {
   const noQuorum: number[] = [];
   const unreachable = new Set<number>();
   const stuck = new Map<number, string>();
+  const diverged = new Map<number, string>();
   for (const regionId of node.regionIds()) {
-    const { leaderNodeId, problem } = node.status(regionId);
-    if (problem !== undefined) stuck.set(regionId, problem);
+    const { leaderNodeId, problem, divergences } = node.status(regionId);
+    const stopped = divergences.length > 0 &&
+      divergencesOf(node, regionId).find(({ isStopped }) => isStopped);
+    if (stopped) {
+      const { nodeId, index } = stopped;
+      const fix = `fix the cause, then run \`flaredb member rebuild node-${nodeId}\``;
+      diverged.set(regionId, `node-${nodeId} stopped serving at index ${index}; ${fix}`);
+    }
+    if (problem !== undefined && !(stopped && stopped.nodeId === node.nodeId)) {
+      stuck.set(regionId, problem);
+    }
     if (leaderNodeId === 0) noQuorum.push(regionId);
     if (leaderNodeId !== node.nodeId) continue;
     // A quiesced leader does not step down when it loses its followers.
@@ -86,6 +172,7 @@ function problemsOf({ node, isConnected }: AdminTarget): string[] {
     ),
     ...describe("regions that failed to open", [...failed.keys()], firstOf(failed)),
     ...describe("regions with a faulty replica", [...stuck.keys()], firstOf(stuck)),
+    ...describe("regions with a diverged replica", [...diverged.keys()], firstOf(diverged)),
   ];
 }
 

@@ -124,7 +124,7 @@ function allMethods(
   lessor: Lessor,
   alarm: CorruptionAlarm,
 ): Methods {
-  const methods = servedMethods(handlers, options, lessor);
+  const methods = servedMethods(handlers, options, lessor, alarm);
   for (const path of API_METHODS.keys()) {
     if (!methods.has(path)) methods.set(path, unimplementedMethod(path));
   }
@@ -142,6 +142,7 @@ function servedMethods(
   handlers: EtcdHandlers,
   options: CheckedServerOptions,
   lessor: Lessor,
+  alarm: CorruptionAlarm,
 ): Map<string, Method> {
   const served = new Map<string, Method>();
   const add: AddMethod = ({ path, request }, handle) =>
@@ -151,7 +152,7 @@ function servedMethods(
   add(METHODS.deleteRange, handlers.deleteRange.bind(handlers));
   add(withTxnLimit(METHODS.txn, options.txnOperationsMax), handlers.txn.bind(handlers));
   const methods = new AsyncMethods(served, handlers, options);
-  addMemberMethods(methods, options);
+  addMemberMethods(methods, options, (nodeId) => alarm.disarm(nodeId));
   served.set(
     METHODS.snapshot.path,
     snapshotMethod(options, (call) => storeBackup(options, methods.storeOf(call))),

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { DatabaseSync } from "node:sqlite";
 import { json, type Node, openMultiRegion, type ReplicaId } from "../../mod.ts";
 import { adminPort } from "../../src/admin/mod.ts";
 import { recoverRegions, saveBackup, verifyDataDirectory } from "../../src/backup/mod.ts";
@@ -107,8 +108,13 @@ class Cluster {
   }
 }
 
-function clusterTest(name: string, size: number, body: (cluster: Cluster) => Promise<void>): void {
-  for (const kind of ["memory", "sqlite"] as const) {
+function clusterTest(
+  name: string,
+  size: number,
+  body: (cluster: Cluster) => Promise<void>,
+  kinds: readonly Kind[] = ["memory", "sqlite"],
+): void {
+  for (const kind of kinds) {
     fullTest(`${name} (${kind})`, { timeout: 180_000 }, () =>
       withDirectory(async (directory) => {
         const ids = Array.from({ length: size }, (_, index) => index + 1);
@@ -285,22 +291,48 @@ clusterTest("a restore that a crash interrupts still expires the sessions", 1, a
   assert.equal(await add(node, 3, 1), 2);
 });
 
-clusterTest("status and doctor summarize the regions without waking them", 2, async (c) => {
-  const [node, admin] = [c.nodes[1], c.address(0)];
-  const ids = Array.from({ length: 12 }, (_, index) => 2 * index + 2);
-  await Promise.all(ids.map((regionId) => c.create(regionId, [1, 2])));
-  await until("all regions quiesce", () => node.summary().quiesced === 12);
-  const status = await flaredb("status", "--endpoints", admin);
-  assert.match(status.text, /leads \d+ of 12 regions, 12 quiesced .* -\n/);
-  assert.doesNotMatch((await flaredb("doctor", admin)).text, /region|admin port|quorum|respond/);
-  assert.match((await flaredb("member", "list", "--endpoints", admin)).text, /node-1[^]*node-2/);
-  const get = async (path: string) => await (await fetch(`http://${admin}${path}`)).text();
-  assert.equal(await get("/readyz"), "ok\n");
-  assert.match(await get("/health"), /"true"/);
-  assert.match(await get("/metrics"), /^flaredb_regions_quiesced 12$/m);
-  assert.equal(node.summary().quiesced, 12);
+clusterTest(
+  "status summarizes the regions without waking them, and doctor names faulty ones",
+  2,
+  async (c) => {
+    const [node, admin] = [c.nodes[1], c.address(0)];
+    const ids = Array.from({ length: 12 }, (_, index) => 2 * index + 2);
+    await Promise.all(ids.map((regionId) => c.create(regionId, [1, 2])));
+    await until("all regions quiesce", () => node.summary().quiesced === 12);
+    const status = await flaredb("status", "--endpoints", admin);
+    assert.match(status.text, /leads \d+ of 12 regions, 12 quiesced .* -\n/);
+    assert.match((await flaredb("member", "list", "--endpoints", admin)).text, /node-1[^]*node-2/);
+    const get = async (path: string) => await (await fetch(`http://${admin}${path}`)).text();
+    assert.equal(await get("/readyz"), "ok\n");
+    assert.match(await get("/health"), /"true"/);
+    assert.match(await get("/metrics"), /^flaredb_regions_quiesced 12$/m);
+    assert.equal(node.summary().quiesced, 12);
+    assert.doesNotMatch((await flaredb("doctor", admin)).text, /region|admin port|quorum|respond/);
 
-  await c.stop(2);
-  const finding = /without a leader or quorum \(2, 4, [\d, ]*20 and 2 more\).*--lost-nodes/;
-  await until("doctor reports", async () => finding.test((await flaredb("doctor", admin)).text));
-});
+    await c.stop(2);
+    const finding = /without a leader or quorum \(2, 4, [\d, ]*20 and 2 more\).*--lost-nodes/;
+    await until("doctor reports", async () => finding.test((await flaredb("doctor", admin)).text));
+  },
+);
+
+clusterTest("doctor checks every region, and member rebuild repairs a node", 3, async (c) => {
+  const run = async (...args: string[]) =>
+    (await flaredb(...args, "--endpoints", c.address(0))).text;
+  const doctor = async () => (await flaredb("doctor", c.address(0))).text;
+  await Promise.all([2, 4, 6].map((regionId) => c.create(regionId, [1, 2, 3])));
+  await c.create(8, [1, 2]);
+  await c.nodes[1].transferLeader(1, at(8));
+  for (const regionId of [2, 6, 8]) {
+    const database = new DatabaseSync(join(c.data(2), `${regionId}-2`, "app.db"));
+    database.exec("UPDATE amounts SET amount = 100");
+    database.close();
+  }
+  const found = await doctor();
+  assert.match(found, /diverged replica \(2, 6\).*`flaredb member rebuild node-2`/);
+  assert.match(found, /faulty replica \(8\).*no majority/);
+  assert.match(await run("member", "rebuild", "node-2"), /without a majority \(8\).*--region/);
+  assert.match(await run("member", "rebuild", "node-2", "--region", "9"), /not host region 9/);
+  assert.match(await run("member", "rebuild", "node-2", "--region", "8"), /in service/);
+  for (const regionId of [2, 6, 8]) assert.equal(await add(c.nodes[2], regionId, 1), 2);
+  assert.doesNotMatch(await doctor(), /region/);
+}, ["sqlite"]);

@@ -498,32 +498,54 @@ fullTest(
     }, "https"),
 );
 
+/** Puts a key through `server`, whose store in `data` alone stores another value. */
+async function putWrongly(server: RunningEtcd, data: string): Promise<void> {
+  const wrong = encodeCommand("put", putRequest({ key: bytes("k"), value: bytes("wrong") }));
+  const { apply } = KvStore.prototype;
+  KvStore.prototype.apply = function (batch) {
+    if (!this.path.startsWith(data)) return apply.call(this, batch);
+    const commands = batch.commands.map((command) => ({ ...command, bytes: wrong }));
+    return apply.call(this, { ...batch, commands });
+  };
+  try {
+    await call(server.endpoints, (client) => client.put("k", "right"));
+  } finally {
+    KvStore.prototype.apply = apply;
+  }
+}
+
+async function run(...args: string[]): Promise<string> {
+  const terminal = new FakeTerminal();
+  await runCommandLine(args, terminal);
+  return terminal.output;
+}
+
+fullTest(
+  "members that differ without a majority report it, and raise no alarm",
+  () =>
+    withMembers(async ({ directory, bootstrap }) => {
+      const servers = await bootstrap(["a", "b"]);
+      await putWrongly(servers[1], join(directory, "b"));
+      assert.match(await run("doctor", servers[0].endpoints[0]), /no majority/);
+      for (const { endpoints } of servers) {
+        await call(endpoints, async (client) => {
+          assert.match((await client.status()).errors.join(), /no majority/);
+          // The alarm is polled for, and each check takes several ticks.
+          for (let count = 0; count < 8; count++) await client.checkReplicas();
+          await client.put("k", "more");
+          assert.deepEqual(await client.alarms(), []);
+        });
+      }
+    }),
+);
+
 fullTest(
   "doctor finds a member with other data, which raises CORRUPT until it is rebuilt",
   () =>
     withMembers(async ({ directory, bootstrap }) => {
       const servers = await bootstrap(["a", "b", "c"]);
       const victim = servers[2];
-      const wrong = encodeCommand("put", putRequest({ key: bytes("k"), value: bytes("wrong") }));
-      const { apply } = KvStore.prototype;
-      KvStore.prototype.apply = function (batch) {
-        if (!this.path.startsWith(join(directory, "c"))) return apply.call(this, batch);
-        const commands = batch.commands.map((command) => ({
-          ...command,
-          bytes: wrong,
-        }));
-        return apply.call(this, { ...batch, commands });
-      };
-      try {
-        await call(victim.endpoints, (client) => client.put("k", "right"));
-      } finally {
-        KvStore.prototype.apply = apply;
-      }
-      const run = async (...args: string[]) => {
-        const terminal = new FakeTerminal();
-        await runCommandLine(args, terminal);
-        return terminal.output;
-      };
+      await putWrongly(victim, join(directory, "c"));
       const watch = await fetch(`${victim.endpoints[0]}/v3/watch`, {
         method: "POST",
         body: JSON.stringify({ create_request: { key: btoa("k") } }),
@@ -541,7 +563,7 @@ fullTest(
         call(victim.endpoints, (client) => client.get("k", { serializable: true, timeoutMs: 500 }));
       await until("it rejects reads", () => read().then(() => false, () => true));
       await run("member", "rebuild", id, "--endpoints", servers[0].endpoints[0]);
-      await run("alarm", "disarm", "--endpoints", servers[0].endpoints[0]);
+      await call(servers[0].endpoints, (client) => client.put("k", "more"));
       await until("it serves again", () => read().then(() => true, () => false));
       assert.doesNotMatch(
         await run("doctor", servers[0].endpoints[0]),

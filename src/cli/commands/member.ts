@@ -15,7 +15,7 @@ import {
 import { isWildcard } from "../../transport/address.ts";
 import { type Call, jsonOption, type Output, runCall } from "../common/actions.ts";
 import { formatAddress, parseAddress } from "../common/addresses.ts";
-import { examples } from "../common/command.ts";
+import { examples, integer } from "../common/command.ts";
 import { addCallOptions } from "../common/endpoints.ts";
 import { CommandFailedError, UsageError } from "../common/errors.ts";
 import { table } from "../common/format.ts";
@@ -96,12 +96,18 @@ export function defineMember(command: Command, terminal: Terminal): void {
   group.command("rebuild")
     .description("Replace the data of a diverged member with a snapshot from the leader")
     .argument("<member>", "name, node ID or member ID", memberArgument)
-    .action((id) =>
+    .option(
+      "--region <id>",
+      "region to rebuild, on a multi-region node; by default, all in which the member has stopped",
+      integer(1),
+    )
+    .action((id, { region: regionId }) =>
       run(change(id, "", async (client, member, members) => {
-        await client.rebuild(member.nodeId, { timeoutMs: REBUILD_MS });
+        await client.rebuild(member.nodeId, { regionId, timeoutMs: REBUILD_MS });
+        const where = regionId === undefined ? "" : ` in region ${regionId}`;
         return {
           members,
-          text: `Member ${memberName(member)} is in service, with no known divergence.`,
+          text: `Member ${memberName(member)} is in service${where}, with no known divergence.`,
         };
       }))
     );

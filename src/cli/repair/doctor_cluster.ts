@@ -79,6 +79,7 @@ async function compareMembers(
   options: EtcdClientOptions,
 ): Promise<MemberReport[]> {
   const serving = reports.find(({ status }) =>
+    status?.regions !== undefined ||
     status?.errors.every((text) => /alarm:|replicas differ/.test(text))
   );
   if (serving === undefined || checkQuorum(reports).length > 0 && !isEmbedded(serving.status!)) {
@@ -87,6 +88,12 @@ async function compareMembers(
   const client = new EtcdClient({ ...options, endpoints: serving.member.clientUrls });
   try {
     const { divergences, unchecked } = await client.checkReplicas({ timeoutMs: CHECK_MS });
+    if (serving.status!.regions !== undefined) {
+      const names = unchecked.map((nodeId) => `node-${nodeId}`).join(", ");
+      const uncompared = names &&
+        `regions on ${names} lack a quorum, or have a replica that is down, lags or has another digest format`;
+      return [{ ...serving, status: await client.status(), uncompared: uncompared || undefined }];
+    }
     return reports.map((report) => ({
       ...report,
       divergence: divergences.find(({ peerId }) => peerId === report.member.nodeId),
@@ -96,7 +103,6 @@ async function compareMembers(
     }));
   } catch (error) {
     if (!(error instanceof EtcdError)) throw error;
-    // A multi-region node checks its regions only through `Node.checkReplicas`.
     if (error.status === GrpcStatus.UNIMPLEMENTED) return reports;
     const uncompared = describeFailure(error).replace(/\.$/, "");
     return reports.map((report) => report === serving ? { ...report, uncompared } : report);
@@ -131,7 +137,10 @@ export function diagnoseCluster(reports: readonly MemberReport[]): string[] {
   // A multi-region node judges its regions itself, and knows no other node's admin port.
   const hosts = reports.filter(({ status }) => status?.regions !== undefined);
   if (hosts.length > 0) {
-    return [...checkClocks(hosts), ...hosts.flatMap((report) => checkMember(report, 0, false))];
+    return [
+      ...checkClocks(hosts),
+      ...hosts.flatMap((report) => [...checkData(report), ...checkMember(report, 0, false)]),
+    ];
   }
   const newest = Math.max(...reports.map(({ status }) => status?.raftIndex ?? 0));
   // The admin port of an embedded node is optional, so a member without one may well be running.
@@ -301,8 +310,8 @@ function describeStatusError(subject: string, text: string): string {
       "`flaredb defrag`, then `flaredb alarm disarm`.";
   }
   if (/alarm:CORRUPT/.test(text)) {
-    return `Members have inconsistent data (${text}): rebuild that member, then run ` +
-      "`flaredb alarm disarm`.";
+    return `Members have inconsistent data (${text}): rebuild that member with ` +
+      "`flaredb member rebuild`, or run `flaredb alarm disarm` to allow writes without it.";
   }
   return `${subject} reports: ${text.replace(/^(etcdserver|flaredb): /, "")}.`;
 }

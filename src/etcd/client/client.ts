@@ -202,7 +202,8 @@ export class EtcdClient {
 
   /**
    * Compares the state of all members at one log index, which reads all their data. Peer IDs in the
-   * result are node IDs.
+   * result are node IDs. A multi-region node checks each of its regions, and lists the differences
+   * in `status().errors` instead.
    *
    * @throws EtcdError if the call fails.
    */
@@ -215,8 +216,17 @@ export class EtcdClient {
    *
    * @throws EtcdError if the call fails. A rebuild that has begun continues.
    */
-  async rebuild(nodeId: number, options: CallOptions = {}): Promise<void> {
-    await this.#calls.call(METHODS.rebuild, { nodeId }, options);
+  async rebuild(
+    nodeId: number,
+    { regionId = 0, ...options }: CallOptions & {
+      /**
+       * The region to rebuild, on the admin port of a multi-region node.
+       * @default every region in which the member has stopped
+       */
+      readonly regionId?: number | undefined;
+    } = {},
+  ): Promise<void> {
+    await this.#calls.call(METHODS.rebuild, { nodeId, regionId }, options);
   }
 
   /**

@@ -1,6 +1,6 @@
 /**
- * Reflects the node's divergence detection in the etcd API: the leader raises the CORRUPT alarm,
- * and a member that has diverged rejects the calls that would read its store, and ends its streams.
+ * Reflects the node's divergence detection in the etcd API: a member that has diverged rejects the
+ * calls that would read its store and ends its streams, and has a CORRUPT alarm until it is rebuilt.
  *
  * @module
  */
@@ -17,11 +17,14 @@ const POLL_MS = 250;
 /** Methods that return the store's content, some of them without asking the node. */
 const READS_STORE = /\.(KV|Watch|Lease|Lock|Election)\/|\/Snapshot$/;
 
-/** Raises the CORRUPT alarm for members that differ. */
+/** Raises the CORRUPT alarm for members that a majority has outvoted. */
 export class CorruptionAlarm {
   readonly #options: CheckedServerOptions;
-  /** Divergences that need no further alarm, so that an operator can disarm it. */
-  #raised = new Set<string>();
+  /**
+   * The index at which each peer diverged, if that needs no further alarm, so that an operator can
+   * disarm it.
+   */
+  readonly #raised = new Map<number, number>();
   /** Ends each open stream that reads the store. */
   readonly #streams = new Set<(error: CallRejection) => void>();
   #divergedIndex = 0;
@@ -57,13 +60,31 @@ export class CorruptionAlarm {
     return { ...method, admit, handle };
   }
 
+  /** Clears the alarm of a member that is no longer diverged, if it has one. */
+  async disarm(peerId: number): Promise<void> {
+    await this.#options.node.read();
+    if (this.#isActive(peerId)) await this.#propose(AlarmAction.deactivate, peerId);
+  }
+
+  #isActive(peerId: number): boolean {
+    const { store, clusterId } = this.#options;
+    const memberId = memberIdOf(clusterId, peerId);
+    return store.alarms.some((it) => it.memberId === memberId && it.type === AlarmType.corrupt);
+  }
+
+  #propose(action: number, peerId: number): Promise<unknown> {
+    const { node, clusterId } = this.#options;
+    const alarm = { action, memberId: memberIdOf(clusterId, peerId), type: AlarmType.corrupt };
+    return node.propose(withCaller(encodeCommand("alarm", alarm), MEMBER));
+  }
+
   #rejection(): CallRejection {
     const details = `flaredb: ${new DivergedError(this.#divergedIndex, false).message}`;
     return new CallRejection({ code: GrpcStatus.UNAVAILABLE, details });
   }
 
   #poll(): void {
-    const { node, store, clusterId, logger } = this.#options;
+    const { node, logger } = this.#options;
     let status: ReplicatedNodeStatus;
     try {
       status = node.status();
@@ -76,20 +97,28 @@ export class CorruptionAlarm {
     this.#divergedIndex = own?.index ?? 0;
     // They would go silent, and their clients would not fail over.
     if (own !== undefined) { for (const end of this.#streams) end(this.#rejection()); }
-    const before = this.#raised;
-    this.#raised = new Set();
-    for (const { peerId, index, isStopped } of divergences) {
-      // As in etcd, the alarm names no member if there is no majority.
-      const memberId = isStopped ? memberIdOf(clusterId, peerId) : 0n;
-      const [key, type] = [`${memberId} ${index}`, AlarmType.corrupt];
-      const isActive = store.alarms.some((it) => it.memberId === memberId && it.type === type);
-      if (isActive || before.has(key)) this.#raised.add(key);
-      if (this.#raised.has(key) || nodeId !== leaderNodeId || own !== undefined) continue;
-      this.#raised.add(key);
-      const command = encodeCommand("alarm", { action: AlarmAction.activate, memberId, type });
-      node.propose(withCaller(command, MEMBER)).catch((error) => {
-        this.#raised.delete(key);
+    const isLeader = nodeId === leaderNodeId && own === undefined;
+    // Without a majority no member is known to be wrong, and the alarm would stop all of them.
+    const stopped = divergences.filter(({ isStopped }) => isStopped);
+    for (const { peerId: id, index } of stopped) {
+      if (this.#raised.get(id) === index) continue;
+      const isActive = this.#isActive(id);
+      // A diverged member applies no alarm, but clears its own once it is rebuilt.
+      if (isActive || isLeader || id === peerId) this.#raised.set(id, index);
+      if (isActive || !isLeader) continue;
+      this.#propose(AlarmAction.activate, id).catch((error) => {
+        this.#raised.delete(id);
         logger.debug(`could not raise the CORRUPT alarm: ${error}`);
+      });
+    }
+    for (const [id, index] of this.#raised) {
+      if (stopped.some((it) => it.peerId === id)) continue;
+      this.#raised.delete(id);
+      // A follower also forgets the divergences of others when it restores a snapshot.
+      if (!isLeader && id !== peerId) continue;
+      this.disarm(id).catch((error) => {
+        if (!this.#raised.has(id)) this.#raised.set(id, index);
+        logger.debug(`could not clear the CORRUPT alarm: ${error}`);
       });
     }
   }

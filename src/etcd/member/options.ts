@@ -464,7 +464,14 @@ export type MemberOptions =
       "read" | "status" | "transferLeader" | "checkReplicas" | "rebuild"
     >;
     /** The regions of a multi-region node, which has no leader or log of its own. */
-    readonly regions?: { summary(): NodeSummary; problems(): string[] };
+    readonly regions?: {
+      summary(): NodeSummary;
+      problems(): string[];
+      /** Checks every region until `call` is over. Returns the nodes with an unchecked replica. */
+      check(timeoutMs: number, call: { readonly isOver: boolean }): Promise<number[]>;
+      /** Rebuilds a node's replica of a region, or with 0, all its replicas that have stopped. */
+      rebuild(nodeId: number, regionId: number, timeoutMs: number): Promise<void>;
+    };
   };
 
 /** Default timeouts of the client port and the admin port. */

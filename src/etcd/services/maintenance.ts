@@ -64,23 +64,37 @@ export function addMaintenanceMethods(methods: AsyncMethods, options: CheckedSer
   });
 }
 
-/** Registers `Status`, `MoveLeader` and `Diagnostics`, which need no store. */
-export function addMemberMethods(methods: MemberMethods, options: MemberOptions): void {
+/**
+ * Registers `Status`, `MoveLeader` and `Diagnostics`, which need no store.
+ *
+ * @param rebuilt Completes the rebuild of a member.
+ */
+export function addMemberMethods(
+  methods: MemberMethods,
+  options: MemberOptions,
+  rebuilt?: (nodeId: number) => Promise<void>,
+): void {
   methods.add(METHODS.status, () => methods.handlers.status());
   methods.add(METHODS.counters, () => {
     const counters = Object.entries(options.counters());
     return { counters: counters.map(([name, value]) => ({ name, value })) };
   });
-  const { node } = options;
-  if (options.regions === undefined && node.checkReplicas && node.rebuild) {
-    methods.add(
-      METHODS.check,
-      (_, call) => node.checkReplicas!({ timeoutMs: methods.handlers.remaining(call) }),
-    );
-    methods.add(METHODS.rebuild, async ({ nodeId }, call) => {
-      await node.rebuild!(nodeId, {
-        timeoutMs: Math.max(0, Math.min(call.deadline - Date.now(), REBUILD_MS_MAX)),
-      });
+  const { node, regions } = options;
+  if (regions !== undefined || node.checkReplicas && node.rebuild) {
+    methods.add(METHODS.check, async (_, call) => {
+      const timeoutMs = methods.handlers.remaining(call);
+      if (regions === undefined) return await node.checkReplicas!({ timeoutMs });
+      return { index: 0, divergences: [], unchecked: await regions.check(timeoutMs, call) };
+    });
+    methods.add(METHODS.rebuild, async ({ nodeId, regionId }, call) => {
+      const timeoutMs = Math.max(0, Math.min(call.deadline - Date.now(), REBUILD_MS_MAX));
+      if (regions !== undefined) await regions.rebuild(nodeId, regionId, timeoutMs);
+      else if (regionId === 0) await node.rebuild!(nodeId, { timeoutMs });
+      else {
+        const details = "flaredb: this node has a single region: omit --region";
+        throw new CallRejection({ code: GrpcStatus.INVALID_ARGUMENT, details });
+      }
+      await rebuilt?.(nodeId);
       return {};
     });
   }

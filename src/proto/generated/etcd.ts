@@ -14,7 +14,7 @@ const codec = /* @__PURE__ */ bundle(() => ({
   "flaredb.v1.CheckRequest": {"fields":{}},
   "flaredb.v1.CheckResponse": {"fields":{"index":{"id":1,"type":"uint64"},"divergences":{"id":2,"type":".flaredb.v1.DivergedMember","rule":"repeated"},"unchecked":{"id":3,"type":"uint64","rule":"repeated"}}},
   "flaredb.v1.DivergedMember": {"fields":{"peerId":{"id":1,"type":"uint64","options":{"protoName":"peer_id"}},"index":{"id":2,"type":"uint64"},"isStopped":{"id":3,"type":"bool","options":{"protoName":"is_stopped"}}}},
-  "flaredb.v1.RebuildRequest": {"fields":{"nodeId":{"id":1,"type":"uint64","options":{"protoName":"node_id"}}}},
+  "flaredb.v1.RebuildRequest": {"fields":{"nodeId":{"id":1,"type":"uint64","options":{"protoName":"node_id"}},"regionId":{"id":2,"type":"uint64","options":{"protoName":"region_id"}}}},
   "flaredb.v1.RebuildResponse": {"fields":{}},
   "flaredb.v1.SessionOpenRequest": {"fields":{"timeoutMs":{"id":1,"type":"uint64","options":{"protoName":"timeout_ms","overflow":"clamp"}}}},
   "flaredb.v1.SessionOpenResponse": {"fields":{"id":{"id":1,"type":"string","options":{"protoName":"session"}}}},
@@ -234,6 +234,8 @@ export const DivergedMember: Codec<DivergedMember> = /* @__PURE__ */ codec(".fla
 export interface RebuildRequest {
   /** `flaredb.v1.RebuildRequest.node_id`. */
   readonly nodeId: number;
+  /** On a multi-region node, 0 selects all replicas that have stopped. */
+  readonly regionId: number;
 }
 /** @ignore */
 export const RebuildRequest: Codec<RebuildRequest> = /* @__PURE__ */ codec(".flaredb.v1.RebuildRequest");
