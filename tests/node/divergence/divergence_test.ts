@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
+import { Comparison } from "../../../src/node/divergence/comparison.ts";
 import { json, type Node } from "../../../src/node/mod.ts";
 import { SqliteMachine } from "../../../src/sqlite/mod.ts";
 import { TestCluster, type TestClusterOptions } from "../../../src/testing/mod.ts";
@@ -151,6 +152,44 @@ fullTest(
       assert.deepEqual([divergences, unchecked], [[], [3]]);
     }),
 );
+
+fullTest("a check awaits a member that goes silent while it is hashing", async () => {
+  let isHashing = true;
+  const machine = ({ id }: { id: number }) =>
+    Object.assign(new Sum(id), {
+      *digestChunks() {
+        while (id === 3 && isHashing) yield "";
+      },
+    });
+  // Counts the polls of the check on member 1, and those that found member 3 hashing.
+  const polls = { own: 0, hashing: 0 };
+  const { report } = Comparison.prototype;
+  Comparison.prototype.report = function (query) {
+    const result = report.call(this, query);
+    if (query.urgent && result.verdict!.peerId === 1) polls.own++;
+    if (query.urgent && result.hashing) polls.hashing++;
+    return result;
+  };
+  const options = { machine, commands: json(), logger: QUIET, electionTick: 100 };
+  try {
+    await withResource(await TestCluster.open(options), async (cluster) => {
+      const { node } = cluster.member(1);
+      await node.transferLeader(1, { timeoutMs: 60_000 });
+      let hasEnded = false;
+      const check = node.checkReplicas({ timeoutMs: 60_000 }).finally(() => hasEnded = true);
+      await until("it is seen hashing", () => polls.hashing > 10);
+      cluster.partition([1, 2], [3]);
+      const { own } = polls;
+      await until("it misses polls", () => hasEnded || polls.own > own + 1);
+      cluster.heal();
+      isHashing = false;
+      assert.deepEqual((await check).unchecked, []);
+    });
+  } finally {
+    isHashing = false;
+    Comparison.prototype.report = report;
+  }
+});
 
 fullTest("a check finds a row that was changed behind a SqliteMachine", async () => {
   const machine = ({ data }: { data: string }) =>
