@@ -8,8 +8,10 @@
 import type { AdminTarget } from "../embed/mod.ts";
 import type { AdminServerOptions } from "../etcd/admin_server.ts";
 import { CallRejection, GrpcStatus } from "../grpc/mod.ts";
-import { type Node, RequestError, UnknownRegionError } from "../node/mod.ts";
+import { RaftError } from "../raft/mod.ts";
 import { urlsOf } from "../transport/address.ts";
+
+type Node = AdminTarget["node"];
 
 /** Maximum number of IDs that one problem names. */
 const IDS_MAX = 10;
@@ -80,9 +82,8 @@ async function checkRegions(
           if (result.unchecked.includes(peerId)) unchecked.add(nodeId);
         }
       } catch (error) {
-        if (error instanceof UnknownRegionError) continue;
-        if (!(error instanceof RequestError)) throw error;
-        if (error.code === "DIVERGED") continue;
+        if (!(error instanceof RaftError)) throw error;
+        if (error.code === "UNKNOWN_REGION" || error.code === "DIVERGED") continue;
         for (const { nodeId } of members) unchecked.add(nodeId);
       }
     }

@@ -19,7 +19,6 @@ import { violated } from "../errors.ts";
 import type { LogImage } from "../../storage/log_image.ts";
 import type { SimStateMachine } from "../workload/machine.ts";
 import { ReplicatedState, type SavedState } from "./replicated_state.ts";
-import type { ChangeReader } from "../checks/changes.ts";
 import type { RegionOracle } from "../checks/region_oracle.ts";
 import type { ReplicaRun } from "../checks/version_oracle.ts";
 import type { World } from "../world/world.ts";
@@ -95,8 +94,8 @@ export class Replica {
   mayDispute = false;
   /** Whether the operator has asked to rebuild this replica. */
   isRebuilding = false;
-  /** The latest reader of this replica's changes. */
-  reader: ChangeReader | undefined;
+  /** The latest `ChangeReader` of this replica's changes. */
+  reader: { readonly lag: string | undefined } | undefined;
   /** Last term in which this replica was leader. */
   ledTerm = 0;
   /** The release and end of each run of this replica. */
