@@ -12,15 +12,6 @@ import { PROJECT_ROOT, readSource } from "../project_files.ts";
 
 const WORKERS = [
   {
-    file: "src/storage/sqlite/writer/log_writer_script.ts",
-    constant: "LOG_WRITER_SCRIPT",
-    description: "log writer thread",
-    entry: `
-      import { parentPort, workerData } from "node:worker_threads";
-      import { serve } from "./src/storage/sqlite/writer/log_writer_thread.ts";
-      serve(parentPort, workerData);`,
-  },
-  {
     file: "src/sqlite/checkpoint_script.ts",
     constant: "CHECKPOINT_SCRIPT",
     description: "checkpoint thread",

@@ -95,7 +95,7 @@ export async function recoverRegions(options: RecoverRegionsOptions): Promise<Re
   checkOptionNames(options, OPTION_NAMES);
   const { data, dryRun } = options;
   const { identity, nodeIds, replicas } = inspect(options);
-  const storage = await SqliteNodeStorage.open({ data, ...identity, storageWriter: "direct" });
+  const storage = await SqliteNodeStorage.open({ data, ...identity });
   try {
     const recorded = recordedNodes(storage.bootstrapRecord());
     const lostNodes = [...new Set([...options.lostNodes, ...recorded.lost])];

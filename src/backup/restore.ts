@@ -122,7 +122,6 @@ export async function restoreBackup(options: RestoreOptions): Promise<RestoredBa
     const storage = await SqliteNodeStorage.open({
       data: directory,
       ...identity,
-      storageWriter: "direct",
     });
     try {
       const index = await seedStorage(storage, seed);

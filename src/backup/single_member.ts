@@ -100,7 +100,6 @@ async function becomeSoleMember(
   const storage = await SqliteNodeStorage.open({
     data: directory,
     ...identity,
-    storageWriter: "direct",
   });
   try {
     const region = storage.region(regionId)!;

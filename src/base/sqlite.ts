@@ -1,7 +1,6 @@
 /**
  * Wrapper around `node:sqlite` for Node, Deno and Bun: connections, pragmas, statements and error
- * classification. The log writer thread loads the driver separately; see
- * `src/storage/sqlite/writer/log_writer_thread.ts`.
+ * classification.
  *
  * @module
  */
@@ -155,32 +154,28 @@ const BATCH_ROWS = 16;
 const BUFFERED_BYTES_MAX = 64 * 1024;
 
 /** Batches rows into multi-row INSERT statements, which takes about 25% less time. */
-export class RowWriter<Value extends SqlParameter = SqlParameter> {
-  readonly #insertOne: RowStatement<Value>;
-  readonly #insertBatch: RowStatement<Value>;
+export class RowWriter {
+  readonly #insertOne: Statement;
+  readonly #insertBatch: Statement;
   readonly #columns: number;
-  #values: Value[] = [];
+  #values: SqlParameter[] = [];
   #bytes = 0;
 
   /**
    * @param insert Statement prefix, such as `INSERT INTO t VALUES`.
    * @param row Placeholders for one row, such as `(?, ?)`.
    */
-  constructor(
-    target: { prepare(sql: string): RowStatement<Value> },
-    insert: string,
-    row: string,
-  ) {
-    this.#insertOne = target.prepare(`${insert} ${row}`);
-    this.#insertBatch = target.prepare(`${insert} ${Array(BATCH_ROWS).fill(row).join(", ")}`);
+  constructor(database: Connection, insert: string, row: string) {
+    this.#insertOne = database.prepare(`${insert} ${row}`);
+    this.#insertBatch = database.prepare(`${insert} ${Array(BATCH_ROWS).fill(row).join(", ")}`);
     this.#columns = row.split("?").length - 1;
   }
 
   /** Adds a row, which may stay buffered until {@linkcode RowWriter.flush}. */
-  add(...values: Value[]): void {
+  add(...values: SqlParameter[]): void {
     for (let i = 0; i < values.length; i++) {
-      const value: SqlParameter = values[i];
-      this.#values.push(values[i]);
+      const value = values[i];
+      this.#values.push(value);
       if (typeof value === "object" && value !== null) this.#bytes += value.length;
     }
     if (this.#values.length === BATCH_ROWS * this.#columns) this.#insertBatch.run(...this.#take());
@@ -201,17 +196,12 @@ export class RowWriter<Value extends SqlParameter = SqlParameter> {
     this.#take();
   }
 
-  #take(): Value[] {
+  #take(): SqlParameter[] {
     const rows = this.#values;
     this.#values = [];
     this.#bytes = 0;
     return rows;
   }
-}
-
-/** The statement interface that {@linkcode RowWriter} requires. */
-interface RowStatement<Value> {
-  run(...parameters: Value[]): unknown;
 }
 
 /** Query for the number of rows changed by the last write. */
@@ -268,7 +258,7 @@ export const PAGE_BYTES = 4096;
  * Size to which the WAL file is truncated on reset. A long snapshot read can grow the WAL far
  * beyond its normal size.
  */
-const LOG_BYTES_KEPT = 64 * 1024 * 1024;
+export const LOG_BYTES_KEPT: number = 64 * 1024 * 1024;
 
 /** Settings for a writable connection. */
 export interface WriteSettings {

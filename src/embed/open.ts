@@ -22,7 +22,7 @@ import {
   type StateMachine,
 } from "../node/mod.ts";
 import { checkInteger, ConfigError, type Logger } from "../raft/mod.ts";
-import { SqliteNodeStorage, type WriterOption } from "../storage/sqlite/mod.ts";
+import { SqliteNodeStorage } from "../storage/sqlite/mod.ts";
 import { isLocal } from "../transport/address.ts";
 import type { Transport } from "../transport/contract.ts";
 import { GrpcTransport, type TlsOptions } from "../transport/grpc/mod.ts";
@@ -106,11 +106,6 @@ export interface OpenNodeOptions extends
    * @default no admin port
    */
   readonly admin?: AdminPort | undefined;
-  /**
-   * Thread that writes the Raft log. `"auto"` selects a worker thread if the disk is slow.
-   * @default "auto"
-   */
-  readonly storageWriter?: WriterOption | undefined;
 }
 
 /**
@@ -154,7 +149,6 @@ export const OPEN_OPTIONS: OptionNames<OpenOptions> = {
   insecure: true,
   metrics: true,
   admin: true,
-  storageWriter: true,
   machine: true,
   commands: true,
   results: true,
@@ -376,7 +370,7 @@ async function prepare(
   ) => Pick<NodeOptions, "regions" | "replicas" | "nodes" | "initialNodes">,
 ) {
   checkOptionNames(options, names);
-  const { cluster, data, tls, insecure, listen, logger, storageWriter, admin } = options;
+  const { cluster, data, tls, insecure, listen, logger, admin } = options;
   const { commandBytesMax = COMMAND_BYTES_BOUND } = options.limits ?? {};
   checkInteger("limits.commandBytesMax", commandBytesMax, 1, COMMAND_BYTES_BOUND);
   const localOnly = tls === undefined && !insecure;
@@ -412,7 +406,7 @@ async function prepare(
     admin && member.nodeId === id ? { ...member, clientAddress: admin.address } : member
   );
   const transport = transportOf(placement, logger);
-  const storage = await SqliteNodeStorage.open({ id, cluster, data, storageWriter, logger });
+  const storage = await SqliteNodeStorage.open({ id, cluster, data });
   const nodeOptions = {
     ...pickOptions(options, SHARED_OPTIONS),
     id,

@@ -27,7 +27,6 @@ const ETCD_OPTIONS: OptionNames<EtcdOptions> = {
   tickMs: true,
   electionTick: true,
   heartbeatTick: true,
-  storageWriter: true,
   compaction: true,
   ui: true,
   requestBytesMax: true,

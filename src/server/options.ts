@@ -8,7 +8,6 @@ import { join } from "node:path";
 import type { EtcdApiOptions } from "../etcd/mod.ts";
 import { type CompactionOptions, NAME_LENGTH_MAX } from "../node/mod.ts";
 import { checkInteger, ConfigError, SILENT_LOGGER } from "../raft/mod.ts";
-import type { WriterOption } from "../storage/sqlite/mod.ts";
 import { endpointsOf, isLocal } from "../transport/address.ts";
 import { withBoundPorts, withoutWildcards } from "./advertised.ts";
 import type { DashboardOptions } from "./dashboard/routes.ts";
@@ -140,12 +139,6 @@ export interface EtcdOptions extends InitialClusterOptions, EtcdApiOptions {
    * @default {1}
    */
   readonly heartbeatTick?: number;
-  /**
-   * Whether the Raft log is written on the event loop or in a worker thread.
-   *
-   * @default {"auto"}
-   */
-  readonly storageWriter?: WriterOption;
   /**
    * Raft log compaction thresholds.
    * @default those of `Node`

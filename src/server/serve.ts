@@ -278,9 +278,7 @@ async function openData(
       data,
       cluster: clusterId,
       id: nodeId,
-      storageWriter: options.storageWriter,
       checkpointBytes: checkpointLimits(nodeId).checkpointBytes,
-      logger,
     });
     return { storage, store: openStore(data, nodeId, logger) };
   } catch (error) {

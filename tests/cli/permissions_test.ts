@@ -23,13 +23,13 @@ test("denoFlags() escapes commas in paths", () => {
   ]);
 });
 
-fullTest("a node with a log writer thread needs only its addresses and data", {
+fullTest("a node needs only its addresses and data", {
   timeout: 120_000,
 }, () =>
   withSandbox(async (sandbox) => {
     const [client, peer] = (await reservePorts(2)).map((port) => `127.0.0.1:${port}`);
     const data = join(sandbox.directory, "data");
-    const start = ["start", "--data-dir", data, "--storage-writer", "worker"];
+    const start = ["start", "--data-dir", data];
     start.push("--listen-peer-urls", peer, "--listen-client-urls", client);
     const [program, args] = selfCommand(start, { net: [client, peer], directories: [data] });
     const flags = process.versions.deno === undefined ? [] : [

@@ -59,7 +59,6 @@ test("open() rejects invalid monitoring options and leaves the registry unchange
   withNodes([1], async ({ start }) => {
     await assert.rejects(start(1, { metrics: true as never }), /must be a prom-client Registry/);
     await assert.rejects(start(1, { admin: { address: "a:1" } as never }), /result of adminPort/);
-    await assert.rejects(start(1, { storageWriter: "fast" as never }), { code: "STORAGE_OPTION" });
     const metrics = new Registry();
     new Gauge({ name: "flaredb_log_entries", help: "Taken.", registers: [metrics] });
     await assert.rejects(start(1, { metrics }), /already contains flaredb_log_entries/);

@@ -45,7 +45,6 @@ test("open() and openMultiRegion() suggest the right name for an unknown option"
       [{ clusterId: "a" }, "clusterId", "cluster"],
       [{ directory: "a" }, "directory", "data"],
       [{ stateMachine: machine }, "stateMachine", "machine"],
-      [{ writer: "direct" }, "writer", "storageWriter"],
       [{ tls: { certificate: "" } }, "tls.certificate", "tls.certificates"],
       [{ limits: { maxCommandBytes: 1 } }, "limits.maxCommandBytes", "limits.commandBytesMax"],
       [{ compaction: { maxEntries: 1 } }, "compaction.maxEntries", "compaction.entriesMax"],

@@ -17,7 +17,7 @@ import { type Sandbox, withSandbox } from "../process/support.ts";
 
 const LONG = { timeout: 300_000 };
 
-/** Replicates a row between two nodes, then starts a store. All use the log writer thread. */
+/** Replicates a row between two nodes, then starts a store. */
 const PROGRAM = `
 import process from "node:process";
 import { open } from "@flaredb/raft";
@@ -27,7 +27,7 @@ import { SqliteMachine } from "@flaredb/raft/sqlite";
 
 async function main(directory, first, second, admin, peer, client) {
   const logger = { debug() {}, info: console.log, warn: console.log, error: console.log };
-  const common = { storageWriter: "worker", tickMs: 30, logger };
+  const common = { tickMs: 30, logger };
   const machines = [1, 2].map((id) => new SqliteMachine({
     path: directory + "/" + id + "/app.db",
     schema: "CREATE TABLE notes (id INTEGER PRIMARY KEY, text TEXT)",
@@ -76,7 +76,6 @@ async function assertRuns(sandbox: Sandbox, program: string, args: string[]): Pr
   ]);
   assert.equal(code, 0, stderr);
   assert.match(stdout, /^replicated hello$/m);
-  assert.equal(stdout.match(/in a worker thread: as configured/g)?.length, 3, stdout);
   assert.equal(stdout.match(/^etcd_server_has_leader [01]$/gm)?.length, 2, stdout);
 }
 

@@ -1,16 +1,13 @@
 /**
- * Runs the built package on the current runtime: a three-node cluster and the log writer thread.
+ * Runs the built package on the current runtime: a three-node cluster.
  */
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import process from "node:process";
-import { pathToFileURL } from "node:url";
 import { cachedBuild } from "../../scripts/npm/cached_build.ts";
 import { linkPackage, THREE_NODES_LINES, writeConsumer } from "../../scripts/npm/consumer.ts";
 import { currentRuntime, runArguments } from "../../scripts/npm/runtimes.ts";
 import { reservePorts } from "../harness/reserved_ports.ts";
-import { createConfState, createEntry } from "../../src/raft/mod.ts";
-import type * as Sqlite from "../../src/storage/sqlite/mod.ts";
 import { withSandbox } from "../process/support.ts";
 import { fullTest } from "../harness/tiers.ts";
 
@@ -27,29 +24,3 @@ fullTest("the package elects and replicates over gRPC and SQLite on this runtime
     assert.equal(code, 0, stderr);
     assert.deepEqual(stdout.trim().split("\n").slice(-3), THREE_NODES_LINES);
   }));
-
-fullTest(
-  "the built package starts the log writer thread",
-  { timeout: 300_000 },
-  () =>
-    withSandbox(async (sandbox) => {
-      const module = pathToFileURL(join(cachedBuild(), "src/storage/sqlite/mod.js")).href;
-      const { SqliteNodeStorage } = await import(module) as typeof Sqlite;
-      const storage = await SqliteNodeStorage.open({
-        data: sandbox.directory,
-        cluster: "package",
-        id: 1,
-        storageWriter: "worker",
-      });
-      try {
-        const confState = createConfState({ voters: [1] });
-        const initial = { index: 1, term: 1, confState };
-        const region = await storage.createRegion({ regionId: 1, peerId: 1, initial });
-        await region.append({ entries: [createEntry({ index: 2, term: 1 })] });
-        assert.equal(storage.writer.mode, "worker");
-        assert.equal(region.lastIndex(), 2);
-      } finally {
-        await storage.close();
-      }
-    }),
-);

@@ -32,7 +32,7 @@ async function freeMembers(count: number): Promise<Required<Omit<ServerMember, "
 }
 
 function start(members: ServerMember[], nodeId: number, clusterId: string, data: string) {
-  return serve({ nodeId, clusterId, data, members, storageWriter: "direct", tickMs: 20 });
+  return serve({ nodeId, clusterId, data, members, tickMs: 20 });
 }
 
 async function run(...args: string[]): Promise<{ code: number; output: string; errors: string }> {

@@ -58,7 +58,6 @@ async function startCluster(sandbox: Sandbox, count: number): Promise<ProcessClu
       ...FAST_TIMING,
       "--tls-trust=flaredb",
     ];
-    args.push("--storage-writer", id === 1 ? "worker" : "direct");
     args.push("--peer-trusted-ca-file", ca, "--peer-cert-file", own, "--peer-key-file", key);
     args.push("--trusted-ca-file", ca, "--cert-file", own, "--key-file", key, "--client-cert-auth");
     const [program, programArguments] = selfCommand(args, {

@@ -47,7 +47,6 @@ class Site {
       ...SINGLE,
       data: join(this.directory, `data-${options.nodeId ?? 1}`),
       clientListen: HTTP,
-      storageWriter: "direct",
       tickMs: 20,
       logger: { ...SILENT_LOGGER, info: add, warn: add },
       ...options,

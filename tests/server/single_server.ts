@@ -18,7 +18,6 @@ export async function withSingleServer<T>(
     clusterId,
     data,
     members: [{ nodeId, peer, client }],
-    storageWriter: "direct",
     tickMs: 20,
   });
   const etcd = new EtcdClient({ endpoints: [`127.0.0.1:${clientPort}`], timeoutMs: 60_000 });

@@ -47,7 +47,6 @@ function withMembers(body: (members: Members) => Promise<void>, scheme = "http")
         data: join(directory, name),
         tickMs: 20,
         electionTick: 25,
-        storageWriter: "direct",
         strictReconfigCheck: false,
         tls: { peerAuto: scheme === "https" },
         ...options,

@@ -38,7 +38,6 @@ fullTest(
       const storage = await SqliteNodeStorage.open({
         data: directory,
         ...identity,
-        storageWriter: "direct",
       });
       try {
         const last = await storage.createRegion({ regionId: SLOT_MAX, peerId: 1 });
@@ -54,7 +53,6 @@ fullTest(
       const again = await SqliteNodeStorage.open({
         data: directory,
         ...identity,
-        storageWriter: "worker",
       });
       const region = again.region(SLOT_MAX)!;
       await region.append({ entries: [createEntry({ index: 3, term: 1 })] });

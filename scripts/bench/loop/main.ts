@@ -5,11 +5,10 @@
  * 1. Delay of a 1 ms timer while a single node handles 1,000 proposals per second. The timer must
  *   first detect an injected 50 ms stall.
  * 2. The longest stall: checkpointing a WAL that grew while a snapshot was read.
- * 3. Heartbeat gaps in a three-node cluster, per writer mode, while `strace` slows each fsync to 20
+ * 3. Heartbeat gaps in a three-node cluster, while `strace` slows each fsync to 20
  *   ms and the leader checkpoints its store.
  *
- * Exits with 1 if the delay exceeds its target, or if the default writer delays heartbeats or loses
- * leadership.
+ * Exits with 1 if the delay exceeds its target, or if heartbeats are late or leadership is lost.
  *
  * With `--divergence MIB`, runs the benchmark in `divergence.ts` instead.
  *
@@ -71,7 +70,5 @@ for (const runtime of RUNTIMES) {
   const calls = "fsync,fdatasync";
   const strace = ["strace", "-f", "--seccomp-bpf", "-o", "/dev/null", "-e", `trace=${calls}`];
   const slow = [...strace, "-e", `inject=${calls}:delay_enter=${SLOW_SYNC_MICROSECONDS}`];
-  for (const writer of ["auto", "direct"]) {
-    await run(name, [...slow, ...runtime, SCRIPT, "heartbeats", seconds, writer]);
-  }
+  await run(name, [...slow, ...runtime, SCRIPT, "heartbeats", seconds]);
 }

@@ -1,6 +1,6 @@
 /**
- * Child process of the event loop benchmark. Arguments: `loop <seconds>`, `heartbeats <seconds>
- * <auto|direct|worker>` or `checkpoint <MiB>`. Exits with 1 if a bound is exceeded.
+ * Child process of the event loop benchmark. Arguments: `loop <seconds>`, `heartbeats <seconds>`
+ * or `checkpoint <MiB>`. Exits with 1 if a bound is exceeded.
  *
  * @module
  */
@@ -11,7 +11,7 @@ import { join } from "node:path";
 import process from "node:process";
 import { encodeCommand, KvStore, putRequest } from "../../../src/kv/mod.ts";
 import { Node } from "../../../src/node/mod.ts";
-import { SqliteNodeStorage, type WriterOption } from "../../../src/storage/sqlite/mod.ts";
+import { SqliteNodeStorage } from "../../../src/storage/sqlite/mod.ts";
 import { MemoryNetwork, type Transport } from "../../../src/transport/mod.ts";
 import { describe, LoopProbe, quantile } from "./probe.ts";
 
@@ -67,7 +67,6 @@ async function propose(node: Node, rate: number, seconds: number): Promise<numbe
 /** A node with its log storage and key-value store. */
 interface OpenNode {
   readonly node: Node;
-  readonly storage: SqliteNodeStorage;
   readonly store: KvStore;
 }
 
@@ -77,16 +76,11 @@ async function openNode(
   members: number[],
   transport: Transport,
   tickMs: number,
-  writer: WriterOption,
   checkpointRows?: number,
 ): Promise<OpenNode> {
   const directory = join(parent, String(nodeId));
   const identity = { cluster: "bench", id: nodeId };
-  const storage = await SqliteNodeStorage.open({
-    data: directory,
-    ...identity,
-    storageWriter: writer,
-  });
+  const storage = await SqliteNodeStorage.open({ data: directory, ...identity });
   const store = KvStore.open({ directory, checkpointRows });
   const node = await Node.open({
     id: nodeId,
@@ -100,12 +94,12 @@ async function openNode(
     electionTick: ELECTION_TICKS,
     requestTimeoutMs: 60_000,
   });
-  return { node, storage, store };
+  return { node, store };
 }
 
 async function measureLoop(parent: string, seconds: number): Promise<void> {
   const transport = new MemoryNetwork().transport(1);
-  const { node, storage } = await openNode(1, parent, [1], transport, 100, "auto");
+  const { node } = await openNode(1, parent, [1], transport, 100);
   await node.read({ timeoutMs: 60_000 });
   const probe = new LoopProbe();
   await sleep(300);
@@ -122,7 +116,6 @@ async function measureLoop(parent: string, seconds: number): Promise<void> {
   const delays = probe.take();
   probe.stop();
   const p99 = quantile(delays, 0.99);
-  console.log(`writer ${storage.writer.mode} (${storage.writer.reason})`);
   console.log(`latency at 1,000 proposals/s: ${describe(times)}`);
   console.log(
     `event loop delay: ${describe(delays)}: ` +
@@ -157,11 +150,7 @@ function watchHeartbeats(transport: Transport, gaps: number[]): Transport {
   };
 }
 
-async function measureHeartbeats(
-  parent: string,
-  seconds: number,
-  writer: WriterOption,
-): Promise<void> {
+async function measureHeartbeats(parent: string, seconds: number): Promise<void> {
   const network = new MemoryNetwork();
   const ids = [1, 2, 3];
   const gaps: number[] = [];
@@ -169,9 +158,9 @@ async function measureHeartbeats(
   for (const id of ids) {
     const transport = watchHeartbeats(network.transport(id), gaps);
     const checkpointRows = id === ids[0] ? CHECKPOINT_ROWS : undefined;
-    opened.push(await openNode(id, parent, ids, transport, HEARTBEAT_MS, writer, checkpointRows));
+    opened.push(await openNode(id, parent, ids, transport, HEARTBEAT_MS, checkpointRows));
   }
-  const { node, storage, store } = opened[0];
+  const { node, store } = opened[0];
   node.campaign();
   await node.read({ timeoutMs: 60_000 });
   await propose(node, 200, 1);
@@ -187,15 +176,13 @@ async function measureHeartbeats(
     quantile(sorted, 1) < ELECTION_TICKS * HEARTBEAT_MS / 2;
   const kept = opened.every(({ node }) => node.status().term === term);
   console.log(
-    `20 ms fsync, writer ${storage.writer.mode}: ${HEARTBEAT_MS} ms heartbeats have ` +
+    `20 ms fsync: ${HEARTBEAT_MS} ms heartbeats have ` +
       `gaps of ${describe(sorted)}: ${onTime ? "on time" : "LATE"}; ${
         kept ? "no election" : "LEADERSHIP WAS LOST"
       }; ${durable.size - 1} checkpoints of the store; ` +
       `latency at 200 proposals/s: ${describe(times)}`,
   );
   await Promise.all(opened.map(({ node }) => node.stop()));
-  // The direct writer blocks the event loop by design, so the bounds do not apply.
-  if (writer === "direct") return;
   if (!onTime) exceeded("heartbeats were sent late");
   if (!kept) exceeded("leadership was lost");
 }
@@ -240,12 +227,12 @@ async function measureCheckpoint(directory: string, mib: number): Promise<void> 
   store.close();
 }
 
-const [mode, amount, writer] = process.argv.slice(2);
+const [mode, amount] = process.argv.slice(2);
 const parent = mkdtempSync(join(tmpdir(), "flaredb-loop-"));
 try {
   if (mode === "loop") await measureLoop(parent, Number(amount));
   else if (mode === "checkpoint") await measureCheckpoint(parent, Number(amount));
-  else await measureHeartbeats(parent, Number(amount), writer as WriterOption);
+  else await measureHeartbeats(parent, Number(amount));
 } finally {
   rmSync(parent, { recursive: true, force: true });
 }

@@ -33,7 +33,6 @@ export function benchLog(): Promise<Comparison[]> {
     const storage = await SqliteNodeStorage.open({
       data: directory,
       ...identity,
-      storageWriter: "direct",
     });
     const region = await storage.createRegion({ regionId: 1, peerId: 1 });
     const file = openSync(join(directory, "plain"), "w");

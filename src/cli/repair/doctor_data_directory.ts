@@ -4,16 +4,19 @@
  * @module
  */
 
+import { closeSync, fdatasyncSync, openSync, rmSync, writeSync } from "node:fs";
+import { join } from "node:path";
 import { isOpenToOthers } from "../../base/files.ts";
 import { FREE_FRACTION_MIN, readSpace } from "../../monitor/disk_space.ts";
 import { type DataDirectoryReport, verifyDataDirectory } from "../../backup/verify.ts";
-import { measureSync } from "../../storage/sqlite/mod.ts";
 import { errorMessage } from "../common/errors.ts";
 import { runtimeWarning } from "../../base/runtime.ts";
 import { SLOW_DISK_MS } from "./doctor_cluster.ts";
 
 /** Maximum number of regions that are reported individually. */
 const REGIONS_MAX = 10;
+
+const SYNC_SAMPLES = 9;
 
 /** Diagnostic data collected from a data directory. */
 export interface DirectoryReport {
@@ -49,9 +52,26 @@ export async function examineDirectory(
 
 function syncMsOf(directory: string): number | string {
   try {
-    return measureSync(directory).medianMs;
+    return medianSyncMs(join(directory, "sync-time.tmp"));
   } catch (error) {
     return errorMessage(error);
+  }
+}
+
+/** Times synced writes of one page to a scratch file. */
+function medianSyncMs(path: string): number {
+  const file = openSync(path, "w");
+  try {
+    const samples = Array.from({ length: SYNC_SAMPLES }, () => {
+      const start = performance.now();
+      writeSync(file, new Uint8Array(4096));
+      fdatasyncSync(file);
+      return performance.now() - start;
+    });
+    return samples.sort((a, b) => a - b)[SYNC_SAMPLES >> 1];
+  } finally {
+    closeSync(file);
+    rmSync(path, { force: true });
   }
 }
 

@@ -47,7 +47,6 @@ export function etcdOptions(settings: Settings): EtcdOptions & { readonly data: 
     tls: tlsOptions(settings, { members: [], ...listen }),
     ...timing(settings),
     strictReconfigCheck: settings["strict-reconfig-check"],
-    storageWriter: settings["storage-writer"],
     compaction: {
       entriesMax: settings["snapshot-count"] || undefined,
       keepEntries: settings["snapshot-catchup-entries"],

@@ -118,13 +118,6 @@ const RAFT = {
     default: `${SERVER_DEFAULTS.tickMs * SERVER_DEFAULTS.electionTick}`,
     help: "election timeout, at least 5 heartbeat intervals; randomized up to twice this value",
   },
-  "storage-writer": {
-    type: choice("mode", "auto", "direct", "worker"),
-    own: true,
-    default: "auto",
-    help: "write the log on the event loop (direct), in a thread for slow disks (worker), or " +
-      "choose by measured disk latency",
-  },
   "snapshot-count": {
     type: integer("n", 0),
     help: "compact the log when it exceeds n applied entries (default or 0: 50000)",

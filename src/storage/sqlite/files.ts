@@ -23,7 +23,6 @@ import {
   connect,
   type Connection,
   journalSql,
-  sizeLimit,
   whileConnected,
   writeSettings,
 } from "../../base/sqlite.ts";
@@ -36,7 +35,7 @@ import { scanWal, type WalScan } from "./wal.ts";
 export const DATABASE_FILE = "raft.db";
 
 /** SQLite busy timeout, in milliseconds. Only external tools take competing locks. */
-export const BUSY_TIMEOUT_MS = 1000;
+const BUSY_TIMEOUT_MS = 1000;
 
 /**
  * Creates the data directory if it is missing.
@@ -116,14 +115,6 @@ export function openDatabaseFile(
       throw error;
     }
   });
-}
-
-/**
- * Returns the SQL that configures the writer thread's connection and limits the database to
- * `bytesMax`. Pass the first statement's result to `checkJournal`.
- */
-export function connectionSettings(bytesMax: number): string[] {
-  return [JOURNAL_SQL, ...SETTINGS, sizeLimit(bytesMax)];
 }
 
 /**

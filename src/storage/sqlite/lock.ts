@@ -1,7 +1,7 @@
 /**
  * Locks the data directory by holding an exclusive transaction on `lock.db`. The operating system
  * releases the lock when the process exits or crashes. Using a separate file keeps the log database
- * accessible to the writer thread and to readers.
+ * accessible to readers.
  *
  * @module
  */

@@ -26,11 +26,4 @@ export {
 } from "./tools/verify.ts";
 export type { WalScan } from "./wal.ts";
 export type { SaveRegionOperation } from "./writer/operations.ts";
-export { measureSync, type SyncTimes } from "./writer/sync_latency.ts";
-export {
-  SLOW_SYNC_MS,
-  STALLED_SYNC_MS,
-  type WriterChoice,
-  type WriterOption,
-} from "./writer/selection.ts";
 export type { RegionState } from "../region_state.ts";

@@ -5,11 +5,10 @@
  * @module
  */
 
-import { errorMessage } from "../../base/error_message.ts";
 import { join, resolve } from "node:path";
 import { checkOptionNames, type OptionNames } from "../../base/option_names.ts";
 import type { Histogram } from "../../base/histogram.ts";
-import { type Logger, type PeerId, SILENT_LOGGER } from "../../raft/mod.ts";
+import type { PeerId } from "../../raft/mod.ts";
 import type { NodeIdentity, NodeStorage, RaftStorage, RegionInit } from "../contract.ts";
 import { closedError, StorageError } from "../errors.ts";
 import {
@@ -35,11 +34,9 @@ import { LogCache } from "./log_cache.ts";
 import { LogReader } from "./reader.ts";
 import { type SharedDatabase, SqliteRaftStorage } from "./region_storage.ts";
 import { INDEX_MAX, SLOT_MAX } from "./schema.ts";
-import { loadRegions, loadTombstones } from "./load.ts";
+import { type LoadedRegion, loadRegions, loadTombstones } from "./load.ts";
 import type { WalScan } from "./wal.ts";
-import { WorkerWriter } from "./writer/worker_writer.ts";
-import { DirectWriter, type LogWriter } from "./writer/writer.ts";
-import { chooseWriter, type WriterChoice, type WriterOption } from "./writer/selection.ts";
+import { LogWriter } from "./writer/writer.ts";
 
 /** The options of {@linkcode SqliteNodeStorage.open}. */
 export interface SqliteStorageOptions extends NodeIdentity {
@@ -74,22 +71,9 @@ export interface SqliteStorageOptions extends NodeIdentity {
    * @default unlimited
    */
   readonly databaseBytesMax?: number;
-  /**
-   * Thread that performs writes: the event loop (`direct`), a worker thread (`worker`), or a choice
-   * based on the sync latency measured on open (`auto`).
-   *
-   * @default {"auto"}
-   */
-  readonly storageWriter?: WriterOption;
-  /**
-   * Logger that reports the selected writer mode and the reason for it.
-   *
-   * @default no logging
-   */
-  readonly logger?: Logger;
 }
 
-const WRITER_OPTIONS: readonly unknown[] = ["auto", "direct", "worker"];
+const CACHE_BYTES = 16 * 1024 * 1024;
 
 const OPTION_NAMES: OptionNames<SqliteStorageOptions> = {
   id: true,
@@ -99,8 +83,6 @@ const OPTION_NAMES: OptionNames<SqliteStorageOptions> = {
   transactionBytesMax: true,
   checkpointBytes: true,
   databaseBytesMax: true,
-  storageWriter: true,
-  logger: true,
 };
 
 /** Resources that `open` acquires and passes to the constructor. */
@@ -110,7 +92,13 @@ interface OpenResources {
   readonly database: Connection;
   readonly walScan: WalScan;
   readonly writer: LogWriter;
-  readonly choice: WriterChoice;
+}
+
+/** The verified contents of the database. */
+interface Contents {
+  readonly bootstrapRecord: string | undefined;
+  readonly regions: readonly LoadedRegion[];
+  readonly tombstones: Map<number, PeerId>;
 }
 
 /** Durable storage in SQLite (WAL mode, every transaction synced): one database, many regions. */
@@ -124,14 +112,7 @@ export class SqliteNodeStorage implements NodeStorage {
    * @internal
    */
   readonly walScan: WalScan;
-  /**
-   * The selected writer mode and the reason for it.
-   * @internal
-   */
-  readonly writer: WriterChoice;
   readonly #lock: DirectoryLock;
-  /** Connection for reads. Also used for writes in `direct` mode. */
-  readonly #database: Connection;
   readonly #writer: LogWriter;
   readonly #committer: GroupCommitter;
   readonly #shared: SharedDatabase;
@@ -145,16 +126,14 @@ export class SqliteNodeStorage implements NodeStorage {
   #bootstrapRecord: string | undefined;
   #closed: Promise<void> | undefined = undefined;
 
-  private constructor(options: SqliteStorageOptions, resources: OpenResources) {
-    const cacheBytesMax = options.cacheBytesMax ?? 16 * 1024 * 1024;
+  private constructor(options: SqliteStorageOptions, resources: OpenResources, contents: Contents) {
+    const { cacheBytesMax = CACHE_BYTES } = options;
     const { cluster, id } = options;
     const { directory, database } = resources;
     this.identity = { cluster, id };
     this.directory = directory;
     this.walScan = resources.walScan;
-    this.writer = resources.choice;
     this.#lock = resources.lock;
-    this.#database = database;
     this.#writer = resources.writer;
     const path = join(directory, DATABASE_FILE);
     this.#committer = new GroupCommitter(resources.writer, {
@@ -163,16 +142,9 @@ export class SqliteNodeStorage implements NodeStorage {
     }, path);
     const reader = new LogReader(database, path);
     this.#shared = { committer: this.#committer, reader, cacheBytesMax };
-    this.#bootstrapRecord = withStorageErrors(
-      `read ${path}`,
-      () => readBootstrapRecord(database, path),
-    );
-    const regions = withStorageErrors(
-      `read ${path}`,
-      () => loadRegions(database, cacheBytesMax, path),
-    );
-    this.#tombstones = withStorageErrors(`read ${path}`, () => loadTombstones(database, path));
-    for (const region of regions) {
+    this.#bootstrapRecord = contents.bootstrapRecord;
+    this.#tombstones = contents.tombstones;
+    for (const region of contents.regions) {
       this.#slots.add(region.slot);
       this.#regions.set(region.regionId, new SqliteRaftStorage(region, this.#shared));
     }
@@ -209,11 +181,13 @@ export class SqliteNodeStorage implements NodeStorage {
       database = opened.database;
       const { databaseBytesMax = Number.MAX_SAFE_INTEGER } = options;
       database.run(sizeLimit(databaseBytesMax));
-      const started = await startWriter(options, directory, database, databaseBytesMax);
-      writer = started.writer;
-      return new SqliteNodeStorage(options, { directory, lock, ...opened, ...started });
+      writer = new LogWriter(database, join(directory, DATABASE_FILE));
+      const contents = loadContents(database, directory, options);
+      // The first checkpoint blocks for one sync, so it runs before the node does.
+      await writer.checkpoint();
+      return new SqliteNodeStorage(options, { directory, lock, writer, ...opened }, contents);
     } catch (error) {
-      await closeAll(database, writer, lock);
+      closeAll(writer ?? database, lock);
       throw openError(error, directory);
     }
   }
@@ -325,7 +299,7 @@ export class SqliteNodeStorage implements NodeStorage {
 
   async #closeOnce(): Promise<void> {
     await this.#committer.close();
-    await closeAll(this.#database, this.#writer, this.#lock);
+    closeAll(this.#writer, this.#lock);
   }
 
   #takeSlot(): number {
@@ -346,6 +320,19 @@ export class SqliteNodeStorage implements NodeStorage {
   }
 }
 
+function loadContents(
+  database: Connection,
+  directory: string,
+  { cacheBytesMax = CACHE_BYTES }: SqliteStorageOptions,
+): Contents {
+  const path = join(directory, DATABASE_FILE);
+  return withStorageErrors(`read ${path}`, () => ({
+    bootstrapRecord: readBootstrapRecord(database, path),
+    regions: loadRegions(database, cacheBytesMax, path),
+    tombstones: loadTombstones(database, path),
+  }));
+}
+
 function checkOptions(options: SqliteStorageOptions): void {
   checkOptionNames(options, OPTION_NAMES);
   if (typeof options.data !== "string" || options.data === "") {
@@ -359,59 +346,19 @@ function checkOptions(options: SqliteStorageOptions): void {
   checkStorageInteger("transactionBytesMax", options.transactionBytesMax ?? 1, 1);
   checkStorageInteger("checkpointBytes", options.checkpointBytes ?? PAGE_BYTES, PAGE_BYTES);
   checkStorageInteger("databaseBytesMax", options.databaseBytesMax ?? PAGE_BYTES, PAGE_BYTES);
-  if (!WRITER_OPTIONS.includes(options.storageWriter ?? "auto")) {
-    throw new StorageError(
-      "STORAGE_OPTION",
-      'storageWriter must be "auto", "direct" or "worker": current value is ' +
-        `${JSON.stringify(options.storageWriter)}`,
-    );
-  }
-}
-
-/** Selects and starts the writer. `auto` falls back to `direct` if the worker cannot start. */
-async function startWriter(
-  options: SqliteStorageOptions,
-  directory: string,
-  database: Connection,
-  databaseBytesMax: number,
-): Promise<{ writer: LogWriter; choice: WriterChoice }> {
-  const logger = options.logger ?? SILENT_LOGGER;
-  const option = options.storageWriter ?? "auto";
-  const path = join(directory, DATABASE_FILE);
-  let choice = chooseWriter(option, directory);
-  let writer: LogWriter | undefined;
-  if (choice.mode === "worker") {
-    try {
-      writer = await WorkerWriter.start(path, databaseBytesMax);
-    } catch (error) {
-      if (option !== "auto") throw error;
-      choice = {
-        ...choice,
-        mode: "direct",
-        reason: `${choice.reason}, but the worker thread is unavailable: ${errorMessage(error)}`,
-      };
-      logger.warn(`storage: ${choice.reason}`);
-    }
-  }
-  const where = choice.mode === "direct" ? "in the event loop" : "in a worker thread";
-  logger.info(`storage: writes to ${path} ${where}: ${choice.reason}`);
-  return { writer: writer ?? new DirectWriter(database, path), choice };
 }
 
 /**
- * Closes all resources; never rejects. The last connection to close checkpoints and deletes the
- * WAL. If that fails, the WAL is recovered on the next open.
+ * Closes all resources; never throws. Closing the connection checkpoints and deletes the WAL. If
+ * that fails, the WAL is recovered on the next open.
  */
-async function closeAll(
-  database: Connection | undefined,
-  writer: LogWriter | undefined,
+function closeAll(
+  database: LogWriter | Connection | undefined,
   lock: DirectoryLock | undefined,
-): Promise<void> {
-  // Close the writer's connection last, so that a worker thread performs the final checkpoint.
-  const closings = [() => database?.close(), () => writer?.close(), () => lock?.release()];
-  for (const close of closings) {
+): void {
+  for (const close of [() => database?.close(), () => lock?.release()]) {
     try {
-      await close();
+      close();
     } catch {
       // A failed close is safe to ignore: all acknowledged writes are already in the WAL.
     }

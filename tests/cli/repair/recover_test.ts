@@ -48,7 +48,6 @@ async function makeNode(
     data: directory,
     cluster: CLUSTER,
     id: nodeId,
-    storageWriter: "direct",
   });
   const initial = { index: 1, term: 1, confState };
   const region = await storage.createRegion({ regionId: 1, peerId: nodeId, initial });

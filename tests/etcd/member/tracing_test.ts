@@ -63,7 +63,6 @@ test("a client's trace continues through the called member to the leader", async
       clusterId: "traced",
       data: join(directory, `${nodeId}`),
       members,
-      storageWriter: "direct",
       requestBytesMax: 1.5 * 1024 * 1024,
       tickMs: 20,
       electionTick: 50,

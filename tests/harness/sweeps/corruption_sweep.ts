@@ -70,7 +70,7 @@ export function corruptionSweep(kinds: number, seed: number): Promise<SweepRepor
  * database file. Otherwise the second half of the steps is only in the WAL.
  */
 async function makeImage(live: string, image: string, closed: boolean): Promise<void> {
-  const options = { data: live, ...LIMITS, storageWriter: "direct" } as const;
+  const options = { data: live, ...LIMITS } as const;
   let node = await SqliteNodeStorage.open(options);
   for (let step = 0; step < STEPS; step++) {
     await runStep(node, step);

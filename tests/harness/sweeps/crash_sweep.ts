@@ -1,6 +1,6 @@
 /**
  * Crash sweep: repeatedly kills a node under write load with SIGKILL and restarts it on the same
- * data, using either log writer.
+ * data.
  *
  * After each kill, the data must verify, the hard state must not regress and no vote may change.
  * After each restart, every acknowledged put must be present and applied exactly once: keys are
@@ -76,8 +76,7 @@ export function crashSweep(kills: number, seed: number): Promise<SweepReport> {
     const report: SweepReport = {};
     let before: DiskState | undefined;
     for (let run = 0; run <= kills; run++) {
-      const writer = random.once(2) ? "direct" : "worker";
-      const node = new CrashingNode(directory, writer, run === kills ? "check" : String(run));
+      const node = new CrashingNode(directory, run === kills ? "check" : String(run));
       const early = run < kills && run > 0 && random.once(8);
       if (early) await node.wait(random.below(WRITING_MS_MAX));
       else await node.started();
@@ -88,7 +87,7 @@ export function crashSweep(kills: number, seed: number): Promise<SweepReport> {
       await (run < kills ? node.kill() : node.ended());
       if (node.state !== undefined) checkState(node.state, acknowledged, report);
       for (const key of node.acknowledged) acknowledged.add(key);
-      tally(report, run === kills ? "last checks" : `kills, writer ${writer}`);
+      tally(report, run === kills ? "last checks" : "kills");
       if (early) tally(report, "kills during startup");
       const after = checkData(directory, before);
       if (run < kills) tallyData(after, before, report);
@@ -204,8 +203,8 @@ class CrashingNode {
   readonly #started: Promise<void>;
   #errors = "";
 
-  constructor(directory: string, writer: string, run: string) {
-    const [file, ...args] = commandOf("processes/crash.ts", [directory, writer, run]);
+  constructor(directory: string, run: string) {
+    const [file, ...args] = commandOf("processes/crash.ts", [directory, run]);
     const child = spawn(file, args, {
       stdio: ["ignore", "pipe", "pipe"],
       env: { ...process.env, NODE_NO_WARNINGS: "1" },

@@ -57,7 +57,7 @@ export function diskSweep(count: number, seed: number): Promise<SweepReport> {
   return withDirectory(async (parent) => {
     const states = await expectedStates(STEPS);
     const directory = join(parent, "run");
-    const command = commandOf("processes/workload.ts", [directory, "direct", String(STEPS)]);
+    const command = commandOf("processes/workload.ts", [directory, String(STEPS)]);
     const events = await record(directory, LOG_FILES, command);
     const report = await sweepImages(
       events,
@@ -81,7 +81,7 @@ export function followerDiskSweep(count: number, seed: number): Promise<SweepRep
     const directory = join(parent, "run");
     await writeSnapshots(parent, SNAPSHOTS, false);
     const files = [...LOG_FILES, ...STORE_FILES, "snapshots", ...SNAPSHOT_FILES];
-    const command = commandOf("processes/follower.ts", [directory, "direct", parent]);
+    const command = commandOf("processes/follower.ts", [directory, parent]);
     const events = await record(directory, files, command);
     const behind: SweepReport = {};
     const report = await sweepImages(

@@ -1,7 +1,7 @@
 /**
  * Fault sweep: repeats scripted runs while `strace` fails a different system call each time (the
- * n-th sync, write, open, truncate, unlink or rename) with EIO or ENOSPC. The scripts cover the log
- * with either writer, a log and a store restarted after a kill (`restart.ts`, `store_restart.ts`),
+ * n-th sync, write, open, truncate, unlink or rename) with EIO or ENOSPC. The scripts cover the log,
+ * a log and a store restarted after a kill (`restart.ts`, `store_restart.ts`),
  * and a follower that installs snapshots (`follower_script.ts`).
  *
  * Each run must complete or stop with a typed error. The disk must then match one state of the run,
@@ -17,7 +17,7 @@
 
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
-import { SqliteNodeStorage, verifyStorage } from "../../../src/storage/sqlite/mod.ts";
+import { verifyStorage } from "../../../src/storage/sqlite/mod.ts";
 import { type FaultSweepOptions, runOneFault, type Scenario, sweepFaults } from "./faults.ts";
 import { writeSnapshots } from "./follower.ts";
 import { examine } from "./follower_checks.ts";
@@ -32,10 +32,9 @@ import {
   type SweepReport,
   withDirectory,
 } from "./sweep.ts";
-import { expectedStates, LIMITS, stepOf } from "./workload.ts";
+import { expectedStates, stepOf } from "./workload.ts";
 
-/** The worker makes the same calls as the direct writer, so one step of each kind suffices. */
-const STEPS = { direct: 24, worker: 17 };
+const STEPS = 24;
 
 /** Serial numbers of the attempts to receive a snapshot. Each attempt uses a new file. */
 const RECEIVE_ATTEMPTS = [1, 2, 3];
@@ -47,14 +46,14 @@ const RECEIVE_ATTEMPTS = [1, 2, 3];
  */
 export function faultSweep(options: FaultSweepOptions): Promise<SweepReport> {
   return withDirectory(async (parent) => {
-    const states = await expectedStates(STEPS.direct);
+    const states = await expectedStates(STEPS);
     const [small, large] = [join(parent, "small"), join(parent, "large")];
     mkdirSync(small);
     mkdirSync(large);
     await writeSnapshots(small, SNAPSHOTS, false);
     await writeSnapshots(large, SNAPSHOTS, true);
     const scenarios = [
-      ...logScenarios(states),
+      logScenario(states),
       RESTARTED_LOG,
       restartedStore(parent),
       ...followerScenarios(small, large),
@@ -90,7 +89,7 @@ export function hiddenFaults(): Promise<HiddenFaults> {
         {
           name: file,
           paths: (directory) => [join(directory, file)],
-          command: (directory) => commandOf("processes/follower.ts", [directory, "direct", parent]),
+          command: (directory) => commandOf("processes/follower.ts", [directory, parent]),
           check: () => Promise.resolve(""),
         },
         call,
@@ -129,21 +128,14 @@ const LOG_OPENINGS = 7;
 /** Syncs of the store's WAL before the first flush: rewrite, checkpoint and WAL restart. */
 const SYNCS_BEFORE_FLUSH = 3;
 
-/** Scenarios that write only to the log. */
-function logScenarios(states: readonly string[]): Scenario[] {
-  return (["direct", "worker"] as const).map((writer) => ({
-    name: `log, ${writer}`,
+/** Scenario that writes only to the log. */
+function logScenario(states: readonly string[]): Scenario {
+  return {
+    name: "log",
     paths: (directory) => LOG_FILES.map((name) => directory + name),
-    command: (directory) =>
-      commandOf("processes/workload.ts", [directory, writer, String(STEPS[writer])]),
-    // Create the database in advance, or the main thread's calls would mask the worker's.
-    prepare: async (directory) => {
-      if (writer === "direct") return;
-      await (await SqliteNodeStorage.open({ data: directory, ...LIMITS, storageWriter: "direct" }))
-        .close();
-    },
+    command: (directory) => commandOf("processes/workload.ts", [directory, String(STEPS)]),
     check: (directory, result) => checkLog(directory, result, (image) => stepOf(image, states)),
-  }));
+  };
 }
 
 const RESTART_STEPS = 4;
@@ -224,16 +216,15 @@ function followerScenarios(small: string, large: string): Scenario[] {
   const of = (
     name: string,
     files: readonly string[],
-    { writer = "direct", snapshots = small }: { writer?: string; snapshots?: string } = {},
+    { snapshots = small } = {},
   ): Scenario => ({
     name: `follower's ${name}`,
     paths: (directory) => files.map((file) => directory + file),
-    command: (directory) => commandOf("processes/follower.ts", [directory, writer, snapshots]),
+    command: (directory) => commandOf("processes/follower.ts", [directory, snapshots]),
     check: (directory, result) => checkFollower(directory, result, snapshots, snapshots === large),
   });
   return [
     of("log", LOG_FILES),
-    of("scratch file", ["/sync-time.tmp"], { writer: "auto" }),
     of("store", ["/kv.db", "/kv.db-wal", "/kv.db-journal"]),
     of("snapshots", arrivals),
     of("snapshot directory", [snapshotDirectory]),

@@ -52,7 +52,6 @@ const TICK_TURNS = 8;
 /** Options for {@linkcode Follower.open}. */
 export interface FollowerOptions {
   readonly directory: string;
-  readonly writer: "auto" | "direct" | "worker";
   /** Directory populated by {@linkcode writeSnapshots}. */
   readonly snapshots: string;
   /** Receives log messages at info level and above. */
@@ -116,10 +115,10 @@ export class Follower {
 
   /** Starts the follower. Rejects with a `RaftError` if startup fails. */
   static async open(options: FollowerOptions): Promise<Follower> {
-    const { directory, writer, log = () => {} } = options;
+    const { directory, log = () => {} } = options;
     const identity = FOLLOWER_IDENTITY;
     const storage = await SqliteNodeStorage.open(
-      { data: directory, ...identity, storageWriter: writer, ...LOG_LIMITS, ...options.storage },
+      { data: directory, ...identity, ...LOG_LIMITS, ...options.storage },
     );
     let store: KvStore;
     try {

@@ -59,7 +59,7 @@ export async function examine(options: ExaminationOptions): Promise<Examination>
   // The files may not exist before the first acknowledgement.
   const problems = acknowledged > 0 ? problemsOf(directory) : [];
   if (problems.length > 0) throw new Error(problems.join("\n"));
-  const follower = await Follower.open({ directory, snapshots, writer: "direct" });
+  const follower = await Follower.open({ directory, snapshots });
   const found = await examineRunning(follower, options).catch(async (error) => {
     await follower.stop();
     throw error;

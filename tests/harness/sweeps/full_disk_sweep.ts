@@ -33,7 +33,6 @@ export function fullDiskSweep(step: number): Promise<SweepReport> {
     const report: SweepReport = {};
     for (let pages = PAGES_MIN; report["done"] === undefined; pages += step) {
       const directory = join(parent, String(pages));
-      const writer = pages % 2 === 0 ? "direct" : "worker";
       let acknowledged = 0;
       let end = "done";
       try {
@@ -41,7 +40,6 @@ export function fullDiskSweep(step: number): Promise<SweepReport> {
         const options = {
           data: directory,
           ...LIMITS,
-          storageWriter: writer,
           databaseBytesMax,
         } as const;
         const node = await SqliteNodeStorage.open(options);
@@ -83,7 +81,6 @@ export function fullStoreSweep(step: number): Promise<SweepReport> {
       const { acknowledged, end } = await runScript({
         directory,
         snapshots,
-        writer: "direct",
         store,
       });
       await examine({ directory, snapshots, acknowledged }).catch((cause) => {

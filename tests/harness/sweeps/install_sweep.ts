@@ -195,7 +195,6 @@ class Leader {
     const storage = await SqliteNodeStorage.open({
       data: directory,
       ...identity,
-      storageWriter: "direct",
     });
     const store = KvStore.open({ directory, commitRows: 1, checkpointRows: 16 });
     const transport = new GrpcTransport({ ...identity, listen: "127.0.0.1:0", insecure: true });

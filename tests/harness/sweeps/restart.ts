@@ -19,7 +19,7 @@ const ENTRIES = 8;
 const [DATABASE, LOG] = ["raft.db", "raft.db-wal"];
 
 function openLog(directory: string): Promise<SqliteNodeStorage> {
-  return SqliteNodeStorage.open({ data: directory, ...IDENTITY, storageWriter: "direct" });
+  return SqliteNodeStorage.open({ data: directory, ...IDENTITY });
 }
 
 /** Appends the next entry: some are longer than a page. */

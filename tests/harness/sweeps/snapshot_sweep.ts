@@ -89,7 +89,7 @@ async function makeImages(parent: string): Promise<Images> {
   const [before, arrived, installing] = ["before", "arrived", "installing"].map((name) =>
     join(parent, name)
   );
-  const options = { directory: join(parent, "live"), snapshots: parent, writer: "direct" } as const;
+  const options = { directory: join(parent, "live"), snapshots: parent } as const;
   let follower = await Follower.open(options);
   for (const step of SCRIPT.slice(0, STEPS_BEFORE)) {
     if (step.kind === "restart") {
@@ -174,7 +174,7 @@ async function examineInterrupted(
   snapshots: string,
 ): Promise<string> {
   const path = join(copy, "snapshots", file);
-  const options = { directory: copy, snapshots, writer: "direct" } as const;
+  const options = { directory: copy, snapshots } as const;
   copyNode(installing, copy);
   writeFileSync(path, content);
   expectFound(copy, path);
@@ -224,7 +224,7 @@ async function examineRunning(
 ): Promise<string> {
   const path = join(copy, "snapshots", file);
   copyNode(before, copy);
-  const follower = await Follower.open({ directory: copy, snapshots, writer: "direct" });
+  const follower = await Follower.open({ directory: copy, snapshots });
   let restores = 0;
   beforeRestoring(follower, () => restores++ === 0 && writeFileSync(path, content));
   try {

@@ -119,7 +119,6 @@ export async function stepOf(directory: string, states: readonly string[]): Prom
   const node = await SqliteNodeStorage.open({
     data: directory,
     ...LIMITS,
-    storageWriter: "direct",
   });
   try {
     const step = states.lastIndexOf(stateOf(node));

@@ -22,13 +22,9 @@ export class StorageChild {
   #partial = "";
   #wake: () => void = () => {};
 
-  constructor(
-    mode: "hold" | "write" | "grow",
-    directory: string,
-    writer: "auto" | "direct" | "worker" = "auto",
-  ) {
+  constructor(mode: "hold" | "write" | "grow", directory: string) {
     const runtime = process.versions.deno === undefined ? [] : ["run", "-A", "--no-check"];
-    this.#process = spawn(process.execPath, [...runtime, SCRIPT, mode, directory, writer], {
+    this.#process = spawn(process.execPath, [...runtime, SCRIPT, mode, directory], {
       stdio: ["ignore", "pipe", "inherit"],
       env: { ...process.env, NODE_NO_WARNINGS: "1" },
     });

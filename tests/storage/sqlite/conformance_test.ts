@@ -29,15 +29,12 @@ function makeStorage(limits: Limits): StorageUnderTest {
   };
 }
 
-for (const writer of ["direct", "worker"] as const) {
-  for (const { name, run } of storageConformance(() => makeStorage({ storageWriter: writer }))) {
-    test(`SQLite storage, writer ${writer}: ${name}`, run);
-  }
+for (const { name, run } of storageConformance(() => makeStorage({}))) {
+  test(`SQLite storage: ${name}`, run);
 }
 
 // With no cache, no batching and a checkpoint after every transaction, all reads go to disk.
 const TIGHT: Limits = {
-  storageWriter: "direct",
   cacheBytesMax: 0,
   transactionBytesMax: 1,
   checkpointBytes: 4096,

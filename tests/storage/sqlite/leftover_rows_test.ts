@@ -38,7 +38,7 @@ function snapshotAt(index: number): Snapshot {
 }
 
 function open(directory: string): Promise<SqliteNodeStorage> {
-  return SqliteNodeStorage.open({ data: directory, ...identity, storageWriter: "direct" });
+  return SqliteNodeStorage.open({ data: directory, ...identity });
 }
 
 /** Waits until background deletion has finished, and returns the total transaction count. */

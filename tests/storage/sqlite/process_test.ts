@@ -59,47 +59,45 @@ test(
     }),
 );
 
-for (const writer of ["direct", "worker"] as const) {
-  test(
-    `acknowledged writes survive SIGKILL, writer ${writer}`,
-    SLOW,
-    () =>
-      withDirectory(async (directory) => {
-        let acknowledged = 0;
-        for (const lines of [2, 150, 300]) {
-          const child = new StorageChild("write", directory, writer);
-          try {
-            await child.waitForLines(1 + lines);
-          } finally {
-            await child.kill();
-          }
-          const [index, term] = child.lines[child.lines.length - 1].split(" ").map(Number);
-          assert.ok(term > acknowledged, "the writer resumed from its previous state");
-          acknowledged = term;
-          const storage = await SqliteNodeStorage.open({ data: directory, ...identity });
-          try {
-            const region = storage.region(1);
-            assert.ok(region !== undefined);
-            // At most one unacknowledged write was in flight.
-            const { hardState } = region.initialState();
-            assert.ok(hardState.currentTerm === term || hardState.currentTerm === term + 1);
-            assert.equal(hardState.votedFor, 1);
-            assert.ok(hardState.commitIndex >= index - 2);
-            assert.ok(region.lastIndex() >= index - 2);
-            if (hardState.currentTerm === term) assert.equal(region.lastIndex(), index);
-            for (
-              const entry of region.entries(region.firstIndex(), region.lastIndex() + 1, Infinity)
-            ) {
-              const text = new TextDecoder().decode(entry.command);
-              assert.ok(text.startsWith(`entry ${entry.index} of term ${entry.term} `));
-            }
-          } finally {
-            await storage.close();
-          }
+test(
+  "acknowledged writes survive SIGKILL",
+  SLOW,
+  () =>
+    withDirectory(async (directory) => {
+      let acknowledged = 0;
+      for (const lines of [2, 150, 300]) {
+        const child = new StorageChild("write", directory);
+        try {
+          await child.waitForLines(1 + lines);
+        } finally {
+          await child.kill();
         }
-      }),
-  );
-}
+        const [index, term] = child.lines[child.lines.length - 1].split(" ").map(Number);
+        assert.ok(term > acknowledged, "the writer resumed from its previous state");
+        acknowledged = term;
+        const storage = await SqliteNodeStorage.open({ data: directory, ...identity });
+        try {
+          const region = storage.region(1);
+          assert.ok(region !== undefined);
+          // At most one unacknowledged write was in flight.
+          const { hardState } = region.initialState();
+          assert.ok(hardState.currentTerm === term || hardState.currentTerm === term + 1);
+          assert.equal(hardState.votedFor, 1);
+          assert.ok(hardState.commitIndex >= index - 2);
+          assert.ok(region.lastIndex() >= index - 2);
+          if (hardState.currentTerm === term) assert.equal(region.lastIndex(), index);
+          for (
+            const entry of region.entries(region.firstIndex(), region.lastIndex() + 1, Infinity)
+          ) {
+            const text = new TextDecoder().decode(entry.command);
+            assert.ok(text.startsWith(`entry ${entry.index} of term ${entry.term} `));
+          }
+        } finally {
+          await storage.close();
+        }
+      }
+    }),
+);
 
 test(
   "open detects a flipped bit in the middle of a killed process's WAL and names the frame",

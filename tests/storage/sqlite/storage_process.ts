@@ -17,7 +17,7 @@ import { writeSync } from "node:fs";
 import process from "node:process";
 import { createEntry, type RaftLogEntry } from "../../../src/raft/mod.ts";
 import { StorageError } from "../../../src/storage/mod.ts";
-import { SqliteNodeStorage, type WriterOption } from "../../../src/storage/sqlite/mod.ts";
+import { SqliteNodeStorage } from "../../../src/storage/sqlite/mod.ts";
 
 /** Creates a command that encodes its entry's index and term. */
 function commandOf(index: number, term: number): Uint8Array {
@@ -46,14 +46,13 @@ async function write(storage: SqliteNodeStorage): Promise<void> {
   }
 }
 
-async function main(mode: string, directory: string, writer: WriterOption): Promise<void> {
+async function main(mode: string, directory: string): Promise<void> {
   let storage: SqliteNodeStorage;
   try {
     storage = await SqliteNodeStorage.open({
       data: directory,
       cluster: "tests",
       id: 1,
-      storageWriter: writer,
       checkpointBytes: mode === "write" ? 128 * 1024 : undefined,
     });
   } catch (error) {
@@ -66,4 +65,4 @@ async function main(mode: string, directory: string, writer: WriterOption): Prom
   await new Promise(() => setInterval(() => storage.identity, 1000));
 }
 
-await main(process.argv[2], process.argv[3], process.argv[4] as WriterOption);
+await main(process.argv[2], process.argv[3]);

@@ -37,7 +37,6 @@ async function makeStorage(
   const storage = await SqliteNodeStorage.open({
     data: directory,
     ...identity,
-    storageWriter: "direct",
   });
   const one = await storage.createRegion({ regionId: 1, peerId: 1 });
   const two = await storage.createRegion({ regionId: 2, peerId: 3 });

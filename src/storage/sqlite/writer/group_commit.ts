@@ -44,6 +44,9 @@ export interface WriteGroup {
   frees: boolean;
 }
 
+/** The part of the log writer that a {@linkcode GroupCommitter} uses. */
+export type GroupWriter = Pick<LogWriter, "commit" | "checkpoint" | "space">;
+
 /** The limits of a {@linkcode GroupCommitter}. */
 export interface GroupCommitLimits {
   /** A group that holds this many bytes is full; later writes go into the next. */
@@ -72,7 +75,7 @@ export class GroupCommitter {
   /** Commit latency in seconds, including sync time. */
   readonly durations: Histogram = new Histogram();
   readonly #counters: CommitCounters = { transactions: 0, entries: 0 };
-  readonly #writer: LogWriter;
+  readonly #writer: GroupWriter;
   readonly #limits: GroupCommitLimits;
   readonly #action: string;
   readonly #afterInterval: (step: () => void) => void;
@@ -95,7 +98,7 @@ export class GroupCommitter {
    * @param afterInterval Runs the next vacuum step later. By default, uses an unref'd timer.
    */
   constructor(
-    writer: LogWriter,
+    writer: GroupWriter,
     limits: GroupCommitLimits,
     path: string,
     afterInterval = (step: () => void): void => void setTimeout(step, VACUUM_INTERVAL_MS).unref(),

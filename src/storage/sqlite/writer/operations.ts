@@ -66,6 +66,11 @@ export interface VacuumOperation {
   readonly pagesMax: number;
 }
 
+/** Rewrites one page unchanged, as the first transaction of a WAL. See `writer.ts`. */
+export interface ResetOperation {
+  readonly kind: "reset";
+}
+
 /** One step of a transaction. */
 export type WriteOperation =
   | AppendOperation
@@ -74,4 +79,5 @@ export type WriteOperation =
   | DestroyRegionOperation
   | SaveSnapshotOperation
   | SaveBootstrapOperation
-  | VacuumOperation;
+  | VacuumOperation
+  | ResetOperation;

@@ -1,11 +1,10 @@
 /**
- * Translates write operations into one SQL transaction on `raft.db`. The target is either a local
- * connection or a statement batch for the writer thread.
+ * Translates write operations into one SQL transaction on `raft.db`.
  *
  * @module
  */
 
-import { RowWriter, type SqlValue } from "../../../base/sqlite.ts";
+import { type Connection, RowWriter, type Statement } from "../../../base/sqlite.ts";
 import {
   bootstrapChecksum,
   encodeRegion,
@@ -18,70 +17,53 @@ import {
 import { INDEX_MAX, KEY_SQL } from "../schema.ts";
 import type { AppendOperation, WriteOperation } from "./operations.ts";
 
-/** A prepared statement. Execution may be deferred, so results are not available. */
-export interface TransactionStatement {
-  /** Executes the statement without checking how many rows it changes. */
-  run(...parameters: SqlValue[]): unknown;
-  /**
-   * Executes the statement and fails the transaction unless exactly one row changes. `row`
-   * describes the row in the error message.
-   */
-  runOne(row: string, ...parameters: SqlValue[]): unknown;
-}
-
-/** A connection or statement batch that executes transactions. */
-export interface TransactionTarget {
-  /** Prepares a reusable statement. */
-  prepare(sql: string): TransactionStatement;
-}
-
 /**
  * Number of leading immutable columns in `raft_state`. Omitting them from updates avoids rewriting
  * a page of the `region_id` index in every transaction.
  */
 const FIXED_COLUMNS = 3;
 
-/** Executes each list of operations as one transaction on `target`. */
+/** Executes each list of operations as one transaction. */
 export class Transaction {
-  readonly #target: TransactionTarget;
-  readonly #begin: TransactionStatement;
-  readonly #commit: TransactionStatement;
-  readonly #rollback: TransactionStatement;
-  readonly #entries: RowWriter<SqlValue>;
-  readonly #delete: TransactionStatement;
-  readonly #createRegion: TransactionStatement;
-  readonly #saveRegion: TransactionStatement;
-  readonly #deleteRegion: TransactionStatement;
-  readonly #saveTombstone: TransactionStatement;
-  readonly #saveSnapshot: TransactionStatement;
-  readonly #deleteSnapshot: TransactionStatement;
-  readonly #saveBootstrapRecord: TransactionStatement;
+  readonly #database: Connection;
+  readonly #begin: Statement;
+  readonly #commit: Statement;
+  readonly #rollback: Statement;
+  readonly #entries: RowWriter;
+  readonly #delete: Statement;
+  readonly #createRegion: Statement;
+  readonly #saveRegion: Statement;
+  readonly #deleteRegion: Statement;
+  readonly #saveTombstone: Statement;
+  readonly #saveSnapshot: Statement;
+  readonly #deleteSnapshot: Statement;
+  readonly #saveBootstrapRecord: Statement;
 
-  constructor(target: TransactionTarget) {
+  constructor(database: Connection) {
     const columns = REGION_COLUMNS.slice(FIXED_COLUMNS);
-    this.#target = target;
-    this.#begin = target.prepare("BEGIN IMMEDIATE");
-    this.#commit = target.prepare("COMMIT");
-    this.#rollback = target.prepare("ROLLBACK");
+    this.#database = database;
+    this.#begin = database.prepare("BEGIN IMMEDIATE");
+    this.#commit = database.prepare("COMMIT");
+    this.#rollback = database.prepare("ROLLBACK");
     const row = `(${KEY_SQL}, ?, ?, ?, ?, ?)`;
     // Any failure rolls back the whole transaction, so `OR FAIL` safely avoids SQLite's statement
     // journal, which accounts for 5% of the log's cost on Deno 2.9.3.
-    this.#entries = new RowWriter(target, "INSERT OR FAIL INTO raft_log VALUES", row);
-    this.#delete = target.prepare(
+    this.#entries = new RowWriter(database, "INSERT OR FAIL INTO raft_log VALUES", row);
+    this.#delete = database.prepare(
       `DELETE FROM raft_log WHERE key BETWEEN ${KEY_SQL} AND ${KEY_SQL}`,
     );
-    this.#createRegion = target.prepare(
+    this.#createRegion = database.prepare(
       `INSERT INTO raft_state (${REGION_COLUMNS.join(", ")}) ` +
         `VALUES (${REGION_COLUMNS.map(() => "?").join(", ")})`,
     );
-    this.#saveRegion = target.prepare(
+    this.#saveRegion = database.prepare(
       `UPDATE raft_state SET ${columns.map((name) => `${name} = ?`).join(", ")} WHERE slot = ?`,
     );
-    this.#deleteRegion = target.prepare("DELETE FROM raft_state WHERE slot = ?");
-    this.#saveTombstone = target.prepare("REPLACE INTO raft_tombstone VALUES (?, ?, ?)");
-    this.#saveSnapshot = target.prepare("REPLACE INTO raft_snapshot VALUES (?, ?, ?, ?)");
-    this.#deleteSnapshot = target.prepare("DELETE FROM raft_snapshot WHERE slot = ?");
-    this.#saveBootstrapRecord = target.prepare("REPLACE INTO node_bootstrap VALUES (1, ?, ?)");
+    this.#deleteRegion = database.prepare("DELETE FROM raft_state WHERE slot = ?");
+    this.#saveTombstone = database.prepare("REPLACE INTO raft_tombstone VALUES (?, ?, ?)");
+    this.#saveSnapshot = database.prepare("REPLACE INTO raft_snapshot VALUES (?, ?, ?, ?)");
+    this.#deleteSnapshot = database.prepare("DELETE FROM raft_snapshot WHERE slot = ?");
+    this.#saveBootstrapRecord = database.prepare("REPLACE INTO node_bootstrap VALUES (1, ?, ?)");
   }
 
   /** Executes the operations in order. On error, rolls back and rethrows. */
@@ -140,7 +122,14 @@ export class Transaction {
         return void this.#saveBootstrapRecord.run(record, bootstrapChecksum(record));
       }
       case "vacuum":
-        return void this.#target.prepare(`PRAGMA incremental_vacuum(${operation.pagesMax})`).run();
+        return void this.#database.prepare(`PRAGMA incremental_vacuum(${operation.pagesMax})`)
+          .run();
+      case "reset": {
+        // SQLite skips an update that changes nothing.
+        const negate = "UPDATE node_identity SET format_version = -format_version";
+        this.#database.run(negate);
+        return this.#database.run(negate);
+      }
     }
   }
 

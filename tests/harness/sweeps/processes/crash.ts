@@ -27,7 +27,7 @@ import { Node } from "../../../../src/node/mod.ts";
 import { SqliteNodeStorage } from "../../../../src/storage/sqlite/mod.ts";
 import { MemoryNetwork } from "../../../../src/transport/mod.ts";
 
-const [directory, writer, run] = process.argv.slice(2);
+const [directory, run] = process.argv.slice(2);
 
 /** Number of proposals in flight. */
 const CONCURRENCY = 8;
@@ -46,7 +46,6 @@ const storage = await SqliteNodeStorage.open({
   data: directory,
   cluster: "sweep",
   id: 1,
-  storageWriter: writer as "direct" | "worker",
   checkpointBytes: 64 * 1024,
 });
 const store = KvStore.open({ directory, commitRows: 12, checkpointRows: 36 });

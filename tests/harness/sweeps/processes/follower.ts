@@ -14,14 +14,13 @@ import { RaftError } from "../../../../src/raft/mod.ts";
 import { Follower, type FollowerOptions } from "../follower.ts";
 import { SCRIPT } from "../follower_script.ts";
 
-const [directory, writer, snapshots] = process.argv.slice(2);
+const [directory, snapshots] = process.argv.slice(2);
 const acks = openSync(`${directory}.acks`, "w");
 
 /** Log messages that report a node failure, lost state or an aborted snapshot. */
 const failures: string[] = [];
 const options: FollowerOptions = {
   directory,
-  writer: writer as FollowerOptions["writer"],
   snapshots,
   log: (text) =>
     /is stopping: |the state is lost: |aborted after/.test(text) && failures.push(text),

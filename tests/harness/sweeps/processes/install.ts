@@ -21,7 +21,6 @@ const identity = { cluster: "sweep", id: 2 };
 const storage = await SqliteNodeStorage.open({
   data: directory,
   ...identity,
-  storageWriter: "direct",
 });
 const store = KvStore.open({ directory });
 const restore = store.restore.bind(store);

@@ -13,7 +13,7 @@ import { StorageError } from "../../../../src/storage/mod.ts";
 import { SqliteNodeStorage } from "../../../../src/storage/sqlite/mod.ts";
 import { LIMITS, runStep } from "../workload.ts";
 
-const [directory, writer, count] = process.argv.slice(2);
+const [directory, count] = process.argv.slice(2);
 const steps = Number(count);
 const acks = openSync(`${directory}.acks`, "w");
 
@@ -26,7 +26,6 @@ function open(): Promise<SqliteNodeStorage> {
   return SqliteNodeStorage.open({
     data: directory,
     ...LIMITS,
-    storageWriter: writer as "direct" | "worker",
   });
 }
 
