@@ -30,7 +30,7 @@ fullTest(
   SLOW,
   async () => {
     const report = await crashSweep(25, seed);
-    assert.equal((report["kills, writer direct"] ?? 0) + (report["kills, writer worker"] ?? 0), 25);
+    assert.equal(report["kills"], 25);
     assert.ok(report["puts acknowledged"] > 100);
   },
 );
@@ -135,6 +135,7 @@ fullTest(
     assert.equal(found.lock, "failed STORAGE_READ_ONLY opening 0");
     assert.equal(found.log, "failed STORAGE_READ_ONLY opening 0");
     assert.equal(found.logRewriting, "failed STORAGE_IO opening");
+    assert.equal(found.storeOpening, "failed KV_STORAGE opening");
     assert.equal(found.storeCheckpoint, "failed KV_STORAGE running");
   },
 );

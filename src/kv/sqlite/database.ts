@@ -91,6 +91,8 @@ export class Database {
       for (const sql of writeSettings(options)) connection.run(sql);
       connection.run("PRAGMA cell_size_check = ON");
     } catch (cause) {
+      // Setting `auto_vacuum` commits, so a sync of the WAL may have failed.
+      if (!isCorruption(cause)) connection?.keepLog();
       connection?.close();
       if (isCorruption(cause)) throw new KvCorruptError(this.path, reasonOf(cause));
       throw new KvStorageError(`Cannot open ${path}: ${reasonOf(cause)}`, { cause });

@@ -75,6 +75,8 @@ export interface HiddenFaults {
   readonly log: string | undefined;
   /** Failed sync of the WAL left by a killed process, before SQLite opens it. */
   readonly logRewriting: string | undefined;
+  /** Failed sync of the store's WAL while its connection is configured. */
+  readonly storeOpening: string | undefined;
   /** Failed sync of the store's WAL at a checkpoint. Closing the store must not retry the sync. */
   readonly storeCheckpoint: string | undefined;
 }
@@ -102,6 +104,7 @@ export function hiddenFaults(): Promise<HiddenFaults> {
         "fsync",
         when,
       );
+    const store = restartedStore(parent);
     return {
       logCreation: await fault("raft.db-journal", "fsync", 1),
       storeCreation: await fault("kv.db-journal", "fsync", 1),
@@ -109,11 +112,8 @@ export function hiddenFaults(): Promise<HiddenFaults> {
       lock: await fault("lock.db", "openat", LOCK_OPENINGS),
       log: await fault("raft.db", "openat", LOG_OPENINGS),
       logRewriting: await restarted(RESTARTED_LOG, "raft.db-wal", 1),
-      storeCheckpoint: await restarted(
-        restartedStore(parent),
-        "kv.db-wal",
-        SYNCS_BEFORE_FLUSH + 1,
-      ),
+      storeOpening: await restarted(store, "kv.db-wal", 2),
+      storeCheckpoint: await restarted(store, "kv.db-wal", SYNCS_BEFORE_FLUSH + 1),
     };
   });
 }
@@ -123,7 +123,7 @@ export function hiddenFaults(): Promise<HiddenFaults> {
  * The counts include the preceding calls that create the file if it is missing.
  */
 const LOCK_OPENINGS = 4;
-const LOG_OPENINGS = 7;
+const LOG_OPENINGS = 8;
 
 /** Syncs of the store's WAL before the first flush: rewrite, checkpoint and WAL restart. */
 const SYNCS_BEFORE_FLUSH = 3;
