@@ -44,6 +44,12 @@ export const VALUE_BYTES_MAX: number = 512 * 1024 * 1024;
 /** Maximum compacted rows deleted per transaction, to keep transactions short. */
 const SWEEP_ROWS = 1024;
 
+/**
+ * An append of at least this many rows first deletes as many compacted rows. It then reuses their
+ * pages, which SQLite would otherwise write twice. Otherwise, deletion continues after the commit.
+ */
+const LARGE_APPEND_ROWS = 32;
+
 /** Estimated WAL growth per deleted row. */
 const SWEPT_ROW_BYTES = 16;
 
@@ -91,7 +97,7 @@ export class SqliteRaftStorage implements RaftStorage, GroupMember {
     this.#snapshotData = region.snapshotEmpty ? NO_BYTES : undefined;
     this.#leftover = new LeftoverRows(region.leftover, region.state.truncatedIndex + 1);
     this.#sweepTo = region.state.truncatedIndex;
-    this.#sweep();
+    this.#sweep(SWEEP_ROWS);
   }
 
   /** Returns the saved hard state and configuration. */
@@ -224,7 +230,7 @@ export class SqliteRaftStorage implements RaftStorage, GroupMember {
     }
     this.#evict();
     this.#sweepTo = write.state.truncatedIndex;
-    this.#sweep();
+    if (!write.hasSwept) this.#sweep(SWEEP_ROWS);
   }
 
   /**
@@ -262,7 +268,7 @@ export class SqliteRaftStorage implements RaftStorage, GroupMember {
     const group = this.#committer.group();
     const write = group.regions.get(this);
     if (write === undefined) {
-      const added: RegionWrite = { state: next, lowIndex: Infinity };
+      const added: RegionWrite = { state: next, lowIndex: Infinity, hasSwept: false };
       group.regions.set(this, added);
       this.#pending.push(added);
     } else {
@@ -289,6 +295,10 @@ export class SqliteRaftStorage implements RaftStorage, GroupMember {
     for (let i = 0; i < entries.length; i++) this.#cache.push(entries[i]);
     const write = this.#pending[this.#pending.length - 1];
     if (first < write.lowIndex) write.lowIndex = first;
+    if (entries.length >= LARGE_APPEND_ROWS) {
+      this.#sweep(entries.length, group);
+      write.hasSwept = true;
+    }
     const { regionId } = this;
     group.operations.push({ kind: "append", slot: this.#slot, regionId, entries: entries.slice() });
   }
@@ -317,12 +327,12 @@ export class SqliteRaftStorage implements RaftStorage, GroupMember {
   /**
    * Queues deletion of the next batch of rows made obsolete by a durable compaction or snapshot.
    */
-  #sweep(): void {
+  #sweep(rowsMax: number, group?: WriteGroup): void {
     if (this.#committer.closing || this.#isDestroyed) return;
-    const rows = this.#leftover.take(this.#sweepTo, SWEEP_ROWS);
+    const rows = this.#leftover.take(this.#sweepTo, rowsMax);
     if (rows === undefined) return;
     const { low, high } = rows;
-    const group = this.#record(this.#state);
+    group ??= this.#record(this.#state);
     this.#delete(group, low, high);
     group.bytes += (high - low + 1) * SWEPT_ROW_BYTES;
   }

@@ -26,8 +26,13 @@ const TYPE_NUMBERS: Readonly<Record<EntryType, number>> = {
   "conf-change-v2": 2,
 };
 
-const ENTRY_HEADER = new DataView(new ArrayBuffer(36));
-const ENTRY_HEADER_BYTES = new Uint8Array(ENTRY_HEADER.buffer);
+const HEADER_BYTES = 36;
+
+/** Input of an entry's checksum. One `crc32` call on a copy costs a third of three calls. */
+const SCRATCH = new Uint8Array(2048);
+const ENTRY_HEADER = new DataView(SCRATCH.buffer, 0, HEADER_BYTES);
+/** Views of the start of `SCRATCH`, by length. */
+const PREFIXES: Uint8Array[] = new Array(SCRATCH.length + 1);
 const NO_CONTEXT_LENGTH = 0xffffffff;
 
 /** Returns the on-disk number of an entry type. */
@@ -51,10 +56,21 @@ export function entryChecksum(
   ENTRY_HEADER.setUint32(28, command.length, true);
   const absent = context === null || context === undefined;
   ENTRY_HEADER.setUint32(32, absent ? NO_CONTEXT_LENGTH : context.length, true);
-  let checksum = crc32(ENTRY_HEADER_BYTES);
+  const commandEnd = HEADER_BYTES + command.length;
+  const end = commandEnd + (absent ? 0 : context.length);
+  if (end <= SCRATCH.length) {
+    SCRATCH.set(command, HEADER_BYTES);
+    if (!absent) SCRATCH.set(context, commandEnd);
+    return crc32(prefix(end));
+  }
+  let checksum = crc32(prefix(HEADER_BYTES));
   if (command.length > 0) checksum = crc32(command, checksum);
   if (!absent && context.length > 0) checksum = crc32(context, checksum);
   return checksum;
+}
+
+function prefix(length: number): Uint8Array {
+  return PREFIXES[length] ??= SCRATCH.subarray(0, length);
 }
 
 function setUint64(offset: number, value: number): void {
