@@ -174,13 +174,13 @@ export class MemoryMachine implements DurableStateMachine {
     }
   }
 
-  #applyOne({ bytes: shared, ...position }: LogCommand): unknown {
+  #applyOne({ index, term, timeMs, version, bytes: shared }: LogCommand): unknown {
     // Copy the bytes: they are shared, and their offset in the buffer differs between members.
     const bytes = new Uint8Array(shared);
-    const command = this.#commands ? decodeCommand(this.#commands, bytes, position.index) : bytes;
+    const command = this.#commands ? decodeCommand(this.#commands, bytes, index) : bytes;
     let result: unknown;
     try {
-      result = this.#machine.apply(command, { ...position, bytes });
+      result = this.#machine.apply(command, { index, term, timeMs, version, bytes });
     } catch (error) {
       return toApplyError(error);
     }
