@@ -328,7 +328,7 @@ export interface PeerEffects {
   readonly rejected: RejectedRequest[];
   /**
    * Monotonic time in milliseconds at which the driver should send a `wake` event, or `Infinity`.
-   * Never earlier than a time requested before. A late or missing event only delays reads.
+   * A late or missing event only delays reads, and messages until the next tick.
    */
   wakeAt: number;
   /** Leader, role or term, when one of them changed. */

@@ -70,6 +70,8 @@ export class PeerCounters {
   readRoundsPipelined = 0;
   /** ReadIndex rounds retried after a timeout or leader change. */
   readRoundsRetried = 0;
+  /** Appends to a spare follower that were merged into an earlier one. */
+  appendsMerged = 0;
   /** Messages received from other peers. */
   messagesReceived = 0;
   /** Messages to other peers. */

@@ -27,6 +27,7 @@ import {
   type Versions,
 } from "../../raft/mod.ts";
 import { FollowerActivity } from "./follower_activity.ts";
+import { FollowerPacing } from "./follower_pacing.ts";
 import { AppendQueue } from "./append_queue.ts";
 import { ApplyQueue, carriesCommand } from "./apply_queue.ts";
 import { coreStorage, createCore, describeSnapshot, ELECTION_TICK_DEFAULT } from "./core.ts";
@@ -100,6 +101,7 @@ export class Peer {
   readonly #appends: AppendQueue;
   readonly #applies: ApplyQueue;
   readonly #commitNotifier: CommitNotifier;
+  readonly #pacing: FollowerPacing;
   readonly #output: CoreOutput;
   readonly #input: CoreInput;
   readonly #lostLog: LogLossDetector;
@@ -209,6 +211,11 @@ export class Peer {
     const { isWatched = () => false } = options;
     this.#commitNotifier = new CommitNotifier(() =>
       this.#proposals.count > 0 || this.#reads.count > 0 || isWatched()
+    );
+    this.#pacing = new FollowerPacing(
+      () => this.#core.status().confState.voters,
+      limits.appendBytesMax,
+      counters,
     );
     this.#input = new CoreInput({
       id: options.id,
@@ -377,6 +384,7 @@ export class Peer {
       return this.#core.applyConfChange(change);
     });
     this.#reads.settleApplied(this.lastApplied, effects);
+    this.#pacing.pace(effects, now);
     this.#counters.messagesSent += effects.messages.length + effects.snapshots.length;
     effects.leaderState = this.#leaderStateChange();
   }
@@ -599,7 +607,9 @@ export class Peer {
           this.#activity.heard(message.from, isLeader);
           if (this.#snapshotRequests.admits(message)) this.#input.receive(message, effects);
           this.#quiescence?.received(message);
-          if (this.state === "leader") this.#changes.received(message);
+          if (this.state !== "leader") continue;
+          this.#changes.received(message);
+          this.#pacing.received(message, this.term);
         }
         return;
       case "appended":

@@ -129,8 +129,8 @@ export class Region implements ReceivingRegion, SendingRegion {
   #writeBarrier: Promise<void> | undefined;
   /** Resolves when the snapshot that was being written at shutdown has ended. */
   #retentionStopped: Promise<void> | undefined;
-  /** Cancels the pending `wake` event, if there is one. */
-  #cancelWake: (() => void) | undefined;
+  /** The pending `wake` event, if there is one. */
+  #wake: { readonly at: number; readonly cancel: () => void } | undefined;
   #stopped = false;
 
   constructor(deps: RegionDeps) {
@@ -380,16 +380,19 @@ export class Region implements ReceivingRegion, SendingRegion {
     const received = this.#received;
     const effects = this.peer.handle(this.inbox.take(), now);
     if (received !== undefined) this.#settleReceived(received, effects);
-    if (effects.wakeAt !== Infinity) this.#scheduleWake(effects.wakeAt - now);
+    if (effects.wakeAt !== Infinity) this.#scheduleWake(effects.wakeAt, now);
     return effects;
   }
 
-  /** Schedules a `wake` event. If one is pending, the peer repeats its request when that fires. */
-  #scheduleWake(delayMs: number): void {
-    this.#cancelWake ??= this.#clock.after(Math.ceil(delayMs), () => {
-      this.#cancelWake = undefined;
+  /** Schedules a `wake` event, unless one is due earlier. The peer then repeats its request. */
+  #scheduleWake(at: number, now: number): void {
+    if (this.#wake !== undefined && this.#wake.at <= at) return;
+    this.#wake?.cancel();
+    const cancel = this.#clock.after(Math.ceil(at - now), () => {
+      this.#wake = undefined;
       this.inbox.push({ type: "wake" });
     });
+    this.#wake = { at, cancel };
   }
 
   /** Schedules the install of a received snapshot, or deletes it if the core ignored it. */
@@ -435,7 +438,7 @@ export class Region implements ReceivingRegion, SendingRegion {
   /** Stops the peer. The returned effects reject all pending requests. */
   stop(cause: RaftError | undefined, now: number): PeerEffects {
     this.#stopped = true;
-    this.#cancelWake?.();
+    this.#wake?.cancel();
     this.comparison.cancel();
     this.#retentionStopped ??= this.#stored.stop();
     const requests = this.inbox.take().filter(({ type }) => REQUEST_EVENTS.has(type));

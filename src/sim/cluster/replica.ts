@@ -194,13 +194,14 @@ export class Replica {
   /** Adds the peer's counters to the run's coverage. Called when the peer or the run stops. */
   count(): void {
     if (this.peer === undefined) return;
-    const { readRoundsPipelined, readRoundsRetried, proposalsRetried, diskStalls } =
+    const { readRoundsPipelined, readRoundsRetried, proposalsRetried, diskStalls, appendsMerged } =
       this.peer.counters;
     const { coverage } = this.world;
     coverage.add("read rounds pipelined", readRoundsPipelined);
     coverage.add("read rounds repeated", readRoundsRetried);
     coverage.add("proposals repeated", proposalsRetried);
     coverage.add("disk stalls", diskStalls);
+    coverage.add("appends merged for spare followers", appendsMerged);
   }
 
   /** Erases the replica's disk, resetting it to its initial state. */

@@ -5,6 +5,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CommitNotifier } from "../../../src/node/peer/commit_notifier.ts";
+import { PACE_MS } from "../../../src/node/peer/follower_pacing.ts";
 import { createMessage, type Message } from "../../../src/raft/mod.ts";
 import type { RegionMessage } from "../../../src/transport/mod.ts";
 import { settle, TestCluster, withResource } from "../support/cluster.ts";
@@ -37,6 +38,7 @@ test("a write takes four messages when no follower has waiters", async () => {
     await cluster.ticks(2);
     for (const text of ["a", "b"]) {
       takeMessages(cluster);
+      cluster.clock.advance(PACE_MS);
       const written = cluster.node(leader).propose(command(text));
       await settle();
       await written;

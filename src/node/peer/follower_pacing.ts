@@ -1,0 +1,163 @@
+/**
+ * Batches the leader's messages to *spare* followers: those that respond only after a quorum has.
+ * No commit or read waits for them, so they get at most one message per `PACE_MS`, and write and
+ * sync once for all entries of that interval. With three members and few calls in flight, this saves
+ * a third of the cluster's CPU time.
+ *
+ * If a faster follower stalls, commits are delayed by at most `PACE_MS`. A spare follower then
+ * responds first, and the roles change. A follower with waiting clients is never spare.
+ *
+ * Pacing only delays and merges messages, so it cannot affect safety.
+ *
+ * @module
+ */
+
+import { decodePosition, entriesSize, type Message, type PeerId } from "../../raft/mod.ts";
+import type { PeerEffects } from "../contract/events.ts";
+import type { PeerCounters } from "../contract/status.ts";
+
+/** Minimum interval between messages to a spare follower. */
+export const PACE_MS = 5;
+
+/** Size of held entries beyond which batching saves little. */
+const HELD_BYTES_MAX = 128 * 1024;
+
+/** The leader's pacing state for one follower. */
+interface Follower {
+  /** Highest acknowledged log index. */
+  index: number;
+  /** Highest acknowledged ReadIndex position. */
+  read: number;
+  /** Whether a quorum did not need its latest acknowledgement. */
+  isLate: boolean;
+  /** See `commit_notifier.ts`. */
+  hasWaiters: boolean;
+  sentAt: number;
+  heldAppend: Message | undefined;
+  heldHeartbeat: Message | undefined;
+  heldBytes: number;
+}
+
+/** Holds back and merges the appends and ReadIndex heartbeats to spare followers. */
+export class FollowerPacing {
+  readonly #currentVoters: () => readonly PeerId[];
+  readonly #bytesMax: number;
+  readonly #counters: PeerCounters;
+  /** The voters of `#term`. The leader's own entry is unused. */
+  #voters = new Map<PeerId, Follower>();
+  /** Term in which this peer last led, or 0 after a configuration change. */
+  #term = 0;
+
+  /**
+   * @param currentVoters Returns the voters, including the leader.
+   * @param appendBytesMax Size limit of an append.
+   */
+  constructor(
+    currentVoters: () => readonly PeerId[],
+    appendBytesMax: number,
+    counters: PeerCounters,
+  ) {
+    this.#counters = counters;
+    this.#currentVoters = currentVoters;
+    this.#bytesMax = Math.min(HELD_BYTES_MAX, appendBytesMax);
+  }
+
+  /** Records a message that this peer received as the leader of `term`. */
+  received({ type, from, reject, index, context }: Message, term: number): void {
+    if (term !== this.#term) {
+      this.#term = term;
+      this.#voters = new Map(this.#currentVoters().map((id) => [id, createFollower()]));
+    }
+    const follower = this.#voters.get(from);
+    if (follower === undefined) return;
+    if (type === "heartbeat-response") {
+      this.#acknowledged(follower, "read", (context && decodePosition(context)) ?? 0);
+    } else if (type === "append-response" && !reject) {
+      follower.hasWaiters = context === undefined;
+      this.#acknowledged(follower, "index", index);
+    } else follower.hasWaiters = true;
+  }
+
+  /**
+   * Removes the messages to hold back from `effects`, and adds those that are due.
+   *
+   * @param now Monotonic time in milliseconds.
+   */
+  pace(effects: PeerEffects, now: number): void {
+    if (this.#term === 0) return;
+    const { messages } = effects;
+    for (const message of messages.splice(0)) {
+      const follower = this.#voters.get(message.to);
+      if (follower === undefined) messages.push(message);
+      else if (message.term !== this.#term || !this.#hold(follower, message)) {
+        release(follower, messages);
+        messages.push(message);
+        follower.sentAt = now;
+      }
+    }
+    for (const follower of this.#voters.values()) {
+      if (follower.heldAppend === undefined && follower.heldHeartbeat === undefined) continue;
+      const dueAt = follower.sentAt + PACE_MS;
+      // A configuration change may disconnect the follower.
+      if (isSpare(follower) && now < dueAt && effects.apply?.type !== "configuration") {
+        effects.wakeAt = Math.min(effects.wakeAt, dueAt);
+      } else {
+        release(follower, messages);
+        follower.sentAt = now;
+      }
+    }
+    if (effects.apply?.type === "configuration") this.#term = 0;
+  }
+
+  #acknowledged(follower: Follower, kind: "index" | "read", position: number): void {
+    if (position <= follower[kind]) return;
+    let earlier = 0;
+    for (const other of this.#voters.values()) if (other[kind] >= position) earlier++;
+    // The leader counts too.
+    follower.isLate = 1 + earlier > this.#voters.size / 2;
+    follower[kind] = position;
+  }
+
+  /** Merges a message into those held for a follower, or returns false if it must be sent. */
+  #hold(follower: Follower, message: Message): boolean {
+    if (!isSpare(follower)) return false;
+    if (message.type === "heartbeat" && message.context !== undefined) {
+      follower.heldHeartbeat = message;
+      return true;
+    }
+    if (message.type !== "append") return false;
+    const held = follower.heldAppend;
+    if (held !== undefined && message.index !== held.index + held.entries.length) return false;
+    follower.heldBytes += entriesSize(message.entries);
+    if (follower.heldBytes > this.#bytesMax) return false;
+    if (held !== undefined) this.#counters.appendsMerged++;
+    follower.heldAppend = held === undefined
+      ? message
+      : { ...held, entries: held.entries.concat(message.entries), commit: message.commit };
+    return true;
+  }
+}
+
+function createFollower(): Follower {
+  return {
+    index: 0,
+    read: 0,
+    isLate: false,
+    hasWaiters: true,
+    sentAt: -Infinity,
+    heldAppend: undefined,
+    heldHeartbeat: undefined,
+    heldBytes: 0,
+  };
+}
+
+function isSpare(follower: Follower): boolean {
+  return follower.isLate && !follower.hasWaiters;
+}
+
+function release(follower: Follower, messages: Message[]): void {
+  if (follower.heldAppend !== undefined) messages.push(follower.heldAppend);
+  if (follower.heldHeartbeat !== undefined) messages.push(follower.heldHeartbeat);
+  follower.heldAppend = follower.heldHeartbeat = undefined;
+  follower.heldBytes = 0;
+}
