@@ -97,7 +97,7 @@ export class SqliteRaftStorage implements RaftStorage, GroupMember {
     this.#snapshotData = region.snapshotEmpty ? NO_BYTES : undefined;
     this.#leftover = new LeftoverRows(region.leftover, region.state.truncatedIndex + 1);
     this.#sweepTo = region.state.truncatedIndex;
-    this.#sweep(SWEEP_ROWS);
+    this.#sweep();
   }
 
   /** Returns the saved hard state and configuration. */
@@ -230,7 +230,7 @@ export class SqliteRaftStorage implements RaftStorage, GroupMember {
     }
     this.#evict();
     this.#sweepTo = write.state.truncatedIndex;
-    if (!write.hasSwept) this.#sweep(SWEEP_ROWS);
+    if (!write.hasSwept) this.#sweep();
   }
 
   /**
@@ -296,7 +296,8 @@ export class SqliteRaftStorage implements RaftStorage, GroupMember {
     const write = this.#pending[this.#pending.length - 1];
     if (first < write.lowIndex) write.lowIndex = first;
     if (entries.length >= LARGE_APPEND_ROWS) {
-      this.#sweep(entries.length, group);
+      const rows = this.#leftover.take(this.#sweepTo, entries.length);
+      if (rows !== undefined) group.operations.push({ kind: "delete", slot: this.#slot, ...rows });
       write.hasSwept = true;
     }
     const { regionId } = this;
@@ -327,12 +328,12 @@ export class SqliteRaftStorage implements RaftStorage, GroupMember {
   /**
    * Queues deletion of the next batch of rows made obsolete by a durable compaction or snapshot.
    */
-  #sweep(rowsMax: number, group?: WriteGroup): void {
+  #sweep(): void {
     if (this.#committer.closing || this.#isDestroyed) return;
-    const rows = this.#leftover.take(this.#sweepTo, rowsMax);
+    const rows = this.#leftover.take(this.#sweepTo, SWEEP_ROWS);
     if (rows === undefined) return;
     const { low, high } = rows;
-    group ??= this.#record(this.#state);
+    const group = this.#record(this.#state);
     this.#delete(group, low, high);
     group.bytes += (high - low + 1) * SWEPT_ROW_BYTES;
   }
