@@ -12,12 +12,12 @@ import { PROJECT_ROOT, readSource } from "../project_files.ts";
 
 const WORKERS = [
   {
-    file: "src/sqlite/checkpoint_script.ts",
+    file: "src/base/checkpoint_script.ts",
     constant: "CHECKPOINT_SCRIPT",
     description: "checkpoint thread",
     entry: `
       import { parentPort, workerData } from "node:worker_threads";
-      import { serve } from "./src/sqlite/checkpoint_thread.ts";
+      import { serve } from "./src/base/checkpoint_thread.ts";
       serve(parentPort, workerData);`,
   },
   {

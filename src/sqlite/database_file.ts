@@ -31,7 +31,8 @@ import {
   writeSettings,
 } from "../base/sqlite.ts";
 import { type SnapshotChunks, StateMachineError } from "../node/mod.ts";
-import { Checkpointer } from "./checkpointer.ts";
+import { errorMessage } from "../base/error_message.ts";
+import { Checkpointer } from "../base/checkpointer.ts";
 
 const MAGIC = 0x53514c31;
 const HEADER_BYTES = 20;
@@ -256,7 +257,7 @@ export class DatabaseFile {
       this.#catchUp = undefined;
       catchUp.hasPinned = this.#snapshots > 0 && this.#pinFiles();
     } catch (error) {
-      this.#failure = error;
+      this.#failure = new StateMachineError(errorMessage(error), { cause: error });
     } finally {
       this.#catchUp = undefined;
       catchUp.hasPinned ??= false;

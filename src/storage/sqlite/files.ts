@@ -252,7 +252,12 @@ function checkOwner(
 }
 
 const JOURNAL_SQL = journalSql("wal");
-const SETTINGS = writeSettings({ synchronous: "full", cacheBytes: 8 * 1024 * 1024 });
+
+/** Pragmas of a writable connection to the log database. */
+export const SETTINGS: readonly string[] = writeSettings({
+  synchronous: "full",
+  cacheBytes: 8 * 1024 * 1024,
+});
 
 function configure(database: Connection): void {
   // Read all rows: SQLite commits the journal mode change after returning the first row, so

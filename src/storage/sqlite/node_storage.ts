@@ -44,8 +44,8 @@ export interface SqliteStorageOptions extends NodeIdentity {
   readonly data: string;
   /**
    * Size limit of each region's entry cache, in bytes; 0 disables the cache. Entries that are not
-   * yet durable are kept regardless. A command that is a view of a larger buffer retains the whole
-   * buffer. Lower the limit on nodes with many regions.
+   * yet durable are kept regardless, and only about 1,000 committed ones are. A command that is a view
+   * of a larger buffer retains the whole buffer. Lower the limit on nodes with many regions.
    *
    * @default 16 MiB
    */
@@ -183,7 +183,7 @@ export class SqliteNodeStorage implements NodeStorage {
       database.run(sizeLimit(databaseBytesMax));
       writer = new LogWriter(database, join(directory, DATABASE_FILE));
       const contents = loadContents(database, directory, options);
-      // The first checkpoint blocks for one sync, so it runs before the node does.
+      // The first checkpoint blocks, so it runs before the node does.
       await writer.checkpoint();
       return new SqliteNodeStorage(options, { directory, lock, writer, ...opened }, contents);
     } catch (error) {

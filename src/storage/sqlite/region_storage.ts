@@ -53,6 +53,12 @@ const LARGE_APPEND_ROWS = 32;
 /** Estimated WAL growth per deleted row. */
 const SWEPT_ROW_BYTES = 16;
 
+/**
+ * Committed entries that stay cached for lagging followers. With many more, entries outlive the
+ * young generation of the garbage collector, which costs a tenth of the CPU time under load.
+ */
+const CACHED_COMMITTED_ENTRIES = 1024;
+
 const NO_BYTES = new Uint8Array(0);
 
 /** Database resources shared by all regions of a node. */
@@ -80,6 +86,8 @@ export class SqliteRaftStorage implements RaftStorage, GroupMember {
   readonly #pending: RegionWrite[] = [];
   /** Last durable truncated index. Rows at or below it may be deleted. */
   #sweepTo: number;
+  /** Commit index of the last durable write since open. */
+  #durableCommit = 0;
   readonly #leftover: LeftoverRows;
   #failure: StorageError | undefined = undefined;
   #isDestroyed = false;
@@ -228,7 +236,7 @@ export class SqliteRaftStorage implements RaftStorage, GroupMember {
     if (write.state.snapshot === this.#state.snapshot && this.#snapshotData?.length !== 0) {
       this.#snapshotData = undefined;
     }
-    this.#evict();
+    this.#evict(write.state);
     this.#sweepTo = write.state.truncatedIndex;
     if (!write.hasSwept) this.#sweep();
   }
@@ -316,13 +324,14 @@ export class SqliteRaftStorage implements RaftStorage, GroupMember {
     this.#snapshotData = data ?? NO_BYTES;
   }
 
-  /** Shrinks the cache to its limit, keeping entries that are not yet durable. */
-  #evict(): void {
-    const { cacheBytesMax } = this.#shared;
-    if (this.#cache.bytes <= cacheBytesMax) return;
+  /** Shrinks the cache to its limits, keeping entries that are not yet durable. */
+  #evict({ hardState }: RegionState): void {
     let limit = this.#state.lastIndex;
     for (const write of this.#pending) limit = Math.min(limit, write.lowIndex - 1);
-    this.#cache.evict(cacheBytesMax, limit);
+    this.#cache.evict(0, Math.min(limit, this.#durableCommit - CACHED_COMMITTED_ENTRIES));
+    this.#cache.evict(this.#shared.cacheBytesMax, limit);
+    // Updated last, because the entries that this write commits have yet to be applied.
+    this.#durableCommit = hardState.commitIndex;
   }
 
   /**

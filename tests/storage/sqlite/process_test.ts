@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { existsSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { whileConnected } from "../../../src/base/sqlite.ts";
 import { SqliteNodeStorage } from "../../../src/storage/sqlite/mod.ts";
 import { StorageChild } from "./child.ts";
 import { withDirectory } from "../temporary_directory.ts";
@@ -36,6 +37,27 @@ test(
       }
       const storage = await SqliteNodeStorage.open({ data: directory, ...identity });
       await storage.close();
+    }),
+);
+
+test(
+  "another process that inspects the database after checkpoints leaves the WAL in place",
+  SLOW,
+  () =>
+    withDirectory(async (directory) => {
+      const child = new StorageChild("write", directory);
+      try {
+        await child.waitForLines(100);
+        const path = join(directory, "raft.db");
+        whileConnected(
+          path,
+          { busyTimeoutMs: 60_000 },
+          (shell) => shell.run("PRAGMA user_version"),
+        );
+        assert.ok(existsSync(`${path}-wal`));
+      } finally {
+        await child.kill();
+      }
     }),
 );
 

@@ -1,6 +1,6 @@
 /**
  * Child process for locking and crash tests. Usage: `storage_process.ts <hold | write | grow>
- * <directory> <auto | direct | worker>`.
+ * <directory>`.
  *
  * Prints `rejected <code> <message>` if the storage cannot be opened. Otherwise prints `open` and
  * runs until killed:

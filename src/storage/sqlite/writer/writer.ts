@@ -1,23 +1,21 @@
 /**
- * Writes to the log database. SQL runs on the event loop and only reaches the page cache. Syncs run
- * on the runtime's thread pool, so a slow disk does not block the event loop.
+ * Writes to the log database. Transactions run on the event loop and only reach the page cache. The
+ * runtime's thread pool syncs them and a worker thread runs the checkpoints, so a slow disk does not
+ * block the event loop. The thread pool cannot sync the database file: on Deno 2.9.3, that releases
+ * SQLite's locks.
  *
- * SQLite would sync three times around a checkpoint. This writer keeps their order:
- *
- * 1. The WAL is durable before it is copied, because every commit syncs it.
- * 2. The database file is durable before the WAL is reset.
- * 3. The new WAL header is durable before the old frames are overwritten. Otherwise a power loss
- *    could leave the old header with a prefix of its frames, which recovery would replay.
- *
- * SQLite writes the new header together with the next transaction. That is therefore a *reset
- * transaction*, which has one frame with the same page in every generation of the WAL. It changes
- * only the file's first sector, and so is atomic.
+ * After a checkpoint, the next transaction resets the WAL. SQLite would block to sync the new header
+ * before it overwrites old frames, because recovery would replay the old header with a prefix of its
+ * frames. Instead, a *reset transaction* follows each checkpoint. It has one frame, with the same
+ * page in every generation of the WAL. It thus changes only the file's first sector, which is atomic.
  *
  * @module
  */
 
 import { closeSync, fdatasync, fstatSync, openSync } from "node:fs";
+import { Checkpointer } from "../../../base/checkpointer.ts";
 import { type Connection, LOG_BYTES_KEPT, type Statement } from "../../../base/sqlite.ts";
+import { SETTINGS } from "../files.ts";
 import type { WriteOperation } from "./operations.ts";
 import { Transaction } from "./transaction.ts";
 
@@ -33,9 +31,10 @@ export class LogWriter {
   readonly #database: Connection;
   readonly #transaction: Transaction;
   readonly #space: readonly Statement[];
-  /** Closing this descriptor releases SQLite's locks, so it must outlive the connection. */
-  readonly #databaseFile: number;
+  readonly #path: string;
+  /** Safe to open and close, because SQLite does not lock that file. */
   readonly #walFile: number;
+  #checkpointer: Checkpointer | undefined;
   /** Whether the WAL is known to start with a reset transaction. */
   #wasReset = false;
 
@@ -49,29 +48,34 @@ export class LogWriter {
       database.prepare(`PRAGMA ${name}`)
     );
     this.#walFile = openSync(`${path}-wal`, "r+");
-    try {
-      this.#databaseFile = openSync(path, "r+");
-    } catch (error) {
-      closeSync(this.#walFile);
-      throw error;
-    }
+    this.#path = path;
   }
 
   /** Executes the operations in order in one transaction, which is durable on completion. */
   commit(operations: readonly WriteOperation[]): Promise<void> {
     this.#transaction.run(operations);
-    return this.#sync(this.#walFile);
+    return this.#sync();
   }
 
-  /** Copies the WAL into the database and resets it. The first call blocks for one sync. */
+  /** Copies the WAL into the database and resets it. The first call blocks the event loop. */
   async checkpoint(): Promise<void> {
-    this.#withoutSyncs(() => this.#database.run("PRAGMA wal_checkpoint(PASSIVE)"));
-    await this.#sync(this.#databaseFile);
+    try {
+      if (this.#wasReset) this.#checkpointer ??= new Checkpointer(this.#path, SETTINGS);
+      const isCopied = this.#checkpointer && await this.#checkpointer.checkpoint() > 0;
+      if (!isCopied) this.#database.run("PRAGMA wal_checkpoint(PASSIVE)");
+    } catch (error) {
+      this.#database.keepLog();
+      throw error;
+    }
     // A reset also truncates an oversized WAL, which must not precede the new header.
     const isAtomic = this.#wasReset && fstatSync(this.#walFile).size <= LOG_BYTES_KEPT;
-    if (isAtomic) this.#withoutSyncs(() => this.#transaction.run([{ kind: "reset" }]));
-    else this.#transaction.run([{ kind: "reset" }]);
-    await this.#sync(this.#walFile);
+    if (isAtomic) this.#database.run("PRAGMA synchronous = off");
+    try {
+      this.#transaction.run([{ kind: "reset" }]);
+    } finally {
+      this.#database.run("PRAGMA synchronous = normal");
+    }
+    await this.#sync();
     this.#wasReset = true;
   }
 
@@ -83,26 +87,14 @@ export class LogWriter {
 
   /** Closes the connection, which checkpoints and deletes the WAL. */
   close(): void {
-    try {
-      this.#database.close();
-    } finally {
-      closeSync(this.#walFile);
-      closeSync(this.#databaseFile);
-    }
+    this.#checkpointer?.close();
+    closeSync(this.#walFile);
+    this.#database.close();
   }
 
-  #withoutSyncs(work: () => void): void {
-    this.#database.run("PRAGMA synchronous = off");
-    try {
-      work();
-    } finally {
-      this.#database.run("PRAGMA synchronous = normal");
-    }
-  }
-
-  #sync(file: number): Promise<void> {
+  #sync(): Promise<void> {
     return new Promise((resolve, reject) =>
-      fdatasync(file, (error) => {
+      fdatasync(this.#walFile, (error) => {
         if (!error) return resolve();
         this.#database.keepLog();
         reject(error);

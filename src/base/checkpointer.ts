@@ -5,7 +5,6 @@
  */
 
 import { Worker } from "node:worker_threads";
-import { StateMachineError } from "../node/mod.ts";
 import { CHECKPOINT_SCRIPT } from "./checkpoint_script.ts";
 import { type CheckpointOptions, STATE } from "./checkpoint_thread.ts";
 
@@ -35,7 +34,7 @@ export class Checkpointer {
    *
    * @returns The position in the WAL, in frames, up to which it is checkpointed. 0 or less if the
    * thread is unavailable or closed, or another checkpoint is running.
-   * @throws StateMachineError if the checkpoint fails.
+   * @throws Error if the checkpoint fails.
    */
   checkpoint(): Promise<number> {
     if (this.#worker === undefined) return Promise.resolve(0);
@@ -71,7 +70,7 @@ export class Checkpointer {
   #settle(reply: number | string): void {
     this.#worker?.unref();
     if (typeof reply === "number") this.#pending?.resolve(reply);
-    else this.#pending?.reject(new StateMachineError(`cannot checkpoint ${this.#path}: ${reply}`));
+    else this.#pending?.reject(new Error(`cannot checkpoint ${this.#path}: ${reply}`));
     this.#pending = undefined;
   }
 }
