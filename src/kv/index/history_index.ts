@@ -14,6 +14,7 @@ import type { KeyRange } from "../model/key_range.ts";
 import type { KeyValue } from "../model/types.ts";
 import type { WorkMeter } from "../mvcc/work_meter.ts";
 import { LeaseIndex } from "./attached_keys.ts";
+import { KeyLoader } from "./key_loader.ts";
 import { type KeyId, KeySlots } from "./key_slots.ts";
 import { type Block, offsetOf, OrderedIds, type Position } from "./ordered_ids.ts";
 import { type RowRef, VERSION_BYTES, type VersionId, VersionSlots } from "./version_slots.ts";
@@ -57,7 +58,7 @@ export class HistoryIndex {
   liveKeys = 0;
   readonly #byKey = new OrderedIds<Counts>();
   readonly #bySequence = new OrderedIds();
-  /** Position of the last lookup. Writes often target the same key or the next one. */
+  /** Position of the last lookup. A write looks its key up twice, and often follows the last key. */
   #hint: Position = 0;
   #removals = 0;
 
@@ -82,27 +83,54 @@ export class HistoryIndex {
    * @throws RangeError if the index has reached its memory limit.
    */
   add(row: RowRef, pair: KeyValue): VersionId {
-    if (this.bytes > this.bytesMax) {
-      throw new RangeError(
-        `the index of ${this.keys.count} keys and ${this.versions.count} versions exceeds its ` +
-          `memory limit of ${this.bytesMax} bytes: give the process more memory`,
-      );
-    }
+    this.#checkSize();
     let key = this.#find(pair.key);
     if (key === 0) this.#hint = this.#byKey.insert(this.#hint, key = this.keys.add(pair.key));
+    const { liveKeys } = this;
+    const id = this.#addVersion(row, pair, key);
+    if (this.liveKeys !== liveKeys) {
+      const block = this.#byKey.blockAt(this.#hint);
+      block.changedAt = row.sequence;
+      if (block.summary !== undefined) block.summary.live += this.liveKeys - liveKeys;
+    }
+    return id;
+  }
+
+  /**
+   * Fills an empty index with the rows that `read` passes to its argument, which works like
+   * {@linkcode add}. Keys are sorted once, when `read` returns or throws.
+   */
+  load<T>(read: (add: (row: RowRef, pair: KeyValue) => void) => T): T {
+    const loader = new KeyLoader(this.keys);
+    try {
+      return read((row, pair) => {
+        this.#checkSize();
+        this.#addVersion(row, pair, loader.intern(pair.key));
+      });
+    } finally {
+      for (const key of loader.sorted()) {
+        const block = this.#byKey.blockAt(this.#byKey.insert(this.#byKey.end, key));
+        block.changedAt = Math.max(block.changedAt, this.versions.sequence(this.keys.head(key)));
+      }
+    }
+  }
+
+  #checkSize(): void {
+    if (this.bytes <= this.bytesMax) return;
+    throw new RangeError(
+      `the index of ${this.keys.count} keys and ${this.versions.count} versions exceeds its ` +
+        `memory limit of ${this.bytesMax} bytes: give the process more memory`,
+    );
+  }
+
+  #addVersion(row: RowRef, pair: KeyValue, key: KeyId): VersionId {
     const head = this.keys.head(key);
     const id = this.versions.add(row, pair, key, head);
     this.keys.setHead(key, id);
     this.#bySequence.insert(this.#bySequence.end, id);
     this.leases.replace(pair.key, head, id);
     this.sum = (this.sum + sequenceHash(row.sequence)) | 0;
-    const change = Number(pair.version > 0) - Number(this.versions.isLive(head));
-    if (change !== 0) {
-      this.liveKeys += change;
-      const block = this.#byKey.blockAt(this.#hint);
-      block.changedAt = row.sequence;
-      if (block.summary !== undefined) block.summary.live += change;
-    }
+    this.liveKeys += Number(pair.version > 0) - Number(this.versions.isLive(head));
     return id;
   }
 
@@ -113,6 +141,7 @@ export class HistoryIndex {
     if (this.keys.head(key) === id) {
       this.#byKey.remove(this.#seekKey(this.keys.view(key)));
       this.keys.remove(key);
+      this.#hint = 0;
     }
     this.#bySequence.remove(this.#seekRow(sequence));
     this.versions.remove(id);
@@ -234,12 +263,14 @@ export class HistoryIndex {
 
   /** Returns a key's ID, or 0. Leaves the hint at the key, or where it would be inserted. */
   #find(key: Uint8Array): KeyId {
-    let id = this.#byKey.at(this.#hint);
-    if (id !== 0 && this.keys.compare(id, key) === 0) return id;
-    id = this.#byKey.at(++this.#hint);
-    if (id !== 0 && this.keys.compare(id, key) === 0) return id;
-    id = this.#byKey.at(this.#hint = this.#seekKey(key));
-    return id !== 0 && this.keys.compare(id, key) === 0 ? id : 0;
+    const ids = this.#byKey;
+    const compare = (id: KeyId) => id === 0 ? 1 : this.keys.compare(id, key);
+    let order = compare(ids.at(this.#hint));
+    let isNear = true;
+    if (order < 0) isNear = (order = compare(ids.at(this.#hint = ids.next(this.#hint)))) >= 0;
+    else if (order > 0) isNear = this.#hint === 0 || compare(ids.before(this.#hint)) < 0;
+    if (!isNear) order = compare(ids.at(this.#hint = this.#seekKey(key)));
+    return order === 0 ? ids.at(this.#hint) : 0;
   }
 
   #seekKey(key: Uint8Array): Position {

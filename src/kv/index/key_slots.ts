@@ -8,7 +8,7 @@ import { Buffer } from "node:buffer";
 import { slabAllocator } from "../../base/slab_allocator.ts";
 import { NO_BYTES } from "../model/types.ts";
 
-/** Identifies a stored key. Never 0. */
+/** Identifies a stored key. IDs count up from 1, except that those of removed keys are reused. */
 export type KeyId = number;
 
 /** The 32-bit fields of a slot. In a free slot, `HEAD` links to the next free slot. */
@@ -22,7 +22,7 @@ const ARENA_BYTES = 128 * 1024;
 /** Key length above which a key gets a dedicated buffer (arena). */
 const SHARED_BYTES_MAX = 16 * 1024;
 
-/** Key length above which native comparison and copying are faster than a loop. */
+/** Number of equal bytes after which a native comparison is faster than the loop. */
 const LOOP_BYTES_MAX = 128;
 
 /** Memory overhead per key in bytes: its slot, and its entry in the sorted key list. */
@@ -124,14 +124,24 @@ export class KeySlots {
     const page = this.#pages[id >>> PAGE_SHIFT];
     const at = (id & PAGE_MASK) * FIELDS;
     const shared = Math.min(page[at + LENGTH], key.length);
-    if (shared > LOOP_BYTES_MAX) return Buffer.compare(this.view(id), key);
     const arena = this.#arenas[page[at + ARENA]];
     const offset = page[at + OFFSET];
     for (let i = 0; i < shared; i++) {
+      if (i === LOOP_BYTES_MAX) return Buffer.compare(this.view(id), key);
       const difference = arena[offset + i] - key[i];
       if (difference !== 0) return difference;
     }
     return page[at + LENGTH] - key.length;
+  }
+
+  /** Returns four bytes of a key as a big-endian integer. Bytes beyond its end count as 0. */
+  word(id: KeyId, from: number): number {
+    const arena = this.#arenas[this.#get(id, ARENA)];
+    const offset = this.#get(id, OFFSET);
+    const length = this.length(id);
+    let word = 0;
+    for (let i = from; i < from + 4; i++) word = word << 8 | (i < length ? arena[offset + i] : 0);
+    return word >>> 0;
   }
 
   /** Copies a key into the shared arena that is being filled. */

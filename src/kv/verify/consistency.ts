@@ -9,7 +9,9 @@
 import { existsSync, statSync } from "node:fs";
 import { freeBytes } from "../../base/free_bytes.ts";
 import { HistoryIndex } from "../index/history_index.ts";
+import type { RowRef } from "../index/version_slots.ts";
 import { KvCorruptError } from "../model/errors.ts";
+import type { KeyValue } from "../model/types.ts";
 import { readAlarms, readLeases } from "../mvcc/lease_table.ts";
 import { Database, databaseError, isCorruption, reasonOf } from "../sqlite/database.ts";
 import { decodeRecords, HistoryTable } from "../sqlite/history_table.ts";
@@ -81,7 +83,9 @@ export function checkTables(
   attempt(report, () => readRecords(database, "auth"));
   attempt(report, () => readLeases(database));
   attempt(report, () => readAlarms(database));
-  const last = attempt(report, () => checkHistory(database, index, stored?.meta, report));
+  const last = index.load((add) =>
+    attempt(report, () => checkHistory(database, add, stored?.meta, report))
+  );
   if (stored !== undefined && last !== undefined && index.sum !== stored.historySum) {
     const { sequence } = stored.meta;
     report(
@@ -107,7 +111,7 @@ function attempt<T>(report: ReportCorruption, step: () => T): T | undefined {
 /** Indexes the `history` table and returns the sequence number of its last intact row. */
 function checkHistory(
   database: Database,
-  index: HistoryIndex,
+  add: (row: RowRef, pair: KeyValue) => void,
   meta: Meta | undefined,
   report: ReportCorruption,
 ): number {
@@ -124,7 +128,7 @@ function checkHistory(
       if (modRevision < revision || modRevision > (meta?.revision ?? Infinity)) {
         report(`row ${sequence} of history is out of order: it has revision ${modRevision}`);
       }
-      index.add(rows[at], pairs[at]);
+      add(rows[at], pairs[at]);
       last = sequence;
       revision = modRevision;
     }

@@ -1,6 +1,7 @@
 /** The in-memory index, checked against a naive model that searches a list of all versions. */
 
 import assert from "node:assert/strict";
+import { Buffer } from "node:buffer";
 import { join } from "node:path";
 import { test } from "node:test";
 import { HistoryIndex } from "../../../src/kv/index/history_index.ts";
@@ -27,9 +28,16 @@ interface Row {
 
 const LEASES = [0n, 0n, -(2n ** 63n), -1n, 2n ** 32n, 2n ** 63n - 1n];
 
+function entryOf({ sequence, key, version, lease }: Row): Parameters<HistoryIndex["add"]> {
+  return [
+    { sequence, recordBytes: 1, checksum: 0 },
+    { key: bytes(key), createRevision: 0, modRevision: sequence, version, value: bytes(""), lease },
+  ];
+}
+
 /** An index and its model. Each row has a revision of its own, equal to its sequence number. */
 class Pair {
-  readonly index = new HistoryIndex();
+  index = new HistoryIndex();
   rows: Row[] = [];
   sequence = 0;
   compacted = 0;
@@ -41,15 +49,13 @@ class Pair {
     const row = { sequence: ++this.sequence, key, version: isPut ? before + 1 : 0, lease };
     this.#versions.set(key, row.version);
     this.rows.push(row);
-    const { sequence, version } = row;
-    this.index.add({ sequence, recordBytes: 1, checksum: 0 }, {
-      key: bytes(key),
-      createRevision: 0,
-      modRevision: sequence,
-      version,
-      value: bytes(""),
-      lease,
-    });
+    this.index.add(...entryOf(row));
+  }
+
+  /** Replaces the index with one that is loaded from the rows, as at startup. */
+  reload(): void {
+    this.index = new HistoryIndex();
+    this.index.load((add) => this.rows.forEach((row) => add(...entryOf(row))));
   }
 
   /** Removes the first `count` rows that a compaction at `revision` makes unreachable. */
@@ -129,9 +135,10 @@ function checkLeases(pair: Pair, view: "latest" | "applied", last: number): void
 function run(seed: number, keys: number, rounds: number): void {
   const random = new Random(seed);
   const pair = new Pair();
-  const { index } = pair;
   let pinned = 0;
   for (let round = 0; round < rounds; round++) {
+    if (round % 10 === 9) pair.reload();
+    const { index } = pair;
     const before = pair.sequence;
     index.leases.hold(before);
     // Runs of consecutive keys fill and empty whole blocks; scattered writes change few.
@@ -159,7 +166,7 @@ function run(seed: number, keys: number, rounds: number): void {
   }
   for (let at = 0; at < keys; at++) pair.write(keyOf(at), false);
   pair.purge(pair.sequence + 1, Infinity);
-  assert.deepEqual([index.bytes, index.sum], [0, 0]);
+  assert.deepEqual([pair.index.bytes, pair.index.sum], [0, 0]);
 }
 
 test("the index matches the model within one block", () => {
@@ -168,6 +175,29 @@ test("the index matches the model within one block", () => {
 
 fullTest("the index matches the model while blocks split, empty and merge", () => {
   for (let seed = 1; seed <= 4; seed++) run(seed, 2_500, 40);
+});
+
+test("load() orders keys with long common prefixes, trailing zeros and high bytes", () => {
+  const random = new Random(1);
+  const keys = Array.from({ length: 5_000 }, () => {
+    const prefix = Buffer.alloc([1, 6, 127, 254, 300][random.below(5)], "p");
+    const suffix = Array.from({ length: random.below(7) }, () => [0, 1, 255][random.below(3)]);
+    return Buffer.concat([prefix, Buffer.from(suffix)]);
+  });
+  const index = new HistoryIndex();
+  index.load((add) =>
+    keys.forEach((key, at) => {
+      const [row, pair] = entryOf({ sequence: at + 1, key: "", version: 1, lease: 0n });
+      add(row, { ...pair, key });
+    })
+  );
+  const all = { versions: Infinity, bytes: Infinity, withValues: false };
+  const range = { key: bytes(""), end: undefined };
+  const { found } = index.scan(range, Infinity, all, new WorkMeter(Infinity));
+  assert.deepEqual(
+    found.map((id) => Buffer.from(index.keys.view(index.versions.key(id))).toString("hex")),
+    [...new Set(keys.map((key) => key.toString("hex")))].sort(),
+  );
 });
 
 test("an old version of a hot key is found in logarithmic time, also after a purge", () => {
