@@ -5,9 +5,17 @@
  * @module
  */
 
+import module from "node:module";
 import process from "node:process";
-import { runCommandLine } from "./command_line.ts";
-import { flushOutput, processTerminal } from "./common/terminal.ts";
+
+// Node spends half of a start from source on stripping types and compiling. The cache stays beside
+// the code: in its default location, the shared temporary directory, another user could plant code.
+const { dirname } = import.meta;
+if (dirname) module.enableCompileCache?.(`${dirname}/../../node_modules/.cache/flaredb`);
+
+// Static imports would be loaded before the cache is enabled.
+const { runCommandLine } = await import("./command_line.ts");
+const { flushOutput, processTerminal } = await import("./common/terminal.ts");
 
 const exitCode = await runCommandLine(process.argv.slice(2), processTerminal());
 await flushOutput();

@@ -4,6 +4,7 @@
  * @module
  */
 
+import module from "node:module";
 import process from "node:process";
 import { type Command, Option } from "@commander-js/extra-typings";
 import { runtimeName } from "../../base/runtime.ts";
@@ -46,6 +47,8 @@ export function defineStart(command: Command, terminal: Terminal, setExitCode: S
       const { settings, warnings } = await readSettings(given, variables());
       // Imported late, so that --version and --help do not load the server.
       const { runStart } = await import("./run.ts");
+      // Node otherwise writes the cache at exit, which a member that is killed never reaches.
+      module.flushCompileCache?.();
       setExitCode(await runStart(settings, warnings, terminal));
     });
 }

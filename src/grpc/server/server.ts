@@ -4,12 +4,7 @@
  * @module
  */
 
-import {
-  createServer as createHttp1Server,
-  type IncomingMessage,
-  type Server as Http1Server,
-  type ServerResponse,
-} from "node:http";
+import type { IncomingMessage, Server as Http1Server, ServerResponse } from "node:http";
 import {
   createServer as createHttp2Server,
   type Http2Server,
@@ -18,6 +13,7 @@ import {
   type ServerHttp2Stream,
 } from "node:http2";
 import type { Socket } from "node:net";
+import process from "node:process";
 import type { Writable } from "node:stream";
 import { clearInterval, clearTimeout, setInterval, setTimeout } from "node:timers";
 import { type Logger, SILENT_LOGGER } from "../../raft/mod.ts";
@@ -194,7 +190,9 @@ export class GrpcServer {
     this.#http = http;
     this.#isKnownAs = isKnownAs;
     // The runtime must not answer a request by itself, because that would bypass admission.
-    this.#http1 = createHttp1Server({ maxHeaderSize: HEADER_BYTES_MAX, requireHostHeader: false });
+    // An `import` would also load Node's WebSocket client, which takes 30 ms.
+    const { createServer } = process.getBuiltinModule("node:http");
+    this.#http1 = createServer({ maxHeaderSize: HEADER_BYTES_MAX, requireHostHeader: false });
     for (const event of ["request", "checkExpectation"] as const) {
       this.#http1.on(event, (request, response) => this.#serveHttp1(request, response));
     }
