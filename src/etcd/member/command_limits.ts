@@ -1,5 +1,5 @@
 /**
- * Limits that the proposing member attaches to commands with `withLimit`. Those on stored state
+ * Limits that the proposing member attaches to commands as `CommandLimits`. Those on stored state
  * shrink with less than 2 GiB of memory.
  *
  * @module

@@ -7,7 +7,7 @@
 
 import { Buffer } from "node:buffer";
 import { type Call, CallRejection, GrpcStatus } from "../../grpc/mod.ts";
-import { type AuthChange, encodeCommand, MEMBER, withLimit } from "../../kv/mod.ts";
+import { type AuthChange, encodeCommand, MEMBER } from "../../kv/mod.ts";
 import type { Logger } from "../../raft/mod.ts";
 import { AUTH_STATUS } from "../api/auth_statuses.ts";
 import { METHODS } from "../api/methods.ts";
@@ -37,7 +37,7 @@ export function addAuthMethods(
     methods.add(method, async (request, call) => {
       const change = await withoutPassword({ method: name, request } as AuthChange, call);
       return {
-        header: await methods.propose(withLimit(encodeCommand("auth", change), authLimit()), call),
+        header: await methods.propose(encodeCommand("auth", change, { limit: authLimit() }), call),
       };
     });
   }

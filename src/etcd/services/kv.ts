@@ -25,8 +25,6 @@ import {
   type TxnOperation,
   type TxnRequest,
   withCaller,
-  withIgnoreValueLimit,
-  withLimit,
 } from "../../kv/mod.ts";
 import { type Call, CallRejection, type Respond, type StatusError } from "../../grpc/mod.ts";
 import type { SessionPosition } from "../../node/mod.ts";
@@ -262,7 +260,11 @@ export class EtcdHandlers extends MemberHandlers {
 
   /** Admits a write in order: size, authorization, quota, proposal. */
   #write(write: Write, call: Call, respond: Respond<Encoded>, session?: SessionPosition): void {
-    const command = encodeCommand(write.kind, write.request);
+    const limits = write.kind !== "txn" ? undefined : {
+      limit: COMPARED_BYTES_MAX,
+      ignoreValueLimit: isCostly(write) ? this.#options.ignoreValueBytesMax : undefined,
+    };
+    const command = encodeCommand(write.kind, write.request, limits);
     const pending = this.authorize(command, call);
     if (pending === undefined) return this.#propose(write, command, call, respond, session);
     pending.then(() => this.#propose(write, command, call, respond, session))
@@ -302,18 +304,13 @@ export class EtcdHandlers extends MemberHandlers {
   ): void {
     const { node, store, ignoreValueBytesMax } = this.#options;
     const caller = this.authenticator.of(call);
-    const costly = isCostly(write);
-    if (write.kind === "txn") command = withLimit(command, COMPARED_BYTES_MAX);
-    if (costly && write.kind === "txn") {
-      command = withIgnoreValueLimit(command, ignoreValueBytesMax);
-    }
     const called = withCaller(command, caller);
     const propose = (timeoutMs: number) =>
       this.quota.charge(
         storedBytes(write, store, ignoreValueBytesMax),
         () => node.propose(called, { timeoutMs, session }),
       );
-    (costly ? this.#enqueue(call, propose) : propose(this.remaining(call))).then(
+    (isCostly(write) ? this.#enqueue(call, propose) : propose(this.remaining(call))).then(
       ({ term, result }) => {
         this.#awaitingNode--;
         this.#readOutcome(result, term, store.as(caller), call, respond);

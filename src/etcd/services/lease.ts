@@ -7,7 +7,7 @@
 
 import { type Call, CallRejection } from "../../grpc/mod.ts";
 import * as pb from "../../proto/generated/etcd.ts";
-import { encodeCommand, type IncrementalRead, withLimit } from "../../kv/mod.ts";
+import { encodeCommand, type IncrementalRead } from "../../kv/mod.ts";
 import { leaseLimit } from "../member/command_limits.ts";
 import type { DuplexCall, DuplexHandler } from "../member/duplex.ts";
 import type { Encoded } from "../api/codec.ts";
@@ -83,7 +83,7 @@ export async function grantLease(
   for (;;) {
     const id = requestedId === 0n ? randomId() : requestedId;
     try {
-      const command = withLimit(encodeCommand("lease-grant", { id, ttl }), leaseLimit());
+      const command = encodeCommand("lease-grant", { id, ttl }, { limit: leaseLimit() });
       const propose = () => methods.propose(command, call);
       const header = await methods.handlers.quota.charge(ROW_OVERHEAD_BYTES, propose);
       return { header, id, ttl, error: "" };

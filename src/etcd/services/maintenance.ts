@@ -6,7 +6,7 @@
  */
 
 import { type Call, CallRejection, GrpcStatus } from "../../grpc/mod.ts";
-import { AlarmAction, AlarmType, encodeCommand, withLimit } from "../../kv/mod.ts";
+import { AlarmAction, AlarmType, encodeCommand } from "../../kv/mod.ts";
 import { ALARMS_MAX } from "../member/command_limits.ts";
 import { EtcdStatus } from "../api/statuses.ts";
 import { listMembers } from "../member/handlers.ts";
@@ -165,6 +165,6 @@ async function handleAlarm(
   if (!isKnown || action === AlarmAction.deactivate && !isRaised) {
     return { header: methods.handlers.header(), alarms: [] };
   }
-  const command = withLimit(encodeCommand("alarm", { action, memberId, type }), ALARMS_MAX);
+  const command = encodeCommand("alarm", { action, memberId, type }, { limit: ALARMS_MAX });
   return { header: await methods.propose(command, call), alarms: [{ memberId, type }] };
 }

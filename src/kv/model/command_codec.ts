@@ -59,6 +59,20 @@ const ENVELOPE = pb.Command.with({ depthMax: TXN_MESSAGE_DEPTH, elementsMax: Inf
 const allocateCommand = slabAllocator();
 
 /**
+ * Limits that a command carries. They are part of the log entry, so members with different memory,
+ * settings or versions reach the same result.
+ */
+export interface CommandLimits {
+  /**
+   * Limit on the bytes that a transaction compares, the number of leases or alarms, or the size of
+   * all users and roles in bytes. There is none by default.
+   */
+  readonly limit?: number;
+  /** Limit on the bytes that a transaction rewrites with `ignoreValue`. */
+  readonly ignoreValueLimit?: number;
+}
+
+/**
  * Encodes a request as a command. The result may share its `ArrayBuffer` with other commands, so do
  * not transfer it to another thread.
  *
@@ -67,8 +81,10 @@ const allocateCommand = slabAllocator();
 export function encodeCommand<Kind extends keyof KvRequests>(
   kind: Kind,
   request: KvRequests[Kind],
+  limits?: CommandLimits,
 ): Uint8Array {
-  return ENVELOPE.encode(toEnvelope({ kind, request } as KvCommand), allocateCommand);
+  const envelope = Object.assign(toEnvelope({ kind, request } as KvCommand), limits);
+  return ENVELOPE.encode(envelope, allocateCommand);
 }
 
 function toEnvelope({ kind, request }: KvCommand): pb.Command {
@@ -86,23 +102,6 @@ export function withCaller(command: Uint8Array, caller: Caller): Uint8Array {
   return joinBytes([command, ENVELOPE.encode({ caller })]);
 }
 
-/**
- * Attaches a limit on the bytes that an encoded transaction rewrites with `ignoreValue`. It is part
- * of the log entry, so members with different settings reach the same result.
- */
-export function withIgnoreValueLimit(command: Uint8Array, ignoreValueLimit: number): Uint8Array {
-  return joinBytes([command, ENVELOPE.encode({ ignoreValueLimit })]);
-}
-
-/**
- * Attaches a limit to an encoded command: on the bytes that a transaction compares, the number of
- * leases or alarms, or the size of all users and roles in bytes. It is part of the log entry, so
- * members with different memory or versions reach the same result. There is no limit by default.
- */
-export function withLimit(command: Uint8Array, limit: number): Uint8Array {
-  return joinBytes([command, ENVELOPE.encode({ limit })]);
-}
-
 /** A malformed or unsupported command. All members of the same version reject it identically. */
 export interface CommandRejection {
   /** Union discriminant. */
@@ -114,13 +113,7 @@ export interface CommandRejection {
 }
 
 /** A command and its caller, which is absent for an unauthenticated request. */
-export type CommandWithCaller = KvCommand & {
-  readonly caller?: Caller;
-  /** See {@linkcode withIgnoreValueLimit}. */
-  readonly ignoreValueLimit?: number;
-  /** See {@linkcode withLimit}. */
-  readonly limit?: number;
-};
+export type CommandWithCaller = KvCommand & CommandLimits & { readonly caller?: Caller };
 
 /** Decodes a command. Invalid input yields a {@linkcode CommandRejection} instead of throwing. */
 export function decodeCommand(bytes: Uint8Array): CommandWithCaller | CommandRejection {

@@ -7,7 +7,6 @@
  * @module
  */
 
-import { slabAllocator } from "../../base/slab_allocator.ts";
 import * as pb from "../../proto/generated/etcd.ts";
 import type { RowRef } from "../index/version_slots.ts";
 import { KvCorruptError } from "../model/errors.ts";
@@ -19,8 +18,8 @@ import { historyChecksum } from "./row_checksum.ts";
 const PAGE_ROWS = 512;
 const PAGE_BYTES = 256 * 1024;
 
-/** Size of the buffers in which records are encoded for insertion. */
-const SLAB_BYTES = 64 * 1024;
+/** Minimum size of the buffer in which records wait for insertion. */
+const PENDING_BYTES = 256 * 1024;
 
 /** SQL that concatenates records in the order of the scan. The checksums confirm that order. */
 const RECORDS_SQL = "CAST(group_concat(record, '') AS BLOB)";
@@ -44,13 +43,16 @@ export function encodeRecords(pairs: readonly KeyValue[]): Uint8Array {
 /** Reads and writes the `history` rows of one connection. */
 export class HistoryTable {
   readonly #path: string;
-  readonly #fromSlab = slabAllocator(SLAB_BYTES);
-  /** Reused for records that are too large for a slab. Each is written before the next. */
-  #large: Uint8Array = NO_BYTES;
+  /** Records that may not have been inserted yet. The buffer is reused once they are. */
+  #pending: Uint8Array = NO_BYTES;
+  #pendingBytes = 0;
   readonly #allocate = (length: number): Uint8Array => {
-    if (length <= SLAB_BYTES / 2) return this.#fromSlab(length);
-    if (length > this.#large.length) this.#large = new Uint8Array(length);
-    return this.#large.subarray(0, length);
+    if (this.#pendingBytes + length > this.#pending.length) {
+      this.#insert.flush();
+      this.#pendingBytes = 0;
+      if (length > this.#pending.length) this.#pending = new Uint8Array(PENDING_BYTES + length);
+    }
+    return this.#pending.subarray(this.#pendingBytes, this.#pendingBytes += length);
   };
   readonly #insert: RowWriter;
   readonly #delete: Statement;
@@ -91,7 +93,6 @@ export class HistoryTable {
     const record = pb.Versions.encode({ pairs: [pair] }, this.#allocate);
     const checksum = historyChecksum(sequence, record);
     this.#insert.add(sequence, checksum, record);
-    if (record.length > SLAB_BYTES / 2) this.#insert.flush();
     return { sequence, recordBytes: record.length, checksum };
   }
 

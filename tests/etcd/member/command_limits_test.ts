@@ -8,8 +8,8 @@ import {
   COMPARED_BYTES_MAX,
   leaseLimit,
 } from "../../../src/etcd/member/command_limits.ts";
-import { decodeCommand, encodeCommand, withCaller, withLimit } from "../../../src/kv/mod.ts";
-import { CERTIFICATE_REVISION } from "../../../src/kv/model/caller.ts";
+import { decodeCommand, encodeCommand, withCaller } from "../../../src/kv/mod.ts";
+import { ANONYMOUS, CERTIFICATE_REVISION } from "../../../src/kv/model/caller.ts";
 import { withUsers } from "../users.ts";
 import type { Plain, ReferenceClient } from "../reference_client.ts";
 
@@ -24,7 +24,14 @@ async function withLowLimit(limit: number, action: (client: ReferenceClient) => 
         return propose(bytes, options);
       }
       attached.add(command.limit);
-      return propose(withLimit(bytes, limit), options);
+      const { caller = ANONYMOUS, ignoreValueLimit } = command;
+      return propose(
+        withCaller(
+          encodeCommand(command.kind, command.request, { limit, ignoreValueLimit }),
+          caller,
+        ),
+        options,
+      );
     };
     await action(as("root"));
   });

@@ -22,8 +22,6 @@ import {
   rangeRequest,
   SortTarget,
   type TxnOperation,
-  withIgnoreValueLimit,
-  withLimit,
 } from "../../../src/kv/mod.ts";
 import { readAll } from "../../../src/kv/mvcc/range_cursor.ts";
 import { STEP_PAUSE_MS } from "../../../src/kv/mvcc/work_meter.ts";
@@ -295,7 +293,9 @@ fullTest(
       const excessive = txn([...keeping, txn(putsOf(extra, { ignoreValue: true }))]);
       const [rejected, accepted, raised] = await apply(store, [
         ...[excessive, txn(keeping)].map(encode),
-        withIgnoreValueLimit(encode(excessive), IGNORE_VALUE_BYTES_DEFAULT + 1),
+        encodeCommand("txn", excessive.request, {
+          ignoreValueLimit: IGNORE_VALUE_BYTES_DEFAULT + 1,
+        }),
       ]);
       assert.equal(rejected.kind === "failure" && rejected.reason, "too-much-kept");
       assert.deepEqual([accepted.kind, raised.kind, store.revision], ["txn", "txn", revision + 2]);
@@ -358,7 +358,7 @@ test("the limit on compared bytes gives the same result at every step size", asy
     // Only the first key counts, although its page has more.
     txn(write, [all, { ...all, result: CompareResult.less }]),
     txn(write, Array(2000).fill(comparison.request.compare[0])),
-  ].map((command) => withLimit(encode(command), limit));
+  ].map(({ request }) => encodeCommand("txn", request, { limit }));
   for (const stepBytes of [STEP_BYTES, 64 * STEP_BYTES]) {
     await withStore(async (store) => {
       await apply(store, LARGE_VALUES);
