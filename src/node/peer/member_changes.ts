@@ -452,7 +452,10 @@ export class MemberChanges {
       // A learner acknowledges entries before it finds that it is too old to apply them.
       if (!supports(versions, agreedVersions(list))) {
         problem = "is not known to support the cluster's version: upgrade it";
-      } else if (state === "replicate" && isCaughtUp) return undefined;
+      } else if (isCaughtUp) {
+        if (state === "replicate") return undefined;
+        problem = "does not accept the latest entries: check its log and its connection";
+      }
       if (ticks < this.#electionTick) return "wait";
     }
     const text = `peer ${peerId} cannot be promoted because it ${problem}`;

@@ -211,7 +211,8 @@ const MEMBER_DRILLS: Drills = {
     const { cluster, leader, region: { oracle } } = drill;
     if (Object.keys(cluster.world.environment.limits).length > 0) return;
     const { peerId } = await addLearner(drill);
-    drill.filter([leader], membersOf(drill.region), (message) => !hasEntries(message));
+    // An empty append would be rejected, and a learner that is being probed is not promoted.
+    drill.filter([leader], membersOf(drill.region), ({ type }) => type !== "append");
     for (let count = 0; count < BACKLOG_ENTRIES; count++) drill.write();
     await drill.ticks(1);
     // Behind another change, the promotion is checked only after the backlog has committed.
