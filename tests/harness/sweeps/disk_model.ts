@@ -1,7 +1,8 @@
 /**
  * Models a disk after a power failure. Synced data survives. Each unsynced write is kept, lost or
- * torn at a 512-byte sector boundary, regardless of order. Each directory independently reverts its
- * entries to some point at or after its last sync.
+ * torn at a 512-byte sector boundary, regardless of order. A real disk also keeps the order of writes
+ * within a sector. The model grants that only for a file's first sector, where the log writer relies
+ * on it. Each directory independently reverts its entries to some point at or after its last sync.
  *
  * @module
  */
@@ -68,13 +69,22 @@ class DiskFile {
   cutPower(path: string, random: SeededRandom, keep: "all" | "none" | "some"): number {
     let content: Uint8Array = this.#durable;
     let lost = 0;
+    const firstSectorWrites: FileChange[] = [];
+    const persist = (change: FileChange): void => {
+      if (change.kind === "write" && change.at < SECTOR_BYTES) {
+        for (const earlier of firstSectorWrites.splice(0)) content = changed(content, earlier);
+      }
+      content = changed(content, change);
+    };
     for (const change of this.#changes) {
-      if (keep === "all" || (keep === "some" && random.once(2))) {
-        content = changed(content, change);
-      } else {
+      if (keep === "all" || (keep === "some" && random.once(2))) persist(change);
+      else {
         lost++;
         if (keep === "some" && change.kind === "write" && random.once(4)) {
-          content = changed(content, torn(change, random));
+          persist(torn(change, random));
+        }
+        if (change.kind === "write" && change.at + change.bytes.length <= SECTOR_BYTES) {
+          firstSectorWrites.push(change);
         }
       }
     }

@@ -54,6 +54,13 @@ export function faultSweep(options: FaultSweepOptions): Promise<SweepReport> {
     await writeSnapshots(large, SNAPSHOTS, true);
     const scenarios = [
       logScenario(states),
+      // In the scenario above, the event loop's n-th call precedes the checkpoint thread's.
+      {
+        ...logScenario(states),
+        name: "log's checkpoints",
+        paths: (directory: string) => [`${directory}/raft.db`],
+        calls: ["fsync", "pwrite64"] as const,
+      },
       RESTARTED_LOG,
       restartedStore(parent),
       ...followerScenarios(small, large),
