@@ -45,8 +45,9 @@ export const VALUE_BYTES_MAX: number = 512 * 1024 * 1024;
 const SWEEP_ROWS = 1024;
 
 /**
- * An append of at least this many rows first deletes as many compacted rows. It then reuses their
- * pages, which SQLite would otherwise write twice. Otherwise, deletion continues after the commit.
+ * A transaction that appends at least this many rows deletes as many compacted rows. It then reuses
+ * their pages, which SQLite would otherwise write twice. After a smaller one, deletion continues in
+ * the next transaction.
  */
 const LARGE_APPEND_ROWS = 32;
 
@@ -238,7 +239,7 @@ export class SqliteRaftStorage implements RaftStorage, GroupMember {
     }
     this.#evict(write.state);
     this.#sweepTo = write.state.truncatedIndex;
-    if (!write.hasSwept) this.#sweep();
+    if (write.appendedRows < LARGE_APPEND_ROWS) this.#sweep();
   }
 
   /**
@@ -276,7 +277,7 @@ export class SqliteRaftStorage implements RaftStorage, GroupMember {
     const group = this.#committer.group();
     const write = group.regions.get(this);
     if (write === undefined) {
-      const added: RegionWrite = { state: next, lowIndex: Infinity, hasSwept: false };
+      const added: RegionWrite = { state: next, lowIndex: Infinity, appendedRows: 0 };
       group.regions.set(this, added);
       this.#pending.push(added);
     } else {
@@ -303,10 +304,11 @@ export class SqliteRaftStorage implements RaftStorage, GroupMember {
     for (let i = 0; i < entries.length; i++) this.#cache.push(entries[i]);
     const write = this.#pending[this.#pending.length - 1];
     if (first < write.lowIndex) write.lowIndex = first;
-    if (entries.length >= LARGE_APPEND_ROWS) {
-      const rows = this.#leftover.take(this.#sweepTo, entries.length);
+    const sweptRows = write.appendedRows < LARGE_APPEND_ROWS ? 0 : write.appendedRows;
+    write.appendedRows += entries.length;
+    if (write.appendedRows >= LARGE_APPEND_ROWS) {
+      const rows = this.#leftover.take(this.#sweepTo, write.appendedRows - sweptRows);
       if (rows !== undefined) group.operations.push({ kind: "delete", slot: this.#slot, ...rows });
-      write.hasSwept = true;
     }
     const { regionId } = this;
     group.operations.push({ kind: "append", slot: this.#slot, regionId, entries: entries.slice() });

@@ -189,3 +189,20 @@ test("LeftoverRows returns each obsolete row exactly once, and no other rows", (
     }
     assert.equal([...model.rows].filter((row) => row <= model.truncatedIndex).length, 0);
   })));
+
+test("deletion keeps up with transactions that mix large and small appends", () =>
+  withDirectory(async (directory) => {
+    const storage = await open(directory);
+    const region = await storage.createRegion({ regionId: 1, peerId: 1 });
+    const append = (count: number) => {
+      const last = region.lastIndex();
+      return region.append({ entries: entriesOf(last + 1, last + count) });
+    };
+    for (let round = 0; round < 20; round++) {
+      const compacted = region.compact(region.lastIndex());
+      await Promise.all([compacted, append(30), append(40), append(30)]);
+    }
+    await storage.close();
+    // The last round's rows, and those whose compaction became durable with them.
+    assert.equal(rowsIn(directory), 200);
+  }));

@@ -20,8 +20,8 @@ export interface RegionWrite {
   state: RegionState;
   /** Lowest log index that the group appends or overwrites, or `Infinity` if none. */
   lowIndex: number;
-  /** Whether an append has deleted its share of compacted rows. */
-  hasSwept: boolean;
+  /** Number of entries that the group appends. */
+  appendedRows: number;
 }
 
 /** Callbacks of a region that participates in group commits. */
