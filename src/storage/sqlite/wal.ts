@@ -159,7 +159,8 @@ class WalReader {
       view.getUint32(4) === WAL_VERSION;
     const intact = this.#sum0 === this.#seed0 && this.#sum1 === this.#seed1;
     if (known && intact) return;
-    // The header is synced before the first frame is written, so this cannot be a torn write.
+    // This cannot be a torn write. A new file's header is synced before the first frame is written,
+    // and a reset replaces it within one sector (see `writer/writer.ts`).
     throw corruptError(
       `The header of the write-ahead log ${this.#path} is corrupt (offset 0) and ` +
         `${this.#size - HEADER_BYTES} bytes follow it: SQLite would drop every transaction in it`,

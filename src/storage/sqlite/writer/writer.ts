@@ -12,12 +12,15 @@
  * @module
  */
 
-import { closeSync, fdatasync, fstatSync, openSync } from "node:fs";
+import { closeSync, fdatasync, fstatSync, openSync, readSync } from "node:fs";
 import { Checkpointer } from "../../../base/checkpointer.ts";
 import { type Connection, LOG_BYTES_KEPT, type Statement } from "../../../base/sqlite.ts";
 import { SETTINGS } from "../files.ts";
 import type { WriteOperation } from "./operations.ts";
 import { Transaction } from "./transaction.ts";
+
+/** Offset in the WAL of the first frame's header, which starts with its page number. */
+const FIRST_FRAME_OFFSET = 32;
 
 /** Database size, in 4096-byte pages. */
 export interface DatabaseSpace {
@@ -35,7 +38,9 @@ export class LogWriter {
   /** Safe to open and close, because SQLite does not lock that file. */
   readonly #walFile: number;
   #checkpointer: Checkpointer | undefined;
-  /** Whether the WAL is known to start with a reset transaction. */
+  /** The page that a reset transaction writes. */
+  readonly #resetPage: number;
+  /** Whether a reset transaction has been synced since open. */
   #wasReset = false;
 
   /** Takes ownership of `database`, the open connection to `path`. */
@@ -47,6 +52,9 @@ export class LogWriter {
     this.#space = ["page_count", "freelist_count"].map((name) =>
       database.prepare(`PRAGMA ${name}`)
     );
+    this.#resetPage = database
+      .prepare("SELECT rootpage FROM sqlite_schema WHERE name = 'node_identity'")
+      .first()?.[0] as number;
     this.#walFile = openSync(`${path}-wal`, "r+");
     this.#path = path;
   }
@@ -67,9 +75,7 @@ export class LogWriter {
       this.#database.keepLog();
       throw error;
     }
-    // A reset also truncates an oversized WAL, which must not precede the new header.
-    const isAtomic = this.#wasReset && fstatSync(this.#walFile).size <= LOG_BYTES_KEPT;
-    if (isAtomic) this.#database.run("PRAGMA synchronous = off");
+    if (this.#isResetAtomic()) this.#database.run("PRAGMA synchronous = off");
     try {
       this.#transaction.run([{ kind: "reset" }]);
     } finally {
@@ -90,6 +96,16 @@ export class LogWriter {
     this.#checkpointer?.close();
     closeSync(this.#walFile);
     this.#database.close();
+  }
+
+  /** Whether a reset transaction would change only the first sector of the WAL. */
+  #isResetAtomic(): boolean {
+    // A reset also truncates an oversized WAL, which must not precede the new header.
+    if (!this.#wasReset || fstatSync(this.#walFile).size > LOG_BYTES_KEPT) return false;
+    // After a checkpoint by another process, the WAL starts with an ordinary transaction.
+    const page = new DataView(new ArrayBuffer(4));
+    readSync(this.#walFile, new Uint8Array(page.buffer), 0, page.byteLength, FIRST_FRAME_OFFSET);
+    return page.getUint32(0) === this.#resetPage;
   }
 
   #sync(): Promise<void> {
