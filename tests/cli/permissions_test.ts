@@ -47,7 +47,6 @@ fullTest("a node needs only its addresses and data", {
       if (!node.isRunning) throw new Error(node.transcript());
       return node.standardError.includes("serving clients");
     });
-    assert.match(node.standardError, /storage: writes to .* in a worker thread: as configured/);
     const endpoint = ["--endpoints", client, "--timeout-ms", "30000"];
     const put = await sandbox.run(["put", "greeting", "hello", ...endpoint]);
     assert.equal(put.code, 0, put.stderr + node.transcript());

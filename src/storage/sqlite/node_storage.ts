@@ -58,7 +58,7 @@ export interface SqliteStorageOptions extends NodeIdentity {
    */
   readonly transactionBytesMax?: number;
   /**
-   * Approximate WAL size, in bytes, that triggers a checkpoint. Checkpoints block writes. A larger
+   * Approximate WAL size, in bytes, that triggers a checkpoint. Checkpoints delay writes. A larger
    * value means fewer pauses and less write amplification, but slower recovery.
    *
    * @default 4 MiB

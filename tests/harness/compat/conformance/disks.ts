@@ -97,7 +97,6 @@ export class Disks {
     const directory = join(this.#directory, `node-${id}`);
     // Imported lazily because the module requires node:sqlite.
     const { SqliteNodeStorage } = await import("../../../../src/storage/sqlite/mod.ts");
-    // Use the direct writer: measuring the disk and starting a thread take longer than a trace.
     return () => SqliteNodeStorage.open({ data: directory, ...identity });
   }
 }

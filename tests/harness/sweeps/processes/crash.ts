@@ -1,5 +1,5 @@
 /**
- * Child process of the crash sweep: `crash.ts <directory> <direct | worker> <run>`.
+ * Child process of the crash sweep: `crash.ts <directory> <run>`.
  *
  * Starts a single-node cluster and prints `state <JSON>` with the recovered state, all keys, the
  * revision and the highest key version. Then puts unique keys `<run>-<number>` until killed,

@@ -1,5 +1,5 @@
 /**
- * Runs the follower script: `follower.ts <directory> <auto | direct | worker> <snapshots>`.
+ * Runs the follower script: `follower.ts <directory> <snapshots>`.
  *
  * Prints each acknowledged step number, then `done` or `failed <codes> <opening | running> <times
  * logged>`. Output is copied to `<directory>.acks` so that it appears in the trace.

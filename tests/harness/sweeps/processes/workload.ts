@@ -1,5 +1,5 @@
 /**
- * Runs the log workload: `workload.ts <directory> <direct | worker> <steps>`.
+ * Runs the log workload: `workload.ts <directory> <steps>`.
  *
  * Prints each acknowledged step number, then `done` or `failed <code>`. Output is copied to
  * `<directory>.acks` so that it appears in the trace. Reopens the storage halfway through.
