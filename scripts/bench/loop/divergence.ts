@@ -23,9 +23,9 @@ import type { MemberApi } from "./member.ts";
 
 const SCRIPT = fileURLToPath(new URL("./member.ts", import.meta.url));
 const OVERHEAD_PERCENT_MAX = 3;
-/** The default election timeout, which is also the time between rounds of comparison. */
-const INTERVAL_MS = 1_000;
-const PAIRS_PER_SECOND = 4;
+/** Three default election timeouts, which is the time between rounds of comparison. */
+const INTERVAL_MS = 3_000;
+const PAIRS_PER_SECOND = 4 / 3;
 const WARM_UP_MS = 5_000;
 
 type Print = (line: string) => void;
@@ -172,7 +172,7 @@ export async function measureDivergence(
     await leader.call("fill", 0);
     await leader.call("write", true);
     await sleep(WARM_UP_MS);
-    const isCheap = await measureOverhead(members, PAIRS_PER_SECOND * seconds, print);
+    const isCheap = await measureOverhead(members, Math.ceil(PAIRS_PER_SECOND * seconds), print);
     await leader.call("write", false);
     await Promise.all(members.map((member) => member.call("sample", true)));
     await leader.call("fill", mib);

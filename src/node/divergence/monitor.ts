@@ -34,6 +34,9 @@ const QUERIES_MAX = 256;
 /** Failures after which a response omits the remaining regions' outcomes, to stay within 64 KiB. */
 const RESPONSE_FAILURES_MAX = 4_096;
 
+/** Election timeouts between rounds while each one succeeds. A round costs a call per node. */
+const STEADY_TIMEOUTS = 3;
+
 /** Longest pause, in rounds, between attempts to decide a comparison. */
 const BACKOFF_ROUNDS_MAX = 8;
 
@@ -52,7 +55,7 @@ export interface DivergenceMonitorDeps
   readonly regions: ReadonlyMap<number, Region>;
   readonly members: NodeMembers;
   readonly calls: Calls;
-  /** Election timeout in ticks, which is also the time between rounds. */
+  /** Election timeout in ticks, which is also the minimum time between scheduled rounds. */
   readonly electionTick: number;
   readonly tickMs: number;
   /** See `NodeOptions.checkIntervalMs`. */
@@ -78,6 +81,8 @@ export class DivergenceMonitor {
   /** The region whose periodic check this node started last. */
   #checking: Region | undefined;
   #ticks = 0;
+  /** The tick before which only an urgent round starts. */
+  #nextRoundTick = 0;
   #isUrgent = false;
   #isBusy = false;
 
@@ -100,7 +105,8 @@ export class DivergenceMonitor {
   }
 
   tick(now: number): void {
-    const isDue = ++this.#ticks % this.#deps.electionTick === 0;
+    const isDue = ++this.#ticks % this.#deps.electionTick === 0 &&
+      this.#ticks >= this.#nextRoundTick;
     this.#startPeriodicCheck(now);
     if (this.#isBusy || this.#pending.size === 0 || !(isDue || this.#isUrgent)) return;
     this.#isBusy = true;
@@ -233,6 +239,8 @@ export class DivergenceMonitor {
 
   async #round(): Promise<void> {
     const due = [...this.#pending].filter(([, tick]) => tick <= this.#ticks);
+    if (due.length === 0) return;
+    this.#nextRoundTick = this.#ticks + STEADY_TIMEOUTS * this.#deps.electionTick;
     for (let start = 0; start < due.length; start += QUERIES_MAX) {
       const inquiries = [];
       for (const [region] of due.slice(start, start + QUERIES_MAX)) {
@@ -251,6 +259,7 @@ export class DivergenceMonitor {
           ? 0
           : comparison.judge(query, reports, reports.size === peerIds.length);
         if (index > 0) region.diverged(index);
+        if (comparison.attempts > 0) this.#nextRoundTick = 0;
         if (!comparison.isPending || this.#pending.has(region)) continue;
         const rounds = Math.min(Math.max(0, comparison.attempts - 1), BACKOFF_ROUNDS_MAX);
         this.#pending.set(region, this.#ticks + rounds * this.#deps.electionTick);
