@@ -99,6 +99,13 @@ export async function recoverRegions(options: RecoverRegionsOptions): Promise<Re
   try {
     const recorded = recordedNodes(storage.bootstrapRecord());
     const lostNodes = [...new Set([...options.lostNodes, ...recorded.lost])];
+    // Its log could be chosen as the most up-to-date, although it can never run again.
+    const fenced = recorded.lost.find((nodeId) => nodeIds.has(nodeId));
+    if (fenced !== undefined) {
+      throw new ConfigError(
+        `an earlier recovery listed node ${fenced} as lost: omit its directory`,
+      );
+    }
     const logs = storage.regionIds().map((regionId) => storage.region(regionId)!);
     const sources = logs.flatMap((log) =>
       sourceOf(log, replicas.get(log.regionId)!, lostNodes) ?? []

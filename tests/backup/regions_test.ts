@@ -217,6 +217,10 @@ clusterTest("an interrupted recovery can be repeated", 2, async (c) => {
   const recover = () => recoverRegions({ data: c.data(1), lostNodes: [2], allNodesListed: true });
   assert.deepEqual((await recover()).map(({ regionId }) => regionId), [2]);
   assert.deepEqual(await recover(), []);
+  await assert.rejects(
+    recoverRegions({ data: c.data(1), others: [c.data(2)], lostNodes: [3] }),
+    /earlier recovery listed node 2 as lost/,
+  );
   const node = await c.start(1);
   assert.deepEqual([await add(node, 1, 1), await add(node, 2, 1)], [2, 2]);
 });
