@@ -107,6 +107,21 @@ test("bootstrap ignores a parent domain that is no service or does not resolve",
   }
 });
 
+test("bootstrap ignores a parent domain that lists no member for a minute", async () => {
+  const [unrelated, service, stale] = [1, 2, 3].map(() => new Replica(3, "prod"));
+  unrelated.pods = ["www"];
+  service.pods!.push("db-3");
+  stale.pods = ["db-3"];
+  const replicas = [unrelated, service, stale];
+  const runAll = () => Promise.all(replicas.map((replica) => replica.run()));
+  for (let seconds = 0; seconds < 54; seconds += 6) await runAll();
+  assert.equal(unrelated.placement?.join, undefined, "the answer may be cached");
+  stale.pods = undefined;
+  await runAll();
+  await runAll();
+  assert.deepEqual(replicas.map((it) => it.placement?.join), [false, undefined, undefined]);
+});
+
 test("bootstrap waits if an empty later member knows of a cluster", async () => {
   const replica = new Replica(3, "example.com");
   await replica.startEmpty("db-3", { exists: true });

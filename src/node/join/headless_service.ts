@@ -26,6 +26,8 @@ export class HeadlessService {
   /** The latest answer for each host name. A failed lookup is no evidence that a pod is gone. */
   readonly #answers = new Map<string, readonly string[]>();
   readonly #pending = new Set<string>();
+  /** Host names whose latest lookup failed. */
+  readonly #failed = new Set<string>();
 
   constructor(initial: readonly MemberRecord[], lookup = systemLookup) {
     const [host, ...others] = initial.map(({ address }) => POD_HOST.exec(hostOf(address!))?.[1]);
@@ -39,9 +41,11 @@ export class HeadlessService {
     for (const host of [this.host, ...addresses.map(hostOf)]) {
       if (this.#pending.has(host)) continue;
       this.#pending.add(host);
-      void this.#lookup(host).catch(() => this.#answers.get(host) ?? []).then((answer) => {
+      void this.#lookup(host).catch(() => undefined).then((answer) => {
         this.#pending.delete(host);
-        this.#answers.set(host, answer);
+        if (answer === undefined) this.#failed.add(host);
+        else this.#failed.delete(host);
+        this.#answers.set(host, answer ?? this.#answers.get(host) ?? []);
       });
     }
   }
@@ -54,6 +58,14 @@ export class HeadlessService {
     if (this.host === undefined) return [];
     const known = addresses.flatMap((address) => this.#answers.get(hostOf(address)) ?? []);
     return this.#answers.get(this.host)?.filter((ip) => !known.includes(ip));
+  }
+
+  /** Returns whether the latest lookups succeeded, and the service lists none of these members. */
+  excludes(addresses: readonly string[]): boolean {
+    if (this.host === undefined) return false;
+    const hosts = [this.host, ...addresses.map(hostOf)];
+    if (hosts.some((host) => this.#failed.has(host) || !this.#answers.has(host))) return false;
+    return this.podsExcept(addresses)!.length === this.#answers.get(this.host)!.length;
   }
 }
 

@@ -42,6 +42,9 @@ const PATIENCE_TIMEOUTS = 5;
 /** Election timeouts between repeats of that warning. */
 export const WARNING_TIMEOUTS = 60;
 
+/** Time after which no cached DNS answer predates this replica. Kubernetes caches for 30 s. */
+const DNS_CACHE_MS = 60_000;
+
 /** Timeout of a discovery request. It covers the responder's own waits. */
 const REQUEST_MS = 8_000;
 
@@ -318,7 +321,11 @@ class Search {
   /** Returns the service's pods that do not respond, and so may hold data. */
   #silentPods(): string[] | undefined {
     const responding = [...this.#contacts].filter(([, { response }]) => response !== undefined);
-    return this.#service.podsExcept([this.#options.address, ...responding.map(([at]) => at)]);
+    const { address, tickMs = TICK_MS_DEFAULT } = this.#options;
+    const addresses = [address, ...responding.map(([at]) => at)];
+    // Outside Kubernetes, the parent domain of `db-0.prod` may be an unrelated host.
+    if (this.#ticks * tickMs >= DNS_CACHE_MS && this.#service.excludes(addresses)) return [];
+    return this.#service.podsExcept(addresses);
   }
 
   /** Returns two clusters that both respond. Choosing between them is up to the operator. */
