@@ -130,7 +130,7 @@ export function hiddenFaults(): Promise<HiddenFaults> {
  * The counts include the preceding calls that create the file if it is missing.
  */
 const LOCK_OPENINGS = 4;
-const LOG_OPENINGS = 8;
+const LOG_OPENINGS = 7;
 
 /** Syncs of the store's WAL before the first flush: rewrite, checkpoint and WAL restart. */
 const SYNCS_BEFORE_FLUSH = 3;
