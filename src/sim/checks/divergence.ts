@@ -91,7 +91,8 @@ async function checkStopped(
     await repeat(
       drill,
       "it does not restart",
-      () => cluster.isLive(victim),
+      // A replica that the operator opens has a peer before the node serves its region.
+      () => cluster.isLive(victim) && !host.isChanging,
       () => host.reconcile(),
     );
     if (victim.peer!.divergedIndex !== index) drill.fail("a restart forgets it");
