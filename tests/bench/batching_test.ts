@@ -51,11 +51,13 @@ fullTest(
       const assertPuts = await load(clients, (client, key) => client.put(key, key));
       assertPuts("peer.proposalEntries", "peer.proposalMessages", 2);
       assertPuts("storage.entries", "storage.transactions", 2);
-      assertPuts("transport.messagesSent", "transport.framesSent", 1.3);
+      // A lone put takes at least four frames.
+      assertPuts("peer.proposalEntries", "transport.framesSent", 1);
       const assertGets = await load(clients.toReversed(), async (client, key) => {
         assert.equal(new TextDecoder().decode((await client.get(key)).kvs[0].value), key);
       });
-      assertGets("transport.messagesSent", "transport.framesSent", 1.1);
+      // A lone read takes at least two frames.
+      assertGets("peer.reads", "transport.framesSent", 2);
       assertGets("peer.reads", "peer.readRounds", 2);
     } finally {
       for (const client of clients) client.close();
