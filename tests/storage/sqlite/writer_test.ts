@@ -13,7 +13,14 @@ import {
   type GroupWriter,
 } from "../../../src/storage/sqlite/writer/group_commit.ts";
 import { LogWriter } from "../../../src/storage/sqlite/writer/writer.ts";
-import { BUSY_BYTES, excessPages, VacuumPlan } from "../../../src/storage/sqlite/tools/vacuum.ts";
+import {
+  BUSY_BYTES,
+  excessPages,
+  VACUUM_DELAY_MS,
+  VACUUM_INTERVAL_MS,
+  VacuumPlan,
+} from "../../../src/storage/sqlite/tools/vacuum.ts";
+import { fullTest } from "../../harness/tiers.ts";
 import { until } from "../../harness/wait.ts";
 import { withDirectory } from "../temporary_directory.ts";
 
@@ -129,7 +136,7 @@ test(
     }),
 );
 
-test(
+fullTest(
   "compaction returns space to the file system",
   SLOW,
   () =>
@@ -196,7 +203,11 @@ test("vacuuming is postponed while the log grows fast, and completes once it slo
   };
   const steps: (() => void)[] = [];
   const limits = { transactionBytesMax: Infinity, checkpointBytes: 2 ** 30 };
-  const committer = new GroupCommitter(writer, limits, "raft.db", (step) => void steps.push(step));
+  const delays: number[] = [];
+  const committer = new GroupCommitter(writer, limits, "raft.db", (delayMs, step) => {
+    delays.push(delayMs);
+    steps.push(step);
+  });
   async function interval(appendedBytes: number): Promise<void> {
     const step = await until("a scheduled vacuum step", () => steps.shift());
     const group = committer.group();
@@ -212,8 +223,11 @@ test("vacuuming is postponed while the log grows fast, and completes once it slo
   // The log has reused some pages in the meantime, which shortens the plan.
   space.freePages = 1088;
   await interval(BUSY_BYTES);
+  await interval(BUSY_BYTES);
   await interval(BUSY_BYTES - 2);
   await interval(BUSY_BYTES - 2);
+  const [step, pause] = [VACUUM_INTERVAL_MS, VACUUM_DELAY_MS];
+  assert.deepEqual(delays, [...Array(6).fill([step, pause]).flat(), step, step]);
   await committer.close();
   assert.deepEqual([space.freePages, checkpoints, steps.length], [1024, 1, 0]);
 });

@@ -15,6 +15,12 @@ export const VACUUM_PAGES = 32;
 export const VACUUM_INTERVAL_MS = 10;
 
 /**
+ * Delay before vacuuming starts or resumes, in milliseconds, except after open. Most compactions
+ * and pauses are followed by writes that reuse the free pages.
+ */
+export const VACUUM_DELAY_MS = 10_000;
+
+/**
  * Appended bytes per interval at which a step is postponed: about 1.5 MiB/s. Such a log soon reuses
  * its free pages, and moving its entries into them would add a third to the bytes written.
  */

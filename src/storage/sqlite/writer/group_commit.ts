@@ -10,7 +10,13 @@ import { Histogram } from "../../../base/histogram.ts";
 import { closedError, type StorageError } from "../../errors.ts";
 import type { RegionState } from "../../region_state.ts";
 import { toStorageError } from "../disk_errors.ts";
-import { BUSY_BYTES, VACUUM_INTERVAL_MS, VACUUM_PAGES, VacuumPlan } from "../tools/vacuum.ts";
+import {
+  BUSY_BYTES,
+  VACUUM_DELAY_MS,
+  VACUUM_INTERVAL_MS,
+  VACUUM_PAGES,
+  VacuumPlan,
+} from "../tools/vacuum.ts";
 import type { LogWriter } from "./writer.ts";
 import type { SaveRegionOperation, WriteOperation } from "./operations.ts";
 
@@ -80,7 +86,7 @@ export class GroupCommitter {
   readonly #writer: GroupWriter;
   readonly #limits: GroupCommitLimits;
   readonly #action: string;
-  readonly #afterInterval: (step: () => void) => void;
+  readonly #after: (delayMs: number, step: () => void) => void;
   /** Queued groups, in commit order. Only the last accepts more writes. */
   readonly #groups: WriteGroup[] = [];
   #scheduled = false;
@@ -88,6 +94,8 @@ export class GroupCommitter {
   #spaceUnknown = false;
   readonly #vacuum = new VacuumPlan();
   #vacuumScheduled = false;
+  /** Whether the next vacuum step must wait for `VACUUM_DELAY_MS`. */
+  #vacuumPaused = false;
   /** Size of the commands appended since the next vacuum step was scheduled. */
   #appendedBytes = 0;
   #failure: StorageError | undefined = undefined;
@@ -97,15 +105,15 @@ export class GroupCommitter {
 
   /**
    * @param path Identifies the database in error messages.
-   * @param afterInterval Runs the next vacuum step later. By default, uses an unref'd timer.
+   * @param after Runs the next vacuum step later. By default, uses an unref'd timer.
    */
   constructor(
     writer: GroupWriter,
     limits: GroupCommitLimits,
     path: string,
-    afterInterval = (step: () => void): void => void setTimeout(step, VACUUM_INTERVAL_MS).unref(),
+    after = (delayMs: number, step: () => void): void => void setTimeout(step, delayMs).unref(),
   ) {
-    this.#afterInterval = afterInterval;
+    this.#after = after;
     this.#writer = writer;
     this.#limits = limits;
     this.#action = `write to ${path}`;
@@ -168,6 +176,7 @@ export class GroupCommitter {
     this.#spaceUnknown = false;
     this.#execute(() => this.#writer.space(), (space) => {
       this.#vacuum.update(space);
+      if (!this.#vacuum.pending) this.#vacuumPaused = true;
       this.#scheduleVacuum();
       this.#next();
     });
@@ -213,11 +222,13 @@ export class GroupCommitter {
     if (this.#vacuumScheduled || !this.#vacuum.pending) return;
     this.#vacuumScheduled = true;
     this.#appendedBytes = 0;
-    this.#afterInterval(() => {
+    const wasPaused = this.#vacuumPaused;
+    this.#after(wasPaused ? VACUUM_DELAY_MS : VACUUM_INTERVAL_MS, () => {
       this.#vacuumScheduled = false;
       if (this.failure !== undefined || !this.#vacuum.pending) return;
-      if (this.#appendedBytes < BUSY_BYTES) this.#vacuumStep();
-      else this.reclaim();
+      this.#vacuumPaused = !wasPaused && this.#appendedBytes >= BUSY_BYTES;
+      if (wasPaused || this.#vacuumPaused) this.reclaim();
+      else this.#vacuumStep();
     });
   }
 
