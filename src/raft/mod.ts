@@ -15,7 +15,6 @@ export * from "./logger.ts";
 export * from "./events.ts";
 export * from "./ready.ts";
 export type { BasicStatus, ReplicationStatus, Status } from "./status.ts";
-export { decodePosition } from "./read_only.ts";
 export { entriesSize, entrySize } from "./size.ts";
 export { type Proposal, RawNode } from "./raw_node.ts";
 export * from "./membership/mod.ts";

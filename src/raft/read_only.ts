@@ -76,7 +76,7 @@ function encodePosition(position: number): Uint8Array {
 }
 
 /** Decodes a read's queue position. Returns undefined if it is truncated or above 2^53-1. */
-export function decodePosition(bytes: Uint8Array): number | undefined {
+function decodePosition(bytes: Uint8Array): number | undefined {
   if (bytes.length < POSITION_BYTES) return undefined;
   let position = 0;
   for (let i = POSITION_BYTES - 1; i >= 0; i--) position = position * 256 + bytes[i];

@@ -1,8 +1,8 @@
 /**
- * Batches the leader's messages to *spare* followers: those that respond only after a quorum has.
- * No commit or read waits for them, so they get at most one message per `PACE_MS`, and write and
- * sync once for all entries of that interval. With three members and few calls in flight, this saves
- * a third of the cluster's CPU time.
+ * Batches the leader's appends to *spare* followers: those that respond only after a quorum has. No
+ * commit waits for them, so they get at most one append per `PACE_MS`, and write and sync once for all
+ * entries of that interval. With three members and few writes in flight, this saves about a fifth of
+ * the cluster's CPU time.
  *
  * If a faster follower stalls, commits are delayed by at most `PACE_MS`. A spare follower then
  * responds first, and the roles change. A follower with waiting clients is never spare.
@@ -12,11 +12,11 @@
  * @module
  */
 
-import { decodePosition, entriesSize, type Message, type PeerId } from "../../raft/mod.ts";
+import { entriesSize, type Message, type PeerId } from "../../raft/mod.ts";
 import type { PeerEffects } from "../contract/events.ts";
 import type { PeerCounters } from "../contract/status.ts";
 
-/** Minimum interval between messages to a spare follower. */
+/** Minimum interval between appends to a spare follower. */
 export const PACE_MS = 5;
 
 /** Size of held entries beyond which batching saves little. */
@@ -26,19 +26,16 @@ const HELD_BYTES_MAX = 128 * 1024;
 interface Follower {
   /** Highest acknowledged log index. */
   index: number;
-  /** Highest acknowledged ReadIndex position. */
-  read: number;
   /** Whether a quorum did not need its latest acknowledgement. */
   isLate: boolean;
   /** See `commit_notifier.ts`. */
   hasWaiters: boolean;
   sentAt: number;
   heldAppend: Message | undefined;
-  heldHeartbeat: Message | undefined;
   heldBytes: number;
 }
 
-/** Holds back and merges the appends and ReadIndex heartbeats to spare followers. */
+/** Holds back and merges the appends to spare followers. */
 export class FollowerPacing {
   readonly #currentVoters: () => readonly PeerId[];
   readonly #bytesMax: number;
@@ -70,12 +67,10 @@ export class FollowerPacing {
     }
     const follower = this.#voters.get(from);
     if (follower === undefined) return;
-    if (type === "heartbeat-response") {
-      this.#acknowledged(follower, "read", (context && decodePosition(context)) ?? 0);
-    } else if (type === "append-response" && !reject) {
+    if (type === "append-response" && !reject) {
       follower.hasWaiters = context === undefined;
-      this.#acknowledged(follower, "index", index);
-    } else follower.hasWaiters = true;
+      this.#acknowledged(follower, index);
+    } else if (type !== "heartbeat-response") follower.hasWaiters = true;
   }
 
   /**
@@ -96,7 +91,7 @@ export class FollowerPacing {
       }
     }
     for (const follower of this.#voters.values()) {
-      if (follower.heldAppend === undefined && follower.heldHeartbeat === undefined) continue;
+      if (follower.heldAppend === undefined) continue;
       const dueAt = follower.sentAt + PACE_MS;
       // A configuration change may disconnect the follower.
       if (isSpare(follower) && now < dueAt && effects.apply?.type !== "configuration") {
@@ -109,23 +104,18 @@ export class FollowerPacing {
     if (effects.apply?.type === "configuration") this.#term = 0;
   }
 
-  #acknowledged(follower: Follower, kind: "index" | "read", position: number): void {
-    if (position <= follower[kind]) return;
+  #acknowledged(follower: Follower, index: number): void {
+    if (index <= follower.index) return;
     let earlier = 0;
-    for (const other of this.#voters.values()) if (other[kind] >= position) earlier++;
+    for (const other of this.#voters.values()) if (other.index >= index) earlier++;
     // The leader counts too.
     follower.isLate = 1 + earlier > this.#voters.size / 2;
-    follower[kind] = position;
+    follower.index = index;
   }
 
-  /** Merges a message into those held for a follower, or returns false if it must be sent. */
+  /** Merges a message into the held append, or returns false if it must be sent. */
   #hold(follower: Follower, message: Message): boolean {
-    if (!isSpare(follower)) return false;
-    if (message.type === "heartbeat" && message.context !== undefined) {
-      follower.heldHeartbeat = message;
-      return true;
-    }
-    if (message.type !== "append") return false;
+    if (message.type !== "append" || !isSpare(follower)) return false;
     const held = follower.heldAppend;
     if (held !== undefined && message.index !== held.index + held.entries.length) return false;
     follower.heldBytes += entriesSize(message.entries);
@@ -141,12 +131,10 @@ export class FollowerPacing {
 function createFollower(): Follower {
   return {
     index: 0,
-    read: 0,
     isLate: false,
     hasWaiters: true,
     sentAt: -Infinity,
     heldAppend: undefined,
-    heldHeartbeat: undefined,
     heldBytes: 0,
   };
 }
@@ -157,7 +145,6 @@ function isSpare(follower: Follower): boolean {
 
 function release(follower: Follower, messages: Message[]): void {
   if (follower.heldAppend !== undefined) messages.push(follower.heldAppend);
-  if (follower.heldHeartbeat !== undefined) messages.push(follower.heldHeartbeat);
-  follower.heldAppend = follower.heldHeartbeat = undefined;
+  follower.heldAppend = undefined;
   follower.heldBytes = 0;
 }

@@ -14,17 +14,14 @@ const TERM = 2;
 const APPEND_BYTES_MAX = 1000;
 const NO_WAITERS = Uint8Array.of(1);
 
-const position = (number: number) => Uint8Array.of(number, 0, 0, 0, 0, 0, 0, 0);
-
 function append(to: number, index: number, bytes = 1): Message {
   const entries = [createEntry({ index, term: TERM, command: new Uint8Array(bytes) })];
   const previous = { index: index - 1, logTerm: TERM, commit: index - 1 };
   return createMessage({ type: "append", to, term: TERM, entries, ...previous });
 }
 
-function heartbeat(to: number, read?: number): Message {
-  const context = read === undefined ? undefined : position(read);
-  return createMessage({ type: "heartbeat", to, term: TERM, context });
+function heartbeat(to: number): Message {
+  return createMessage({ type: "heartbeat", to, term: TERM });
 }
 
 /** The pacing of leader 1, whose followers acknowledged entry 1 in ascending order at time 0. */
@@ -85,14 +82,6 @@ test("a spare follower that responds first takes over from the other", () => {
   leader.acknowledged(3, 2);
   leader.acknowledged(2, 2);
   assert.deepEqual(leader.send(PACE_MS, [append(2, 3), append(3, 3)]), [append(3, 3)]);
-});
-
-test("only the latest ReadIndex heartbeat reaches a spare follower, which can take over", () => {
-  const leader = new Leader();
-  assert.deepEqual(leader.send(1, [heartbeat(3, 1), heartbeat(3, 2)]), []);
-  assert.deepEqual(leader.send(PACE_MS), [heartbeat(3, 2)]);
-  leader.receive({ type: "heartbeat-response", from: 3, context: position(2) });
-  assert.deepEqual(leader.send(PACE_MS, [heartbeat(3, 3)]), [heartbeat(3, 3)]);
 });
 
 test("a follower that has waiters or rejects an append gets its held messages at once", () => {
