@@ -8,6 +8,7 @@
 
 import { Buffer } from "node:buffer";
 import { clearTimeout, setTimeout } from "node:timers";
+import { freeBytes } from "../../base/free_bytes.ts";
 import {
   decodeReply,
   encodeFrame,
@@ -253,6 +254,8 @@ export class OutgoingLink {
     const end = this.#sentBytes;
     const call = this.#call!;
     call.write(bytes, () => {
+      // grpc-js sends a copy.
+      freeBytes(bytes);
       if (this.#call === call) this.#onWritten(end);
     });
   }
