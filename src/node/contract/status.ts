@@ -70,7 +70,7 @@ export class PeerCounters {
   readRoundsPipelined = 0;
   /** ReadIndex rounds retried after a timeout or leader change. */
   readRoundsRetried = 0;
-  /** Appends to a spare follower that were merged into an earlier one. */
+  /** Appends that were merged into an earlier one to the same follower. */
   appendsMerged = 0;
   /** Messages received from other peers. */
   messagesReceived = 0;

@@ -1,8 +1,10 @@
 /**
- * Batches the leader's appends to *spare* followers: those that respond only after a quorum has. No
- * commit waits for them, so they get at most one append per `PACE_MS`, and write and sync once for all
- * entries of that interval. With three members and few writes in flight, this saves about a fifth of
- * the cluster's CPU time.
+ * Merges the leader's consecutive appends to a voter. The core emits one for each forwarded proposal
+ * and each new commit index, and each would get its own response.
+ *
+ * *Spare* followers are those that respond only after a quorum has. No commit waits for them, so they
+ * get at most one append per `PACE_MS`, and write and sync once for all entries of that interval. With
+ * three members and few writes in flight, this saves about a fifth of the cluster's CPU time.
  *
  * If a faster follower stalls, commits are delayed by at most `PACE_MS`. A spare follower then
  * responds first, and the roles change. A follower with waiting clients is never spare.
@@ -35,7 +37,7 @@ interface Follower {
   heldBytes: number;
 }
 
-/** Holds back and merges the appends to spare followers. */
+/** Merges appends, and holds back those to spare followers. */
 export class FollowerPacing {
   readonly #currentVoters: () => readonly PeerId[];
   readonly #bytesMax: number;
@@ -115,7 +117,7 @@ export class FollowerPacing {
 
   /** Merges a message into the held append, or returns false if it must be sent. */
   #hold(follower: Follower, message: Message): boolean {
-    if (message.type !== "append" || !isSpare(follower)) return false;
+    if (message.type !== "append") return false;
     const held = follower.heldAppend;
     if (held !== undefined && message.index !== held.index + held.entries.length) return false;
     follower.heldBytes += entriesSize(message.entries);

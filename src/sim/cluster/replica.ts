@@ -201,7 +201,7 @@ export class Replica {
     coverage.add("read rounds repeated", readRoundsRetried);
     coverage.add("proposals repeated", proposalsRetried);
     coverage.add("disk stalls", diskStalls);
-    coverage.add("appends merged for spare followers", appendsMerged);
+    coverage.add("appends merged", appendsMerged);
   }
 
   /** Erases the replica's disk, resetting it to its initial state. */

@@ -16,7 +16,7 @@ export const RARE_EVENTS = [
   "leadership transfers requested",
   "leadership passed to the transferee",
   "reads issued before the term's first commit",
-  "appends merged for spare followers",
+  "appends merged",
   "read rounds pipelined",
   "read rounds repeated",
   "reads served",

@@ -62,6 +62,15 @@ test("appends to a spare follower are merged, and sent when the interval ends", 
   assert.equal(leader.wakeAt, Infinity);
 });
 
+test("a commit notification and the appends that follow it leave as one message", () => {
+  const notification = { ...append(2, 2), entries: [] };
+  const entries = [2, 3].flatMap((index) => append(2, index).entries);
+  assert.deepEqual(
+    new Leader().send(1, [notification, append(2, 2), append(2, 3)]),
+    [{ ...append(2, 2), entries, commit: 2 }],
+  );
+});
+
 test("a spare follower that got no message for an interval gets the next at once", () => {
   assert.deepEqual(new Leader().send(PACE_MS, [append(3, 2)]), [append(3, 2)]);
 });
@@ -72,7 +81,7 @@ test("enough followers for a quorum are never paced, and neither is a learner", 
     const leader = new Leader(ids);
     leader.acknowledged(9, 1);
     const sent = leader.send(1, [...ids.slice(1), 9].map((id) => append(id, 2)));
-    assert.deepEqual(sent.map(({ to }) => to), [...prompt, 9]);
+    assert.deepEqual(sent.map(({ to }) => to).sort(), [...prompt, 9]);
   }
 });
 

@@ -115,8 +115,11 @@ test("a member that was down while all others were replaced catches up without a
       const [id] = oracle.configuration.learners;
       return id !== undefined && region.replicas.get(id)!.durable.lastIndex > 0 && id;
     });
-    // The leader drops a change until it has applied the previous one.
-    await find(cluster, () => first.peer!.isSettled);
+    // The leader drops a change until it has applied the previous one, such as a record update.
+    await find(
+      cluster,
+      () => first.peer!.isSettled && first.peer!.lastApplied === first.durable.lastIndex,
+    );
     membership.swap(region, cluster.leaderOf(region)!, leaving.peerId, learner);
     await find(cluster, () => cluster.hostOf(leaving).isLost);
   }
