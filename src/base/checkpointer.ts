@@ -4,11 +4,15 @@
  * @module
  */
 
+import process from "node:process";
 import { Worker } from "node:worker_threads";
 import { CHECKPOINT_SCRIPT } from "./checkpoint_script.ts";
 import { type CheckpointOptions, STATE } from "./checkpoint_thread.ts";
 
-/** A thread with its own connection to a database. It keeps the process alive only while busy. */
+/**
+ * A thread with its own connection to a database. It keeps the process alive only while busy. Emits
+ * a process warning if the thread cannot start.
+ */
 export class Checkpointer {
   readonly #path: string;
   readonly #state = new Int32Array(new SharedArrayBuffer(4));
@@ -21,7 +25,8 @@ export class Checkpointer {
     const script = new URL(`data:text/javascript,${encodeURIComponent(CHECKPOINT_SCRIPT)}`);
     try {
       this.#worker = new Worker(script, { workerData });
-    } catch {
+    } catch (error) {
+      this.#warnUnavailable(String(error));
       return;
     }
     this.#worker.on("message", (reply: number | string) => this.#settle(reply));
@@ -63,8 +68,17 @@ export class Checkpointer {
   }
 
   #exited(reason: string): void {
+    const state = Atomics.load(this.#state, 0);
+    if (state === STATE.starting && this.#worker !== undefined) this.#warnUnavailable(reason);
     this.#worker = undefined;
-    this.#settle(Atomics.load(this.#state, 0) === STATE.open ? reason : 0);
+    this.#settle(state === STATE.open ? reason : 0);
+  }
+
+  #warnUnavailable(reason: string): void {
+    process.emitWarning(
+      `Cannot start the checkpoint thread for ${this.#path}: ${reason}. Checkpoints will block the ` +
+        "event loop: allow worker threads",
+    );
   }
 
   #settle(reply: number | string): void {

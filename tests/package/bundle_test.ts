@@ -43,6 +43,8 @@ async function main(directory, first, second, admin, peer, client) {
     admin: id === 1 ? adminPort({ address: admin }) : undefined,
   })));
   await nodes[0].propose("hello", { timeoutMs: 60000 });
+  // Enough for a checkpoint of the log.
+  for (let i = 0; i < 12; i++) await nodes[0].propose("x".repeat(500000), { timeoutMs: 60000 });
   await nodes[1].read({ timeoutMs: 60000 });
   console.log("replicated", machines[1].db.get("SELECT text FROM notes").text);
   const store = await startEtcd({
@@ -75,6 +77,7 @@ async function assertRuns(sandbox: Sandbox, program: string, args: string[]): Pr
     ...addresses,
   ]);
   assert.equal(code, 0, stderr);
+  assert.doesNotMatch(stderr, /checkpoint thread/);
   assert.match(stdout, /^replicated hello$/m);
   assert.equal(stdout.match(/^etcd_server_has_leader [01]$/gm)?.length, 2, stdout);
 }
