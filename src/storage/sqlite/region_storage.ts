@@ -87,6 +87,11 @@ export class SqliteRaftStorage implements RaftStorage, GroupMember {
   readonly #pending: RegionWrite[] = [];
   /** Last durable truncated index. Rows at or below it may be deleted. */
   #sweepTo: number;
+  /**
+   * The previous `#sweepTo`. Rows at or below it do not wait for large appends to replace them, or
+   * the log would keep its highest row count however large its entries become.
+   */
+  #overdueTo = 0;
   /** Commit index of the last durable write since open. */
   #durableCommit = 0;
   readonly #leftover: LeftoverRows;
@@ -106,7 +111,7 @@ export class SqliteRaftStorage implements RaftStorage, GroupMember {
     this.#snapshotData = region.snapshotEmpty ? NO_BYTES : undefined;
     this.#leftover = new LeftoverRows(region.leftover, region.state.truncatedIndex + 1);
     this.#sweepTo = region.state.truncatedIndex;
-    this.#sweep();
+    this.#sweep(this.#sweepTo);
   }
 
   /** Returns the saved hard state and configuration. */
@@ -238,8 +243,9 @@ export class SqliteRaftStorage implements RaftStorage, GroupMember {
       this.#snapshotData = undefined;
     }
     this.#evict(write.state);
+    if (write.state.truncatedIndex > this.#sweepTo) this.#overdueTo = this.#sweepTo;
     this.#sweepTo = write.state.truncatedIndex;
-    if (write.appendedRows < LARGE_APPEND_ROWS) this.#sweep();
+    this.#sweep(write.appendedRows < LARGE_APPEND_ROWS ? this.#sweepTo : this.#overdueTo);
   }
 
   /**
@@ -336,12 +342,10 @@ export class SqliteRaftStorage implements RaftStorage, GroupMember {
     this.#durableCommit = hardState.commitIndex;
   }
 
-  /**
-   * Queues deletion of the next batch of rows made obsolete by a durable compaction or snapshot.
-   */
-  #sweep(): void {
+  /** Queues deletion of the next batch of obsolete rows, at or below a durable truncated index. */
+  #sweep(truncatedIndex: number): void {
     if (this.#committer.closing || this.#isDestroyed) return;
-    const rows = this.#leftover.take(this.#sweepTo, SWEEP_ROWS);
+    const rows = this.#leftover.take(truncatedIndex, SWEEP_ROWS);
     if (rows === undefined) return;
     const { low, high } = rows;
     const group = this.#record(this.#state);

@@ -172,6 +172,26 @@ fullTest(
     }),
 );
 
+test("compacted rows do not accumulate when large appends follow many small entries", () =>
+  withDirectory(async (directory) => {
+    const storage = await SqliteNodeStorage.open({ data: directory, ...identity });
+    const reader = connect(join(directory, "raft.db"), { readOnly: true });
+    try {
+      const region = await storage.createRegion({ regionId: 1, peerId: 1 });
+      await region.append({ entries: entriesOf(1, 3000, 1) });
+      // Every transaction appends 64 entries, and compacts all earlier ones.
+      for (let low = 3001; low < 3500; low += 64) {
+        const entries = entriesOf(low, low + 63, 1000);
+        await Promise.all([region.compact(low - 1), region.append({ entries })]);
+      }
+      const rows = reader.prepare("SELECT count(*) FROM raft_log").first()?.[0] as number;
+      assert.ok(rows <= 3 * 64, `${rows} rows`);
+    } finally {
+      reader.close();
+      await storage.close();
+    }
+  }));
+
 test("vacuuming keeps 25% of the used size free, and at least 4 MiB", () => {
   assert.equal(excessPages({ pages: 2000, freePages: 1024 }), 0);
   assert.equal(excessPages({ pages: 2000, freePages: 1034 }), 10);
