@@ -17,7 +17,7 @@ interface Syncs {
   readonly wal: number;
 }
 
-function countSyncs(mode: "alone" | "external-checkpoint"): Promise<Syncs> {
+function countSyncs(mode: "alone" | "external-checkpoint" | "bun-on-macos"): Promise<Syncs> {
   return withDirectory(async (directory) => {
     const trace = join(directory, "trace");
     const { code, errors } = await runProcess([
@@ -61,3 +61,9 @@ fullTest(
     assert.equal((await countSyncs("external-checkpoint")).eventLoop, 2);
   },
 );
+
+fullTest("on Bun for macOS, SQLite syncs every transaction itself", OPTIONS, async () => {
+  const { eventLoop, database } = await countSyncs("bun-on-macos");
+  // Each checkpoint adds two syncs, of the WAL header and of the reset transaction.
+  assert.ok(database >= 5 && eventLoop >= 40 + database, `${eventLoop} and ${database} syncs`);
+});

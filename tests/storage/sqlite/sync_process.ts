@@ -1,6 +1,7 @@
 /**
  * Appends 40 entries, with a checkpoint after every few. Usage: `sync_process.ts <alone |
- * external-checkpoint> <directory>`. Creates the files `begin` and `end` to mark that span in a trace.
+ * external-checkpoint | bun-on-macos> <directory>`. Creates the files `begin` and `end` to mark that
+ * span in a trace.
  *
  * @module
  */
@@ -13,6 +14,10 @@ import { createEntry } from "../../../src/raft/mod.ts";
 import { SqliteNodeStorage } from "../../../src/storage/sqlite/mod.ts";
 
 const [mode, data] = process.argv.slice(2);
+if (mode === "bun-on-macos") {
+  Object.defineProperty(process, "platform", { value: "darwin" });
+  Object.defineProperty(process, "versions", { value: { ...process.versions, bun: "1.5.0" } });
+}
 const options = { data, cluster: "tests", id: 1, checkpointBytes: 100 * 1024 };
 const storage = await SqliteNodeStorage.open(options);
 const region = await storage.createRegion({ regionId: 1, peerId: 1 });

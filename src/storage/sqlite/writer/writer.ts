@@ -13,6 +13,7 @@
  */
 
 import { closeSync, fdatasync, fstatSync, openSync, readSync } from "node:fs";
+import process from "node:process";
 import { Checkpointer } from "../../../base/checkpointer.ts";
 import { type Connection, LOG_BYTES_KEPT, type Statement } from "../../../base/sqlite.ts";
 import { SETTINGS } from "../files.ts";
@@ -42,12 +43,16 @@ export class LogWriter {
   readonly #resetPage: number;
   /** Whether a reset transaction has been synced since open. */
   #wasReset = false;
+  /**
+   * In `normal` mode commits do not sync, but the checkpoint on close does. On macOS, only
+   * F_FULLFSYNC flushes the drive's cache. Bun's `fdatasync` does not use it, so SQLite must sync.
+   */
+  readonly #synchronous = process.platform === "darwin" && process.versions.bun ? "full" : "normal";
 
   /** Takes ownership of `database`, the open connection to `path`. */
   constructor(database: Connection, path: string) {
     this.#database = database;
-    // Commits do not sync in this mode, but the checkpoint on close does.
-    database.run("PRAGMA synchronous = normal");
+    database.run(`PRAGMA synchronous = ${this.#synchronous}`);
     this.#transaction = new Transaction(database);
     this.#space = ["page_count", "freelist_count"].map((name) =>
       database.prepare(`PRAGMA ${name}`)
@@ -75,11 +80,13 @@ export class LogWriter {
       this.#database.keepLog();
       throw error;
     }
-    if (this.#isResetAtomic()) this.#database.run("PRAGMA synchronous = off");
+    if (this.#synchronous === "normal" && this.#isResetAtomic()) {
+      this.#database.run("PRAGMA synchronous = off");
+    }
     try {
       this.#transaction.run([{ kind: "reset" }]);
     } finally {
-      this.#database.run("PRAGMA synchronous = normal");
+      this.#database.run(`PRAGMA synchronous = ${this.#synchronous}`);
     }
     await this.#sync();
     this.#wasReset = true;
