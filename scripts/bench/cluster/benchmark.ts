@@ -32,6 +32,8 @@ export async function benchmark(system: System, options: BenchmarkOptions): Prom
   const { members, endpoints, stop } = await startCluster(system, options.directory);
   // Clients take turns over two connections per member, so a single client calls the leader.
   const generator = new JsonProcess([options.program, "load", ...endpoints, ...endpoints]);
+  // clientv3 waits indefinitely for a member that has exited.
+  for (const { ended } of members.processes) void ended.then(() => generator.kill());
   try {
     const loads = Object.entries(options.loads);
     for (const load of new Map(loads.map(([, load]) => [load.operation, load])).values()) {
@@ -44,6 +46,9 @@ export async function benchmark(system: System, options: BenchmarkOptions): Prom
     members.checkRunning();
     console.error(`  ${await generator.call(null)} values were read back and verified`);
     return round;
+  } catch (error) {
+    members.checkRunning();
+    throw error;
   } finally {
     await generator.kill();
     await stop();
