@@ -46,8 +46,11 @@ const METRICS = {
   residentMib: "RSS per member, MiB",
 } as const;
 
-/** Results of one load. `otherCores` is the CPU usage of unrelated processes. */
-export type Figures = Readonly<Record<keyof typeof METRICS | "otherCores", number>>;
+/**
+ * Results of one load. `otherCores` is the CPU usage of unrelated processes, and `failures` the
+ * number of failed calls.
+ */
+export type Figures = Readonly<Record<keyof typeof METRICS | "otherCores" | "failures", number>>;
 
 /** Figures by load title. */
 export type Round = Readonly<Record<string, Figures>>;
@@ -115,6 +118,7 @@ export async function measureLoad(
     writtenKib: change("written") / 1024 / pids.length / calls,
     residentMib: median(pids.map(residentMib)),
     otherCores: change("otherCpu") / change("at"),
+    failures: failures?.length ?? 0,
   };
 }
 
@@ -142,7 +146,7 @@ export async function compare(contenders: readonly Contender[], rounds: number):
   });
 }
 
-/** Describes the machine, the run and how much its rounds differed. */
+/** Describes the machine, the run, how much its rounds differed and any failed calls. */
 export function describeRun(results: readonly Result[], directory: string): string {
   const spreads = results.flatMap(({ loads, rounds }) =>
     Object.entries(loads).map(([load, { rate }]) => {
@@ -154,10 +158,21 @@ export function describeRun(results: readonly Result[], directory: string): stri
     ...results.flatMap(({ loads }) => Object.values(loads).map((it) => it.otherCores)),
   );
   const warning = ` Other processes used up to ${fixed(otherCores, 1)} cores: rerun when idle.`;
+  const failures = results.map(({ name, rounds }) => {
+    const calls = rounds.flatMap((round) => Object.values(round)).reduce(
+      (total, it) => total + it.failures,
+      0,
+    );
+    return calls === 0 ? "" : ` Failed calls on ${name}: ${count(calls)}.`;
+  });
+  const { length } = results[0].rounds;
+  const spread = count(Math.max(...spreads) * 100);
+  const rounds = length === 1
+    ? "One round."
+    : `Medians of ${length} rounds, whose rates differed by up to ${spread}%.`;
   return `${availableParallelism()} cores (${cpus()[0]?.model.trim() ?? process.arch}) and ` +
     `${count(totalmem() / 2 ** 30)} GiB for the members and the load, ${process.platform}; a ` +
-    `sync takes ${fixed(syncMs(directory), 2)} ms. Medians of ${results[0].rounds.length} ` +
-    `rounds, whose rates differed by up to ${count(Math.max(...spreads) * 100)}%.` +
+    `sync takes ${fixed(syncMs(directory), 2)} ms. ${rounds}${failures.join("")}` +
     (otherCores > OTHER_CORES_MAX ? warning : "");
 }
 

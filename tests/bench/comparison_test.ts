@@ -1,8 +1,9 @@
 /** Tests the statistics and tables of `deno task bench library` and `cluster`. */
 import assert from "node:assert/strict";
+import { tmpdir } from "node:os";
 import { test } from "node:test";
 import { percentile } from "../../scripts/bench/cluster/measurements.ts";
-import { compare, type Contender, tables } from "../../scripts/bench/comparison.ts";
+import { compare, type Contender, describeRun, tables } from "../../scripts/bench/comparison.ts";
 
 /** A system whose rate and p99 latency are both the next of `values` in each round. */
 function contender(
@@ -13,7 +14,7 @@ function contender(
 ): Contender {
   const measure = () => {
     const value = values.shift()!;
-    const rest = { cpuUs: 1, writtenKib: 1, residentMib: 1, otherCores: 0 };
+    const rest = { cpuUs: 1, writtenKib: 1, residentMib: 1, otherCores: 0, failures: 0 };
     const figures = { rate: value, p99Ms: value, ...rest };
     return Promise.resolve(Object.fromEntries(loads.map((load) => [load, figures])));
   };
@@ -31,6 +32,13 @@ test("tables() compares each median with the best reference that ran the load", 
   const read = "| read | 200 (2.00) | – | 100 |";
   assert.deepEqual(rows("rate"), ["| write | 200 (0.50) | 400 | 100 |", read]);
   assert.deepEqual(rows("p99Ms"), ["| write | 200 (2.00) | 400 | 100 |", read]);
+});
+
+test("describeRun() reports failed calls that the median hides", async () => {
+  const [own] = await compare([contender("own", false, ["write"], [100, 110, 100])], 3);
+  assert.match(describeRun([own], tmpdir()), /Medians of 3 rounds, .* up to 10%\.$/);
+  const rounds = own.rounds.with(0, { write: { ...own.loads.write, failures: 7 } });
+  assert.match(describeRun([{ ...own, rounds }], tmpdir()), / Failed calls on own: 7\.$/);
 });
 
 test("percentile() returns the requested quantile, or NaN without values", () => {
