@@ -5,9 +5,13 @@
  */
 
 import { spawn } from "node:child_process";
+import process from "node:process";
 import { createInterface } from "node:readline";
 
-/** A child that answers each line with one line. It should exit when its standard input ends. */
+const running = new Set<JsonProcess>();
+process.once("exit", () => running.forEach((child) => void child.kill()));
+
+/** A child that answers each line with one line. It is killed when the parent exits. */
 export class JsonProcess {
   readonly #child;
   readonly #lines: AsyncIterator<string>;
@@ -18,6 +22,8 @@ export class JsonProcess {
     this.#child.stdin.on("error", () => {});
     this.#lines = createInterface(this.#child.stdout)[Symbol.asyncIterator]();
     this.#exited = new Promise((resolve) => this.#child.once("exit", resolve));
+    running.add(this);
+    void this.#exited.then(() => running.delete(this));
   }
 
   get pid(): number {

@@ -1,9 +1,18 @@
-/** Tests the statistics and tables of `deno task bench library` and `cluster`. */
+/** Tests the statistics, tables and cleanup of `deno task bench library` and `cluster`. */
 import assert from "node:assert/strict";
+import { readdirSync } from "node:fs";
 import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { test } from "node:test";
 import { percentile } from "../../scripts/bench/cluster/measurements.ts";
+import { findPrograms } from "../../scripts/bench/cluster/systems.ts";
 import { compare, type Contender, describeRun, tables } from "../../scripts/bench/comparison.ts";
+import { runArguments } from "../../scripts/npm/runtimes.ts";
+import { PROJECT_ROOT } from "../../scripts/project_files.ts";
+import { TestProcess } from "../harness/process.ts";
+import { fullTest } from "../harness/tiers.ts";
+import { until } from "../harness/wait.ts";
+import { withDirectory } from "../storage/temporary_directory.ts";
 
 /** A system whose rate and p99 latency are both the next of `values` in each round. */
 function contender(
@@ -47,3 +56,26 @@ test("percentile() returns the requested quantile, or NaN without values", () =>
   assert.equal(percentile(ascending, 0.99), 100);
   assert.ok(Number.isNaN(percentile(new Float64Array(), 0.5)));
 });
+
+fullTest(
+  "an interrupted benchmark deletes its data",
+  { timeout: 300_000 },
+  () =>
+    withDirectory(async (directory) => {
+      const [{ name, path }] = findPrograms(["deno", "node", "bun"]);
+      const bench = new TestProcess(path, [
+        ...runArguments(name, join(PROJECT_ROOT, "scripts/bench/library/main.ts")),
+        ...["--runtime", name, "--no-go", "--warmup-seconds", "1", "--directory", directory],
+      ]);
+      const files = () => readdirSync(directory, { recursive: true, encoding: "utf8" });
+      try {
+        await until(
+          () => bench.transcript(),
+          () => files().filter((file) => file.endsWith("raft.db-wal")).length === 3,
+        );
+      } finally {
+        await bench.stop("SIGTERM");
+      }
+      assert.deepEqual(files(), []);
+    }),
+);

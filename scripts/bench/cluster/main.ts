@@ -15,7 +15,7 @@ import { compare, comparisonTask, describeRun, tables } from "../comparison.ts";
 import { goProgram } from "../go_program.ts";
 import { benchmark } from "./benchmark.ts";
 import { chart } from "./chart.ts";
-import { findSystems } from "./systems.ts";
+import { findSystems, temporaryDirectory } from "./systems.ts";
 
 const PAGE = join(PROJECT_ROOT, "docs/performance.md");
 const PICTURE = join(PROJECT_ROOT, "docs/performance.svg");
@@ -31,7 +31,8 @@ const options = comparisonTask("bench cluster", 10)
   .option("--no-etcd", "do not measure etcd")
   .option("--docs", "update docs/performance.md and its chart")
   .parse().opts();
-const { runtime: runtimes, runtimeFlags, baseline, seconds, warmupSeconds, directory } = options;
+const { runtime: runtimes, runtimeFlags, baseline, seconds, warmupSeconds } = options;
+const directory = temporaryDirectory(options.directory);
 const program = goProgram() ?? process.exit(1);
 const loads = Object.fromEntries(
   options.clients.flatMap((inFlight: number) =>

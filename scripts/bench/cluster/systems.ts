@@ -59,13 +59,19 @@ export function findBuilds(names: readonly Runtime["name"][], baseline?: string)
   });
 }
 
+/** Creates a directory in `parent` that is deleted when this process exits. */
+export function temporaryDirectory(parent: string): string {
+  const directory = mkdtempSync(join(parent, "flaredb-bench-"));
+  process.once("exit", () => rmSync(directory, { recursive: true, force: true, maxRetries: 3 }));
+  return directory;
+}
+
 /**
  * Bundles the CLI into a temporary directory, as in the npm package, and returns its entry point.
  * Running from source would add 40 MiB on Node for type stripping.
  */
 function buildCommand(checkout: string): string {
-  const directory = mkdtempSync(join(tmpdir(), "flaredb-command-"));
-  process.once("exit", () => rmSync(directory, { recursive: true, force: true }));
+  const directory = temporaryDirectory(tmpdir());
   writeFileSync(join(directory, "package.json"), '{"type":"module"}');
   symlinkSync(join(checkout, "node_modules"), join(directory, "node_modules"));
   bundleCommand(directory, checkout);

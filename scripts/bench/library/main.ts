@@ -8,12 +8,13 @@
 
 import { mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
+import process from "node:process";
 import { fileURLToPath } from "node:url";
 import { buildGo } from "../../../tests/harness/compat/clients/programs.ts";
 import { reservePorts } from "../../../tests/harness/reserved_ports.ts";
 import { until } from "../../../tests/harness/wait.ts";
 import { subset } from "../../options.ts";
-import { findBuilds } from "../cluster/systems.ts";
+import { findBuilds, temporaryDirectory } from "../cluster/systems.ts";
 import {
   compare,
   comparisonTask,
@@ -46,10 +47,11 @@ const options = comparisonTask("bench library", 3)
   .option("--only <list>", "loads to run", subset(LOAD_NAMES), LOAD_NAMES)
   .option("--no-go", "do not measure the Go libraries")
   .parse().opts();
+const parent = temporaryDirectory(options.directory);
 
 /** Measures a new cluster. `command` starts a member, given its ID, directory and the addresses. */
 async function measure(command: readonly string[], hasReads = true): Promise<Round> {
-  const directory = mkdtempSync(join(options.directory, "flaredb-library-"));
+  const directory = mkdtempSync(join(parent, "cluster-"));
   const addresses = (await reservePorts(3)).map((port) => `127.0.0.1:${port}`);
   const members = ["1", "2", "3"].map((id) =>
     new JsonProcess([...command, id, join(directory, id), ...addresses])
@@ -77,6 +79,17 @@ async function measure(command: readonly string[], hasReads = true): Promise<Rou
   }
 }
 
+/** Builds the member of the Go libraries and returns its path. Exits if the build fails. */
+function buildPeers(): string {
+  try {
+    return join(buildGo("bench-library", GO_MODULE), "library");
+  } catch (error) {
+    const { message } = error as Error;
+    console.error(`Cannot build the Go libraries (${message}): install Go, or pass --no-go`);
+    process.exit(1);
+  }
+}
+
 const builds = findBuilds(options.runtime, options.baseline);
 const contenders: Contender[] = builds.map(({ runtime: { name, path, title }, checkout }) => {
   // Deno resolves a checkout's dependencies through its configuration file.
@@ -85,7 +98,7 @@ const contenders: Contender[] = builds.map(({ runtime: { name, path, title }, ch
   return { name: title, isReference: false, measure: () => measure(command) };
 });
 if (options.go) {
-  const program = join(buildGo("bench-library", GO_MODULE), "library");
+  const program = buildPeers();
   contenders.push(
     {
       name: "hashicorp/raft",
