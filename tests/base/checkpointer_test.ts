@@ -1,18 +1,18 @@
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import process from "node:process";
-import { test } from "node:test";
-import { currentRuntime } from "../../scripts/npm/runtimes.ts";
+import { findRuntime, RUNTIMES } from "../../scripts/npm/runtimes.ts";
+import { fullTest } from "../harness/tiers.ts";
 
 const MODULE = new URL("../../src/base/checkpointer.ts", import.meta.url);
 
-test("a checkpoint thread that cannot start is reported", {
-  skip: currentRuntime().name !== "node" && "only Node can deny worker threads",
-}, () => {
+fullTest("a checkpoint thread that cannot start is reported", { timeout: 120_000 }, (context) => {
+  // Only Node can deny worker threads.
+  const node = findRuntime(RUNTIMES.node24);
+  if ("missing" in node) return context.skip(node.missing);
   const program = `import { Checkpointer } from "${MODULE}";
     console.log(await new Checkpointer("raft.db", []).checkpoint());`;
   const { stdout, stderr } = spawnSync(
-    process.execPath,
+    node.path,
     ["--permission", "--allow-fs-read=*", "--input-type=module", "--eval", program],
     { encoding: "utf8" },
   );
