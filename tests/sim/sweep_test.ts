@@ -76,6 +76,12 @@ const REGRESSIONS: readonly (readonly [
   [124649, "operators did not see a leader that was a learner and had lost its data", {
     steps: 2000,
   }],
+  [4747, "a wiped pod that had not joined again counted as converged", {
+    steps: 2000,
+    nodes: 3,
+    regions: 1,
+    autoJoin: true,
+  }],
 ];
 
 for (const [seed, what, options] of REGRESSIONS) {

@@ -223,6 +223,9 @@ export class Pods implements PodHandler {
   divergence(): string | undefined {
     const { voters, learners } = this.#cluster.region(1).oracle.configuration;
     if (learners.length > 0) return `peer ${learners[0]} is still a learner`;
+    // A wiped pod keeps the ID of its former voter until it is assigned another.
+    const waiting = this.hosts.find(({ isUp }) => !isUp);
+    if (waiting !== undefined) return `${waiting.pod!.name} has not joined`;
     const ids = this.hosts.map(({ id }) => id).sort((a, b) => a - b);
     return `${ids}` === `${voters}` ? undefined : `the pods are ${ids}, but the voters ${voters}`;
   }
