@@ -12,7 +12,6 @@
  * @module
  */
 
-import { writeSync } from "node:fs";
 import process from "node:process";
 import {
   CompareResult,
@@ -69,7 +68,8 @@ const everything = new Uint8Array([0]);
 const { pairs } = store.as(MEMBER).range(rangeRequest({ key: everything, rangeEnd: everything }));
 const keys = pairs.map(({ key }) => text.decode(key));
 const version = pairs.reduce((highest, pair) => Math.max(highest, pair.version), 0);
-writeSync(1, `state ${JSON.stringify({ found, keys, revision: store.revision, version })}\n`);
+const state = JSON.stringify({ found, keys, revision: store.revision, version });
+await new Promise((resolve) => process.stdout.write(`state ${state}\n`, resolve));
 
 if (run === "check") {
   await node.stop();
@@ -93,7 +93,7 @@ await inParallel(async () => {
     await node.propose(
       encodeCommand("put", putRequest({ key: utf8.encode(key), value })),
     );
-    writeSync(1, `ack ${key}\n`);
+    process.stdout.write(`ack ${key}\n`);
   }
 });
 
