@@ -7,7 +7,7 @@
 import { count } from "../../markdown_table.ts";
 import type { Result } from "../comparison.ts";
 
-const NAME_WIDTH = 170;
+const NAME_WIDTH = 190;
 const BAR_WIDTH = 210;
 const PANEL_WIDTH = BAR_WIDTH + 70;
 const ROW_HEIGHT = 26;

@@ -58,5 +58,7 @@ if (options.docs) {
   if (!FIGURES.test(page)) throw new Error(`Cannot update ${PAGE}: the markers are missing`);
   const figures = `\n${run}\n\n${tables(results, ["rate", "p99Ms"])}\n\n`;
   writeFileSync(PAGE, page.replace(FIGURES, figures));
-  writeFileSync(PICTURE, chart(results, options.clients.at(-1)));
+  // The name of a baseline ends with its directory in parentheses.
+  const current = results.filter(({ name }) => !name.endsWith(")"));
+  writeFileSync(PICTURE, chart(current, options.clients.at(-1)));
 }
