@@ -1,6 +1,6 @@
 /**
- * `deno task mutation <core|sim>`: checks that the core's tests, or the simulator, kill every
- * mutant.
+ * `deno task mutation <core|sim|check>`: checks that the core's tests, or the simulator, kill every
+ * mutant. `check` only verifies that the mutants still apply to the sources.
  *
  * @module
  */
@@ -25,7 +25,7 @@ import { WORLD_MUTANTS } from "./world_mutants.ts";
 const BASELINE_SEEDS = 100;
 
 /** The mutants that the simulator must kill. */
-export const SIM_MUTANTS: readonly Mutant[] = [
+const SIM_MUTANTS: readonly Mutant[] = [
   ...SAFETY_MUTANTS,
   ...NODE_MUTANTS,
   ...AVAILABILITY_MUTANTS,
@@ -39,13 +39,20 @@ export const SIM_MUTANTS: readonly Mutant[] = [
 async function main(): Promise<void> {
   const command = task("mutation")
     .description("Tests each mutant. Fails if one survives or does not run.")
-    .addArgument(new Argument("<suite>", "core tests or simulator").choices(["core", "sim"]))
+    .addArgument(
+      new Argument("<suite>", "core tests, simulator, or only a check for stale mutants")
+        .choices(["core", "sim", "check"]),
+    )
     .argument("[filters...]", "substrings of mutant names or files (default: all mutants)")
     .option("--jobs <n>", "concurrent mutants", integer(1, 256), 2)
     .option("--seeds <n>", "sim: maximum seeds per mutant", integer(1), 4000)
     .option("--minutes <n>", "sim: timeout per seed", integer(1, 1440), 5)
     .parse();
   const [suite, ...filters] = command.args;
+  if (suite === "check") {
+    for (const mutants of [CORE_MUTANTS, SIM_MUTANTS]) checkMutants(mutants);
+    return console.log("all mutants apply to the sources");
+  }
   const { seeds, jobs, minutes } = command.opts();
   const mutants = suite === "core" ? CORE_MUTANTS : SIM_MUTANTS;
   const detector = (seedsMax: number) =>
