@@ -72,6 +72,10 @@ function randomDisk(entropy: () => number): string {
 export class BootstrapCoordinator {
   readonly #deps: BootstrapCoordinatorOptions;
   readonly #waiters = new Set<Waiter>();
+  /** Error message of the latest request to each node, if it failed. */
+  readonly #failures = new Map<number, string>();
+  /** Warnings logged in the last `ROUNDS_BETWEEN_WARNINGS` rounds. */
+  readonly #warnings = new Set<string>();
   #bootstrap: Bootstrap | undefined;
   #local: Pick<StoredBootstrap, "machine" | "stateDigest"> = {};
   #saving: Promise<void> | undefined;
@@ -96,9 +100,11 @@ export class BootstrapCoordinator {
     return this.#bootstrap!.report;
   }
 
-  /** Human-readable reason why bootstrap is waiting, or undefined once it is complete. */
+  /** Why bootstrap is waiting, with each silent node's last failure. Undefined once complete. */
   get waitsFor(): string | undefined {
-    return this.#isComplete ? undefined : this.#waitsFor;
+    if (this.#isComplete) return undefined;
+    const failures = [...this.#failures].sort(([a], [b]) => a - b).map(([, text]) => text);
+    return [this.#waitsFor, ...failures].join(". ");
   }
 
   /**
@@ -194,7 +200,7 @@ export class BootstrapCoordinator {
         new TimedOutError(
           waiter.operation,
           false,
-          `the cluster is not bootstrapped: ${this.#waitsFor}`,
+          `the cluster is not bootstrapped: ${this.waitsFor}`,
         ),
       );
     }
@@ -282,14 +288,14 @@ export class BootstrapCoordinator {
   }
 
   async #send(nodeId: number, request: number, report: Uint8Array): Promise<void> {
-    const { transport, logger } = this.#deps;
     let response: BootstrapReport | undefined;
     try {
-      const bytes = await transport.request(nodeId, report, REQUEST_MS);
+      const bytes = await this.#deps.transport.request(nodeId, report, REQUEST_MS);
       response = decodeBootstrapResponse(bytes);
+      this.#failures.delete(nodeId);
     } catch (error) {
       if (!(error instanceof RaftError)) throw error;
-      logger.debug(`bootstrap request failed: ${error.message}`);
+      this.#failures.set(nodeId, error.message);
     }
     this.#bootstrap!.handleResponse(nodeId, request, response);
     if (response !== undefined) this.#proceed();
@@ -306,13 +312,15 @@ export class BootstrapCoordinator {
 
   /**
    * Warns if bootstrap waits for the same reason two rounds in a row. Nodes that start together
-   * finish sooner, so they log no warning.
+   * finish sooner, so they log no warning. A new failure is logged at once.
    */
   #warnIfStalled(): void {
-    const line = this.#waitsFor;
-    this.#rounds = line === this.#lastReason ? this.#rounds + 1 : 0;
-    this.#lastReason = line;
-    if (this.#rounds % ROUNDS_BETWEEN_WARNINGS !== 1) return;
+    this.#rounds = this.#waitsFor === this.#lastReason ? this.#rounds + 1 : 0;
+    this.#lastReason = this.#waitsFor;
+    if (this.#rounds % ROUNDS_BETWEEN_WARNINGS === 1) this.#warnings.clear();
+    const line = this.waitsFor!;
+    if (this.#rounds === 0 || this.#warnings.has(line)) return;
+    this.#warnings.add(line);
     const { logger, nodeId } = this.#deps;
     logger.warn(`node ${nodeId} is not bootstrapped yet: ${line}`);
   }

@@ -222,7 +222,7 @@ export class Bootstrap {
     const mismatch = this.#stateMismatch();
     if (mismatch !== undefined) return { type: "wait", reason: mismatch };
     const unresponsive = this.#unresponsive();
-    if (unresponsive.length > 0) return wait("all initial members to start", unresponsive);
+    if (unresponsive.length > 0) return wait("all initial members to respond", unresponsive);
     return this.#agree();
   }
 

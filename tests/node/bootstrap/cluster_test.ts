@@ -12,9 +12,10 @@ function wipe(disk: MemoryDisk): void {
   disk.regions.clear();
 }
 
-test("an initial member waits for all others and reports which are missing", async () => {
+test("an initial member waits for all others and reports why each is missing", async () => {
   await withResource(await TestCluster.open({ started: [1, 2] }), async (cluster) => {
-    const waits = "waiting for all initial members to start: node 3";
+    const waits = "waiting for all initial members to respond: node 3. " +
+      "Request to node 3 failed: node 3 is not on the network";
     assert.equal(cluster.node(1).status().waitsFor, waits);
     const cancel = new AbortController();
     const cancelled = cluster.node(2).propose(command("never"), { signal: cancel.signal });

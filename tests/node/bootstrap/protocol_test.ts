@@ -202,8 +202,8 @@ function reasonOf(...args: Parameters<typeof stepOf>): string {
 const ALL = DISKS.map((disk, at) => [at + 1, disk] as const);
 
 test("an initial member saves nothing until all others have responded", () => {
-  assert.equal(reasonOf({}), "waiting for all initial members to start: nodes 2, 3");
-  assert.equal(reasonOf({ 2: {} }), "waiting for all initial members to start: node 3");
+  assert.equal(reasonOf({}), "waiting for all initial members to respond: nodes 2, 3");
+  assert.equal(reasonOf({ 2: {} }), "waiting for all initial members to respond: node 3");
   const record = { disk: DISKS[0], origin: "", disks: ALL, isBootstrapped: false };
   assert.deepEqual(stepOf({ 2: {}, 3: {} }), { type: "save", record });
   assert.equal(
