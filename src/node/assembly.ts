@@ -6,12 +6,13 @@
 
 import { NO_PEER, type PeerId, type RaftError } from "../raft/mod.ts";
 import { ApplicationRequests } from "./requests/application_requests.ts";
+import { dispatcher, type RequestTable } from "./requests/peer_requests.ts";
 import { Calls } from "./requests/calls.ts";
 import type { CheckedNodeOptions } from "./resolved_options.ts";
 import { ELECTION_TICK_DEFAULT } from "./peer/core.ts";
 import { PeerDirectory } from "./common/peer_directory.ts";
-import { NodeRequestError, StoppedError } from "./contract/errors.ts";
-import { decodeBootstrapRecord, decodeBootstrapRequest } from "./bootstrap/codec.ts";
+import { StoppedError } from "./contract/errors.ts";
+import { decodeBootstrapRecord, readBootstrapReport } from "./bootstrap/codec.ts";
 import { BootstrapCoordinator } from "./bootstrap/coordinator.ts";
 import { Admission } from "./join/admission.ts";
 import { DivergenceMonitor } from "./divergence/monitor.ts";
@@ -165,17 +166,46 @@ export function createComponents(
     roundTicks: electionTick,
     begin,
   });
-  const requests = new ApplicationRequests({ transport, regions, members });
-  const respond = async (fromNodeId: number, request: Uint8Array): Promise<Uint8Array> => {
-    const report = decodeBootstrapRequest(request);
-    if (report !== undefined) return await bootstrap.respond(fromNodeId, report);
-    if (bootstrap.isComplete) {
-      return await (requests.respond(fromNodeId, request) ??
-        divergence.respond(fromNodeId, request) ??
-        forwarding.respond(fromNodeId, request));
-    }
-    throw new NodeRequestError(`the cluster is not bootstrapped: ${bootstrap.waitsFor}`);
+  const requests = new ApplicationRequests(transport);
+  const table: RequestTable = {
+    bootstrap: {
+      callers: "identified",
+      needsBootstrap: false,
+      respond: (from, report) => bootstrap.respond(from, readBootstrapReport(report)),
+    },
+    memberRole: {
+      callers: "identified",
+      needsBootstrap: true,
+      respond: (from, memberRole) =>
+        forwarding.respond(from, { request: "memberRole", memberRole }),
+    },
+    introduction: {
+      callers: "identified",
+      needsBootstrap: true,
+      respond: (from, introduction) =>
+        forwarding.respond(from, { request: "introduction", introduction }),
+    },
+    // The handler refuses a non-member itself, so that the caller knows that nothing changed.
+    memberChange: {
+      callers: "identified",
+      needsBootstrap: true,
+      respond: (from, memberChange) =>
+        forwarding.respond(from, { request: "memberChange", memberChange }),
+    },
+    comparison: {
+      callers: "members",
+      needsBootstrap: true,
+      respond: (from, request) => divergence.respond(from, request),
+    },
+    application: {
+      callers: "members",
+      needsBootstrap: true,
+      respond: (_from, request) => requests.respond(request),
+    },
   };
+  const respond = dispatcher(table, bootstrap, (other) =>
+    members.hasNode(other) ||
+    [...regions.values()].some(({ peer }) => members.hasMemberOn(peer, other)));
   const calls = new Calls({
     clock,
     regions,

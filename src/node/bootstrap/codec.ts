@@ -29,16 +29,6 @@ export function encodeBootstrapRequest(report: BootstrapReport): Uint8Array {
   return pb.PeerRequest.encode({ bootstrap: toMessage(report) });
 }
 
-/**
- * Decodes a `PeerRequest`; returns undefined if it is not a bootstrap request.
- *
- * @throws NodeRequestError if it is malformed.
- */
-export function decodeBootstrapRequest(bytes: Uint8Array): BootstrapReport | undefined {
-  const { bootstrap } = decodePayload(pb.PeerRequest, bytes);
-  return bootstrap && fromMessage(bootstrap);
-}
-
 /** Encodes this node's bootstrap state as a response. */
 export function encodeBootstrapResponse(report: BootstrapReport): Uint8Array {
   return pb.BootstrapReport.encode(toMessage(report));
@@ -50,7 +40,7 @@ export function encodeBootstrapResponse(report: BootstrapReport): Uint8Array {
  * @throws NodeRequestError if it is malformed.
  */
 export function decodeBootstrapResponse(bytes: Uint8Array): BootstrapReport {
-  return fromMessage(decodePayload(pb.BootstrapReport, bytes));
+  return readBootstrapReport(decodePayload(pb.BootstrapReport, bytes));
 }
 
 function toMessage(report: BootstrapReport): pb.BootstrapReport {
@@ -64,7 +54,12 @@ function toMessage(report: BootstrapReport): pb.BootstrapReport {
   };
 }
 
-function fromMessage(message: pb.BootstrapReport): BootstrapReport {
+/**
+ * Validates a decoded `BootstrapReport`.
+ *
+ * @throws NodeRequestError if it is invalid.
+ */
+export function readBootstrapReport(message: pb.BootstrapReport): BootstrapReport {
   const { diskId, origin, initialNodes, complete, states } = message;
   const disks = message.disks.map(({ nodeId, diskId }) => [nodeId, diskId] as const);
   if (!isDisk(diskId) || !isDisks(disks) || !initialNodes.every(isId)) {

@@ -9,6 +9,7 @@
 import {
   type ComparisonQuery,
   type ComparisonReport,
+  type ComparisonRequest,
   ComparisonResponse,
   PeerRequest,
 } from "../../proto/generated/raft.ts";
@@ -116,10 +117,8 @@ export class DivergenceMonitor {
     });
   }
 
-  /** Handles a `PeerRequest`, or returns undefined if it is of another kind. */
-  respond(fromNodeId: number, request: Uint8Array): Uint8Array | undefined {
-    const { comparison } = decodePayload(PeerRequest, request);
-    if (comparison === undefined) return undefined;
+  /** Reports on the regions in which the caller is a member. */
+  respond(fromNodeId: number, comparison: ComparisonRequest): Uint8Array {
     const { regions, members } = this.#deps;
     const reports: Partial<ComparisonReport>[] = [];
     let failures = 0;

@@ -5,6 +5,7 @@
  * @module
  */
 
+import type { PeerRequest } from "../../proto/generated/raft.ts";
 import type { MemberRecord, PeerId } from "../../raft/mod.ts";
 import { cancellable, inDoubt, throwIfCancelled } from "../common/cancellation.ts";
 import { operationOf } from "../peer/member_changes.ts";
@@ -25,11 +26,11 @@ import {
 } from "../contract/events.ts";
 import {
   decodeChangeOutcome,
-  decodeMemberRequest,
   encodeChangeOutcome,
   encodeMemberRequest,
   encodeMemberRole,
   type MemberRole,
+  readMemberRequest,
 } from "./request_codec.ts";
 import { NODE_REGION_ID } from "../scheduling/liveness.ts";
 import type { Region } from "../region/region.ts";
@@ -212,8 +213,8 @@ export class MemberForwarding {
    *
    * @throws NodeRequestError if the request is malformed or not permitted.
    */
-  async respond(fromNodeId: number, bytes: Uint8Array): Promise<Uint8Array> {
-    const request = decodeMemberRequest(bytes);
+  async respond(fromNodeId: number, message: PeerRequest): Promise<Uint8Array> {
+    const request = readMemberRequest(message);
     if (request.kind === "introduction") {
       const isNeeded = this.#deps.unknownPeers.introduced(fromNodeId, request.address);
       return new Uint8Array(isNeeded ? 0 : 1);

@@ -85,12 +85,12 @@ export function encodeMemberRequest(request: MemberRequest): Uint8Array {
 }
 
 /**
- * Decodes a `PeerRequest` about members.
+ * Validates a decoded `PeerRequest` about members.
  *
  * @throws NodeRequestError if it is malformed or of another kind.
  */
-export function decodeMemberRequest(bytes: Uint8Array): MemberRequest {
-  const { request, memberRole, memberChange, introduction } = decodePayload(pb.PeerRequest, bytes);
+export function readMemberRequest(message: pb.PeerRequest): MemberRequest {
+  const { request, memberRole, memberChange, introduction } = message;
   if (request === "introduction") {
     const { address } = introduction!;
     return { kind: "introduction", ...(isAddress(address) && { address }) };

@@ -11,23 +11,27 @@ import {
 } from "../../../src/node/mod.ts";
 import {
   decodeChangeOutcome,
-  decodeMemberRequest,
   decodeMemberRole,
   encodeChangeOutcome,
   encodeMemberRequest,
   encodeMemberRole,
   type MemberRequest,
   type MemberRole,
+  readMemberRequest,
 } from "../../../src/node/membership/request_codec.ts";
 import type { MemberChange } from "../../../src/node/mod.ts";
 import {
-  decodeBootstrapRequest,
   decodeBootstrapResponse,
   encodeBootstrapRequest,
   encodeBootstrapResponse,
+  readBootstrapReport,
 } from "../../../src/node/bootstrap/codec.ts";
 import { decodeChangeContext, encodeChangeContext } from "../../../src/node/common/member_list.ts";
+import { decodePayload } from "../../../src/node/common/payloads.ts";
 import * as pb from "../../../src/proto/generated/raft.ts";
+
+const decodeMemberRequest = (bytes: Uint8Array) =>
+  readMemberRequest(decodePayload(pb.PeerRequest, bytes));
 
 test("membership requests round-trip", () => {
   const member = { peerId: 4, nodeId: 40, address: "a:1", becomesVoter: true, replaces: 2 };
@@ -133,7 +137,10 @@ test("bootstrap reports round-trip, and invalid ones are rejected", () => {
     disks: [[1, disk]],
     isBootstrapped: true,
   } as const;
-  assert.deepEqual(decodeBootstrapRequest(encodeBootstrapRequest(report)), report);
+  assert.deepEqual(
+    readBootstrapReport(pb.PeerRequest.decode(encodeBootstrapRequest(report)).bootstrap!),
+    report,
+  );
   assert.deepEqual(decodeBootstrapResponse(encodeBootstrapResponse(report)), report);
   for (
     const invalid of [{ disk: "A".repeat(32) }, { initialNodes: [0] }, { disks: [] }, {
