@@ -17,7 +17,8 @@ import { BootstrapCoordinator } from "./bootstrap/coordinator.ts";
 import { Admission } from "./join/admission.ts";
 import { DivergenceMonitor } from "./divergence/monitor.ts";
 import { MemberForwarding } from "./membership/forwarding.ts";
-import { checkNotLost, LOST_CHECK_TIMEOUTS } from "./membership/lost_nodes.ts";
+import { readChangeRequest } from "./membership/request_codec.ts";
+import { StatusExchange } from "./membership/status_exchange.ts";
 import { MemberMonitor } from "./membership/monitor.ts";
 import { UnknownPeers } from "./membership/unknown_peers.ts";
 import { NodeMembers } from "./membership/node_members.ts";
@@ -68,8 +69,7 @@ export interface NodeComponents extends Pick<NodeContext, "transfers" | "notifie
   readonly tasks: LeaderTasks;
   readonly scheduler: Scheduler;
   readonly lifecycle: RegionLifecycle;
-  /** Returns an error if a recovery declared this node lost. Undefined if none could. */
-  readonly checkNotLost: (() => Promise<RaftError | undefined>) | undefined;
+  readonly status: StatusExchange;
   readonly fail: (error: RaftError) => void;
 }
 
@@ -97,6 +97,25 @@ export function createComponents(
   const nodeOf = (regionId: number, peerId: PeerId) => directory.nodeOf(regionId, peerId);
   const sender = new SnapshotSender(transport, nodeOf, checked.snapshotSendsMax, logger);
   const receiver = new SnapshotReceiver(snapshots, logger);
+  const status: StatusExchange = new StatusExchange({
+    nodeId,
+    directory,
+    transport,
+    logger,
+    fail,
+    regions,
+    members,
+    electionTick,
+    mayBeLost: replicas !== undefined && options.storage.directory !== undefined,
+    isLost: (other) => {
+      const record = options.storage.bootstrapRecord();
+      return record !== undefined &&
+        (decodeBootstrapRecord(record).lostNodes ?? []).includes(other);
+    },
+    introduced: (other, address) => unknownPeers.introduced(other, address),
+    // A quiesced leader sends nothing that the stranded replica could admit.
+    onStranded: (other) => scheduler.recovered(other),
+  });
   const unknownPeers = new UnknownPeers({
     nodeId,
     directory,
@@ -104,31 +123,18 @@ export function createComponents(
     logger,
     regions,
     members,
+    status,
     electionTick,
     createsReplicas: replicas !== undefined,
-    // A quiesced leader sends nothing that the stranded replica could admit.
-    onStranded: (strandedNodeId) => scheduler.recovered(strandedNodeId),
   });
-  const isLost = (other: number): boolean => {
-    const record = options.storage.bootstrapRecord();
-    return record !== undefined && (decodeBootstrapRecord(record).lostNodes ?? []).includes(other);
-  };
-  const forwarding = new MemberForwarding({
-    isLost,
-    transport,
-    transfers,
-    clock,
-    regions,
-    members,
-    unknownPeers,
-  });
+  const forwarding = new MemberForwarding({ transport, transfers, clock, regions, members });
   const change = forwarding.change.bind(forwarding);
   const destroy = replicas &&
     (({ regionId, peerId }: Region) => lifecycle.destroy(regionId, peerId));
   const monitor = new MemberMonitor({
     regions,
     nodeId,
-    transport,
+    status,
     notifier,
     clock,
     logger,
@@ -173,24 +179,16 @@ export function createComponents(
       needsBootstrap: false,
       respond: (from, report) => bootstrap.respond(from, readBootstrapReport(report)),
     },
-    memberRole: {
+    memberStatus: {
       callers: "identified",
       needsBootstrap: true,
-      respond: (from, memberRole) =>
-        forwarding.respond(from, { request: "memberRole", memberRole }),
-    },
-    introduction: {
-      callers: "identified",
-      needsBootstrap: true,
-      respond: (from, introduction) =>
-        forwarding.respond(from, { request: "introduction", introduction }),
+      respond: (from, request) => status.respond(from, request),
     },
     // The handler refuses a non-member itself, so that the caller knows that nothing changed.
     memberChange: {
       callers: "identified",
       needsBootstrap: true,
-      respond: (from, memberChange) =>
-        forwarding.respond(from, { request: "memberChange", memberChange }),
+      respond: (from, request) => forwarding.respond(from, readChangeRequest(request)),
     },
     comparison: {
       callers: "members",
@@ -202,6 +200,8 @@ export function createComponents(
       needsBootstrap: true,
       respond: (_from, request) => requests.respond(request),
     },
+    dashboard: options.report &&
+      { callers: "members", needsBootstrap: false, respond: options.report },
   };
   const respond = dispatcher(table, bootstrap, (other) =>
     members.hasNode(other) ||
@@ -253,6 +253,7 @@ export function createComponents(
     regions,
     members,
     unknownPeers,
+    status,
     bootstrap,
     receiver,
     scheduler,
@@ -322,9 +323,7 @@ export function createComponents(
     tasks,
     scheduler,
     lifecycle,
-    checkNotLost: replicas === undefined || options.storage.directory === undefined
-      ? undefined
-      : () => checkNotLost({ nodeId, directory, transport }),
+    status,
     fail,
   };
 }
@@ -332,14 +331,11 @@ export function createComponents(
 /** Starts the transport and the tick timer. Returns a function that stops the timer. */
 export async function startTicking(components: NodeComponents): Promise<() => void> {
   const { options, checked, router, regions, sender, forwarding, sessions } = components;
-  const { bootstrap, scheduler, transfers, unknownPeers } = components;
+  const { bootstrap, scheduler, transfers, unknownPeers, status } = components;
   await options.transport.start(router);
   bootstrap.start();
-  const lost = components.checkNotLost && await components.checkNotLost();
-  if (lost !== undefined) throw lost;
+  await status.checkNotLost();
   if (components.calls.isStopped) return () => {};
-  const lostCheckTicks = LOST_CHECK_TIMEOUTS * (options.electionTick ?? ELECTION_TICK_DEFAULT);
-  let ticks = 0;
   for (const region of regions.values()) {
     const { peerId, voters } = region.peer.status();
     // A sole voter can campaign without waiting for the election timeout.
@@ -349,6 +345,7 @@ export async function startTicking(components: NodeComponents): Promise<() => vo
   return checked.clock.every(checked.tickMs, () => {
     if (!bootstrap.isComplete) return bootstrap.tick();
     const now = checked.clock.now();
+    status.tick();
     scheduler.tick(now);
     transfers.expire(now);
     sender.tick();
@@ -357,8 +354,6 @@ export async function startTicking(components: NodeComponents): Promise<() => vo
     components.admission.tick();
     sessions.tick();
     components.divergence.tick(now);
-    if (++ticks % lostCheckTicks !== 0) return;
-    void components.checkNotLost?.().then((error) => error && components.fail(error));
   });
 }
 

@@ -26,7 +26,6 @@ export {
 } from "./bootstrap/codec.ts";
 export { type CheckedLimits, checkLimits, type PeerLimits } from "./contract/limits.ts";
 export { PROMOTION_LAG_MAX } from "./peer/member_changes.ts";
-export { type MemberRole, requestMemberRole } from "./membership/request_codec.ts";
 export { MemoryMachine } from "./region/memory_machine.ts";
 export { Node } from "./node.ts";
 export * from "./contract/observer.ts";

@@ -17,6 +17,7 @@ import type {
   TransportHandler,
 } from "../transport/contract.ts";
 import { tooOldError } from "./common/versions.ts";
+import type { StatusExchange } from "./membership/status_exchange.ts";
 import type { UnknownPeers } from "./membership/unknown_peers.ts";
 import type { Region } from "./region/region.ts";
 import type { SnapshotReceiver } from "./snapshots/receiver.ts";
@@ -40,6 +41,7 @@ export interface RouterDeps
   readonly regions: ReadonlyMap<number, Region>;
   readonly members: NodeMembers;
   readonly unknownPeers: UnknownPeers;
+  readonly status: StatusExchange;
   /** Raft messages are dropped until bootstrap completes. */
   readonly bootstrap: { readonly isComplete: boolean };
   readonly receiver: SnapshotReceiver;
@@ -68,7 +70,7 @@ export class Router implements TransportHandler {
     if (this.#stopped || !this.#deps.bootstrap.isComplete) return;
     const { regions, notifier, counters, scheduler: { liveness }, mayBeAbsent } = this.#deps;
     liveness?.heard(fromNodeId);
-    this.#deps.unknownPeers.heard(fromNodeId);
+    this.#deps.status.heard(fromNodeId);
     for (const { regionId, message } of batch) {
       if (regionId === NODE_REGION_ID) {
         liveness?.receive(fromNodeId, message);

@@ -8,6 +8,7 @@ import { setTimeout } from "node:timers/promises";
 import { Histogram } from "../base/histogram.ts";
 import type { PeerMetrics } from "../etcd/mod.ts";
 import type { Node } from "../node/mod.ts";
+import { PeerRequest } from "../proto/generated/raft.ts";
 import type { GrpcTransport } from "../transport/grpc/mod.ts";
 
 /** Interval between probes, and their timeout, in milliseconds. */
@@ -16,7 +17,7 @@ const PROBE_MS = 15_000;
 /** Bucket bounds in seconds: doubling from 0.1 ms, as in etcd. */
 const BOUNDS = Array.from({ length: 16 }, (_, i) => 2 ** i / 10_000);
 
-/** Probes the connected members with empty requests. */
+/** Probes the connected members with empty status requests. */
 export class PeerProbe {
   readonly #node: Node;
   readonly #transport: GrpcTransport;
@@ -50,10 +51,11 @@ export class PeerProbe {
   }
 
   async #probeAll(): Promise<void> {
+    const request = PeerRequest.encode({ memberStatus: {} });
     const active = this.peers().filter(({ isActive }) => isActive);
     await Promise.all(active.map(async ({ nodeId, roundTrips }) => {
       const ping = () =>
-        this.#transport.request(nodeId, new Uint8Array(), PROBE_MS, { reuseConnection: true });
+        this.#transport.request(nodeId, request, PROBE_MS, { reuseConnection: true });
       // The first request may have to connect.
       await ping();
       const startedAt = performance.now();

@@ -12,6 +12,7 @@ import { type ClusterMember, EtcdServer, RequestLatency, Tracing } from "../etcd
 import { membershipOf, membersOf } from "../etcd/member/node_membership.ts";
 import { KV_FILE, type KvOutcome, KvStore } from "../kv/mod.ts";
 import { countersOf, DiskSpaceMonitor, warnOfEnvironment } from "../monitor/mod.ts";
+import { DashboardReport } from "../proto/generated/raft.ts";
 import { namedMembers, Node } from "../node/mod.ts";
 import type { Logger, RaftError } from "../raft/mod.ts";
 import { SqliteNodeStorage } from "../storage/sqlite/mod.ts";
@@ -238,6 +239,7 @@ async function openNode(
     transport: tracing?.transport(transport) ?? transport,
     regions: [{ machine: store, members, join: options.join }],
     autoJoin: options.autoJoin ? autoJoinOf(options) : undefined,
+    report: () => DashboardReport.encode(transport.report()),
     tickMs: options.tickMs,
     electionTick: options.electionTick,
     heartbeatTick: options.heartbeatTick,

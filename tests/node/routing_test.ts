@@ -2,7 +2,8 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { decodeMemberRole, encodeMemberRequest } from "../../src/node/membership/request_codec.ts";
+import { decodeStatus } from "../../src/node/membership/request_codec.ts";
+import { PeerRequest } from "../../src/proto/generated/raft.ts";
 import { createMessage, type Message } from "../../src/raft/mod.ts";
 import type { Transport } from "../../src/transport/mod.ts";
 import { settle, TestCluster, withResource } from "./support/cluster.ts";
@@ -226,10 +227,11 @@ test("a provisional peer cannot read or propose, and is dropped once there is a 
 test("a non-member may query only its own role", async () => {
   await withResource(await open(), async (cluster) => {
     const leader = await cluster.leader();
-    const query = (peerId: number) => encodeMemberRequest({ kind: "role", regionId: 1, peerId });
+    const query = (peerId: number) => PeerRequest.encode({ memberStatus: { regionId: 1, peerId } });
     await withTransport(cluster, 9, async (transport) => {
       const own = await transport.request(leader, query(9), 1_000);
-      assert.deepEqual(decodeMemberRole(own), { role: "none", members: [] });
+      const { role, members, leaderPeerId, versions } = decodeStatus(own);
+      assert.deepEqual([role, members, leaderPeerId, versions], ["none", [], 0, undefined]);
       await assert.rejects(
         transport.request(leader, query(leader), 1_000),
         /may not query peer/,

@@ -5,7 +5,6 @@
  * @module
  */
 
-import type { PeerRequest } from "../../proto/generated/raft.ts";
 import type { MemberRecord, PeerId } from "../../raft/mod.ts";
 import { cancellable, inDoubt, throwIfCancelled } from "../common/cancellation.ts";
 import { operationOf } from "../peer/member_changes.ts";
@@ -25,17 +24,13 @@ import {
   type MemberChangeResult,
 } from "../contract/events.ts";
 import {
+  type ChangeRequest,
   decodeChangeOutcome,
   encodeChangeOutcome,
-  encodeMemberRequest,
-  encodeMemberRole,
-  type MemberRole,
-  readMemberRequest,
+  encodeChangeRequest,
 } from "./request_codec.ts";
-import { NODE_REGION_ID } from "../scheduling/liveness.ts";
 import type { Region } from "../region/region.ts";
 import type { NodeMembers } from "./node_members.ts";
-import type { UnknownPeers } from "./unknown_peers.ts";
 import type { NodeContext } from "../node_context.ts";
 
 /** Dependencies of `MemberForwarding`. */
@@ -43,9 +38,6 @@ export interface MemberForwardingDeps
   extends Pick<NodeContext, "transport" | "transfers" | "clock"> {
   readonly regions: ReadonlyMap<number, Region>;
   readonly members: NodeMembers;
-  /** Returns whether a recovery declared a node lost. */
-  readonly isLost: (nodeId: number) => boolean;
-  readonly unknownPeers: UnknownPeers;
 }
 
 /** Errors after which an idempotent change is repeated. */
@@ -208,41 +200,17 @@ export class MemberForwarding {
   }
 
   /**
-   * Handles a membership request from another node. Only members may change the membership, list
-   * the members or query the role of another node's peer.
+   * Handles a change that another node forwarded. Only members may change the membership.
    *
-   * @throws NodeRequestError if the request is malformed or not permitted.
+   * @throws NodeRequestError if the region is not hosted here.
    */
-  async respond(fromNodeId: number, message: PeerRequest): Promise<Uint8Array> {
-    const request = readMemberRequest(message);
-    if (request.kind === "introduction") {
-      const isNeeded = this.#deps.unknownPeers.introduced(fromNodeId, request.address);
-      return new Uint8Array(isNeeded ? 0 : 1);
-    }
-    if (request.kind === "role" && request.regionId === NODE_REGION_ID) {
-      const role = this.#deps.isLost(fromNodeId) ? "removed" : "none";
-      return encodeMemberRole({ role, members: [] });
-    }
+  async respond(fromNodeId: number, request: ChangeRequest): Promise<Uint8Array> {
     const region = this.#deps.regions.get(request.regionId);
     if (region === undefined || this.#stopped) {
       throw new NodeRequestError(`region ${request.regionId} is not hosted here`);
     }
     const { members, clock } = this.#deps;
-    const isMember = members.hasMemberOn(region.peer, fromNodeId);
-    if (request.kind === "role") {
-      const nodeId = members.nodeOf(region.peer, request.peerId);
-      if (!isMember && nodeId !== 0 && nodeId !== fromNodeId) {
-        throw new NodeRequestError(`node ${fromNodeId} may not query peer ${request.peerId}`);
-      }
-      if (nodeId === fromNodeId) members.moved(region.peer, request.peerId, request.address);
-      return encodeMemberRole({
-        role: roleOf(region, request.peerId),
-        members: isMember ? members.records(region.peer) : [],
-        leaderPeerId: isMember ? region.peer.activeLeader : undefined,
-        versions: isMember ? region.peer.versions : undefined,
-      });
-    }
-    if (!isMember) {
+    if (!members.hasMemberOn(region.peer, fromNodeId)) {
       const text = `node ${fromNodeId} is not a member of region ${region.regionId}`;
       return encodeChangeOutcome(new MembershipError("NOT_ACCEPTED", text, false));
     }
@@ -292,7 +260,7 @@ export class MemberForwarding {
     const { transport, clock } = this.#deps;
     const { regionId } = region;
     const timeoutMs = Math.max(1, Math.ceil(deadline - clock.now()));
-    const request = encodeMemberRequest({ kind: "change", regionId, change, timeoutMs });
+    const request = encodeChangeRequest({ regionId, change, timeoutMs });
     try {
       return decodeChangeOutcome(await transport.request(nodeId, request, timeoutMs));
     } catch (error) {
@@ -312,11 +280,4 @@ export class MemberForwarding {
 function isReplacing({ peer }: Region, peerId: PeerId, replaces: PeerId): boolean {
   return peer.recordOf(peerId)?.replaces === replaces ||
     (peer.isRemoved(replaces) && peer.status().voters.includes(peerId));
-}
-
-function roleOf({ peer }: Region, peerId: number): MemberRole["role"] {
-  const { voters, learners } = peer.status();
-  if (peer.hasLeft(peerId)) return "removed";
-  if (voters.includes(peerId) || peer.isRemoved(peerId)) return "voter";
-  return learners.includes(peerId) ? "learner" : "none";
 }

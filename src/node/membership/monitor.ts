@@ -11,7 +11,7 @@ import { lostVoterError } from "../peer/core_input.ts";
 import { nextVersions, NO_VERSIONS } from "../common/versions.ts";
 import { BootstrapError } from "../contract/errors.ts";
 import type { MemberChange } from "../contract/events.ts";
-import { requestMemberRole } from "./request_codec.ts";
+import type { Ask, StatusExchange } from "./status_exchange.ts";
 import type { Region } from "../region/region.ts";
 import type { NodeMembers } from "./node_members.ts";
 import type { NodeContext } from "../node_context.ts";
@@ -25,17 +25,15 @@ const LEADERLESS_TIMEOUTS = 2;
  */
 const REMOVED_TIMEOUTS = 2;
 
-/** Timeout of a member role query. */
-const REQUEST_MS = 2_000;
-
 /** Timeout of an automatic membership change. */
 const CHANGE_MS = 5_000;
 
 /** Dependencies of a `MemberMonitor`. */
 export interface MemberMonitorDeps
-  extends Pick<NodeContext, "nodeId" | "transport" | "notifier" | "clock" | "logger" | "fail"> {
+  extends Pick<NodeContext, "nodeId" | "notifier" | "clock" | "logger" | "fail"> {
   readonly regions: ReadonlyMap<number, Region>;
   readonly members: NodeMembers;
+  readonly status: StatusExchange;
   /** Submits a membership change to the region's leader. */
   readonly change: (region: Region, change: MemberChange, deadline: number) => Promise<unknown>;
   /** Election timeout, in ticks. */
@@ -54,16 +52,12 @@ interface MonitorState {
   removedTicks: number;
   removalReported: boolean;
   waitLogged: boolean;
-  /** Whether a background change or query is in flight. */
+  /** Whether a background change is in flight. */
   busy: boolean;
   /** Number of queries sent, for choosing nodes round-robin. */
   queryCount: number;
   /** Earliest value of `ticks` at which this replica may publish its addresses again. */
   nextUpdateTick: number;
-  /** Earliest value of `ticks` at which this replica may query the members' versions again. */
-  nextUpgradeTick: number;
-  /** Whether a query of the versions, or the resulting upgrade, is in flight. */
-  isUpgrading: boolean;
   /** Number of checks for a learner to promote, for choosing learners round-robin. */
   promotions: number;
 }
@@ -97,15 +91,19 @@ export class MemberMonitor {
   /** Runs the tasks that are due for a region. */
   tick(region: Region): void {
     const monitored = this.#of(region);
-    const { electionTick } = this.#deps;
+    const { electionTick, status } = this.#deps;
+    const pollRole = (intervalTicks: number) =>
+      status.poll(
+        `region ${region.regionId}: role`,
+        intervalTicks,
+        (ask) => this.#queryRole(region, monitored, ask),
+      );
     monitored.ticks++;
     if (region.peer.hasLeft(region.peerId)) {
       const isDue = ++monitored.removedTicks > REMOVED_TIMEOUTS * electionTick;
       // Other members may need this replica's vote to learn of its removal, so keep running until
       // one of them confirms it.
-      if (isDue && !monitored.busy && !monitored.removalReported) {
-        this.#queryRole(region, monitored);
-      }
+      if (isDue && !monitored.removalReported) pollRole(1);
       return;
     }
     const { leader, state, lastApplied } = region.peer;
@@ -115,17 +113,21 @@ export class MemberMonitor {
     monitored.leaderlessTicks = leader === 0 || isAbandoned || lastApplied === 0
       ? monitored.leaderlessTicks + 1
       : 0;
-    if (monitored.busy) return;
     if (monitored.leaderlessTicks > 0) {
+      const intervalTicks = LEADERLESS_TIMEOUTS * electionTick;
       // A joining replica may not know the leader's address, so it queries immediately.
-      const due = lastApplied === 0 ? 1 : 0;
-      if (monitored.leaderlessTicks % (LEADERLESS_TIMEOUTS * electionTick) === due) {
-        this.#queryRole(region, monitored);
-      }
+      if (lastApplied === 0 || monitored.leaderlessTicks >= intervalTicks) pollRole(intervalTicks);
       return;
     }
-    const mayQuery = !monitored.isUpgrading && monitored.ticks >= monitored.nextUpgradeTick;
-    if (state === "leader" && mayQuery && mayUpgrade(region)) this.#upgrade(region, monitored);
+    if (monitored.busy) return;
+    if (state === "leader" && mayUpgrade(region)) {
+      const intervalTicks = region.peer.awaitsVersion ? 1 : electionTick;
+      status.poll(
+        `region ${region.regionId}: upgrade`,
+        intervalTicks,
+        (ask) => this.#upgrade(region, ask),
+      );
+    }
     // An update would invalidate the leader's query for a new region's first version.
     const update = monitored.ticks < monitored.nextUpdateTick || region.peer.awaitsVersion
       ? undefined
@@ -167,8 +169,6 @@ export class MemberMonitor {
         busy: false,
         queryCount: 0,
         nextUpdateTick: 0,
-        nextUpgradeTick: 0,
-        isUpgrading: false,
         promotions: 0,
       };
       this.#monitored.set(region.regionId, monitored);
@@ -205,56 +205,43 @@ export class MemberMonitor {
    * Raises the agreed versions to those that all members confirm. A published record is not enough,
    * because its member may have been rolled back since.
    */
-  #upgrade(region: Region, monitored: MonitorState): void {
-    const { members, transport, clock, logger, electionTick } = this.#deps;
+  async #upgrade(region: Region, ask: Ask): Promise<void> {
+    const { members, clock, logger } = this.#deps;
     const { peer, regionId, peerId } = region;
     const { confStateIndex, agreedVersions } = peer;
     const confirmed = members.list(peer).map(async (member): Promise<Versions> => {
       if (member.peerId === peerId) return peer.versions;
-      const { nodeId } = member;
-      const response = await requestMemberRole(transport, nodeId, regionId, peerId, REQUEST_MS);
-      return response.versions ?? NO_VERSIONS;
+      return (await ask(member.nodeId, { region })).versions ?? NO_VERSIONS;
     });
-    monitored.isUpgrading = true;
-    monitored.nextUpgradeTick = monitored.ticks + (peer.awaitsVersion ? 1 : electionTick);
-    Promise.all(confirmed).then(async (all) => {
-      const versions = nextVersions(agreedVersions, all);
-      if (versions === undefined) return;
-      const change = { kind: "upgrade", versions, confStateIndex } as const;
-      await this.#deps.change(region, change, clock.now() + CHANGE_MS);
-      logger.info(`region ${regionId} peer ${peerId}: ${describe(change)}`);
-    }).catch((error) => logger.debug(`region ${regionId}: ${error.message}`))
-      .finally(() => monitored.isUpgrading = false);
+    const versions = nextVersions(agreedVersions, await Promise.all(confirmed));
+    if (versions === undefined) return;
+    const change = { kind: "upgrade", versions, confStateIndex } as const;
+    await this.#deps.change(region, change, clock.now() + CHANGE_MS);
+    logger.info(`region ${regionId} peer ${peerId}: ${describe(change)}`);
   }
 
   /**
    * Queries another node for this replica's role and the member list. The query
    * carries this node's address, because a leader with a stale address could never reach it.
    */
-  #queryRole(region: Region, monitored: MonitorState): void {
-    const { members, transport, logger } = this.#deps;
+  async #queryRole(region: Region, monitored: MonitorState, ask: Ask): Promise<void> {
+    const { members, logger } = this.#deps;
     const nodes = members.otherNodes(region.peer);
     if (nodes.length === 0) return;
     const nodeId = nodes[monitored.queryCount++ % nodes.length];
     const { regionId, peerId } = region;
-    monitored.busy = true;
-    const address = members.ownAddress(region.peer);
-    const response = requestMemberRole(transport, nodeId, regionId, peerId, REQUEST_MS, address);
-    response.then(({ role, members: known }) => {
-      if (region.isStopped) return;
-      members.learn(region.peer, known);
-      if (role === "removed") this.#reportRemoval(region, monitored);
-      if (role === "voter" && region.peer.status().lastIndex === 0) {
-        const { message } = lostVoterError(peerId, `node ${nodeId} lists it as a voter`);
-        // One replica that was created by mistake must not stop all other regions.
-        if (this.#deps.destroy !== undefined) logger.error(`region ${regionId}: ${message}`);
-        else this.#deps.fail(new BootstrapError("DISK_LOST", message));
-      }
-      if (role === "none" && region.peer.lastApplied === 0) {
-        this.#logWaiting(region, monitored, nodeId);
-      }
-    }).catch((error) => logger.debug(`region ${regionId}: ${error.message}`))
-      .finally(() => monitored.busy = false);
+    const { role } = await ask(nodeId, { region, address: members.ownAddress(region.peer) });
+    if (region.isStopped) return;
+    if (role === "removed") this.#reportRemoval(region, monitored);
+    if (role === "voter" && region.peer.status().lastIndex === 0) {
+      const { message } = lostVoterError(peerId, `node ${nodeId} lists it as a voter`);
+      // One replica that was created by mistake must not stop all other regions.
+      if (this.#deps.destroy !== undefined) logger.error(`region ${regionId}: ${message}`);
+      else this.#deps.fail(new BootstrapError("DISK_LOST", message));
+    }
+    if (role === "none" && region.peer.lastApplied === 0) {
+      this.#logWaiting(region, monitored, nodeId);
+    }
   }
 
   #logWaiting(region: Region, monitored: MonitorState, nodeId: number): void {

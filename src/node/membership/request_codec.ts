@@ -1,13 +1,13 @@
 /**
  * Membership requests between nodes (`proto/peer.proto`). A follower forwards changes to the
- * leader, and a replica without a leader queries the others for its role.
+ * leader, and members exchange their status.
  *
  * @module
  */
 
 import * as pb from "../../proto/generated/raft.ts";
 import type { Init } from "../../proto/mod.ts";
-import type { MemberRecord, PeerId, RaftError, Versions } from "../../raft/mod.ts";
+import type { MemberRecord, RaftError } from "../../raft/mod.ts";
 import {
   MembershipError,
   type MembershipErrorCode,
@@ -17,98 +17,42 @@ import {
   TimedOutError,
 } from "../contract/errors.ts";
 import { isAddress } from "../../transport/address.ts";
-import type { Transport } from "../../transport/contract.ts";
 import type { MemberChange, MemberChangeResult } from "../contract/events.ts";
 import { decodePayload, isId } from "../common/payloads.ts";
 import { fromMember, hasIds } from "../common/member_list.ts";
 
-/** Indexed by `MemberRoleResponse.Role`. */
-const ROLES = [undefined, "voter", "learner", "none", "removed"] as const;
+/** Indexed by `MemberStatusResponse.Role`. */
+export const ROLES = ["none", "voter", "learner", "removed"] as const;
 
-/** A replica's membership status according to another member. */
-export interface MemberRole {
-  /** The replica's role in the configuration. `none` means the responder does not know it. */
-  readonly role: "voter" | "learner" | "none" | "removed";
-  /** Member addresses known to the responder. */
+/** A validated `MemberStatusResponse`. */
+export interface ReportedStatus extends Omit<pb.MemberStatusResponse, "role" | "members"> {
+  readonly role: typeof ROLES[number];
   readonly members: readonly MemberRecord[];
-  /** The responder's active leader, if it has one. */
-  readonly leaderPeerId?: PeerId;
-  /** The versions that the responder supports. */
-  readonly versions?: Versions;
 }
 
-/**
- * Queries a node for a replica's role in its region.
- *
- * @param timeoutMs Timeout in milliseconds.
- * @param address The replica's current address, in case it has changed.
- * @throws NoResponseError if no response arrives.
- * @throws NodeRequestError if the response is malformed.
- */
-export async function requestMemberRole(
-  transport: Pick<Transport, "request">,
-  nodeId: number,
-  regionId: number,
-  peerId: PeerId,
-  timeoutMs: number,
-  address?: string,
-): Promise<MemberRole> {
-  const request = encodeMemberRequest({ kind: "role", regionId, peerId, address });
-  return decodeMemberRole(await transport.request(nodeId, request, timeoutMs));
+/** A membership change that is forwarded to the leader. */
+export interface ChangeRequest {
+  readonly regionId: number;
+  readonly change: MemberChange;
+  /** Timeout of the change, in milliseconds. */
+  readonly timeoutMs: number;
 }
 
-/** A forwarded membership change, a query for a replica's role, or the sender's address. */
-export type MemberRequest =
-  | { readonly kind: "introduction"; readonly address?: string }
-  | {
-    readonly kind: "change";
-    readonly regionId: number;
-    readonly change: MemberChange;
-    /** Timeout of the change, in milliseconds. */
-    readonly timeoutMs: number;
-  }
-  | {
-    readonly kind: "role";
-    readonly regionId: number;
-    readonly peerId: PeerId;
-    /** The address that the replica advertises. */
-    readonly address?: string;
-  };
-
-/** Encodes a `PeerRequest`. */
-export function encodeMemberRequest(request: MemberRequest): Uint8Array {
-  if (request.kind === "introduction") return pb.PeerRequest.encode({ introduction: request });
-  if (request.kind === "role") return pb.PeerRequest.encode({ memberRole: request });
+/** Encodes a `PeerRequest` for a membership change. */
+export function encodeChangeRequest(request: ChangeRequest): Uint8Array {
   const { regionId, change } = request;
   const timeoutMs = Math.min(request.timeoutMs, Number.MAX_SAFE_INTEGER);
   return pb.PeerRequest.encode({ memberChange: { regionId, timeoutMs, ...changeField(change) } });
 }
 
 /**
- * Validates a decoded `PeerRequest` about members.
+ * Validates a decoded `MemberChangeRequest`.
  *
- * @throws NodeRequestError if it is malformed or of another kind.
+ * @throws NodeRequestError if it is invalid.
  */
-export function readMemberRequest(message: pb.PeerRequest): MemberRequest {
-  const { request, memberRole, memberChange, introduction } = message;
-  if (request === "introduction") {
-    const { address } = introduction!;
-    return { kind: "introduction", ...(isAddress(address) && { address }) };
-  }
-  if (request === "memberRole") {
-    const { regionId, peerId, address } = memberRole!;
-    return {
-      kind: "role",
-      ...positive({ regionId, peerId }),
-      ...(isAddress(address) && { address }),
-    };
-  }
-  if (request === "memberChange") {
-    const { regionId, timeoutMs } = memberChange!;
-    positive({ regionId, timeoutMs });
-    return { kind: "change", regionId, timeoutMs, change: readChange(memberChange!) };
-  }
-  throw new NodeRequestError(`unsupported kind of PeerRequest: ${request ?? "unknown"}`);
+export function readChangeRequest(request: pb.MemberChangeRequest): ChangeRequest {
+  const { regionId, timeoutMs } = request;
+  return { ...positive({ regionId, timeoutMs }), change: readChange(request) };
 }
 
 /** Encodes a `MemberChangeResponse`. */
@@ -139,27 +83,16 @@ export function decodeChangeOutcome(bytes: Uint8Array): MemberChangeResult {
   throw new NodeRequestError("invalid MemberChangeResponse: it needs an index and voters >= 1");
 }
 
-/** Encodes a `MemberRoleResponse`. */
-export function encodeMemberRole(answer: MemberRole): Uint8Array {
-  return pb.MemberRoleResponse.encode({ ...answer, role: ROLES.indexOf(answer.role) });
-}
-
 /**
- * Decodes a `MemberRoleResponse`.
+ * Decodes a `MemberStatusResponse`.
  *
  * @throws NodeRequestError if it is malformed.
  */
-export function decodeMemberRole(bytes: Uint8Array): MemberRole {
-  const response = decodePayload(pb.MemberRoleResponse, bytes);
+export function decodeStatus(bytes: Uint8Array): ReportedStatus {
+  const response = decodePayload(pb.MemberStatusResponse, bytes);
   const role = ROLES[response.role];
   if (role === undefined) throw new NodeRequestError(`unknown member role ${response.role}`);
-  const { members, leaderPeerId, versions } = response;
-  return {
-    role,
-    members: members.map(readMember),
-    ...(leaderPeerId !== 0 && { leaderPeerId }),
-    ...(versions && { versions }),
-  };
+  return { ...response, role, members: response.members.map(readMember) };
 }
 
 function changeField(change: MemberChange): Init<pb.MemberChangeRequest> {

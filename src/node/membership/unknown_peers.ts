@@ -14,16 +14,14 @@ import { checkReachable } from "../../transport/address.ts";
 import type { NodeContext } from "../node_context.ts";
 import type { NodeMembers } from "./node_members.ts";
 import type { Region } from "../region/region.ts";
-import { encodeMemberRequest, type MemberRole, requestMemberRole } from "./request_codec.ts";
+import type { ReportedStatus } from "./request_codec.ts";
+import type { Ask, StatusExchange } from "./status_exchange.ts";
 
 /** Election timeouts without a leader before a replica is stranded. An election takes one or two. */
 const STRANDED_TIMEOUTS = 3;
 
 /** Minimum ticks between two inquiries of a region. */
 const INQUIRY_TICKS = 3;
-
-/** Timeout of a role query or an introduction. */
-const REQUEST_MS = 2_000;
 
 /** Maximum number of unknown nodes that are tracked for each purpose. */
 const SENDERS_MAX = 16;
@@ -48,40 +46,23 @@ export interface UnknownPeersDeps
   readonly electionTick: number;
   /** Whether a node can receive a new replica, and so a new peer ID, after its removal. */
   readonly createsReplicas: boolean;
-  /** Called when a silent node turns out to be running but stranded. */
-  readonly onStranded: (nodeId: number) => void;
+  readonly status: StatusExchange;
 }
 
-interface Inquiries {
-  /** Claimed peer IDs by node ID, in order of arrival. */
-  readonly waiting: Map<number, PeerId>;
-  /** Earliest tick of the next inquiry; Infinity while one is in flight. */
-  nextTick: number;
-}
-
-/** Verifies or provisionally admits unknown senders, and introduces this node to silent ones. */
+/** Verifies or provisionally admits unknown senders. */
 export class UnknownPeers {
   readonly #deps: UnknownPeersDeps;
-  readonly #inquiries = new WeakMap<Region, Inquiries>();
+  /** Senders that await an inquiry: claimed peer IDs by node ID, in order of arrival. */
+  readonly #waiting = new WeakMap<Region, Map<number, PeerId>>();
   /** Regions with provisional peers. */
   readonly #admitting = new Set<Region>();
   /** Addresses from introductions, by node ID. */
   readonly #addresses = new Map<number, string>();
   /** Nodes that were added to the transport only because they host a provisional peer. */
   #connected = new Set<number>();
-  /** Nodes that sent a message in the current election timeout. */
-  readonly #heard = new Set<number>();
-  /** Nodes with an introduction in flight. */
-  readonly #introducing = new Set<number>();
-  #ticks = 0;
 
   constructor(deps: UnknownPeersDeps) {
     this.#deps = deps;
-  }
-
-  /** Records traffic from a node. */
-  heard(nodeId: number): void {
-    if (this.#deps.directory.hosts(nodeId)) this.#heard.add(nodeId);
   }
 
   /** Returns whether to accept a message of an unknown peer. If not, asks the known members. */
@@ -110,14 +91,9 @@ export class UnknownPeers {
     return true;
   }
 
-  /** Ends provisional admissions that are no longer needed, and sends introductions. */
+  /** Ends provisional admissions that are no longer needed. */
   tick(): void {
     if (this.#admitting.size > 0) this.#updateAdmissions();
-    if (++this.#ticks % this.#deps.electionTick !== 0) return;
-    for (const nodeId of this.#deps.directory.nodes()) {
-      if (nodeId !== this.#deps.nodeId && !this.#heard.has(nodeId)) this.#introduce(nodeId);
-    }
-    this.#heard.clear();
   }
 
   #isStranded({ peer }: Region): boolean {
@@ -131,30 +107,22 @@ export class UnknownPeers {
 
   /** Queues a sender, and starts an inquiry about the one that has waited longest if one is due. */
   #inquire(region: Region, peerId: PeerId, nodeId: number): void {
-    const inquiries = this.#inquiries.get(region) ?? { waiting: new Map(), nextTick: 0 };
-    this.#inquiries.set(region, inquiries);
-    const { waiting } = inquiries;
+    const waiting = this.#waiting.get(region) ?? new Map<number, PeerId>();
+    this.#waiting.set(region, waiting);
     if (waiting.size < SENDERS_MAX && peerId !== NO_PEER) waiting.set(nodeId, peerId);
-    if (waiting.size === 0 || this.#ticks < inquiries.nextTick) return;
-    const [nextNodeId, nextPeerId] = first(waiting);
-    waiting.delete(nextNodeId);
-    const nextTick = this.#ticks + INQUIRY_TICKS;
-    inquiries.nextTick = Infinity;
-    this.#verify(region, nextPeerId, nextNodeId)
-      .catch((error) => this.#deps.logger.debug(`region ${region.regionId}: ${error.message}`))
-      .finally(() => inquiries.nextTick = nextTick);
+    if (waiting.size === 0) return;
+    this.#deps.status.poll(`region ${region.regionId}: unknown peer`, INQUIRY_TICKS, (ask) => {
+      const [nextNodeId, nextPeerId] = first(waiting);
+      waiting.delete(nextNodeId);
+      return this.#verify(region, nextPeerId, nextNodeId, ask);
+    });
   }
 
-  async #verify(region: Region, peerId: PeerId, nodeId: number): Promise<void> {
-    const { members, transport, directory, logger } = this.#deps;
+  async #verify(region: Region, peerId: PeerId, nodeId: number, ask: Ask): Promise<void> {
+    const { members, directory, logger } = this.#deps;
     const { regionId, peer } = region;
-    const ask = async (known: number): Promise<MemberRole> => {
-      const answer = await requestMemberRole(transport, known, regionId, peerId, REQUEST_MS);
-      if (!region.isStopped) members.learn(peer, answer.members);
-      return answer;
-    };
     const known = members.otherNodes(peer).filter((other) => other !== nodeId);
-    const answers = await Promise.allSettled(known.map(ask));
+    const answers = await Promise.allSettled(known.map((other) => ask(other, { region, peerId })));
     const isVetoed = answers.some((answer) =>
       answer.status === "fulfilled" && vetoes(answer.value, peerId)
     );
@@ -197,22 +165,6 @@ export class UnknownPeers {
       if (address !== undefined) transport.addNode(nodeId, address);
     }
   }
-
-  /** Sends this node's address to a silent node from which a leader or candidate needs responses. */
-  #introduce(nodeId: number): void {
-    const { regions, directory, members, transport, onStranded } = this.#deps;
-    if (this.#introducing.has(nodeId)) return;
-    const region = [...regions.values()].find(({ regionId, peer }) =>
-      peer.state !== "follower" && directory.peersOn(regionId, nodeId).length > 0
-    );
-    if (region === undefined) return;
-    const own = members.list(region.peer).find(({ peerId }) => peerId === region.peerId);
-    const request = encodeMemberRequest({ kind: "introduction", address: own?.address });
-    this.#introducing.add(nodeId);
-    transport.request(nodeId, request, REQUEST_MS)
-      .then((response) => response.length === 0 && onStranded(nodeId), () => {})
-      .finally(() => this.#introducing.delete(nodeId));
-  }
 }
 
 /** Returns whether a peer is admitted. A replica with an active leader listens to no other. */
@@ -228,7 +180,7 @@ function isProvisional(
 }
 
 /** Returns whether a known member's answer shows that the region does not need the unknown peer. */
-function vetoes({ role, leaderPeerId = NO_PEER }: MemberRole, peerId: PeerId): boolean {
+function vetoes({ role, leaderPeerId }: ReportedStatus, peerId: PeerId): boolean {
   return role === "removed" || (leaderPeerId !== NO_PEER && leaderPeerId !== peerId);
 }
 

@@ -25,16 +25,15 @@ const codec = /* @__PURE__ */ bundle(() => ({
   "eraftpb.ConfChange": {"fields":{"id":{"id":1,"type":"uint64"},"changeType":{"id":2,"type":".eraftpb.ConfChangeType","options":{"protoName":"change_type"}},"nodeId":{"id":3,"type":"uint64","options":{"protoName":"node_id"}},"context":{"id":4,"type":"bytes"}}},
   "eraftpb.ConfChangeSingle": {"fields":{"changeType":{"id":1,"type":".eraftpb.ConfChangeType","options":{"protoName":"change_type"}},"nodeId":{"id":2,"type":"uint64","options":{"protoName":"node_id"}}}},
   "eraftpb.ConfChangeV2": {"fields":{"transition":{"id":1,"type":".eraftpb.ConfChangeTransition"},"changes":{"id":2,"type":".eraftpb.ConfChangeSingle","rule":"repeated"},"context":{"id":3,"type":"bytes"}}},
-  "flaredb.raft.v1.PeerRequest": {"fields":{"bootstrap":{"id":1,"type":".flaredb.raft.v1.BootstrapReport"},"memberRole":{"id":2,"type":".flaredb.raft.v1.MemberRoleRequest","options":{"protoName":"member_role"}},"memberChange":{"id":3,"type":".flaredb.raft.v1.MemberChangeRequest","options":{"protoName":"member_change"}},"dashboard":{"id":4,"type":".flaredb.raft.v1.DashboardRequest"},"application":{"id":5,"type":"bytes"},"introduction":{"id":6,"type":".flaredb.raft.v1.Introduction"},"comparison":{"id":10,"type":".flaredb.raft.v1.ComparisonRequest"}},"oneofs":{"request":{"oneof":["bootstrap","memberRole","memberChange","dashboard","application","introduction","comparison"]}}},
+  "flaredb.raft.v1.PeerRequest": {"fields":{"bootstrap":{"id":1,"type":".flaredb.raft.v1.BootstrapReport"},"memberStatus":{"id":2,"type":".flaredb.raft.v1.MemberStatusRequest","options":{"protoName":"member_status"}},"memberChange":{"id":3,"type":".flaredb.raft.v1.MemberChangeRequest","options":{"protoName":"member_change"}},"dashboard":{"id":4,"type":".flaredb.raft.v1.DashboardRequest"},"application":{"id":5,"type":"bytes"},"comparison":{"id":10,"type":".flaredb.raft.v1.ComparisonRequest"}},"oneofs":{"request":{"oneof":["bootstrap","memberStatus","memberChange","dashboard","application","comparison"]}}},
   "flaredb.raft.v1.DiscoveryRequest": {"fields":{"cluster":{"id":1,"type":"string"},"join":{"id":2,"type":".flaredb.raft.v1.JoinRequest"},"announcement":{"id":3,"type":".flaredb.raft.v1.ClusterDescription"}}},
   "flaredb.raft.v1.JoinRequest": {"fields":{"name":{"id":1,"type":"string"},"address":{"id":2,"type":"string"},"token":{"id":3,"type":"string"},"version":{"id":4,"type":"uint64"},"disk":{"id":5,"type":"string"}}},
   "flaredb.raft.v1.ClusterDescription": {"fields":{"clusterId":{"id":1,"type":"string","options":{"protoName":"cluster_id"}},"members":{"id":2,"type":".eraftpb.Member","rule":"repeated"},"voters":{"id":3,"type":"uint64","rule":"repeated"},"current":{"id":4,"type":"bool"},"disks":{"id":5,"type":"string","rule":"repeated"},"exists":{"id":6,"type":"bool"},"name":{"id":7,"type":"string"},"token":{"id":8,"type":"string"},"assignedId":{"id":9,"type":"uint64","options":{"protoName":"assigned_id"}},"refusal":{"id":10,"type":"string"},"version":{"id":11,"type":"uint64"},"unusedDisk":{"id":12,"type":"string","options":{"protoName":"unused_disk"}}}},
   "flaredb.raft.v1.BootstrapReport": {"fields":{"diskId":{"id":1,"type":"string","options":{"protoName":"disk_id"}},"origin":{"id":2,"type":"string"},"initialNodes":{"id":3,"type":"uint64","rule":"repeated","options":{"protoName":"initial_nodes"}},"disks":{"id":4,"type":".flaredb.raft.v1.BootstrapDisk","rule":"repeated"},"complete":{"id":5,"type":"bool"},"states":{"id":6,"type":".flaredb.raft.v1.InitialState","rule":"repeated"}}},
   "flaredb.raft.v1.InitialState": {"fields":{"regionId":{"id":1,"type":"uint64","options":{"protoName":"region_id"}},"digest":{"id":2,"type":"string"}}},
   "flaredb.raft.v1.BootstrapDisk": {"fields":{"nodeId":{"id":1,"type":"uint64","options":{"protoName":"node_id"}},"diskId":{"id":2,"type":"string","options":{"protoName":"disk_id"}}}},
-  "flaredb.raft.v1.Introduction": {"fields":{"address":{"id":1,"type":"string"}}},
-  "flaredb.raft.v1.MemberRoleRequest": {"fields":{"regionId":{"id":1,"type":"uint64","options":{"protoName":"region_id"}},"peerId":{"id":2,"type":"uint64","options":{"protoName":"peer_id"}},"address":{"id":3,"type":"string"}}},
-  "flaredb.raft.v1.MemberRoleResponse": {"fields":{"role":{"id":1,"type":".flaredb.raft.v1.MemberRoleResponse.Role"},"members":{"id":2,"type":".eraftpb.Member","rule":"repeated"},"leaderPeerId":{"id":4,"type":"uint64","options":{"protoName":"leader_peer_id"}},"versions":{"id":15,"type":".eraftpb.Versions"}},"nested":{"Role":{"values":{"UNSPECIFIED":0,"VOTER":1,"LEARNER":2,"NONE":3,"REMOVED":4}}}},
+  "flaredb.raft.v1.MemberStatusRequest": {"fields":{"regionId":{"id":1,"type":"uint64","options":{"protoName":"region_id"}},"peerId":{"id":2,"type":"uint64","options":{"protoName":"peer_id"}},"address":{"id":3,"type":"string"}}},
+  "flaredb.raft.v1.MemberStatusResponse": {"fields":{"role":{"id":1,"type":".flaredb.raft.v1.MemberStatusResponse.Role"},"members":{"id":2,"type":".eraftpb.Member","rule":"repeated"},"leaderPeerId":{"id":3,"type":"uint64","options":{"protoName":"leader_peer_id"}},"versions":{"id":4,"type":".eraftpb.Versions"},"lost":{"id":5,"type":"bool"},"stranded":{"id":6,"type":"bool"}},"nested":{"Role":{"values":{"NONE":0,"VOTER":1,"LEARNER":2,"REMOVED":3}}}},
   "flaredb.raft.v1.MemberChangeRequest": {"fields":{"regionId":{"id":1,"type":"uint64","options":{"protoName":"region_id"}},"timeoutMs":{"id":2,"type":"uint64","options":{"protoName":"timeout_ms"}},"addLearner":{"id":3,"type":".eraftpb.Member","options":{"protoName":"add_learner"}},"update":{"id":4,"type":".eraftpb.Member"},"promote":{"id":5,"type":".flaredb.raft.v1.MemberPromotion"},"remove":{"id":6,"type":".flaredb.raft.v1.MemberRemoval"},"swap":{"id":7,"type":".flaredb.raft.v1.MemberSwap"},"transfer":{"id":8,"type":".flaredb.raft.v1.LeadershipTransfer"}},"oneofs":{"change":{"oneof":["addLearner","update","promote","remove","swap","transfer"]}}},
   "flaredb.raft.v1.LeadershipTransfer": {"fields":{"peerId":{"id":1,"type":"uint64","options":{"protoName":"peer_id"}}}},
   "flaredb.raft.v1.MemberPromotion": {"fields":{"peerId":{"id":1,"type":"uint64","options":{"protoName":"peer_id"}}}},
@@ -285,20 +284,18 @@ export const ConfChangeV2: Codec<ConfChangeV2> = /* @__PURE__ */ codec(".eraftpb
 export interface PeerRequest {
   /** Response: the receiver's BootstrapReport. */
   readonly bootstrap?: BootstrapReport;
-  /** Response: MemberRoleResponse. */
-  readonly memberRole?: MemberRoleRequest;
+  /** Response: MemberStatusResponse. */
+  readonly memberStatus?: MemberStatusRequest;
   /** Response: MemberChangeResponse. */
   readonly memberChange?: MemberChangeRequest;
   /** Response: DashboardReport. */
   readonly dashboard?: DashboardRequest;
   /** Defined by the application, as is the response. The etcd server uses etcd/lease.proto. */
   readonly application?: Uint8Array;
-  /** Response: empty. Fails unless a replica of the receiver has long lacked a known leader. */
-  readonly introduction?: Introduction;
   /** Response: ComparisonResponse. A peer that does not support it is left out of comparisons. */
   readonly comparison?: ComparisonRequest;
   /** Name of the field that is set. Ignored when encoding. */
-  readonly request?: "bootstrap" | "memberRole" | "memberChange" | "dashboard" | "application" | "introduction" | "comparison";
+  readonly request?: "bootstrap" | "memberStatus" | "memberChange" | "dashboard" | "application" | "comparison";
 }
 /** @ignore */
 export const PeerRequest: Codec<PeerRequest> = /* @__PURE__ */ codec(".flaredb.raft.v1.PeerRequest");
@@ -399,39 +396,35 @@ export interface BootstrapDisk {
 /** @ignore */
 export const BootstrapDisk: Codec<BootstrapDisk> = /* @__PURE__ */ codec(".flaredb.raft.v1.BootstrapDisk");
 
-/** The address of a leader or candidate, sent to a silent member whose member list may lack it. */
-export interface Introduction {
-  /** The sender's host:port. Optional. */
-  readonly address: string;
-}
-/** @ignore */
-export const Introduction: Codec<Introduction> = /* @__PURE__ */ codec(".flaredb.raft.v1.Introduction");
-
-/** Looks up a peer's role and the member list. Any member can respond from its applied state. */
-export interface MemberRoleRequest {
-  /** `flaredb.raft.v1.MemberRoleRequest.region_id`. */
+/** Asks what a node knows, from its applied state. An empty request serves as a ping. */
+export interface MemberStatusRequest {
+  /** 0 asks only for `lost` and `stranded`. Fails if the receiver does not host the region. */
   readonly regionId: number;
-  /** `flaredb.raft.v1.MemberRoleRequest.peer_id`. */
+  /** The peer whose role is requested. Only a member may name a peer of another node. */
   readonly peerId: number;
-  /** The sender's current host:port, if `peer_id` is its own peer. Optional. */
+  /** The sender's current host:port. Optional. With a region, the new address of `peer_id`, if that is the sender's peer. Without one, it lets a stranded receiver respond to an unknown sender. */
   readonly address: string;
 }
 /** @ignore */
-export const MemberRoleRequest: Codec<MemberRoleRequest> = /* @__PURE__ */ codec(".flaredb.raft.v1.MemberRoleRequest");
+export const MemberStatusRequest: Codec<MemberStatusRequest> = /* @__PURE__ */ codec(".flaredb.raft.v1.MemberStatusRequest");
 
-/** `flaredb.raft.v1.MemberRoleResponse`. */
-export interface MemberRoleResponse {
-  /** `flaredb.raft.v1.MemberRoleResponse.role`. */
+/** `flaredb.raft.v1.MemberStatusResponse`. */
+export interface MemberStatusResponse {
+  /** `flaredb.raft.v1.MemberStatusResponse.role`. */
   readonly role: number;
-  /** Empty unless the caller is a member. */
+  /** IDs, addresses and names. This and the next two fields are set only for a member of the region. */
   readonly members: readonly Member[];
   /** The leader, if the responder is it or heard from it within an election timeout. Otherwise 0. */
   readonly leaderPeerId: number;
   /** The versions that the responder supports. Absent means all 0. */
   readonly versions?: Versions;
+  /** A recovery of regions declared the caller's node lost, which then shuts down. Nothing else is set. */
+  readonly lost: boolean;
+  /** Without a region: a replica of the responder has long lacked a leader that it knows. */
+  readonly stranded: boolean;
 }
 /** @ignore */
-export const MemberRoleResponse: Codec<MemberRoleResponse> = /* @__PURE__ */ codec(".flaredb.raft.v1.MemberRoleResponse");
+export const MemberStatusResponse: Codec<MemberStatusResponse> = /* @__PURE__ */ codec(".flaredb.raft.v1.MemberStatusResponse");
 
 /** A membership change forwarded to the leader, which responds after applying it. */
 export interface MemberChangeRequest {

@@ -12,7 +12,6 @@ import type { Node, Observer } from "../../node/mod.ts";
 import { DashboardReport, PeerRequest } from "../../proto/generated/raft.ts";
 import type { SqliteNodeStorage } from "../../storage/sqlite/mod.ts";
 import { GrpcTransport } from "../../transport/grpc/mod.ts";
-import type { TransportHandler } from "../../transport/contract.ts";
 import { VERSION } from "../../base/version.ts";
 
 /** Minimum interval between report requests to a member, in milliseconds. */
@@ -108,7 +107,7 @@ function bucketsOf({ bounds, counts }: Histogram) {
   return { bounds, counts };
 }
 
-/** Peer transport that also exchanges dashboard reports and answers pings. */
+/** Peer transport that also fetches the other members' dashboard reports. */
 export class ReportingTransport extends GrpcTransport {
   /** Builds the local member's report. Assigned once the node is open. */
   report: () => MemberReport = () => {
@@ -122,20 +121,6 @@ export class ReportingTransport extends GrpcTransport {
   override identify(identity: string): void {
     this.identity = identity;
     super.identify(identity);
-  }
-
-  override start(handler: TransportHandler): Promise<void> {
-    const respond = handler.respond?.bind(handler);
-    handler.respond = async (fromNodeId, request) => {
-      // An empty request is a ping; see `PeerProbe`.
-      if (request.length === 0) return request;
-      if (PeerRequest.decode(request).request === "dashboard") {
-        if (!handler.isMember?.(fromNodeId)) throw new Error(`node ${fromNodeId} is not a member`);
-        return DashboardReport.encode(this.report());
-      }
-      return await respond!(fromNodeId, request);
-    };
-    return super.start(handler);
   }
 
   /**

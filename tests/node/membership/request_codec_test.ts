@@ -11,13 +11,11 @@ import {
 } from "../../../src/node/mod.ts";
 import {
   decodeChangeOutcome,
-  decodeMemberRole,
+  decodeStatus,
   encodeChangeOutcome,
-  encodeMemberRequest,
-  encodeMemberRole,
-  type MemberRequest,
-  type MemberRole,
-  readMemberRequest,
+  encodeChangeRequest,
+  readChangeRequest,
+  ROLES,
 } from "../../../src/node/membership/request_codec.ts";
 import type { MemberChange } from "../../../src/node/mod.ts";
 import {
@@ -30,8 +28,8 @@ import { decodeChangeContext, encodeChangeContext } from "../../../src/node/comm
 import { decodePayload } from "../../../src/node/common/payloads.ts";
 import * as pb from "../../../src/proto/generated/raft.ts";
 
-const decodeMemberRequest = (bytes: Uint8Array) =>
-  readMemberRequest(decodePayload(pb.PeerRequest, bytes));
+const decodeChangeRequest = (bytes: Uint8Array) =>
+  readChangeRequest(decodePayload(pb.PeerRequest, bytes).memberChange!);
 
 test("membership requests round-trip", () => {
   const member = { peerId: 4, nodeId: 40, address: "a:1", becomesVoter: true, replaces: 2 };
@@ -42,22 +40,17 @@ test("membership requests round-trip", () => {
     { kind: "remove", peerId: 4, force: true },
     { kind: "swap", removed: 2, promoted: 4 },
   ];
-  const requests: MemberRequest[] = [
-    { kind: "role", regionId: 7, peerId: 4 },
-    ...changes.map((change) => ({ kind: "change", regionId: 7, change, timeoutMs: 9 }) as const),
-  ];
-  for (const request of requests) {
-    assert.deepEqual(decodeMemberRequest(encodeMemberRequest(request)), request);
+  for (const change of changes) {
+    const request = { regionId: 7, change, timeoutMs: 9 };
+    assert.deepEqual(decodeChangeRequest(encodeChangeRequest(request)), request);
   }
 });
 
-test("member role responses round-trip", () => {
-  for (const role of ["voter", "learner", "none", "removed"] as const) {
-    const memberRole: MemberRole = {
-      role,
-      members: [{ peerId: 1, nodeId: 10, address: "a:1" }],
-    };
-    assert.deepEqual(decodeMemberRole(encodeMemberRole(memberRole)), memberRole);
+test("status responses round-trip", () => {
+  for (const [number, role] of ROLES.entries()) {
+    const members = [{ peerId: 1, nodeId: 10, address: "a:1", name: "a" }];
+    const status = decodeStatus(pb.MemberStatusResponse.encode({ role: number, members }));
+    assert.deepEqual([status.role, status.members], [role, members]);
   }
 });
 
@@ -84,22 +77,19 @@ test("membership change results and errors round-trip", () => {
 test("an oversized address is dropped from responses and rejected in requests", () => {
   const address = `${"a".repeat(70_000)}:1`;
   const members = [{ peerId: 1, nodeId: 1, address }, { peerId: 2, nodeId: 2, address: "b:1" }];
-  const decoded = decodeMemberRole(encodeMemberRole({ role: "voter", members }));
+  const decoded = decodeStatus(pb.MemberStatusResponse.encode({ members }));
   assert.deepEqual(decoded.members, [{ peerId: 1, nodeId: 1 }, members[1]]);
   const change = { kind: "update", member: members[0] } as const;
-  const request = encodeMemberRequest({ kind: "change", regionId: 1, timeoutMs: 1, change });
-  assert.throws(() => decodeMemberRequest(request), /addresses must be host:port/);
+  const request = encodeChangeRequest({ regionId: 1, timeoutMs: 1, change });
+  assert.throws(() => decodeChangeRequest(request), /addresses must be host:port/);
 });
 
 test("malformed requests and responses throw NodeRequestError", () => {
   const change = { regionId: 1, timeoutMs: 1 };
-  const unsafePeerId = Uint8Array.of(0x08, 1, 0x10, ...Array(7).fill(0x80), 0x10);
+  const unsafeTimeout = Uint8Array.of(0x08, 1, 0x10, ...Array(7).fill(0x80), 0x10);
   for (
     const request of [
-      {},
-      { dashboard: {} },
-      { memberRole: { peerId: 1 } },
-      { memberRole: unsafePeerId },
+      { memberChange: unsafeTimeout },
       { memberChange: change },
       { memberChange: { ...change, promote: {} } },
       { memberChange: { ...change, remove: { force: true } } },
@@ -109,16 +99,16 @@ test("malformed requests and responses throw NodeRequestError", () => {
     ]
   ) {
     const bytes = pb.PeerRequest.encode(request);
-    assert.throws(() => decodeMemberRequest(bytes), NodeRequestError, JSON.stringify(request));
+    assert.throws(() => decodeChangeRequest(bytes), NodeRequestError, JSON.stringify(request));
   }
-  for (const response of [{}, { role: 9 }, { role: 1, members: [{}] }]) {
-    assert.throws(() => decodeMemberRole(pb.MemberRoleResponse.encode(response)), NodeRequestError);
+  for (const response of [{ role: 9 }, { role: 1, members: [{}] }]) {
+    assert.throws(() => decodeStatus(pb.MemberStatusResponse.encode(response)), NodeRequestError);
   }
   for (const response of [{}, { result: { index: 1 } }, { result: { voters: [1] } }]) {
     const bytes = pb.MemberChangeResponse.encode(response);
     assert.throws(() => decodeChangeOutcome(bytes), NodeRequestError);
   }
-  for (const decode of [decodeMemberRequest, decodeMemberRole, decodeChangeOutcome]) {
+  for (const decode of [decodeChangeRequest, decodeStatus, decodeChangeOutcome]) {
     assert.throws(() => decode(Uint8Array.of(0xff)), NodeRequestError);
   }
 });

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { type Node, TimedOutError } from "../../../src/node/mod.ts";
 import {
   decodeChangeOutcome,
-  encodeMemberRequest,
+  encodeChangeRequest,
 } from "../../../src/node/membership/request_codec.ts";
 import { MemoryDisk, MemoryNodeStorage } from "../../../src/storage/memory.ts";
 import { type ClusterOptions, TestCluster, withResource } from "../support/cluster.ts";
@@ -251,7 +251,7 @@ test("a non-member cannot change the membership", () =>
     const stranger = await cluster.stranger(9);
     const change = { kind: "remove", peerId: leader, force: true } as const;
     const request = { kind: "change", regionId: 1, change, timeoutMs: 1_000 } as const;
-    const pending = stranger.request(leader, encodeMemberRequest(request), 10_000);
+    const pending = stranger.request(leader, encodeChangeRequest(request), 10_000);
     const response = await cluster.complete(pending);
     assert.throws(() => decodeChangeOutcome(response), { code: "NOT_ACCEPTED" });
     assert.equal(members(cluster, leader), "1 2 3");
