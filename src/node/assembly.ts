@@ -200,8 +200,7 @@ export function createComponents(
       needsBootstrap: true,
       respond: (_from, request) => requests.respond(request),
     },
-    dashboard: options.report &&
-      { callers: "members", needsBootstrap: false, respond: options.report },
+    dashboard: { callers: "members", needsBootstrap: false, respond: () => requests.report() },
   };
   const respond = dispatcher(table, bootstrap, (other) =>
     members.hasNode(other) ||

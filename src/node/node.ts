@@ -322,6 +322,11 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
     return members.list(calls.region(regionId).peer);
   }
 
+  /** @internal Member names by node ID that other members reported, which the log may lack. */
+  get learnedNames(): ReadonlyMap<number, string> {
+    return this.#components.members.learnedNames;
+  }
+
   /**
    * Returns an unused peer ID for `addLearner`, based on the changes this node has applied.
    *
@@ -578,6 +583,11 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
   /** Sets the handler for other members' `request` calls, replacing any earlier one. */
   serveRequests(handler: (request: Uint8Array) => Promise<Uint8Array>): void {
     this.#components.requests.handler = handler;
+  }
+
+  /** @internal Sets the source of the encoded `DashboardReport` that other members may request. */
+  serveReports(report: () => Uint8Array): void {
+    this.#components.requests.report = report;
   }
 
   /**

@@ -239,7 +239,6 @@ async function openNode(
     transport: tracing?.transport(transport) ?? transport,
     regions: [{ machine: store, members, join: options.join }],
     autoJoin: options.autoJoin ? autoJoinOf(options) : undefined,
-    report: () => DashboardReport.encode(transport.report()),
     tickMs: options.tickMs,
     electionTick: options.electionTick,
     heartbeatTick: options.heartbeatTick,
@@ -252,6 +251,7 @@ async function openNode(
   const requestLatency = new RequestLatency();
   const components = { node, store, storage, transport, elections, requestLatency, tracing };
   transport.report = () => reportOf(components);
+  node.serveReports(() => DashboardReport.encode(transport.report()));
   return { ...components, foreignMember, probe: new PeerProbe(node, transport) };
 }
 

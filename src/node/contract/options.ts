@@ -219,11 +219,6 @@ export interface NodeOptions {
    * @internal
    */
   readonly autoJoin?: AutoJoin | undefined;
-  /**
-   * Returns an encoded `DashboardReport` for another member. Set by the server.
-   * @internal
-   */
-  readonly report?: (() => Uint8Array) | undefined;
   /** Regions to host. At least one is required, unless `replicas` is set. */
   readonly regions: readonly RegionOptions[];
   /**

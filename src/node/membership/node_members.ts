@@ -15,6 +15,8 @@ import type { Peer } from "../peer/peer.ts";
 
 /** The members of all regions of a node. */
 export class NodeMembers {
+  /** Member names that other members reported, by node ID. Certificates are bound to them. */
+  readonly learnedNames = new Map<number, string>();
   readonly #nodeId: number;
   readonly #directory: PeerDirectory;
   readonly #transport: Transport;
@@ -169,13 +171,14 @@ export class NodeMembers {
       }));
   }
 
-  /** Adopts addresses reported by another member, for peers with no known address. */
+  /** Adopts the names and addresses reported by another member, where none is known. */
   learn(peer: Peer, records: readonly MemberRecord[]): void {
-    for (const { peerId, nodeId, address } of records) {
-      if (this.#recordOf(peer, peerId)?.address !== undefined) continue;
+    for (const { peerId, nodeId, address, name } of records) {
       if (peer.isRemoved(peerId)) continue;
       this.#directory.learn(peer.regionId, peerId, nodeId);
-      if (this.nodeOf(peer, peerId) === nodeId) this.#connect(nodeId, address);
+      if (this.nodeOf(peer, peerId) !== nodeId) continue;
+      if (name !== undefined && !this.learnedNames.has(nodeId)) this.learnedNames.set(nodeId, name);
+      if (this.#recordOf(peer, peerId)?.address === undefined) this.#connect(nodeId, address);
     }
   }
 
@@ -301,6 +304,7 @@ export class NodeMembers {
   #forget(regionId: number, peerId: PeerId, nodeId: number): void {
     this.#directory.delete(regionId, peerId);
     this.#configured.get(regionId)?.delete(peerId);
+    if (!this.#directory.hosts(nodeId)) this.learnedNames.delete(nodeId);
     const isNeeded = this.#directory.hosts(nodeId) || this.#nodes.has(nodeId);
     if (nodeId !== 0 && !isNeeded) this.#transport.removeNode(nodeId);
   }

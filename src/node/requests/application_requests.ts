@@ -8,9 +8,13 @@ import { PeerRequest } from "../../proto/generated/raft.ts";
 import type { Transport } from "../../transport/contract.ts";
 import { NodeRequestError } from "../contract/errors.ts";
 
-/** Implements `Node.request` and `Node.serveRequests`. */
+/** Implements `Node.request`, `Node.serveRequests` and `Node.serveReports`. */
 export class ApplicationRequests {
   handler: ((request: Uint8Array) => Promise<Uint8Array>) | undefined;
+  /** Returns an encoded `DashboardReport`. */
+  report: () => Uint8Array = () => {
+    throw new NodeRequestError("this node has no dashboard");
+  };
   readonly #transport: Pick<Transport, "request">;
 
   constructor(transport: Pick<Transport, "request">) {
