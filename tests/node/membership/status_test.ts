@@ -12,10 +12,7 @@ const ELECTION_TICKS = 10;
 /** Runs a node that sends no Raft messages, and returns the requests that it receives. */
 async function listenAs(cluster: TestCluster, nodeId: number, respond: () => Promise<Uint8Array>) {
   const requests: { from: number; request: PeerRequest }[] = [];
-  const transport = cluster.network.transport(nodeId);
-  await transport.start({
-    receive() {},
-    unreachable() {},
+  const transport = await cluster.stranger(nodeId, {
     respond(from, bytes) {
       requests.push({ from, request: PeerRequest.decode(bytes) });
       return respond();
@@ -28,8 +25,6 @@ test("a leader sends its address to a silent node once per election timeout", as
   await withResource(await TestCluster.open(), async (cluster) => {
     const leader = await cluster.leader();
     const [silent] = cluster.others(leader);
-    const member = { peerId: leader, address: "leader:1" };
-    await cluster.complete(cluster.node(leader).updateMember(member));
     await cluster.crash(silent);
     await cluster.ticks(2 * ELECTION_TICKS);
     let response = Promise.resolve(MemberStatusResponse.encode({}));
@@ -37,7 +32,7 @@ test("a leader sends its address to a silent node once per election timeout", as
     await cluster.ticks(3 * ELECTION_TICKS);
     assert.deepEqual(
       requests.map(({ from, request }) => [from, request.memberStatus?.address]),
-      Array(3).fill([leader, "leader:1"]),
+      Array(3).fill([leader, "memory:1"]),
     );
     const held = Promise.withResolvers<Uint8Array>();
     response = held.promise;
@@ -81,7 +76,9 @@ test("the request table refuses unknown kinds, and members-only kinds from other
     const ask = (bytes: Uint8Array) => stranger.request(leader, bytes, 1_000);
     await assert.rejects(ask(new Uint8Array()), /unsupported kind of PeerRequest/);
     await assert.rejects(ask(Uint8Array.of(0xff)), /malformed PeerRequest/);
-    for (const request of [{ comparison: {} }, { dashboard: {} }, { application: Uint8Array.of(1) }]) {
+    for (
+      const request of [{ comparison: {} }, { dashboard: {} }, { application: Uint8Array.of(1) }]
+    ) {
       await assert.rejects(ask(PeerRequest.encode(request)), /node 9 is not a member/);
     }
     assert.equal((await ask(PeerRequest.encode({ memberStatus: {} }))).length, 0);

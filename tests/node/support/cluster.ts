@@ -20,7 +20,12 @@ import { MemoryDisk, MemoryNodeStorage } from "../../../src/storage/memory.ts";
 import type { NodeStorage } from "../../../src/storage/contract.ts";
 import { identityOf } from "../../../src/node/bootstrap/protocol.ts";
 import { decodeBootstrapRecord, encodeBootstrapRecord } from "../../../src/node/bootstrap/codec.ts";
-import { MemoryNetwork, type RegionMessage, type Transport } from "../../../src/transport/mod.ts";
+import {
+  MemoryNetwork,
+  type RegionMessage,
+  type Transport,
+  type TransportHandler,
+} from "../../../src/transport/mod.ts";
 import { emptyState, ListMachine, type ListState } from "./machines.ts";
 
 /** Encodes the completed bootstrap record of `nodeId` for the given initial members. */
@@ -232,9 +237,9 @@ export class TestCluster implements AsyncDisposable {
   }
 
   /** Creates a transport with the cluster's identity and addresses, but no node behind it. */
-  async stranger(nodeId: number): Promise<Transport> {
+  async stranger(nodeId: number, handler: Partial<TransportHandler> = {}): Promise<Transport> {
     const transport = this.network.transport(nodeId);
-    await transport.start({ receive() {}, unreachable() {} });
+    await transport.start({ receive() {}, unreachable() {}, ...handler });
     const [disk] = this.#disks.values();
     transport.identify(identityOf(decodeBootstrapRecord(disk.bootstrapRecord!).disks));
     for (const { peerId } of this.members) transport.addNode(peerId, "memory:1");

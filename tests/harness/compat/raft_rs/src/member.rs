@@ -208,7 +208,7 @@ impl Member {
             EntryType::EntryConfChangeV2 => ConfChangeV2::parse_from_bytes(&entry.data)?,
         };
         let configuration = self.core.apply_conf_change(&change)?;
-        let eraftpb::MemberList { records, removed } = &mut self.members;
+        let eraftpb::MemberList { records, removed, .. } = &mut self.members;
         for member in ConfChangeContext::decode(&change.context[..])?.members {
             records.retain(|record| record.id != member.id);
             records.push(member);
