@@ -167,7 +167,6 @@ const ENTRY_POINTS = [
   "storage/conformance/mod.ts",
   "storage/sqlite/mod.ts",
   "tls/ca.ts",
-  "tls/crl.ts",
   "tls/read_file.ts",
   "tls/node_name.ts",
   "grpc/client/options.ts",

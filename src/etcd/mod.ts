@@ -29,6 +29,5 @@ export {
   type CertificateSource,
   type ClientCertificates,
   type ClientCheck,
-  type Revocations,
   type TlsProtocol,
 } from "../tls/mod.ts";

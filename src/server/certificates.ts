@@ -20,7 +20,6 @@ import {
   EXPIRY_WARNING_DAYS,
   type NamedMember,
   parseNodeName,
-  type Revocations,
 } from "../tls/mod.ts";
 import { endpointsOf, isWildcard } from "../transport/address.ts";
 import type { TlsOptions } from "../transport/grpc/mod.ts";
@@ -66,8 +65,6 @@ export async function openCertificates(
     const addresses = [self.client!, ...options.clientListen, ...options.clientHttpListen];
     await selfSign(tls.client!, addresses, options);
   }
-  const peerRevocations = await openRevocations(tls.peer, logger);
-  const clientRevocations = await openRevocations(tls.client, logger);
   const opened: (CertificateFiles | undefined)[] = [];
   const close = () => opened.forEach((files) => files?.close());
   let cluster: string | undefined;
@@ -95,7 +92,6 @@ export async function openCertificates(
       names: cluster === undefined ? undefined : { cluster, members },
       allowed: { commonNames: tls.peerCommonNames, hostNames: tls.peerNames },
       skipAddressCheck: tls.peerSkipAddressCheck,
-      revocations: peerRevocations,
       protocol,
       allowPlaintext: endpointsOf(peerAddresses(options)).some((url) => url.isSecure === false),
     },
@@ -107,7 +103,6 @@ export async function openCertificates(
       cluster,
       clientNames: tls.clientNames,
       clientCommonNames: tls.clientCommonNames,
-      revocations: clientRevocations,
       protocol,
     },
   };
@@ -136,15 +131,6 @@ function clusterOf(
         certificateNames(certificate)
       }. Issue one with \`flaredb cert node --name ${name}\``,
   );
-}
-
-async function openRevocations(
-  files: TlsFiles | undefined,
-  logger: Logger,
-): Promise<Revocations | undefined> {
-  if (files?.crl === undefined) return undefined;
-  const { RevocationFile } = await import("../tls/crl.ts");
-  return new RevocationFile(files.crl, logger);
 }
 
 /** Writes a self-signed certificate for the hosts of `addresses`, unless a usable one exists. */
@@ -181,6 +167,7 @@ function isUsable(files: TlsFiles, hosts: readonly string[]): boolean {
   }
 }
 
-function openFiles({ ca, certificate, privateKey }: TlsFiles, logger: Logger): CertificateFiles {
-  return new CertificateFiles({ ca, certificate, privateKey, logger });
+function openFiles(files: TlsFiles, logger: Logger): CertificateFiles {
+  const { ca, certificate, privateKey, crl } = files;
+  return new CertificateFiles({ ca, certificate, privateKey, crl, logger });
 }

@@ -10,6 +10,7 @@ import { checkOptionNames, type OptionNames } from "../base/option_names.ts";
 import { ConfigError } from "../raft/errors.ts";
 import { type Logger, SILENT_LOGGER } from "../raft/logger.ts";
 import { type Certificates, type CertificateSource, checkCertificates } from "./certificates.ts";
+import { RevocationFile } from "./crl.ts";
 import { CertificateError } from "./errors.ts";
 import { certificateExpiryMs, ExpiryMonitor } from "./expiry.ts";
 import { readCertificateFile, readCertificateFileAsync } from "./read_file.ts";
@@ -23,6 +24,13 @@ export interface CertificateFilesOptions {
   readonly certificate: string;
   /** Path of the private key. */
   readonly privateKey: string;
+  /**
+   * Path of a certificate revocation list in DER or PEM. Remote certificates on it are rejected, and
+   * their open connections are closed within `pollMs`. Its signature and expiry are not checked.
+   *
+   * @default no revocation check
+   */
+  readonly crl?: string;
   /**
    * Polling interval in milliseconds. At least 10.
    *
@@ -49,6 +57,7 @@ const OPTION_NAMES: OptionNames<CertificateFilesOptions> = {
   ca: true,
   certificate: true,
   privateKey: true,
+  crl: true,
   pollMs: true,
   logger: true,
   nowMs: true,
@@ -63,6 +72,9 @@ const OPTION_NAMES: OptionNames<CertificateFilesOptions> = {
  * warning from 30 days before expiry.
  */
 export class CertificateFiles implements CertificateSource {
+  /** Whether `crl` lists a hexadecimal serial number. Undefined without `crl`. */
+  readonly isRevoked: ((serialNumber: string) => boolean) | undefined;
+  readonly #crl: RevocationFile | undefined;
   readonly #options: CertificateFilesOptions;
   readonly #logger: Logger;
   readonly #paths: readonly (string | undefined)[];
@@ -98,6 +110,10 @@ export class CertificateFiles implements CertificateSource {
     );
     this.#found = this.#used;
     this.#certificates = this.#checked(this.#used);
+    if (options.crl !== undefined) {
+      const crl = this.#crl = new RevocationFile(options.crl, this.#logger, () => this.#notify());
+      this.isRevoked = (serialNumber) => crl.has(serialNumber);
+    }
     this.#expiry = new ExpiryMonitor(
       options.certificate,
       certificateExpiryMs(this.#certificates),
@@ -142,6 +158,7 @@ export class CertificateFiles implements CertificateSource {
     if (this.#reading) return;
     this.#reading = true;
     try {
+      this.#crl?.reload();
       const before = this.#found;
       this.#found = await Promise.all(
         this.#paths.map((path) => path === undefined ? undefined : readCertificateFileAsync(path)),
@@ -166,6 +183,10 @@ export class CertificateFiles implements CertificateSource {
     this.#expiry.renew(certificateExpiryMs(this.#certificates));
     this.#lastFailure = "";
     this.#logger.info(`Reloaded certificates from ${this.#options.certificate}`);
+    this.#notify();
+  }
+
+  #notify(): void {
     for (const listener of this.#listeners) listener();
   }
 

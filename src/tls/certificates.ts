@@ -7,7 +7,12 @@
 import { Buffer } from "node:buffer";
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import process from "node:process";
-import type { DetailedPeerCertificate, PeerCertificate, SecureContextOptions } from "node:tls";
+import type {
+  DetailedPeerCertificate,
+  PeerCertificate,
+  SecureContextOptions,
+  TLSSocket,
+} from "node:tls";
 import { errorMessage } from "../base/error_message.ts";
 import { CertificateError } from "./errors.ts";
 import { protocolOptions, type TlsProtocol } from "./protocol.ts";
@@ -29,31 +34,36 @@ export interface Certificates {
 export interface CertificateSource {
   /** The certificates to use for the next connection. */
   current(): Certificates;
-  /** Calls `listener` after each rotation. Returns a function that unsubscribes. */
+  /** Calls `listener` after each rotation or revocation. Returns a function that unsubscribes. */
   subscribe(listener: () => void): () => void;
-}
-
-/**
- * A set of revoked certificates.
- * @ignore
- */
-export interface Revocations {
-  /** Whether the certificate with this hexadecimal serial number is revoked. */
-  has(serialNumber: string): boolean;
+  /**
+   * Whether the remote certificate with this hexadecimal serial number is revoked.
+   *
+   * @default no revocation check
+   */
+  readonly isRevoked?: ((serialNumber: string) => boolean) | undefined;
 }
 
 /** Whether a remote certificate or one of its intermediate CAs is revoked. */
-export function isRevoked(leaf: PeerCertificate, revocations: Revocations): boolean {
+export function isRevoked(leaf: PeerCertificate, source: CertificateSource): boolean {
+  if (source.isRevoked === undefined) return false;
   const seen = new Set<string>();
   let link: Partial<DetailedPeerCertificate> | undefined = leaf;
   for (; link?.raw !== undefined; link = link.issuerCertificate) {
     const { fingerprint256, serialNumber, subject, issuer } = new X509Certificate(link.raw);
     const isRoot = link !== leaf && subject === issuer;
     if (isRoot || seen.has(fingerprint256)) break;
-    if (revocations.has(serialNumber)) return true;
+    if (source.isRevoked(serialNumber)) return true;
     seen.add(fingerprint256);
   }
   return false;
+}
+
+/** Destroys an established connection if its remote certificate is revoked later. */
+export function closeWhenRevoked(socket: TLSSocket, source: CertificateSource): void {
+  if (source.isRevoked === undefined) return;
+  const remote = socket.getPeerCertificate(true);
+  socket.once("close", source.subscribe(() => isRevoked(remote, source) && socket.destroy()));
 }
 
 /** Wraps static certificates in a `CertificateSource`. Returns a source unchanged. */

@@ -13,3 +13,8 @@ export class CertificateError extends RaftError {
     super("CERTIFICATE", message, options);
   }
 }
+
+/** Returns the message of a TLS error without OpenSSL's thread ID and source location. */
+export function tlsErrorMessage({ message }: Error): string {
+  return /:SSL routines:[^:]*:([^:]+)/.exec(message)?.[1] ?? message.split("\n")[0];
+}

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { lookup, reverse } from "node:dns/promises";
+import { lookup, lookupService, reverse } from "node:dns/promises";
 import {
   certificateCommonName,
   certificateDnsNames,
@@ -41,15 +41,21 @@ export function allowListRejection(
     `it is for ${certificateNames(certificate)}`;
 }
 
-/** Forward and reverse DNS lookups. Both reject if there is no record. */
+/** Forward and reverse DNS lookups. They may reject if there is no record. */
 export interface Resolver {
   addressesOf(name: string): Promise<string[]>;
   namesOf(address: string): Promise<string[]>;
 }
 
-const SYSTEM_RESOLVER: Resolver = {
+/** Resolves names through the hosts file and DNS. */
+export const SYSTEM_RESOLVER: Resolver = {
   addressesOf: async (name) => (await lookup(name, { all: true })).map(({ address }) => address),
-  namesOf: async (address) => await reverse(address),
+  async namesOf(address) {
+    // Node's `reverse` omits the first name in the hosts file, and `lookupService` all other names.
+    const first = lookupService(address, 0).then(({ hostname }) => [hostname]);
+    return (await Promise.all([first, reverse(address)].map((names) => names.catch(() => []))))
+      .flat();
+  },
 };
 
 /**

@@ -1,6 +1,6 @@
 /**
- * TLS certificate loading, rotation and name checks. Separate entry points issue certificates
- * (`ca.ts`) and read revocation lists (`crl.ts`).
+ * TLS certificate loading, rotation and name checks. A separate entry point, `ca.ts`, issues
+ * certificates.
  *
  * @module
  */
@@ -11,14 +11,14 @@ export {
   certificateSource,
   checkCertificates,
   type ClientCertificates,
+  closeWhenRevoked,
   isRevoked,
   pemBytes,
-  type Revocations,
   serverContext,
 } from "./certificates.ts";
 export * from "./certificate_files.ts";
 export { clientCertificateName, type ClientCheck, clientCheck } from "./client_name.ts";
-export { CertificateError } from "./errors.ts";
+export { CertificateError, tlsErrorMessage } from "./errors.ts";
 export { type AllowedNames, allowListRejection, sourceRejection } from "./etcd_trust.ts";
 export { MemberNames, type NamedMember } from "./member_names.ts";
 export { protocolOptions, type TlsProtocol } from "./protocol.ts";
@@ -29,6 +29,7 @@ export {
   certificateHasName,
   certificateIsForHost,
   certificateNames,
+  certificateProblem,
   nodeCertificateName,
   parseNodeName,
 } from "./node_name.ts";

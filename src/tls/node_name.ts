@@ -24,6 +24,8 @@ const NAME_LENGTH_MAX = 253;
 
 /** Object identifiers and context-specific tags of RFC 5280. */
 const [COMMON_NAME, SUBJECT_ALT_NAME] = ["2.5.4.3", "2.5.29.17"];
+const EXTENDED_KEY_USAGE = "2.5.29.37";
+const KEY_USAGES = { serverAuth: "1.3.6.1.5.5.7.3.1", clientAuth: "1.3.6.1.5.5.7.3.2" };
 const [VERSION_TAG, DNS_NAME_TAG, EXTENSIONS_TAG] = [0, 2, 3];
 const CONTEXT_SPECIFIC = 3;
 
@@ -86,14 +88,35 @@ export function certificateCommonName(der: Uint8Array): string | undefined {
 
 /** Lists the DNS subject alternative names of a certificate in DER or PEM. */
 export function certificateDnsNames(bytes: string | Uint8Array): string[] {
-  const [extensions] = childrenOf(fieldsOf(bytes).find((field) => hasTag(field, EXTENSIONS_TAG)));
-  const [names] = valuesOf(childrenOf(extensions), SUBJECT_ALT_NAME);
-  if (!(names instanceof OctetString)) return [];
-  return childrenOf(parse(names.valueBlock.valueHexView)).flatMap((name) =>
+  return extensionOf(bytes, SUBJECT_ALT_NAME).flatMap((name) =>
     name instanceof Primitive && hasTag(name, DNS_NAME_TAG)
       ? Buffer.from(name.valueBlock.valueHexView).toString("latin1")
       : []
   );
+}
+
+/**
+ * Returns why TLS rejects a certificate whichever CAs it trusts, if it does. The text has no subject.
+ * Dates and usages are checked here because Deno reports them as a missing issuer.
+ */
+export function certificateProblem(
+  bytes: string | Uint8Array,
+  usage: keyof typeof KEY_USAGES,
+): string | undefined {
+  const { validFrom, validTo } = new X509Certificate(Buffer.from(bytes as Uint8Array));
+  if (Date.now() > Date.parse(validTo)) return `has expired: it was valid until ${validTo}`;
+  if (Date.now() < Date.parse(validFrom)) return `is not yet valid: it is valid from ${validFrom}`;
+  const usages = extensionOf(bytes, EXTENDED_KEY_USAGE)
+    .map((id) => id instanceof ObjectIdentifier && id.getValue());
+  if (usages.length === 0 || usages.includes(KEY_USAGES[usage])) return undefined;
+  return `lacks the extended key usage ${usage}`;
+}
+
+/** Returns the elements of an extension that is a sequence, or none if it is absent. */
+function extensionOf(bytes: string | Uint8Array, oid: string): AsnType[] {
+  const [extensions] = childrenOf(fieldsOf(bytes).find((field) => hasTag(field, EXTENSIONS_TAG)));
+  const [value] = valuesOf(childrenOf(extensions), oid);
+  return value instanceof OctetString ? childrenOf(parse(value.valueBlock.valueHexView)) : [];
 }
 
 /** Returns the fields of a certificate's `TBSCertificate`. */
@@ -107,7 +130,8 @@ function parse(der: Uint8Array): AsnType | undefined {
   return offset === -1 ? undefined : result;
 }
 
-function childrenOf(node: AsnType | undefined): AsnType[] {
+/** Returns the elements of a constructed ASN.1 value, or none for any other value. */
+export function childrenOf(node: AsnType | undefined): AsnType[] {
   return node instanceof Constructed ? node.valueBlock.value : [];
 }
 

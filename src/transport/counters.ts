@@ -33,7 +33,7 @@ export class TransportCounters {
   rejectedCluster = 0;
   /** Streams rejected because they were addressed to another node. */
   rejectedTarget = 0;
-  /** Streams rejected because the certificate lacked the sending node's name. */
+  /** Streams and connections rejected because of their certificate or TLS handshake. */
   rejectedCertificate = 0;
   /** Streams rejected for an unsupported protocol version or an invalid handshake. */
   rejectedHandshake = 0;

@@ -1,11 +1,14 @@
 /** Tests of etcd's name checks and of revocation lists. */
 
 import assert from "node:assert/strict";
+import { X509Certificate } from "node:crypto";
+import { lookupService } from "node:dns/promises";
 import { Buffer } from "node:buffer";
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { SILENT_LOGGER } from "../../src/raft/mod.ts";
+import { SYSTEM_RESOLVER } from "../../src/tls/etcd_trust.ts";
 import { RevocationFile } from "../../src/tls/crl.ts";
 import { certificateIsForHost, protocolOptions, sourceRejection } from "../../src/tls/mod.ts";
 import { fullTest } from "../harness/tiers.ts";
@@ -54,10 +57,17 @@ test("sourceRejection() accepts an IP SAN, a forward or a reverse DNS match, or 
   }
 });
 
+test("a reverse lookup includes the first name in the hosts file", async () => {
+  const { hostname } = await lookupService("127.0.0.1", 0);
+  assert.ok((await SYSTEM_RESOLVER.namesOf("127.0.0.1")).includes(hostname));
+});
+
 test("RevocationFile follows its file, and keeps the old list if the new one is invalid", () =>
   withDirectory((directory) => {
     const path = join(directory, "crl");
     assert.throws(() => new RevocationFile(path, SILENT_LOGGER), { code: "CERTIFICATE" });
+    writeFileSync(path, new X509Certificate(ca.issue({}).certificate).raw);
+    assert.throws(() => new RevocationFile(path, SILENT_LOGGER), /it is not a CRL/);
     writeFileSync(path, ca.revoke([0x80]));
     const list = new RevocationFile(path, SILENT_LOGGER);
     assert.deepEqual([list.has("80"), list.has("81")], [true, false]);

@@ -43,6 +43,8 @@ export interface Profile {
   readonly hosts?: readonly string[];
   /** Restricts the extended key usage, which otherwise allows both. */
   readonly only?: "server" | "client";
+  /** Validity period. By default from a minute ago until tomorrow. */
+  readonly validity?: readonly [notBefore: Date, notAfter: Date];
 }
 
 /** A certificate with its CA and key, in PEM. */
@@ -133,7 +135,7 @@ export function pem(label: string, der: Buffer): string {
 }
 
 function certify(
-  { commonName, unit, hosts = [], only }: Profile,
+  { commonName, unit, hosts = [], only, validity }: Profile,
   key: KeyObject,
   signer: Signer,
   serialNumber: number,
@@ -156,8 +158,8 @@ function certify(
     signature: algorithmOf(signer.key),
     issuer: nameOf(signer.name),
     subject: nameOf(commonName, unit),
-    notBefore: new pki.Time({ value: new Date(Date.now() - 60_000) }),
-    notAfter: new pki.Time({ value: tomorrow() }),
+    notBefore: new pki.Time({ value: validity?.[0] ?? new Date(Date.now() - 60_000) }),
+    notAfter: new pki.Time({ value: validity?.[1] ?? tomorrow() }),
     subjectPublicKeyInfo: pki.PublicKeyInfo.fromBER(spki),
     extensions: [
       extension(

@@ -11,7 +11,8 @@ import {
   type experimental,
 } from "@grpc/grpc-js";
 import type { Socket } from "node:net";
-import { connect, type ConnectionOptions } from "node:tls";
+import { connect, type ConnectionOptions, type TLSSocket } from "node:tls";
+import { certificateProblem } from "../../tls/mod.ts";
 
 /**
  * Options for a direct, unshared connection without retries. Proxy environment variables and
@@ -40,6 +41,8 @@ export function channelTarget(address: string): string {
 export class ClosableCredentials extends ChannelCredentials {
   /** The most recent socket error after the TCP handshake, such as a rejected certificate. */
   lastError: Error | undefined;
+  /** Called after each successful TLS handshake. */
+  onSecure: ((socket: TLSSocket) => void) | undefined;
   readonly #tls: ConnectionOptions | undefined;
   readonly #onConnect: ((socket: Socket) => void) | undefined;
   readonly #sockets = new Set<Socket>();
@@ -71,12 +74,40 @@ export class ClosableCredentials extends ChannelCredentials {
 
   override _createSecureConnector(): experimental.SecureConnector {
     return {
-      connect: (socket) =>
-        this.#connect(socket).catch((error) => Promise.reject(this.lastError = error)),
+      connect: (socket) => {
+        const { remoteAddress: host, remotePort: port } = socket;
+        return this.#connect(socket).catch(async (error) => {
+          // Deno gives this code to every invalid certificate, and withholds the certificate.
+          if (
+            error.code === "UNABLE_TO_VERIFY_LEAF_SIGNATURE" && port !== undefined &&
+            !this.#isClosed
+          ) {
+            const problem = await this.#inspect(host, port).catch(() => undefined);
+            if (problem !== undefined) error.message = `its certificate ${problem}`;
+          }
+          throw this.lastError = error;
+        });
+      },
       waitForReady: () => Promise.resolve(),
       getCallCredentials: () => CallCredentials.createEmpty(),
       destroy() {},
     };
+  }
+
+  /** Connects without verification, only to find the fault in the server's certificate. */
+  async #inspect(host: string | undefined, port: number): Promise<string> {
+    const { servername, cert, key } = this.#tls!;
+    const socket = connect({ host, port, servername, cert, key, rejectUnauthorized: false });
+    this.#sockets.add(socket);
+    try {
+      await new Promise((resolve, reject) => {
+        socket.on("secureConnect", resolve).on("error", reject).on("close", reject);
+      });
+      const { raw } = socket.getPeerCertificate();
+      return certificateProblem(raw, "serverAuth") ?? "is not from a trusted CA";
+    } finally {
+      socket.destroy();
+    }
   }
 
   #connect(tcp: Socket): Promise<experimental.SecureConnectResult> {
@@ -95,8 +126,11 @@ export class ClosableCredentials extends ChannelCredentials {
         this.#sockets.delete(socket);
         reject(new Error("the connection closed during the TLS handshake"));
       });
-      if (secure) socket.once("secureConnect", () => resolve({ socket, secure }));
-      else resolve({ socket, secure });
+      if (!secure) return resolve({ socket, secure });
+      socket.once("secureConnect", () => {
+        this.onSecure?.(socket as TLSSocket);
+        resolve({ socket, secure });
+      });
     });
   }
 }

@@ -16,9 +16,10 @@ import {
   certificateSource,
   type ClientCertificates,
   type ClientCheck,
+  closeWhenRevoked,
   isRevoked,
-  type Revocations,
   serverContext,
+  tlsErrorMessage,
   type TlsProtocol,
 } from "../../tls/mod.ts";
 
@@ -49,8 +50,6 @@ export interface ServerTls {
    * @default true
    */
   readonly certificateUsers?: boolean;
-  /** Revoked client certificates. Their connections are closed after the handshake. */
-  readonly revocations?: Revocations;
   /** TLS versions and cipher suites. */
   readonly protocol?: TlsProtocol;
 }
@@ -61,6 +60,8 @@ export interface SocketSink {
   accepted(socket: Socket): boolean;
   /** Called once the HTTP version is known. With TLS, `socket` wraps the accepted socket. */
   serveConnection(socket: Socket, version: 1 | 2): void;
+  /** Called instead if TLS fails or the certificate is revoked. Must close `socket` if it is open. */
+  rejected?(socket: Socket, remoteAddress: string | undefined, reason: string): void;
 }
 
 /** Start of the HTTP/2 connection preface. */
@@ -101,7 +102,7 @@ export class Listener {
       this.#unsubscribe = () => {};
       return;
     }
-    const { clientCertificates = "required", protocol, revocations } = tls;
+    const { clientCertificates = "required", protocol } = tls;
     const source = certificateSource(tls.certificates);
     const requestCert = clientCertificates === "required";
     const server = createTlsServer({
@@ -111,18 +112,38 @@ export class Listener {
       ALPNProtocols: ["h2", "http/1.1"],
       handshakeTimeout: handshakeTimeoutMs,
     });
+    const { rejected = (socket) => void socket.destroy() } = sink;
     server.on("connection", (socket: Socket) => this.#accept(socket, sink));
     server.on("secureConnection", (socket) => {
       socket.on("error", ignore);
-      if (revocations && requestCert && isRevoked(socket.getPeerCertificate(true), revocations)) {
-        return void socket.destroy();
-      }
       // Node and Deno wrap the accepted socket. Bun upgrades it in place.
       const { _parent: accepted } = socket as { _parent?: Socket };
       if (this.#isUnix && accepted) nameUnixSocket(socket, accepted.remotePort!);
+      if (requestCert && source.isRevoked !== undefined) {
+        if (isRevoked(socket.getPeerCertificate(true), source)) {
+          return rejected(socket, socket.remoteAddress, "its certificate is revoked");
+        }
+        closeWhenRevoked(socket, source);
+      }
       sink.serveConnection(socket, socket.alpnProtocol === "h2" ? 2 : 1);
     });
-    server.on("tlsClientError", (_error, socket) => socket.destroy());
+    server.on("tlsClientError", (error: NodeJS.ErrnoException, socket) => {
+      const { remoteAddress } = (socket as { _parent?: Socket })._parent ?? socket;
+      const { authorizationError } = socket;
+      socket.destroy();
+      // A failed verification is reported as a reset. Other resets come from health checks.
+      if (authorizationError) {
+        rejected(
+          socket,
+          remoteAddress,
+          `its certificate failed verification: ${authorizationError}`,
+        );
+      } else if (error.code === "ERR_SSL_WRONG_VERSION_NUMBER") {
+        rejected(socket, remoteAddress, "it does not use TLS, but this listener does");
+      } else if (error.code !== "ECONNRESET") {
+        rejected(socket, remoteAddress, `the TLS handshake failed: ${tlsErrorMessage(error)}`);
+      }
+    });
     this.#unsubscribe = source.subscribe(() => {
       server.setSecureContext(serverContext(source.current(), clientCertificates, protocol));
     });

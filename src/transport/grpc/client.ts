@@ -5,12 +5,19 @@
  */
 
 import { Client, type ClientDuplexStream, connectivityState, status } from "@grpc/grpc-js";
+import type { ConnectionOptions } from "node:tls";
 import { CHANNEL_OPTIONS, channelTarget, ClosableCredentials } from "../../grpc/client/options.ts";
 import type { StatusError } from "../../grpc/status.ts";
+import {
+  certificateProblem,
+  certificateSource,
+  closeWhenRevoked,
+  tlsErrorMessage,
+} from "../../tls/mod.ts";
 import { ASK_BYTES_MAX } from "../../wire/mod.ts";
 import { endpointsOf } from "../address.ts";
 import { type CheckedOptions, FRAME_OVERHEAD_BYTES } from "./options.ts";
-import { RAFT_SERVICE, type RaftMethod } from "./service.ts";
+import { CONNECTION_REJECTED, RAFT_SERVICE, type RaftMethod } from "./service.ts";
 
 /** The client side of `Deliver` or `SendSnapshot`. */
 export type ClientStream = ClientDuplexStream<Uint8Array, Uint8Array>;
@@ -29,7 +36,10 @@ export interface StreamListener {
 export class PeerClient extends Client {
   readonly #credentials: ClosableCredentials;
   #hasConnected = false;
+  /** The last handshake that the connection completed before HTTP/2. */
+  #handshake: "none" | "tcp" | "tls" = "none";
   #isClosed = false;
+  readonly #certificate: Uint8Array | undefined;
   readonly #skipEndpoint: () => void;
 
   /**
@@ -46,9 +56,9 @@ export class PeerClient extends Client {
     const index = (cursors.get(nodeId) ?? 0) % endpoints.length;
     const endpoint = endpoints[index];
     // A TLS endpoint is never dialed in plaintext, even if this node has no certificate.
-    const tls = options.tls?.dialOptions(nodeId, endpoint) ??
+    const tls: ConnectionOptions | undefined = options.tls?.dialOptions(nodeId, endpoint) ??
       (endpoint.isSecure ? { host: endpoint.host } : undefined);
-    const credentials = new ClosableCredentials(tls);
+    const credentials = new ClosableCredentials(tls, () => this.#handshake = "tcp");
     super(channelTarget(endpoint.address), credentials, {
       ...(endpoint.port === undefined && { "grpc.default_authority": "localhost" }),
       ...CHANNEL_OPTIONS,
@@ -60,6 +70,13 @@ export class PeerClient extends Client {
       "grpc.per_rpc_retry_buffer_size": 0,
     });
     this.#credentials = credentials;
+    this.#certificate = tls?.cert as Uint8Array | undefined;
+    credentials.onSecure = (socket) => {
+      this.#handshake = "tls";
+      if (options.tls) {
+        closeWhenRevoked(socket, certificateSource(options.tls.listener.certificates));
+      }
+    };
     this.#skipEndpoint = () => cursors.set(nodeId, index + 1);
     this.#watchConnectivity();
   }
@@ -75,7 +92,7 @@ export class PeerClient extends Client {
     const stream = this.makeBidiStreamRequest(path, requestSerialize, responseDeserialize);
     let result: StatusError = { code: status.OK, details: "" };
     stream.on("data", (bytes) => this.#isClosed || listener.message(bytes));
-    stream.on("error", (error: StatusError) => result = summarize(error));
+    stream.on("error", (error: StatusError) => result = this.#summarize(error));
     stream.on("end", () => this.#isClosed || listener.ended(result));
     return stream;
   }
@@ -88,7 +105,9 @@ export class PeerClient extends Client {
       if (!error) return done(null, bytes);
       // grpc-js reports a wrong number of responses as UNIMPLEMENTED, although the method ran.
       const isMiscounted = /^(No message|Too many responses) received/.test(error.details);
-      done(isMiscounted ? { code: status.INTERNAL, details: error.details } : summarize(error));
+      done(
+        isMiscounted ? { code: status.INTERNAL, details: error.details } : this.#summarize(error),
+      );
     });
   }
 
@@ -108,10 +127,31 @@ export class PeerClient extends Client {
     if (state === connectivityState.READY) this.#hasConnected = true;
     else channel.watchConnectivityState(state, Infinity, () => this.#watchConnectivity());
   }
-}
 
-/** Reduces the description of a failed connection attempt to its cause, for log lines. */
-function summarize({ code, details }: StatusError): StatusError {
-  const cause = /^No connection established\. Last error: (?:Error: )?(.*)/.exec(details)?.[1];
-  return { code, details: cause?.replace(/\. Resolution note: .*/, "") ?? details };
+  /** Reduces the description of a failed connection attempt to its cause, without a timestamp. */
+  #summarize({ code, details }: StatusError): StatusError {
+    // The node may accept this one at its next endpoint, which sees another source address.
+    if (details?.startsWith(CONNECTION_REJECTED)) this.#skipEndpoint();
+    const cause = /^No connection established\. Last error: (?:Error: )?(.*)/.exec(details)?.[1];
+    if (cause === undefined) return { code, details };
+    if (this.#handshake !== "none") return { code, details: this.#handshakeFailure() };
+    return {
+      code,
+      details: cause.replace(/( \([\d-]+T[\d:.]+Z\))?(\. Resolution note: .*)?$/, ""),
+    };
+  }
+
+  /** Explains a failure after the TCP handshake. A listener that rejects TLS may just disconnect. */
+  #handshakeFailure(): string {
+    const error: NodeJS.ErrnoException | undefined = this.#credentials.lastError;
+    if (!this.#credentials._isSecure()) return "it closed the connection: it may require TLS";
+    if (error !== undefined && error.code !== "ECONNRESET" && error.code !== "EPIPE") {
+      return `the TLS handshake failed: ${tlsErrorMessage(error)}`;
+    }
+    if (this.#handshake === "tcp") return "it closed the connection: it may not use TLS";
+    const problem = this.#certificate && certificateProblem(this.#certificate, "clientAuth");
+    return problem === undefined
+      ? "it closed the connection after the TLS handshake: it may not trust this node's CA"
+      : `this node's certificate ${problem}`;
+  }
 }

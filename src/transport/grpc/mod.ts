@@ -17,6 +17,5 @@ export {
   type Certificates,
   type CertificateSource,
   nodeCertificateName,
-  type Revocations,
   type TlsProtocol,
 } from "../../tls/mod.ts";

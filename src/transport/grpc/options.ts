@@ -207,7 +207,6 @@ const TLS_OPTION_NAMES: OptionNames<TlsOptions> = {
   names: true,
   allowed: true,
   skipAddressCheck: true,
-  revocations: true,
   protocol: true,
   allowPlaintext: true,
 };

@@ -11,16 +11,17 @@ import {
   ServerCredentials,
   type ServerDuplexStream,
 } from "@grpc/grpc-js";
+import { createServer } from "node:http2";
 import type { Socket } from "node:net";
 import { errorMessage } from "../../base/error_message.ts";
 import { Listener } from "../../grpc/server/listener.ts";
-import type { StatusError } from "../../grpc/status.ts";
+import { GrpcStatus, type StatusError } from "../../grpc/status.ts";
 import { withPort } from "../address.ts";
 import { TransportError } from "../errors.ts";
 import { callLimits, FIRST_MESSAGE_BYTES_MAX, type LimitListener } from "./call_limits.ts";
 import type { Context } from "./context.ts";
 import { receiveBytesMax } from "./options.ts";
-import { RAFT_SERVICE } from "./service.ts";
+import { CONNECTION_REJECTED, RAFT_SERVICE } from "./service.ts";
 
 /** The server side of `Deliver` or `SendSnapshot`. */
 export type ServerStream = ServerDuplexStream<Uint8Array, Uint8Array>;
@@ -77,6 +78,7 @@ export class PeerServer {
           slots.add(socket);
           return true;
         },
+        rejected: (socket, sender, reason) => this.#reject(socket, sender, reason),
         serveConnection: (socket, httpVersion) => {
           if (httpVersion === 1) {
             if (trust === undefined && socket.read(1)?.[0] === TLS_HANDSHAKE) {
@@ -88,7 +90,7 @@ export class PeerServer {
           if (!trust?.checksConnections) return injector.injectConnection(socket);
           const { remoteAddress } = socket;
           void trust.inboundRejection(socket).catch(errorMessage).then((rejection) => {
-            if (rejection !== undefined) this.#reject(socket, remoteAddress, rejection);
+            if (rejection !== undefined) this.#reject(socket, remoteAddress, `its ${rejection}`);
             else if (!socket.destroyed) injector.injectConnection(socket);
           });
         },
@@ -114,9 +116,22 @@ export class PeerServer {
     return bound;
   }
 
+  /** Logs a rejected connection. If it is open, its certificate is from the CA: tells it the reason. */
   #reject(socket: Socket, sender: string | undefined, reason: string): void {
-    this.#context.recordRejection("rejectedCertificate", String(sender), `its ${reason}`);
-    socket.destroy();
+    this.#context.recordRejection("rejectedCertificate", String(sender), reason);
+    // The slot's timer closes the connection of a caller that stays.
+    if (!socket.destroyed) this.#context.slots.replaceSocket(socket);
+    if (socket.destroyed) return;
+    const headers = {
+      "content-type": "application/grpc",
+      "grpc-status": GrpcStatus.FAILED_PRECONDITION,
+      "grpc-message": encodeURI(CONNECTION_REJECTED + reason),
+    };
+    createServer({ settings: { maxConcurrentStreams: 1 } }).on("stream", (stream) => {
+      stream.on("error", () => {});
+      if (!stream.closed) stream.respond(headers, { endStream: true });
+      stream.session?.close();
+    }).emit("connection", socket);
   }
 
   /** Stops listening and closes all connections. */

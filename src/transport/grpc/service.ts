@@ -32,3 +32,6 @@ export const RAFT_SERVICE: Readonly<Record<"deliver" | "sendSnapshot" | "ask", R
   sendSnapshot: method("SendSnapshot"),
   ask: method("Ask"),
 };
+
+/** Start of the status details with which a listener rejects the certificate of a connection. */
+export const CONNECTION_REJECTED = "it rejected this node: ";

@@ -27,7 +27,6 @@ import {
   parseNodeName,
   pemBytes,
   protocolOptions,
-  type Revocations,
   sourceRejection,
   type TlsProtocol,
 } from "../../tls/mod.ts";
@@ -37,7 +36,7 @@ import type { Endpoint } from "../address.ts";
 export interface TlsOptions {
   /**
    * This node's certificate, and the CA for verifying peers. With a source such as
-   * `CertificateFiles`, rotation affects only new connections.
+   * `CertificateFiles`, rotation affects only new connections, and revocation also open ones.
    */
   readonly certificates: Certificates | CertificateSource;
   /**
@@ -85,12 +84,6 @@ export interface TlsOptions {
    */
   readonly skipAddressCheck?: boolean;
   /**
-   * Revoked peer certificates.
-   *
-   * @default no revocation check
-   */
-  readonly revocations?: Revocations;
-  /**
    * TLS versions and cipher suites.
    *
    * @default see `TlsProtocol`
@@ -123,7 +116,7 @@ export class PeerTrust {
    * @throws CertificateError if the certificates are invalid.
    */
   constructor(options: TlsOptions, clusterId: string, nodeId: number, listen: Endpoint[]) {
-    const { trust = "flaredb", allowed = {}, protocol, revocations } = options;
+    const { trust = "flaredb", allowed = {}, protocol } = options;
     this.#options = options;
     this.#source = certificateSource(options.certificates);
     this.#dialSource = certificateSource(options.dialCertificates ?? this.#source);
@@ -153,7 +146,7 @@ export class PeerTrust {
     }
     protocolOptions(protocol);
     const clientCertificates = verifies ? "required" : "none";
-    this.listener = { certificates: this.#source, clientCertificates, protocol, revocations };
+    this.listener = { certificates: this.#source, clientCertificates, protocol };
   }
 
   /**
@@ -220,7 +213,7 @@ export class PeerTrust {
 
   /** Returns the TLS options for dialing a node, or undefined for plaintext. */
   dialOptions(nodeId: number, { host, isSecure }: Endpoint): ConnectionOptions | undefined {
-    const { trust, allowed = {}, allowPlaintext, protocol, revocations } = this.#options;
+    const { trust, allowed = {}, allowPlaintext, protocol } = this.#options;
     if (isSecure === false && allowPlaintext) return undefined;
     const name = this.bindsNames ? host : this.#peerName?.(nodeId) ?? host;
     const common = {
@@ -250,9 +243,7 @@ export class PeerTrust {
       key: pemBytes(privateKey),
       checkServerIdentity: (_name, peer) => {
         if (peer.raw === undefined) return new Error("it presented no certificate");
-        if (revocations !== undefined && isRevoked(peer, revocations)) {
-          return new Error("its certificate is revoked");
-        }
+        if (isRevoked(peer, this.#source)) return new Error("its certificate is revoked");
         const rejection = rejectionOf(peer.raw);
         return rejection === undefined ? undefined : new Error(`its ${rejection}`);
       },

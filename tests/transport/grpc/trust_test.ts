@@ -1,16 +1,19 @@
 /** Tests of peer listeners and trust models, with real TLS handshakes. */
 
 import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { SILENT_LOGGER } from "../../../src/raft/mod.ts";
+import { CertificateFiles, certificateSource } from "../../../src/tls/mod.ts";
 import { endpointsOf } from "../../../src/transport/address.ts";
 import { GrpcTransport, type TlsOptions } from "../../../src/transport/grpc/mod.ts";
 import { peerCertificate } from "../../../src/transport/grpc/server.ts";
 import { PeerTrust } from "../../../src/transport/grpc/trust.ts";
-import { TIMEOUT_MS } from "../../harness/wait.ts";
-import { ForeignCa, type Issued } from "../../tls/foreign_pki.ts";
+import { TIMEOUT_MS, until } from "../../harness/wait.ts";
+import { ForeignCa, type Issued, type Profile } from "../../tls/foreign_pki.ts";
 import { withDirectory } from "../../tls/support.ts";
+import { withTransports } from "./support.ts";
 
 const ca = new ForeignCa("cfssl");
 const LOCAL = ca.issue({ commonName: "peer", hosts: ["127.0.0.1"] });
@@ -93,11 +96,93 @@ test("a node dials with its separate client certificate", async () => {
 
 test("a revoked peer is rejected in both directions", async () => {
   const revoked = ca.issue({ commonName: "peer", hosts: ["127.0.0.1"] });
-  const revocations = { has: (serial: string) => parseInt(serial, 16) === revoked.serialNumber };
-  const strict = etcd(LOCAL, { revocations });
+  const isRevoked = (serial: string) => parseInt(serial, 16) === revoked.serialNumber;
+  const strict = etcd({ ...certificateSource(LOCAL), isRevoked });
   assert.equal(await dial(strict, strict), "ok");
-  assert.notEqual(await dial(etcd(revoked), strict), "ok");
+  assert.match(await dial(etcd(revoked), strict), /rejected this node: its certificate is revoked/);
   assert.match(await dial(strict, etcd(revoked)), /its certificate is revoked/);
+});
+
+test("a revocation closes the open connections in both directions", () =>
+  withDirectory((directory) =>
+    withTransports(async (start) => {
+      const write = (name: string, content: string | Uint8Array) => {
+        writeFileSync(join(directory, name), content);
+        return join(directory, name);
+      };
+      const files = new CertificateFiles({
+        ca: write("ca", LOCAL.ca),
+        certificate: write("certificate", LOCAL.certificate),
+        privateKey: write("key", LOCAL.privateKey),
+        crl: write("crl", ca.revoke([])),
+        pollMs: 10,
+      });
+      try {
+        const [revoked, kept] = [2, 3].map(() => ca.issue({ hosts: ["127.0.0.1"] }));
+        const nodes = [];
+        for (const source of [files, revoked, kept]) {
+          const { transport } = await start(nodes.length + 1, { tls: etcd(source) });
+          transport.identify("a".repeat(32));
+          nodes.push(transport);
+        }
+        const [first, second, third] = nodes;
+        for (const [nodeId, other] of [[2, second], [3, third]] as const) {
+          first.addNode(nodeId, other.addresses()[0]);
+          other.addNode(1, first.addresses()[0]);
+        }
+        const counts = (name: "connectionsOpened" | "connectionsLost") =>
+          [first, second, third].map((transport) => transport.counters()[name]).join();
+        await until("all streams", () => counts("connectionsOpened") === "2,1,1");
+        write("crl", ca.revoke([revoked.serialNumber]));
+        await until("the end of node 2's streams", () => counts("connectionsLost") === "1,1,0");
+        await assert.rejects(first.request(2, Uint8Array.of(1), TIMEOUT_MS), /is revoked/);
+        await assert.rejects(second.request(1, Uint8Array.of(1), TIMEOUT_MS), /is revoked/);
+        assert.equal(counts("connectionsOpened"), "2,1,1");
+      } finally {
+        files.close();
+      }
+    })
+  ));
+
+test("a failed request names the fault of a certificate, and the listener logs it", async () => {
+  const issue = (profile: Profile, issuer = ca) => ({
+    ...issuer.issue({ commonName: "a", hosts: ["127.0.0.1"], ...profile }),
+    ca: LOCAL.ca,
+  });
+  const day = (days: number) => new Date(Date.now() + days * 86_400_000);
+  const expired = issue({ validity: [day(-2), day(-1)] });
+  const early = issue({ validity: [day(1), day(2)] });
+  const foreign = issue({}, new ForeignCa("kubeadm"));
+  const callers: [Issued, RegExp][] = [
+    [issue({ only: "server" }), /this node's certificate lacks the extended key usage clientAuth/],
+    [expired, /this node's certificate has expired/],
+    [early, /this node's certificate is not yet valid/],
+    [foreign, /may not trust this node's CA/],
+    [ELSEWHERE, /rejected this node: .* source address 127\.0\.0\.1: it is for .*10\.9\.9\.9/],
+  ];
+  for (const [certificates, cause] of callers) {
+    const [failure, warning] = (await dial(etcd(certificates), etcd(LOCAL))).split("\n");
+    assert.match(failure, cause);
+    assert.match(warning, /^Rejected peer traffic from 127\.0\.0\.1: its certificate/);
+  }
+  const callees: [Issued, RegExp][] = [
+    [issue({ only: "client" }), /unsuitable certificate purpose|key usage serverAuth/],
+    [expired, /certificate has expired/],
+    [early, /certificate is not yet valid/],
+    [foreign, /issuer certificate|not from a trusted CA/],
+  ];
+  for (const [certificates, cause] of callees) {
+    assert.match((await dial(etcd(LOCAL), etcd(certificates))).split("\n")[0], cause);
+  }
+});
+
+test("a failed request names a TLS mismatch, a closed port and a missing socket", async () => {
+  assert.match(await dial(undefined, etcd(LOCAL)), /may require TLS\n.*: it does not use TLS/);
+  assert.match(await dial(etcd(LOCAL), undefined), /may not use TLS\n/);
+  const to = (address: string) => dial(undefined, undefined, { address: () => address });
+  // A timestamp would make each failure look new to the log of a waiting node.
+  assert.match(await to("127.0.0.1:1"), /ECONNREFUSED 127\.0\.0\.1:1$/);
+  assert.match(await to("unix:///missing/socket"), /ENOENT \/missing\/socket$/);
 });
 
 test("peers without a common TLS version do not connect", async () => {
