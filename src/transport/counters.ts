@@ -35,6 +35,8 @@ export class TransportCounters {
   rejectedTarget = 0;
   /** Streams and connections rejected because of their certificate or TLS handshake. */
   rejectedCertificate = 0;
+  /** Streams and requests rejected because another process runs under the sender's node ID. */
+  rejectedProcess = 0;
   /** Streams rejected for an unsupported protocol version or an invalid handshake. */
   rejectedHandshake = 0;
   /** Frames or messages that could not be decoded. */

@@ -18,6 +18,16 @@ export interface AskRequest {
   readonly hello: Hello;
   /** Opaque request payload. */
   readonly body: Uint8Array;
+  /** Whether the caller asks only for the listener's process ID. */
+  readonly probe: boolean;
+}
+
+/** The response to a peer request. */
+export interface AskResponse {
+  /** The encoded response. */
+  readonly body: Uint8Array;
+  /** The listener's process ID. */
+  readonly process: string;
 }
 
 const ASK_REQUEST = pb.AskRequest.with({ elementsMax: FEATURES_MAX });
@@ -27,8 +37,8 @@ const ASK_REQUEST = pb.AskRequest.with({ elementsMax: FEATURES_MAX });
  *
  * @throws WireError if the handshake is invalid or the body is too large.
  */
-export function encodeAskRequest({ hello, body }: AskRequest): Uint8Array {
-  return ASK_REQUEST.encode({ hello: checkNames(hello), body: checkLength(body) });
+export function encodeAskRequest({ hello, body, probe }: AskRequest): Uint8Array {
+  return ASK_REQUEST.encode({ hello: checkNames(hello), body: checkLength(body), probe });
 }
 
 /**
@@ -37,8 +47,8 @@ export function encodeAskRequest({ hello, body }: AskRequest): Uint8Array {
  * @throws WireError if the request is malformed or too large.
  */
 export function decodeAskRequest(bytes: Uint8Array): AskRequest {
-  const { hello, body } = ASK_REQUEST.decode(bytes);
-  if (hello !== undefined) return { hello: checkNames(hello), body: checkLength(body) };
+  const { hello, body, probe } = ASK_REQUEST.decode(bytes);
+  if (hello !== undefined) return { hello: checkNames(hello), body: checkLength(body), probe };
   throw new WireError("WIRE_MALFORMED", "Cannot decode a peer request without a hello");
 }
 
@@ -47,17 +57,19 @@ export function decodeAskRequest(bytes: Uint8Array): AskRequest {
  *
  * @throws WireError if the body is too large.
  */
-export function encodeAskResponse(body: Uint8Array): Uint8Array {
-  return pb.AskResponse.encode({ body: checkLength(body) });
+export function encodeAskResponse({ body, process }: AskResponse): Uint8Array {
+  return pb.AskResponse.encode({ body: checkLength(body), process });
 }
 
 /**
- * Decodes a response and returns its body as a view of `bytes`.
+ * Decodes a response. The body is a view of `bytes`.
  *
  * @throws WireError if the response is malformed or too large.
  */
-export function decodeAskResponse(bytes: Uint8Array): Uint8Array {
-  return checkLength(pb.AskResponse.decode(bytes).body);
+export function decodeAskResponse(bytes: Uint8Array): AskResponse {
+  const { body, process } = pb.AskResponse.decode(bytes);
+  checkNames({ features: [], process });
+  return { body: checkLength(body), process };
 }
 
 function checkLength(body: Uint8Array): Uint8Array {

@@ -28,6 +28,8 @@ export interface Hello {
   readonly features: readonly string[];
   /** Cluster identity assigned at bootstrap; empty until the dialer has bootstrapped or joined. */
   readonly identity: string;
+  /** The dialer's process ID, which is new at each start; empty while `identity` is. */
+  readonly process: string;
 }
 
 /** Handshake response that accepts a stream. */
@@ -42,6 +44,8 @@ export interface Welcome {
   readonly messageBytesMax: number;
   /** Flow-control window: maximum unacknowledged bytes, or 0 for no limit. */
   readonly windowBytes: number;
+  /** The listener's process ID. */
+  readonly process: string;
 }
 
 /** A message from the listener: the handshake response or an acknowledgement. */
@@ -50,6 +54,8 @@ export interface Reply {
   readonly welcome: Welcome | undefined;
   /** Total bytes of the frames processed since the handshake; 0 if not reported. */
   readonly receivedBytes: number;
+  /** Whether the dialer must respond with an empty frame. */
+  readonly probe: boolean;
 }
 
 const HELLO_FRAME = pb.Frame.with({ elementsMax: FEATURES_MAX });
@@ -92,19 +98,24 @@ export function encodeReply(reply: Partial<Reply>): Uint8Array {
  * @throws WireError if the reply is malformed.
  */
 export function decodeReply(bytes: Uint8Array): Reply {
-  const { welcome, receivedBytes } = REPLY.decode(bytes);
-  return { welcome: welcome && checkNames(welcome), receivedBytes };
+  const { welcome, receivedBytes, probe } = REPLY.decode(bytes);
+  return { welcome: welcome && checkNames(welcome), receivedBytes, probe };
 }
 
 /** Validates the feature count and name lengths of a handshake message, and returns the message. */
 export function checkNames<
-  Names extends { features: readonly string[]; clusterId?: string; identity?: string },
+  Names extends {
+    features: readonly string[];
+    clusterId?: string;
+    identity?: string;
+    process: string;
+  },
 >(names: Names): Names {
-  const { features, clusterId = "", identity = "" } = names;
+  const { features, clusterId = "", identity = "", process } = names;
   if (features.length > FEATURES_MAX) {
     throw new WireError("WIRE_LIMIT", `A handshake must list at most ${FEATURES_MAX} features`);
   }
-  for (const name of [clusterId, identity, ...features]) {
+  for (const name of [clusterId, identity, process, ...features]) {
     const { length } = new TextEncoder().encode(name);
     if (length <= NAME_BYTES_MAX) continue;
     const text = `A name in a handshake must have at most ${NAME_BYTES_MAX} bytes: found ${length}`;

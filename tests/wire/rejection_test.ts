@@ -280,7 +280,14 @@ test("the encoder rejects a region ID that is not a positive safe integer", () =
 test("names in a handshake have a limit and must be UTF-8", () => {
   const identity = "identity";
   const nodes = { fromNode: 1, toNode: 2 };
-  const hello = { protocolVersion: 1, clusterId: "c", ...nodes, features: [], identity };
+  const hello = {
+    protocolVersion: 1,
+    clusterId: "c",
+    ...nodes,
+    features: [],
+    identity,
+    process: "",
+  };
   assert.equal(
     decodeHello(encodeHello({ ...hello, clusterId: "x".repeat(128) })).clusterId.length,
     128,
@@ -291,6 +298,7 @@ test("names in a handshake have a limit and must be UTF-8", () => {
   );
   const longIdentity = { ...hello, identity: "x".repeat(129) };
   assertWireError(() => encodeHello(longIdentity), "WIRE_LIMIT");
+  assertWireError(() => encodeHello({ ...hello, process: "x".repeat(129) }), "WIRE_LIMIT");
   assertWireError(
     () => encodeHello({ ...hello, features: Array(65).fill("f") }),
     "WIRE_LIMIT",
@@ -311,6 +319,7 @@ test("a hello and Raft messages cannot replace each other or share a frame", () 
   const hello = encodeHello({
     protocolVersion: 1,
     clusterId: "c",
+    process: "",
     fromNode: 1,
     toNode: 2,
     features: [],

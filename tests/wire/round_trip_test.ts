@@ -76,6 +76,7 @@ test("handshake messages round-trip and match the schema", async () => {
         toNode: to,
         features: list,
         identity: list[0] ?? "",
+        process: id,
       };
       assert.deepEqual(decodeHello(encodeHello(hello)), hello);
       assert.deepEqual(encodeHello(hello), encodeBySchema("flaredb.raft.v1.Frame", { hello }));
@@ -85,8 +86,9 @@ test("handshake messages round-trip and match the schema", async () => {
         features: list,
         messageBytesMax: to,
         windowBytes: from,
+        process: id,
       };
-      const reply = { welcome, receivedBytes: to };
+      const reply = { welcome, receivedBytes: to, probe: v % 2 === 0 };
       assert.deepEqual(decodeReply(encodeReply(reply)), reply);
       assert.deepEqual(encodeReply(reply), encodeBySchema("flaredb.raft.v1.Reply", reply));
     }),

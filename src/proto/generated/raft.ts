@@ -56,12 +56,12 @@ const codec = /* @__PURE__ */ bundle(() => ({
   "flaredb.raft.v1.DashboardFollower": {"fields":{"nodeId":{"id":1,"type":"uint64","options":{"protoName":"node_id"}},"matchIndex":{"id":2,"type":"uint64","options":{"protoName":"match_index"}},"state":{"id":3,"type":"string"}}},
   "flaredb.raft.v1.DashboardElection": {"fields":{"at":{"id":1,"type":"uint64"},"term":{"id":2,"type":"uint64"},"nodeId":{"id":3,"type":"uint64","options":{"protoName":"node_id"}},"role":{"id":4,"type":"string"}}},
   "flaredb.raft.v1.DashboardHistogram": {"fields":{"bounds":{"id":1,"type":"double","rule":"repeated"},"counts":{"id":2,"type":"uint64","rule":"repeated"}}},
-  "flaredb.raft.v1.AskRequest": {"fields":{"hello":{"id":1,"type":".flaredb.raft.v1.Hello"},"body":{"id":2,"type":"bytes"}}},
-  "flaredb.raft.v1.AskResponse": {"fields":{"body":{"id":1,"type":"bytes"}}},
+  "flaredb.raft.v1.AskRequest": {"fields":{"hello":{"id":1,"type":".flaredb.raft.v1.Hello"},"body":{"id":2,"type":"bytes"},"probe":{"id":3,"type":"bool"}}},
+  "flaredb.raft.v1.AskResponse": {"fields":{"body":{"id":1,"type":"bytes"},"process":{"id":2,"type":"string"}}},
   "flaredb.raft.v1.Frame": {"fields":{"hello":{"id":1,"type":".flaredb.raft.v1.Hello"},"messages":{"id":2,"type":".flaredb.raft.v1.RegionMessage","rule":"repeated","options":{"lazy":true}}}},
-  "flaredb.raft.v1.Reply": {"fields":{"welcome":{"id":1,"type":".flaredb.raft.v1.Welcome"},"receivedBytes":{"id":2,"type":"uint64","options":{"protoName":"received_bytes"}}}},
-  "flaredb.raft.v1.Hello": {"fields":{"protocolVersion":{"id":1,"type":"uint32","options":{"protoName":"protocol_version"}},"clusterId":{"id":2,"type":"string","options":{"protoName":"cluster_id"}},"fromNode":{"id":3,"type":"uint64","options":{"protoName":"from_node"}},"toNode":{"id":4,"type":"uint64","options":{"protoName":"to_node"}},"features":{"id":5,"type":"string","rule":"repeated"},"identity":{"id":6,"type":"string"}}},
-  "flaredb.raft.v1.Welcome": {"fields":{"protocolVersion":{"id":1,"type":"uint32","options":{"protoName":"protocol_version"}},"node":{"id":2,"type":"uint64"},"features":{"id":3,"type":"string","rule":"repeated"},"messageBytesMax":{"id":4,"type":"uint64","options":{"protoName":"message_bytes_max"}},"windowBytes":{"id":5,"type":"uint64","options":{"protoName":"window_bytes"}}}},
+  "flaredb.raft.v1.Reply": {"fields":{"welcome":{"id":1,"type":".flaredb.raft.v1.Welcome"},"receivedBytes":{"id":2,"type":"uint64","options":{"protoName":"received_bytes"}},"probe":{"id":3,"type":"bool"}}},
+  "flaredb.raft.v1.Hello": {"fields":{"protocolVersion":{"id":1,"type":"uint32","options":{"protoName":"protocol_version"}},"clusterId":{"id":2,"type":"string","options":{"protoName":"cluster_id"}},"fromNode":{"id":3,"type":"uint64","options":{"protoName":"from_node"}},"toNode":{"id":4,"type":"uint64","options":{"protoName":"to_node"}},"features":{"id":5,"type":"string","rule":"repeated"},"identity":{"id":6,"type":"string"},"process":{"id":7,"type":"string"}}},
+  "flaredb.raft.v1.Welcome": {"fields":{"protocolVersion":{"id":1,"type":"uint32","options":{"protoName":"protocol_version"}},"node":{"id":2,"type":"uint64"},"features":{"id":3,"type":"string","rule":"repeated"},"messageBytesMax":{"id":4,"type":"uint64","options":{"protoName":"message_bytes_max"}},"windowBytes":{"id":5,"type":"uint64","options":{"protoName":"window_bytes"}},"process":{"id":6,"type":"string"}}},
   "flaredb.raft.v1.RegionMessage": {"fields":{"regionId":{"id":1,"type":"uint64","options":{"protoName":"region_id"}},"message":{"id":2,"type":".eraftpb.Message","options":{"lazy":true}}}},
   "flaredb.raft.v1.SnapshotFrame": {"fields":{"hello":{"id":1,"type":".flaredb.raft.v1.Hello"},"begin":{"id":2,"type":".flaredb.raft.v1.SnapshotBegin"},"chunk":{"id":3,"type":".flaredb.raft.v1.SnapshotChunk"},"end":{"id":4,"type":".flaredb.raft.v1.SnapshotEnd"},"abort":{"id":5,"type":"string"}},"oneofs":{"_abort":{"oneof":["abort"]}}},
   "flaredb.raft.v1.SnapshotBegin": {"fields":{"transferId":{"id":1,"type":"bytes","options":{"protoName":"transfer_id"}},"regionId":{"id":2,"type":"uint64","options":{"protoName":"region_id"}},"message":{"id":3,"type":".eraftpb.Message"}}},
@@ -742,6 +742,8 @@ export interface AskRequest {
   readonly hello?: Hello;
   /** An encoded PeerRequest (peer.proto). At most 64 KiB. */
   readonly body: Uint8Array;
+  /** Asks only for the listener's `process`. The body is ignored, and the response has none. */
+  readonly probe: boolean;
 }
 /** @ignore */
 export const AskRequest: Codec<AskRequest> = /* @__PURE__ */ codec(".flaredb.raft.v1.AskRequest");
@@ -750,6 +752,8 @@ export const AskRequest: Codec<AskRequest> = /* @__PURE__ */ codec(".flaredb.raf
 export interface AskResponse {
   /** The encoded response that PeerRequest specifies. At most 64 KiB. */
   readonly body: Uint8Array;
+  /** The listener's process ID. See Hello. */
+  readonly process: string;
 }
 /** @ignore */
 export const AskResponse: Codec<AskResponse> = /* @__PURE__ */ codec(".flaredb.raft.v1.AskResponse");
@@ -770,6 +774,8 @@ export interface Reply {
   readonly welcome?: Welcome;
   /** Total bytes of the frames processed since the handshake. Sent at least once per quarter window. */
   readonly receivedBytes: number;
+  /** Asks the dialer to show that it is running, by sending one empty Frame. Sent only to a dialer with a process ID. */
+  readonly probe: boolean;
 }
 /** @ignore */
 export const Reply: Codec<Reply> = /* @__PURE__ */ codec(".flaredb.raft.v1.Reply");
@@ -788,6 +794,8 @@ export interface Hello {
   readonly features: readonly string[];
   /** Cluster identity assigned at bootstrap: 32 hexadecimal digits. Distinguishes clusters with the same name. Empty until the node has bootstrapped or joined; such a node may only call Ask. */
   readonly identity: string;
+  /** Process ID: random, new at each start, and at most 128 bytes. A node accepts one process per node ID, and rejects another while that one responds to a probe. Empty while `identity` is, or if the node does not respond to probes; such a process is not checked. */
+  readonly process: string;
 }
 /** @ignore */
 export const Hello: Codec<Hello> = /* @__PURE__ */ codec(".flaredb.raft.v1.Hello");
@@ -804,6 +812,8 @@ export interface Welcome {
   readonly messageBytesMax: number;
   /** Flow-control window: the dialer pauses while at least this many bytes are unacknowledged. 0 disables flow control. */
   readonly windowBytes: number;
+  /** The listener's process ID. See Hello. */
+  readonly process: string;
 }
 /** @ignore */
 export const Welcome: Codec<Welcome> = /* @__PURE__ */ codec(".flaredb.raft.v1.Welcome");

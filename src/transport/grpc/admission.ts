@@ -7,6 +7,7 @@
 import { GrpcStatus } from "../../grpc/status.ts";
 import { encodeReply, type Hello } from "../../wire/mod.ts";
 import type { TransportCounters } from "../counters.ts";
+import { SECOND_PROCESS } from "../processes.ts";
 import { ANY_NODE, type Context } from "./context.ts";
 import { type CheckedOptions, PROTOCOL_VERSION } from "./options.ts";
 import { failStream, type ServerStream } from "./server.ts";
@@ -127,6 +128,27 @@ export function certificateRejection(
     reason: `the certificate of node ${fromNode} ${rejection}`,
     publicReason: `the certificate is not valid for node ${fromNode} of this cluster`,
   };
+}
+
+/** Returns the rejection of a process that is not the accepted one of its node. */
+export function processRejection(nodeId: number): StreamRejection {
+  const reason = `it is a second process of node ${nodeId}, probably on a copy of its data`;
+  return { counter: "rejectedProcess", reason, publicReason: SECOND_PROCESS };
+}
+
+/** Calls `accept` if the caller's process is accepted, and holds back its frames until then. */
+export function checkProcess(
+  context: Context,
+  call: ServerStream,
+  { fromNode, process }: Hello,
+  accept: () => void,
+): void {
+  call.pause();
+  context.processes.check(fromNode, process, false, (isAccepted) => {
+    if (!isAccepted) rejectStream(context, call, processRejection(fromNode));
+    else if (call.writable && !call.cancelled) accept();
+    call.resume();
+  });
 }
 
 /** Fails a stream with `FAILED_PRECONDITION`, and counts and logs the rejection. */

@@ -5,9 +5,11 @@
  * @module
  */
 
+import { randomUUID } from "node:crypto";
 import { setImmediate } from "node:timers";
 import type { RegionMessage, TransportHandler } from "../contract.ts";
 import { TransportCounters } from "../counters.ts";
+import { NO_PROCESS, type Processes } from "../processes.ts";
 import { ThrottledLog } from "../throttled_log.ts";
 import type { Hello, Welcome } from "../../wire/mod.ts";
 import { ConnectionSlots } from "./connections.ts";
@@ -39,6 +41,7 @@ export class Context {
   readonly log: ThrottledLog;
   /** Inbound peer connections. */
   readonly slots: ConnectionSlots;
+  readonly processes: Processes;
   /** Index of the endpoint to dial for each node. See `PeerClient`. */
   readonly dialCursors: Map<number, number> = new Map();
   /** Traffic by node ID, for the nodes that were registered with `addNode`. */
@@ -49,14 +52,16 @@ export class Context {
   handler: TransportHandler | undefined;
   /** Called with the node ID of each caller for which `isForeignMember` holds. */
   onForeignMember: ((nodeId: number) => void) | undefined;
+  readonly #process = randomUUID();
   readonly #waiting = new Set<Flushable>();
   #reports: ((handler: TransportHandler) => void)[] = [];
   #scheduled = false;
   readonly #isKnown: (nodeId: number) => boolean;
 
   /** @param isKnown Returns whether a node was registered with `addNode`. */
-  constructor(options: CheckedOptions, isKnown: (nodeId: number) => boolean) {
+  constructor(options: CheckedOptions, isKnown: (nodeId: number) => boolean, processes: Processes) {
     this.options = options;
+    this.processes = processes;
     this.#isKnown = isKnown;
     this.slots = new ConnectionSlots({
       connectionsMax: options.connectionsMax,
@@ -72,6 +77,11 @@ export class Context {
     return this.handler?.features ?? [];
   }
 
+  /** This node's process ID. A node outside the cluster has none, so it displaces no member. */
+  get process(): string {
+    return this.identity === "" ? NO_PROCESS : this.#process;
+  }
+
   /** Whether a node is registered, or a member according to the handler. */
   isMember(nodeId: number): boolean {
     return this.#isKnown(nodeId) || (this.handler?.isMember?.(nodeId) ?? true);
@@ -80,9 +90,9 @@ export class Context {
   /** Builds the handshake request for an outbound call. */
   hello(toNode: number): Hello {
     const { cluster: clusterId, id: fromNode } = toNode === ANY_NODE ? ANONYMOUS : this.options;
-    const { identity, features } = this;
+    const { identity, features, process } = this;
     const protocolVersion = PROTOCOL_VERSION;
-    return { protocolVersion, clusterId, fromNode, toNode, features, identity };
+    return { protocolVersion, clusterId, fromNode, toNode, features, identity, process };
   }
 
   /** Builds the handshake response for an inbound stream. */
@@ -94,6 +104,7 @@ export class Context {
       features: this.features,
       messageBytesMax,
       windowBytes,
+      process: this.process,
     };
   }
 

@@ -9,9 +9,11 @@ import { clearTimeout, setTimeout } from "node:timers";
 import { GrpcStatus, type StatusError } from "../../grpc/status.ts";
 import { decodeFrame, decodeHello, encodeReply, type Hello, WireError } from "../../wire/mod.ts";
 import { rejectionCounter } from "../counters.ts";
+import { NO_PROCESS } from "../processes.ts";
 import {
   acceptStream,
   certificateRejection,
+  checkProcess,
   isForeignMember,
   nameOf,
   rejectionOf,
@@ -24,7 +26,7 @@ import { failStream, peerCertificate, type ServerStream } from "./server.ts";
 export class IncomingStreams {
   readonly #context: Context;
   readonly #onAccepted: (nodeId: number) => void;
-  /** Active stream by node ID. A new stream replaces the previous stream. */
+  /** Active stream by node ID. A new stream of the accepted process replaces the previous one. */
   readonly #streams = new Map<number, IncomingStream>();
   /** Handshakes deferred until this node has a cluster identity. */
   readonly #waiting = new Map<IncomingStream, () => void>();
@@ -46,6 +48,11 @@ export class IncomingStreams {
   identified(): void {
     for (const proceed of [...this.#waiting.values()]) proceed();
     this.#waiting.clear();
+  }
+
+  /** Probes the process that has a stream open. Returns undefined if there is none. */
+  probe(nodeId: number): Promise<string> | undefined {
+    return this.#streams.get(nodeId)?.probe();
   }
 
   /** @internal */
@@ -87,6 +94,9 @@ class IncomingStream {
   readonly #peer: string;
   /** The peer's node ID, once the handshake has succeeded. */
   #nodeId: number | undefined;
+  #process = NO_PROCESS;
+  /** Callbacks of the probes in flight, oldest first. */
+  readonly #probes: ((process: string) => void)[] = [];
   #certificate: Uint8Array | undefined;
   /** Bytes of frames processed. `confirmedBytes` of them have been acknowledged. */
   #receivedBytes = 0;
@@ -109,6 +119,13 @@ class IncomingStream {
     call.once("cancelled", () => this.#finish());
   }
 
+  /** Resolves with the peer's process ID when it responds, or with none when the stream ends. */
+  probe(): Promise<string> | undefined {
+    if (!this.#call.writable || this.#process === NO_PROCESS) return undefined;
+    this.#call.write(encodeReply({ probe: true }));
+    return new Promise((resolve) => this.#probes.push(resolve));
+  }
+
   /** Ends the stream because the same node opened a newer stream. */
   replace(): void {
     failStream(this.#call, {
@@ -120,6 +137,8 @@ class IncomingStream {
   #frame(bytes: Uint8Array): void {
     if (!this.#call.writable) return;
     if (this.#nodeId === undefined) this.#open(bytes);
+    else if (!this.#context.processes.isAccepted(this.#nodeId, this.#process)) this.replace();
+    else if (bytes.length === 0 && this.#probes.length > 0) this.#probes.shift()!(this.#process);
     else this.#deliver(this.#nodeId, bytes);
   }
 
@@ -146,13 +165,14 @@ class IncomingStream {
     }
     const rejection = rejectionOf(hello, options, expected, certificate);
     if (rejection !== undefined) return rejectStream(this.#context, this.#call, rejection);
-    if (!waits) return this.#accept(hello.fromNode);
+    if (!waits) return checkProcess(this.#context, this.#call, hello, () => this.#accept(hello));
     this.#timeoutReason = "this node has not bootstrapped or joined a cluster yet";
     this.#owner.wait(this, () => this.#checkHello(hello));
   }
 
-  #accept(nodeId: number): void {
+  #accept({ fromNode: nodeId, process }: Hello): void {
     clearTimeout(this.#timer);
+    this.#process = process;
     this.#nodeId = nodeId;
     acceptStream(this.#context, this.#call, nodeId);
     this.#owner.accepted(this, nodeId, this.#peer);
@@ -202,6 +222,7 @@ class IncomingStream {
 
   #finish(): void {
     clearTimeout(this.#timer);
+    for (const resolve of this.#probes.splice(0)) resolve(NO_PROCESS);
     this.#owner.ended(this, this.#nodeId, this.#peer);
   }
 }

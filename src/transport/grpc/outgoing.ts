@@ -19,6 +19,7 @@ import {
 } from "../../wire/mod.ts";
 import type { RegionMessage } from "../contract.ts";
 import type { TransportCounters } from "../counters.ts";
+import { NO_PROCESS, SECOND_PROCESS, SECOND_PROCESS_DIALED } from "../processes.ts";
 import { type OutgoingFrame, SendQueue } from "../send_queue.ts";
 import { Backoff } from "./backoff.ts";
 import { type ClientStream, PeerClient } from "./client.ts";
@@ -45,6 +46,8 @@ export class OutgoingLink {
   /** Client of the current connection or connection attempt. */
   #client: PeerClient | undefined;
   #call: ClientStream | undefined;
+  /** The process at the other end of the latest connection. */
+  #process = NO_PROCESS;
   #timer: Timer | undefined;
   readonly #backoff: Backoff;
   /** Start time of the current connection or connection attempt. */
@@ -95,6 +98,8 @@ export class OutgoingLink {
 
   /** Skips the backoff delay, because an inbound connection has shown that the peer is up. */
   wake(): void {
+    const isReplaced = !this.#context.processes.isAccepted(this.#nodeId, this.#process);
+    if (this.#state === "connected" && isReplaced) this.#fail("a new process has replaced it");
     this.#backoff.reset();
     const isStale = this.#state === "connecting" && !this.#hasRestartedAttempt &&
       this.#context.options.nowMs() - this.#sinceMs >= STALE_ATTEMPT_MS;
@@ -199,21 +204,32 @@ export class OutgoingLink {
 
   #reply(bytes: Uint8Array): void {
     try {
-      const { welcome, receivedBytes } = decodeReply(bytes);
-      if (welcome !== undefined && this.#state === "connecting") this.#welcome(welcome);
+      const { welcome, receivedBytes, probe } = decodeReply(bytes);
+      if (welcome !== undefined && this.#state === "connecting") this.#checkWelcome(welcome);
+      if (probe && this.#state !== "draining") this.#call?.write(new Uint8Array());
       if (receivedBytes > 0) this.#confirm(receivedBytes);
     } catch (error) {
       this.#fail(`cannot decode the peer's response: ${(error as Error).message}`);
     }
   }
 
-  #welcome(welcome: Welcome): void {
-    const { options, counters, log } = this.#context;
+  #checkWelcome(welcome: Welcome): void {
     if (welcome.protocolVersion !== PROTOCOL_VERSION || welcome.node !== this.#nodeId) {
       const found = `node ${welcome.node} with protocol version ${welcome.protocolVersion}`;
       this.#fail(`unexpected handshake response from ${found}`);
       return;
     }
+    const call = this.#call;
+    this.#context.processes.check(this.#nodeId, welcome.process, true, (isAccepted) => {
+      if (this.#call !== call || this.#state !== "connecting") return;
+      if (isAccepted) this.#welcome(welcome);
+      else this.#fail(SECOND_PROCESS_DIALED);
+    });
+  }
+
+  #welcome(welcome: Welcome): void {
+    const { options, counters, log } = this.#context;
+    this.#process = welcome.process;
     this.#messageBytesMax = Math.min(options.messageBytesMax, welcome.messageBytesMax || Infinity);
     this.#windowBytes = welcome.windowBytes || Infinity;
     this.features = welcome.features;
@@ -291,7 +307,8 @@ export class OutgoingLink {
     if (!this.#downReported) this.#context.reportUnreachable(this.#nodeId);
     this.#downReported = true;
     log.warn(
-      `down:${this.#nodeId}`,
+      // An earlier outage must not suppress a rejection that only the operator can resolve.
+      `${reason === SECOND_PROCESS ? "rejected" : "down"}:${this.#nodeId}`,
       `Node ${this.#nodeId} at ${this.#address} ` +
         `${lost ? "is no longer reachable" : "cannot be reached"}: ${reason}`,
     );

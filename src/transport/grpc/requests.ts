@@ -10,13 +10,22 @@ import { clearTimeout, setTimeout } from "node:timers";
 import { CallRejection, GrpcStatus, type StatusError } from "../../grpc/status.ts";
 import {
   type AskRequest,
+  type AskResponse,
   decodeAskRequest,
   decodeAskResponse,
   encodeAskRequest,
   encodeAskResponse,
+  type Hello,
 } from "../../wire/mod.ts";
 import { NoResponseError } from "../errors.ts";
-import { callerRejection, nameOf, recordRejection, rejectionOf } from "./admission.ts";
+import { NO_PROCESS, SECOND_PROCESS_DIALED } from "../processes.ts";
+import {
+  callerRejection,
+  nameOf,
+  processRejection,
+  recordRejection,
+  rejectionOf,
+} from "./admission.ts";
 import { PeerClient } from "./client.ts";
 import { ANY_NODE, type Context } from "./context.ts";
 import { peerCertificate } from "./server.ts";
@@ -56,13 +65,14 @@ export class RequestClient {
     timeoutMs: number,
     reuse = false,
   ): Promise<Uint8Array> {
-    const request = this.#encode(nodeId, body);
-    const response = await this.#call(nodeId, address, request, timeoutMs, reuse);
-    try {
-      return decodeAskResponse(response);
-    } catch (cause) {
-      throw new NoResponseError(nodeId, (cause as Error).message, true, { cause });
-    }
+    return (await this.#call(nodeId, address, { body, probe: false }, timeoutMs, reuse)).body;
+  }
+
+  /** Returns the ID of the node's process at `address`, or `NO_PROCESS` if none responds. */
+  probe(nodeId: number, address: string): Promise<string> {
+    const request = { body: new Uint8Array(), probe: true };
+    return this.#call(nodeId, address, request, this.#context.options.connectTimeoutMs, false)
+      .then(({ process }) => process, () => NO_PROCESS);
   }
 
   /** Cancels all in-flight requests and closes idle connections. */
@@ -101,11 +111,12 @@ export class RequestClient {
   #call(
     nodeId: number,
     address: string,
-    request: Uint8Array,
+    request: Omit<AskRequest, "hello">,
     timeoutMs: number,
     reuse: boolean,
-  ): Promise<Uint8Array> {
+  ): Promise<AskResponse> {
     return new Promise((resolve, reject) => {
+      const encoded = this.#encode(nodeId, request);
       const connection = this.#connect(nodeId, address, reuse);
       const { client } = connection;
       const release = (keep = false): void => {
@@ -125,19 +136,30 @@ export class RequestClient {
       );
       const cancel = (): void => fail("the local node is shutting down");
       this.#open.add(cancel);
-      client.ask(request, (error, response) => {
+      client.ask(encoded, (error, bytes) => {
         if (error) {
           return fail(error.details || `status ${error.code}`, NOT_PROCESSED.has(error.code));
         }
-        release(reuse);
-        resolve(response!);
+        let response: AskResponse;
+        try {
+          response = decodeAskResponse(bytes!);
+        } catch (cause) {
+          return fail(errorMessage(cause));
+        }
+        const process = request.probe || nodeId === ANY_NODE ? NO_PROCESS : response.process;
+        this.#context.processes.check(nodeId, process, true, (isAccepted) => {
+          if (!this.#open.has(cancel)) return;
+          if (!isAccepted) return fail(SECOND_PROCESS_DIALED);
+          release(reuse);
+          resolve(response);
+        });
       });
     });
   }
 
-  #encode(toNode: number, body: Uint8Array): Uint8Array {
+  #encode(toNode: number, request: Omit<AskRequest, "hello">): Uint8Array {
     try {
-      return encodeAskRequest({ hello: this.#context.hello(toNode), body });
+      return encodeAskRequest({ hello: this.#context.hello(toNode), ...request });
     } catch (cause) {
       throw new NoResponseError(toNode, (cause as Error).message, false, { cause });
     }
@@ -158,7 +180,7 @@ export function serveRequest(
   call: AskCall,
   callback: sendUnaryData<Uint8Array>,
 ): void {
-  respond(context, call).then(encodeAskResponse).then(
+  respond(context, call).then((body) => encodeAskResponse({ body, process: context.process })).then(
     (response) => callback(null, response),
     (error) => callback(error instanceof CallRejection ? error.status : error),
   );
@@ -170,7 +192,11 @@ export function serveRequest(
  * @throws CallRejection if either fails.
  */
 async function respond(context: Context, call: AskCall): Promise<Uint8Array> {
-  const { hello, body } = open(context, call);
+  const { hello, body, probe } = open(context, call);
+  if (probe) return new Uint8Array();
+  if (hello.toNode !== ANY_NODE && !context.processes.isAccepted(hello.fromNode, hello.process)) {
+    await checkProcess(context, call, hello);
+  }
   const { handler, counters, log } = context;
   if (handler === undefined) throw rejection(GrpcStatus.UNAVAILABLE, "the node is shutting down");
   if (hello.toNode === ANY_NODE) {
@@ -191,6 +217,15 @@ async function respond(context: Context, call: AskCall): Promise<Uint8Array> {
     log.warn("respond", `Failed to handle a request from node ${hello.fromNode}: ${text}`);
     throw rejection(GrpcStatus.UNKNOWN, text);
   }
+}
+
+/** @throws CallRejection if the caller is a second process of its node. */
+async function checkProcess(context: Context, call: AskCall, hello: Hello): Promise<void> {
+  const { fromNode, process } = hello;
+  const sender = nameOf(undefined, call.getPeer());
+  if (await new Promise((done) => context.processes.check(fromNode, process, false, done))) return;
+  const details = recordRejection(context, sender, processRejection(fromNode));
+  throw rejection(GrpcStatus.FAILED_PRECONDITION, details);
 }
 
 function open(context: Context, call: AskCall): AskRequest {

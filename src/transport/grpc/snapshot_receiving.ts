@@ -18,8 +18,9 @@ import {
 } from "../../wire/mod.ts";
 import type { SnapshotSink } from "../contract.ts";
 import { GrpcStatus } from "../../grpc/status.ts";
+import { NO_PROCESS } from "../processes.ts";
 import { SnapshotIntake } from "../snapshot_intake.ts";
-import { acceptStream, nameOf, rejectionOf, rejectStream } from "./admission.ts";
+import { acceptStream, checkProcess, nameOf, rejectionOf, rejectStream } from "./admission.ts";
 import type { Context } from "./context.ts";
 import { failStream, peerCertificate, type ServerStream } from "./server.ts";
 
@@ -129,6 +130,7 @@ class SnapshotStream {
   readonly #peer: string;
   readonly #timer: Timer;
   #nodeId: number | undefined;
+  #process = NO_PROCESS;
   #transfer: Transfer | undefined;
 
   constructor(context: Context, call: ServerStream, receiver: IncomingSnapshots) {
@@ -174,11 +176,17 @@ class SnapshotStream {
     const { options, identity } = this.#context;
     const rejection = rejectionOf(hello, options, identity, peerCertificate(this.#call));
     if (rejection !== undefined) return rejectStream(this.#context, this.#call, rejection);
-    this.#nodeId = hello.fromNode;
-    acceptStream(this.#context, this.#call, this.#nodeId);
+    checkProcess(this.#context, this.#call, hello, () => {
+      this.#nodeId = hello.fromNode;
+      this.#process = hello.process;
+      acceptStream(this.#context, this.#call, this.#nodeId);
+    });
   }
 
   #take(nodeId: number, bytes: Uint8Array): void {
+    if (!this.#context.processes.isAccepted(nodeId, this.#process)) {
+      return this.reject(`another process has replaced the sender as node ${nodeId}`);
+    }
     const frame = decodeSnapshotFrame(bytes);
     if (frame.kind === "begin") this.#begin(nodeId, frame.begin);
     else if (this.#transfer === undefined) {

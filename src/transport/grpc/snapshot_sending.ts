@@ -22,6 +22,7 @@ import type {
   SnapshotProgress,
   SnapshotTransfer,
 } from "../contract.ts";
+import { SECOND_PROCESS_DIALED } from "../processes.ts";
 import { SnapshotThrottle } from "../snapshot_throttle.ts";
 import { SnapshotWindow } from "../snapshot_window.ts";
 import { Backoff } from "./backoff.ts";
@@ -169,6 +170,11 @@ export class GrpcSnapshotTransfer implements SnapshotTransfer {
       this.#context.options.snapshotChunkBytes,
       messageBytesMax - CHUNK_OVERHEAD_BYTES,
     );
+    attempt.call.pause();
+    this.#context.processes.check(this.#nodeId, welcome.process, true, (isAccepted) => {
+      if (!isAccepted) this.#fail(SECOND_PROCESS_DIALED);
+      attempt.call.resume();
+    });
   }
 
   #stored(attempt: Attempt, bytes: Uint8Array): void {

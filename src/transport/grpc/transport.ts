@@ -4,6 +4,7 @@
  * @module
  */
 
+import { setTimeout as sleep } from "node:timers/promises";
 import { checkInteger } from "../../raft/mod.ts";
 import type {
   OutgoingSnapshot,
@@ -15,6 +16,7 @@ import type {
 import { checkReachable } from "../address.ts";
 import type { TransportCounters } from "../counters.ts";
 import { NoResponseError, TransportError } from "../errors.ts";
+import { Processes } from "../processes.ts";
 import { ANY_NODE, Context, NodeTraffic } from "./context.ts";
 import { IncomingStreams } from "./incoming.ts";
 import { checkOptions, type GrpcTransportOptions } from "./options.ts";
@@ -24,6 +26,9 @@ import { failedTransfer } from "../failed_transfer.ts";
 import { PeerServer } from "./server.ts";
 import { IncomingSnapshots } from "./snapshot_receiving.ts";
 import { GrpcSnapshotTransfer } from "./snapshot_sending.ts";
+
+/** Time after which a silent process is replaced by a new one with its node ID. */
+const PROBE_TIMEOUT_MS = 1_000;
 
 /**
  * Exchanges Raft messages over one long-lived gRPC stream per peer and direction, as specified in
@@ -51,11 +56,16 @@ export class GrpcTransport implements Transport {
    * @throws CertificateError if the certificates are invalid.
    */
   constructor(options: GrpcTransportOptions) {
-    this.#context = new Context(checkOptions(options), (nodeId) => this.#links.has(nodeId));
-    this.#incoming = new IncomingStreams(
-      this.#context,
-      (nodeId) => this.#links.get(nodeId)?.link.wake(),
-    );
+    const wake = (nodeId: number): void => this.#links.get(nodeId)?.link.wake();
+    const processes = new Processes({
+      probe: (nodeId, skipsAddress) => this.#probe(nodeId, skipsAddress),
+      timeoutMs: PROBE_TIMEOUT_MS,
+      sleep: (delayMs) => sleep(delayMs, undefined, { ref: false }),
+      onAccepted: wake,
+    });
+    const isKnown = (nodeId: number): boolean => this.#links.has(nodeId);
+    this.#context = new Context(checkOptions(options), isKnown, processes);
+    this.#incoming = new IncomingStreams(this.#context, wake);
     this.#snapshots = new IncomingSnapshots(this.#context);
     this.#requestClient = new RequestClient(this.#context);
   }
@@ -133,6 +143,14 @@ export class GrpcTransport implements Transport {
   #connect(): void {
     if (this.#bound === undefined || this.#context.identity === "") return;
     for (const { link } of this.#links.values()) link.open();
+  }
+
+  #probe(nodeId: number, skipsAddress: boolean): Promise<string>[] {
+    const known = skipsAddress ? undefined : this.#links.get(nodeId);
+    // Reconnect meanwhile, so that the probe does not delay a restarted node.
+    known?.link.wake();
+    const dialed = known && this.#requestClient.probe(nodeId, known.address);
+    return [this.#incoming.probe(nodeId), dialed].filter((probe) => probe !== undefined);
   }
 
   /** Removes a node, closes its connection and drops its queued messages. */

@@ -93,6 +93,7 @@ export const HELLO: Hello = {
   toNode: 1,
   features: [],
   identity: "",
+  process: "",
 };
 
 /** A fake node 2 with a configurable handshake response. Can withhold acknowledgements. */
@@ -174,7 +175,7 @@ export class RawServer {
 export function welcome(changes: Partial<Welcome> = {}): Uint8Array {
   const limits = { messageBytesMax: 0, windowBytes: 100_000 };
   return encodeReply({
-    welcome: { protocolVersion: 1, node: 2, features: [], ...limits, ...changes },
+    welcome: { protocolVersion: 1, node: 2, features: [], process: "", ...limits, ...changes },
   });
 }
 
