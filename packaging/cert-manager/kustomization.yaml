@@ -5,7 +5,11 @@
 #   kubectl kustomize --load-restrictor LoadRestrictionsNone packaging/cert-manager |
 #     kubectl apply --filename -
 #
-# Clients need ca.crt from the secret flaredb-ca. No pod mounts that secret.
+# The secret flaredb-ca holds the CA's key, which gives full access to the cluster: let no pod or
+# client read it. Once it is issued, publish the certificate alone, and give clients this ConfigMap:
+#
+#   kubectl get secret flaredb-ca --output 'go-template={{index .data "tls.crt" | base64decode}}' |
+#     kubectl create configmap flaredb-ca-certificate --from-file ca.pem=/dev/stdin
 resources: [../kubernetes.yaml, issuer.yaml]
 patches:
   - patch: |
