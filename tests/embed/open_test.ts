@@ -1,13 +1,16 @@
 /** Tests for `open`: option validation and addressing. */
 
 import assert from "node:assert/strict";
-import { mkdtemp, rm } from "node:fs/promises";
+import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { json, type LogCommand, type Node, open } from "../../mod.ts";
+import { CertificateFiles, json, type LogCommand, type Node, open } from "../../mod.ts";
 import { SqliteMachine } from "../../src/sqlite/mod.ts";
 import { reservePorts } from "../harness/reserved_ports.ts";
+import { until } from "../harness/wait.ts";
+import { ForeignCa } from "../tls/foreign_pki.ts";
+import { withNodes } from "./support.ts";
 
 const LONG = { timeoutMs: 60_000 };
 
@@ -149,3 +152,31 @@ test("an in-memory state machine may have a `lastApplied` property", async () =>
     await rm(directory, { recursive: true });
   }
 });
+
+test("open() follows a revocation list, and both sides report why bootstrap waits", () =>
+  withNodes([1, 2], async ({ start, directory }) => {
+    const ca = new ForeignCa("cfssl");
+    const [own, other] = [1, 2].map((id) => ca.issue({ hosts: [`node-${id}.shop.flaredb`] }));
+    const write = (name: string, content: string | Uint8Array) =>
+      writeFile(join(directory, name), content).then(() => join(directory, name));
+    const certificates = new CertificateFiles({
+      ca: await write("ca", own.ca),
+      certificate: await write("certificate", own.certificate),
+      privateKey: await write("key", own.privateKey),
+      crl: await write("crl", ca.revoke([other.serialNumber])),
+    });
+    try {
+      const nodes = [
+        await start(1, { tls: { certificates }, admin: undefined }),
+        await start(2, { tls: { certificates: other }, admin: undefined }),
+      ];
+      await until(
+        "both report the revocation",
+        () => nodes.every((node) => node.status().waitsFor?.endsWith("its certificate is revoked")),
+      );
+      await write("crl", ca.revoke([]));
+      await until("bootstrap", () => nodes.every((node) => node.status().waitsFor === undefined));
+    } finally {
+      certificates.close();
+    }
+  }));
