@@ -92,6 +92,8 @@ export interface Lease {
   readonly ttl: number;
   /** Index of the log entry that granted the lease. */
   readonly grantedIndex: number;
+  /** User whose share the lease counts against, or "" if it was granted with full access. */
+  readonly owner: string;
 }
 
 /** Request type of each command kind. */

@@ -6,9 +6,10 @@
  * @module
  */
 
+import { Buffer } from "node:buffer";
 import type { Database, Statement } from "../sqlite/database.ts";
 import { KvCorruptError } from "../model/errors.ts";
-import { integersChecksum } from "../sqlite/row_checksum.ts";
+import { integersChecksum, recordChecksum } from "../sqlite/row_checksum.ts";
 import { containsPut } from "./transaction_reads.ts";
 import {
   type Alarm,
@@ -21,7 +22,9 @@ import {
 
 /** The leases of one database. */
 export class LeaseTable {
-  readonly #leases: Map<bigint, Lease>;
+  readonly #leases = new Map<bigint, Lease>();
+  /** Number of leases of each owner. Their leases share one copy of the name. */
+  readonly #owners = new Map<string, { readonly name: string; count: number }>();
   readonly #write: Statement;
   readonly #delete: Statement;
   readonly #onChange: (id: bigint) => void;
@@ -31,8 +34,8 @@ export class LeaseTable {
    * @throws KvCorruptError if a row is corrupt.
    */
   constructor(database: Database, onChange: (id: bigint) => void = () => {}) {
-    this.#leases = readLeases(database);
-    this.#write = database.prepare("INSERT OR REPLACE INTO lease VALUES (?, ?, ?, ?)");
+    for (const [id, lease] of readLeases(database)) this.#add(id, lease);
+    this.#write = database.prepare("INSERT OR REPLACE INTO lease VALUES (?, ?, ?, ?, ?)");
     this.#delete = database.prepare("DELETE FROM lease WHERE id = ?");
     this.#onChange = onChange;
   }
@@ -42,22 +45,42 @@ export class LeaseTable {
     return this.#leases;
   }
 
+  /** Returns the number of leases of an owner. */
+  countOf(owner: string): number {
+    return this.#owners.get(owner)?.count ?? 0;
+  }
+
   /** Creates or replaces a lease. */
   write(id: bigint, lease: Lease): void {
     this.#write.run(...leaseRow(id, lease));
-    this.#leases.set(id, lease);
+    this.#remove(id);
+    this.#add(id, lease);
     this.#onChange(id);
   }
 
   delete(id: bigint): void {
     this.#delete.run(id);
-    this.#leases.delete(id);
+    this.#remove(id);
     this.#onChange(id);
+  }
+
+  #add(id: bigint, { ttl, grantedIndex, owner: name }: Lease): void {
+    const owner = this.#owners.get(name) ?? { name, count: 0 };
+    if (owner.count++ === 0) this.#owners.set(name, owner);
+    this.#leases.set(id, { ttl, grantedIndex, owner: owner.name });
+  }
+
+  #remove(id: bigint): void {
+    const name = this.#leases.get(id)?.owner;
+    if (name !== undefined && --this.#owners.get(name)!.count === 0) this.#owners.delete(name);
+    this.#leases.delete(id);
   }
 }
 
-function leaseRow(id: bigint, { ttl, grantedIndex }: Lease): [bigint, number, number, number] {
-  return [id, ttl, grantedIndex, integersChecksum(id, ttl, grantedIndex)];
+function leaseRow(id: bigint, lease: Lease): [bigint, number, number, Uint8Array, number] {
+  const { ttl, grantedIndex } = lease;
+  const owner = Buffer.from(lease.owner);
+  return [id, ttl, grantedIndex, owner, recordChecksum(`${id} ${ttl} ${grantedIndex}`, owner)];
 }
 
 /**
@@ -67,13 +90,13 @@ function leaseRow(id: bigint, { ttl, grantedIndex }: Lease): [bigint, number, nu
  */
 export function readLeases(database: Database): Map<bigint, Lease> {
   // Read IDs as text, because a 64-bit ID may not fit in a JavaScript number.
-  const sql = "SELECT CAST(id AS TEXT), ttl, granted_index, checksum FROM lease";
+  const sql = "SELECT CAST(id AS TEXT), ttl, granted_index, owner, checksum FROM lease";
   return new Map(
-    database.query(sql, ["long", "integer", "integer", "integer"]).all().map((row) => {
-      const [text, ttl, grantedIndex, checksum] = row;
+    database.query(sql, ["long", "integer", "integer", "bytes", "integer"]).all().map((row) => {
+      const [text, ttl, grantedIndex, owner, checksum] = row;
       const id = BigInt(text);
-      const lease = { ttl, grantedIndex };
-      if (leaseRow(id, lease)[3] === checksum) return [id, lease];
+      const lease = { ttl, grantedIndex, owner: Buffer.from(owner).toString() };
+      if (leaseRow(id, lease)[4] === checksum) return [id, lease];
       throw new KvCorruptError(database.path, `the row of lease ${id} fails its checksum`);
     }),
   );

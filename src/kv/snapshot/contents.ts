@@ -140,7 +140,7 @@ export async function createStore(
 
 function writeState(database: Database, state: StoreState): void {
   const leases = new LeaseTable(database);
-  for (const { id, ttl } of state.leases) leases.write(id, { ttl, grantedIndex: 0 });
+  for (const { id, ttl } of state.leases) leases.write(id, { ttl, grantedIndex: 0, owner: "" });
   const alarms = new AlarmTable(database);
   for (const alarm of state.alarms) alarms.insert(alarm);
   const auth = new AuthTable(database);

@@ -17,7 +17,7 @@ export function extendHash(hash: number, checksum: number): number {
   return (mixed ^ mixed >>> 15) >>> 0;
 }
 
-/** Checksum of a row in the `auth` or `node_state` table. */
+/** Checksum of a row in the `auth`, `lease` or `node_state` table. */
 export function recordChecksum(key: string, value: Uint8Array): number {
   const head = crc32(`${key.length}\n${key}`);
   return value.length === 0 ? head : crc32(value, head);

@@ -32,6 +32,7 @@ export const TABLES: readonly string[] = [
     id INTEGER PRIMARY KEY,
     ttl INTEGER NOT NULL,
     granted_index INTEGER NOT NULL,
+    owner BLOB NOT NULL,
     checksum INTEGER NOT NULL
   ) STRICT, WITHOUT ROWID`,
   `CREATE TABLE alarm (

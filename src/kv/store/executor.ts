@@ -7,7 +7,7 @@
 
 import type { Access } from "../auth/access.ts";
 import type { AuthFailureReason } from "../model/auth_messages.ts";
-import { ANONYMOUS } from "../model/caller.ts";
+import { ANONYMOUS, type Caller } from "../model/caller.ts";
 import type { CommandRejection, CommandWithCaller } from "../model/command_codec.ts";
 import { KvAccessError, KvReadError } from "../model/errors.ts";
 import type { StoreCounts } from "./counts.ts";
@@ -136,7 +136,7 @@ export class Executor {
         this.#listener.bumped(this.#meta.revision);
         return this.#done();
       case "lease-grant":
-        return this.#grantLease(command.request, entry.index, limit);
+        return this.#grantLease(command.request, command.caller ?? ANONYMOUS, entry.index, limit);
       case "lease-revoke":
         return yield* this.#revokeLease(command.request.id);
       case "lease-expire":
@@ -183,6 +183,7 @@ export class Executor {
 
   #grantLease(
     { id, ttl }: KvRequests["lease-grant"],
+    caller: Caller,
     grantedIndex: number,
     leasesMax: number,
   ): KvOutcome {
@@ -192,8 +193,15 @@ export class Executor {
     if (this.#leases.all.size >= leasesMax) {
       return this.#failure("too-many-leases", `Cannot grant more than ${leasesMax} leases`);
     }
+    // Leases cannot be evicted, so a user must leave as many free as it holds, beyond a sixteenth
+    // of the limit that is reserved for root.
+    const owner = this.#access.hasFullAccess(caller) ? "" : caller.user;
+    const free = Math.ceil(leasesMax * 15 / 16) - this.#leases.all.size;
+    if (owner !== "" && this.#leases.countOf(owner) >= free) {
+      return this.#failure("too-many-leases", "Cannot grant more leases: the user's share is used");
+    }
     this.#counts.leasesGranted++;
-    this.#leases.write(id, { ttl, grantedIndex });
+    this.#leases.write(id, { ttl, grantedIndex, owner });
     return this.#done();
   }
 

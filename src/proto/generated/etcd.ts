@@ -45,7 +45,7 @@ const codec = /* @__PURE__ */ bundle(() => ({
   "flaredb.kv.DoneOutcome": {"fields":{"revision":{"id":1,"type":"int64"}}},
   "flaredb.kv.SnapshotRecord": {"fields":{"header":{"id":1,"type":".flaredb.kv.SnapshotHeader"},"nodeState":{"id":2,"type":".flaredb.kv.NodeState","options":{"protoName":"node_state"}},"versions":{"id":3,"type":".flaredb.kv.Versions"},"end":{"id":4,"type":".flaredb.kv.SnapshotEnd"},"lease":{"id":5,"type":".flaredb.kv.Lease"},"alarm":{"id":6,"type":".flaredb.kv.Alarm"},"auth":{"id":7,"type":".flaredb.kv.NodeState"}},"oneofs":{"record":{"oneof":["header","nodeState","versions","end","lease","alarm","auth"]}}},
   "flaredb.kv.SnapshotHeader": {"fields":{"version":{"id":1,"type":"uint32"},"lastApplied":{"id":2,"type":"uint64","options":{"protoName":"last_applied"}},"revision":{"id":3,"type":"int64"},"compactedRevision":{"id":4,"type":"int64","options":{"protoName":"compacted_revision"}},"sequence":{"id":5,"type":"uint64"}}},
-  "flaredb.kv.Lease": {"fields":{"id":{"id":1,"type":"int64","options":{"jstype":"JS_STRING"}},"ttl":{"id":2,"type":"int64"},"grantedIndex":{"id":3,"type":"uint64","options":{"protoName":"granted_index"}}}},
+  "flaredb.kv.Lease": {"fields":{"id":{"id":1,"type":"int64","options":{"jstype":"JS_STRING"}},"ttl":{"id":2,"type":"int64"},"grantedIndex":{"id":3,"type":"uint64","options":{"protoName":"granted_index"}},"owner":{"id":4,"type":"string"}}},
   "flaredb.kv.Alarm": {"fields":{"memberId":{"id":1,"type":"uint64","options":{"protoName":"member_id","jstype":"JS_STRING"}},"type":{"id":2,"type":"int64"}}},
   "flaredb.kv.AuthState": {"fields":{"isEnabled":{"id":1,"type":"bool","options":{"protoName":"is_enabled"}},"revision":{"id":2,"type":"int64"},"since":{"id":3,"type":"int64"}}},
   "flaredb.kv.User": {"fields":{"password":{"id":1,"type":"string"},"roles":{"id":2,"type":"string","rule":"repeated"},"since":{"id":3,"type":"int64"}}},
@@ -628,6 +628,8 @@ export interface Lease {
   readonly ttl: number;
   /** Index of the log entry that granted the lease. */
   readonly grantedIndex: number;
+  /** User whose share the lease counts against. Empty if it was granted with full access. */
+  readonly owner: string;
 }
 /** @ignore */
 export const Lease: Codec<Lease> = /* @__PURE__ */ codec(".flaredb.kv.Lease");

@@ -23,7 +23,7 @@ import { prepareSchema } from "../../../src/kv/sqlite/schema.ts";
 import { HistoryIndex } from "../../../src/kv/index/history_index.ts";
 import { VersionTable } from "../../../src/kv/mvcc/version_table.ts";
 import { WorkMeter } from "../../../src/kv/mvcc/work_meter.ts";
-import { withDirectory, withStore } from "../support.ts";
+import { collect, streamOf, withDirectory, withStore } from "../support.ts";
 
 const key = (text: string) => new TextEncoder().encode(text);
 
@@ -217,3 +217,39 @@ test("the lease permission check does not scan all attached keys", () => {
   }
   database.close();
 });
+
+test("each user has a share of the leases, which survives a restart and a snapshot restore", () =>
+  withDirectory(async (root) => {
+    const as = (user: string, command: Uint8Array) =>
+      withCaller(command, { user, revision: CERTIFICATE_REVISION });
+    let lastId = 0n;
+    /** Grants leases until one is rejected, and returns their number. */
+    const fill = (store: KvStore, user: string): number => {
+      for (let granted = 0;; granted++) {
+        const grant = encodeCommand("lease-grant", { id: ++lastId, ttl: 60 }, { limit: 32 });
+        const [outcome] = apply(store, as(user, grant));
+        if (outcome.kind !== "failure") continue;
+        assert.equal(outcome.reason, "too-many-leases");
+        return granted;
+      }
+    };
+    const store = KvStore.open({ directory: `${root}/a` });
+    addUsers(store);
+    const others = ["b", "c", "d", "e", "f"];
+    for (const name of others) {
+      const request = { name, password: "", options: undefined, hashedPassword: "hash" };
+      apply(store, as("root", encodeCommand("auth", { method: "UserAdd", request })));
+    }
+    assert.equal(fill(store, "ann"), 15);
+    const moved = KvStore.open({ directory: `${root}/b` });
+    await moved.restore(streamOf(await collect(store.snapshot())), store.lastApplied());
+    store.close();
+    for (const restored of [moved, KvStore.open({ directory: `${root}/a` })]) {
+      assert.equal(fill(restored, "ann"), 0);
+      apply(restored, as("root", encodeCommand("lease-revoke", { id: 1n })));
+      assert.equal(fill(restored, "ann"), 1);
+      assert.deepEqual(others.map((user) => fill(restored, user)), [8, 4, 2, 1, 0]);
+      assert.equal(fill(restored, "root"), 2);
+      restored.close();
+    }
+  }));

@@ -243,8 +243,8 @@ test("leases, attached keys and alarms survive a restart and a snapshot restore"
       assert.deepEqual(
         new Map(restored.leases),
         new Map([
-          [LEASE, { ttl: 60, grantedIndex: 1 }],
-          [NEGATIVE, { ttl: 5, grantedIndex: 2 }],
+          [LEASE, { ttl: 60, grantedIndex: 1, owner: "" }],
+          [NEGATIVE, { ttl: 5, grantedIndex: 2, owner: "" }],
         ]),
       );
       assert.deepEqual([keysOf(restored, LEASE), keysOf(restored, NEGATIVE)], [["a"], ["b"]]);

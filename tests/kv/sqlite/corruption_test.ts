@@ -172,6 +172,7 @@ test("open and verify detect corruption that reads would not encounter", () =>
       ["UPDATE meta SET revision = revision + 1", /row of meta is missing or fails/],
       ["DELETE FROM meta", /row of meta is missing/],
       ["UPDATE node_state SET value = x'01'", /row "session" of node_state fails its checksum/],
+      ["UPDATE lease SET owner = x'61'", /row of lease 1152921504606846976 fails its checksum/],
       ["UPDATE lease SET ttl = 61", /row of lease 1152921504606846976 fails its checksum/],
       ["UPDATE alarm SET type = 1", /row of an alarm of 7 fails its checksum/],
       ["DELETE FROM history WHERE sequence = 13", /ends at row 12, .* written up to row 13/],

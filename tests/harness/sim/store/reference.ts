@@ -115,7 +115,11 @@ export class Reference {
         return this.#done();
       case "lease-grant":
         if (this.leases.has(command.request.id)) return this.#failure("lease-exists");
-        this.leases.set(command.request.id, { ttl: command.request.ttl, grantedIndex: index });
+        this.leases.set(command.request.id, {
+          ttl: command.request.ttl,
+          grantedIndex: index,
+          owner: "",
+        });
         return this.#done();
       case "lease-revoke":
         return this.#endLease(command.request.id);
