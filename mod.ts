@@ -19,7 +19,7 @@
  * @module
  */
 
-export { open, openMultiRegion } from "./src/embed/mod.ts";
+export { initCluster, open, openMultiRegion } from "./src/embed/mod.ts";
 export {
   ApplyError,
   BootstrapError,

@@ -137,12 +137,14 @@ export async function saveSoleMember(
 ): Promise<void> {
   const { peerId } = region;
   const { voters, votersOutgoing, learners } = region.initialState().confState;
-  const { upgrades, records, removed } = membersAtEnd(region);
+  const { records, removed, ...kept } = membersAtEnd(region);
   const old = [voters, votersOutgoing, learners, removed, known, records.map((it) => it.peerId)];
   await region.saveConfState(createConfState({ voters: [peerId] }), region.lastIndex(), {
     records: region.members().records.filter((record) => record.peerId === peerId)
-      .map(({ becomesVoter: _, replaces: __, ...record }) => record),
+      .map(({ peerId, nodeId, address, clientAddress, name, versions }) => {
+        return { peerId, nodeId, address, clientAddress, name, versions };
+      }),
     removed: [...new Set(old.flat())].filter((id) => id !== peerId).sort((a, b) => a - b),
-    ...(upgrades && { upgrades }),
+    ...kept,
   });
 }

@@ -32,6 +32,10 @@ export const COMMANDS: Readonly<Record<string, LazyCommand>> = {
     allowsRepeats: true,
     load: async () => (await import("./start/start.ts")).defineStart,
   },
+  init: {
+    summary: "Create a cluster whose members join automatically",
+    load: async () => (await import("./commands/init.ts")).defineInit,
+  },
   put: {
     summary: "Write a key",
     load: async () => (await import("./commands/put.ts")).definePut,

@@ -4,6 +4,8 @@
  * @module
  */
 
+export { initCluster } from "./init.ts";
+export { placeByName } from "./names.ts";
 export {
   open,
   OPEN_OPTIONS,

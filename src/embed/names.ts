@@ -14,21 +14,29 @@ import {
   type NamedReplica,
   type Placement,
   type PlacementOptions,
-  sightingIn,
   storedPlacement,
 } from "../node/mod.ts";
 import { ConfigError } from "../raft/mod.ts";
 import { discardUnusedStorage, readStoredNode } from "../storage/sqlite/mod.ts";
 import type { Transport } from "../transport/contract.ts";
 
-/** The options of `open` that determine a named node's IDs. */
-interface NameOptions
-  extends
-    Pick<PlacementOptions, "tickMs" | "electionTick" | "version" | "logger" | "clock" | "signal"> {
+/** Placeholder for the node ID of a replica that has none yet. No member has it. */
+const NO_ID = Number.MAX_SAFE_INTEGER;
+
+/** The options of `open` that name a node and the initial members. */
+interface NameOptions {
   readonly cluster: string;
-  readonly data: string;
   readonly members: Readonly<Record<string, string>>;
   readonly address?: string | undefined;
+}
+
+/** The options that determine how a named node finds its IDs. */
+interface PlaceOptions extends
+  Pick<
+    PlacementOptions,
+    "tickMs" | "electionTick" | "version" | "logger" | "clock" | "signal" | "hasTls" | "onRefusal"
+  > {
+  readonly data: string;
   readonly autoJoin?: boolean | undefined;
 }
 
@@ -62,21 +70,22 @@ export function namedReplica(name: string, options: NameOptions, localOnly: bool
  */
 export async function placeByName(
   replica: NamedReplica,
-  options: NameOptions,
-  createTransport: (placeholder: Placement) => Transport,
+  options: PlaceOptions,
+  createTransport: (placeholder: Placement) => Transport | Promise<Transport>,
 ): Promise<Placement> {
-  const { data, tickMs, electionTick, version, logger, clock, signal, autoJoin = false } = options;
+  const { data, autoJoin = false } = options;
+  const { tickMs, electionTick, version, logger, clock, signal, hasTls, onRefusal } = options;
   const stored = readStoredNode(data);
   if (holdsMember(stored)) return storedPlacement(stored!, replica);
   const { cluster, name, address } = replica;
-  const members = [{ peerId: 1, nodeId: 1, name, address }];
-  const transport = createTransport({ cluster, nodeId: 1, members, join: true });
+  const members = [{ peerId: NO_ID, nodeId: NO_ID, name, address }];
   const placement = await findPlacement({
     ...replica,
-    ...{ tickMs, electionTick, version, logger, clock, signal, stored },
+    ...{ tickMs, electionTick, version, logger, clock, signal, hasTls, onRefusal, stored },
     isAutomatic: autoJoin,
-    sighting: sightingIn(data),
-    transport: transport as Required<Transport>,
+    transport: await createTransport({ cluster, nodeId: NO_ID, members, join: true }) as Required<
+      Transport
+    >,
   });
   if (!isStoredAs(stored, placement)) discardUnusedStorage(data, holdsMember);
   return placement;

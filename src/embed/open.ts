@@ -66,9 +66,10 @@ export interface OpenNodeOptions extends
    */
   readonly members: Readonly<Record<number | string, string>>;
   /**
-   * Automatic membership: a node without data bootstraps the cluster, joins it, or replaces its
-   * former self. `open` waits until one of these is possible. Requires names, and must be set on all
-   * nodes. See `docs/operations/membership.md`.
+   * Automatic membership: a node without data waits in `open` until it can join the cluster or
+   * replace its former self. Only `initCluster` creates the cluster. Requires names, and either
+   * `tls` with the `"flaredb"` trust model or `insecure`. Must be set on all nodes. See
+   * `docs/operations/membership.md`.
    * @default false
    */
   readonly autoJoin?: boolean | undefined;
@@ -90,8 +91,8 @@ export interface OpenNodeOptions extends
    */
   readonly tls?: TlsOptions | undefined;
   /**
-   * Allows non-loopback peer traffic without TLS. Any host that can reach the peer address can then
-   * read and modify all data.
+   * Allows non-loopback peer traffic without TLS, and `autoJoin` without certificates that are bound
+   * to names. Any caller that the peer port accepts can then read and modify all data.
    * @default false
    */
   readonly insecure?: boolean;
@@ -384,13 +385,24 @@ async function prepare(
     ? namedReplica(options.id, options, localOnly)
     : undefined;
   const numbered = replica ? undefined : placeById(options);
+  const bindsNames = tls !== undefined && (tls.trust ?? "flaredb") === "flaredb";
+  if (options.autoJoin && !bindsNames && !insecure) {
+    throw new ConfigError(
+      "autoJoin would admit any caller of the peer port as a member: set tls with the " +
+        '"flaredb" trust model, which binds certificates to names, or set insecure',
+    );
+  }
   // The storage rejects an invalid `data`.
   if (typeof data === "string") requireRestored(data);
   else if (replica) throw new ConfigError(`data must be a path: current value is ${String(data)}`);
   const monitoring = new Monitoring(options);
   const opened: { node?: Node } = {};
   const transportOf = ({ nodeId: id, members }: Placement, logger?: Logger) => {
-    const names = replica && { cluster, members: namedMembers(members, () => opened.node) };
+    const names = replica && {
+      cluster,
+      members: namedMembers(members, () => opened.node),
+      isBarred: (name: string, nodeId: number) => opened.node?.isBarred(name, nodeId) ?? false,
+    };
     return createTransport({
       id,
       cluster,
@@ -400,7 +412,8 @@ async function prepare(
       logger,
     });
   };
-  const placement = numbered ?? await placeByName(replica!, options, transportOf);
+  const placement = numbered ??
+    await placeByName(replica!, { ...options, hasTls: tls !== undefined }, transportOf);
   const { nodeId: id, join } = placement;
   const members = placement.members.map((member) =>
     admin && member.nodeId === id ? { ...member, clientAddress: admin.address } : member

@@ -56,7 +56,6 @@ export interface NodeComponents extends Pick<NodeContext, "transfers" | "notifie
   readonly bootstrap: BootstrapCoordinator;
   readonly forwarding: MemberForwarding;
   readonly unknownPeers: UnknownPeers;
-  readonly admission: Admission;
   readonly calls: Calls;
   readonly divergence: DivergenceMonitor;
   readonly requests: ApplicationRequests;
@@ -142,7 +141,6 @@ export function createComponents(
     members,
     change,
     electionTick,
-    isAutomatic: options.autoJoin !== undefined,
     destroy,
   });
   const scheduler: Scheduler = new Scheduler({
@@ -170,6 +168,11 @@ export function createComponents(
     options,
     checked,
     roundTicks: electionTick,
+    isMember: (other) => router.isMember(other),
+    // Elsewhere, a node can receive a new replica after its removal.
+    isRemoved: (other) =>
+      replicas === undefined &&
+      [...regions.values()].some(({ peer }) => peer.id === nodeId && peer.hasLeft(other)),
     begin,
   });
   const requests = new ApplicationRequests(transport);
@@ -189,6 +192,11 @@ export function createComponents(
       callers: "identified",
       needsBootstrap: true,
       respond: (from, request) => forwarding.respond(from, readChangeRequest(request)),
+    },
+    join: {
+      callers: "members",
+      needsBootstrap: true,
+      respond: (_from, join) => admission.respond(join),
     },
     comparison: {
       callers: "members",
@@ -231,19 +239,18 @@ export function createComponents(
   const mayBeAbsent = (regionId: number): boolean =>
     replicas !== undefined || options.storage.tombstones().has(regionId);
   const tasks = new LeaderTasks(clock, options.logger);
-  const admission = new Admission({
-    nodeId,
+  const admission: Admission = new Admission({
+    transport,
     clock,
     logger,
-    fail,
     options,
     calls,
     members,
     forwarding,
     bootstrap,
-    electionTick,
+    tickMs: checked.tickMs,
   });
-  const router = new Router({
+  const router: Router = new Router({
     nodeId,
     directory,
     transfers,
@@ -309,7 +316,6 @@ export function createComponents(
     bootstrap,
     forwarding,
     unknownPeers,
-    admission,
     calls,
     requests,
     divergence,
@@ -350,7 +356,6 @@ export async function startTicking(components: NodeComponents): Promise<() => vo
     sender.tick();
     forwarding.tick();
     unknownPeers.tick();
-    components.admission.tick();
     sessions.tick();
     components.divergence.tick(now);
   });

@@ -69,7 +69,8 @@ export {
 } from "./contract/status.ts";
 export { throwIfCancelled } from "./common/cancellation.ts";
 export { afterChange, NAME_LENGTH_MAX } from "./common/member_list.ts";
-export { type ClusterDescription, discover, isName } from "./join/codec.ts";
+export { isName } from "./join/codec.ts";
+export { requestInit } from "./join/init.ts";
 export {
   findPlacement,
   holdsMember,
@@ -80,7 +81,6 @@ export {
   type StoredMember,
   storedPlacement,
 } from "./join/placement.ts";
-export { sightingIn } from "./join/sighting.ts";
 export { namedMembers } from "./join/named_members.ts";
 export { checkMemberAddresses } from "./resolved_options.ts";
 export { readMachineCatalog } from "./region/machine_catalog.ts";

@@ -328,6 +328,18 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
   }
 
   /**
+   * Returns whether a removed name claims a node ID. It may still use no ID (0), to ask for
+   * admission, or a removed one, to learn of its removal.
+   * @internal
+   */
+  isBarred(name: string, nodeId: number): boolean {
+    return nodeId !== 0 &&
+      [...this.#components.regions.values()].some(({ peer }) =>
+        peer.members.removedNames?.includes(name) && !peer.isRemoved(nodeId)
+      );
+  }
+
+  /**
    * Returns an unused peer ID for `addLearner`, based on the changes this node has applied.
    *
    * @throws UnknownRegionError or StoppedError.
@@ -338,8 +350,8 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
   }
 
   /**
-   * Adds a non-voting member. With `becomesVoter`, the leader promotes it once it catches up. Start
-   * the new node with `join: true`, or with `open` and an ID that is not in `members`.
+   * Adds a non-voting member. With `becomesVoter`, the leader promotes it once it has caught up and
+   * all voters respond. Start the new node with `join: true`, or with `open` and an ID that is not in `members`.
    *
    * @returns The new configuration, once the leader has applied it.
    * @throws MembershipError, TimedOutError, StoppedError or UnknownRegionError.
@@ -371,8 +383,8 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
    * Promotes a learner, given by ID or name, to a voter.
    *
    * @throws MembershipError `NOT_CAUGHT_UP` if the learner does not respond, or lacks more than
-   * 1,024 committed entries and does not receive them within an election timeout. See
-   * `addLearner` for other errors.
+   * 1,024 committed entries and does not receive them within an election timeout, or
+   * `QUORUM_AT_RISK` if a voter does not respond. See `addLearner` for other errors.
    */
   async promote(
     member: PeerId | string,
@@ -405,8 +417,9 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
   }
 
   /**
-   * Removes a member, given by ID or name. Its ID can never be reused, but its name can. The leader transfers leadership before it is
-   * removed.
+   * Removes a member, given by ID or name. Its ID can never be reused, and its name stays out until
+   * it is added again. A learner that replaces it under the same name is removed with it. The leader
+   * transfers leadership before it is removed.
    *
    * @throws MembershipError `QUORUM_AT_RISK` if too few remaining voters are active. See
    * `addLearner` for other errors.
@@ -414,13 +427,8 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
   async remove(member: PeerId | string, options: RemovalOptions = {}): Promise<MemberChangeResult> {
     checkOptionNames(options, names.REMOVAL_OPTIONS);
     const { force = false } = options;
-    const remove = (peerId: PeerId) =>
-      this.#components.calls.changeMembers({ kind: "remove", peerId, force }, options);
-    if (typeof member !== "string") return await remove(member);
-    // An unfinished replacement has the same name. It goes first, or it would be promoted.
-    const [peerId, ...successors] = await this.#named(member, options);
-    for (const successor of successors) await remove(successor);
-    return await remove(peerId);
+    const peerId = typeof member === "string" ? (await this.#named(member, options))[0] : member;
+    return await this.#components.calls.changeMembers({ kind: "remove", peerId, force }, options);
   }
 
   /**

@@ -82,6 +82,10 @@ export interface MemberRecord {
   readonly becomesVoter?: boolean;
   /** The voter to remove atomically when this learner is promoted. */
   readonly replaces?: PeerId;
+  /** Identifies the process that was given this learner's ID, if one has asked for it. */
+  readonly joinToken?: string;
+  /** Whether this learner joined without the operator, and so displaces no voter that responds. */
+  readonly isSelfAdded?: boolean;
   /** The versions that the member has published, if any. */
   readonly versions?: Versions;
 }
@@ -110,6 +114,8 @@ export interface MemberList {
   readonly records: readonly MemberRecord[];
   /** IDs of removed members, in ascending order. They must never be reused. */
   readonly removed: readonly PeerId[];
+  /** Names that only removed members had, sorted. They stay out until they are added again. */
+  readonly removedNames?: readonly string[];
   /** Changes of the agreed versions, ascending. Each applies to the entries after its index. */
   readonly upgrades?: readonly { readonly index: number; readonly versions: Versions }[];
 }

@@ -50,11 +50,13 @@ export interface OpenCertificates {
  * Opens the TLS files of a server.
  *
  * @param members Returns the current members, to whose names certificates may be bound.
+ * @param isBarred Returns whether a removed name claims a node ID.
  * @throws CertificateError if a file is missing or invalid.
  */
 export async function openCertificates(
   options: ResolvedOptions,
   members: () => readonly NamedMember[],
+  isBarred?: (name: string, nodeId: number) => boolean,
 ): Promise<OpenCertificates> {
   const { tls, logger } = options;
   const self = options.members.find(({ nodeId }) => nodeId === options.nodeId)!;
@@ -89,7 +91,7 @@ export async function openCertificates(
       certificates: peer,
       dialCertificates: peerClient,
       trust: tls.peerAuto ? "none" : trust,
-      names: cluster === undefined ? undefined : { cluster, members },
+      names: cluster === undefined ? undefined : { cluster, members, isBarred },
       allowed: { commonNames: tls.peerCommonNames, hostNames: tls.peerNames },
       skipAddressCheck: tls.peerSkipAddressCheck,
       protocol,

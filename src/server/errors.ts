@@ -11,7 +11,6 @@ import { RaftError } from "../raft/errors.ts";
  *
  * - `MEMBERS_REQUIRED`: a joining node has no data and no other member to contact.
  * - `PEER_ADDRESS_UNKNOWN`: no other member's address is stored or configured.
- * - `CLUSTER_UNREACHABLE`: no member of the cluster to join responded with a quorum in time.
  * - `MEMBER_NOT_ADDED`: the node tried to join before it was added to the cluster.
  * - `JOIN_REQUIRED`: the node tried to bootstrap a cluster that is already running without it.
  * - `MEMBER_REMOVED`: the node was removed from its cluster. Add a member with a new ID.
@@ -21,7 +20,6 @@ import { RaftError } from "../raft/errors.ts";
 export type ServerErrorCode =
   | "MEMBERS_REQUIRED"
   | "PEER_ADDRESS_UNKNOWN"
-  | "CLUSTER_UNREACHABLE"
   | "MEMBER_NOT_ADDED"
   | "JOIN_REQUIRED"
   | "MEMBER_REMOVED"

@@ -1,35 +1,26 @@
 /**
  * Determines the cluster ID, node ID and members of a server. etcd's settings contain no IDs.
  *
- * - A used data directory is the only source of its IDs. As in etcd, the `initial…` settings may be
- *   stale or absent by then.
- * - A new cluster derives its IDs from the initial members (`initial_cluster.ts`).
- * - A joining member asks the cluster which learner has its peer URL. The cluster chose that ID at
- *   `member add`, and never reuses one.
- * - With `autoJoin`, a member without data asks the cluster for an ID (`node/join/placement.ts`).
+ * This module translates them for the library's placement (`node/join/placement.ts`).
  *
- * None of this admits a voter that lost its data. If it bootstraps again, the other members reject
- * its new disk ID. If it joins, the cluster lists its URL as a voter.
+ * - A used data directory is the only source of its IDs. As in etcd, the `initial…` settings may be
+ *   stale or absent by then, unless `autoJoin` is set.
+ * - A new cluster derives its IDs from the initial members (`initial_cluster.ts`).
+ * - Any other member asks the leader for its ID.
  *
  * @module
  */
 
-import {
-  type AutoJoin,
-  type ClusterDescription,
-  findPlacement,
-  holdsMember,
-  isStoredAs,
-  type Placement,
-  sightingIn,
-  storedPlacement,
-} from "../node/mod.ts";
+import { makePrivateDirectory } from "../base/files.ts";
+import { placeByName } from "../embed/mod.ts";
+import { type AutoJoin, holdsMember, type NamedReplica } from "../node/mod.ts";
 import { requireRestored } from "../node/backup/data_directory.ts";
-import { ConfigError } from "../raft/mod.ts";
+import { ConfigError, SILENT_LOGGER } from "../raft/mod.ts";
 import { discardUnusedStorage, readStoredNode, type StoredNode } from "../storage/sqlite/mod.ts";
-import { endpointsOf, isWildcard, sharesEndpoint, urlsOf } from "../transport/address.ts";
-import { discoverCluster, withTransport } from "./discovery.ts";
+import { endpointsOf, isWildcard, urlsOf } from "../transport/address.ts";
+import { GrpcTransport } from "../transport/grpc/mod.ts";
 import { advertised } from "./advertised.ts";
+import { type OpenCertificates, openCertificates } from "./certificates.ts";
 import { SERVER_DEFAULTS } from "./defaults.ts";
 import { ServerError } from "./errors.ts";
 import {
@@ -39,8 +30,7 @@ import {
   memberRecords,
   resolveInitialCluster,
 } from "./initial_cluster.ts";
-import { lostDataError } from "./membership.ts";
-import type { EtcdOptions, Identity, ServerMember } from "./options.ts";
+import { type EtcdOptions, type Identity, resolveOptions } from "./options.ts";
 
 /** Default listener: a free port on loopback. */
 export const FREE_PORT = "127.0.0.1:0";
@@ -60,15 +50,27 @@ export async function resolveIdentity(options: IdentityOptions): Promise<Identit
     throw new ConfigError(`initialClusterState must be "new" or "existing": got "${state}"`);
   }
   requireRestored(options.data);
+  if (options.autoJoin) return await place(automaticReplica(options), options);
   const stored = readStoredNode(options.data);
-  if (options.autoJoin) return await resolveAutomatically(stored, options);
-  if (stored?.isUsed) {
-    return fromRecords(stored, options) ?? await withoutRecords(stored, options);
-  }
+  const isMember = holdsMember(stored);
+  const resumed = isMember ? fromRecords(stored!, options) : undefined;
+  if (resumed !== undefined) return resumed;
   const initial = initialClusterOf(options);
-  const identity = state === "existing" ? await asNewMember(initial, options) : identityOf(initial);
-  if (stored !== undefined) discardUnusedStorage(options.data);
-  return identity;
+  const { clusterId, nodeId, members } = initial;
+  if (stored?.identity.cluster === clusterId && stored.identity.id === nodeId) {
+    if (isMember || state === "new") return { clusterId, nodeId, members, join: false };
+  }
+  if (state === "existing") return await place(joiningReplica(initial), options);
+  if (stored?.isUsed) {
+    throw new ServerError(
+      "PEER_ADDRESS_UNKNOWN",
+      `${options.data} belongs to node ${stored.identity.id} of the cluster ` +
+        `"${stored.identity.cluster}" and has no member list yet, but the settings describe ` +
+        "another member or cluster",
+    );
+  }
+  discardUnusedStorage(options.data);
+  return { clusterId, nodeId, members, join: false };
 }
 
 /**
@@ -90,14 +92,16 @@ export function autoJoinOf({ initialCluster, initialClusterToken }: EtcdOptions)
   );
 }
 
-async function resolveAutomatically(
-  stored: StoredNode | undefined,
-  options: IdentityOptions,
-): Promise<Identity> {
+function automaticReplica(options: IdentityOptions): NamedReplica {
+  const { name = DEFAULT_NAME, initialAdvertisePeerUrls: urls, tls = {} } = options;
+  const bindsNames = tls.trust === "flaredb" && tls.peer !== undefined;
+  if (!bindsNames && !options.insecureAutoJoin) {
+    throw new ConfigError(
+      "--auto-join would admit any caller of the peer port as a member: use peer TLS with " +
+        "--tls-trust flaredb, which binds certificates to names, or set --insecure-auto-join",
+    );
+  }
   const shared = autoJoinOf(options);
-  const resumed = holdsMember(stored) ? fromRecords(stored!, options) : undefined;
-  if (resumed !== undefined) return resumed;
-  const { name = DEFAULT_NAME, initialAdvertisePeerUrls: urls } = options;
   const listed = shared.members.find((member) => member.name === name);
   // This checks the advertised URLs against the list.
   if (listed !== undefined) resolveInitialCluster(options);
@@ -106,47 +110,55 @@ async function resolveAutomatically(
       (urls ?? urlsOf([options.peerListen ?? []].flat(), hasPeerTls(options))).join(",") ||
         undefined,
     );
-  if (address === undefined) {
-    throw new ConfigError(
-      `--name "${name}" is not listed in --initial-cluster: set --initial-advertise-peer-urls to ` +
-        "a URL that the other members can reach",
-    );
-  }
-  const replica = { ...shared, name, address };
-  if (holdsMember(stored)) return fromPlacement(storedPlacement(stored!, replica));
-  const placeholder = {
-    clusterId: shared.cluster,
-    nodeId: 1,
-    members: [{ nodeId: 1, name, peer: address }],
-  };
-  const {
-    tickMs = SERVER_DEFAULTS.tickMs,
-    electionTick = SERVER_DEFAULTS.electionTick,
-    logger,
-    signal,
-  } = options;
-  const placement = await withTransport(
-    { ...options, ...placeholder },
-    (transport) =>
-      findPlacement({
-        ...replica,
-        isAutomatic: true,
-        stored,
-        sighting: sightingIn(options.data),
-        transport,
-        tickMs,
-        electionTick,
-        logger,
-        signal,
-      }),
+  if (address !== undefined) return { ...shared, name, address };
+  throw new ConfigError(
+    `--name "${name}" is not listed in --initial-cluster: set --initial-advertise-peer-urls to ` +
+      "a URL that the other members can reach",
   );
-  if (!isStoredAs(stored, placement)) discardUnusedStorage(options.data, holdsMember);
-  return fromPlacement(placement);
 }
 
-function fromPlacement({ cluster: clusterId, nodeId, members, join }: Placement): Identity {
-  const list = members.map(({ nodeId, name, address }) => ({ nodeId, name, peer: address }));
-  return { clusterId, nodeId, members: list, join };
+/** Describes a member that was added. Its list gives only contacts, and not the cluster's ID. */
+function joiningReplica(initial: InitialCluster): NamedReplica {
+  const { name, peer: address } = initial.members[initial.nodeId - 1];
+  const members = memberRecords(initial).filter((member) => member.name !== name);
+  if (members.length > 0) return { cluster: "", name, address, members };
+  throw new ServerError("MEMBERS_REQUIRED", "cannot join a cluster: no other member is listed");
+}
+
+/** Runs the library's placement on the server's peer listeners. As in etcd, a refusal is fatal. */
+async function place(replica: NamedReplica, options: IdentityOptions): Promise<Identity> {
+  const { tickMs = SERVER_DEFAULTS.tickMs, electionTick = SERVER_DEFAULTS.electionTick } = options;
+  const onRefusal = ({ refusalCode, refusal }: { refusalCode: string; refusal: string }): void => {
+    if (options.autoJoin) return;
+    throw new ServerError(
+      refusalCode === "DATA_LOST" ? "MEMBER_DATA_LOST" : "MEMBER_NOT_ADDED",
+      refusal,
+    );
+  };
+  let certificates: OpenCertificates | undefined;
+  const placement = await placeByName(
+    replica,
+    { ...options, tickMs, electionTick, onRefusal, hasTls: hasPeerTls(options) },
+    async ({ cluster, nodeId: id }) => {
+      const members = [{ nodeId: id, name: replica.name, peer: replica.address }];
+      const placeholder = { clusterId: cluster || "unknown", nodeId: id, members };
+      const resolved = resolveOptions({ ...options, ...placeholder, logger: SILENT_LOGGER });
+      makePrivateDirectory(options.data);
+      const { peerTls: tls } = certificates = await openCertificates(resolved, () => members);
+      const { clusterId, peerListen: listen } = resolved;
+      return new GrpcTransport({
+        cluster: clusterId,
+        id,
+        listen,
+        tls,
+        insecure: tls === undefined,
+      });
+    },
+  ).finally(() => certificates?.close());
+  const { cluster: clusterId, nodeId, join } = placement;
+  const members = placement.members
+    .map(({ nodeId, name, address }) => ({ nodeId, name, peer: address }));
+  return { clusterId, nodeId, members, join };
 }
 
 function hasPeerTls({ tls = {} }: IdentityOptions): boolean {
@@ -183,10 +195,6 @@ function listedUrls(options: IdentityOptions): readonly string[] | undefined {
   }
 }
 
-function identityOf({ clusterId, nodeId, members }: InitialCluster): Identity {
-  return { clusterId, nodeId, members, join: false };
-}
-
 /** Uses the stored member list, which is complete once it includes this member. */
 function fromRecords(
   { identity, regions }: StoredNode,
@@ -215,61 +223,4 @@ function fromRecords(
   // Only a restored member needs the stored voters: they are its initial members for bootstrap.
   const { cluster: clusterId, id: nodeId } = identity;
   return { clusterId, nodeId, members: [self, ...others], join: false, peerListen };
-}
-
-/** Completes a first start that was interrupted before the member list was stored. */
-async function withoutRecords(
-  { identity }: StoredNode,
-  options: IdentityOptions,
-): Promise<Identity> {
-  const { cluster: clusterId, id: nodeId } = identity;
-  const initial = initialClusterOf(options);
-  if (initial.clusterId === clusterId && initial.nodeId === nodeId) return identityOf(initial);
-  if (options.initialClusterState !== "existing") {
-    throw new ServerError(
-      "PEER_ADDRESS_UNKNOWN",
-      `${options.data} belongs to node ${nodeId} of the cluster "${clusterId}" and has no member ` +
-        "list yet, but the settings describe another member or cluster",
-    );
-  }
-  // The quorum may depend on this member, so accept a stale member list.
-  const cluster = await discover(initial, options, (found) => found.clusterId === clusterId);
-  return asMember(nodeId, cluster, initial);
-}
-
-/** Finds the learner that was added with this member's peer URL. */
-async function asNewMember(initial: InitialCluster, options: IdentityOptions): Promise<Identity> {
-  const { peer } = initial.members[initial.nodeId - 1];
-  // A stale member list could include a removed member at the same URL.
-  const cluster = await discover(initial, options, ({ current }) => current);
-  const { clusterId, members, voters } = cluster;
-  const matches = members.filter(({ address }) => sharesEndpoint(peer, address));
-  // A replacement may have the URL of the voter that it replaces.
-  const learner = matches.find(({ nodeId }) => !voters.includes(nodeId));
-  if (learner !== undefined) return asMember(learner.nodeId, cluster, initial);
-  if (matches.length > 0) throw lostDataError({ ...options, clusterId, nodeId: matches[0].nodeId });
-  throw new ServerError(
-    "MEMBER_NOT_ADDED",
-    `no member of the cluster "${clusterId}" has the peer URL ${peer}`,
-  );
-}
-
-function discover(
-  initial: InitialCluster,
-  options: IdentityOptions,
-  accepts: (cluster: ClusterDescription) => boolean,
-): Promise<ClusterDescription> {
-  if (initial.members.length === 1) {
-    throw new ServerError("MEMBERS_REQUIRED", "cannot join a cluster: no other member is listed");
-  }
-  return discoverCluster({ ...options, ...identityOf(initial) }, accepts, options.signal);
-}
-
-function asMember(nodeId: number, cluster: ClusterDescription, initial: InitialCluster): Identity {
-  const { name, peer } = initial.members[initial.nodeId - 1];
-  const others = cluster.members
-    .filter((member) => member.nodeId !== nodeId && cluster.voters.includes(member.nodeId))
-    .map(({ nodeId, name, address }): ServerMember => ({ nodeId, name, peer: address }));
-  const members = [{ nodeId, name, peer }, ...others];
-  return { clusterId: cluster.clusterId, nodeId, members, join: true };
 }

@@ -60,21 +60,16 @@ export function repeatedBootstrapError(
 }
 
 /** Creates the error for a node that was removed from its cluster. */
-export function removedError(
-  { nodeId, clusterId, data, autoJoin }: ServerOptions,
-): ServerError {
+function removedError({ nodeId, clusterId, data }: ServerOptions): ServerError {
   return new ServerError(
     "MEMBER_REMOVED",
     `node ${nodeId} was removed from the cluster "${clusterId}", and its ID cannot be reused. ` +
-      `Its data in ${data} is obsolete` +
-      (autoJoin ? ": delete it to join again with --auto-join" : ""),
+      `Its data in ${data} is obsolete`,
   );
 }
 
 /** Creates the error for a node that is a voter in its cluster but has no data. */
-export function lostDataError(
-  { nodeId, clusterId, data }: Pick<ServerOptions, "nodeId" | "clusterId" | "data">,
-): ServerError {
+function lostDataError({ nodeId, clusterId, data }: ServerOptions): ServerError {
   return new ServerError(
     "MEMBER_DATA_LOST",
     `node ${nodeId} is a voter of the cluster "${clusterId}", but its data is not in ${data}. ` +

@@ -16,6 +16,7 @@ const ETCD_OPTIONS: OptionNames<EtcdOptions> = {
   data: true,
   initialClusterState: true,
   autoJoin: true,
+  insecureAutoJoin: true,
   advertiseClientUrls: true,
   tls: true,
   signal: true,

@@ -61,13 +61,21 @@ export interface EtcdOptions extends InitialClusterOptions, EtcdApiOptions {
    */
   readonly initialClusterState?: "new" | "existing";
   /**
-   * Automatic membership: a member without data bootstraps, joins or replaces its former self,
-   * regardless of `initialClusterState`. `startEtcd` waits until one of these is possible. See
-   * `docs/operations/membership.md`.
+   * Automatic membership: a member without data waits in `startEtcd` until it can join or replace
+   * its former self, regardless of `initialClusterState`. Only `flaredb init` or `initCluster`
+   * creates the cluster. Requires peer TLS with the `"flaredb"` trust model, or `insecureAutoJoin`.
+   * See `docs/operations/membership.md`.
    *
    * @default {false}
    */
   readonly autoJoin?: boolean;
+  /**
+   * Allows `autoJoin` without certificates that are bound to names. Any caller that the peer port
+   * accepts can then become a member, and read and modify all data.
+   *
+   * @default {false}
+   */
+  readonly insecureAutoJoin?: boolean;
   /**
    * Client URLs of this member in the member list.
    *

@@ -29,7 +29,6 @@ import {
 import { type OpenCertificates, openCertificates } from "./certificates.ts";
 import { ElectionLog, ReportingTransport, reportOf } from "./dashboard/member_reports.ts";
 import { dashboardRoutes } from "./dashboard/routes.ts";
-import { warnOfOtherCluster } from "./discovery.ts";
 import { ServerError } from "./errors.ts";
 import { autoJoinOf } from "./identity.ts";
 import { repeatedBootstrapError, toServerError } from "./membership.ts";
@@ -79,7 +78,11 @@ export async function serve(serverOptions: ServerOptions): Promise<RunningServer
   const keys = [tls.peer, tls.peerClient, tls.client].flatMap((files) => files?.privateKey ?? []);
   warnOfEnvironment([options.data, ...keys], logger);
   let node: Node | undefined;
-  const certificates = await openCertificates(options, namedMembers(options.members, () => node));
+  const certificates = await openCertificates(
+    options,
+    namedMembers(options.members, () => node),
+    (name, nodeId) => node?.isBarred(name, nodeId) ?? false,
+  );
   const space = new DiskSpaceMonitor(options.data, logger);
   try {
     const opened = await openNode(options, certificates.peerTls, logger);
@@ -102,7 +105,6 @@ export async function serve(serverOptions: ServerOptions): Promise<RunningServer
     // Tools that launch etcd wait for this log message.
     void ready.then((isReady) => isReady && logger.info("ready to serve client requests"));
     void ready.then(() => opened.probe.run(stopping.signal));
-    void warnOfOtherCluster(opened.transport, options, stopping.signal);
     const stop = async () => {
       stopping.abort();
       space.stop();

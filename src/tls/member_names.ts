@@ -29,11 +29,13 @@ export interface NamedMember {
  * - A member without a name yet is the server that answers at the peer URL that it was added with. Its
  *   certificate must not be that of another member.
  * - Any member certificate of the cluster may use an ID that is not in the member list, because
- *   the list may be out of date. Repeat the check for as long as such a connection is in use.
+ *   the list may be out of date, unless its name was removed. Repeat the check for as long as such
+ *   a connection is in use.
  */
 export class MemberNames {
   readonly #cluster: string;
   readonly #members: () => readonly NamedMember[];
+  readonly #isBarred: (name: string, nodeId: number) => boolean;
   /** Names in the certificate that each unnamed member presented when it was last dialed. */
   readonly #dialed = new Map<number, readonly string[]>();
   readonly #parsed = new WeakMap<Uint8Array, readonly string[]>();
@@ -41,8 +43,14 @@ export class MemberNames {
   /**
    * @param cluster Cluster name in the certificates.
    * @param members Returns the current members.
+   * @param isBarred Returns whether a name may not use an ID that is not in the member list.
    */
-  constructor(cluster: string, members: () => readonly NamedMember[]) {
+  constructor(
+    cluster: string,
+    members: () => readonly NamedMember[],
+    isBarred: (name: string, nodeId: number) => boolean = () => false,
+  ) {
+    this.#isBarred = isBarred;
     this.#cluster = cluster;
     this.#members = members;
   }
@@ -61,7 +69,11 @@ export class MemberNames {
       return `must carry the name node-${member?.name ?? "NAME"}.${this.#cluster}.flaredb: ` +
         `it has ${certificateNames(certificate)}`;
     }
-    if (member === undefined || member.name !== undefined) return undefined;
+    if (member === undefined) {
+      const barred = names.find((name) => this.#isBarred(name, nodeId));
+      return barred && `belongs to "${barred}", which was removed from the cluster`;
+    }
+    if (member.name !== undefined) return undefined;
     const owner = members.find((other) => {
       if (other.nodeId === nodeId || other.nodeId === member.replaces) return false;
       return other.name !== undefined && names.includes(other.name);

@@ -49,6 +49,11 @@ export interface TransportHandler {
    */
   describe?(request: Uint8Array, mayClaim: (name: string) => boolean): Promise<Uint8Array>;
   /**
+   * Receives a member's `request` that the transport rejects because this node has no ID or cluster
+   * identity yet. The caller has valid credentials, and gets no response from the handler.
+   */
+  misdirected?(request: Uint8Array): void;
+  /**
    * Returns whether a node is a member of the cluster. A transport may accept only small messages
    * from a node that is neither a member nor registered with `addNode`.
    *

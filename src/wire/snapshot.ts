@@ -15,7 +15,13 @@ export function snapshotFromProto({ data, metadata }: pb.Snapshot): Snapshot {
   const upgrades = members.upgrades.flatMap(({ index, versions }) =>
     versions === undefined ? [] : { index, versions }
   );
-  const list = { records, removed: members.removed, ...(upgrades.length > 0 && { upgrades }) };
+  const { removed, removedNames } = members;
+  const list = {
+    records,
+    removed,
+    ...(removedNames.length > 0 && { removedNames }),
+    ...(upgrades.length > 0 && { upgrades }),
+  };
   return { data, metadata: { ...metadata, members: list } };
 }
 

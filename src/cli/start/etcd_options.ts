@@ -40,6 +40,7 @@ export function etcdOptions(settings: Settings): EtcdOptions & { readonly data: 
     initialCluster: settings["initial-cluster"],
     initialClusterState: settings["initial-cluster-state"],
     autoJoin: settings["auto-join"],
+    insecureAutoJoin: settings["insecure-auto-join"],
     initialClusterToken: settings["initial-cluster-token"],
     initialAdvertisePeerUrls: settings["initial-advertise-peer-urls"],
     advertiseClientUrls: settings["advertise-client-urls"],

@@ -19,8 +19,6 @@ export function explainServerError(error: ServerError): CommandFailedError {
       return withAdvice("List the members in --initial-cluster", EXIT_CODE.usage);
     case "PEER_ADDRESS_UNKNOWN":
       return withAdvice("Start with the original --initial-cluster and --initial-cluster-token");
-    case "CLUSTER_UNREACHABLE":
-      return withAdvice("Check the peer URLs in --initial-cluster");
     case "MEMBER_NOT_ADDED":
     case "JOIN_REQUIRED":
       return withAdvice(`To add it, ${ADD_MEMBER}`);

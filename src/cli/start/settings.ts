@@ -98,7 +98,13 @@ const CLUSTER = {
     type: BOOLEAN,
     own: true,
     default: "false",
-    help: "without data, bootstrap, join the cluster or replace the member of this name",
+    help: "without data, join the cluster or replace the member of this name; see flaredb init",
+  },
+  "insecure-auto-join": {
+    type: BOOLEAN,
+    own: true,
+    default: "false",
+    help: "allow --auto-join without --tls-trust flaredb, so that any peer can become a member",
   },
   "strict-reconfig-check": {
     type: BOOLEAN,

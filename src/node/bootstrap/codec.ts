@@ -51,6 +51,7 @@ function toMessage(report: BootstrapReport): pb.BootstrapReport {
     disks: report.disks.map(([nodeId, diskId]) => ({ nodeId, diskId })),
     complete: report.isBootstrapped,
     states: report.states ?? [],
+    isCallerRemoved: report.isCallerRemoved ?? false,
   };
 }
 
@@ -67,11 +68,13 @@ export function readBootstrapReport(message: pb.BootstrapReport): BootstrapRepor
       "invalid BootstrapReport: node IDs must be >= 1, disk IDs 32 lowercase hexadecimal digits",
     );
   }
-  if (complete && disks.length === 0) {
-    throw new NodeRequestError("invalid BootstrapReport: it is complete but lists no disks");
-  }
   const report = { disk: diskId, origin, initialNodes, disks, isBootstrapped: complete };
-  return states.length === 0 ? report : { ...report, states };
+  const { isCallerRemoved } = message;
+  return {
+    ...report,
+    ...(states.length > 0 && { states }),
+    ...(isCallerRemoved && { isCallerRemoved }),
+  };
 }
 
 /** Encodes the stored bootstrap record. */

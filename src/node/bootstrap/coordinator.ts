@@ -50,6 +50,10 @@ export interface BootstrapCoordinatorOptions
   readonly checked: CheckedNodeOptions;
   /** Ticks between polling rounds. */
   readonly roundTicks: number;
+  /** Returns whether the operator has added a node. */
+  readonly isMember: (nodeId: number) => boolean;
+  /** Returns whether the operator has removed a node. */
+  readonly isRemoved: (nodeId: number) => boolean;
   /** Opens the regions. Bootstrap is complete when the promise resolves. */
   readonly begin: () => Promise<void>;
 }
@@ -221,7 +225,10 @@ export class BootstrapCoordinator {
     // Wait for a pending save, so that the response reports only durable bootstrap state.
     while (this.#saving !== undefined) await this.#saving;
     if (this.#stopped) throw new StoppedError(false);
-    const response = encodeBootstrapResponse(bootstrap.report);
+    const { isMember, isRemoved } = this.#deps;
+    const response = encodeBootstrapResponse(
+      bootstrap.reportFor(fromNodeId, isMember(fromNodeId), isRemoved(fromNodeId)),
+    );
     this.#proceed();
     return response;
   }

@@ -19,7 +19,8 @@
  * previous request has completed or been abandoned, so a stale response cannot bring back an old
  * disk ID.
  *
- * A joining node records the list of the first member it reaches.
+ * A joining node records the list of the first member that knows it. No other caller gets the list,
+ * because it gives the cluster identity.
  *
  * This module has no I/O, clock or randomness. `BootstrapCoordinator` or the simulator drives it.
  *
@@ -68,6 +69,8 @@ export interface BootstrapReport {
   readonly states?: readonly InitialState[];
   /** Whether the sender has completed bootstrap. */
   readonly isBootstrapped: boolean;
+  /** In a response, whether the caller was removed from the cluster. */
+  readonly isCallerRemoved?: boolean;
 }
 
 /** Options for `Bootstrap`. */
@@ -149,6 +152,18 @@ export class Bootstrap {
     return { ...record, initialNodes, ...(states && { states }) };
   }
 
+  /** Returns the response to another node, without disk IDs unless that node is admitted. */
+  reportFor(nodeId: number, isMember: boolean, isCallerRemoved: boolean): BootstrapReport {
+    const { report } = this;
+    const { isBootstrapped, initialNodes, disks } = report;
+    const isInitial = (isBootstrapped ? disks.map(([id]) => id) : initialNodes).includes(nodeId);
+    if (!isCallerRemoved && (isMember || isInitial)) return report;
+    const hidden = { disk: "0".repeat(32), origin: "", disks: [] };
+    // Until bootstrap completes, the caller needs the configuration to report a disagreement.
+    const listed = isBootstrapped ? [] : initialNodes;
+    return { ...hidden, initialNodes: listed, isBootstrapped, isCallerRemoved };
+  }
+
   /** Returns the requests to send now. Pass each request ID back to `handleResponse`. */
   takeRequests(): { readonly nodeId: number; readonly request: number }[] {
     if (this.isBootstrapped) return [];
@@ -201,8 +216,17 @@ export class Bootstrap {
   next(): BootstrapStep {
     if (this.isBootstrapped) return { type: "done" };
     const { nodeId, initialNodes } = this.#options;
-    for (const [other, { report }] of this.#others) {
-      if (report?.isBootstrapped === true) return this.#follow(other, report.disks);
+    const running = [...this.#others].filter(([, { report }]) => report?.isBootstrapped);
+    for (const [other, { report }] of running) {
+      if (report!.disks.length > 0) return this.#follow(other, report!.disks);
+      if (report!.isCallerRemoved) return rejectRemoved(nodeId);
+    }
+    if (running.length > 0) {
+      if (initialNodes.length > 0) return rejectNonMember(nodeId, initialNodes);
+      return wait(
+        `node ${nodeId} to be added with addLearner or addNode`,
+        running.map(([id]) => id),
+      );
     }
     if (initialNodes.length === 0) return wait("a member of the cluster", [...this.#others.keys()]);
     const { disks, origin } = this.report;
@@ -251,9 +275,7 @@ export class Bootstrap {
     if (initialNodes.length === 0 || own === disk) {
       return { type: "save", record: { disk, origin, disks, isBootstrapped: true } };
     }
-    return own === undefined
-      ? rejectNonMember(nodeId, initialNodes, disks.map(([id]) => id))
-      : rejectNewDisk(nodeId, other);
+    return own === undefined ? rejectNonMember(nodeId, initialNodes) : rejectNewDisk(nodeId, other);
   }
 
   /** Describes the first region that another node starts from a different state, if any. */
@@ -304,13 +326,13 @@ function rejectMemberMismatch(
   return { type: "reject", error: new BootstrapError("INITIAL_MEMBERS_DIFFER", text) };
 }
 
-function rejectNonMember(
-  nodeId: number,
-  initialNodes: readonly number[],
-  found: readonly number[],
-): BootstrapStep {
-  const text =
-    `the cluster was already bootstrapped by ${nodeList(found)}, but node ${nodeId} is ` +
+function rejectRemoved(nodeId: number): BootstrapStep {
+  const text = `node ${nodeId} was removed from its cluster: add a new member with an unused ID`;
+  return { type: "reject", error: new BootstrapError("REMOVED", text) };
+}
+
+function rejectNonMember(nodeId: number, initialNodes: readonly number[]): BootstrapStep {
+  const text = `the cluster was already bootstrapped without node ${nodeId}, which is ` +
     `configured to bootstrap ${nodeList(initialNodes)}. Add it as a new member, then start it ` +
     "with `--initial-cluster-state existing`, or call `open` with `address` and " +
     "omit the node from `members`";

@@ -1,6 +1,6 @@
 /**
- * The replicated member list of a region: member addresses, the IDs of removed members and the
- * agreed versions. It is stored with the `ConfState` and included in snapshots, so all members have
+ * The replicated member list of a region: member addresses, the IDs and names of removed members
+ * and the agreed versions. It is stored with the `ConfState` and included in snapshots, so all members have
  * the same list at the same index. Configuration changes carry updates in a `ConfChangeContext`.
  *
  * @module
@@ -48,11 +48,15 @@ export function afterChange(list: MemberList, change: ConfChangeV2, index: numbe
   const { members = [], versions } = decodeChangeContext(change.context) ?? {};
   for (const record of members) records.set(record.peerId, record);
   const upgrades = versions ? [...list.upgrades ?? [], { index, versions }] : list.upgrades;
+  const names = new Set(list.removedNames);
+  for (const { peerId, name } of records.values()) if (name && removed.has(peerId)) names.add(name);
+  for (const { peerId, name } of records.values()) if (!removed.has(peerId)) names.delete(name!);
   return {
     records: [...records.values()]
       .filter(({ peerId }) => isFirstStep || !removed.has(peerId))
       .sort((a, b) => a.peerId - b.peerId),
     removed: [...removed].sort((a, b) => a - b),
+    ...(names.size > 0 && { removedNames: [...names].sort() }),
     ...(upgrades && { upgrades }),
   };
 }
@@ -99,6 +103,8 @@ export function fromMember(member: pb.Member): MemberRecord {
     ...(name !== "" && name.length <= NAME_LENGTH_MAX && { name }),
     ...(becomesVoter && { becomesVoter }),
     ...(isId(replaces) && { replaces }),
+    ...(member.joinToken !== "" && { joinToken: member.joinToken }),
+    ...(member.isSelfAdded && { isSelfAdded: true }),
     ...(member.versions && { versions: member.versions }),
   };
 }

@@ -169,7 +169,8 @@ export class ApplyError extends RequestError {
  * - `OUTCOME_UNKNOWN`: the leader's response was lost. Check the member list before retrying.
  * - `CANNOT_LEAD`: the target of a leadership transfer is a learner, lags or does not respond.
  * - `LAST_VOTER`: no voter would remain.
- * - `QUORUM_AT_RISK`: too few of the remaining voters are active to form a quorum.
+ * - `QUORUM_AT_RISK`: too few of the remaining voters are active to form a quorum, or a promotion
+ *   would raise the quorum while a voter does not respond.
  * @ignore
  */
 export type MembershipErrorCode =
@@ -277,7 +278,7 @@ export class RecoveryError extends RaftError {
 }
 
 /**
- * Reasons why a node must not participate in its cluster:
+ * Reasons why a node must not participate in its cluster, or create one:
  *
  * - `DISK_LOST`: the node lost the data that held its votes and acknowledged entries.
  * - `REMOVED`: the node was removed from all its regions.
@@ -285,6 +286,9 @@ export class RecoveryError extends RaftError {
  * - `INITIAL_MEMBERS_DIFFER`: the stored initial members differ from the configured ones.
  * - `INITIAL_STATE_DIFFERS`: the state machine does not match the restored backup, or its state
  *   changed during bootstrap.
+ * - `CLUSTER_EXISTS`: `initCluster` found an initial member that knows a cluster.
+ * - `INIT_REFUSED`: `initCluster` reached no initial member with `autoJoin`, or lacks the
+ *   certificate of one.
  * @ignore
  */
 export type BootstrapErrorCode =
@@ -292,9 +296,11 @@ export type BootstrapErrorCode =
   | "REMOVED"
   | "NOT_AN_INITIAL_MEMBER"
   | "INITIAL_MEMBERS_DIFFER"
-  | "INITIAL_STATE_DIFFERS";
+  | "INITIAL_STATE_DIFFERS"
+  | "CLUSTER_EXISTS"
+  | "INIT_REFUSED";
 
-/** The node must not participate in its cluster. `code` gives the reason. */
+/** The node must not participate in its cluster, or create one. `code` gives the reason. */
 export class BootstrapError extends RaftError {
   /** Creates the error. The message should state the problem and the fix. */
   constructor(code: BootstrapErrorCode, message: string) {

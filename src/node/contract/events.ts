@@ -131,7 +131,8 @@ export type MemberChange = MemberChangeKind & {
 
 /** @ignore */
 type MemberChangeKind =
-  | { readonly kind: "add-learner"; readonly member: MemberRecord }
+  /** `succeeds` is a learner to remove in the same change. Only the leader's own changes set it. */
+  | { readonly kind: "add-learner"; readonly member: MemberRecord; readonly succeeds?: PeerId }
   /** Updates a member's record without changing its voting status. */
   | { readonly kind: "update"; readonly member: MemberRecord }
   | { readonly kind: "promote"; readonly peerId: PeerId }

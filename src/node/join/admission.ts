@@ -1,16 +1,17 @@
 /**
- * A member's side of discovery: describes the cluster and, with automatic membership, admits empty
- * replicas and announces the cluster to initial members that may have lost their data.
+ * A member's side of discovery, and the only path by which a named replica gets a node ID.
+ *
+ * Any member forwards a join request to the leader, which decides it from the replicated member
+ * list and records the decision in one membership change. Only a replica that is admitted learns
+ * who the members are. See `docs/internals/membership.md`.
  *
  * @module
  */
 
-import { errorMessage } from "../../base/error_message.ts";
-import type { JoinRequest } from "../../proto/generated/raft.ts";
+import { type JoinRequest, PeerRequest } from "../../proto/generated/raft.ts";
 import { NO_PEER, RaftError } from "../../raft/mod.ts";
 import { sharesEndpoint } from "../../transport/address.ts";
 import type { BootstrapCoordinator } from "../bootstrap/coordinator.ts";
-import { BootstrapError, NodeRequestError } from "../contract/errors.ts";
 import type { MemberChange } from "../contract/events.ts";
 import type { MemberStatus, NodeOptions } from "../contract/options.ts";
 import type { MemberForwarding } from "../membership/forwarding.ts";
@@ -21,51 +22,39 @@ import type { Region } from "../region/region.ts";
 import type { Calls } from "../requests/calls.ts";
 import { checkMemberAddresses } from "../resolved_options.ts";
 import {
-  areDistinct,
-  type ClusterDescription,
+  checkJoinRequest,
   decodeDiscoveryRequest,
+  decodeDiscoveryResponse,
   discover,
-  type DiscoveryRequest,
   type DiscoveryTransport,
-  encodeDescription,
-  NO_CLUSTER,
+  encodeDiscoveryResponse,
+  failureOf,
+  type Outcome,
+  STEP_MS,
 } from "./codec.ts";
-import { isSameReplica, otherClusterText, twoClustersText, WARNING_TIMEOUTS } from "./placement.ts";
-
-/** Timeout of each step of a response: a read, a callback or a membership change. */
-const STEP_MS = 2_000;
-
-/** Election timeouts between announcements that serve only to detect a second cluster. */
-const DETECTION_TIMEOUTS = 10;
+import { respondToInit } from "./init.ts";
 
 /** Ticks after which an election without a winner is taken for a split vote. */
 const SPLIT_VOTE_TICKS = 3;
 
 /** Dependencies of `Admission`. */
-export interface AdmissionDeps extends Pick<NodeContext, "nodeId" | "clock" | "logger" | "fail"> {
+export interface AdmissionDeps extends Pick<NodeContext, "transport" | "clock" | "logger"> {
   readonly options: NodeOptions;
   readonly calls: Calls;
   readonly members: NodeMembers;
   readonly forwarding: MemberForwarding;
   readonly bootstrap: BootstrapCoordinator;
-  /** Election timeout, in ticks. */
-  readonly electionTick: number;
+  readonly tickMs: number;
 }
+
+/** The change that admits a replica. */
+type Admit = Extract<MemberChange, { kind: "add-learner" | "update" }>;
 
 /** Responds to discovery requests for the default region. */
 export class Admission {
   readonly #deps: AdmissionDeps;
-  /** Addresses with an announcement in flight. */
-  readonly #announcing = new Set<string>();
-  /** Names with an admission in progress. */
-  readonly #admitting = new Set<string>();
-  /** An initial address at which a member of this cluster answered the last announcement. */
-  #confirmed: string | undefined;
-  #ticks = 0;
-  /** Earliest value of `#ticks` at which a second cluster is reported again. */
-  #nextReportTick = 0;
-  /** The election that a replica waits for. Undefined while there is a leader. */
-  #election: { term: number; sinceTick: number; isRepeated?: true } | undefined;
+  /** The election that a replica waits for. */
+  #election: { term: number; sinceMs: number; isRepeated: boolean } | undefined;
 
   constructor(deps: AdmissionDeps) {
     this.#deps = deps;
@@ -73,126 +62,47 @@ export class Admission {
 
   /** Implements `TransportHandler.describe`. */
   async describe(bytes: Uint8Array, mayClaim: (name: string) => boolean): Promise<Uint8Array> {
-    const { calls, options: { autoJoin, storage } } = this.#deps;
-    const { cluster, join, announcement } = decodeDiscoveryRequest(bytes);
-    if (cluster === undefined) {
-      const current = await calls.read({ timeoutMs: STEP_MS }).then(() => true, () => false);
-      return encodeDescription({ ...this.#description(), current });
-    }
-    if (cluster !== storage.identity.cluster && cluster !== autoJoin?.cluster) {
-      throw new NodeRequestError(otherClusterText(autoJoin?.cluster ?? storage.identity.cluster));
-    }
-    if (announcement !== undefined) {
-      this.#checkBootstrap(announcement);
-      this.#reportRival(announcement);
-    }
-    const outcome = join === undefined ? {} : await this.#respond(join, mayClaim(join.name));
-    return encodeDescription({ ...this.#description(), ...outcome });
+    const { calls, members, bootstrap, options: { autoJoin, storage } } = this.#deps;
+    const { cluster } = storage.identity;
+    const { join, init } = decodeDiscoveryRequest(bytes, [autoJoin?.cluster ?? cluster, cluster]);
+    const { isBootstrapped, origin, initialNodes } = bootstrap.report;
+    const exists = isBootstrapped || origin !== "" || initialNodes.length === 0;
+    const name = members.ownName(calls.region(undefined).peer) ?? "";
+    const receiver = { autoJoin, transport: this.#transport, name, knowsCluster: exists };
+    const outcome = join !== undefined
+      ? await this.#join(join, mayClaim(join.name))
+      : init && await respondToInit(init, mayClaim, receiver);
+    // Only `init` needs the name, and only while there is no cluster.
+    return encodeDiscoveryResponse({ ...outcome, exists, name: exists ? "" : name });
   }
 
-  /**
-   * Announces the cluster to the initial members that may be empty, twice per election timeout.
-   * They know no other member, and would otherwise bootstrap again if all of them are empty.
-   */
-  tick(): void {
-    const { options: { autoJoin }, electionTick, calls, members, nodeId } = this.#deps;
-    const roundTicks = electionTick >> 1 || 1;
-    if (autoJoin === undefined) return;
-    const { peer } = calls.region(undefined);
-    if (peer.leader !== NO_PEER) this.#election = undefined;
-    if (++this.#ticks % roundTicks !== 0) return;
-    const isLeader = peer.state === "leader";
-    const active = members.list(peer).filter(({ nodeId: id, peerId }) =>
-      id === nodeId || (isLeader ? !peer.isSilent(peerId, true) : peerId === peer.activeLeader)
-    );
-    const inactive = autoJoin.members.map(({ address }) => address!)
-      .filter((initial) => !active.some(({ address }) => sharesEndpoint(initial, address)));
-    // One initial member with data prevents bootstrap, and is known to the others.
-    const isAnchored = inactive.length < autoJoin.members.length;
-    const isFollower = !isLeader && peer.activeLeader !== NO_PEER;
-    const isDetecting = this.#ticks % (2 * DETECTION_TIMEOUTS * roundTicks) === 0;
-    if (isAnchored && (isFollower || !isDetecting)) return;
-    // A follower may reach initial members that its leader cannot. One of them is enough.
-    const targets = isFollower && this.#confirmed !== undefined ? [this.#confirmed] : inactive;
-    this.#confirmed = undefined;
-    for (const address of targets) void this.#announce(address, autoJoin.cluster);
+  /** Handles a join request that another member has forwarded. */
+  async respond(join: JoinRequest): Promise<Uint8Array> {
+    checkJoinRequest(join);
+    return encodeDiscoveryResponse(await this.#admit(join));
   }
 
-  async #announce(address: string, cluster: string): Promise<void> {
-    if (this.#announcing.has(address)) return;
-    this.#announcing.add(address);
-    const announcement = this.#description();
-    const response = await this.#send(address, { cluster, announcement }).catch(() => NO_CLUSTER);
-    this.#announcing.delete(address);
-    if (areDistinct(announcement, response)) this.#reportRival(response, announcement);
-    else if (response.disks.length > 0) this.#confirmed = address;
+  get #transport(): DiscoveryTransport {
+    return this.#deps.transport as DiscoveryTransport;
   }
 
-  /** Logs an error if another replica belongs to a second cluster with this configuration. */
-  #reportRival(other: ClusterDescription, own = this.#description()): void {
-    if (!areDistinct(own, other) || this.#ticks < this.#nextReportTick) return;
-    this.#nextReportTick = this.#ticks + WARNING_TIMEOUTS * this.#deps.electionTick;
-    this.#deps.logger.error(twoClustersText(own, other));
-  }
-
-  #send(address: string, request: DiscoveryRequest): Promise<ClusterDescription> {
-    return discover(this.#deps.options.transport as DiscoveryTransport, address, request, STEP_MS);
-  }
-
-  #description(): ClusterDescription {
-    const { calls, members, bootstrap, options: { storage } } = this.#deps;
-    const { peer } = calls.region(undefined);
-    const list = members.list(peer);
-    const { disk, disks, isBootstrapped, origin, initialNodes } = bootstrap.report;
-    return {
-      ...NO_CLUSTER,
-      clusterId: storage.identity.cluster,
-      members: members.records(peer),
-      voters: list.filter(({ voter }) => voter).map(({ nodeId }) => nodeId),
-      disks: isBootstrapped ? disks.map(([, disk]) => disk) : [],
-      exists: isBootstrapped || origin !== "" || initialNodes.length === 0,
-      name: members.ownName(peer) ?? "",
-      version: peer.agreedVersions.version,
-      unusedDisk: isBootstrapped ? "" : disk,
-    };
-  }
-
-  /** Stops an empty node that is bootstrapping a cluster which turns out to exist. */
-  #checkBootstrap({ disks }: ClusterDescription): void {
-    const { bootstrap, options, fail } = this.#deps;
-    const { disk, isBootstrapped, origin, initialNodes } = bootstrap.report;
-    if (!options.autoJoin || isBootstrapped || origin !== "" || initialNodes.length === 0) return;
-    if (disks.length === 0 || disks.includes(disk)) return;
-    const text = "this node has no data, but its cluster already exists: restart it to join";
-    fail(new BootstrapError("DISK_LOST", text));
-  }
-
-  async #respond(join: JoinRequest, isOwner: boolean): Promise<Partial<ClusterDescription>> {
-    const { calls, bootstrap, options } = this.#deps;
+  async #join(join: JoinRequest, isOwner: boolean): Promise<Outcome> {
+    const { calls, members, bootstrap, transport } = this.#deps;
     if (!isOwner) {
       return { refusal: `it did not present a peer certificate for the name "${join.name}"` };
     }
     const region = calls.region(undefined);
-    const { establishedTerm, agreedVersions } = region.peer;
+    const { peer } = region;
+    const [listed] = bootstrap.report.disks.find(([, disk]) => disk === join.disk) ?? [];
+    if (listed !== undefined && !peer.isRemoved(listed)) return { listsDisk: true };
     if (!bootstrap.isComplete) return {};
     this.#resolveSplitVote(region, join);
-    if (establishedTerm === 0) return {};
-    // The description tells the replica that it is too old, or that it is an initial member.
-    if (join.version < agreedVersions.version) return {};
-    if (bootstrap.report.disks.some(([, disk]) => disk === join.disk)) return {};
-    if (options.autoJoin === undefined) {
-      return { refusal: "automatic membership is off on the leader: enable it on all members" };
-    }
-    if (this.#admitting.has(join.name)) return { refusal: "its name is already being added" };
-    this.#admitting.add(join.name);
-    try {
-      return { assignedId: await this.#admit(region, join) };
-    } catch (error) {
-      if (!(error instanceof RaftError)) throw error;
-      return { refusal: errorMessage(error) };
-    } finally {
-      this.#admitting.delete(join.name);
-    }
+    if (peer.state === "leader") return await this.#admit(join);
+    const leader = members.nodeOf(peer, peer.activeLeader);
+    if (leader === 0) return {};
+    const request = PeerRequest.encode({ join });
+    return await transport.request(leader, request, 3 * STEP_MS)
+      .then(decodeDiscoveryResponse).catch(() => ({}));
   }
 
   /**
@@ -200,70 +110,134 @@ export class Admission {
    * the first voter does, and only once, so that an election that is merely slow still completes.
    */
   #resolveSplitVote({ peer, inbox }: Region, join: JoinRequest): void {
+    const { members, clock, tickMs } = this.#deps;
     const { leader, state, term } = peer;
-    if (leader !== NO_PEER || state === "precandidate" || this.#election?.isRepeated) return;
-    if (this.#election?.term !== term) this.#election = { term, sinceTick: this.#ticks };
-    if (this.#ticks - this.#election.sinceTick < SPLIT_VOTE_TICKS) return;
+    const isRepeated = this.#election?.isRepeated && term <= this.#election.term + 1;
+    if (leader !== NO_PEER || state === "precandidate" || isRepeated) return;
+    if (this.#election?.term !== term) {
+      this.#election = { term, sinceMs: clock.now(), isRepeated: false };
+    }
+    if (clock.now() - this.#election.sinceMs < SPLIT_VOTE_TICKS * tickMs) return;
     this.#election.isRepeated = true;
-    const first = this.#deps.members.list(peer).find((it) => it.voter && !isSameReplica(it, join));
+    const first = members.list(peer).find((it) => it.voter && !isSameReplica(it, join));
     if (first?.peerId === peer.id) inbox.push({ type: "campaign" });
   }
 
-  /**
-   * Adds a learner and returns its ID. No ID is returned twice: the learner of an earlier attempt
-   * is removed, because its replica may have acknowledged entries.
-   */
-  async #admit(region: Region, join: JoinRequest): Promise<number> {
-    const { members, forwarding, clock, logger, options } = this.#deps;
+  /** Decides a request if this replica leads. Repeating it returns the same ID. */
+  async #admit(join: JoinRequest): Promise<Outcome> {
+    const { calls, members, options } = this.#deps;
+    const region = calls.region(undefined);
     const { peer } = region;
-    const { name, address } = join;
-    const term = peer.establishedTerm;
-    const change = (change: MemberChange, former: MemberStatus | undefined) => {
-      const precondition = () =>
-        peer.establishedTerm === term && (former === undefined || isGone(peer, former, join));
-      return forwarding.change(region, { ...change, precondition }, clock.now() + STEP_MS);
-    };
-    checkMemberAddresses("", join, options.localOnly);
-    this.#predecessors(region, join);
-    const { token } = await this.#send(address, { cluster: options.autoJoin!.cluster })
-      .catch((error) => {
-        throw new NodeRequestError(`the leader cannot reach it at ${address}: ${error.message}`);
-      });
-    if (token !== join.token) throw new NodeRequestError(`another process answers at ${address}`);
-    for (const member of this.#predecessors(region, join)) {
-      if (!member.voter) {
-        await change({ kind: "remove", peerId: member.peerId, force: false }, member);
-      }
+    if (peer.establishedTerm === 0) return {};
+    const own = () => peer.members.records.find(({ joinToken }) => joinToken === join.token);
+    try {
+      const refusal = own() === undefined ? await this.#record(region, join) : undefined;
+      if (refusal !== undefined) return refusal;
+    } catch (error) {
+      if (!(error instanceof RaftError)) throw error;
+      return { refusal: error.message };
     }
-    const [former, ...others] = this.#predecessors(region, join);
-    if (others.length > 0 || former?.voter === false) {
-      throw new NodeRequestError("another membership change is in progress");
-    }
-    const peerId = members.nextPeerId(peer);
-    const replaces = former?.peerId;
-    const member = { peerId, nodeId: peerId, name, address, becomesVoter: true, replaces };
-    await change({ kind: "add-learner", member }, former);
-    logger.info(
-      `added member "${name}" at ${address} as node ${peerId}` +
-        (former ? `, to replace node ${former.nodeId}` : ""),
-    );
-    return peerId;
+    const { cluster } = options.storage.identity;
+    return { assignedId: own()?.nodeId, cluster, members: members.records(peer) };
   }
 
-  /**
-   * Returns the members that a replica would succeed.
-   *
-   * @throws NodeRequestError if one of them still responds.
-   */
-  #predecessors({ peer }: Region, join: JoinRequest) {
-    const found = this.#deps.members.list(peer).filter((member) => isSameReplica(member, join));
-    const active = found.find((member) => !isGone(peer, member, join));
-    if (active === undefined) return found;
-    throw new NodeRequestError(
-      `node ${active.nodeId} has the name "${join.name}" and still responds: ` +
-        "stop it, or give this replica another name",
+  /** Records a replica in the member list, or returns the refusal. */
+  async #record(region: Region, join: JoinRequest): Promise<Outcome | undefined> {
+    const { forwarding, clock, logger, options } = this.#deps;
+    const { peer } = region;
+    const { name, address } = join;
+    checkMemberAddresses("", join, options.localOnly);
+    const list = peer.members;
+    const decision = this.#decide(peer, join);
+    if (!("kind" in decision)) return decision;
+    // The address may be all that the operator gave, so the replica must answer there.
+    const problem = await discover(this.#transport, address, {}, STEP_MS).then(
+      ({ token }) => token === join.token ? undefined : `another process answers at ${address}`,
+      (error) => `the leader cannot reach it at ${address}: ${failureOf(error)}`,
+    );
+    if (problem !== undefined) return { refusal: problem };
+    const precondition = () => peer.members === list && "kind" in this.#decide(peer, join);
+    await forwarding.change(region, { ...decision, precondition }, clock.now() + STEP_MS);
+    const { nodeId, replaces } = decision.member;
+    logger.info(
+      `admitted member "${name}" at ${address} as node ${nodeId}` +
+        (replaces === undefined ? "" : `, to replace node ${replaces}`),
     );
   }
+
+  /** Returns the change that admits a replica, or the refusal. */
+  #decide(peer: Peer, join: JoinRequest): Admit | Outcome {
+    const { members, options } = this.#deps;
+    const { name, address, token: joinToken } = join;
+    const { version } = peer.agreedVersions;
+    const all = members.list(peer);
+    const own = all.filter((member) => isSameReplica(member, join));
+    const learner = own.find(({ voter }) => !voter);
+    const voter = own.find(({ voter }) => voter);
+    const isAutomatic = join.isAutomatic && options.autoJoin !== undefined;
+    if (learner === undefined) {
+      const refusal = isAutomatic ? refuseAutomatic(peer, all, join) : refuseManual(all, join);
+      if (refusal !== undefined) return refusal;
+    } else if (voter?.name === name && learner.replaces !== voter.peerId) {
+      return { refusal: `node ${voter.nodeId} has the name "${name}": choose another` };
+    }
+    if (join.version < version) return { version };
+    const record = learner && peer.recordOf(learner.peerId);
+    // The first replica that asks gets the ID that the operator's command printed.
+    if (record && !record.joinToken && peer.progress?.get(record.peerId)?.matchIndex === 0) {
+      return { kind: "update", member: { ...record, name, address, joinToken } };
+    }
+    const former = learner ?? voter;
+    if (former !== undefined && !isGone(peer, former, join)) {
+      return {
+        refusal: `node ${former.nodeId} has the name "${name}" and still responds: ` +
+          "stop it, or give this replica another name",
+      };
+    }
+    // No ID is given to a second process, because the first may have acknowledged entries.
+    const peerId = members.nextPeerId(peer);
+    const { becomesVoter, replaces, isSelfAdded } = record ??
+      { becomesVoter: true, replaces: voter?.peerId, isSelfAdded: true };
+    const role = { becomesVoter, replaces, isSelfAdded };
+    const member = { peerId, nodeId: peerId, name, address, joinToken, ...role };
+    return { kind: "add-learner", member, succeeds: learner?.peerId };
+  }
+}
+
+/** Refuses a replica for which no learner was added. */
+function refuseManual(members: readonly MemberStatus[], { name, address }: JoinRequest): Outcome {
+  const isVoter = members.some((member) =>
+    member.voter && (member.name === name || sharesEndpoint(address, member.address))
+  );
+  if (isVoter) {
+    const refusal = `the cluster lists "${name}" or ${address} as a voter, which cannot safely ` +
+      "rejoin without its log and vote";
+    return { refusalCode: "DATA_LOST", refusal };
+  }
+  const refusal = `the cluster lists no learner with the name "${name}" or the address ${address}`;
+  return { refusalCode: "NOT_ADDED", refusal };
+}
+
+/** Refuses a replica that the operator has removed, or is replacing. */
+function refuseAutomatic(
+  leader: Peer,
+  members: readonly MemberStatus[],
+  join: JoinRequest,
+): Outcome | undefined {
+  const isReplaced = members.some((member) =>
+    isSameReplica(member, join) && members.some(({ replaces }) => replaces === member.peerId)
+  );
+  if (!isReplaced && !leader.members.removedNames?.includes(join.name)) return undefined;
+  const refusal = isReplaced
+    ? `another member is replacing "${join.name}"`
+    : `"${join.name}" was removed from the cluster. To let it in again, run ` +
+      `\`flaredb member add ${join.address}\` or call addLearner`;
+  return { refusal };
+}
+
+/** Returns whether a member is the one with this name or, if it has no name yet, this address. */
+function isSameReplica(member: MemberStatus, { name, address }: JoinRequest): boolean {
+  return member.name === undefined ? sharesEndpoint(address, member.address) : member.name === name;
 }
 
 /** Returns whether a member has been silent for long enough to be succeeded by a replica. */

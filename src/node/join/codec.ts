@@ -5,7 +5,9 @@
  * @module
  */
 
+import { errorMessage } from "../../base/error_message.ts";
 import * as pb from "../../proto/generated/raft.ts";
+import type { Init } from "../../proto/mod.ts";
 import type { MemberRecord } from "../../raft/mod.ts";
 import { isAddress } from "../../transport/address.ts";
 import type { Transport } from "../../transport/contract.ts";
@@ -16,41 +18,23 @@ import { NodeRequestError } from "../contract/errors.ts";
 /** The part of a transport that discovery uses. */
 export type DiscoveryTransport = Required<Pick<Transport, "discover">>;
 
-/** A cluster according to one replica. */
-export interface ClusterDescription extends Omit<pb.ClusterDescription, "members"> {
+/** A decoded `DiscoveryResponse`. */
+export interface DiscoveryResponse extends Omit<pb.DiscoveryResponse, "members" | "refusalCode"> {
   readonly members: readonly MemberRecord[];
+  readonly refusalCode: RefusalCode | "";
 }
 
-/** A request for a `ClusterDescription`. Without `cluster`, a quorum should confirm the response. */
-export interface DiscoveryRequest {
-  /** The sender's configured cluster name. Set only with automatic membership. */
-  readonly cluster?: string;
-  /** Asks the leader to add the sender. */
-  readonly join?: pb.JoinRequest;
-  /** The sender's own cluster, which the receiver must not bootstrap again. */
-  readonly announcement?: ClusterDescription;
-}
+/** A refusal that lasts until the operator acts. See `proto/peer.proto`. */
+export type RefusalCode = "NOT_ADDED" | "DATA_LOST" | "CLUSTER_EXISTS" | "INIT_REFUSED";
 
-/** The description from a replica that knows of no cluster. */
-export const NO_CLUSTER: ClusterDescription = {
-  clusterId: "",
-  members: [],
-  voters: [],
-  current: false,
-  disks: [],
-  exists: false,
-  name: "",
-  token: "",
-  assignedId: 0,
-  refusal: "",
-  version: 0,
-  unusedDisk: "",
-};
+/** The fields of a response that answer its request. */
+export type Outcome = Partial<DiscoveryResponse>;
 
-/** Returns whether two descriptions are of separately bootstrapped clusters. */
-export function areDistinct({ disks }: ClusterDescription, other: ClusterDescription): boolean {
-  return disks.length > 0 && other.disks.length > 0 && `${disks}` !== `${other.disks}`;
-}
+/** Timeout of one step of a response, in milliseconds: a callback or a membership change. */
+export const STEP_MS = 2_000;
+
+/** Timeout of a join or init request, in milliseconds. It covers the responder's own steps. */
+export const REQUEST_MS = 4 * STEP_MS;
 
 /**
  * Sends a discovery request.
@@ -61,41 +45,56 @@ export function areDistinct({ disks }: ClusterDescription, other: ClusterDescrip
 export async function discover(
   transport: DiscoveryTransport,
   address: string,
-  request: DiscoveryRequest,
+  request: Init<pb.DiscoveryRequest>,
   timeoutMs: number,
-): Promise<ClusterDescription> {
+): Promise<DiscoveryResponse> {
   const bytes = await transport.discover(address, pb.DiscoveryRequest.encode(request), timeoutMs);
-  return decodeDescription(bytes);
+  return decodeDiscoveryResponse(bytes);
 }
 
-/** @throws NodeRequestError if the description is malformed. */
-export function decodeDescription(bytes: Uint8Array): ClusterDescription {
-  return fromMessage(decodePayload(pb.ClusterDescription, bytes));
+/** Returns the reason why `discover` failed, without the placeholder of the node ID. */
+export function failureOf(error: unknown): string {
+  return errorMessage(error).replace(/^Request to node 0 failed: /, "");
 }
 
-/** @throws NodeRequestError if the request is malformed. */
-export function decodeDiscoveryRequest(bytes: Uint8Array): DiscoveryRequest {
-  const { cluster, join, announcement } = decodePayload(pb.DiscoveryRequest, bytes);
-  if (join && (!isName(join.name) || !isAddress(join.address) || join.token === "")) {
-    throw new NodeRequestError("invalid JoinRequest: it needs a name, an address and a token");
-  }
-  return {
-    cluster: cluster || undefined,
-    join,
-    announcement: announcement && fromMessage(announcement),
-  };
+/** @throws NodeRequestError if the response is malformed. */
+export function decodeDiscoveryResponse(bytes: Uint8Array): DiscoveryResponse {
+  const response = decodePayload(pb.DiscoveryResponse, bytes);
+  const members = response.members.filter(hasIds).map(fromMember);
+  return { ...response, members, refusalCode: response.refusalCode as RefusalCode };
 }
 
-/** Encodes the response to a discovery request. */
-export function encodeDescription(description: ClusterDescription): Uint8Array {
-  return pb.ClusterDescription.encode(description);
+/** Encodes the response to a discovery request or a forwarded join request. */
+export function encodeDiscoveryResponse(response: Outcome): Uint8Array {
+  return pb.DiscoveryResponse.encode(response);
+}
+
+/**
+ * Decodes a discovery request.
+ *
+ * @param clusters The cluster names to which this replica responds, the configured one first.
+ * @throws NodeRequestError if the request is malformed or for another cluster.
+ */
+export function decodeDiscoveryRequest(
+  bytes: Uint8Array,
+  clusters: readonly string[],
+): pb.DiscoveryRequest {
+  const request = decodePayload(pb.DiscoveryRequest, bytes);
+  if (request.join !== undefined) checkJoinRequest(request.join);
+  if (request.cluster === "" || clusters.includes(request.cluster)) return request;
+  throw new NodeRequestError(
+    `this replica is configured for the cluster "${clusters[0]}": ` +
+      "use the same initial members and cluster name on all replicas",
+  );
+}
+
+/** @throws NodeRequestError if the request lacks a field. */
+export function checkJoinRequest({ name, address, token }: pb.JoinRequest): void {
+  if (isName(name) && isAddress(address) && token !== "") return;
+  throw new NodeRequestError("invalid JoinRequest: it needs a name, an address and a token");
 }
 
 /** Returns whether a value is a valid member name. */
 export function isName(name: unknown): name is string {
   return typeof name === "string" && name !== "" && name.length <= NAME_LENGTH_MAX;
-}
-
-function fromMessage(message: pb.ClusterDescription): ClusterDescription {
-  return { ...message, members: message.members.filter(hasIds).map(fromMember) };
 }

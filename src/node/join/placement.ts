@@ -8,45 +8,35 @@
  * @module
  */
 
-import { errorMessage } from "../../base/error_message.ts";
 import { ConfigError, type ConfState, type MemberList, type MemberRecord } from "../../raft/mod.ts";
-import { sharesEndpoint } from "../../transport/address.ts";
 import type { Transport } from "../../transport/contract.ts";
 import { decodeBootstrapRecord } from "../bootstrap/codec.ts";
 import { unpredictableSeed } from "../common/random.ts";
 import { NO_VERSIONS, tooOldError } from "../common/versions.ts";
 import { type Clock, SYSTEM_CLOCK } from "../contract/clock.ts";
-import { NodeRequestError, RecoveryError } from "../contract/errors.ts";
 import type { AutoJoin, NodeOptions } from "../contract/options.ts";
+import { callerAddress } from "../membership/request_codec.ts";
 import { ELECTION_TICK_DEFAULT } from "../peer/core.ts";
 import { TICK_MS_DEFAULT } from "../resolved_options.ts";
 import {
-  areDistinct,
-  type ClusterDescription,
-  decodeDescription,
   decodeDiscoveryRequest,
   discover,
+  type DiscoveryResponse,
   type DiscoveryTransport,
-  encodeDescription,
-  NO_CLUSTER,
+  encodeDiscoveryResponse,
+  failureOf,
+  REQUEST_MS,
 } from "./codec.ts";
-import { HeadlessService, type Lookup } from "./headless_service.ts";
-import { type Sighting, SIGHTING_FILE } from "./sighting.ts";
+import { mayInit, respondToInit } from "./init.ts";
 
-/** Election timeouts for which an empty initial member listens for announcements. */
-const LISTEN_TIMEOUTS = 3;
-
-/** Election timeouts after which polling slows down and the reason for waiting is logged. */
+/** Election timeouts after which polling slows down. */
 const PATIENCE_TIMEOUTS = 5;
 
-/** Election timeouts between repeats of that warning. */
-export const WARNING_TIMEOUTS = 60;
+/** Election timeouts between two checks of the reason for waiting, which is logged if it is new. */
+const REASON_TIMEOUTS = 3;
 
-/** Time after which no cached DNS answer predates this replica. Kubernetes caches for 30 s. */
-const DNS_CACHE_MS = 60_000;
-
-/** Timeout of a discovery request. It covers the responder's own waits. */
-const REQUEST_MS = 8_000;
+/** Election timeouts between repeats of an unchanged reason. */
+const WARNING_TIMEOUTS = 60;
 
 /** Maximum number of addresses to poll. */
 const CONTACTS_MAX = 64;
@@ -82,17 +72,18 @@ export interface PlacementOptions
   extends
     NamedReplica,
     Pick<NodeOptions, "tickMs" | "electionTick" | "version" | "logger" | "clock"> {
-  /** Whether to ask the leader for an ID. Otherwise the replica waits until it is added. */
+  /** Whether membership is automatic. Otherwise the replica waits until it is added. */
   readonly isAutomatic: boolean;
   readonly stored: StoredMember | undefined;
-  readonly sighting: Sighting;
+  /** Whether `flaredb init` needs a certificate, for the command that the replica prints. */
+  readonly hasTls?: boolean;
+  /** Called for each refusal with a code. If it throws, the search fails instead of waiting. */
+  readonly onRefusal?: (response: DiscoveryResponse) => void;
   /** A transport with a placeholder ID. It is started, and closed before the search ends. */
   readonly transport: DiscoveryTransport & Pick<Transport, "start" | "close">;
   readonly signal?: AbortSignal | undefined;
   /** Returns an unpredictable integer. */
   readonly entropy?: () => number;
-  /** Defaults to the system's resolver. */
-  readonly lookup?: Lookup;
 }
 
 /**
@@ -114,7 +105,8 @@ export function isStoredAs(stored: StoredMember | undefined, placement: Placemen
 }
 
 /**
- * Returns the placement of a storage for which `holdsMember` is true.
+ * Returns the placement of a storage for which `holdsMember` is true. Configured addresses override
+ * the stored ones.
  *
  * @throws ConfigError if it belongs to a member with another name.
  */
@@ -130,20 +122,17 @@ export function storedPlacement(stored: StoredMember, replica: NamedReplica): Pl
         "keep the name, or use an empty directory",
     );
   }
-  // The stored voters are the initial members of a restored cluster. Records follow bootstrap.
-  const others = (records.length > 0 ? records : initial)
-    .filter(({ peerId }) => peerId !== nodeId && (voters?.includes(peerId) ?? true))
-    .map(({ peerId, nodeId, name, address }) => ({ peerId, nodeId, name, address }));
+  // Records follow bootstrap. Until then, the stored voters are the initial members.
+  const known = records.length > 0
+    ? records
+    : initial.filter(({ peerId }) => voters?.includes(peerId) ?? true);
+  const others = known.filter(({ peerId }) => peerId !== nodeId).map((member) => {
+    const { peerId, nodeId, name } = member;
+    const { address } = initial.find((listed) => listed.name === name) ?? member;
+    return { peerId, nodeId, name, address };
+  });
   const self = { peerId: nodeId, nodeId, name, address };
   return { cluster, nodeId, members: [self, ...others], join: false };
-}
-
-/** Returns whether a member is the one with this name or, if it has no name yet, this address. */
-export function isSameReplica(
-  member: Pick<MemberRecord, "name" | "address">,
-  { name, address }: Pick<NamedReplica, "name" | "address">,
-): boolean {
-  return member.name === undefined ? sharesEndpoint(address, member.address) : member.name === name;
 }
 
 /**
@@ -151,7 +140,6 @@ export function isSameReplica(
  * if it has other IDs. Waits for as long as the replica can neither bootstrap nor join.
  *
  * @throws VersionError if `version` is below the cluster's.
- * @throws RecoveryError if the sighting is corrupt.
  * @throws The transport's error if it cannot listen, or the reason of `signal`.
  */
 export async function findPlacement(options: PlacementOptions): Promise<Placement> {
@@ -172,9 +160,12 @@ export async function findPlacement(options: PlacementOptions): Promise<Placemen
         search.stop();
         signal?.removeEventListener("abort", abort);
       };
-      const describe = async (request: Uint8Array) => await search.describe(request);
-      transport.start({ receive() {}, unreachable() {}, describe })
-        .then(() => search.start(), reject);
+      transport.start({
+        receive() {},
+        unreachable() {},
+        describe: (request, mayClaim) => search.describe(request, mayClaim),
+        misdirected: (request) => search.addContact(callerAddress(request), false),
+      }).then(() => search.start(), reject);
     });
   } finally {
     stop();
@@ -194,45 +185,33 @@ function initialPlacement(
   };
 }
 
-function readSighting(sighting: Sighting): ClusterDescription | undefined {
-  const bytes = sighting.get();
-  try {
-    return bytes && decodeDescription(bytes);
-  } catch {
-    throw new RecoveryError(
-      `the file ${SIGHTING_FILE} in the data directory is corrupt: delete it once a member with ` +
-        "data is running",
-    );
-  }
-}
-
 /** The state of one polled address. */
 interface Contact {
+  /** Whether the address is configured. Otherwise a caller has claimed it. */
+  readonly isConfigured: boolean;
   isBusy: boolean;
-  /** Whether it has yet to be polled. */
-  isNew: boolean;
   /** The latest response, unless a later request failed. */
-  response?: ClusterDescription | undefined;
-  failure?: string;
+  response?: DiscoveryResponse | undefined;
+  failure?: string | undefined;
 }
 
-/** Polls the known addresses until the replica has a placement. */
+/** Polls the known addresses until the replica is admitted or permitted to bootstrap. */
 class Search {
   readonly #options: PlacementOptions;
   readonly #resolve: (placement: Placement) => void;
   readonly #reject: (error: unknown) => void;
   readonly #contacts = new Map<string, Contact>();
   readonly #electionTick: number;
-  /** Identifies this process to the leader, which calls back at the advertised address. */
+  /** Identifies this process to the leader and to `init`. */
   readonly #token: string;
   /** The disk ID of an interrupted bootstrap. */
   readonly #disk: string | undefined;
-  readonly #service: HeadlessService;
-  /** The latest description of a bootstrapped cluster. */
-  #cluster: ClusterDescription | undefined;
+  /** Whether a member of the cluster has ever responded to this process. */
+  #knowsCluster = false;
   #isRunning = false;
   #isStopped = false;
   #ticks = 0;
+  #loggedReason = "";
 
   constructor(
     options: PlacementOptions,
@@ -245,10 +224,9 @@ class Search {
     this.#electionTick = options.electionTick ?? ELECTION_TICK_DEFAULT;
     this.#token = `${entropy()}-${entropy()}`;
     this.#disk = stored?.bootstrap && decodeBootstrapRecord(stored.bootstrap).disk;
-    this.#service = new HeadlessService(members, options.lookup);
-    this.#addContacts(members.filter(({ name }) => name !== options.name));
-    this.#cluster = options.isAutomatic ? readSighting(options.sighting) : undefined;
-    this.#addContacts(this.#cluster?.members ?? []);
+    for (const { name, address } of members) {
+      if (name !== options.name) this.addContact(address, true);
+    }
   }
 
   start(): void {
@@ -263,142 +241,82 @@ class Search {
 
   tick(): void {
     if (!this.#isRunning) return;
-    const overdue = ++this.#ticks - PATIENCE_TIMEOUTS * this.#electionTick;
-    if (overdue >= 0 && overdue % (WARNING_TIMEOUTS * this.#electionTick) === 0) this.#warn();
-    // Only a member that may become the leader is worth polling at every tick.
+    const timeouts = ++this.#ticks / this.#electionTick;
+    if (timeouts % WARNING_TIMEOUTS === 0) this.#loggedReason = "";
+    if (timeouts % REASON_TIMEOUTS === 0) this.#warn();
+    // One member is enough to poll at every tick, because it forwards to the leader.
     const isRound = this.#ticks % (this.#electionTick >> 1 || 1) === 0;
-    this.#pollAll(({ response, isNew }) =>
-      isRound || isNew || (overdue < 0 && Boolean(response?.disks.length))
+    const member = [...this.#contacts.values()].find(({ response }) => isFromMember(response));
+    this.#pollAll((contact) =>
+      isRound || isNew(contact) || (timeouts < PATIENCE_TIMEOUTS && contact === member)
     );
+  }
+
+  /** Adds an address to poll. A leader calls its silent members, so a wiped one learns its address. */
+  addContact(address: string | undefined, isConfigured: boolean): void {
+    if (address === undefined || address === this.#options.address) return;
+    if (this.#contacts.has(address) || this.#contacts.size >= CONTACTS_MAX) return;
+    this.#contacts.set(address, { isConfigured, isBusy: false });
+  }
+
+  /** Responds to a discovery request. */
+  async describe(bytes: Uint8Array, mayClaim: (name: string) => boolean): Promise<Uint8Array> {
+    const { name, cluster, transport, isAutomatic } = this.#options;
+    const request = decodeDiscoveryRequest(bytes, [cluster]);
+    const autoJoin = isAutomatic ? this.#options : undefined;
+    const permit = (): void => {
+      if (!this.#knowsCluster) this.#bootstrap();
+    };
+    if (request.permit === this.#token && autoJoin && mayInit(autoJoin, mayClaim)) permit();
+    const receiver = { autoJoin, transport, name, knowsCluster: this.#knowsCluster, permit };
+    const outcome = request.init && await respondToInit(request.init, mayClaim, receiver);
+    const exists = this.#knowsCluster;
+    return encodeDiscoveryResponse({ ...outcome, exists, name, token: this.#token });
+  }
+
+  #bootstrap(): void {
     const initial = initialPlacement(this.#options);
-    if (initial === undefined || this.#hasEvidence()) return;
-    if (isRound) this.#service.refresh([this.#options.address, ...this.#contacts.keys()]);
-    const hasListened = this.#ticks >= LISTEN_TIMEOUTS * this.#electionTick;
-    if (hasListened && this.#blockers().length === 0 && this.#silentPods()?.length === 0) {
-      this.#resolve(initial);
-    }
-  }
-
-  /** Responds to another replica's discovery request. */
-  describe(bytes: Uint8Array): Uint8Array {
-    const { cluster, announcement, join } = decodeDiscoveryRequest(bytes);
-    const { name, cluster: clusterId } = this.#options;
-    if (cluster !== clusterId) throw new NodeRequestError(otherClusterText(clusterId));
-    if (announcement !== undefined && !this.#isStopped) this.#learn(announcement);
-    // Another empty replica may know of a cluster, and accounts for one of the service's pods.
-    if (join !== undefined) this.#addContacts([join]);
-    return encodeDescription({
-      ...NO_CLUSTER,
-      clusterId,
-      members: this.#cluster?.members ?? [],
-      exists: this.#knowsCluster(),
-      name,
-      token: this.#token,
-      unusedDisk: this.#disk ?? "",
-    });
-  }
-
-  #responses(): ClusterDescription[] {
-    return [...this.#contacts.values()].flatMap(({ response }) => response ?? []);
-  }
-
-  /**
-   * Returns whether this replica has seen a cluster that may have committed entries. It cannot have
-   * if so many of its initial disks are still unused that the rest are no majority.
-   */
-  #knowsCluster(): boolean {
-    if (this.#cluster === undefined) return false;
-    const { disks } = this.#cluster;
-    const unused = [this.#disk, ...this.#responses().map(({ unusedDisk }) => unusedDisk)];
-    return 2 * disks.filter((disk) => !unused.includes(disk)).length > disks.length;
-  }
-
-  /** Returns whether this replica or another knows of a cluster, which rules out bootstrap. */
-  #hasEvidence(): boolean {
-    return this.#knowsCluster() || this.#responses().some(({ exists }) => exists);
-  }
-
-  /** Returns the service's pods that do not respond, and so may hold data. */
-  #silentPods(): string[] | undefined {
-    const responding = [...this.#contacts].filter(([, { response }]) => response !== undefined);
-    const { address, tickMs = TICK_MS_DEFAULT } = this.#options;
-    const addresses = [address, ...responding.map(([at]) => at)];
-    // Outside Kubernetes, the parent domain of `db-0.prod` may be an unrelated host.
-    if (this.#ticks * tickMs >= DNS_CACHE_MS && this.#service.excludes(addresses)) return [];
-    return this.#service.podsExcept(addresses);
-  }
-
-  /** Returns two clusters that both respond. Choosing between them is up to the operator. */
-  #rivals(): [ClusterDescription, ClusterDescription] | undefined {
-    const [first, ...others] = this.#responses().filter(({ disks }) => disks.length > 0);
-    const second = others.find((other) => areDistinct(first, other));
-    return second && [first, second];
-  }
-
-  /** Returns the other initial members that are not known to be empty. */
-  #blockers(): MemberRecord[] {
-    return this.#options.members.filter(({ name, address }) => {
-      const response = this.#contacts.get(address!)?.response;
-      return name !== this.#options.name && (response?.name !== name || response?.exists !== false);
-    });
-  }
-
-  #addContacts(members: readonly Pick<MemberRecord, "address">[]): void {
-    for (const { address } of members) {
-      if (address === undefined || address === this.#options.address) continue;
-      if (this.#contacts.has(address) || this.#contacts.size >= CONTACTS_MAX) continue;
-      this.#contacts.set(address, { isBusy: false, isNew: true });
-    }
+    if (initial !== undefined) this.#resolve(initial);
   }
 
   #pollAll(isDue: (contact: Contact) => boolean): void {
+    // Any holder of a node certificate can claim an address, so configured members come first.
+    const needsOthers = [...this.#contacts.values()].every((contact) =>
+      !contact.isConfigured || !(isNew(contact) || isFromMember(contact.response))
+    );
     for (const [address, contact] of this.#contacts) {
       if (!this.#isRunning || contact.isBusy || !isDue(contact)) continue;
-      this.#poll(address, contact).catch(this.#reject);
+      if (contact.isConfigured || needsOthers) this.#poll(address, contact).catch(this.#reject);
     }
   }
 
   async #poll(to: string, contact: Contact): Promise<void> {
     const { transport, cluster, name, address, version = 0, isAutomatic } = this.#options;
-    const join = { name, address, version, token: this.#token, disk: this.#disk ?? "" };
+    const join = { name, address, version, isAutomatic, token: this.#token, disk: this.#disk };
     contact.isBusy = true;
-    contact.isNew = false;
     try {
-      contact.response = await discover(
-        transport,
-        to,
-        isAutomatic ? { cluster, ...!this.#rivals() && { join } } : {},
-        REQUEST_MS,
-      );
+      contact.response = await discover(transport, to, { cluster, join }, REQUEST_MS);
+      contact.failure = undefined;
     } catch (error) {
       contact.response = undefined;
-      contact.failure = errorMessage(error).replace(/^Request to node 0 failed: /, "");
+      contact.failure = failureOf(error);
     }
     contact.isBusy = false;
-    if (contact.response === undefined || !this.#isRunning) return;
-    if (isAutomatic || contact.response.clusterId === cluster) {
-      return this.#receive(contact.response);
-    }
-    contact.response = undefined;
-    contact.failure = "it belongs to another cluster";
+    if (contact.response !== undefined && this.#isRunning) this.#receive(contact.response);
   }
 
-  #receive(response: ClusterDescription): void {
-    const { name, address, version = 0, isAutomatic, logger } = this.#options;
-    const { clusterId: cluster, members, voters, current } = response;
+  #receive(response: DiscoveryResponse): void {
+    const { name, address, version = 0, logger, onRefusal } = this.#options;
+    const { cluster, assignedId: nodeId, members } = response;
     const upgrades = [{ index: 0, versions: { ...NO_VERSIONS, version: response.version } }];
     const tooOld = tooOldError({ ...NO_VERSIONS, version }, { records: [], removed: [], upgrades });
     if (tooOld !== undefined) throw tooOld;
-    this.#learn(response);
-    // A stale member list could include a removed member of the same name.
-    const added = isAutomatic || !current
-      ? undefined
-      : members.find((member) =>
-        !voters.includes(member.nodeId) && isSameReplica(member, this.#options)
-      );
-    const nodeId = added?.nodeId ?? response.assignedId;
-    if (nodeId === 0 || this.#rivals()) return;
-    const others = members.filter((member) => !isSameReplica(member, this.#options))
+    // The others recorded this disk after `init`, and their quorum may depend on it.
+    if (response.listsDisk) return this.#bootstrap();
+    this.#knowsCluster ||= isFromMember(response);
+    if (response.refusalCode !== "") onRefusal?.(response);
+    if (nodeId === 0) return;
+    const others = members.filter((member) => member.name !== name && member.nodeId !== nodeId)
       .map(({ peerId, nodeId, name, address }) => ({ peerId, nodeId, name, address }));
     this.stop();
     logger?.info(`member "${name}" joins the cluster as node ${nodeId}`);
@@ -406,64 +324,47 @@ class Search {
     this.#resolve({ cluster, nodeId, members: [self, ...others], join: true });
   }
 
-  #learn(description: ClusterDescription): void {
-    this.#addContacts(description.members);
-    if (description.disks.length === 0) return;
-    const { isAutomatic, sighting } = this.#options;
-    // Two clusters that both respond would otherwise cause a write for each response.
-    const isNews = this.#cluster === undefined ||
-      (areDistinct(this.#cluster, description) && !this.#rivals());
-    this.#cluster = description;
-    if (isAutomatic && isNews) sighting.set(encodeDescription(description));
-    const initial = initialPlacement(this.#options);
-    // The others completed bootstrap with this disk, and their quorum may depend on it.
-    if (initial && description.disks.includes(this.#disk!)) this.#resolve(initial);
-  }
-
   #warn(): void {
     const { logger, name } = this.#options;
-    logger?.warn(`member "${name}" has no data and is waiting: ${this.#reason()}`);
+    const reason = this.#reason();
+    if (reason === this.#loggedReason) return;
+    this.#loggedReason = reason;
+    logger?.warn(`member "${name}" has no data and is waiting: ${reason}`);
   }
 
   #reason(): string {
-    const rivals = this.#rivals();
-    if (rivals !== undefined) return twoClustersText(...rivals);
-    const contacts = [...this.#contacts];
-    const failures = contacts.filter(([, { response }]) => response === undefined)
-      .map(([address, { failure = "no response" }]) => `; ${address}: ${failure}`).join("");
-    const refusal = contacts.find(([, { response }]) => response?.refusal)?.[1].response?.refusal;
-    if (refusal !== undefined) return refusal;
-    if (contacts.some(([, { response }]) => response?.current)) {
-      return "the cluster lists no learner with its name or address: add it, or enable autoJoin";
-    }
-    if (this.#hasEvidence()) {
+    const { isAutomatic, members, hasTls } = this.#options;
+    const responses = [...this.#contacts.values()].flatMap(({ response }) => response ?? []);
+    const refused = responses.find(({ refusal }) => refusal !== "");
+    if (refused !== undefined) return refused.refusal + (ADVICE[refused.refusalCode] ?? "");
+    const failures = [...this.#contacts].filter(([, { response }]) => response === undefined)
+      .map(([address, { failure = "no response" }]) => `. ${address}: ${failure}`).join("");
+    if (this.#knowsCluster || responses.some(({ exists }) => exists)) {
       return "the cluster exists, but no leader is reachable. If a majority of its voters lost " +
         "their data, stop a surviving member and run `flaredb recover` on it. If all did, " +
         `stop all replicas, and restore a backup or delete their data directories${failures}`;
     }
-    const names = this.#blockers().map(({ name }) => name).join(", ");
-    if (names !== "") {
-      return "no cluster was found, and bootstrap needs all initial members " +
-        `(missing: ${names})${failures}`;
-    }
-    return `the service ${this.#service.host} has pods that do not respond and may hold data ` +
-      `(${this.#silentPods()?.join(", ") ?? "the DNS lookup is pending"}). Start them or, if a ` +
-      `majority of the voters lost their data, run \`flaredb recover\` on one of them${failures}`;
+    if (!isAutomatic) return `no member of the cluster responds${failures}`;
+    const own = members.find(({ name }) => name === this.#options.name) ?? members[0];
+    const [address] = own.address!.split(",");
+    const flags = hasTls ? " --cacert CA --cert CERT --key KEY" : "";
+    return "no cluster was found. If this is a new cluster, create it once with " +
+      `\`flaredb init ${address}${flags}\` or initCluster. Otherwise, start its members${failures}`;
   }
 }
 
-/** Describes two separately bootstrapped clusters with one configuration, and the fix. */
-export function twoClustersText(...clusters: [ClusterDescription, ClusterDescription]): string {
-  const [first, second] = clusters.map(({ name, members }) =>
-    `"${name}" is in one with the members ${members.map((it) => it.name ?? it.nodeId).join(", ")}`
-  );
-  return `two clusters share this configuration: ${first}, and ${second}. They never merge, so ` +
-    "clients see different data. Stop the members of the one to discard, and move their data " +
-    "directories away. If the other has no quorum, run `flaredb recover` on one of its members";
+/** The fix for a refusal, by its code. */
+const ADVICE: Partial<Record<DiscoveryResponse["refusalCode"], string>> = {
+  NOT_ADDED: ": add it, or enable autoJoin on all members",
+  DATA_LOST: ": replace the member, or enable autoJoin on all members",
+};
+
+/** Returns whether a contact has neither responded nor failed yet. */
+function isNew({ response, failure }: Contact): boolean {
+  return response === undefined && failure === undefined;
 }
 
-/** Describes the rejection of a discovery request from another cluster. */
-export function otherClusterText(cluster: string): string {
-  return `this replica is configured for the cluster "${cluster}": ` +
-    "use the same initial members and cluster name on all replicas";
+/** Returns whether a response is from a member of a cluster. Only a waiting replica has a token. */
+function isFromMember(response: DiscoveryResponse | undefined): boolean {
+  return response?.exists === true && response.token === "";
 }

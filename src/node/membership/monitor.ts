@@ -38,8 +38,6 @@ export interface MemberMonitorDeps
   readonly change: (region: Region, change: MemberChange, deadline: number) => Promise<unknown>;
   /** Election timeout, in ticks. */
   readonly electionTick: number;
-  /** Whether replicas replace the voters of their name without an operator. */
-  readonly isAutomatic: boolean;
   /** Destroys a removed replica. If undefined, the node stops once all its replicas are removed. */
   readonly destroy: ((region: Region) => Promise<void>) | undefined;
 }
@@ -144,11 +142,11 @@ export class MemberMonitor {
    * is removed if it is silent itself.
    */
   #withoutDisplacing({ peer }: Region, change: MemberChange): MemberChange | undefined {
-    if (!this.#deps.isAutomatic || change.kind !== "swap") return change;
+    if (change.kind !== "swap") return change;
     const { removed, promoted } = change;
     const [voter, learner] = [peer.recordOf(removed), peer.recordOf(promoted)];
-    if (voter?.name === undefined || voter.name !== learner?.name) return change;
-    const isReplaceable = () => peer.isSilent(removed, voter.address === learner.address);
+    if (!learner?.isSelfAdded) return change;
+    const isReplaceable = () => peer.isSilent(removed, voter?.address === learner.address);
     if (isReplaceable()) return { ...change, precondition: isReplaceable };
     const precondition = () =>
       peer.isSilent(promoted, false) && peer.status().learners.includes(promoted);
@@ -187,17 +185,21 @@ export class MemberMonitor {
     }
     if (![...regions.values()].every((hosted) => this.#of(hosted).removalReported)) return;
     const text = `node ${nodeId} was removed from its cluster: ` +
-      "its ID and data cannot be used again" +
-      (this.#deps.isAutomatic ? ". To join again, start it with an empty data directory" : "");
+      "its ID and data cannot be used again. To rejoin, add it as a new member, and start it " +
+      "with an empty data directory";
     fail(new BootstrapError("REMOVED", text));
   }
 
   #change(region: Region, monitored: MonitorState, change: MemberChange): void {
-    const { clock, logger } = this.#deps;
+    const { clock, logger, notifier } = this.#deps;
     monitored.busy = true;
     this.#deps.change(region, change, clock.now() + CHANGE_MS).then(
       () => logger.info(`region ${region.regionId} peer ${region.peerId}: ${describe(change)}`),
-      (error) => logger.debug(`region ${region.regionId}: ${error.message}`),
+      ({ code, message }) => {
+        const line = `region ${region.regionId}: ${message}`;
+        if (code === "QUORUM_AT_RISK") notifier.warnOnce(line, line);
+        else logger.debug(line);
+      },
     ).finally(() => monitored.busy = false);
   }
 

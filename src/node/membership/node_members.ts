@@ -247,18 +247,19 @@ export class NodeMembers {
     const replaced = change.kind === "swap" ? change.removed : added?.replaces;
     const members = this.records(peer).map((addresses): MemberRecord => {
       const { peerId } = addresses;
-      const record = { ...addresses, versions: peer.recordOf(peerId)?.versions };
-      const waits = learners.includes(peerId) && peerId !== promoted;
-      const { becomesVoter, replaces } = this.#recordOf(peer, peerId) ?? {};
+      const { versions, joinToken, becomesVoter, replaces, isSelfAdded } = peer.recordOf(peerId) ??
+        {};
+      if (!learners.includes(peerId) || peerId === promoted) return { ...addresses, versions };
+      const learner = { ...addresses, versions, joinToken };
       if (peerId === added?.peerId) {
-        return { ...record, becomesVoter: true, replaces: added.replaces };
+        return { ...learner, becomesVoter: true, replaces: added.replaces };
       }
       // Only the latest replacement of a voter counts: a second one would add a voter.
       const isSuperseded = replaces !== undefined && replaces === replaced;
-      return waits && !isSuperseded ? { ...record, becomesVoter, replaces } : record;
+      return isSuperseded ? learner : { ...learner, becomesVoter, replaces, isSelfAdded };
     });
     if (change.kind !== "add-learner" && change.kind !== "update") return members;
-    const { peerId, address, clientAddress, name, versions } = change.member;
+    const { peerId, address, clientAddress, name, versions, joinToken } = change.member;
     const at = members.findIndex((record) => record.peerId === peerId);
     if (at < 0) return [...members, change.member];
     return members.with(at, {
@@ -267,6 +268,7 @@ export class NodeMembers {
       clientAddress: clientAddress ?? members[at].clientAddress,
       name: name ?? members[at].name,
       versions: versions ?? members[at].versions,
+      joinToken: joinToken ?? members[at].joinToken,
     });
   }
 

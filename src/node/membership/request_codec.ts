@@ -159,3 +159,10 @@ function positive<Fields extends object>(fields: Fields): Fields {
   }
   return fields;
 }
+
+/** Returns the address that the sender of a `PeerRequest` advertises, if any. */
+export function callerAddress(bytes: Uint8Array): string | undefined {
+  const { introduction, memberRole } = decodePayload(pb.PeerRequest, bytes);
+  const { address = "" } = introduction ?? memberRole ?? {};
+  return isAddress(address) ? address : undefined;
+}

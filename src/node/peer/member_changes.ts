@@ -13,6 +13,7 @@
 import {
   type ConfChange,
   ConfChangeError,
+  type ConfChangeSingle,
   type ConfChangeV2,
   type ConfState,
   createMessage,
@@ -267,7 +268,7 @@ export class MemberChanges {
       versions: change.kind === "upgrade" ? change.versions : undefined,
     });
     try {
-      this.#core().proposeConfChange(encode(change, status, context));
+      this.#core().proposeConfChange(encode(change, status, this.#peers.list(), context));
     } catch (error) {
       if (!(error instanceof ProposalDroppedError || error instanceof ConfChangeError)) throw error;
       return new MembershipError("NOT_ACCEPTED", error.message, false);
@@ -378,7 +379,7 @@ export class MemberChanges {
     }
     switch (change.kind) {
       case "add-learner":
-        return this.#rejectAdding(change.member, confState);
+        return this.#rejectAdding(change, confState);
       case "update":
         return isMember(change.member.peerId, confState)
           ? undefined
@@ -389,7 +390,8 @@ export class MemberChanges {
           ? undefined
           : new MembershipError("DROPPED", "the members changed during the upgrade", false);
       case "promote":
-        return this.#rejectPromotion(queued, change.peerId, status);
+        return this.#rejectPromotion(queued, change.peerId, status) ??
+          this.#rejectGrowth(queued, status);
       case "remove":
         return this.#rejectRemoval(change.peerId, change.force, status);
       case "swap":
@@ -402,7 +404,10 @@ export class MemberChanges {
     }
   }
 
-  #rejectAdding(member: MemberRecord, confState: ConfState): RequestError | undefined {
+  #rejectAdding(
+    { member, succeeds }: Extract<MemberChange, { kind: "add-learner" }>,
+    confState: ConfState,
+  ): RequestError | undefined {
     const { peerId, nodeId, replaces } = member;
     if (
       replaces !== undefined && confState.learners.includes(peerId) && this.#isSameMember(member)
@@ -417,8 +422,8 @@ export class MemberChanges {
     if (isMember(peerId, confState)) {
       return new MembershipError("ALREADY_MEMBER", `peer ${peerId} is already a member`, false);
     }
-    const namesake = this.#peers.list().records.find((record) =>
-      member.name !== undefined && record.name === member.name && record.peerId !== replaces
+    const namesake = this.#peers.list().records.find(({ name, peerId }) =>
+      name !== undefined && name === member.name && peerId !== replaces && peerId !== succeeds
     );
     if (namesake !== undefined) {
       const text = `peer ${namesake.peerId} already has the name "${member.name}"`;
@@ -460,6 +465,19 @@ export class MemberChanges {
     }
     const text = `peer ${peerId} cannot be promoted because it ${problem}`;
     return new MembershipError("NOT_CAUGHT_UP", text, false);
+  }
+
+  /** A further voter raises the quorum, so all present voters must be alive to fill it. */
+  #rejectGrowth({ catchUp }: Queued, { id, confState, progress }: Status): Outcome {
+    // A new leader counts a voter as active before it has responded.
+    const silent = confState.voters.find((voter) =>
+      voter !== id && !(this.#peers.isAlive(voter) && progress!.get(voter)!.matchIndex > 0)
+    );
+    if (silent === undefined) return undefined;
+    if (this.#peers.isAlive(silent) && catchUp!.ticks < this.#electionTick) return "wait";
+    const text = `peer ${catchUp!.peerId} cannot be promoted while the voter ${silent} does not ` +
+      "respond: start, remove or replace that voter";
+    return new MembershipError("QUORUM_AT_RISK", text, false);
   }
 
   /** A removal must leave at least one voter and, unless forced, an active quorum. */
@@ -521,11 +539,29 @@ function isMember(peerId: PeerId, { voters, learners }: ConfState): boolean {
 function encode(
   change: LoggedChange,
   { id, confState: { learners } }: Status,
+  { records }: MemberList,
   context: Uint8Array,
 ): ConfChange | ConfChangeV2 {
+  /** Returns one step, or else the step and a removal through joint consensus. */
+  const removing = (removed: PeerId | undefined, step: ConfChangeSingle) =>
+    removed === undefined ? { ...step, context } : {
+      transition: "auto" as const,
+      changes: [{ type: "remove-node" as const, peerId: removed }, step],
+      context,
+    };
+  /** Returns the learner that replaces a voter under the same name. It would keep that name in use. */
+  const heirOf = (voter: PeerId | undefined) => {
+    const { name } = records.find(({ peerId }) => peerId === voter) ?? {};
+    return records.find((record) => name && record.name === name && record.replaces === voter);
+  };
   switch (change.kind) {
-    case "add-learner":
-      return { type: "add-learner", peerId: change.member.peerId, context };
+    case "add-learner": {
+      // The operator's replacement supersedes an automatic one.
+      const { peerId, replaces } = change.member;
+      const heir = heirOf(replaces);
+      const superseded = heir?.isSelfAdded && heir.peerId !== peerId ? heir.peerId : undefined;
+      return removing(change.succeeds ?? superseded, { type: "add-learner", peerId });
+    }
     case "update":
     case "upgrade": {
       // A no-op conf change that carries the context: it re-adds a member in its current role.
@@ -535,16 +571,12 @@ function encode(
     case "promote":
       return { type: "add-node", peerId: change.peerId, context };
     case "remove":
-      return { type: "remove-node", peerId: change.peerId, context };
+      return removing(heirOf(change.peerId)?.peerId, {
+        type: "remove-node",
+        peerId: change.peerId,
+      });
     case "swap":
-      return {
-        transition: "auto",
-        changes: [
-          { type: "remove-node", peerId: change.removed },
-          { type: "add-node", peerId: change.promoted },
-        ],
-        context,
-      };
+      return removing(change.removed, { type: "add-node", peerId: change.promoted });
   }
 }
 

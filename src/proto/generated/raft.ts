@@ -11,8 +11,8 @@ const codec = /* @__PURE__ */ bundle(() => ({
   "eraftpb.EntryType": {"values":{"EntryNormal":0,"EntryConfChange":1,"EntryConfChangeV2":2}},
   "eraftpb.Entry": {"fields":{"type":{"id":1,"type":".eraftpb.EntryType","options":{"protoName":"entry_type"}},"term":{"id":2,"type":"uint64"},"index":{"id":3,"type":"uint64"},"data":{"id":4,"type":"bytes"},"syncLog":{"id":5,"type":"bool","options":{"protoName":"sync_log"}},"context":{"id":6,"type":"bytes"}}},
   "eraftpb.SnapshotMetadata": {"fields":{"confState":{"id":1,"type":".eraftpb.ConfState","options":{"protoName":"conf_state","always":true}},"index":{"id":2,"type":"uint64"},"term":{"id":3,"type":"uint64"},"members":{"id":15,"type":".eraftpb.MemberList"}}},
-  "eraftpb.MemberList": {"fields":{"records":{"id":1,"type":".eraftpb.Member","rule":"repeated"},"removed":{"id":2,"type":"uint64","rule":"repeated"},"upgrades":{"id":3,"type":".eraftpb.Upgrade","rule":"repeated"}}},
-  "eraftpb.Member": {"fields":{"peerId":{"id":1,"type":"uint64","options":{"protoName":"id"}},"nodeId":{"id":2,"type":"uint64","options":{"protoName":"node_id"}},"address":{"id":3,"type":"string"},"clientAddress":{"id":4,"type":"string","options":{"protoName":"client_address"}},"becomesVoter":{"id":5,"type":"bool","options":{"protoName":"becomes_voter"}},"replaces":{"id":6,"type":"uint64"},"name":{"id":7,"type":"string"},"versions":{"id":15,"type":".eraftpb.Versions"}}},
+  "eraftpb.MemberList": {"fields":{"records":{"id":1,"type":".eraftpb.Member","rule":"repeated"},"removed":{"id":2,"type":"uint64","rule":"repeated"},"upgrades":{"id":3,"type":".eraftpb.Upgrade","rule":"repeated"},"removedNames":{"id":4,"type":"string","rule":"repeated","options":{"protoName":"removed_names"}}}},
+  "eraftpb.Member": {"fields":{"peerId":{"id":1,"type":"uint64","options":{"protoName":"id"}},"nodeId":{"id":2,"type":"uint64","options":{"protoName":"node_id"}},"address":{"id":3,"type":"string"},"clientAddress":{"id":4,"type":"string","options":{"protoName":"client_address"}},"becomesVoter":{"id":5,"type":"bool","options":{"protoName":"becomes_voter"}},"replaces":{"id":6,"type":"uint64"},"name":{"id":7,"type":"string"},"joinToken":{"id":8,"type":"string","options":{"protoName":"join_token"}},"isSelfAdded":{"id":9,"type":"bool","options":{"protoName":"is_self_added"}},"versions":{"id":15,"type":".eraftpb.Versions"}}},
   "eraftpb.Versions": {"fields":{"version":{"id":1,"type":"uint64"},"machineVersion":{"id":2,"type":"uint64","options":{"protoName":"machine_version"}},"build":{"id":3,"type":"string"},"isHeld":{"id":4,"type":"bool","options":{"protoName":"is_held"}}}},
   "eraftpb.Upgrade": {"fields":{"index":{"id":1,"type":"uint64"},"versions":{"id":2,"type":".eraftpb.Versions"}}},
   "eraftpb.Snapshot": {"fields":{"data":{"id":1,"type":"bytes"},"metadata":{"id":2,"type":".eraftpb.SnapshotMetadata","options":{"always":true}}}},
@@ -25,11 +25,12 @@ const codec = /* @__PURE__ */ bundle(() => ({
   "eraftpb.ConfChange": {"fields":{"id":{"id":1,"type":"uint64"},"changeType":{"id":2,"type":".eraftpb.ConfChangeType","options":{"protoName":"change_type"}},"nodeId":{"id":3,"type":"uint64","options":{"protoName":"node_id"}},"context":{"id":4,"type":"bytes"}}},
   "eraftpb.ConfChangeSingle": {"fields":{"changeType":{"id":1,"type":".eraftpb.ConfChangeType","options":{"protoName":"change_type"}},"nodeId":{"id":2,"type":"uint64","options":{"protoName":"node_id"}}}},
   "eraftpb.ConfChangeV2": {"fields":{"transition":{"id":1,"type":".eraftpb.ConfChangeTransition"},"changes":{"id":2,"type":".eraftpb.ConfChangeSingle","rule":"repeated"},"context":{"id":3,"type":"bytes"}}},
-  "flaredb.raft.v1.PeerRequest": {"fields":{"bootstrap":{"id":1,"type":".flaredb.raft.v1.BootstrapReport"},"memberStatus":{"id":2,"type":".flaredb.raft.v1.MemberStatusRequest","options":{"protoName":"member_status"}},"memberChange":{"id":3,"type":".flaredb.raft.v1.MemberChangeRequest","options":{"protoName":"member_change"}},"dashboard":{"id":4,"type":".flaredb.raft.v1.DashboardRequest"},"application":{"id":5,"type":"bytes"},"comparison":{"id":10,"type":".flaredb.raft.v1.ComparisonRequest"}},"oneofs":{"request":{"oneof":["bootstrap","memberStatus","memberChange","dashboard","application","comparison"]}}},
-  "flaredb.raft.v1.DiscoveryRequest": {"fields":{"cluster":{"id":1,"type":"string"},"join":{"id":2,"type":".flaredb.raft.v1.JoinRequest"},"announcement":{"id":3,"type":".flaredb.raft.v1.ClusterDescription"}}},
-  "flaredb.raft.v1.JoinRequest": {"fields":{"name":{"id":1,"type":"string"},"address":{"id":2,"type":"string"},"token":{"id":3,"type":"string"},"version":{"id":4,"type":"uint64"},"disk":{"id":5,"type":"string"}}},
-  "flaredb.raft.v1.ClusterDescription": {"fields":{"clusterId":{"id":1,"type":"string","options":{"protoName":"cluster_id"}},"members":{"id":2,"type":".eraftpb.Member","rule":"repeated"},"voters":{"id":3,"type":"uint64","rule":"repeated"},"current":{"id":4,"type":"bool"},"disks":{"id":5,"type":"string","rule":"repeated"},"exists":{"id":6,"type":"bool"},"name":{"id":7,"type":"string"},"token":{"id":8,"type":"string"},"assignedId":{"id":9,"type":"uint64","options":{"protoName":"assigned_id"}},"refusal":{"id":10,"type":"string"},"version":{"id":11,"type":"uint64"},"unusedDisk":{"id":12,"type":"string","options":{"protoName":"unused_disk"}}}},
-  "flaredb.raft.v1.BootstrapReport": {"fields":{"diskId":{"id":1,"type":"string","options":{"protoName":"disk_id"}},"origin":{"id":2,"type":"string"},"initialNodes":{"id":3,"type":"uint64","rule":"repeated","options":{"protoName":"initial_nodes"}},"disks":{"id":4,"type":".flaredb.raft.v1.BootstrapDisk","rule":"repeated"},"complete":{"id":5,"type":"bool"},"states":{"id":6,"type":".flaredb.raft.v1.InitialState","rule":"repeated"}}},
+  "flaredb.raft.v1.PeerRequest": {"fields":{"bootstrap":{"id":1,"type":".flaredb.raft.v1.BootstrapReport"},"memberStatus":{"id":2,"type":".flaredb.raft.v1.MemberStatusRequest","options":{"protoName":"member_status"}},"memberChange":{"id":3,"type":".flaredb.raft.v1.MemberChangeRequest","options":{"protoName":"member_change"}},"dashboard":{"id":4,"type":".flaredb.raft.v1.DashboardRequest"},"application":{"id":5,"type":"bytes"},"join":{"id":11,"type":".flaredb.raft.v1.JoinRequest"},"comparison":{"id":10,"type":".flaredb.raft.v1.ComparisonRequest"}},"oneofs":{"request":{"oneof":["bootstrap","memberStatus","memberChange","dashboard","application","join","comparison"]}}},
+  "flaredb.raft.v1.DiscoveryRequest": {"fields":{"cluster":{"id":1,"type":"string"},"join":{"id":2,"type":".flaredb.raft.v1.JoinRequest"},"init":{"id":3,"type":".flaredb.raft.v1.InitRequest"},"permit":{"id":4,"type":"string"}},"oneofs":{"request":{"oneof":["join","init","permit"]}}},
+  "flaredb.raft.v1.JoinRequest": {"fields":{"name":{"id":1,"type":"string"},"address":{"id":2,"type":"string"},"token":{"id":3,"type":"string"},"version":{"id":4,"type":"uint64"},"disk":{"id":5,"type":"string"},"isAutomatic":{"id":6,"type":"bool","options":{"protoName":"is_automatic"}}}},
+  "flaredb.raft.v1.InitRequest": {"fields":{"isDryRun":{"id":1,"type":"bool","options":{"protoName":"is_dry_run"}}}},
+  "flaredb.raft.v1.DiscoveryResponse": {"fields":{"exists":{"id":1,"type":"bool"},"name":{"id":2,"type":"string"},"token":{"id":3,"type":"string"},"refusal":{"id":4,"type":"string"},"refusalCode":{"id":5,"type":"string","options":{"protoName":"refusal_code"}},"version":{"id":6,"type":"uint64"},"listsDisk":{"id":7,"type":"bool","options":{"protoName":"lists_disk"}},"assignedId":{"id":8,"type":"uint64","options":{"protoName":"assigned_id"}},"cluster":{"id":9,"type":"string"},"members":{"id":10,"type":".eraftpb.Member","rule":"repeated"}}},
+  "flaredb.raft.v1.BootstrapReport": {"fields":{"diskId":{"id":1,"type":"string","options":{"protoName":"disk_id"}},"origin":{"id":2,"type":"string"},"initialNodes":{"id":3,"type":"uint64","rule":"repeated","options":{"protoName":"initial_nodes"}},"disks":{"id":4,"type":".flaredb.raft.v1.BootstrapDisk","rule":"repeated"},"complete":{"id":5,"type":"bool"},"states":{"id":6,"type":".flaredb.raft.v1.InitialState","rule":"repeated"},"isCallerRemoved":{"id":7,"type":"bool","options":{"protoName":"is_caller_removed"}}}},
   "flaredb.raft.v1.InitialState": {"fields":{"regionId":{"id":1,"type":"uint64","options":{"protoName":"region_id"}},"digest":{"id":2,"type":"string"}}},
   "flaredb.raft.v1.BootstrapDisk": {"fields":{"nodeId":{"id":1,"type":"uint64","options":{"protoName":"node_id"}},"diskId":{"id":2,"type":"string","options":{"protoName":"disk_id"}}}},
   "flaredb.raft.v1.MemberStatusRequest": {"fields":{"regionId":{"id":1,"type":"uint64","options":{"protoName":"region_id"}},"peerId":{"id":2,"type":"uint64","options":{"protoName":"peer_id"}},"address":{"id":3,"type":"string"}}},
@@ -118,6 +119,8 @@ export interface MemberList {
   readonly removed: readonly number[];
   /** Changes of the agreed versions, ascending by index. */
   readonly upgrades: readonly Upgrade[];
+  /** Names of removed members, until they are added again. */
+  readonly removedNames: readonly string[];
 }
 /** @ignore */
 export const MemberList: Codec<MemberList> = /* @__PURE__ */ codec(".eraftpb.MemberList");
@@ -138,6 +141,10 @@ export interface Member {
   readonly replaces: number;
   /** Name for member lists; at most 253 characters. */
   readonly name: string;
+  /** JoinRequest.token of the process that was given this learner's ID. */
+  readonly joinToken: string;
+  /** Whether this learner joined without the operator. */
+  readonly isSelfAdded: boolean;
   /** The versions that the member has published. Absent means all 0. */
   readonly versions?: Versions;
 }
@@ -292,71 +299,83 @@ export interface PeerRequest {
   readonly dashboard?: DashboardRequest;
   /** Defined by the application, as is the response. The etcd server uses etcd/lease.proto. */
   readonly application?: Uint8Array;
+  /** Forwarded to the leader. Response: DiscoveryResponse. */
+  readonly join?: JoinRequest;
   /** Response: ComparisonResponse. A peer that does not support it is left out of comparisons. */
   readonly comparison?: ComparisonRequest;
   /** Name of the field that is set. Ignored when encoding. */
-  readonly request?: "bootstrap" | "memberStatus" | "memberChange" | "dashboard" | "application" | "comparison";
+  readonly request?: "bootstrap" | "memberStatus" | "memberChange" | "dashboard" | "application" | "join" | "comparison";
 }
 /** @ignore */
 export const PeerRequest: Codec<PeerRequest> = /* @__PURE__ */ codec(".flaredb.raft.v1.PeerRequest");
 
-/** The body of an Ask whose Hello has no cluster ID and no node IDs, because one side may have no ID yet. Response: ClusterDescription. An empty request asks for one that a quorum has confirmed. */
+/** The body of an Ask whose Hello has no cluster ID and no node IDs, because one side may have no ID yet. Response: DiscoveryResponse. */
 export interface DiscoveryRequest {
-  /** The sender's configured cluster ID. Set only with automatic membership. */
+  /** The sender's configured cluster ID, or empty for any. */
   readonly cluster: string;
   /** `flaredb.raft.v1.DiscoveryRequest.join`. */
   readonly join?: JoinRequest;
-  /** The sender's own cluster, which the receiver must not bootstrap again. */
-  readonly announcement?: ClusterDescription;
+  /** `flaredb.raft.v1.DiscoveryRequest.init`. */
+  readonly init?: InitRequest;
+  /** Permits the waiting replica with this token to bootstrap. Sent during an InitRequest. */
+  readonly permit?: string;
+  /** Name of the field that is set. Ignored when encoding. */
+  readonly request?: "join" | "init" | "permit";
 }
 /** @ignore */
 export const DiscoveryRequest: Codec<DiscoveryRequest> = /* @__PURE__ */ codec(".flaredb.raft.v1.DiscoveryRequest");
 
-/** Asks the leader to add an empty replica as a learner, which replaces any voter of its name. */
+/** Asks the leader for the node ID of an empty replica. */
 export interface JoinRequest {
   /** `flaredb.raft.v1.JoinRequest.name`. */
   readonly name: string;
   /** `flaredb.raft.v1.JoinRequest.address`. */
   readonly address: string;
-  /** A random value that the sender also returns to discovery requests at `address`. */
+  /** A random value per process, which the sender also returns to discovery requests at `address`. */
   readonly token: string;
   /** Application version. */
   readonly version: number;
   /** The sender's disk ID, if its bootstrap was interrupted. */
   readonly disk: string;
+  /** Whether the sender asks to be admitted even if the operator has added no learner for it. */
+  readonly isAutomatic: boolean;
 }
 /** @ignore */
 export const JoinRequest: Codec<JoinRequest> = /* @__PURE__ */ codec(".flaredb.raft.v1.JoinRequest");
 
-/** A cluster according to one replica. */
-export interface ClusterDescription {
-  /** `flaredb.raft.v1.ClusterDescription.cluster_id`. */
-  readonly clusterId: string;
-  /** `flaredb.raft.v1.ClusterDescription.members`. */
-  readonly members: readonly Member[];
-  /** Node IDs of the voters. */
-  readonly voters: readonly number[];
-  /** Whether a quorum confirmed the list after the request arrived. */
-  readonly current: boolean;
-  /** Disk IDs of the initial members, if the responder has completed bootstrap. */
-  readonly disks: readonly string[];
-  /** Whether the responder knows that the cluster was bootstrapped or restored. */
-  readonly exists: boolean;
-  /** The responder's name and, until it has an ID, its JoinRequest.token. */
-  readonly name: string;
-  /** `flaredb.raft.v1.ClusterDescription.token`. */
-  readonly token: string;
-  /** The ID that the leader assigned for this JoinRequest, or why it assigned none. */
-  readonly assignedId: number;
-  /** `flaredb.raft.v1.ClusterDescription.refusal`. */
-  readonly refusal: string;
-  /** The agreed application version. */
-  readonly version: number;
-  /** The responder's disk ID while its bootstrap is incomplete. That disk has never voted. */
-  readonly unusedDisk: string;
+/** Asks an initial member to bootstrap a cluster with automatic membership. Idempotent. */
+export interface InitRequest {
+  /** Only checks that all initial members respond and know no cluster. */
+  readonly isDryRun: boolean;
 }
 /** @ignore */
-export const ClusterDescription: Codec<ClusterDescription> = /* @__PURE__ */ codec(".flaredb.raft.v1.ClusterDescription");
+export const InitRequest: Codec<InitRequest> = /* @__PURE__ */ codec(".flaredb.raft.v1.InitRequest");
+
+/** `flaredb.raft.v1.DiscoveryResponse`. */
+export interface DiscoveryResponse {
+  /** Whether the responder knows that the cluster was bootstrapped or restored. */
+  readonly exists: boolean;
+  /** The responder's name, unless it is a member of a cluster. */
+  readonly name: string;
+  /** The responder's JoinRequest.token, until it has an ID. */
+  readonly token: string;
+  /** Why the request was not granted. A JoinRequest is also not granted while there is no leader. */
+  readonly refusal: string;
+  /** Set if the refusal lasts until the operator acts: NOT_ADDED or DATA_LOST for a JoinRequest, CLUSTER_EXISTS or INIT_REFUSED for an InitRequest. */
+  readonly refusalCode: string;
+  /** The agreed application version, if JoinRequest.version is below it. */
+  readonly version: number;
+  /** Whether JoinRequest.disk is that of an initial member, which must resume its bootstrap. */
+  readonly listsDisk: boolean;
+  /** Set only for an admitted replica: its node ID, the cluster ID and the members. */
+  readonly assignedId: number;
+  /** `flaredb.raft.v1.DiscoveryResponse.cluster`. */
+  readonly cluster: string;
+  /** `flaredb.raft.v1.DiscoveryResponse.members`. */
+  readonly members: readonly Member[];
+}
+/** @ignore */
+export const DiscoveryResponse: Codec<DiscoveryResponse> = /* @__PURE__ */ codec(".flaredb.raft.v1.DiscoveryResponse");
 
 /** A node's bootstrap state. */
 export interface BootstrapReport {
@@ -372,6 +391,8 @@ export interface BootstrapReport {
   readonly complete: boolean;
   /** Hashes of the initial state of the sender's regions. Regions that both nodes list must match. */
   readonly states: readonly InitialState[];
+  /** Whether the caller was removed. After bootstrap, a caller that is not a member gets only this field and `complete`, because the disk IDs give the cluster identity. */
+  readonly isCallerRemoved: boolean;
 }
 /** @ignore */
 export const BootstrapReport: Codec<BootstrapReport> = /* @__PURE__ */ codec(".flaredb.raft.v1.BootstrapReport");

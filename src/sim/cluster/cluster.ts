@@ -252,7 +252,6 @@ export class Cluster implements HostHandler, NetworkHandler {
     host.crash(false);
     this.diskLost(host);
     host.contents.bootstrap = undefined;
-    host.contents.sighting = undefined;
     host.contents.snapshots.clear();
     host.contents.tombstones.clear();
     host.isWiped = true;

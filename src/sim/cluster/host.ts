@@ -55,7 +55,6 @@ import type { World } from "../world/world.ts";
 /** Callbacks of a simulated node whose membership is automatic. Implemented by `Pods`. */
 export interface PodHandler {
   at(address: string): HostTransport | undefined;
-  lookup(host: string): string[];
   joined(from: Host, placement: Placement): void;
   identified(host: Host, identity: string): void;
   inspect(replica: Replica, events: readonly PeerEvent[], effects: PeerEffects): void;
@@ -110,7 +109,6 @@ export class Host {
   /** Durable state other than the Raft logs. */
   readonly contents: DiskContents = {
     bootstrap: undefined,
-    sighting: undefined,
     snapshots: new Set(),
     tombstones: new Map(),
   };
@@ -247,19 +245,11 @@ export class Host {
       isAutomatic: true,
       version: this.#version,
       stored: this.#stored,
-      sighting: { get: () => this.contents.sighting, set: (it) => this.contents.sighting = it },
       transport: this.#connect(enter),
       tickMs: tickUs / 1_000,
       electionTick,
       clock,
       entropy: () => this.#random.epoch(),
-      lookup: (host) =>
-        new Promise((resolve) =>
-          this.#world.schedule(
-            tickUs,
-            () => this.#settle(enter, () => resolve(this.#handler.pods!.lookup(host))),
-          )
-        ),
     }).then((placement) =>
       this.#settle(enter, () => {
         if (!placement.join && placement.nodeId === this.id) this.#open(enter, placement);

@@ -25,7 +25,6 @@ export type Write = (commit: () => void) => Promise<void>;
 /** A node's durable state other than its Raft logs. */
 export interface DiskContents {
   bootstrap: string | undefined;
-  sighting: Uint8Array | undefined;
   readonly snapshots: Set<StoredSnapshot>;
   readonly tombstones: Map<number, number>;
 }

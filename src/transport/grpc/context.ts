@@ -18,7 +18,7 @@ import { type CheckedOptions, PROTOCOL_VERSION } from "./options.ts";
 /** Destination node ID in a discovery request, whose sender knows no IDs yet. */
 export const ANY_NODE = 0;
 
-const ANONYMOUS = { cluster: "", id: 0 };
+const ANONYMOUS = { clusterId: "", fromNode: 0, identity: "" };
 
 /** An object with buffered output that can be flushed later. */
 export interface Flushable {
@@ -89,10 +89,9 @@ export class Context {
 
   /** Builds the handshake request for an outbound call. */
   hello(toNode: number): Hello {
-    const { cluster: clusterId, id: fromNode } = toNode === ANY_NODE ? ANONYMOUS : this.options;
-    const { identity, features, process } = this;
-    const protocolVersion = PROTOCOL_VERSION;
-    return { protocolVersion, clusterId, fromNode, toNode, features, identity, process };
+    const { options: { cluster: clusterId, id: fromNode }, identity, features, process } = this;
+    const sender = toNode === ANY_NODE ? ANONYMOUS : { clusterId, fromNode, identity };
+    return { protocolVersion: PROTOCOL_VERSION, ...sender, toNode, features, process };
   }
 
   /** Builds the handshake response for an inbound stream. */
@@ -143,6 +142,11 @@ export class Context {
   /** Synchronously delivers messages to the handler. */
   receive(fromNodeId: number, batch: readonly RegionMessage[]): void {
     this.#callHandler((handler) => handler.receive(fromNodeId, batch));
+  }
+
+  /** Passes the handler a request that was meant for the former member at this address. */
+  misdirected(request: Uint8Array): void {
+    this.#callHandler((handler) => handler.misdirected?.(request));
   }
 
   #report(call: (handler: TransportHandler) => void): void {

@@ -249,6 +249,9 @@ function open(context: Context, call: AskCall): AskRequest {
     if (!isDiscovery) context.slots.identify(peer, request.hello.fromNode);
     return request;
   }
+  // The certificate is checked first, so it is valid if the IDs were rejected.
+  const hasOtherIds = ["rejectedCluster", "rejectedTarget"].includes(rejected.counter);
+  if (hasOtherIds && context.identity === "") context.misdirected(request.body);
   throw rejection(GrpcStatus.FAILED_PRECONDITION, recordRejection(context, sender, rejected));
 }
 

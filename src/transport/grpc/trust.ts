@@ -66,11 +66,16 @@ export interface TlsOptions {
   /**
    * Binds certificates to member names instead of node IDs under the `"flaredb"` trust model: a
    * member needs `node-<name>.<cluster>.flaredb`. `members` returns the current members, including
-   * this node. Takes precedence over `peerName`.
+   * this node. `isBarred` returns whether a name was removed, and so may not use an unlisted ID.
+   * Takes precedence over `peerName`.
    *
    * @default certificates are bound to node IDs
    */
-  readonly names?: { readonly cluster: string; readonly members: () => readonly NamedMember[] };
+  readonly names?: {
+    readonly cluster: string;
+    readonly members: () => readonly NamedMember[];
+    readonly isBarred?: (name: string, nodeId: number) => boolean;
+  };
   /**
    * Allow lists for peer certificates. Requires a CA and the `"etcd"` trust model.
    *
@@ -122,7 +127,8 @@ export class PeerTrust {
     this.#dialSource = certificateSource(options.dialCertificates ?? this.#source);
     if (trust !== "etcd" && trust !== "none") {
       this.#peerName = options.peerName ?? ((peer) => nodeCertificateName(clusterId, peer));
-      this.#names = options.names && new MemberNames(options.names.cluster, options.names.members);
+      const { names } = options;
+      this.#names = names && new MemberNames(names.cluster, names.members, names.isBarred);
     }
     const plaintext = listen.find(({ isSecure }) => isSecure === false);
     if (plaintext !== undefined && !options.allowPlaintext) {
@@ -175,12 +181,11 @@ export class PeerTrust {
     return `must carry the name ${name}: ${found}`;
   }
 
-  /** Returns whether a caller with this certificate may join the cluster under a member name. */
+  /** Returns whether a caller may use a member name. Any caller may, unless names are bound. */
   mayClaim(name: string, certificate: Uint8Array | undefined): boolean {
-    if (certificate?.length === 0) return false;
+    if (this.#peerName === undefined) return true;
     // A plaintext listener beside TLS serves the existing members, but admits no new one.
-    if (certificate === undefined) return this.listener.clientCertificates === "none";
-    return this.#peerName === undefined || this.#names?.hasName(certificate, name) === true;
+    return Boolean(certificate?.length) && this.#names?.hasName(certificate!, name) === true;
   }
 
   /** Whether certificates are bound to names, so that `nameRejection` follows the membership. */
