@@ -162,7 +162,6 @@ function positive<Fields extends object>(fields: Fields): Fields {
 
 /** Returns the address that the sender of a `PeerRequest` advertises, if any. */
 export function callerAddress(bytes: Uint8Array): string | undefined {
-  const { introduction, memberRole } = decodePayload(pb.PeerRequest, bytes);
-  const { address = "" } = introduction ?? memberRole ?? {};
+  const { address = "" } = decodePayload(pb.PeerRequest, bytes).memberStatus ?? {};
   return isAddress(address) ? address : undefined;
 }

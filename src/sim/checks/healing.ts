@@ -66,7 +66,6 @@ export async function checkLostMajority(cluster: Cluster, random: RandomStream):
   if (initial.length < hosts.length) wiped.push(...initial.slice(wiped.length));
   for (const host of wiped) cluster.forget(host);
   const areSurvivorsDown = random.hits(500);
-  cluster.pods!.hasService = areSurvivorsDown;
   if (areSurvivorsDown) { for (const host of hosts) host.crash(false); }
   for (const host of wiped) host.start();
   const end = world.now + WAITING_TIMEOUTS * electionTick * tickUs;

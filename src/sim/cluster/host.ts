@@ -377,6 +377,10 @@ export class Host {
   reconcile(): void {
     if (!this.isAwake) return;
     const node = this.#node!;
+    // A new node learns the cluster identity only from a node on which the operator has added it.
+    for (const { id, isRunning, hasBootstrapped } of this.#handler.hosts.values()) {
+      if (isRunning && !hasBootstrapped) node.addNode(id, `node-${id}:1`);
+    }
     const [{ failures }, hosted] = [node.summary(), node.regionIds()];
     for (const replica of this.replicas.values()) {
       const { regionId, isDoomed, isDestroyed } = replica;
@@ -583,7 +587,7 @@ export class Host {
     if (violation !== undefined) return this.#world.fail(violation);
     if (error instanceof VersionError) return this.#upgrade();
     if (!(error instanceof BootstrapError)) return this.#world.fail(error);
-    if (error.code === "DISK_LOST" && this.pod !== undefined && !this.holdsMember) {
+    if (this.pod !== undefined && !this.holdsMember) {
       this.crash(false);
       return this.#world.schedule(1_000, () => this.start());
     }

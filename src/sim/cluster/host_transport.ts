@@ -168,6 +168,7 @@ export class HostTransport implements Transport {
   request(to: number, request: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
     const receiver = () => this.#options.transportOf(to);
     return this.#ask(to, receiver, timeoutMs, (other, handler) => {
+      if (this.identity !== "" && other.identity === "") handler.misdirected?.(request);
       if (this.identity !== "" && other.identity !== this.identity) return undefined;
       return handler.respond?.(this.#options.nodeId, request) ?? Promise.reject("it has no ID");
     });

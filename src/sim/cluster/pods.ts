@@ -11,6 +11,7 @@ import {
   type PeerEffects,
   type PeerEvent,
   type Placement,
+  requestInit,
 } from "../../node/mod.ts";
 import { decodeConfChange, type MemberRecord, toConfChangeV2 } from "../../raft/mod.ts";
 import type { RegionOracle } from "../checks/region_oracle.ts";
@@ -54,8 +55,6 @@ interface PodCluster {
 
 /** The pods of a cluster with one region. */
 export class Pods implements PodHandler {
-  /** Whether DNS lists the pods. */
-  hasService = true;
   readonly #cluster: PodCluster;
   readonly #initial: readonly MemberRecord[];
   /** Virtual time at which each replica last processed a message from each peer. */
@@ -97,12 +96,6 @@ export class Pods implements PodHandler {
       ?.transport;
   }
 
-  /** Resolves a host name. The service lists all pods, running or not, by name in place of IP. */
-  lookup(host: string): string[] {
-    if (host !== SERVICE) return [host];
-    return this.hasService ? this.hosts.map(({ pod }) => `${pod!.name}.${SERVICE}`) : [];
-  }
-
   /** Starts a pod with an empty disk, under a name that no pod has. */
   scaleUp(random: RandomStream): void {
     const names = Array.from(
@@ -130,6 +123,7 @@ export class Pods implements PodHandler {
    * each pod whose name belongs to a healthy voter.
    */
   repair(canLose: (host: Host) => boolean): void {
+    if (!this.hasCommitted) this.#init();
     const region = this.#cluster.region(1);
     const records = this.#cluster.leaderOf(region)?.peer?.members.records ?? this.#initial;
     const { voters, learners } = region.oracle.configuration;
@@ -138,6 +132,11 @@ export class Pods implements PodHandler {
       const name = this.#cluster.hosts.get(id)?.pod?.name ??
         records.find(({ peerId }) => peerId === id)?.name;
       if (name !== undefined && this.#named(name).length === 0) this.#start(this.#pod(name));
+    }
+    const { removedNames = [] } = this.#cluster.leaderOf(region)?.peer?.members ?? {};
+    for (const host of this.hosts) {
+      const isWaiting = !host.holdsMember && !members.includes(host.id);
+      if (isWaiting && removedNames.includes(host.pod!.name)) this.#cluster.lose(host);
     }
     if (this.#hasFaults) return;
     for (const host of this.hosts) {
@@ -228,6 +227,11 @@ export class Pods implements PodHandler {
     if (waiting !== undefined) return `${waiting.pod!.name} has not joined`;
     const ids = this.hosts.map(({ id }) => id).sort((a, b) => a - b);
     return `${ids}` === `${voters}` ? undefined : `the pods are ${ids}, but the voters ${voters}`;
+  }
+
+  #init(): void {
+    const { transport } = this.hosts.find(({ isRunning }) => isRunning) ?? {};
+    if (transport !== undefined) void requestInit(transport, this.#initial[0].address!, false);
   }
 
   #start(pod: NamedReplica): void {
