@@ -13,6 +13,8 @@ import { RaftError } from "../raft/mod.ts";
 export type Invariant =
   /** All participating nodes have the same cluster identity. */
   | "one-bootstrap"
+  /** No node accepts a second process of a member that responds, or one that it has rejected. */
+  | "one-process"
   /** At most one leader is elected per term (Raft §5.2). */
   | "election-safety"
   /** A leader never overwrites or deletes entries of its log (Raft §5.3). */

@@ -182,6 +182,8 @@ export interface Transport {
    * cluster or node ID, and works before `start`. Needed only for members that join by name.
    */
   discover?(address: string, request: Uint8Array, timeoutMs: number): Promise<Uint8Array>;
+  /** Returns the age of the connection to a node in milliseconds, or undefined if there is none. */
+  connectedMs?(nodeId: number): number | undefined;
   /** Returns the features from a node's latest handshake; undefined if it never connected. */
   featuresOf(nodeId: number): readonly string[] | undefined;
   /** Returns a copy of the transport's counters. */

@@ -1,15 +1,17 @@
 /** Tests for `open`: option validation and addressing. */
 
 import assert from "node:assert/strict";
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { cp, mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { CertificateFiles, json, type LogCommand, type Node, open } from "../../mod.ts";
 import { SqliteMachine } from "../../src/sqlite/mod.ts";
+import { SECOND_PROCESS } from "../../src/transport/processes.ts";
 import { reservePorts } from "../harness/reserved_ports.ts";
 import { until } from "../harness/wait.ts";
 import { ForeignCa } from "../tls/foreign_pki.ts";
+import { Lines } from "../transport/support.ts";
 import { withNodes } from "./support.ts";
 
 const LONG = { timeoutMs: 60_000 };
@@ -95,6 +97,43 @@ test("a member rejoins at a new address that only its own options specify", asyn
     await nodes[0].stop();
     nodes[0] = await start(1, address(0));
     assert.equal((await nodes[0].propose(Uint8Array.of(2), LONG)).result, 1);
+  } finally {
+    await Promise.all(nodes.map((node) => node.stop()));
+    await rm(directory, { recursive: true });
+  }
+});
+
+test("a copy of a member's data is rejected beside the original, whose address stays", async () => {
+  const directory = await mkdtemp(join(tmpdir(), "flaredb-open-"));
+  const ports = await reservePorts(4);
+  const address = (id: number): string => `127.0.0.1:${ports[id]}`;
+  const logger = new Lines();
+  const start = (id: number, changes = {}): Promise<Node> =>
+    open({
+      id,
+      cluster: "copied",
+      data: join(directory, `${id}`),
+      members: { 1: address(1), 2: address(2), 3: address(3) },
+      machine: { apply: () => id, snapshot: () => new Uint8Array(), restore: () => {} },
+      ...changes,
+    });
+  const nodes = await Promise.all([1, 2, 3].map((id) => start(id)));
+  try {
+    await nodes[0].propose(Uint8Array.of(1), LONG);
+    await nodes[0].stop();
+    const data = join(directory, "copy");
+    await cp(join(directory, "1"), data, { recursive: true });
+    nodes[0] = await start(1);
+    await nodes[0].propose(Uint8Array.of(2), LONG);
+    nodes.push(await start(1, { data, address: address(0), logger }));
+    const rejections = () => logger.warnings.filter((line) => line.includes(SECOND_PROCESS));
+    await until("both members to reject the copy", () => rejections().length === 2);
+    // Long enough for the copy to announce its address.
+    await assert.rejects(nodes[3].propose(Uint8Array.of(3), { timeoutMs: 1_000 }), {
+      mayHaveTakenEffect: false,
+    });
+    await nodes[0].propose(Uint8Array.of(4), LONG);
+    for (const node of nodes.slice(1, 3)) assert.equal(node.members()[0].address, address(1));
   } finally {
     await Promise.all(nodes.map((node) => node.stop()));
     await rm(directory, { recursive: true });

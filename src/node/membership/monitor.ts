@@ -112,6 +112,7 @@ export class MemberMonitor {
       ? monitored.leaderlessTicks + 1
       : 0;
     if (monitored.leaderlessTicks > 0) {
+      if (monitored.ticks === Math.ceil(electionTick / 2)) this.#announceAddress(region);
       const intervalTicks = LEADERLESS_TIMEOUTS * electionTick;
       // A joining replica may not know the leader's address, so it queries immediately.
       if (lastApplied === 0 || monitored.leaderlessTicks >= intervalTicks) pollRole(intervalTicks);
@@ -243,6 +244,17 @@ export class MemberMonitor {
     }
     if (role === "none" && region.peer.lastApplied === 0) {
       this.#logWaiting(region, monitored, nodeId);
+    }
+  }
+
+  /** Tells all members where a replica is that hears no leader after its start: it may have moved. */
+  #announceAddress(region: Region): void {
+    const { members, status, electionTick } = this.#deps;
+    const address = members.ownAddress(region.peer);
+    for (const nodeId of address === undefined ? [] : members.otherNodes(region.peer)) {
+      status.poll(`node ${nodeId}: address`, electionTick, async (ask) => {
+        await ask(nodeId, { region, address });
+      });
     }
   }
 

@@ -192,10 +192,11 @@ export class NodeMembers {
     return this.#recordOf(peer, peer.id)?.name;
   }
 
-  /** Adopts the address that a member advertises for itself. */
+  /** Adopts the address that a member advertises, unless it responds at its current one. */
   moved(peer: Peer, peerId: PeerId, address: string | undefined): void {
     const record = this.#recordOf(peer, peerId);
     if (address === undefined || record === undefined || record.address === address) return;
+    if (this.#transport.connectedMs?.(record.nodeId) !== undefined) return;
     this.#configured.get(peer.regionId)?.set(peerId, { ...record, address });
     this.#connect(record.nodeId, address);
   }

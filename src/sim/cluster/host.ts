@@ -350,6 +350,7 @@ export class Host {
     const { hosts, network, pods } = this.#handler;
     return this.transport = new HostTransport({
       nodeId: this.id,
+      process: `process ${incarnation}`,
       world: this.#world,
       network,
       transportOf: (nodeId) => hosts.get(nodeId)?.transport,

@@ -15,6 +15,7 @@ import type {
   TransportHandler,
 } from "../../transport/contract.ts";
 import { NoResponseError } from "../../transport/contract.ts";
+import { NO_PROCESS, Processes, SECOND_PROCESS } from "../../transport/processes.ts";
 import { collect } from "./machines.ts";
 import type { Network, Stream } from "./network.ts";
 import { encodePacket, messagesOf, type Packet } from "./packet.ts";
@@ -23,9 +24,21 @@ import type { World } from "../world/world.ts";
 /** Ticks to wait for a response before timing out. */
 const RESPONSE_TIMEOUT_TICKS = 6;
 
+/** Observes how the other nodes treat a process that runs on a cloned disk. */
+export interface CloneObserver {
+  /** Called when traffic of the clone reaches a process. */
+  seen(by: HostTransport): void;
+  /** Called with that process's decision, in place of delivering the traffic. */
+  decided(by: HostTransport, isAccepted: boolean): void;
+}
+
 /** Options for a `HostTransport`. */
 export interface HostTransportOptions {
   readonly nodeId: number;
+  /** ID of the process, unique among those of the node. */
+  readonly process: string;
+  /** Set if the process runs on a cloned disk. */
+  readonly clone?: CloneObserver;
   readonly world: World;
   readonly network: Network;
   /** Returns a node's transport, or undefined if the node is not running. */
@@ -47,10 +60,29 @@ export class HostTransport implements Transport {
   readonly #options: HostTransportOptions;
   /** Features of the nodes that this process has been able to reach. */
   readonly #features = new Map<number, readonly string[] | undefined>();
+  readonly #processes: Processes;
   #handler: TransportHandler | undefined;
 
   constructor(options: HostTransportOptions) {
     this.#options = options;
+    const { world } = options;
+    this.#processes = new Processes({
+      probe: (nodeId) => [this.#probe(nodeId)],
+      // As in production with default timing.
+      timeoutMs: world.environment.electionTick * world.environment.tickUs / 1_000,
+      sleep: (delayMs) =>
+        new Promise((resolve) =>
+          world.schedule(delayMs * 1_000, () => this.deliver(() => resolve()))
+        ),
+    });
+  }
+
+  get nodeId(): number {
+    return this.#options.nodeId;
+  }
+
+  get #process(): string {
+    return this.identity === "" ? NO_PROCESS : this.#options.process;
   }
 
   start(handler: TransportHandler): Promise<void> {
@@ -90,7 +122,14 @@ export class HostTransport implements Transport {
     if (!this.#options.isRunning()) return;
     const { batched, encodesMessages } = world.environment;
     for (const messages of batched ? [batch] : batch.map((item) => [item])) {
-      const packet = { identity: this.identity, from, to, batch: messages, frame: undefined };
+      const packet = {
+        sender: this,
+        identity: this.identity,
+        from,
+        to,
+        batch: messages,
+        frame: undefined,
+      };
       network.send(encodesMessages ? encodePacket(packet) : packet);
     }
   }
@@ -98,7 +137,56 @@ export class HostTransport implements Transport {
   /** Delivers a packet's messages, unless it comes from another cluster. */
   receive(packet: Packet): void {
     if (packet.identity !== this.identity) return;
-    this.#options.enter(() => this.#handler?.receive(packet.from, messagesOf(packet)));
+    const receive = (): void => this.#handler?.receive(packet.from, messagesOf(packet));
+    const { clone, isRunning } = packet.sender.#options;
+    // Raft must tolerate late messages of an ended process, which other transports may deliver.
+    if (clone === undefined && !isRunning()) this.#options.enter(receive);
+    else this.#admit(packet.sender, receive);
+  }
+
+  /** Runs `accept` in this process if the production rule accepts the sender's process. */
+  #admit(sender: HostTransport, accept: () => void, reject?: (reason: string) => void): void {
+    const { nodeId, clone } = sender.#options;
+    const { enter } = this.#options;
+    enter(() => {
+      if (this.#handler === undefined) return;
+      clone?.seen(this);
+      this.#processes.check(nodeId, sender.#process, false, (isAccepted) =>
+        enter(() => {
+          clone?.decided(this, isAccepted);
+          if (!isAccepted) reject?.(SECOND_PROCESS);
+          else if (clone === undefined) accept();
+        }));
+    });
+  }
+
+  /** Asks which process runs on a node's host. Like TCP, it survives packet loss but no partition. */
+  #probe(to: number): Promise<string> {
+    const { nodeId: from, network, world, transportOf } = this.#options;
+    const cross = (from: number, to: number, arrive: () => void): void => {
+      const link = network.link(from, to);
+      world.schedule(world.environment.delayMinUs * link.delayFactor, () => {
+        if (link.cuts === 0) arrive();
+      });
+    };
+    return new Promise((resolve) => {
+      const respond = (process: string): void =>
+        cross(to, from, () => this.deliver(() => resolve(process)));
+      cross(from, to, () => {
+        const other = transportOf(to);
+        if (other === undefined) respond(NO_PROCESS);
+        else other.#options.enter(() => respond(other.#process));
+      });
+    });
+  }
+
+  /** Like `deliver`, for a snapshot or request of another process. */
+  #deliverFrom(
+    sender: HostTransport,
+    action: (handler: TransportHandler) => void,
+    reject: (reason: string) => void,
+  ): void {
+    this.#admit(sender, () => this.deliver(action), reject);
   }
 
   /** Runs a transport callback in the node's process and schedules a microtask flush. */
@@ -117,39 +205,46 @@ export class HostTransport implements Transport {
     let state = new Uint8Array(0);
     let receiver: HostTransport | undefined;
     let sink: SnapshotSink | undefined;
+    let isCut = false;
     const stream: Stream = {
       from,
       to,
       begin: () => {
         receiver = transportOf(to);
         if (receiver?.identity !== this.identity) return fail("the target node is unavailable");
-        receiver.deliver((handler) => {
+        receiver.#deliverFrom(this, (handler) => {
+          if (isCut) return;
           const response = handler.receiveSnapshot!(from, { regionId, message });
           if (typeof response !== "string") return void (sink = response);
           world.coverage.add("snapshots rejected by the receiver");
           fail(response);
-        });
+        }, fail);
       },
       arrive: () => {
-        receiver?.deliver(async () => {
-          if (sink === undefined) return;
-          const reply = (outcome: SnapshotOutcome): void =>
-            network.carry(to, from, () => this.deliver(() => settle(outcome)));
-          try {
-            await sink.write(state);
-            await sink.finish();
-            reply({ ok: true, bytes: state.length });
-          } catch (error) {
-            reply({ ok: false, reason: String(error) });
-          }
-        });
+        if (receiver !== undefined) {
+          receiver.#deliverFrom(this, async () => {
+            if (sink === undefined) return;
+            const reply = (outcome: SnapshotOutcome): void =>
+              network.carry(to, from, () => this.deliver(() => settle(outcome)));
+            try {
+              await sink.write(state);
+              await sink.finish();
+              reply({ ok: true, bytes: state.length });
+            } catch (error) {
+              reply({ ok: false, reason: String(error) });
+            }
+          }, stream.cut);
+        }
         world.schedule(
           RESPONSE_TIMEOUT_TICKS * world.environment.tickUs,
           () => fail("timed out waiting for a response"),
         );
       },
       cut: (reason) => {
-        receiver?.deliver(() => sink?.abort(reason));
+        receiver?.deliver(() => {
+          isCut = true;
+          sink?.abort(reason);
+        });
         fail(reason);
       },
     };
@@ -207,12 +302,12 @@ export class HostTransport implements Transport {
         const other = receiver();
         if (other === undefined) return fail("the target node is unavailable");
         const sendReply = (action: () => void): void => network.carry(to, from, action);
-        other.deliver((handler) => {
+        other.#deliverFrom(this, (handler) => {
           respond(other, handler)?.then(
             (response) => sendReply(() => this.deliver(() => resolve(response))),
             (error) => sendReply(() => fail(String(error))),
           );
-        });
+        }, (reason) => sendReply(() => fail(reason)));
       });
     });
   }

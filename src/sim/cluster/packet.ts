@@ -7,9 +7,11 @@
 import type { RegionMessage } from "../../transport/contract.ts";
 import { decodeFrame, encodeFrame } from "../../wire/mod.ts";
 import { violated } from "../errors.ts";
+import type { HostTransport } from "./host_transport.ts";
 
 /** A batch of messages from one node to another. */
 export interface Packet {
+  readonly sender: HostTransport;
   /** The sender's cluster identity. */
   readonly identity: string;
   readonly from: number;

@@ -11,6 +11,7 @@ import { type Cluster, type SimRegion, STREAMS } from "../cluster/cluster.ts";
 import { FAULT_KINDS, type FaultKind } from "../world/environment.ts";
 import { traceFault } from "../world/fingerprint.ts";
 import type { CrashPoint, Host } from "../cluster/host.ts";
+import { startClone } from "./clones.ts";
 import { type Membership, randomSignal } from "./membership.ts";
 import { cutLinks, type Links, randomSplit } from "../cluster/network.ts";
 import type { Replica } from "../cluster/replica.ts";
@@ -146,6 +147,10 @@ export class Faults {
       this.#world.coverage.add("restarts with an empty disk");
       this.#cluster.forget(host);
       this.#restartLater(host, random.between(1_000, 50_000));
+    },
+    "clone": ({ host, random }) => {
+      const stop = startClone(this.#cluster, host, random);
+      this.#world.schedule(2 * randomDuration(random), stop);
     },
     "crash": ({ host, random }) =>
       this.#crash(host, random.hits(500), random.skewed(1_000, 400_000)),

@@ -31,6 +31,7 @@ export const FAULT_WEIGHTS = {
   "bit-flip": 2,
   "wipe": 2,
   "restart-wiped": 3,
+  "clone": 4,
   "crash": 8,
   "crash-leader": 8,
   "crash-mid-event": 8,

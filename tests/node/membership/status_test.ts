@@ -85,3 +85,25 @@ test("the request table refuses unknown kinds, and members-only kinds from other
     await stranger.close();
   });
 });
+
+test("a restarted replica that hears no leader sends its address to every member", async () => {
+  await withResource(await TestCluster.open(), async (cluster) => {
+    const leader = await cluster.leader();
+    const [moved, other] = cluster.others(leader);
+    for (const nodeId of [leader, moved, other]) await cluster.crash(nodeId);
+    const respond = () => Promise.resolve(MemberStatusResponse.encode({}));
+    const members = [
+      await listenAs(cluster, leader, respond),
+      await listenAs(cluster, other, respond),
+    ];
+    await cluster.start(moved);
+    await cluster.ticks(ELECTION_TICKS / 2 + 1);
+    for (const { requests, transport } of members) {
+      assert.deepEqual(
+        requests.map(({ from, request }) => [from, request.memberStatus?.address]),
+        [[moved, "memory:1"]],
+      );
+      await transport.close();
+    }
+  });
+});

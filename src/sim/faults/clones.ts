@@ -1,0 +1,192 @@
+/**
+ * Cloned disks: a copy of a member's disk runs as a second process, at another address.
+ *
+ * A node may accept a clone only if the original did not respond to it when the clone first
+ * appeared. The clone is then indistinguishable from a move, and its stale disk voids Raft's
+ * guarantees, so the simulator ends it before its first message is processed.
+ *
+ * @module
+ */
+
+import { type DurableStateMachine, Node, Peer, VersionError } from "../../node/mod.ts";
+import {
+  INTERNALS,
+  memoryMarks,
+  MemorySnapshotStore,
+  type NodeInternals,
+} from "../../node/simulation.ts";
+import { SILENT_LOGGER } from "../../raft/mod.ts";
+import type { Cluster } from "../cluster/cluster.ts";
+import type { Host } from "../cluster/host.ts";
+import { HostStorage } from "../cluster/host_storage.ts";
+import { HostTransport } from "../cluster/host_transport.ts";
+import { Replica } from "../cluster/replica.ts";
+import { InvariantViolation } from "../errors.ts";
+import type { RandomStream } from "../world/random.ts";
+
+/** Starts a clone of a member, which outlives crashes of the original. Returns its stop function. */
+export function startClone(
+  cluster: Cluster,
+  original: Host,
+  random: RandomStream,
+): () => void {
+  if (!original.hasBootstrapped || !original.holdsMember || original.isCorrupted) return () => {};
+  const clone = new Clone(cluster, original, random);
+  cluster.world.coverage.add("disks cloned");
+  cluster.world.watch(() => clone.observe(), Infinity, () => {});
+  return () => clone.stop();
+}
+
+/** A production node on a copy of a disk. */
+class Clone {
+  readonly #cluster: Cluster;
+  readonly #original: Host;
+  readonly #random: RandomStream;
+  /** The last time at which the original could not respond to each node in time. */
+  readonly #silentAt = new Map<number, number>();
+  /** The processes that have rejected this clone. */
+  readonly #rejectedBy = new Set<HostTransport>();
+  /** The time at which each process first saw this clone. */
+  readonly #seenAt = new Map<HostTransport, number>();
+  #incarnation: number;
+  #isRunning = true;
+
+  constructor(cluster: Cluster, original: Host, random: RandomStream) {
+    this.#cluster = cluster;
+    this.#original = original;
+    this.#random = random;
+    this.#incarnation = original.incarnation;
+    cluster.world.requestFlush();
+    this.#open().catch((error) => error instanceof VersionError || cluster.world.fail(error));
+  }
+
+  /** Records to which nodes the original cannot respond. Returns whether the clone has stopped. */
+  observe(): boolean {
+    const { hosts, network, world } = this.#cluster;
+    const { id, isAwake, incarnation } = this.#original;
+    for (const other of hosts.keys()) {
+      const isConnected = [network.link(id, other), network.link(other, id)]
+        .every(({ cuts, delayFactor }) => cuts === 0 && delayFactor === 1);
+      if (isAwake && isConnected && incarnation === this.#incarnation) continue;
+      this.#silentAt.set(other, world.now);
+    }
+    this.#incarnation = incarnation;
+    return !this.#isRunning;
+  }
+
+  stop(): void {
+    this.#isRunning = false;
+  }
+
+  /** Checks a node's decision about this clone. Its traffic is never processed. */
+  #decided(by: HostTransport, isAccepted: boolean): void {
+    if (!this.#isRunning) return;
+    const { world } = this.#cluster;
+    if (!isAccepted) {
+      world.coverage.add("clones rejected");
+      if (!this.#original.isAwake) world.coverage.add("clones rejected while the original is down");
+      return void this.#rejectedBy.add(by);
+    }
+    this.observe();
+    this.stop();
+    const wasSilent = (this.#silentAt.get(by.nodeId) ?? -1) >= this.#seenAt.get(by)!;
+    if (wasSilent && !this.#rejectedBy.has(by)) {
+      return world.coverage.add("clones taken for a move");
+    }
+    const text = `node ${by.nodeId} accepts a clone of node ${this.#original.id} ` +
+      (wasSilent ? "that it has rejected before" : "while the original responds");
+    world.fail(new InvariantViolation("one-process", text));
+  }
+
+  async #open(): Promise<void> {
+    const { world, network, hosts } = this.#cluster;
+    const { id, contents, replicas, release } = this.#original;
+    const { electionTick, heartbeatTick, tickUs } = world.environment;
+    const enter = (action: () => void): void => void (this.#isRunning && action());
+    const after = (delayMs: number, run: () => void): () => void => {
+      let isCanceled = false;
+      world.schedule(delayMs * 1_000, () => isCanceled || enter(run));
+      return () => isCanceled = true;
+    };
+    const every = (intervalMs: number, run: () => void): () => void => {
+      const repeat = (): void => void (cancel = after(intervalMs, repeat), run());
+      let cancel = after(intervalMs, repeat);
+      return () => cancel();
+    };
+    const copies = [...replicas.values()].filter(({ isCreated }) => isCreated).map((replica) =>
+      copyOf(replica, this.#random)
+    );
+    const disk = {
+      ...contents,
+      snapshots: new Set<never>(),
+      tombstones: new Map(contents.tombstones),
+    };
+    const byRegion = new Map(copies.map((copy) => [copy.regionId, copy]));
+    const internals: NodeInternals = {
+      electionsMax: 1,
+      sessionLimits: undefined,
+      snapshots: new MemorySnapshotStore(),
+      createPeer: (options) => new Peer(options),
+      marks: memoryMarks(disk),
+      entropy: () => this.#random.epoch(),
+    };
+    const options = {
+      id,
+      electionTick,
+      heartbeatTick,
+      tickMs: tickUs / 1_000,
+      ...release,
+      storage: new HostStorage(id, disk, byRegion, (commit) => Promise.resolve(commit())),
+      transport: new HostTransport({
+        nodeId: id,
+        process: `clone ${this.#random.epoch()}`,
+        world,
+        network,
+        transportOf: (nodeId) => hosts.get(nodeId)?.transport,
+        transportAt: () => undefined,
+        enter,
+        isRunning: () => this.#isRunning,
+        identified() {},
+        clone: {
+          seen: (by) => void this.#seenAt.set(by, this.#seenAt.get(by) ?? world.now),
+          decided: (by, isAccepted) => this.#decided(by, isAccepted),
+        },
+      }),
+      regions: copies.map((copy) => ({
+        regionId: copy.regionId,
+        peerId: copy.peerId,
+        join: copy.joins,
+        members: copy.members.map((member) =>
+          member.peerId === copy.peerId ? { ...member, address: "clone:1" } : member
+        ),
+        machine: emptyMachine(copy.durable.truncatedIndex),
+      })),
+      logger: SILENT_LOGGER,
+      seed: this.#random.epoch(),
+      clock: { now: () => world.now / 1_000, wallMs: () => world.now / 1_000, after, every },
+      [INTERNALS]: internals,
+    };
+    await Node.open(options);
+  }
+}
+
+/** Copies a replica's durable log. */
+function copyOf(replica: Replica, random: RandomStream): Replica {
+  const { world, oracle, regionId, nodeId, peerId, durable: image, state, members } = replica;
+  const placement = { regionId, nodeId, peerId, isConfigured: true };
+  // The copy's state is never used, because no oracle follows a clone.
+  const createMachine = () => state.machine;
+  const copy = new Replica({ world, random, oracle, ...placement, image, createMachine });
+  return Object.assign(copy, { isCreated: true, joins: replica.joins, members });
+}
+
+/** Creates a state machine that keeps only its applied index. */
+function emptyMachine(index: number): DurableStateMachine {
+  return {
+    apply: ({ commands, lastApplied }) => (index = lastApplied, commands.map(() => undefined)),
+    lastApplied: () => index,
+    durableIndex: () => index,
+    async *snapshot() {},
+    restore: () => Promise.reject(new Error("a clone received a snapshot")),
+  };
+}
