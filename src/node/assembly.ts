@@ -19,6 +19,7 @@ import { DivergenceMonitor } from "./divergence/monitor.ts";
 import { MemberForwarding } from "./membership/forwarding.ts";
 import { readChangeRequest } from "./membership/request_codec.ts";
 import { StatusExchange } from "./membership/status_exchange.ts";
+import { upgradeBlockers } from "./membership/upgrades.ts";
 import { MemberMonitor } from "./membership/monitor.ts";
 import { UnknownPeers } from "./membership/unknown_peers.ts";
 import { NodeMembers } from "./membership/node_members.ts";
@@ -394,6 +395,7 @@ export function statusOf(components: NodeComponents, region: Region): NodeStatus
     counters: { ...peer.counters, ...sessions.counters },
     problem: peer.problem ?? region.comparison.problem ?? region.snapshotProblem,
     divergences: region.comparison.divergences,
+    upgradeBlockers: upgradeBlockers(region.peer, components.members),
     outgoingSnapshots: sender.status(region.regionId),
     incomingSnapshot: receiver.status(region.regionId),
     installingSnapshot: region.installingIndex,

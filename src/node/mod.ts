@@ -66,6 +66,7 @@ export {
   type ReplicaCheck,
   SessionCounters,
   type SessionStatus,
+  type UpgradeBlocker,
 } from "./contract/status.ts";
 export { throwIfCancelled } from "./common/cancellation.ts";
 export { afterChange, NAME_LENGTH_MAX } from "./common/member_list.ts";

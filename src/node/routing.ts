@@ -100,7 +100,7 @@ export class Router implements TransportHandler {
 
   /** Returns a sink for an offered snapshot, or the reason for rejecting it. */
   receiveSnapshot(fromNodeId: number, snapshot: IncomingSnapshot): SnapshotSink | string {
-    const { nodeId, regions, receiver, notifier, counters } = this.#deps;
+    const { nodeId, regions, directory, receiver, notifier, counters } = this.#deps;
     const { regionId, message } = snapshot;
     if (this.#stopped) return "the node is stopping";
     if (!this.#deps.bootstrap.isComplete) return "the node is not bootstrapped yet";
@@ -121,7 +121,9 @@ export class Router implements TransportHandler {
     }
     const tooOld = tooOldError(region.peer.versions, message.snapshot?.metadata.members);
     if (tooOld !== undefined) {
-      this.#deps.fail(tooOld);
+      // Only the current leader's offer proves the cluster's version. It repeats a rejected one.
+      const isLeader = message.from === region.peer.leader && message.term === region.peer.term;
+      if (isLeader && directory.nodeOf(regionId, message.from) !== 0) this.#deps.fail(tooOld);
       return tooOld.message;
     }
     return receiver.receive(region, fromNodeId, snapshot);

@@ -118,6 +118,8 @@ export interface MemberList {
   readonly removedNames?: readonly string[];
   /** Changes of the agreed versions, ascending. Each applies to the entries after its index. */
   readonly upgrades?: readonly { readonly index: number; readonly versions: Versions }[];
+  /** The upgrade that the last configuration change announced, if it did. */
+  readonly announced?: Versions;
 }
 
 /** The empty member list of a group whose membership has never changed. */

@@ -29,15 +29,18 @@ export class TransportError extends RaftError {
 export class NoResponseError extends TransportError {
   /** Whether the node may have received and executed the request. */
   readonly mayHaveArrived: boolean;
+  /** Whether the node is running but does not implement the request, like a raft-rs peer. */
+  readonly isUnimplemented: boolean;
 
   /** Creates the error for a failed request to `nodeId`. */
   constructor(
     nodeId: number,
     reason: string,
     mayHaveArrived: boolean,
-    options?: { cause?: unknown },
+    options?: { cause?: unknown; isUnimplemented?: boolean },
   ) {
     super("NO_RESPONSE", `Request to node ${nodeId} failed: ${reason}`, options);
     this.mayHaveArrived = mayHaveArrived;
+    this.isUnimplemented = options?.isUnimplemented ?? false;
   }
 }

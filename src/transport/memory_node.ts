@@ -187,7 +187,9 @@ export class MemoryNode implements Transport {
     const handler = this.#handler;
     const nodeId = this.nodeId;
     if (handler?.respond === undefined) {
-      throw new NoResponseError(nodeId, "the node has no request handler", false);
+      throw new NoResponseError(nodeId, "the node has no request handler", false, {
+        isUnimplemented: true,
+      });
     }
     try {
       const body = await handler.respond(fromNodeId, request);

@@ -15,12 +15,13 @@ export function snapshotFromProto({ data, metadata }: pb.Snapshot): Snapshot {
   const upgrades = members.upgrades.flatMap(({ index, versions }) =>
     versions === undefined ? [] : { index, versions }
   );
-  const { removed, removedNames } = members;
+  const { removed, removedNames, announced } = members;
   const list = {
     records,
     removed,
     ...(removedNames.length > 0 && { removedNames }),
     ...(upgrades.length > 0 && { upgrades }),
+    ...(announced && { announced }),
   };
   return { data, metadata: { ...metadata, members: list } };
 }

@@ -224,6 +224,38 @@ test("a provisional peer cannot read or propose, and is dropped once there is a 
   });
 });
 
+test("a snapshot that is too new stops a replica only if its known leader offers it", async () => {
+  await withResource(await open(), async (cluster) => {
+    const to = await cluster.leader();
+    const [member, other] = cluster.others(to);
+    for (const nodeId of [member, other]) await cluster.crash(nodeId);
+    const term = cluster.node(to).status().term + 5;
+    const offer = async (transport: Transport, from: number, term: number) => {
+      const { snapshot, ...fields } = snapshotMessage({ from, to, index: 90, term });
+      const versions = { version: 9, machineVersion: 0, build: "", isHeld: false };
+      const members = { records: [], removed: [], upgrades: [{ index: 5, versions }] };
+      const metadata = { ...snapshot!.metadata, members };
+      const message = createMessage({ ...fields, snapshot: { ...snapshot!, metadata } });
+      const chunks = { async *[Symbol.asyncIterator]() {} };
+      const outcome = await transport.sendSnapshot(to, { regionId: 1, message, chunks }).done;
+      await settle();
+      return JSON.stringify(outcome);
+    };
+    await withTransport(cluster, 9, async (provisional) => {
+      assert.equal((await persist(cluster, provisional, { from: 9, to, term })).leaderPeerId, 9);
+      assert.match(await offer(provisional, 9, term), /at version 9/);
+    });
+    await withTransport(cluster, member, async (transport) => {
+      assert.match(await offer(transport, member, term + 1), /at version 9/);
+      await send(cluster, transport, { from: member, to, term: term + 1 });
+      assert.match(await offer(transport, member, term), /at version 9/);
+      assert.equal(cluster.node(to).status().leaderPeerId, member);
+      await offer(transport, member, term + 1);
+      assert.equal((await cluster.node(to).stopped)?.code, "VERSION_UNSUPPORTED");
+    });
+  });
+});
+
 test("a non-member may query only its own role", async () => {
   await withResource(await open(), async (cluster) => {
     const leader = await cluster.leader();

@@ -28,8 +28,10 @@ export interface ChangeContext {
   readonly id: readonly [origin: PeerId, epoch: number, sequence: number];
   /** Members whose addresses are recorded with the change. */
   readonly members: readonly MemberRecord[];
-  /** If set, the agreed versions for all later entries. */
+  /** If set, an upgrade to these versions. The change only announces it, unless it is final. */
   readonly versions?: Versions | undefined;
+  /** Whether `versions` are the agreed versions for all later entries. */
+  readonly isFinal?: boolean;
 }
 
 /**
@@ -45,9 +47,11 @@ export function afterChange(list: MemberList, change: ConfChangeV2, index: numbe
     else if (type !== "update-node") removed.delete(peerId);
   }
   const records = new Map(list.records.map((record) => [record.peerId, record]));
-  const { members = [], versions } = decodeChangeContext(change.context) ?? {};
+  const { members = [], versions, isFinal } = decodeChangeContext(change.context) ?? {};
   for (const record of members) records.set(record.peerId, record);
-  const upgrades = versions ? [...list.upgrades ?? [], { index, versions }] : list.upgrades;
+  const upgrades = versions && isFinal
+    ? [...list.upgrades ?? [], { index, versions }]
+    : list.upgrades;
   const names = new Set(list.removedNames);
   for (const { peerId, name } of records.values()) if (name && removed.has(peerId)) names.add(name);
   for (const { peerId, name } of records.values()) if (!removed.has(peerId)) names.delete(name!);
@@ -58,6 +62,7 @@ export function afterChange(list: MemberList, change: ConfChangeV2, index: numbe
     removed: [...removed].sort((a, b) => a - b),
     ...(names.size > 0 && { removedNames: [...names].sort() }),
     ...(upgrades && { upgrades }),
+    ...(versions && !isFinal && { announced: versions }),
   };
 }
 
@@ -69,21 +74,23 @@ export function reusedId({ removed }: MemberList, change: ConfChangeV2): PeerId 
 }
 
 /** Encodes the context of a configuration change. */
-export function encodeChangeContext({ id, members, versions }: ChangeContext): Uint8Array {
+export function encodeChangeContext({ id, ...rest }: ChangeContext): Uint8Array {
   const [proposer, epoch, sequence] = id;
-  return pb.ConfChangeContext.encode({ proposer, epoch, sequence, members, versions });
+  return pb.ConfChangeContext.encode({ proposer, epoch, sequence, ...rest });
 }
 
 /** Decodes the context of a configuration change; returns undefined if absent or malformed. */
 export function decodeChangeContext(context: Uint8Array | undefined): ChangeContext | undefined {
   if (context === undefined) return undefined;
   try {
-    const { proposer, epoch, sequence, members, versions } = pb.ConfChangeContext.decode(context);
+    const { proposer, epoch, sequence, members, versions, isFinal } = pb.ConfChangeContext.decode(
+      context,
+    );
     if (!members.every(hasIds)) return undefined;
     return {
       id: [proposer, epoch, sequence],
       members: members.map(fromMember),
-      ...(versions && { versions }),
+      ...(versions && { versions, isFinal }),
     };
   } catch (error) {
     // A committed change takes effect regardless of its context.

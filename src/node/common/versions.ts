@@ -31,17 +31,27 @@ export function supports(member: Versions, agreed: Versions): boolean {
   return member.version >= agreed.version && member.machineVersion >= agreed.machineVersion;
 }
 
-/** Returns the versions that all members support, if they differ from `agreed` and none holds. */
-export function nextVersions(agreed: Versions, members: readonly Versions[]): Versions | undefined {
-  if (members.some(({ isHeld }) => isHeld)) return undefined;
+/** Returns the versions that all of `members` support. */
+export function commonVersions(members: readonly Versions[]): Versions {
   const [{ build }] = members;
-  const common = {
+  return {
     version: Math.min(...members.map(({ version }) => version)),
     machineVersion: Math.min(...members.map(({ machineVersion }) => machineVersion)),
     build: members.every((member) => member.build === build) ? build : "",
     isHeld: false,
   };
+}
+
+/** Returns the versions that all members support, if they differ from `agreed` and none holds. */
+export function nextVersions(agreed: Versions, members: readonly Versions[]): Versions | undefined {
+  if (members.some(({ isHeld }) => isHeld)) return undefined;
+  const common = commonVersions(members);
   return supports(common, agreed) && !isSame(common, agreed) ? common : undefined;
+}
+
+/** Returns whether a member has neither an application version nor a state machine release. */
+export function isUnversioned(member: Versions): boolean {
+  return isSame({ ...member, isHeld: false }, NO_VERSIONS);
 }
 
 /** Returns the error that stops a member that is too old for a member list's versions. */

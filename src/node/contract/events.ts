@@ -140,10 +140,15 @@ type MemberChangeKind =
   /** Atomically replaces a voter with a learner. */
   | { readonly kind: "swap"; readonly removed: PeerId; readonly promoted: PeerId }
   /**
-   * Records the versions that all members of the configuration at `confStateIndex` have confirmed.
-   * Made only by the leader itself.
+   * Announces the versions that the members of the configuration at `confStateIndex` have confirmed,
+   * or makes them final. Made only by the leader itself.
    */
-  | { readonly kind: "upgrade"; readonly versions: Versions; readonly confStateIndex: number }
+  | {
+    readonly kind: "upgrade";
+    readonly versions: Versions;
+    readonly isFinal: boolean;
+    readonly confStateIndex: number;
+  }
   /** Makes a voter the leader. Writes no log entry. */
   | { readonly kind: "transfer"; readonly peerId: PeerId };
 

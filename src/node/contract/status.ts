@@ -82,6 +82,16 @@ export class PeerCounters {
   diskStalls = 0;
 }
 
+/** A member that holds back an upgrade that other members are ready for. */
+export interface UpgradeBlocker {
+  /** ID of the replica within its region. */
+  readonly peerId: PeerId;
+  /** The member's name, if it has one. */
+  readonly name?: string;
+  /** The first reason that applies. Only the leader reports `unresponsive`. */
+  readonly reason: "unresponsive" | "too-old" | "held";
+}
+
 /** The state of one replica at one moment. */
 export interface PeerStatus {
   /** ID of the replica's region. */
@@ -112,6 +122,11 @@ export interface PeerStatus {
   readonly clusterVersion: number;
   /** The agreed `DurableStateMachine.release`. `build` is empty unless all members have the same. */
   readonly machineRelease: { readonly version: number; readonly build: string };
+  /**
+   * The lowest `version` and `DurableStateMachine.release.version` to which this member can be
+   * rolled back. They rise before the agreed ones do.
+   */
+  readonly rollbackLimit: { readonly version: number; readonly machineVersion: number };
   /** Voter IDs, ascending. */
   readonly voters: readonly PeerId[];
   /** Learner IDs, ascending. */
@@ -242,6 +257,8 @@ export interface NodeStatus extends PeerStatus, Omit<SessionStatus, "counters"> 
   readonly counters: Readonly<PeerCounters & SessionCounters>;
   /** The members known to differ, including this one. See `docs/guides/divergence.md`. */
   readonly divergences: readonly Divergence[];
+  /** The members that hold back an upgrade. Empty unless some member supports a higher version. */
+  readonly upgradeBlockers: readonly UpgradeBlocker[];
   /** Snapshots being sent to other nodes. */
   readonly outgoingSnapshots: readonly OutgoingSnapshotStatus[];
   /** The snapshot being received, if any. */

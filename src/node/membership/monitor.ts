@@ -6,9 +6,9 @@
  * @module
  */
 
-import type { PeerId, Versions } from "../../raft/mod.ts";
+import type { PeerId } from "../../raft/mod.ts";
 import { lostVoterError } from "../peer/core_input.ts";
-import { nextVersions, NO_VERSIONS } from "../common/versions.ts";
+import { firstUpgrade, laterUpgrade, mayUpgrade, reportOf } from "./upgrades.ts";
 import { BootstrapError } from "../contract/errors.ts";
 import type { MemberChange } from "../contract/events.ts";
 import type { Ask, StatusExchange } from "./status_exchange.ts";
@@ -73,7 +73,8 @@ export class MemberMonitor {
   hasWork(region: Region): boolean {
     const { peer } = region;
     return peer.isRemoved(peer.id) || this.#deps.members.ownUpdate(peer) !== undefined ||
-      (peer.state === "leader" && (promotionOf(region, 0) !== undefined || mayUpgrade(region)));
+      peer.awaitsVersion ||
+      (peer.state === "leader" && (promotionOf(region, 0) !== undefined || mayUpgrade(peer)));
   }
 
   /** Returns whether another member has confirmed that the local replica was removed. */
@@ -104,7 +105,7 @@ export class MemberMonitor {
       if (isDue && !monitored.removalReported) pollRole(1);
       return;
     }
-    const { leader, state, lastApplied } = region.peer;
+    const { leader, state, lastApplied, awaitsVersion, members } = region.peer;
     // A learner never campaigns, so it keeps a leader that has removed it and gone silent.
     const isAbandoned = !region.peer.isQuiesced &&
       region.peer.leaderlessTicks > LEADERLESS_TIMEOUTS * electionTick;
@@ -119,16 +120,15 @@ export class MemberMonitor {
       return;
     }
     if (monitored.busy) return;
-    if (state === "leader" && mayUpgrade(region)) {
-      const intervalTicks = region.peer.awaitsVersion ? 1 : electionTick;
-      status.poll(
-        `region ${region.regionId}: upgrade`,
-        intervalTicks,
-        (ask) => this.#upgrade(region, ask),
-      );
+    if (awaitsVersion || (state === "leader" && mayUpgrade(region.peer))) {
+      const topic = `region ${region.regionId}: upgrade after ${region.peer.confStateIndex}`;
+      const isUrgent = awaitsVersion ||
+        (members.announced !== undefined &&
+          members.records.every(({ peerId }) => region.peer.isAlive(peerId)));
+      status.poll(topic, isUrgent ? 1 : electionTick, (ask) => this.#upgrade(region, ask));
     }
-    // An update would invalidate the leader's query for a new region's first version.
-    const update = monitored.ticks < monitored.nextUpdateTick || region.peer.awaitsVersion
+    if (awaitsVersion) return;
+    const update = monitored.ticks < monitored.nextUpdateTick
       ? undefined
       : this.#deps.members.ownUpdate(region.peer);
     if (update !== undefined) monitored.nextUpdateTick = monitored.ticks + electionTick;
@@ -209,18 +209,29 @@ export class MemberMonitor {
    * because its member may have been rolled back since.
    */
   async #upgrade(region: Region, ask: Ask): Promise<void> {
-    const { members, clock, logger } = this.#deps;
+    const { members, regions, clock, logger } = this.#deps;
     const { peer, regionId, peerId } = region;
-    const { confStateIndex, agreedVersions } = peer;
-    const confirmed = members.list(peer).map(async (member): Promise<Versions> => {
-      if (member.peerId === peerId) return peer.versions;
-      return (await ask(member.nodeId, { region })).versions ?? NO_VERSIONS;
-    });
-    const versions = nextVersions(agreedVersions, await Promise.all(confirmed));
-    if (versions === undefined) return;
-    const change = { kind: "upgrade", versions, confStateIndex } as const;
+    const { confStateIndex, awaitsVersion, leader, term } = peer;
+    const query = (id: PeerId) =>
+      id === peerId ? peer : reportOf(ask(members.nodeOf(peer, id), { region }));
+    if (leader !== peerId) {
+      const report = await query(leader);
+      const isCurrent = report !== undefined && report.configuredIndex <= peer.configuredIndex;
+      if (isCurrent && !report.awaitsVersion) peer.stopAwaitingVersion(term);
+      return;
+    }
+    const queries = members.list(peer).map(async ({ peerId }) =>
+      [peerId, await query(peerId)] as const
+    );
+    const reports = new Map(await Promise.all(queries));
+    const step = awaitsVersion
+      ? firstUpgrade(peer, reports, regions.values())
+      : laterUpgrade(peer, reports);
+    if (step === undefined) return;
+    const precondition = () => peer.awaitsVersion === awaitsVersion;
+    const change = { kind: "upgrade", ...step, confStateIndex, precondition } as const;
     await this.#deps.change(region, change, clock.now() + CHANGE_MS);
-    logger.info(`region ${regionId} peer ${peerId}: ${describe(change)}`);
+    if (step.isFinal) logger.info(`region ${regionId} peer ${peerId}: ${describe(change)}`);
   }
 
   /**
@@ -284,16 +295,6 @@ function promotionOf({ peer }: Region, round: number): MemberChange | undefined 
     : { kind: "promote", peerId };
 }
 
-/** Returns whether the region is new, or its members have published versions to agree on. */
-function mayUpgrade({ peer }: Region): boolean {
-  if (peer.awaitsVersion) return true;
-  if (peer.recordOf(peer.id)?.versions === undefined) return false;
-  const { voters, learners } = peer.status();
-  const published = [...voters, ...learners].map((id) => peer.recordOf(id)?.versions);
-  const members = published.map((versions) => versions ?? NO_VERSIONS);
-  return nextVersions(peer.agreedVersions, members) !== undefined;
-}
-
 function describe(change: MemberChange): string {
   const id = (peerId: PeerId): string => `peer ${peerId}`;
   switch (change.kind) {
@@ -305,7 +306,7 @@ function describe(change: MemberChange): string {
     case "remove":
       return `removed ${id(change.peerId)}, which is silent while the voter of its name responds`;
     case "upgrade":
-      return `all members support version ${change.versions.version} ` +
+      return `the cluster is at version ${change.versions.version} ` +
         `and schema version ${change.versions.machineVersion}`;
     default:
       return "published its addresses and version to the cluster";

@@ -69,6 +69,8 @@ export interface KnownPeers {
   successor(): PeerId;
   /** Returns whether this leader has applied all entries of earlier terms. */
   isEstablished(): boolean;
+  /** Returns whether the region is new and has yet to record its first version. */
+  awaitsVersion(): boolean;
 }
 
 /** A change that is written to the log. */
@@ -199,6 +201,8 @@ export class MemberChanges {
     const pending = this.#pending?.request.change.kind;
     const isBusy = pending === "update" || pending === "upgrade" || leadTransferee !== NO_PEER;
     if (isBusy || !this.#peers.isEstablished()) return "wait";
+    // A member that joined earlier could not tell that the region is new.
+    if (change.kind !== "upgrade" && this.#peers.awaitsVersion()) return "wait";
     const obstacle = this.#rejection(queued, change, status);
     if (obstacle !== undefined) return obstacle;
     const removed = change.kind === "swap"
@@ -265,7 +269,7 @@ export class MemberChanges {
     const context = encodeChangeContext({
       id: [this.#peerId, this.#epoch, sequence],
       members: request.members(),
-      versions: change.kind === "upgrade" ? change.versions : undefined,
+      ...(change.kind === "upgrade" && { versions: change.versions, isFinal: change.isFinal }),
     });
     try {
       this.#core().proposeConfChange(encode(change, status, this.#peers.list(), context));

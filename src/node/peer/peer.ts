@@ -29,14 +29,14 @@ import {
 import { FollowerActivity } from "./follower_activity.ts";
 import { FollowerPacing } from "./follower_pacing.ts";
 import { AppendQueue } from "./append_queue.ts";
-import { ApplyQueue, carriesCommand } from "./apply_queue.ts";
+import { ApplyQueue } from "./apply_queue.ts";
 import { coreStorage, createCore, describeSnapshot, ELECTION_TICK_DEFAULT } from "./core.ts";
 import { CommitNotifier } from "./commit_notifier.ts";
 import { CoreInput } from "./core_input.ts";
 import { CoreOutput } from "./core_output.ts";
 import { DiskWatchdog, mostAdvancedVoter } from "./disk_watchdog.ts";
 import { encodeProposalId } from "../common/envelope.ts";
-import { agreedVersions, isSame, NO_VERSIONS } from "../common/versions.ts";
+import { agreedVersions, isUnversioned, NO_VERSIONS } from "../common/versions.ts";
 import { DivergedError, InternalError, StoppedError } from "../contract/errors.ts";
 import {
   createPeerEffects,
@@ -49,6 +49,7 @@ import {
 } from "../contract/events.ts";
 import { checkLimits } from "../contract/limits.ts";
 import { LogLossDetector } from "./log_loss.ts";
+import { isNewLog } from "./new_log.ts";
 import { MemberChanges } from "./member_changes.ts";
 import type { PeerOptions } from "../contract/peer_options.ts";
 import { ProposalQueue } from "./proposals.ts";
@@ -69,12 +70,6 @@ const WAKING_EVENTS: ReadonlySet<PeerEvent["type"]> = new Set<PeerEvent["type"]>
   "unquiesce",
   "diverged",
 ]);
-
-/** Election timeouts under a leader for which a new region's proposals wait for its version. */
-const FIRST_VERSION_TIMEOUTS = 3;
-
-/** Entries without a command, such as those of elections, up to which a region counts as new. */
-const NEW_LOG_ENTRIES_MAX = 64;
 
 /** One replica of one region. */
 export class Peer {
@@ -129,8 +124,10 @@ export class Peer {
   readonly #heartbeatTick: number;
   #leaderlessTicks = 0;
   readonly #versions: Versions;
-  /** Remaining ticks for which proposals wait for the first agreed version of a new region. */
-  #firstVersionTicks = 0;
+  /** False once the region is known not to be new. */
+  #mayBeNew = true;
+  /** The last term whose leader was found to record no first version. */
+  #unversionedTerm = -1;
   #divergedIndex: number;
   #isRebuilding = false;
   #stopped = false;
@@ -166,9 +163,6 @@ export class Peer {
     const base = options.storage.firstIndex() - 1;
     const lastApplied = Math.max(options.lastApplied, base);
     const versions = this.#versions = options.versions ?? NO_VERSIONS;
-    if (!isSame({ ...versions, isHeld: false }, NO_VERSIONS) && isNewLog(options.storage)) {
-      this.#firstVersionTicks = FIRST_VERSION_TIMEOUTS * electionTick;
-    }
     const describe = () => this.snapshotMetadata(this.lastApplied);
     const storage = coreStorage(options.storage, lastApplied, describe);
     this.#storage = storage;
@@ -179,6 +173,7 @@ export class Peer {
       confStateIndex: () => this.confStateIndex,
       successor: () => this.successor,
       isEstablished: () => this.#appliedTerm === this.term || this.#skippedTerm === this.term,
+      awaitsVersion: () => this.awaitsVersion,
     }, electionTick);
     this.#appends = new AppendQueue(storage.initialState().hardState, counters);
     this.#divergedIndex = options.divergedIndex ?? 0;
@@ -460,9 +455,9 @@ export class Peer {
     return this.#applies.members;
   }
 
-  /** The versions that this replica supports. It does not hold back a region's first version. */
+  /** The versions that this replica supports. */
   get versions(): Versions {
-    return this.awaitsVersion ? { ...this.#versions, isHeld: false } : this.#versions;
+    return this.#versions;
   }
 
   /** The region's agreed versions, as of `confStateIndex`. */
@@ -471,12 +466,34 @@ export class Peer {
   }
 
   /**
-   * Whether the region is new and about to agree on its first version. The wait is limited, because
-   * a member may be down or set no version.
+   * Whether proposals and membership changes wait for the leader to record a new region's first
+   * version. A command thus precedes it only if some member sets no version.
    */
   get awaitsVersion(): boolean {
-    return this.#firstVersionTicks > 0 && this.members.upgrades === undefined &&
-      this.#counters.applyCommands === 0;
+    return this.#mayBeNew && !isUnversioned(this.#versions) &&
+      this.#unversionedTerm !== this.term && this.#isNew;
+  }
+
+  /** Whether the region has neither a version nor a command yet. */
+  get #isNew(): boolean {
+    return this.#mayBeNew &&= this.members.upgrades === undefined &&
+      isNewLog(this.#storage, this.#core);
+  }
+
+  /**
+   * Ends `awaitsVersion` for a term whose leader records none, as when it sets no version itself.
+   * @internal
+   */
+  stopAwaitingVersion(term: number): void {
+    this.#unversionedTerm = term;
+  }
+
+  /**
+   * The index up to which configuration changes are applied and durable.
+   * @internal
+   */
+  get configuredIndex(): number {
+    return this.#applies.skippedIndex;
   }
 
   /** Log index of the last applied configuration change. */
@@ -539,15 +556,20 @@ export class Peer {
   /** Returns the current status and counters. */
   status(): PeerStatus {
     const { version, machineVersion, build } = this.agreedVersions;
+    const core = describeCore(this.#core.status(), this.#nodeOf);
+    // The leader does not wait for a replica of a new region, nor for one that is still joining.
+    const isAsked = !this.#isNew && [...core.voters, ...core.learners].includes(this.id);
+    const limit = isAsked ? this.members.announced ?? this.agreedVersions : this.#versions;
     return {
       regionId: this.regionId,
       peerId: this.id,
       nodeId: this.nodeId,
-      ...describeCore(this.#core.status(), this.#nodeOf),
+      ...core,
       lastApplied: this.lastApplied,
       version: this.#versions.version,
       clusterVersion: version,
       machineRelease: { version: machineVersion, build },
+      rollbackLimit: { version: limit.version, machineVersion: limit.machineVersion },
       pendingProposals: this.#proposals.count,
       pendingProposalBytes: this.#proposals.bytes,
       pendingReads: this.#reads.count,
@@ -655,7 +677,6 @@ export class Peer {
       waiting.expire(now, effects);
     }
     this.#reads.tick();
-    if (this.#firstVersionTicks > 0 && this.leader !== NO_PEER) this.#firstVersionTicks--;
     const write = this.#appends.tick();
     if (write !== undefined) effects.appends.push(write);
     this.#watchDisk();
@@ -785,16 +806,6 @@ export class Peer {
   get #name(): string {
     return `region ${this.regionId} peer ${this.id}:`;
   }
-}
-
-/** Returns whether a log starts at the initial snapshot, is short, and has no command yet. */
-function isNewLog(log: LogStorage): boolean {
-  const [first, last] = [log.firstIndex(), log.lastIndex()];
-  if (first !== 2 || last > NEW_LOG_ENTRIES_MAX) return false;
-  for (let index = first; index <= last; index++) {
-    if (log.entries(index, index + 1, Infinity).some(carriesCommand)) return false;
-  }
-  return true;
 }
 
 function isFromLeader({ type }: Message): boolean {

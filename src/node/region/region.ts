@@ -483,7 +483,8 @@ export class Region implements ReceivingRegion, SendingRegion {
       if (this.retention !== undefined) this.retention.tick();
       else this.#dropObsoleteSnapshot();
       const index = this.#compactor.tick(outgoingIndex);
-      if (index !== undefined) void this.#compact(index);
+      // Only its complete log shows that a region is new.
+      if (index !== undefined && !this.peer.awaitsVersion) void this.#compact(index);
     } catch (error) {
       if (error instanceof RaftError) this.#fail(error);
       else this.#stateMachineFailed(error);

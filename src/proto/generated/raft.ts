@@ -11,7 +11,7 @@ const codec = /* @__PURE__ */ bundle(() => ({
   "eraftpb.EntryType": {"values":{"EntryNormal":0,"EntryConfChange":1,"EntryConfChangeV2":2}},
   "eraftpb.Entry": {"fields":{"type":{"id":1,"type":".eraftpb.EntryType","options":{"protoName":"entry_type"}},"term":{"id":2,"type":"uint64"},"index":{"id":3,"type":"uint64"},"data":{"id":4,"type":"bytes"},"syncLog":{"id":5,"type":"bool","options":{"protoName":"sync_log"}},"context":{"id":6,"type":"bytes"}}},
   "eraftpb.SnapshotMetadata": {"fields":{"confState":{"id":1,"type":".eraftpb.ConfState","options":{"protoName":"conf_state","always":true}},"index":{"id":2,"type":"uint64"},"term":{"id":3,"type":"uint64"},"members":{"id":15,"type":".eraftpb.MemberList"}}},
-  "eraftpb.MemberList": {"fields":{"records":{"id":1,"type":".eraftpb.Member","rule":"repeated"},"removed":{"id":2,"type":"uint64","rule":"repeated"},"upgrades":{"id":3,"type":".eraftpb.Upgrade","rule":"repeated"},"removedNames":{"id":4,"type":"string","rule":"repeated","options":{"protoName":"removed_names"}}}},
+  "eraftpb.MemberList": {"fields":{"records":{"id":1,"type":".eraftpb.Member","rule":"repeated"},"removed":{"id":2,"type":"uint64","rule":"repeated"},"upgrades":{"id":3,"type":".eraftpb.Upgrade","rule":"repeated"},"removedNames":{"id":4,"type":"string","rule":"repeated","options":{"protoName":"removed_names"}},"announced":{"id":5,"type":".eraftpb.Versions"}}},
   "eraftpb.Member": {"fields":{"peerId":{"id":1,"type":"uint64","options":{"protoName":"id"}},"nodeId":{"id":2,"type":"uint64","options":{"protoName":"node_id"}},"address":{"id":3,"type":"string"},"clientAddress":{"id":4,"type":"string","options":{"protoName":"client_address"}},"becomesVoter":{"id":5,"type":"bool","options":{"protoName":"becomes_voter"}},"replaces":{"id":6,"type":"uint64"},"name":{"id":7,"type":"string"},"joinToken":{"id":8,"type":"string","options":{"protoName":"join_token"}},"isSelfAdded":{"id":9,"type":"bool","options":{"protoName":"is_self_added"}},"versions":{"id":15,"type":".eraftpb.Versions"}}},
   "eraftpb.Versions": {"fields":{"version":{"id":1,"type":"uint64"},"machineVersion":{"id":2,"type":"uint64","options":{"protoName":"machine_version"}},"build":{"id":3,"type":"string"},"isHeld":{"id":4,"type":"bool","options":{"protoName":"is_held"}}}},
   "eraftpb.Upgrade": {"fields":{"index":{"id":1,"type":"uint64"},"versions":{"id":2,"type":".eraftpb.Versions"}}},
@@ -34,7 +34,7 @@ const codec = /* @__PURE__ */ bundle(() => ({
   "flaredb.raft.v1.InitialState": {"fields":{"regionId":{"id":1,"type":"uint64","options":{"protoName":"region_id"}},"digest":{"id":2,"type":"string"}}},
   "flaredb.raft.v1.BootstrapDisk": {"fields":{"nodeId":{"id":1,"type":"uint64","options":{"protoName":"node_id"}},"diskId":{"id":2,"type":"string","options":{"protoName":"disk_id"}}}},
   "flaredb.raft.v1.MemberStatusRequest": {"fields":{"regionId":{"id":1,"type":"uint64","options":{"protoName":"region_id"}},"peerId":{"id":2,"type":"uint64","options":{"protoName":"peer_id"}},"address":{"id":3,"type":"string"}}},
-  "flaredb.raft.v1.MemberStatusResponse": {"fields":{"role":{"id":1,"type":".flaredb.raft.v1.MemberStatusResponse.Role"},"members":{"id":2,"type":".eraftpb.Member","rule":"repeated"},"leaderPeerId":{"id":3,"type":"uint64","options":{"protoName":"leader_peer_id"}},"versions":{"id":4,"type":".eraftpb.Versions"},"lost":{"id":5,"type":"bool"},"stranded":{"id":6,"type":"bool"}},"nested":{"Role":{"values":{"NONE":0,"VOTER":1,"LEARNER":2,"REMOVED":3}}}},
+  "flaredb.raft.v1.MemberStatusResponse": {"fields":{"role":{"id":1,"type":".flaredb.raft.v1.MemberStatusResponse.Role"},"members":{"id":2,"type":".eraftpb.Member","rule":"repeated"},"leaderPeerId":{"id":3,"type":"uint64","options":{"protoName":"leader_peer_id"}},"versions":{"id":4,"type":".eraftpb.Versions"},"lost":{"id":5,"type":"bool"},"stranded":{"id":6,"type":"bool"},"configuredIndex":{"id":7,"type":"uint64","options":{"protoName":"configured_index"}},"awaitsVersion":{"id":8,"type":"bool","options":{"protoName":"awaits_version"}}},"nested":{"Role":{"values":{"NONE":0,"VOTER":1,"LEARNER":2,"REMOVED":3}}}},
   "flaredb.raft.v1.MemberChangeRequest": {"fields":{"regionId":{"id":1,"type":"uint64","options":{"protoName":"region_id"}},"timeoutMs":{"id":2,"type":"uint64","options":{"protoName":"timeout_ms"}},"addLearner":{"id":3,"type":".eraftpb.Member","options":{"protoName":"add_learner"}},"update":{"id":4,"type":".eraftpb.Member"},"promote":{"id":5,"type":".flaredb.raft.v1.MemberPromotion"},"remove":{"id":6,"type":".flaredb.raft.v1.MemberRemoval"},"swap":{"id":7,"type":".flaredb.raft.v1.MemberSwap"},"transfer":{"id":8,"type":".flaredb.raft.v1.LeadershipTransfer"}},"oneofs":{"change":{"oneof":["addLearner","update","promote","remove","swap","transfer"]}}},
   "flaredb.raft.v1.LeadershipTransfer": {"fields":{"peerId":{"id":1,"type":"uint64","options":{"protoName":"peer_id"}}}},
   "flaredb.raft.v1.MemberPromotion": {"fields":{"peerId":{"id":1,"type":"uint64","options":{"protoName":"peer_id"}}}},
@@ -43,7 +43,7 @@ const codec = /* @__PURE__ */ bundle(() => ({
   "flaredb.raft.v1.MemberChangeResponse": {"fields":{"result":{"id":1,"type":".flaredb.raft.v1.MemberChangeResult"},"error":{"id":2,"type":".flaredb.raft.v1.MemberChangeError"}},"oneofs":{"outcome":{"oneof":["result","error"]}}},
   "flaredb.raft.v1.MemberChangeResult": {"fields":{"index":{"id":1,"type":"uint64"},"voters":{"id":2,"type":"uint64","rule":"repeated"},"learners":{"id":3,"type":"uint64","rule":"repeated"}}},
   "flaredb.raft.v1.MemberChangeError": {"fields":{"code":{"id":1,"type":"string"},"message":{"id":2,"type":"string"},"noEffect":{"id":3,"type":"bool","options":{"protoName":"no_effect"}},"leaderPeerId":{"id":4,"type":"uint64","options":{"protoName":"leader_peer_id"}},"leaderNodeId":{"id":5,"type":"uint64","options":{"protoName":"leader_node_id"}}}},
-  "flaredb.raft.v1.ConfChangeContext": {"fields":{"proposer":{"id":1,"type":"uint64"},"epoch":{"id":2,"type":"uint64"},"sequence":{"id":3,"type":"uint64"},"members":{"id":4,"type":".eraftpb.Member","rule":"repeated"},"versions":{"id":5,"type":".eraftpb.Versions"}}},
+  "flaredb.raft.v1.ConfChangeContext": {"fields":{"proposer":{"id":1,"type":"uint64"},"epoch":{"id":2,"type":"uint64"},"sequence":{"id":3,"type":"uint64"},"members":{"id":4,"type":".eraftpb.Member","rule":"repeated"},"versions":{"id":5,"type":".eraftpb.Versions"},"isFinal":{"id":6,"type":"bool","options":{"protoName":"is_final"}}}},
   "flaredb.raft.v1.TraceContexts": {"fields":{"contexts":{"id":1,"type":".flaredb.raft.v1.TraceContext","rule":"repeated"}}},
   "flaredb.raft.v1.TraceContext": {"fields":{"entry":{"id":1,"type":"uint32"},"headers":{"id":2,"type":".flaredb.raft.v1.TraceHeader","rule":"repeated"}}},
   "flaredb.raft.v1.TraceHeader": {"fields":{"name":{"id":1,"type":"string"},"value":{"id":2,"type":"string"}}},
@@ -121,6 +121,8 @@ export interface MemberList {
   readonly upgrades: readonly Upgrade[];
   /** Names of removed members, until they are added again. */
   readonly removedNames: readonly string[];
+  /** Set if the last configuration change announced an upgrade. */
+  readonly announced?: Versions;
 }
 /** @ignore */
 export const MemberList: Codec<MemberList> = /* @__PURE__ */ codec(".eraftpb.MemberList");
@@ -433,16 +435,20 @@ export const MemberStatusRequest: Codec<MemberStatusRequest> = /* @__PURE__ */ c
 export interface MemberStatusResponse {
   /** `flaredb.raft.v1.MemberStatusResponse.role`. */
   readonly role: number;
-  /** IDs, addresses and names. This and the next two fields are set only for a member of the region. */
+  /** IDs, addresses and names. Fields 2 to 4, 7 and 8 are set only for a member of the region. */
   readonly members: readonly Member[];
   /** The leader, if the responder is it or heard from it within an election timeout. Otherwise 0. */
   readonly leaderPeerId: number;
-  /** The versions that the responder supports. Absent means all 0. */
+  /** The versions that the responder supports. */
   readonly versions?: Versions;
   /** A recovery of regions declared the caller's node lost, which then shuts down. Nothing else is set. */
   readonly lost: boolean;
   /** Without a region: a replica of the responder has long lacked a leader that it knows. */
   readonly stranded: boolean;
+  /** The index up to which the responder has applied configuration changes and made them durable. */
+  readonly configuredIndex: number;
+  /** Whether the responder waits for the first version of a new region. */
+  readonly awaitsVersion: boolean;
 }
 /** @ignore */
 export const MemberStatusResponse: Codec<MemberStatusResponse> = /* @__PURE__ */ codec(".flaredb.raft.v1.MemberStatusResponse");
@@ -557,8 +563,10 @@ export interface ConfChangeContext {
   readonly sequence: number;
   /** Each replaces the record with the same ID in the member list. */
   readonly members: readonly Member[];
-  /** If set, the agreed versions for all later entries. */
+  /** If set, an upgrade to these versions. The change only announces it, unless it is final. */
   readonly versions?: Versions;
+  /** Whether `versions` are the agreed versions for all later entries. */
+  readonly isFinal: boolean;
 }
 /** @ignore */
 export const ConfChangeContext: Codec<ConfChangeContext> = /* @__PURE__ */ codec(".flaredb.raft.v1.ConfChangeContext");

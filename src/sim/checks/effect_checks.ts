@@ -316,11 +316,17 @@ function inspectApply(replica: Replica, work: ApplyWork, replicas: Replicas): vo
   const { upgrades = [] } = work.members;
   const version = upgrades.find(({ index }) => index === work.index)?.versions.version;
   if (version !== undefined) coverage.add("version upgrades");
-  replica.oracle.versions.configured(
+  const isPartial = replica.oracle.versions.configured(
     replica.world.now,
-    version === undefined ? undefined : { version, isFirst: upgrades.length === 1 },
-    [...work.confState.voters, ...work.confState.learners].flatMap((id) => replicas.get(id) ?? []),
+    version === undefined ? undefined : { version, index: work.index },
+    [...work.confState.voters, ...work.confState.learners].map((id) =>
+      // The runs of a replica that lost its disk are unknown.
+      replicas.get(id) ??
+        { name: `peer ${id}`, runs: [{ version: Infinity, isHeld: false, endUs: Infinity }] }
+    ),
+    work.confState.voters.length,
   );
+  if (isPartial) coverage.add("first versions recorded without a member");
   for (const event of membershipEvents(before, work.confState)) coverage.add(event);
   const leads = replica.peer!.state === "leader";
   if (leads && !work.confState.voters.includes(replica.peerId)) coverage.add("leaders removed");

@@ -23,9 +23,13 @@ export class VersionOracle {
   committed = 0;
   /** The highest version in any written entry. */
   written = 0;
+  /** The versions that replicas have run, and a first one that other regions may have set. */
+  readonly known: Set<number> = new Set();
   readonly #byIndex: number[] = [];
   /** Virtual time at which the newest configuration was first applied. */
   #configuredUs = 0;
+  /** Index of the first committed command or upgrade. */
+  #firstIndex = Infinity;
 
   /** Records an entry when it is first written. */
   write(entry: RaftLogEntry): void {
@@ -35,13 +39,20 @@ export class VersionOracle {
   /** Records the next committed entry, whose proposal may have required a version. */
   commit(entry: RaftLogEntry, requires = 0): void {
     const before = this.#byIndex[entry.index] = this.committed;
-    this.committed = versionIn(entry) ?? before;
+    const version = versionIn(entry);
+    this.committed = version ?? before;
+    if (version !== undefined || (entry.type === "normal" && entry.command.length > 0)) {
+      this.#firstIndex = Math.min(this.#firstIndex, entry.index);
+    }
     if (this.committed >= before && requires <= before) return;
     violated("version", `entry ${entry.index} lowers version ${before} or requires a higher one`);
   }
 
   /** Checks the version with which a replica that supports `supported` applies a command. */
   checkCommand({ index, version }: LogCommand, supported: number): void {
+    if (!this.known.has(version)) {
+      violated("version", `index ${index} is applied at version ${version}, which no member ran`);
+    }
     if (version === this.#byIndex[index] && version <= supported) return;
     violated(
       "version",
@@ -52,25 +63,33 @@ export class VersionOracle {
 
   /**
    * Records a new configuration. If it raises the version to `version`, each member must have run
-   * such a release since the previous one, and without holding unless the version is the first.
+   * such a release since the previous one, without holding. For the first version of a new region,
+   * a majority is enough and may hold.
+   *
+   * @returns Whether a member was left out.
    */
   configured(
     nowUs: number,
-    upgrade: { readonly version: number; readonly isFirst: boolean } | undefined,
+    upgrade: { readonly version: number; readonly index: number } | undefined,
     members: readonly { readonly name: string; readonly runs: readonly ReplicaRun[] }[],
-  ): void {
+    voters: number,
+  ): boolean {
     const sinceUs = this.#configuredUs;
     this.#configuredUs = nowUs;
-    if (upgrade === undefined) return;
+    if (upgrade === undefined) return false;
+    const isFirst = upgrade.index === this.#firstIndex;
+    if (isFirst && upgrade.version > 0) this.known.add(upgrade.version);
     const confirms = ({ version, isHeld, endUs }: ReplicaRun) =>
-      endUs >= sinceUs && version >= upgrade.version && (upgrade.isFirst || !isHeld);
-    const other = members.find(({ runs }) => !runs.some(confirms));
-    if (other === undefined) return;
-    violated("version", `the version rose to ${upgrade.version} without ${other.name}`);
+      endUs >= sinceUs && version >= upgrade.version && (isFirst || !isHeld);
+    const others = members.filter(({ runs }) => !runs.some(confirms));
+    if (others.length === 0) return false;
+    if (isFirst && others.length < members.length - voters / 2) return true;
+    violated("version", `the version rose to ${upgrade.version} without ${others[0].name}`);
   }
 }
 
 function versionIn({ type, command }: RaftLogEntry): number | undefined {
   if (type === "normal") return undefined;
-  return decodeChangeContext(decodeConfChange(type, command).context)?.versions?.version;
+  const context = decodeChangeContext(decodeConfChange(type, command).context);
+  return context?.isFinal ? context.versions?.version : undefined;
 }

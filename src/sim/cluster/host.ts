@@ -610,7 +610,10 @@ export class Host {
   #upgrade(): void {
     const replicas = [...this.replicas.values()];
     const version = Math.max(...replicas.map(({ oracle }) => oracle.versions.written));
-    if (version <= this.#version) {
+    const mayStop = replicas.some(({ oracle, allowedRelease }) =>
+      oracle.versions.written > this.#version && allowedRelease !== this.release
+    );
+    if (!mayStop) {
       const text = `node ${this.id} stopped as too old at version ${this.#version}`;
       return this.#world.fail(new InvariantViolation("version", text));
     }

@@ -100,6 +100,8 @@ export class Replica {
   ledTerm = 0;
   /** The release and end of each run of this replica. */
   readonly runs: ReplicaRun[] = [];
+  /** The deployed release, if it is a rollback that this replica's status allowed. */
+  allowedRelease: object | undefined;
   /** Initial log for an empty disk. */
   readonly #image: LogImage;
   readonly #createMachine: () => SimStateMachine;
@@ -166,6 +168,7 @@ export class Replica {
     this.seenApplied = applied;
     this.peer = peer;
     this.runs.push({ ...peer.versions, endUs: Infinity });
+    this.oracle.versions.known.add(peer.versions.version);
     if (
       peer.term === currentTerm && peer.commitIndex >= this.seenCommit &&
       peer.lastApplied === applied && (lacksState || applied >= truncatedIndex)

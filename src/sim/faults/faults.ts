@@ -190,8 +190,15 @@ export class Faults {
         this.#later(wait, () => this.#deploy(each, { version, holdVersion }, downUs));
         wait += random.between(5_000, 80_000);
       }
+      if (!random.hits(500)) return;
+      // The operator reverts each node that allows it, at about the time of the upgrade's entries.
+      for (const each of hosts) {
+        const downUs = random.between(1_000, 30_000);
+        this.#later(wait + random.between(0, 100_000), () => this.#rollBack(each, downUs));
+      }
     },
     "rollback": ({ host, random }) => {
+      if (random.hits(500)) return this.#rollBack(host, random.skewed(1_000, 200_000));
       const version = Math.max(0, host.release.version - 1);
       this.#deploy(host, { version, holdVersion: false }, random.skewed(1_000, 200_000));
     },
@@ -383,6 +390,17 @@ export class Faults {
   #deploy(host: Host, release: Host["release"], downUs: number): void {
     this.#crash(host, true, downUs);
     host.release = release;
+  }
+
+  /** Rolls a node back as far as the status of all its replicas allows. It must then not stop. */
+  #rollBack(host: Host, downUs: number): void {
+    const replicas = [...host.replicas.values()];
+    const limits = replicas.map(({ peer }) => peer?.status().rollbackLimit.version ?? Infinity);
+    const version = Math.max(0, ...limits);
+    if (!host.isUp || version >= host.release.version) return;
+    this.#world.coverage.add("rollbacks that the status allowed");
+    this.#deploy(host, { version, holdVersion: false }, downUs);
+    for (const replica of replicas) replica.allowedRelease = host.release;
   }
 
   #restartLater(host: Host, delayUs: number): void {

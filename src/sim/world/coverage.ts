@@ -124,6 +124,8 @@ export const RARE_EVENTS = [
   "members destroyed",
   "crashes while a replica is created or destroyed",
   "version upgrades",
+  "first versions recorded without a member",
+  "rollbacks that the status allowed",
   "proposals rejected for their version",
   "members stopped as too old",
   "quiescence drills",

@@ -125,9 +125,11 @@ export class RequestClient {
         if (keep) this.#keepIdle(nodeId, connection);
         else client.close();
       };
-      const fail = (reason: string, wasRejected = false): void => {
+      const fail = (reason: string, code: number = GrpcStatus.UNKNOWN): void => {
         release();
-        reject(new NoResponseError(nodeId, reason, client.hasConnected && !wasRejected));
+        const mayHaveArrived = client.hasConnected && !NOT_PROCESSED.has(code);
+        const isUnimplemented = code === GrpcStatus.UNIMPLEMENTED;
+        reject(new NoResponseError(nodeId, reason, mayHaveArrived, { isUnimplemented }));
       };
       const timer = setTimeout(
         () =>
@@ -137,9 +139,7 @@ export class RequestClient {
       const cancel = (): void => fail("the local node is shutting down");
       this.#open.add(cancel);
       client.ask(encoded, (error, bytes) => {
-        if (error) {
-          return fail(error.details || `status ${error.code}`, NOT_PROCESSED.has(error.code));
-        }
+        if (error) return fail(error.details || `status ${error.code}`, error.code);
         let response: AskResponse;
         try {
           response = decodeAskResponse(bytes!);

@@ -19,8 +19,21 @@ export const VERSION_MUTANTS: readonly Mutant[] = [
   ...mutantsOf("node/membership/monitor.ts", [
     [
       "raises the version on published records alone",
-      "if (member.peerId === peerId) return peer.versions;",
-      "if (member.peerId > 0) return peer.recordOf(member.peerId)?.versions ?? NO_VERSIONS;",
+      "reportOf(ask(members.nodeOf(peer, id), { region }))",
+      "({ versions: peer.recordOf(id)?.versions ?? peer.versions, " +
+      "configuredIndex: Infinity, awaitsVersion: false })",
+    ],
+  ]),
+  ...mutantsOf("node/peer/peer.ts", [
+    [
+      "allows a rollback after an announcement",
+      "this.members.announced ?? this.agreedVersions",
+      "this.agreedVersions",
+    ],
+    [
+      "proposes before a new region has a version",
+      "this.lastApplied > 0 && !this.awaitsVersion",
+      "this.lastApplied > 0",
     ],
   ]),
 ];

@@ -11,6 +11,8 @@ import {
 } from "../../../src/backup/mod.ts";
 import { openWith } from "../../../src/embed/mod.ts";
 import { json, type LogCommand } from "../../../src/node/mod.ts";
+import { decodeChangeContext } from "../../../src/node/common/member_list.ts";
+import { decodeConfChange, type RaftLogEntry } from "../../../src/raft/mod.ts";
 import { SqliteMachine } from "../../../src/sqlite/mod.ts";
 import { TestCluster, type TestClusterOptions } from "../../../src/testing/mod.ts";
 import { MemoryNetwork } from "../../../src/transport/mod.ts";
@@ -103,12 +105,18 @@ fullTest("a cluster that restarts before its first command still counts as new",
 fullTest("the version waits for a member that is down, and is the same on replay", async () => {
   const cluster = await openCluster({ version: 1 });
   try {
+    await published(cluster, 1, "1,1,1");
     await versionAt(cluster, 1);
     await cluster.stop(3);
     for (const id of [1, 2]) await cluster.restart(id, { version: 2 });
     await idle(cluster);
     await assert.rejects(cluster.member(1).node.propose(null, { requires: 2 }), UNSUPPORTED);
     await versionAt(cluster, 1);
+    await published(cluster, 1, "2,2,1");
+    const leader = await cluster.leader();
+    const blockersAt = (id: number) => cluster.member(id).node.status().upgradeBlockers;
+    assert.deepEqual(blockersAt(leader.id), [{ peerId: 3, reason: "unresponsive" }]);
+    assert.deepEqual(blockersAt(3 - leader.id), [{ peerId: 3, reason: "too-old" }]);
     await cluster.restart(3, { version: 3 });
     await reached(cluster, 2);
     await published(cluster, 1, "2,2,3");
@@ -152,6 +160,9 @@ fullTest("holdVersion on one member keeps a rollback possible", async () => {
     await published(cluster, 2, "2,2,2");
     await idle(cluster);
     assert.equal(cluster.member(2).node.members()[0].holdVersion, true);
+    const { upgradeBlockers, rollbackLimit } = cluster.member(2).node.status();
+    assert.deepEqual(upgradeBlockers, [{ peerId: 1, reason: "held" }]);
+    assert.equal(rollbackLimit.version, 1);
     await cluster.restart(2, { version: 1 });
     assert.equal(await versionAt(cluster, 2), 1);
     await cluster.restart(2, { version: 2 });
@@ -161,6 +172,44 @@ fullTest("holdVersion on one member keeps a rollback possible", async () => {
     await cluster.close();
   }
 });
+
+for (const isFinal of [false, true]) {
+  const step = isFinal ? "final entry" : "announcement";
+  fullTest(`the rollback limit is right while an upgrade's ${step} is in flight`, async () => {
+    const cluster = await openCluster({ version: 1 });
+    try {
+      await versionAt(cluster, 1);
+      const isStep = ({ type, command }: RaftLogEntry) => {
+        if (type === "normal") return false;
+        const context = decodeChangeContext(decodeConfChange(type, command).context);
+        return context?.versions?.version === 2 && context.isFinal === isFinal;
+      };
+      let index = 0;
+      cluster.network.setDeliveryPolicy(({ item: { message } }) => {
+        const entry = message.entries.find(isStep);
+        index ||= entry?.index ?? 0;
+        return entry !== undefined || index === 0 ? [0] : [];
+      });
+      for (const id of [1, 2, 3]) await cluster.restart(id, { version: 2 });
+      const statuses = () => cluster.members.map(({ node }) => node.status());
+      await until(
+        step,
+        () => index > 0 && statuses().filter((it) => it.lastIndex >= index).length > 1,
+      );
+      const limit = isFinal ? 2 : 1;
+      for (const { clusterVersion, rollbackLimit } of statuses()) {
+        assert.deepEqual([clusterVersion, rollbackLimit.version], [1, limit]);
+      }
+      for (const id of [1, 2, 3]) await cluster.stop(id);
+      cluster.network.setDeliveryPolicy(() => [0]);
+      for (const id of [1, 2, 3]) await cluster.restart(id, { version: limit });
+      for (const id of [1, 2, 3]) assert.equal(await versionAt(cluster, id), limit);
+      await until("the limit", () => statuses().every((it) => it.rollbackLimit.version === limit));
+    } finally {
+      await cluster.close();
+    }
+  });
+}
 
 fullTest("a member that is too old cannot join, and a current one gets the version", async () => {
   const cluster = await openCluster({});
@@ -242,6 +291,33 @@ fullTest("a backup and a recovered member keep the version", async () => {
       await cluster.close();
     }
   } finally {
+    rmSync(directory, { recursive: true });
+  }
+});
+
+fullTest("a cluster that is restored from a backup without a version is new", async () => {
+  const directory = mkdtempSync(join(tmpdir(), "flaredb-versions-"));
+  const [file, data] = ["backup", "data"].map((name) => join(directory, name));
+  const cluster = await openCluster({ size: 1 });
+  try {
+    await versionAt(cluster, 1);
+    await saveBackup(cluster.member(1).node, file);
+    await restoreBackup({ file, data, id: 1, cluster: "new", voters: [1] });
+    const machine = new Recorder();
+    const node = await openWith(() => new MemoryNetwork().transport(1), {
+      id: 1,
+      cluster: "new",
+      data,
+      members: { 1: "127.0.0.1:1" },
+      machine,
+      ...CODECS,
+      version: 3,
+      holdVersion: true,
+    });
+    await node.propose(null as never).finally(() => node.stop());
+    assert.deepEqual(machine.versions, [0, 3]);
+  } finally {
+    await cluster.close();
     rmSync(directory, { recursive: true });
   }
 });

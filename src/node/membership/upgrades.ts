@@ -1,0 +1,97 @@
+/**
+ * Decides a region's next version from its members' responses. See `docs/internals/membership.md`.
+ *
+ * @module
+ */
+
+import type { PeerId, Versions } from "../../raft/mod.ts";
+import { commonVersions, isSame, nextVersions, NO_VERSIONS, supports } from "../common/versions.ts";
+import { NoResponseError } from "../../transport/errors.ts";
+import type { UpgradeBlocker } from "../contract/status.ts";
+import type { Peer } from "../peer/peer.ts";
+import type { Region } from "../region/region.ts";
+import type { NodeMembers } from "./node_members.ts";
+import type { ReportedStatus } from "./request_codec.ts";
+
+/** What a member reports about itself. */
+type VersionReport = Pick<Peer, "versions" | "configuredIndex" | "awaitsVersion">;
+
+/** The report of each member that was asked, or undefined if it did not respond. */
+type Reports = ReadonlyMap<PeerId, VersionReport | undefined>;
+
+/** An upgrade for the leader to propose, if there is one yet. */
+type Step = { readonly versions: Versions; readonly isFinal: boolean } | undefined;
+
+/** Returns the report in a response, if any. A member that implements no requests has no version. */
+export async function reportOf(
+  response: Promise<ReportedStatus>,
+): Promise<VersionReport | undefined> {
+  try {
+    const { versions, configuredIndex, awaitsVersion } = await response;
+    return versions && { versions, configuredIndex, awaitsVersion };
+  } catch (error) {
+    if (!(error instanceof NoResponseError && error.isUnimplemented)) return undefined;
+    return { versions: NO_VERSIONS, configuredIndex: 0, awaitsVersion: false };
+  }
+}
+
+/** Returns the first version of a new region: the lowest among a responding majority. */
+export function firstUpgrade(peer: Peer, reports: Reports, regions: Iterable<Region>): Step {
+  const { voters, progress } = peer.status();
+  const silent = [...reports.keys()].filter((id) => !reports.get(id));
+  // Another node may create its replica a moment later.
+  if (silent.some((id) => peer.isAlive(id) && progress?.get(id)?.matchIndex === 0)) {
+    return undefined;
+  }
+  if (voters.filter((id) => reports.get(id)).length <= voters.length / 2) return undefined;
+  const all = [...reports.values()].flatMap((report) => report?.versions ?? []);
+  const common = commonVersions(all);
+  // A silent member may be older, and a held one may be rolled back: stay with the other regions.
+  let inUse = 0;
+  if (silent.length > 0 || all.some(({ isHeld }) => isHeld)) {
+    for (const other of regions) inUse = Math.max(inUse, other.peer.agreedVersions.version);
+  }
+  const version = Math.min(common.version, inUse || Infinity);
+  return { versions: { ...common, version }, isFinal: true };
+}
+
+/** Returns the next step of an upgrade. It is final once all members have stored its announcement. */
+export function laterUpgrade(peer: Peer, reports: Reports): Step {
+  const all = [...reports.values()];
+  if (!all.every((report) => report !== undefined)) return undefined;
+  const versions = nextVersions(peer.agreedVersions, all.map((report) => report.versions));
+  if (versions === undefined) return undefined;
+  const { announced } = peer.members;
+  if (announced === undefined || !isSame(announced, versions)) return { versions, isFinal: false };
+  const isStored = all.every(({ configuredIndex }) => configuredIndex >= peer.confStateIndex);
+  return isStored ? { versions, isFinal: true } : undefined;
+}
+
+/** Returns whether the members have published versions to agree on. */
+export function mayUpgrade(peer: Peer): boolean {
+  if (peer.recordOf(peer.id)?.versions === undefined) return false;
+  const { voters, learners } = peer.status();
+  const published = [...voters, ...learners].map((id) => peer.recordOf(id)?.versions);
+  const members = published.map((versions) => versions ?? NO_VERSIONS);
+  return nextVersions(peer.agreedVersions, members) !== undefined;
+}
+
+/** Returns the members that keep a region below versions that some member supports. */
+export function upgradeBlockers(peer: Peer, members: NodeMembers): UpgradeBlocker[] {
+  const list = members.list(peer);
+  // A member that has published nothing yet still supports the agreed versions.
+  const agreed = peer.agreedVersions;
+  const all = list.map(({ peerId }) =>
+    peerId === peer.id ? peer.versions : peer.recordOf(peerId)?.versions ?? agreed
+  );
+  const newer = all.filter((versions) => !supports(agreed, versions));
+  if (newer.length === 0 || peer.awaitsVersion) return [];
+  return list.flatMap(({ peerId, name }, at) => {
+    const reason = peerId !== peer.id && !peer.isAlive(peerId)
+      ? "unresponsive"
+      : !newer.every((versions) => supports(all[at], versions))
+      ? "too-old"
+      : all[at].isHeld && "held";
+    return reason ? { peerId, ...(name !== undefined && { name }), reason } as const : [];
+  });
+}
