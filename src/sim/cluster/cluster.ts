@@ -41,6 +41,7 @@ export const STREAMS = {
   majority: 7,
   divergence: 20,
   releases: 8,
+  earlyCrash: 9,
   faults: 1000,
 } as const;
 

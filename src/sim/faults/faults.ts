@@ -248,6 +248,8 @@ export class Faults {
     this.#only = only === undefined ? undefined : new Set(only);
     this.#scheduleNext(0);
     this.#scheduleRepair();
+    const random = new RandomStream(seed, STREAMS.earlyCrash);
+    if (cluster.newestVersion > 0 && random.hits(300)) this.#crashAfterBootstrap(random);
     if (cluster.isMultiRegion) {
       this.#scheduleReconciliation(new RandomStream(seed, STREAMS.lifecycle));
     }
@@ -390,6 +392,14 @@ export class Faults {
   #deploy(host: Host, release: Host["release"], downUs: number): void {
     this.#crash(host, true, downUs);
     host.release = release;
+  }
+
+  /** Crashes a node right after bootstrap, so that the regions begin while a member is down. */
+  #crashAfterBootstrap(random: RandomStream): void {
+    const hosts = [...this.#cluster.hosts.values()];
+    if (hosts.every(({ isUp }) => isUp)) {
+      this.#crash(random.pick(hosts), true, randomDuration(random));
+    } else this.#later(1_000, () => this.#crashAfterBootstrap(random));
   }
 
   /** Rolls a node back as far as the status of all its replicas allows. It must then not stop. */

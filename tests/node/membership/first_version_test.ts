@@ -48,6 +48,15 @@ async function versionAt(cluster: TestCluster, regionId: number, id = 1): Promis
   return (await cluster.complete(cluster.node(id).propose(command("a"), options))).result;
 }
 
+/** Creates a region in which `leader` campaigns first, and returns the version of a command. */
+async function versionUnder(cluster: TestCluster, leader: number): Promise<unknown> {
+  const regionId = leader + 2;
+  await create(cluster, regionId, [...cluster.others(leader), leader]);
+  const version = await versionAt(cluster, regionId, 2);
+  assert.equal(cluster.node(leader).status(regionId).role, "leader");
+  return version;
+}
+
 const HELD = { version: 7, holdVersion: true };
 
 test("a region that is created while a member is down starts at the others' version", () =>
@@ -78,10 +87,7 @@ for (const lowest of [0, 6]) {
   for (const leader of [1, 3]) {
     test(`a region starts at version ${lowest} of member 3 if member ${leader} leads`, () =>
       withNodes([HELD, HELD, { version: lowest }], async (cluster) => {
-        await create(cluster, 1, [1, 2, 3]);
-        cluster.node(leader).campaign(1);
-        assert.equal(await versionAt(cluster, 1, 2), lowest);
-        assert.equal(cluster.node(leader).status(1).role, "leader");
+        assert.equal(await versionUnder(cluster, leader), lowest);
       }));
   }
 }
@@ -98,10 +104,7 @@ for (const leader of [1, 3]) {
           to === 3 ? Promise.reject(error) : request(to, ...rest);
         await cluster.start(id, { ...HELD, transport });
       }
-      await create(cluster, 1, [1, 2, 3]);
-      cluster.node(leader).campaign(1);
-      assert.equal(await versionAt(cluster, 1, 2), 0);
-      assert.equal(cluster.node(leader).status(1).role, "leader");
+      assert.equal(await versionUnder(cluster, leader), 0);
     }));
 }
 

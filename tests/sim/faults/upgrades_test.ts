@@ -16,5 +16,6 @@ fullTest("mixed versions cause upgrades, rejections and stops, and no violation"
   assert.ok(coverage.get("version upgrades") > 10);
   assert.ok(coverage.get("proposals rejected for their version") > 0);
   assert.ok(coverage.get("rollbacks that the status allowed") > 0);
+  assert.ok(coverage.get("first versions recorded without a member") > 0);
   assert.ok(coverage.get("members stopped as too old") > 0);
 });
