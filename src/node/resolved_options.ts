@@ -25,7 +25,7 @@ import { ELECTION_TICK_DEFAULT } from "./peer/core.ts";
 import { type DivergenceMarks, marksOf } from "./divergence/marks.ts";
 import { Peer } from "./peer/peer.ts";
 import type { PeerOptions } from "./contract/peer_options.ts";
-import { NODE_REGION_ID } from "./scheduling/liveness.ts";
+import { NODE_REGION_ID } from "../transport/contract.ts";
 import type { SessionLimits } from "./sessions/limits.ts";
 import { FileSnapshotStore } from "./snapshots/file_store.ts";
 import { MemorySnapshotStore } from "./snapshots/memory_store.ts";

@@ -10,18 +10,19 @@
  */
 
 import type { Message, MessageType } from "../raft/mod.ts";
-import type {
-  IncomingSnapshot,
-  RegionMessage,
-  SnapshotSink,
-  TransportHandler,
+import {
+  type IncomingSnapshot,
+  NODE_REGION_ID,
+  type RegionMessage,
+  type SnapshotSink,
+  type TransportHandler,
 } from "../transport/contract.ts";
 import { tooOldError } from "./common/versions.ts";
 import type { StatusExchange } from "./membership/status_exchange.ts";
 import type { UnknownPeers } from "./membership/unknown_peers.ts";
 import type { Region } from "./region/region.ts";
 import type { SnapshotReceiver } from "./snapshots/receiver.ts";
-import { NODE_REGION_ID, QUIESCENCE_FEATURE } from "./scheduling/liveness.ts";
+import { QUIESCENCE_FEATURE } from "./scheduling/liveness.ts";
 import type { Scheduler } from "./scheduling/scheduler.ts";
 import type { NodeMembers } from "./membership/node_members.ts";
 import type { NodeContext } from "./node_context.ts";

@@ -11,17 +11,15 @@
 
 import * as pb from "../proto/generated/raft.ts";
 import { WireError } from "../proto/mod.ts";
-import type { Message } from "../raft/mod.ts";
-import { decodeMessage, ENTRIES_PER_MESSAGE_MAX, messageToProto } from "./message.ts";
+import { ENTRIES_PER_MESSAGE_MAX } from "./message.ts";
+import {
+  decodeWithSignal,
+  NODE_REGION_ID,
+  nodeHeartbeat,
+  type RegionMessage,
+  withNamedSignal,
+} from "./signals.ts";
 import { lengthFieldSize, uintFieldSize } from "./sizes.ts";
-
-/** A message and the region it belongs to. */
-export interface RegionMessage {
-  /** ID of the region (Raft group). At least 1. */
-  readonly regionId: number;
-  /** The Raft message. Must not have a local-only or storage type. */
-  readonly message: Message;
-}
 
 /** Maximum number of messages in a frame. */
 export const MESSAGES_PER_FRAME_MAX = 65_536;
@@ -60,12 +58,13 @@ export interface FrameLimits {
 }
 
 /**
- * Returns a message's size within a frame, given its `messageWireSize`.
+ * Returns a message's size within a frame, given its `messageWireSize`. For a message with a
+ * signal (`signals.ts`), it is an upper bound.
  *
  * @throws WireError `WIRE_INTEGER_RANGE` if the region ID is not an integer from 1 to 2^53-1.
  */
 export function frameItemSize(regionId: number, messageBytes: number): number {
-  if (regionId === 0) throw regionZero("encode");
+  if (regionId === 0) throw invalidRegion("encode", 0);
   return lengthFieldSize(
     uintFieldSize("RegionMessage.regionId", regionId) + lengthFieldSize(messageBytes),
   );
@@ -83,9 +82,9 @@ export function encodeFrame<Bytes extends Uint8Array = Uint8Array>(
   allocate?: (length: number) => Bytes,
 ): Bytes {
   if (items.length > MESSAGES_PER_FRAME_MAX) throw tooManyMessages(items.length);
-  const messages = items.map(({ regionId, message }) => {
-    if (regionId === 0) throw regionZero("encode");
-    return { regionId, message: messageToProto(message) };
+  const messages = items.map((item) => {
+    if (item.regionId === 0) throw invalidRegion("encode", 0);
+    return withNamedSignal(item);
   });
   return FRAME.encode({ messages }, allocate) as Bytes;
 }
@@ -122,13 +121,15 @@ export function decodeFrame(bytes: Uint8Array, limits: FrameLimits = {}): Decode
 }
 
 function decodeRegionMessage(bytes: Uint8Array, messageBytesMax: number): RegionMessage {
-  const { regionId, message } = REGION_MESSAGE.decode(bytes);
-  if (regionId === 0) throw regionZero("decode");
+  const item = REGION_MESSAGE.decode(bytes);
+  if (item.nodeHeartbeat !== undefined) return nodeHeartbeat(item.nodeHeartbeat);
+  const { regionId, message } = item;
+  if (regionId === 0 || regionId === NODE_REGION_ID) throw invalidRegion("decode", regionId);
   if (message === undefined) {
     throw new WireError("WIRE_MALFORMED", "Cannot decode a RegionMessage without a message");
   }
   checkMessageBytes(message.length, messageBytesMax);
-  return { regionId, message: decodeMessage(message) };
+  return { regionId, message: decodeWithSignal(message, item) };
 }
 
 function checkMessageBytes(length: number, messageBytesMax: number): void {
@@ -137,8 +138,9 @@ function checkMessageBytes(length: number, messageBytesMax: number): void {
   throw new WireError("WIRE_LIMIT", text);
 }
 
-function regionZero(action: string): WireError {
-  const text = `Cannot ${action} a message of region 0: regions are numbered from 1`;
+function invalidRegion(action: string, regionId: number): WireError {
+  const text =
+    `Cannot ${action} a message of region ${regionId}: regions are numbered from 1 to 2^53-2`;
   return new WireError("WIRE_INTEGER_RANGE", text);
 }
 

@@ -26,5 +26,6 @@ export {
   type Reply,
   type Welcome,
 } from "./handshake.ts";
+export { NO_WAITERS, NODE_REGION_ID, nodeHeartbeat, type RegionMessage } from "./signals.ts";
 export * from "./ask.ts";
 export * from "./snapshot_stream.ts";

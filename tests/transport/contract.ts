@@ -1,6 +1,7 @@
 /** Contract tests that every `Transport` implementation must pass. */
 
 import { test } from "node:test";
+import { nodeHeartbeat } from "../../src/wire/mod.ts";
 import assert from "node:assert/strict";
 import { createMessage } from "../../src/raft/mod.ts";
 import { NoResponseError, type Transport } from "../../src/transport/mod.ts";
@@ -41,7 +42,8 @@ export function transportContract(
       a.transport.addNode(2, factory.address(b.transport));
       const batch = [
         ...heartbeats(50),
-        { regionId: 2 ** 53 - 1, message: append() },
+        { regionId: 2 ** 53 - 2, message: append() },
+        nodeHeartbeat({ incarnation: 7, outages: 1 }),
         proposal(100),
       ];
       a.transport.send(2, batch);

@@ -1,7 +1,7 @@
 import { test } from "node:test";
 import assert from "node:assert/strict";
 import * as fc from "fast-check";
-import { createEntry, createMessage } from "../../src/raft/mod.ts";
+import { createEntry, createMessage, type Message } from "../../src/raft/mod.ts";
 import {
   decodeFrame,
   decodeHello,
@@ -11,7 +11,11 @@ import {
   encodeHello,
   encodeMessage,
   encodeReply,
+  frameItemSize,
   messageWireSize,
+  NO_WAITERS,
+  NODE_REGION_ID,
+  nodeHeartbeat,
 } from "../../src/wire/mod.ts";
 import {
   asText,
@@ -47,9 +51,43 @@ test("decodeMessage() reads messages encoded by protobufjs", async () => {
   }));
 });
 
+/** Clears the field that would be a signal in a message of this type. */
+function withoutSignal(value: Message): Message {
+  if (value.type === "append-response") return { ...value, context: undefined };
+  if (value.type === "heartbeat-response") return { ...value, reject: false };
+  return value.type === "heartbeat" ? { ...value, index: 0 } : value;
+}
+
+test("signals travel in named fields, and are never read from the Raft message", () => {
+  const encode = (item: object) => encodeBySchema("flaredb.raft.v1.Frame", { messages: [item] });
+  const signals = [
+    [{ type: "append-response", context: NO_WAITERS }, { noWaiters: true }],
+    [{ type: "heartbeat-response", reject: true }, { wakeUp: true }],
+    [{ type: "heartbeat", index: 77 }, { quiesceIncarnation: 77 }],
+  ] as const;
+  for (const [fields, named] of signals) {
+    const message = createMessage({ from: 1, to: 2, ...fields });
+    const plain = withoutSignal(message);
+    const bytes = encodeFrame([{ regionId: 5, message }]);
+    assert.deepEqual(bytes, encode({ regionId: 5, message: messageFields(plain), ...named }));
+    assert.deepEqual(decodeFrame(bytes).messages, [{ regionId: 5, message }]);
+    assert.ok(bytes.length <= frameItemSize(5, messageWireSize(message)));
+    const unnamed = encode({ regionId: 5, message: messageFields(message) });
+    assert.deepEqual(decodeFrame(unnamed).messages, [{ regionId: 5, message: plain }]);
+  }
+  const fields = { incarnation: 77, outages: 2 };
+  const heartbeat = nodeHeartbeat(fields);
+  assert.deepEqual(encodeFrame([heartbeat]), encode({ nodeHeartbeat: fields }));
+  assert.deepEqual(decodeFrame(encodeFrame([heartbeat])).messages, [heartbeat]);
+  const reserved = encode({ regionId: NODE_REGION_ID, message: messageFields(heartbeat.message) });
+  assert.equal(decodeFrame(reserved).rejected[0]?.code, "WIRE_INTEGER_RANGE");
+});
+
 test("a multi-region frame preserves message order and matches the schema", async () => {
-  const regionId = fc.integer({ min: 1, max: Number.MAX_SAFE_INTEGER });
-  const items = fc.array(record({ regionId, message }), { maxLength: 6 });
+  const regionId = fc.integer({ min: 1, max: NODE_REGION_ID - 1 });
+  const items = fc.array(record({ regionId, message: message.map(withoutSignal) }), {
+    maxLength: 6,
+  });
   await fc.assert(fc.property(items, (value) => {
     const bytes = encodeFrame(value);
     assert.deepEqual(decodeFrame(bytes), { messages: value, rejected: [] });

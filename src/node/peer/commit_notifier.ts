@@ -3,15 +3,14 @@
  * commit index with an empty append. With sequential writes, these and their responses are half of
  * all messages.
  *
- * A follower without pending requests or watchers sets `context` in its append response. It then
+ * A follower without pending requests or watchers sets `NO_WAITERS` in its append response. It then
  * learns the commit index from the next append or heartbeat instead.
  *
  * @module
  */
 
 import { createMessage, type Message, type PeerId } from "../../raft/mod.ts";
-
-const NO_WAITERS = Uint8Array.of(1);
+import { NO_WAITERS } from "../../transport/contract.ts";
 
 /**
  * Maximum empty appends withheld between two responses from a follower. The next one is sent,

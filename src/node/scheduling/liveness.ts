@@ -2,21 +2,16 @@
  * Tracks which other nodes are alive, with one heartbeat per pair of nodes however many regions
  * they share. Quiesced regions rely on it instead of their own heartbeats.
  *
- * A node heartbeat is a `heartbeat` message in a reserved region. Its `index` is the sender's
- * incarnation, and its `commit` counts how often the sender has considered the receiver down.
- *
  * @module
  */
 
-import { createMessage, type Message } from "../../raft/mod.ts";
+import type { Message } from "../../raft/mod.ts";
+import { nodeHeartbeat } from "../../transport/contract.ts";
 import type { NodeLiveness, NodeState } from "../contract/peer_options.ts";
 import type { NodeContext } from "../node_context.ts";
 
 /** Handshake feature of a node that sends node heartbeats and understands quiescence. */
 export const QUIESCENCE_FEATURE = "quiescence";
-
-/** The reserved region ID of node heartbeats. */
-export const NODE_REGION_ID: number = Number.MAX_SAFE_INTEGER;
 
 /** Receives changes in the liveness of other nodes. */
 export interface LivenessListener {
@@ -74,7 +69,7 @@ export class Liveness implements NodeLiveness {
     if (node !== undefined) node.silentTicks = 0;
   }
 
-  /** Handles a node heartbeat. */
+  /** Handles a message that `nodeHeartbeat` created. */
   receive(nodeId: number, { index: incarnation, commit: outages }: Message): void {
     const node = this.#nodes.get(nodeId);
     if (node === undefined) return;
@@ -130,11 +125,10 @@ export class Liveness implements NodeLiveness {
     if (!isDown) listener.recovered(nodeId);
   }
 
-  #sendHeartbeat(to: number, { outagesSeen: commit }: RemoteNode): void {
-    const { nodeId: from, transport, counters } = this.#deps;
-    const message = createMessage({ type: "heartbeat", from, to, index: this.incarnation, commit });
+  #sendHeartbeat(to: number, { outagesSeen: outages }: RemoteNode): void {
+    const { transport, counters } = this.#deps;
     counters.transportBatches++;
     counters.messagesSent++;
-    transport.send(to, [{ regionId: NODE_REGION_ID, message }]);
+    transport.send(to, [nodeHeartbeat({ incarnation: this.incarnation, outages })]);
   }
 }

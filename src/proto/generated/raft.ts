@@ -63,7 +63,8 @@ const codec = /* @__PURE__ */ bundle(() => ({
   "flaredb.raft.v1.Reply": {"fields":{"welcome":{"id":1,"type":".flaredb.raft.v1.Welcome"},"receivedBytes":{"id":2,"type":"uint64","options":{"protoName":"received_bytes"}},"probe":{"id":3,"type":"bool"}}},
   "flaredb.raft.v1.Hello": {"fields":{"protocolVersion":{"id":1,"type":"uint32","options":{"protoName":"protocol_version"}},"clusterId":{"id":2,"type":"string","options":{"protoName":"cluster_id"}},"fromNode":{"id":3,"type":"uint64","options":{"protoName":"from_node"}},"toNode":{"id":4,"type":"uint64","options":{"protoName":"to_node"}},"features":{"id":5,"type":"string","rule":"repeated"},"identity":{"id":6,"type":"string"},"process":{"id":7,"type":"string"}}},
   "flaredb.raft.v1.Welcome": {"fields":{"protocolVersion":{"id":1,"type":"uint32","options":{"protoName":"protocol_version"}},"node":{"id":2,"type":"uint64"},"features":{"id":3,"type":"string","rule":"repeated"},"messageBytesMax":{"id":4,"type":"uint64","options":{"protoName":"message_bytes_max"}},"windowBytes":{"id":5,"type":"uint64","options":{"protoName":"window_bytes"}},"process":{"id":6,"type":"string"}}},
-  "flaredb.raft.v1.RegionMessage": {"fields":{"regionId":{"id":1,"type":"uint64","options":{"protoName":"region_id"}},"message":{"id":2,"type":".eraftpb.Message","options":{"lazy":true}}}},
+  "flaredb.raft.v1.RegionMessage": {"fields":{"regionId":{"id":1,"type":"uint64","options":{"protoName":"region_id"}},"message":{"id":2,"type":".eraftpb.Message","options":{"lazy":true}},"noWaiters":{"id":3,"type":"bool","options":{"protoName":"no_waiters"}},"wakeUp":{"id":4,"type":"bool","options":{"protoName":"wake_up"}},"quiesceIncarnation":{"id":5,"type":"uint64","options":{"protoName":"quiesce_incarnation"}},"nodeHeartbeat":{"id":6,"type":".flaredb.raft.v1.NodeHeartbeat","options":{"protoName":"node_heartbeat"}}}},
+  "flaredb.raft.v1.NodeHeartbeat": {"fields":{"incarnation":{"id":1,"type":"uint64"},"outages":{"id":2,"type":"uint64"}}},
   "flaredb.raft.v1.SnapshotFrame": {"fields":{"hello":{"id":1,"type":".flaredb.raft.v1.Hello"},"begin":{"id":2,"type":".flaredb.raft.v1.SnapshotBegin"},"chunk":{"id":3,"type":".flaredb.raft.v1.SnapshotChunk"},"end":{"id":4,"type":".flaredb.raft.v1.SnapshotEnd"},"abort":{"id":5,"type":"string"}},"oneofs":{"_abort":{"oneof":["abort"]}}},
   "flaredb.raft.v1.SnapshotBegin": {"fields":{"transferId":{"id":1,"type":"bytes","options":{"protoName":"transfer_id"}},"regionId":{"id":2,"type":"uint64","options":{"protoName":"region_id"}},"message":{"id":3,"type":".eraftpb.Message"}}},
   "flaredb.raft.v1.SnapshotChunk": {"fields":{"offset":{"id":1,"type":"uint64"},"data":{"id":2,"type":"bytes"},"crc32":{"id":3,"type":"uint32"}}},
@@ -847,15 +848,33 @@ export interface Welcome {
 /** @ignore */
 export const Welcome: Codec<Welcome> = /* @__PURE__ */ codec(".flaredb.raft.v1.Welcome");
 
-/** A message between two peers (`message.from`, `message.to`) of a region. */
+/** A message between two peers (`message.from`, `message.to`) of a region, or a node heartbeat. */
 export interface RegionMessage {
-  /** ID of the Raft group. At least 1. 2^53-1 is reserved for node heartbeats. */
+  /** ID of the Raft group, from 1 to 2^53-2. */
   readonly regionId: number;
   /** `flaredb.raft.v1.RegionMessage.message`. */
   readonly message?: Lazy<Message>;
+  /** With a MsgAppendResponse: no caller on the sender waits for a commit, so the leader may send the commit index with its next append or heartbeat. */
+  readonly noWaiters: boolean;
+  /** With a MsgHeartbeatResponse: wakes a quiesced replica. The message must not reach the Raft core. */
+  readonly wakeUp: boolean;
+  /** With a MsgHeartbeat: the leader stops its heartbeats while its node has this incarnation. */
+  readonly quiesceIncarnation: number;
+  /** Set instead of all other fields. */
+  readonly nodeHeartbeat?: NodeHeartbeat;
 }
 /** @ignore */
 export const RegionMessage: Codec<RegionMessage> = /* @__PURE__ */ codec(".flaredb.raft.v1.RegionMessage");
+
+/** Shows that a node is alive, in place of the heartbeats of its quiesced regions. */
+export interface NodeHeartbeat {
+  /** At least 1, and different on each start of the sender. */
+  readonly incarnation: number;
+  /** Number of times that the sender has considered the receiver down. */
+  readonly outages: number;
+}
+/** @ignore */
+export const NodeHeartbeat: Codec<NodeHeartbeat> = /* @__PURE__ */ codec(".flaredb.raft.v1.NodeHeartbeat");
 
 /** A message from the snapshot sender. Exactly one field is set. */
 export interface SnapshotFrame {

@@ -87,7 +87,8 @@ async fn deliver(node: &Arc<Node>, to: u64) -> Result<()> {
             continue;
         }
         received.wait_for(|bytes| fits(&welcome, sent - bytes)).await?;
-        let messages = vec![RegionMessage { region_id: REGION_ID, message: Some(message) }];
+        let message = Some(message);
+        let messages = vec![RegionMessage { region_id: REGION_ID, message, ..Default::default() }];
         let frame = Frame { hello: None, messages };
         sent += frame.encoded_len() as u64;
         frames.send(frame).await?;
@@ -183,7 +184,7 @@ impl RaftService for Service {
         // The welcome announces no window, so frames need no acknowledgement.
         let errors = frames.filter_map(move |frame| match frame {
             Ok(frame) => {
-                for RegionMessage { region_id, message } in frame.messages {
+                for RegionMessage { region_id, message, .. } in frame.messages {
                     assert_eq!(region_id, REGION_ID);
                     node.member().step(message.unwrap());
                 }
