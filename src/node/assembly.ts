@@ -94,18 +94,26 @@ export function createComponents(
   const members = new NodeMembers(nodeId, directory, transport);
   const transfers = new LeaderTransfers();
   const notifier = new Notifier(nodeId, logger, options.observer ?? {}, counters);
-  const nodeOf = (regionId: number, peerId: PeerId) => directory.nodeOf(regionId, peerId);
-  const sender = new SnapshotSender(transport, nodeOf, checked.snapshotSendsMax, logger);
-  const receiver = new SnapshotReceiver(snapshots, logger);
-  const status: StatusExchange = new StatusExchange({
+  // Each component declares which of these it uses.
+  const shared = {
     nodeId,
     directory,
     transport,
+    transfers,
+    notifier,
+    counters,
+    clock,
     logger,
     fail,
     regions,
     members,
     electionTick,
+  };
+  const nodeOf = (regionId: number, peerId: PeerId) => directory.nodeOf(regionId, peerId);
+  const sender = new SnapshotSender(transport, nodeOf, checked.snapshotSendsMax, logger);
+  const receiver = new SnapshotReceiver(snapshots, logger);
+  const status: StatusExchange = new StatusExchange({
+    ...shared,
     mayBeLost: replicas !== undefined && options.storage.directory !== undefined,
     isLost: (other) => {
       const record = options.storage.bootstrapRecord();
@@ -117,43 +125,20 @@ export function createComponents(
     onStranded: (other) => scheduler.recovered(other),
   });
   const unknownPeers = new UnknownPeers({
-    nodeId,
-    directory,
-    transport,
-    logger,
-    regions,
-    members,
+    ...shared,
     status,
-    electionTick,
     createsReplicas: replicas !== undefined,
   });
-  const forwarding = new MemberForwarding({ transport, transfers, clock, regions, members });
+  const forwarding = new MemberForwarding(shared);
   const change = forwarding.change.bind(forwarding);
   const destroy = replicas &&
     (({ regionId, peerId }: Region) => lifecycle.destroy(regionId, peerId));
-  const monitor = new MemberMonitor({
-    regions,
-    nodeId,
-    status,
-    notifier,
-    clock,
-    logger,
-    fail,
-    members,
-    change,
-    electionTick,
-    destroy,
-  });
+  const monitor = new MemberMonitor({ ...shared, status, change, destroy });
   const scheduler: Scheduler = new Scheduler({
-    nodeId,
-    directory,
-    transport,
-    counters,
-    regions,
+    ...shared,
     monitor,
     sender,
     incarnation: checked.quiesce ? 1 + checked.entropy() : undefined,
-    electionTick,
     heartbeatTick,
     electionsMax: checked.electionsMax,
     random: new Random(checked.seed),
@@ -161,11 +146,7 @@ export function createComponents(
   members.onLeft = (regionId, peerId, nodeId) =>
     scheduler.wakeRemote(regions.get(regionId)!, peerId, nodeId);
   const bootstrap = new BootstrapCoordinator({
-    nodeId,
-    transport,
-    clock,
-    logger,
-    fail,
+    ...shared,
     options,
     checked,
     roundTicks: electionTick,
@@ -215,8 +196,7 @@ export function createComponents(
     members.hasNode(other) ||
     [...regions.values()].some(({ peer }) => members.hasMemberOn(peer, other)));
   const calls = new Calls({
-    clock,
-    regions,
+    ...shared,
     bootstrap,
     forwarding,
     defaultRegionId: checked.regions[0]?.regionId,
@@ -224,14 +204,8 @@ export function createComponents(
     requestTimeoutMs: checked.requestTimeoutMs,
   });
   const divergence = new DivergenceMonitor({
-    transport,
-    clock,
-    logger,
-    fail,
-    regions,
-    members,
+    ...shared,
     calls,
-    electionTick,
     tickMs: checked.tickMs,
     checkIntervalMs: checked.checkIntervalMs,
     quiesce: checked.quiesce,
@@ -241,24 +215,15 @@ export function createComponents(
     replicas !== undefined || options.storage.tombstones().has(regionId);
   const tasks = new LeaderTasks(clock, options.logger);
   const admission: Admission = new Admission({
-    transport,
-    clock,
-    logger,
+    ...shared,
     options,
     calls,
-    members,
     forwarding,
     bootstrap,
     tickMs: checked.tickMs,
   });
   const router: Router = new Router({
-    nodeId,
-    directory,
-    transfers,
-    notifier,
-    counters,
-    regions,
-    members,
+    ...shared,
     unknownPeers,
     status,
     bootstrap,
@@ -267,33 +232,12 @@ export function createComponents(
     admission,
     respond,
     mayBeAbsent,
-    fail,
   });
-  const eventLoop = new EventLoop({
-    nodeId,
-    directory,
-    transport,
-    transfers,
-    notifier,
-    counters,
-    clock,
-    fail,
-    members,
-    sender,
-    tasks,
-    scheduler,
-  });
+  const eventLoop = new EventLoop({ ...shared, sender, tasks, scheduler });
   const lifecycle: RegionLifecycle = new RegionLifecycle({
-    nodeId,
-    transfers,
-    notifier,
-    logger,
-    directory,
-    fail,
+    ...shared,
     options,
     checked,
-    regions,
-    members,
     snapshots,
     bootstrap,
     calls,
