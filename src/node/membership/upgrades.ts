@@ -6,14 +6,14 @@
 
 import type { PeerId, Versions } from "../../raft/mod.ts";
 import { commonVersions, isSame, nextVersions, NO_VERSIONS, supports } from "../common/versions.ts";
-import { NoResponseError } from "../../transport/errors.ts";
+import { NoResponseError } from "../../transport/contract.ts";
 import type { UpgradeBlocker } from "../contract/status.ts";
 import type { Peer } from "../peer/peer.ts";
 import type { Region } from "../region/region.ts";
 import type { NodeMembers } from "./node_members.ts";
 import type { ReportedStatus } from "./request_codec.ts";
 
-/** What a member reports about itself. */
+/** The state of a member that an upgrade depends on. */
 type VersionReport = Pick<Peer, "versions" | "configuredIndex" | "awaitsVersion">;
 
 /** The report of each member that was asked, or undefined if it did not respond. */

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { json, type LogCommand, type NodeOptions } from "../../../src/node/mod.ts";
-import { NoResponseError } from "../../../src/transport/errors.ts";
+import { NoResponseError } from "../../../src/transport/mod.ts";
 import { TestCluster, withResource } from "../support/cluster.ts";
 import { command, ListMachine } from "../support/machines.ts";
 
