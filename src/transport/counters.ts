@@ -33,7 +33,7 @@ export class TransportCounters {
   rejectedCluster = 0;
   /** Streams rejected because they were addressed to another node. */
   rejectedTarget = 0;
-  /** Streams and connections rejected because of their certificate or TLS handshake. */
+  /** Streams and connections rejected because their certificate is revoked or has the wrong names. */
   rejectedCertificate = 0;
   /** Streams and requests rejected because another process runs under the sender's node ID. */
   rejectedProcess = 0;

@@ -118,7 +118,9 @@ export class PeerServer {
 
   /** Logs a rejected connection. If it is open, its certificate is from the CA: tells it the reason. */
   #reject(socket: Socket, sender: string | undefined, reason: string): void {
-    this.#context.recordRejection("rejectedCertificate", String(sender), reason);
+    // Warnings are throttled by counter, so failed handshakes do not hide a member's problem.
+    const counter = socket.destroyed ? "rejectedHandshake" : "rejectedCertificate";
+    this.#context.recordRejection(counter, String(sender), reason);
     // The slot's timer closes the connection of a caller that stays.
     if (!socket.destroyed) this.#context.slots.replaceSocket(socket);
     if (socket.destroyed) return;
