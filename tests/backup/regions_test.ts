@@ -195,8 +195,14 @@ clusterTest("each region continues on its most up-to-date survivor", 4, async (c
 clusterTest("a survivor that missed a move cannot recover the region alone", 4, async (c) => {
   await c.create(1, [1, 2, 3]);
   await c.stop(1);
-  await c.grow(1, 2, 4);
-  await c.nodes[4].remove(3, at(1));
+  await c.nodes[4].createRegion({
+    regionId: 1,
+    peerId: 4,
+    members: c.nodes[2].members(1),
+    join: true,
+  });
+  await c.nodes[2].replace(3, { peerId: 4 }, at(1));
+  await c.nodes[4].read(at(1));
   await until("node 4 applies the removal", () => !peers(c.nodes[4], 1).includes(3));
   await c.stop(2, 3, 4);
   const recover = (...ids: number[]) =>

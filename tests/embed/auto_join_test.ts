@@ -2,8 +2,12 @@ import assert from "node:assert/strict";
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { type Node, open, type OpenOptions } from "../../mod.ts";
+import { initCluster, type Node, open, type OpenOptions } from "../../mod.ts";
 import { adminPort } from "../../src/admin/mod.ts";
+import { decodeBootstrapResponse } from "../../src/node/bootstrap/codec.ts";
+import { discover } from "../../src/node/join/codec.ts";
+import { PeerRequest } from "../../src/proto/generated/raft.ts";
+import { GrpcTransport, type TlsOptions } from "../../src/transport/grpc/mod.ts";
 import { reservePorts } from "../harness/reserved_ports.ts";
 import { fullTest } from "../harness/tiers.ts";
 import { until } from "../harness/wait.ts";
@@ -44,6 +48,7 @@ class Replicas {
       members: Object.fromEntries(this.#initial.map((name) => [name, this.address(name)])),
       address: this.address(host),
       autoJoin: true,
+      insecure: options.tls === undefined,
       signal: this.abort.signal,
       tickMs: 30,
       logger: { debug() {}, info() {}, warn: log, error: log },
@@ -61,7 +66,11 @@ class Replicas {
 
   /** Starts the initial members and commits the command 7. */
   async bootstrap(options: (name: string) => Partial<OpenOptions> = () => ({})): Promise<Node[]> {
-    const nodes = await Promise.all(this.#initial.map((name) => this.start(name, options(name))));
+    const opening = this.#initial.map((name) => this.start(name, options(name)));
+    const [first] = this.#initial;
+    const { autoJoin = true, tls } = options(first);
+    if (autoJoin) await initCluster(this.address(first), { tls });
+    const nodes = await Promise.all(opening);
     await nodes[0].propose(Uint8Array.of(7), LONG);
     return nodes;
   }
@@ -79,6 +88,47 @@ class Replicas {
       () => `${host} to see ${names}, not ${seen()}`,
       () => seen() === names && this.sums.get(host) === 7,
     );
+  }
+
+  /** Waits until a replica sees exactly these members, with learners in parentheses. */
+  lists(host: string, expected: string): Promise<unknown> {
+    const seen = () =>
+      this.nodes.get(host)!.members().map(({ name, voter }) => voter ? name : `(${name})`).join("");
+    return until(() => `${host} to list ${expected}, not ${seen()}`, () => seen() === expected);
+  }
+
+  /** Creates a CA and node certificates. Returns the `tls` option of a name. */
+  async issue(names: string): Promise<(name: string) => TlsOptions> {
+    const dir = join(this.directory, "certs");
+    await flaredb("cert", "ca", "--dir", dir);
+    const common = ["--dir", dir, "--cluster", "shop", "--hosts", "127.0.0.1"];
+    for (const name of names) await flaredb("cert", "node", ...common, "--name", name);
+    return (name) => {
+      const [ca, certificate, privateKey] = ["ca.pem", `node-${name}.pem`, `node-${name}.key`]
+        .map((file) => readFileSync(join(dir, file)));
+      return { certificates: { ca, certificate, privateKey } };
+    };
+  }
+
+  /** Runs `body` with a transport that claims a node ID and can call the member `a`, node 1. */
+  async call<Result>(
+    id: number,
+    tls: TlsOptions,
+    body: (transport: GrpcTransport) => Promise<Result>,
+  ): Promise<Result> {
+    const transport = new GrpcTransport({
+      id,
+      cluster: "shop",
+      listen: "127.0.0.1:0",
+      tls: { ...tls, names: { cluster: "shop", members: () => [] } },
+    });
+    try {
+      await transport.start({ receive() {}, unreachable() {} });
+      transport.addNode(1, this.address("a"));
+      return await body(transport);
+    } finally {
+      await transport.close();
+    }
   }
 
   logged(pattern: RegExp): Promise<unknown> {
@@ -103,7 +153,7 @@ function withReplicas(initial: string, body: (replicas: Replicas) => Promise<voi
 }
 
 fullTest(
-  "autoJoin grows a cluster, and a removed name returns only with an empty disk",
+  "autoJoin grows a cluster, and a removed name returns only after it is added again",
   () =>
     withReplicas("abc", async (replicas) => {
       const joining = replicas.start("d");
@@ -113,10 +163,14 @@ fullTest(
       await a.remove("d", LONG);
       assert.equal((await d.stopped)?.code, "REMOVED");
       const error = await (await replicas.start("d")).stopped;
-      assert.match(error!.message, /was removed.*start it with an empty data directory/);
+      assert.match(error!.message, /was removed.*add it as a new member.*empty data directory/);
       await assert.rejects(a.remove("d", LONG), { code: "UNKNOWN_PEER" });
       await replicas.wipe("d");
-      assert.ok((await replicas.start("d")).nodeId > d.nodeId);
+      const returning = replicas.start("d");
+      await replicas.logged(/^d: .*"d" was removed.*flaredb member add/);
+      assert.equal(a.members().length, 3);
+      await a.addLearner({ name: "d", address: replicas.address("d"), becomesVoter: true }, LONG);
+      assert.ok((await returning).nodeId > d.nodeId);
       await replicas.expect("d", "abcd");
     }),
 );
@@ -180,18 +234,22 @@ fullTest(
 );
 
 fullTest(
-  "a wiped initial member that reaches no other waits",
+  "an empty replica prints the init command, which needs all initial members",
   () =>
     withReplicas("ab", async (replicas) => {
       const opening = replicas.start("a");
-      await replicas.logged(/bootstrap needs all initial members \(missing: b\)/);
+      await replicas.logged(/no cluster was found.*`flaredb init 127\.0\.0\.1:\d+`/);
+      await assert.rejects(initCluster(replicas.address("a"), { timeoutMs: 300 }), {
+        name: "TimedOutError",
+        message: /all initial members must respond\. "b" at /,
+      });
       replicas.abort.abort(new Error("interrupted"));
       await assert.rejects(opening, /interrupted/);
     }),
 );
 
 fullTest(
-  "members that joined later keep the wiped initial members from bootstrapping",
+  "a wiped initial member that knows no other member learns a contact from the leader",
   () =>
     withReplicas("a", async (replicas) => {
       await replicas.bootstrap();
@@ -204,28 +262,24 @@ fullTest(
 );
 
 fullTest(
-  "a wiped initial member that has seen its cluster does not bootstrap after a restart",
+  "init is refused once an initial member knows a cluster, even one that was wiped",
   () =>
     withReplicas("a", async (replicas) => {
       await replicas.bootstrap();
+      const address = replicas.address("a");
+      await assert.rejects(initCluster(address), { code: "CLUSTER_EXISTS" });
       await replicas.start("b");
       await replicas.expect("b", "ab");
+      await replicas.nodes.get("a")!.transferLeader(2, LONG);
       await replicas.wipe("a");
-      const abort = new AbortController();
-      const waiting = replicas.start("a", { signal: abort.signal });
-      await replicas.logged(/^a: .*the cluster exists.*flaredb recover/).finally(() =>
-        abort.abort()
-      );
-      await assert.rejects(waiting);
-      await replicas.nodes.get("b")!.stop({ handoverMs: 0 });
-      replicas.warnings.length = 0;
       void replicas.start("a");
       await replicas.logged(/^a: .*the cluster exists.*flaredb recover/);
+      await assert.rejects(initCluster(address), { code: "CLUSTER_EXISTS" });
     }),
 );
 
 fullTest(
-  "a cluster that formed while the survivors were down never merges, and both sides report it",
+  "a wiped initial member waits while the survivors are down, and then rejoins",
   () =>
     withReplicas("a", async (replicas) => {
       await replicas.bootstrap();
@@ -233,19 +287,79 @@ fullTest(
       for (const host of "abc") await replicas.expect(host, "abc");
       await Promise.all([..."bc"].map((host) => replicas.nodes.get(host)!.stop({ handoverMs: 0 })));
       await replicas.wipe("a");
-      const a = await replicas.start("a");
-      await a.propose(Uint8Array.of(1), LONG);
-      const [b, c] = await Promise.all(["b", "c"].map((name) => replicas.start(name)));
-      for (const host of "abc") {
-        await replicas.logged(new RegExp(`^${host}: two clusters.*flaredb recover`));
-      }
-      await b.propose(Uint8Array.of(0), LONG);
-      await Promise.all([a, b, c].map((node) => node.read(LONG)));
-      assert.deepEqual([..."abc"].map((host) => replicas.sums.get(host)), [1, 7, 7]);
-      assert.equal(a.members().length, 1);
-      await replicas.wipe("a");
-      await replicas.start("a");
+      const waiting = replicas.start("a");
+      await replicas.logged(/^a: .*no cluster was found/);
+      await Promise.all(["b", "c"].map((name) => replicas.start(name)));
+      assert.ok((await waiting).nodeId > 3);
       await replicas.expect("a", "abc");
+    }),
+);
+
+fullTest(
+  "a learner keeps the operator's role, and a second process gets a new ID",
+  () =>
+    withReplicas("a", async (replicas) => {
+      const [a] = await replicas.bootstrap();
+      await a.addLearner({ peerId: 2, address: replicas.address("b") }, LONG);
+      for (const nodeId of [2, 3]) {
+        const b = await replicas.start("b");
+        assert.equal(b.nodeId, nodeId);
+        await b.read(LONG);
+        await replicas.lists("a", "a(b)");
+        assert.ok(!a.members()[1].becomesVoter);
+        await replicas.wipe("b");
+      }
+    }),
+);
+
+fullTest(
+  "a voter that the operator replaces cannot replace itself",
+  () =>
+    withReplicas("abc", async (replicas) => {
+      const [a] = await replicas.bootstrap();
+      await replicas.lists("a", "abc");
+      await replicas.wipe("c");
+      await a.read(LONG);
+      await a.addLearner({ name: "d", address: replicas.address("d"), replaces: 3 }, LONG);
+      void replicas.start("c");
+      await replicas.logged(/^c: .*another member is replacing "c"/);
+      assert.equal((await replicas.start("d")).nodeId, 4);
+      await replicas.expect("d", "abd");
+      await replicas.logged(/^c: .*"c" was removed/);
+    }),
+);
+
+fullTest(
+  "a new name becomes a voter only while all voters respond",
+  () =>
+    withReplicas("abc", async (replicas) => {
+      const [a, , c] = await replicas.bootstrap();
+      await c.stop();
+      await a.read(LONG);
+      await replicas.start("d");
+      await replicas.logged(/cannot be promoted while the voter 3 does not respond/);
+      await assert.rejects(a.promote("d", LONG), { code: "QUORUM_AT_RISK" });
+      await replicas.start("c");
+      await replicas.expect("d", "abcd");
+    }),
+);
+
+fullTest(
+  "named members follow a changed members option",
+  () =>
+    withReplicas("ab", async (replicas) => {
+      const nodes = await replicas.bootstrap();
+      await replicas.expect("b", "ab");
+      await Promise.all(nodes.map((node) => node.stop({ handoverMs: 0 })));
+      const members = { a: replicas.address("d"), b: replicas.address("e") };
+      const [a] = await Promise.all(
+        Object.entries(members).map(([name, address]) =>
+          replicas.start(name, { members, address })
+        ),
+      );
+      await a.propose(Uint8Array.of(0), LONG);
+      const listed = () => a.members().map(({ address }) => address).join();
+      await until(listed, () => listed() === Object.values(members).join());
     }),
 );
 
@@ -263,43 +377,80 @@ fullTest(
   "with TLS, a replica joins only under the name in its certificate",
   () =>
     withReplicas("a", async (replicas) => {
-      const dir = join(replicas.directory, "certs");
-      await flaredb("cert", "ca", "--dir", dir);
-      for (const name of "ab") {
-        await flaredb(
-          "cert",
-          "node",
-          "--dir",
-          dir,
-          "--cluster",
-          "shop",
-          "--name",
-          name,
-          "--hosts",
-          "127.0.0.1",
-        );
-      }
-      const certificatesOf = (name: string) => {
-        const [ca, certificate, privateKey] = ["ca.pem", `node-${name}.pem`, `node-${name}.key`]
-          .map((file) => readFileSync(join(dir, file)));
-        return { ca, certificate, privateKey };
-      };
-      const [a] = await replicas.bootstrap(() => ({ tls: { certificates: certificatesOf("a") } }));
-      const certificates = certificatesOf("b");
+      const tlsOf = await replicas.issue("ab");
+      const [a] = await replicas.bootstrap(() => ({ tls: tlsOf("a") }));
       // The etcd trust model skips the replica's check of its own certificate.
-      void replicas.start("c", { tls: { certificates, trust: "etcd", skipAddressCheck: true } });
+      const tls = { ...tlsOf("b"), trust: "etcd", skipAddressCheck: true } as const;
+      void replicas.start("c", { tls, insecure: true });
       await replicas.logged(/^c: .*did not present a peer certificate for the name "c"/);
       assert.equal(a.members().length, 1);
-      await replicas.start("b", { tls: { certificates } });
+      await replicas.start("b", { tls: tlsOf("b") });
       await replicas.expect("b", "ab");
     }),
 );
 
 fullTest(
-  "without autoJoin, a named node waits until it is added",
+  "with TLS, init needs the certificate of an initial member",
+  () =>
+    withReplicas("a", async (replicas) => {
+      const tlsOf = await replicas.issue("ab");
+      const opening = replicas.start("a", { tls: tlsOf("a") });
+      await replicas.logged(/flaredb init \S+ --cacert CA --cert CERT --key KEY/);
+      const file = (name: string) => join(replicas.directory, "certs", name);
+      const init = (name: string) =>
+        flaredb(
+          ...["init", replicas.address("a"), "--cacert", file("ca.pem")],
+          ...["--cert", file(`node-${name}.pem`), "--key", file(`node-${name}.key`)],
+        );
+      const refused = await init("b");
+      assert.notEqual(refused.code, 0);
+      assert.match(refused.text, /no initial member's peer certificate/);
+      assert.deepEqual(await init("a"), { code: 0, text: "Cluster created.\n" });
+      await (await opening).read(LONG);
+    }),
+);
+
+for (const autoJoin of [true, false]) {
+  fullTest(
+    `with TLS, a caller that is not admitted learns nothing (autoJoin: ${autoJoin})`,
+    () =>
+      withReplicas("abc", async (replicas) => {
+        const tlsOf = await replicas.issue("abcd");
+        const [a, , c] = await replicas.bootstrap((name) => ({ tls: tlsOf(name), autoJoin }));
+        await replicas.lists("a", "abc");
+        await a.remove("c", LONG);
+        assert.equal((await c.stopped)?.code, "REMOVED");
+        await replicas.lists("a", "ab");
+        const bootstrap = { diskId: "f".repeat(32) };
+        const askForDisks = async (transport: GrpcTransport) =>
+          decodeBootstrapResponse(
+            await transport.request(1, PeerRequest.encode({ bootstrap }), 9_000),
+          );
+        await assert.rejects(replicas.call(99, tlsOf("c"), askForDisks));
+        await replicas.logged(/^a: .*belongs to "c", which was removed/);
+        for (const [id, name] of [[3, "c"], [99, "d"]] as const) {
+          await replicas.call(id, tlsOf(name), async (transport) => {
+            const { disk, disks, initialNodes, isCallerRemoved } = await askForDisks(transport);
+            assert.deepEqual([disk, disks, initialNodes], ["0".repeat(32), [], []]);
+            assert.equal(isCallerRemoved ?? false, name === "c");
+            const join = { name, address: replicas.address(name), token: "1", isAutomatic: true };
+            for (const request of [{}, { join }]) {
+              const response = await discover(transport, replicas.address("a"), request, 9_000);
+              assert.deepEqual([response.members, response.assignedId], [[], 0]);
+            }
+          });
+        }
+        await replicas.lists("a", "ab");
+      }),
+  );
+}
+
+fullTest(
+  "without autoJoin, a named node waits until it is added, and needs no init",
   () =>
     withReplicas("ab", async (replicas) => {
       const [a] = await replicas.bootstrap(() => ({ autoJoin: false }));
+      await assert.rejects(initCluster(replicas.address("a")), { code: "INIT_REFUSED" });
       const opening = replicas.start("c", { autoJoin: false });
       await replicas.logged(/lists no learner with its name/);
       const address = replicas.address("c");
@@ -338,3 +489,14 @@ test("autoJoin rejects a numeric id", () =>
         /autoJoin assigns node IDs, so id must be a name/,
       ),
   ));
+
+test("autoJoin needs certificates that are bound to names, or insecure, even on loopback", () =>
+  withReplicas("a", async (replicas) => {
+    const tlsOf = await replicas.issue("a");
+    for (const tls of [undefined, { ...tlsOf("a"), trust: "etcd" } as const]) {
+      await assert.rejects(replicas.start("a", { tls, insecure: false }), {
+        name: "ConfigError",
+        message: /autoJoin would admit any caller/,
+      });
+    }
+  }));

@@ -52,6 +52,7 @@ fullTest("a region moves to a node that joined later, and survives its restart",
     };
     try {
       const [first, second] = [await start(1), await start(2)];
+      first.addNode(2, `127.0.0.1:${ports[1]}`);
       await first.createRegion({ ...options, members: [{ peerId: 1 }] });
       await first.propose("a", options);
       await second.createRegion({ ...options, peerId: 2, members: first.members(7), join: true });

@@ -80,7 +80,7 @@ fullTest(
       const empty = nodes.join(removed);
       nodes.running.delete(leader);
       assert.equal(await empty.process.exitCode(), 1, empty.process.transcript());
-      assert.match(empty.process.standardError, /no member .* has the peer URL .*member add/);
+      assert.match(empty.process.standardError, /lists no learner with the name .*member add/);
 
       // A node that was down during its removal learns of it from its peers.
       const [other] = nodes.running.keys();
@@ -115,7 +115,7 @@ fullTest(
         const { process } = nodes.run(place, options);
         nodes.running.delete(id);
         assert.equal(await process.exitCode(), 4, process.transcript());
-        assert.match(process.standardError, /its data is not in .*flaredb member replace/);
+        assert.match(process.standardError, /cannot safely rejoin.*flaredb member replace/);
         rmSync(place.data, { recursive: true, force: true });
       }
       await withClient(nodes.endpoints, (client) => client.put("b", "2"));
@@ -136,7 +136,7 @@ fullTest(
       const both = nodes.listing([...nodes.running.values(), outsider]);
       const [notAdded, why] = await outcome([JOIN, ...both]);
       assert.deepEqual(
-        [notAdded, /no member .* has the peer URL .*member add/.test(why)],
+        [notAdded, /lists no learner with the name .*member add/.test(why)],
         [1, true],
         why,
       );
@@ -208,7 +208,8 @@ fullTest(
       rmSync(second.data, { recursive: true, force: true });
       const outsider = nodes.join(second).process;
       nodes.running.delete(2);
-      await until("the join warning", () => /waiting for the cluster/.test(outsider.standardError));
+      await until("the join warning", () =>
+        /has no data and is waiting: .*certificate/.test(outsider.standardError));
       const members = await nodes.members();
       assert.deepEqual(members.map(({ nodeId, clientUrls }) => [nodeId, clientUrls.length]), [
         [1, 1],

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
+import { initCluster } from "../../mod.ts";
 import { SILENT_LOGGER } from "../../src/raft/mod.ts";
 import { type RunningEtcd, startEtcd } from "../../src/server/mod.ts";
 import { flaredb } from "../embed/support.ts";
@@ -28,6 +29,7 @@ fullTest(
         await servers[at]?.stop();
         return servers[at] = await startEtcd({
           autoJoin: true,
+          insecureAutoJoin: true,
           name: `db-${at}`,
           data: join(directory, `${at}`),
           initialCluster: all.map((at) => `db-${at}=${urls[0](at)}`).join(),
@@ -42,7 +44,8 @@ fullTest(
           timeoutMs: TIMEOUT_MS,
         });
       try {
-        await Promise.all(all.map(async (at) => (await restart(at, http)).ready));
+        const starting = all.map(async (at) => (await restart(at, http)).ready);
+        await Promise.all([initCluster(http(0)), ...starting]);
         await restart(0, https);
         assert.match(mismatches()[0], /dial http:.*listens on https:/);
 

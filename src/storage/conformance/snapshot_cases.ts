@@ -30,6 +30,7 @@ const MEMBERS: MemberList = {
     { peerId: 7, nodeId: 70, clientAddress: "seven:2", name: "g", becomesVoter: true, replaces: 2 },
   ],
   removed: [3, 2 ** 52],
+  removedNames: ["db-2", "db-ü"],
 };
 
 const NO_DATA = new Uint8Array(0);

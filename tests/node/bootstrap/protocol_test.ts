@@ -238,7 +238,7 @@ test("mismatched initial member lists are reported, and a non-member is advised 
   assert.match(reasonOf({ 2: { initialNodes: [] } }), /node 2 is configured to join a cluster$/);
   assert.match(
     reasonOf({ 2: { disks: [ALL[1]], isBootstrapped: true } }),
-    /^NOT_AN_INITIAL_MEMBER: the cluster was already bootstrapped by node 2, .* nodes 1, 2, 3\. Add it/,
+    /^NOT_AN_INITIAL_MEMBER: the cluster was already bootstrapped without node 1, .* nodes 1, 2, 3\. Add it/,
   );
   const record = { disk: DISKS[0], origin: "", disks: ALL.slice(0, 2), isBootstrapped: false };
   assert.match(

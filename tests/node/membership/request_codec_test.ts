@@ -131,9 +131,11 @@ test("bootstrap reports round-trip, and invalid ones are rejected", () => {
     readBootstrapReport(pb.PeerRequest.decode(encodeBootstrapRequest(report)).bootstrap!),
     report,
   );
-  assert.deepEqual(decodeBootstrapResponse(encodeBootstrapResponse(report)), report);
+  for (const response of [report, { ...report, disks: [], isCallerRemoved: true }]) {
+    assert.deepEqual(decodeBootstrapResponse(encodeBootstrapResponse(response)), response);
+  }
   for (
-    const invalid of [{ disk: "A".repeat(32) }, { initialNodes: [0] }, { disks: [] }, {
+    const invalid of [{ disk: "A".repeat(32) }, { initialNodes: [0] }, {
       disks: [[0, disk]],
     }, { disks: [[1, "x"]] }] as const
   ) {

@@ -77,11 +77,13 @@ test("the request table refuses unknown kinds, and members-only kinds from other
     await assert.rejects(ask(new Uint8Array()), /unsupported kind of PeerRequest/);
     await assert.rejects(ask(Uint8Array.of(0xff)), /malformed PeerRequest/);
     for (
-      const request of [{ comparison: {} }, { dashboard: {} }, { application: Uint8Array.of(1) }]
+      const request of [{ join: {} }, { dashboard: {} }, { application: Uint8Array.of(1) }]
     ) {
       await assert.rejects(ask(PeerRequest.encode(request)), /node 9 is not a member/);
     }
-    assert.equal((await ask(PeerRequest.encode({ memberStatus: {} }))).length, 0);
+    for (const request of [{ memberStatus: {} }, { comparison: {} }]) {
+      assert.equal((await ask(PeerRequest.encode(request))).length, 0);
+    }
     await stranger.close();
   });
 });
