@@ -473,9 +473,10 @@ export class MemberChanges {
 
   /** A further voter raises the quorum, so all present voters must be alive to fill it. */
   #rejectGrowth({ catchUp }: Queued, { id, confState, progress }: Status): Outcome {
-    // A new leader counts a voter as active before it has responded.
+    // A voter counts as active for a while after it stops, so it must also have the latest commit.
     const silent = confState.voters.find((voter) =>
-      voter !== id && !(this.#peers.isAlive(voter) && progress!.get(voter)!.matchIndex > 0)
+      voter !== id &&
+      !(this.#peers.isAlive(voter) && progress!.get(voter)!.matchIndex >= catchUp!.index)
     );
     if (silent === undefined) return undefined;
     if (this.#peers.isAlive(silent) && catchUp!.ticks < this.#electionTick) return "wait";
