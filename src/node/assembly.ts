@@ -180,8 +180,9 @@ export function createComponents(
       needsBootstrap: true,
       respond: (_from, join) => admission.respond(join),
     },
+    // The handler checks membership per region. A joining replica knows no members yet.
     comparison: {
-      callers: "members",
+      callers: "identified",
       needsBootstrap: true,
       respond: (from, request) => divergence.respond(from, request),
     },
