@@ -40,7 +40,9 @@ export function rejectionOf(
   if (hello.clusterId !== options.cluster) {
     return {
       counter: "rejectedCluster",
-      reason: `cluster must be ${quoted(options.cluster)}: found ${quoted(hello.clusterId)}`,
+      reason: `cluster must be ${quoted(options.cluster)}: found ${quoted(hello.clusterId)}. ` +
+        "Use the same initial members and cluster name or token on all members. To join, run " +
+        "`flaredb member add`, then start without data, with --initial-cluster-state existing",
     };
   }
   if (hello.toNode !== options.id) return targetRejection(hello, options.id, identity);
