@@ -301,14 +301,15 @@ fullTest(
     withReplicas("a", async (replicas) => {
       const [a] = await replicas.bootstrap();
       await a.addLearner({ peerId: 2, address: replicas.address("b") }, LONG);
-      for (const nodeId of [2, 3]) {
-        const b = await replicas.start("b");
-        assert.equal(b.nodeId, nodeId);
-        await b.read(LONG);
-        await replicas.lists("a", "a(b)");
-        assert.ok(!a.members()[1].becomesVoter);
-        await replicas.wipe("b");
-      }
+      const first = await replicas.start("b");
+      await first.read(LONG);
+      await replicas.wipe("b");
+      const second = await replicas.start("b");
+      await second.read(LONG);
+      assert.deepEqual([first.nodeId, second.nodeId], [2, 3]);
+      // The leader has considered b by the time it promotes a later learner.
+      await replicas.start("c");
+      await replicas.lists("a", "a(b)c");
     }),
 );
 
