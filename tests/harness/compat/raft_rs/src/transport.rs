@@ -27,8 +27,8 @@ fn hello(node: &Node, to_node: u64) -> Option<Hello> {
         cluster_id: node.cluster.clone(),
         from_node: node.id,
         to_node,
-        features: vec![],
         identity: identity(node),
+        ..Default::default()
     })
 }
 
@@ -42,7 +42,7 @@ pub async fn ask<T: Message + Default>(
     request: peer_request::Request,
 ) -> Result<T> {
     let body = PeerRequest { request: Some(request) }.encode_to_vec();
-    let request = AskRequest { hello: hello(node, to), body };
+    let request = AskRequest { hello: hello(node, to), body, ..Default::default() };
     let response = connect(node, to).await?.ask(request).await?;
     Ok(T::decode(&response.get_ref().body[..])?)
 }
@@ -163,12 +163,12 @@ impl RaftService for Service {
     type SendSnapshotStream = BoxStream<SnapshotReply>;
 
     async fn ask(&self, request: Request<AskRequest>) -> Rpc<Response<AskResponse>> {
-        let AskRequest { hello, body } = request.into_inner();
+        let AskRequest { hello, body, .. } = request.into_inner();
         self.welcome(hello, true)?;
         match PeerRequest::decode(&body[..]).unwrap().request {
             Some(peer_request::Request::Bootstrap(_)) => {
                 let body = self.0.member().store().bootstrap.encode_to_vec();
-                Ok(Response::new(AskResponse { body }))
+                Ok(Response::new(AskResponse { body, ..Default::default() }))
             }
             _ => Err(Status::unimplemented("only bootstrap requests are supported")),
         }
@@ -192,7 +192,7 @@ impl RaftService for Service {
             }
             Err(status) => Some(Err(status)),
         });
-        let first = tokio_stream::once(Ok(Reply { welcome, received_bytes: 0 }));
+        let first = tokio_stream::once(Ok(Reply { welcome, ..Default::default() }));
         Ok(Response::new(Box::pin(first.chain(errors))))
     }
 
