@@ -176,3 +176,17 @@ fullTest(
       assert.deepEqual((await first.remove(1, LONG)).voters, [2, 3]);
     }),
 );
+
+fullTest(
+  "a replaced member that restarts without data learns of its removal",
+  () =>
+    withNodes([1, 2, 3], async ({ directory, peer, start }) => {
+      const [first, second, third] = await Promise.all([1, 2, 3].map((id) => start(id)));
+      await third.read(LONG);
+      await third.stop();
+      await Promise.all([start(4), first.replace(3, { peerId: 4, address: peer(4) }, LONG)]);
+      await Promise.all([first, second].map((node) => node.read(LONG)));
+      const wiped = await start(3, { data: join(directory, "empty") });
+      assert.equal((await wiped.stopped)?.code, "REMOVED");
+    }),
+);

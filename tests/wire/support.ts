@@ -100,13 +100,19 @@ const memberRecord: fc.Arbitrary<MemberRecord> = fc.record({
   clientAddress: address,
   becomesVoter: fc.constant(true),
   replaces: fc.integer({ min: 1 }),
+  joinToken: address,
+  isSelfAdded: fc.constant(true),
 }, { requiredKeys: ["peerId", "nodeId"], noNullPrototype: true });
 
 const metadata: fc.Arbitrary<SnapshotMetadata> = fc.record({
   index: uint,
   term: uint,
   confState,
-  members: record({ records: fc.array(memberRecord, { maxLength: 3 }), removed: ids }),
+  members: fc.record({
+    records: fc.array(memberRecord, { maxLength: 3 }),
+    removed: ids,
+    removedNames: fc.array(address, { minLength: 1, maxLength: 3 }),
+  }, { requiredKeys: ["records", "removed"], noNullPrototype: true }),
 }, { requiredKeys: ["index", "term", "confState"], noNullPrototype: true });
 
 export const snapshot: fc.Arbitrary<Snapshot> = record({ metadata, data: bytes });
@@ -180,6 +186,7 @@ export function snapshotFields(snapshot: Snapshot): Record<string, unknown> {
       term,
       members: members && {
         removed: members.removed,
+        ...(members.removedNames && { removedNames: members.removedNames }),
         records: members.records.map(({ peerId: id, ...record }) =>
           withoutZeros({ id, ...record })
         ),

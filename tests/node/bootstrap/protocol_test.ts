@@ -264,3 +264,23 @@ test("a joining node adopts the bootstrap record of the first member it reaches"
   const step = stepOf({ 3: { disks: ALL.slice(1), isBootstrapped: true } }, joins);
   assert.deepEqual(step, { type: "save", record });
 });
+
+test("only initial and added members learn the disk IDs, and only until they are removed", () => {
+  const record = { disk: DISKS[0], origin: "", disks: ALL, isBootstrapped: true };
+  const known = { nodeId: 1, initialNodes: [1, 2, 3], members: [], disk: DISKS[0], record };
+  const bootstrap = new Bootstrap(known);
+  assert.deepEqual(bootstrap.reportFor(2, false, false).disks, ALL);
+  assert.deepEqual(bootstrap.reportFor(4, true, false).disks, ALL);
+  for (const hidden of [bootstrap.reportFor(4, false, false), bootstrap.reportFor(2, true, true)]) {
+    assert.deepEqual([hidden.disk, hidden.disks, hidden.initialNodes], ["0".repeat(32), [], []]);
+  }
+});
+
+test("a node that gets no disk IDs waits until it is added, or stops if it was removed", () => {
+  const hidden = { isBootstrapped: true, initialNodes: [] };
+  const joins = { initialNodes: [], members: [2, 3] };
+  assert.match(reasonOf({ 2: hidden }, joins), /node 1 to be added with addLearner or addNode/);
+  assert.equal(reasonOf({ 2: hidden, 3: { ...hidden, disks: ALL } }, joins), "save");
+  assert.match(reasonOf({ 2: hidden }), /^NOT_AN_INITIAL_MEMBER/);
+  assert.match(reasonOf({ 2: { ...hidden, isCallerRemoved: true } }), /^REMOVED/);
+});

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { afterChange } from "../../../src/node/common/member_list.ts";
+import { afterChange, encodeChangeContext } from "../../../src/node/common/member_list.ts";
 import type { ConfChangeV2, MemberList, MemberRecord } from "../../../src/raft/mod.ts";
 
 const RECORDS: MemberRecord[] = [1, 2, 3, 4].map((peerId) => ({
@@ -29,4 +29,18 @@ test("a member removed by joint consensus keeps its record until the joint confi
 test("a member removed by a simple change loses its record immediately", () => {
   const left = after({ records: RECORDS, removed: [] }, { type: "remove-node", peerId: 2 });
   assert.deepEqual(left, { records: RECORDS.toSpliced(1, 1), removed: [2] });
+});
+
+test("a removed name is barred until a member has it again", () => {
+  const records = RECORDS.map((record, at) => ({ ...record, name: "abcc"[at] }));
+  const replaced = after({ records, removed: [] }, { type: "remove-node", peerId: 3 });
+  assert.equal(replaced.removedNames, undefined, "its successor has the name");
+  const removed = after(replaced, { type: "remove-node", peerId: 2 });
+  assert.deepEqual(after(removed, { type: "add-node", peerId: 4 }).removedNames, ["b"]);
+  const added = afterChange(removed, {
+    transition: "auto",
+    changes: [{ type: "add-learner", peerId: 5 }],
+    context: encodeChangeContext({ id: [1, 1, 1], members: [{ peerId: 5, nodeId: 5, name: "b" }] }),
+  }, 3);
+  assert.equal(added.removedNames, undefined);
 });
