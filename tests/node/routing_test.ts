@@ -86,15 +86,9 @@ test("a member follows a leader added during its downtime once a known member co
     const leader = await cluster.leader();
     const [away, third] = cluster.others(leader);
     await cluster.crash(away);
-    const added = { peerId: 4, address: "memory:1", becomesVoter: true };
-    await cluster.complete(cluster.node(leader).addLearner(added));
-    await join(cluster, added, "vouched/4");
-    await cluster.until(
-      "the learner is promoted",
-      () => cluster.node(leader).status().voters.includes(4),
-    );
+    await replace(cluster, leader, third, 4);
     await cluster.complete(cluster.node(leader).transferLeader(4));
-    await cluster.complete(cluster.node(third).propose(command("a")));
+    await cluster.complete(cluster.node(leader).propose(command("a")));
     await cluster.start(away);
     assert.equal(await cluster.leader(), 4);
     await cluster.until(

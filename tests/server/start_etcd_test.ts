@@ -460,23 +460,25 @@ fullTest(
         start("a", { initialCluster, tls: tls.b }),
         /must carry the name node-a/,
       );
-      const a = await start("a", { initialCluster, tls: tls.a, logger });
+      const a = await start("a", { initialCluster, tls: tls.a });
       const b = await start("b", { initialCluster, tls: tls.b });
       assert.deepEqual([await a.ready, await b.ready], [true, true]);
-      const joinAs = (name: string, at: string, data: string) =>
+      const joinAs = (name: string, at: string, data: string, options: EtcdOptions = {}) =>
         start(name, {
           data: join(directory, data),
           initialCluster: `${list("a")},${name}=${url(at)}`,
           initialClusterState: "existing",
           tls: tls[name],
+          ...options,
         });
       const names = async () => (await listed(a)).map(({ name, nodeId }) => name + nodeId).join();
 
       await call(a.endpoints, (client) => client.memberAdd(url("c")));
-      const impostor = await joinAs("b", "c", "impostor");
-      await until("the rejection", () => /belongs to the member "b"/.test(logger.warnings.join()));
-      await impostor.stop();
-      assert.equal(await impostor.ready, false);
+      const abort = new AbortController();
+      const impostor = joinAs("b", "c", "impostor", { logger, signal: abort.signal });
+      await until("the refusal", () => /node 2 has the name "b"/.test(logger.warnings.join()));
+      abort.abort(new Error("interrupted"));
+      await assert.rejects(impostor, /interrupted/);
       const c = await joinAs("c", "c", "c");
       assert.equal(await c.ready, true);
       await until("promotion", async () => (await listed(a)).every(({ isLearner }) => !isLearner));
