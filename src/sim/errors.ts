@@ -37,6 +37,8 @@ export type Invariant =
   | "overlapping-quorums"
   /** The id of a member that was removed is never used again. */
   | "unique-peers"
+  /** Named members change roles only as the operator asked. */
+  | "roles"
   /** A destroyed replica never runs again. */
   | "tombstone"
   /** Replicas at the same applied index have the same state. */

@@ -15,7 +15,13 @@ fullTest("pods join, replace themselves and never form a second cluster under fa
     "wiped followers back in time",
     "wiped leaders back in time",
     "all initial members wiped",
-    "survivors known only from DNS",
+    "initial members waiting with all survivors down",
+    "late inits refused",
+    "failed lookups",
+    "pods of removed names started",
+    "added learners claimed by pods",
+    "learners succeeded by their namesake",
+    "voters replaced by the operator",
   ] as const;
   assert.deepEqual(events.filter((event) => coverage.get(event) === 0), []);
 });

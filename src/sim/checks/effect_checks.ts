@@ -313,6 +313,9 @@ function inspectApply(replica: Replica, work: ApplyWork, replicas: Replicas): vo
   replica.confState = work.confState;
   replica.confIndex = work.index;
   if (!replica.oracle.configured(work.index, work.confState)) return;
+  if (work.index === replica.oracle.configurationIndex) {
+    replica.oracle.roles?.configured(work.confState, work.members.records);
+  }
   const { upgrades = [] } = work.members;
   const version = upgrades.find(({ index }) => index === work.index)?.versions.version;
   if (version !== undefined) coverage.add("version upgrades");

@@ -21,7 +21,7 @@ export async function checkHealing(cluster: Cluster, random: RandomStream): Prom
   const { electionTick, tickUs } = world.environment;
   const region = cluster.region(1);
   const { oracle } = region;
-  const { hosts } = cluster.pods!;
+  const hosts = cluster.pods!.hosts.filter(({ id }) => oracle.configuration.voters.includes(id));
   // With fewer ticks, the steps of a replacement alone take longer.
   if (hosts.length < 3 || electionTick < 7) return;
   world.speedUp();
@@ -31,7 +31,7 @@ export async function checkHealing(cluster: Cluster, random: RandomStream): Prom
   if (leader === undefined || hosts.some(({ isCalm }) => !isCalm)) return;
   const { term } = leader.peer!;
   const host = random.hits(400) ? cluster.hostOf(leader) : random.pick(hosts);
-  if (!cluster.pods!.isAnchoredWithout(host.pod!.name)) return;
+  if (!cluster.pods!.mayLose(host.pod!.name)) return;
   const end = world.now + HEALING_TIMEOUTS * electionTick * tickUs;
   cluster.forget(host);
   host.start();
@@ -52,13 +52,15 @@ export async function checkHealing(cluster: Cluster, random: RandomStream): Prom
 
 /**
  * Wipes and restarts a majority of a converged cluster's voters, initial members first, but never
- * all. In half of the runs the survivors are down, so that only DNS shows that they exist. In the
- * others only their announcements do. The cluster does not recover from this.
+ * all. In half of the runs the survivors are down, so that nothing shows that a cluster exists.
+ * The cluster does not recover from this.
  */
 export async function checkLostMajority(cluster: Cluster, random: RandomStream): Promise<void> {
   const { world } = cluster;
   const { electionTick, tickUs } = world.environment;
-  const hosts = cluster.pods!.hosts.sort((a, b) => a.pod!.name < b.pod!.name ? -1 : 1);
+  const { voters } = cluster.region(1).oracle.configuration;
+  const hosts = cluster.pods!.hosts.filter(({ id }) => voters.includes(id))
+    .sort((a, b) => a.pod!.name < b.pod!.name ? -1 : 1);
   if (hosts.length < 2 || hosts.some(({ isCalm }) => !isCalm)) return;
   world.speedUp();
   const wiped = hosts.slice(0, Math.ceil(hosts.length / 2));
@@ -66,15 +68,16 @@ export async function checkLostMajority(cluster: Cluster, random: RandomStream):
   if (initial.length < hosts.length) wiped.push(...initial.slice(wiped.length));
   for (const host of wiped) cluster.forget(host);
   const areSurvivorsDown = random.hits(500);
-  if (areSurvivorsDown) { for (const host of hosts) host.crash(false); }
+  if (areSurvivorsDown) { for (const host of cluster.pods!.hosts) host.crash(false); }
   for (const host of wiped) host.start();
+  cluster.pods!.init(random);
   const end = world.now + WAITING_TIMEOUTS * electionTick * tickUs;
   await world.run(() => world.now > end);
   const isAllInitial = hosts[0].pod!.members.every(({ name }) =>
     wiped.some(({ pod }) => pod!.name === name)
   );
   world.coverage.add(isAllInitial ? "all initial members wiped" : "majorities wiped");
-  if (isAllInitial && areSurvivorsDown) world.coverage.add("survivors known only from DNS");
-  const moved = wiped.find(({ isLost, isUp }) => isLost || isUp);
+  if (isAllInitial && areSurvivorsDown) world.coverage.add("initial members waiting with all survivors down");
+  const moved = wiped.find(({ isLost, isUp, contents }) => isLost || isUp || contents.bootstrap);
   if (moved !== undefined) violated("one-bootstrap", `${moved.pod!.name} started without a quorum`);
 }

@@ -12,6 +12,7 @@ import { markCommand, markOf } from "../cluster/replicated_state.ts";
 import { everyQuorumOverlaps, sameConfState } from "./quorums.ts";
 import { OpenChanges, RequestOracle } from "./membership_oracle.ts";
 import type { SessionOracle, SessionOutcome } from "./session_oracle.ts";
+import type { RoleOracle } from "./role_oracle.ts";
 import { VersionOracle } from "./version_oracle.ts";
 import { hashBytes, hashValue, mix } from "../world/trace.ts";
 
@@ -42,6 +43,8 @@ export interface Attempt {
 
 /** Records a region's global history and checks Raft's safety properties against it. */
 export class RegionOracle {
+  /** Set if the members have names. */
+  roles: RoleOracle | undefined;
   /** Leaders by term. */
   readonly leaders = new Map<number, PeerId>();
   /** Outcomes of membership change requests. */

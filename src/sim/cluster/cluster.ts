@@ -266,7 +266,7 @@ export class Cluster implements HostHandler, NetworkHandler {
 
   /** Whether a healthy initial member other than `host` has completed bootstrap. */
   isBootstrappedWithout(host: Host): boolean {
-    if (this.pods !== undefined) return this.pods.isAnchoredWithout(host.pod!.name);
+    if (this.pods !== undefined) return this.pods.mayLose(host.pod!.name);
     return this.#initialMembers.some((id) => {
       const { isLost, isCorrupted, hasBootstrapped } = this.hosts.get(id)!;
       return id !== host.id && !isLost && !isCorrupted && hasBootstrapped;

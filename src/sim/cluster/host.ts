@@ -54,7 +54,7 @@ import type { World } from "../world/world.ts";
 
 /** Callbacks of a simulated node whose membership is automatic. Implemented by `Pods`. */
 export interface PodHandler {
-  at(address: string): HostTransport | undefined;
+  at(address: string, from: Host): HostTransport | undefined;
   joined(from: Host, placement: Placement): void;
   identified(host: Host, identity: string): void;
   inspect(replica: Replica, events: readonly PeerEvent[], effects: PeerEffects): void;
@@ -354,7 +354,7 @@ export class Host {
       world: this.#world,
       network,
       transportOf: (nodeId) => hosts.get(nodeId)?.transport,
-      transportAt: (address) => pods?.at(address),
+      transportAt: pods && ((address) => pods.at(address, this)),
       enter,
       isRunning: () => this.incarnation === incarnation,
       identified: (identity) => this.#identified(identity),

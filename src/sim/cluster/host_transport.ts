@@ -43,8 +43,8 @@ export interface HostTransportOptions {
   readonly network: Network;
   /** Returns a node's transport, or undefined if the node is not running. */
   readonly transportOf: (nodeId: number) => HostTransport | undefined;
-  /** Returns the transport of the process at an address, if any. */
-  readonly transportAt: (address: string) => HostTransport | undefined;
+  /** Returns the transport of the process at an address, if any. Only pods have addresses. */
+  readonly transportAt: ((address: string) => HostTransport | undefined) | undefined;
   /** Runs an action in the node's process: deferred while paused, dropped after a crash. */
   readonly enter: (action: () => void) => void;
   /** Returns whether the process is still running. A crashed one sends nothing. */
@@ -61,6 +61,7 @@ export class HostTransport implements Transport {
   /** Features of the nodes that this process has been able to reach. */
   readonly #features = new Map<number, readonly string[] | undefined>();
   readonly #processes: Processes;
+  readonly #addresses = new Map<number, string>();
   #handler: TransportHandler | undefined;
 
   constructor(options: HostTransportOptions) {
@@ -95,8 +96,9 @@ export class HostTransport implements Transport {
     if (this.#options.isRunning()) this.#options.identified(identity);
   }
 
-  /** No-op: simulated nodes are addressed by ID. */
-  addNode(): void {}
+  addNode(nodeId: number, address: string): void {
+    this.#addresses.set(nodeId, address);
+  }
 
   removeNode(): void {}
 
@@ -261,16 +263,24 @@ export class HostTransport implements Transport {
   }
 
   request(to: number, request: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
-    const receiver = () => this.#options.transportOf(to);
+    const { transportOf, transportAt } = this.#options;
+    const receiver = () => {
+      const address = this.#addresses.get(to);
+      if (transportAt === undefined || address === undefined) return transportOf(to);
+      // A running pod keeps its connections when a second one takes its address.
+      const listener = transportAt(address);
+      return listener && (transportOf(to) ?? listener);
+    };
     return this.#ask(to, receiver, timeoutMs, (other, handler) => {
       if (this.identity !== "" && other.identity === "") handler.misdirected?.(request);
+      if (other.#options.nodeId !== to) return Promise.reject("another node has its address");
       if (this.identity !== "" && other.identity !== this.identity) return undefined;
       return handler.respond?.(this.#options.nodeId, request) ?? Promise.reject("it has no ID");
     });
   }
 
   discover(address: string, request: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
-    const other = this.#options.transportAt(address);
+    const other = this.#options.transportAt?.(address);
     const to = other === undefined ? 0 : other.#options.nodeId;
     const receiver = () => other === this.#options.transportOf(to) ? other : undefined;
     return this.#ask(

@@ -15,6 +15,7 @@ import {
 } from "../../node/mod.ts";
 import { decodeConfChange, type MemberRecord, toConfChangeV2 } from "../../raft/mod.ts";
 import type { RegionOracle } from "../checks/region_oracle.ts";
+import { nameOf, RoleOracle } from "../checks/role_oracle.ts";
 import { violated } from "../errors.ts";
 import type { RandomStream } from "../world/random.ts";
 import type { World } from "../world/world.ts";
@@ -34,11 +35,12 @@ const CRASH_PER_MILLE = 200;
 /** Maximum factor by which a simulated clock runs fast. */
 const CLOCK_RATE_MAX = 2;
 
-/** Host name of the pods' headless service. */
-const SERVICE = "pods";
+/** Ticks after which an `init` has ended, because each of its requests has timed out. */
+const INIT_TICKS = 30;
 
-function addressOf(name: string): string {
-  return `${name}.${SERVICE}:1`;
+/** Returns the peer address of the pod with a name. */
+export function addressOf(name: string): string {
+  return `${name}.pods:1`;
 }
 
 /** Cluster services used by the pods. */
@@ -55,12 +57,22 @@ interface PodCluster {
 
 /** The pods of a cluster with one region. */
 export class Pods implements PodHandler {
+  readonly roles: RoleOracle;
+  /** The names that pods may have. */
+  readonly names: readonly string[];
   readonly #cluster: PodCluster;
   readonly #initial: readonly MemberRecord[];
-  /** Virtual time at which each replica last processed a message from each peer. */
-  readonly #heard = new Map<Replica, Map<number, number>>();
+  /** Each replica's ticks, and when it last processed a message from each peer. */
+  readonly #heard = new Map<
+    Replica,
+    { ticks: number; peers: Map<number, { timeUs: number; ticks: number }> }
+  >();
+  /** Addresses that do not resolve, for all callers or for those listed. */
+  readonly #outages = new Set<{ address: string; callers?: readonly string[] }>();
   readonly #random: RandomStream;
   #hasFaults: boolean;
+  /** Virtual time until which an `init` may be in progress. */
+  #initUntil = 0;
   #nextId = UNASSIGNED_ID;
   /** The identity under which an entry was committed. */
   #identity: string | undefined;
@@ -73,6 +85,9 @@ export class Pods implements PodHandler {
       return { peerId: id, nodeId: id, name: `pod-${id}`, address: addressOf(`pod-${id}`) };
     });
     for (const { nodeId, name } of this.#initial) cluster.hosts.get(nodeId)!.pod = this.#pod(name!);
+    const length = Math.max(NAMES_MAX, initialIds.length);
+    this.names = Array.from({ length }, (_, at) => `pod-${at + 1}`);
+    this.roles = cluster.region(1).oracle.roles = new RoleOracle(this.#initial);
   }
 
   /** The hosts of the existing pods, oldest first. */
@@ -85,76 +100,120 @@ export class Pods implements PodHandler {
     return this.#cluster.region(1).oracle.commitIndex > INITIAL_INDEX;
   }
 
-  /** Ends the crashes of pods that have just been assigned an ID. */
+  /** Ends the crashes of pods that have just been assigned an ID, and the failing lookups. */
   heal(): void {
+    this.#outages.clear();
     this.#hasFaults = false;
   }
 
   /** Returns the transport that an address resolves to: that of the newest pod that is running. */
-  at(address: string): HostTransport | undefined {
+  at(address: string, from: Host): HostTransport | undefined {
+    for (const outage of this.#outages) {
+      if (outage.address !== address || outage.callers?.includes(from.pod!.name) === false) continue;
+      return void this.#cluster.world.coverage.add("failed lookups");
+    }
     return this.hosts.findLast((host) => host.pod!.address === address && host.isRunning)
       ?.transport;
   }
 
-  /** Starts a pod with an empty disk, under a name that no pod has. */
-  scaleUp(random: RandomStream): void {
-    const names = Array.from(
-      { length: Math.max(NAMES_MAX, this.#initial.length) },
-      (_, at) => `pod-${at + 1}`,
+  /** Returns the name of a current member. */
+  nameOf(id: number): string | undefined {
+    const member = this.roles.members.find(({ peerId }) => peerId === id);
+    return member && nameOf(member);
+  }
+
+  /** Makes the lookups of a pod's address fail for a while. */
+  failLookups(random: RandomStream): void {
+    const callers = random.hits(500) ? this.names.filter(() => random.hits(500)) : undefined;
+    const outage = { address: random.pick(this.hosts).pod!.address, callers };
+    this.#outages.add(outage);
+    this.#cluster.world.schedule(
+      random.between(30_000, 400_000),
+      () => this.#outages.delete(outage),
     );
-    const free = names.filter((name) => this.#named(name).length === 0);
+  }
+
+  /** Runs `init` on random pods at once, unless no initial member could know of the cluster. */
+  init(random: RandomStream): void {
+    const { world } = this.#cluster;
+    const isLate = this.hasCommitted;
+    const running = this.hosts.filter(({ isRunning }) => isRunning);
+    if (running.length === 0 || (isLate && !this.#isAnchoredWithout(""))) return;
+    this.#initUntil = world.now + INIT_TICKS * world.environment.tickUs;
+    do {
+      const { address } = random.pick(running).pod!;
+      requestInit(random.pick(running).transport!, address, false).then(({ refusal }) => {
+        if (!isLate) return;
+        if (refusal === "") violated("one-bootstrap", `${address} accepted a second init`);
+        world.coverage.add("late inits refused");
+      }).catch((error) => world.fail(error));
+    } while (random.hits(500));
+  }
+
+  /** Starts a pod with an empty disk, under a name that no pod has. It may be a removed one. */
+  scaleUp(random: RandomStream): void {
+    const free = this.names.filter((name) => this.#named(name).length === 0);
+    const barred = free.filter((name) => this.roles.isBarred(name));
     if (free.length === 0) return;
-    const name = random.pick(free);
-    if (this.#isInitial(name) && !this.isAnchoredWithout(name)) return;
-    this.#cluster.world.coverage.add("pods added");
+    const name = random.pick(barred.length > 0 && random.hits(700) ? barred : free);
+    if (!this.mayLose(name)) return;
+    const { coverage } = this.#cluster.world;
+    coverage.add(barred.includes(name) ? "pods of removed names started" : "pods added");
     this.#start(this.#pod(name));
   }
 
   /** Starts a second pod with the name of another, at the same address or its own. */
   duplicate(random: RandomStream): void {
     const { name, address } = random.pick(this.hosts).pod!;
-    if (!this.hasCommitted || this.#named(name).length > 1 || !this.isAnchoredWithout(name)) return;
+    if (!this.hasCommitted || this.#named(name).length > 1 || !this.mayLose(name)) return;
     this.#cluster.world.coverage.add("pods that claim a used name");
     this.#start(this.#pod(name, random.hits(500) ? address : `twin-${this.#nextId}:1`));
   }
 
   /**
-   * Recreates the pods of members that have none, with empty disks. After the faults, also deletes
-   * each pod whose name belongs to a healthy voter.
+   * Creates the cluster, and the pods of members that have none. After the faults, also starts the
+   * pods that replace a running namesake, and deletes those that cannot become members.
    */
   repair(canLose: (host: Host) => boolean): void {
-    if (!this.hasCommitted) this.#init();
-    const region = this.#cluster.region(1);
-    const records = this.#cluster.leaderOf(region)?.peer?.members.records ?? this.#initial;
-    const { voters, learners } = region.oracle.configuration;
-    const members = [...voters, ...learners];
-    for (const id of members) {
-      const name = this.#cluster.hosts.get(id)?.pod?.name ??
-        records.find(({ peerId }) => peerId === id)?.name;
-      if (name !== undefined && this.#named(name).length === 0) this.#start(this.#pod(name));
-    }
-    const { removedNames = [] } = this.#cluster.leaderOf(region)?.peer?.members ?? {};
-    for (const host of this.hosts) {
-      const isWaiting = !host.holdsMember && !members.includes(host.id);
-      if (isWaiting && removedNames.includes(host.pod!.name)) this.#cluster.lose(host);
+    if (!this.hasCommitted) this.init(this.#random);
+    const { members } = this.roles;
+    const isMember = ({ id }: Host) => members.some(({ peerId }) => peerId === id);
+    const awaited = members.filter((member) => member.replaces && !member.isSelfAdded).map(nameOf);
+    for (const name of new Set(members.map(nameOf))) {
+      const pods = this.#named(name);
+      const isAwaited = !this.#hasFaults && awaited.includes(name) &&
+        pods.length < members.filter((member) => nameOf(member) === name).length;
+      if (pods.length === 0 || (isAwaited && pods[0].holdsMember)) this.#start(this.#pod(name));
     }
     if (this.#hasFaults) return;
+    const { voters } = this.#cluster.region(1).oracle.configuration;
+    // A new name knows only the addresses of the initial members.
+    const isReachable = this.#initial.some(({ address }) =>
+      this.hosts.some((host) => host.pod!.address === address && isMember(host))
+    );
     for (const host of this.hosts) {
-      const isSpare = this.#named(host.pod!.name).some((other) =>
-        other !== host && other.isUp && voters.includes(other.id)
-      );
+      const { name } = host.pod!;
+      const own = members.filter((member) => nameOf(member) === name);
+      const others = this.#named(name).filter((other) => other !== host);
+      const isSpare = own.length === 0
+        ? !host.isUp && (this.roles.isBarred(name) || !isReachable)
+        : others.some((other) =>
+          other.isUp && other.id === own.at(awaited.includes(name) ? -1 : 0)!.peerId
+        );
       if (!isSpare || voters.includes(host.id)) continue;
       // A pod that still waits for an ID has nothing to lose.
-      const isWaiting = !host.holdsMember && !members.includes(host.id);
-      if (isWaiting || canLose(host)) this.#cluster.lose(host);
+      if ((!host.holdsMember && !isMember(host)) || canLose(host)) this.#cluster.lose(host);
     }
   }
 
-  /**
-   * Whether an initial member of another name has its data. That prevents a second bootstrap under
-   * any network fault.
-   */
-  isAnchoredWithout(name: string): boolean {
+  /** Whether a pod may be empty without letting an `init` create a second cluster. */
+  mayLose(name: string): boolean {
+    const isInitOver = this.hasCommitted && this.#cluster.world.now > this.#initUntil;
+    return isInitOver || this.#isAnchoredWithout(name);
+  }
+
+  /** Whether an initial member of another name has its data, and so makes every `init` fail. */
+  #isAnchoredWithout(name: string): boolean {
     return this.hosts.some((host) => {
       const other = host.pod!.name;
       return other !== name && this.#isInitial(other) && this.#named(other).length === 1 &&
@@ -168,6 +227,9 @@ export class Pods implements PodHandler {
     if (!join) violated("one-bootstrap", `${from.pod!.name} bootstraps again as node ${nodeId}`);
     if (this.#cluster.hosts.has(nodeId)) violated("unique-peers", `ID ${nodeId} is assigned twice`);
     this.#cluster.world.coverage.add("IDs assigned to pods");
+    if (this.roles.members.some((each) => each.peerId === nodeId && !each.isSelfAdded)) {
+      this.#cluster.world.coverage.add("added learners claimed by pods");
+    }
     this.#cluster.lose(from);
     const host = this.#cluster.addHost(nodeId, from.pod!);
     host.release = from.release;
@@ -188,50 +250,53 @@ export class Pods implements PodHandler {
     violated("one-bootstrap", `node ${host.id} belongs to a second cluster ${identity}`);
   }
 
-  /** Checks that a leader displaces no member that responds, and that learners do not pile up. */
+  /** Checks that a leader displaces no voter that responds, and adds none beside a dead one. */
   inspect(replica: Replica, events: readonly PeerEvent[], { appends }: PeerEffects): void {
     const { now, environment: { electionTick, tickUs }, coverage } = this.#cluster.world;
-    const heard = this.#heard.get(replica) ?? new Map<number, number>();
+    const heard = this.#heard.get(replica) ?? { ticks: 0, peers: new Map() };
     this.#heard.set(replica, heard);
     for (const event of events) {
-      if (event.type === "messages") {
-        for (const { from } of event.messages) heard.set(from, now);
-      }
+      if (event.type === "tick") heard.ticks++;
+      if (event.type !== "messages") continue;
+      for (const { from } of event.messages) heard.peers.set(from, { timeUs: now, ticks: heard.ticks });
     }
     const peer = replica.peer!;
     if (peer.state !== "leader") return;
     for (const { type, command, term } of appends.flatMap(({ write }) => write.entries ?? [])) {
       if (type === "normal" || term !== peer.term) continue;
-      const names = peer.status().learners.map((id) => peer.recordOf(id)?.name);
-      if (new Set(names).size < names.length) {
-        violated("unique-peers", `learners pile up: ${names}`);
+      const [first, second] = toConfChangeV2(decodeConfChange(type, command)).changes;
+      const { voters } = replica.confState;
+      if (first?.type === "add-node" && !voters.includes(first.peerId)) {
+        const dead = voters.find((id) =>
+          id !== peer.id && heard.ticks - (heard.peers.get(id)?.ticks ?? -Infinity) > 2 * electionTick
+        );
+        if (dead) violated("roles", `${replica.name} promotes ${first.peerId} while ${dead} is dead`);
       }
-      const { changes } = toConfChangeV2(decodeConfChange(type, command));
-      if (changes.length !== 2) continue;
+      if (second?.type === "add-learner") coverage.add("learners succeeded by their namesake");
+      if (second?.type !== "add-node") continue;
+      const name = this.#cluster.hosts.get(second.peerId)!.pod!.name;
+      if ([...this.roles.commands].some((command) => command.replaces && command.name === name)) {
+        coverage.add("voters replaced by the operator");
+        continue;
+      }
       coverage.add("voters replaced by their namesake");
-      const silentUs = now - (heard.get(changes[0].peerId) ?? -Infinity);
+      const silentUs = now - (heard.peers.get(first.peerId)?.timeUs ?? -Infinity);
       if (silentUs >= (electionTick >> 1) * tickUs / CLOCK_RATE_MAX) continue;
-      violated(
-        "unique-peers",
-        `${replica.name} displaces ${changes[0].peerId}, heard ${silentUs} µs ago`,
-      );
+      violated("unique-peers", `${replica.name} displaces ${first.peerId}, heard ${silentUs} µs ago`);
     }
   }
 
-  /** Returns the reason why the pods are not exactly the voters, if they are not. */
+  /** Returns the reason why the pods are not exactly the members in their final roles, if so. */
   divergence(): string | undefined {
-    const { voters, learners } = this.#cluster.region(1).oracle.configuration;
-    if (learners.length > 0) return `peer ${learners[0]} is still a learner`;
+    const { members } = this.roles;
+    const learner = members.find(({ becomesVoter }) => becomesVoter);
+    if (learner !== undefined) return `peer ${learner.peerId} is still a learner`;
     // A wiped pod keeps the ID of its former voter until it is assigned another.
     const waiting = this.hosts.find(({ isUp }) => !isUp);
     if (waiting !== undefined) return `${waiting.pod!.name} has not joined`;
-    const ids = this.hosts.map(({ id }) => id).sort((a, b) => a - b);
-    return `${ids}` === `${voters}` ? undefined : `the pods are ${ids}, but the voters ${voters}`;
-  }
-
-  #init(): void {
-    const { transport } = this.hosts.find(({ isRunning }) => isRunning) ?? {};
-    if (transport !== undefined) void requestInit(transport, this.#initial[0].address!, false);
+    const [pods, ids] = [this.hosts.map(({ id }) => id), members.map(({ peerId }) => peerId)]
+      .map((list) => `${list.sort((a, b) => a - b)}`);
+    return pods === ids ? undefined : `the pods are ${pods}, but the members ${ids}`;
   }
 
   #start(pod: NamedReplica): void {

@@ -26,7 +26,9 @@ import type { RandomStream } from "../world/random.ts";
 import type { Cluster, SimRegion } from "../cluster/cluster.ts";
 import type { Host } from "../cluster/host.ts";
 import type { RoleChange } from "../checks/membership_oracle.ts";
+import type { Pods } from "../cluster/pods.ts";
 import type { Replica } from "../cluster/replica.ts";
+import { drawCommand, type PodCommand } from "./operator.ts";
 
 const VOTERS_MAX = 6;
 const LEARNERS_MAX = 2;
@@ -86,8 +88,7 @@ export class Membership {
   /** Requests a change of this kind, if the current configuration allows it. */
   change(region: SimRegion, kind: MembershipChange, random: RandomStream): void {
     const { pods } = this.#cluster;
-    if (pods !== undefined && kind === "replace") return pods.duplicate(random);
-    if (pods !== undefined && kind !== "remove") return pods.scaleUp(random);
+    if (pods !== undefined) return this.#changePods(region, pods, kind, random);
     const confState = region.oracle.configuration;
     if (this.#reusesId(region, kind, random)) return;
     const steps = this.#steps(region, confState, kind, random);
@@ -125,6 +126,49 @@ export class Membership {
     }
   }
 
+  #changePods(region: SimRegion, pods: Pods, kind: MembershipChange, random: RandomStream): void {
+    if (random.hits(300)) pods.init(random);
+    if (random.hits(200)) pods.failLookups(random);
+    if (kind === "replace" && random.hits(600)) return pods.duplicate(random);
+    if (kind === "add-learner" && random.hits(600)) return pods.scaleUp(random);
+    let command = drawCommand(pods, random);
+    do {
+      const through = this.#randomMember(region, random);
+      if (through === undefined) return;
+      // No leader can tell at once that a voter has lost its disk, and the quorum would be gone.
+      const { configuration: { voters }, configuration } = region.oracle;
+      const isSafe = voters.length >= 3 && !this.#mayLoseState &&
+        this.#lost(region, configuration).every((id) => pods.nameOf(id) === command.name);
+      if (command.kind !== "remove" || isSafe) {
+        this.#command(through, command, randomSignal(this.#cluster.hostOf(through), random));
+      }
+      if (random.hits(700)) command = drawCommand(pods, random);
+    } while (random.hits(500));
+  }
+
+  #command(through: Replica, command: PodCommand, signal?: AbortSignal): void {
+    const { world, oracle: { roles } } = through;
+    const open = this.#opened(command.kind === "remove");
+    const issued = { ...command };
+    const name = JSON.stringify(command);
+    const end = (outcome: string, isSettled: boolean): void => {
+      if (world.trace.verbose) world.line(`${name} ${outcome}`);
+      if (!isSettled) return;
+      this.#open.delete(open);
+      roles!.commands.delete(issued);
+    };
+    if (world.trace.verbose) world.line(`operator calls ${name} on ${through.name}`);
+    roles!.commands.add(issued);
+    this.#cluster.hostOf(through).call({
+      name,
+      timeoutMs: REQUEST_TIMEOUT_MS,
+      signal,
+      run: command.run,
+      resolve: () => end("succeeds", true),
+      reject: (error) => end(`fails: ${error.message}`, !error.mayHaveTakenEffect),
+    });
+  }
+
   /** Returns the leader or, at times, any running replica. */
   #randomMember(region: SimRegion, random: RandomStream): Replica | undefined {
     const live = [...region.replicas.values()].filter((each) => this.#cluster.isLive(each));
@@ -134,12 +178,14 @@ export class Membership {
 
   /** Calls `Node.remove` on a replica's node. */
   remove(through: Replica, peerId: PeerId, force: boolean, signal?: AbortSignal): void {
-    const member = this.#cluster.hosts.get(peerId)?.pod?.name ?? peerId;
+    const run: MemberCall["run"] = (node, options) => node.remove(peerId, { ...options, force });
+    const name = this.#cluster.pods?.nameOf(peerId);
+    if (name !== undefined) return this.#command(through, { kind: "remove", name, run }, signal);
     this.#call(through, {
-      name: `remove(${member})`,
+      name: `remove(${peerId})`,
       changes: [[peerId, "removed"]],
       signal,
-      run: (node, options) => node.remove(member, { ...options, force }),
+      run,
     });
   }
 

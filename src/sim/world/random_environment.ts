@@ -72,11 +72,11 @@ const PROFILE_PER_MILLE = 180;
 const CHURN_SHARES: Partial<Readonly<Record<FaultKind, number>>> = {
   "restart-wiped": 0.4,
   "replace": 0.15,
-  "add-learner": 0.05,
-  "remove": 0.03,
+  "add-learner": 0.15,
+  "promote": 0.25,
 };
 
-/** Adds wiped, duplicated, added and removed pods to an environment's faults. */
+/** Adds wiped pods and operator commands to an environment's faults. */
 export function withChurn(environment: Environment): Environment {
   const total = environment.faultWeights.reduce((sum, weight) => sum + weight, 0);
   const faultWeights = environment.faultWeights
