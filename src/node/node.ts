@@ -380,7 +380,8 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
   }
 
   /**
-   * Promotes a learner, given by ID or name, to a voter.
+   * Promotes a learner, given by ID or name, to a voter. One that replaces a voter is promoted
+   * automatically, and the call fails with `CHANGE_IN_PROGRESS`.
    *
    * @throws MembershipError `NOT_CAUGHT_UP` if the learner does not respond, or lacks more than
    * 1,024 committed entries and does not receive them within an election timeout, or

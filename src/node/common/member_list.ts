@@ -16,7 +16,7 @@ import {
   type PeerId,
   type Versions,
 } from "../../raft/mod.ts";
-import { isAddress } from "../../transport/address.ts";
+import { isAddress, sharesEndpoint } from "../../transport/address.ts";
 import { isId } from "./payloads.ts";
 
 /** Maximum length of a member's name: that of a host name. */
@@ -64,6 +64,15 @@ export function afterChange(list: MemberList, change: ConfChangeV2, index: numbe
     ...(upgrades && { upgrades }),
     ...(versions && !isFinal && { announced: versions }),
   };
+}
+
+/** Returns whether two members have the same name or, if one has no name yet, the same address. */
+export function isSameReplica(
+  a: Pick<MemberRecord, "name" | "address">,
+  b: Pick<MemberRecord, "name" | "address">,
+): boolean {
+  if (a.name !== undefined && b.name !== undefined) return a.name === b.name;
+  return a.address !== undefined && sharesEndpoint(a.address, b.address);
 }
 
 /** Returns the ID of a removed member that the change would reuse, if any. */

@@ -12,6 +12,7 @@ import { type JoinRequest, PeerRequest } from "../../proto/generated/raft.ts";
 import { NO_PEER, RaftError } from "../../raft/mod.ts";
 import { sharesEndpoint } from "../../transport/address.ts";
 import type { BootstrapCoordinator } from "../bootstrap/coordinator.ts";
+import { isSameReplica } from "../common/member_list.ts";
 import type { MemberChange } from "../contract/events.ts";
 import type { MemberStatus, NodeOptions } from "../contract/options.ts";
 import type { MemberForwarding } from "../membership/forwarding.ts";
@@ -233,11 +234,6 @@ function refuseAutomatic(
     : `"${join.name}" was removed from the cluster. To let it in again, run ` +
       `\`flaredb member add ${join.address}\` or call addLearner`;
   return { refusal };
-}
-
-/** Returns whether a member is the one with this name or, if it has no name yet, this address. */
-function isSameReplica(member: MemberStatus, { name, address }: JoinRequest): boolean {
-  return member.name === undefined ? sharesEndpoint(address, member.address) : member.name === name;
 }
 
 /** Returns whether a member has been silent for long enough to be succeeded by a replica. */

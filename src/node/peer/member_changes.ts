@@ -36,7 +36,7 @@ import {
   TimedOutError,
 } from "../contract/errors.ts";
 import type { MemberChange, MemberChangeRequest, PeerEffects } from "../contract/events.ts";
-import { decodeChangeContext, encodeChangeContext } from "../common/member_list.ts";
+import { decodeChangeContext, encodeChangeContext, isSameReplica } from "../common/member_list.ts";
 import { agreedVersions, NO_VERSIONS, supports } from "../common/versions.ts";
 
 /**
@@ -386,7 +386,7 @@ export class MemberChanges {
         return this.#rejectAdding(change, confState);
       case "update":
         return isMember(change.member.peerId, confState)
-          ? undefined
+          ? this.#rejectNamesake({ peerId: change.member.peerId, name: change.member.name })
           : unknownPeer(change.member.peerId);
       case "upgrade":
         // A member that was added or has published other versions since has not confirmed these.
@@ -394,7 +394,8 @@ export class MemberChanges {
           ? undefined
           : new MembershipError("DROPPED", "the members changed during the upgrade", false);
       case "promote":
-        return this.#rejectPromotion(queued, change.peerId, status) ??
+        return this.#rejectReplacement(change.peerId, confState) ??
+          this.#rejectPromotion(queued, change.peerId, status) ??
           this.#rejectGrowth(queued, status);
       case "remove":
         return this.#rejectRemoval(change.peerId, change.force, status);
@@ -416,7 +417,7 @@ export class MemberChanges {
     if (
       replaces !== undefined && confState.learners.includes(peerId) && this.#isSameMember(member)
     ) {
-      return rejectReplacing(replaces, confState);
+      return rejectReplacing(replaces, confState) ?? this.#rejectNamesake(member, replaces);
     }
     if (this.#peers.list().removed.includes(peerId)) {
       const text = `peer ${peerId} was removed, and its ID cannot be reused`;
@@ -426,17 +427,48 @@ export class MemberChanges {
     if (isMember(peerId, confState)) {
       return new MembershipError("ALREADY_MEMBER", `peer ${peerId} is already a member`, false);
     }
-    const namesake = this.#peers.list().records.find(({ name, peerId }) =>
-      name !== undefined && name === member.name && peerId !== replaces && peerId !== succeeds
-    );
-    if (namesake !== undefined) {
-      const text = `peer ${namesake.peerId} already has the name "${member.name}"`;
-      return new MembershipError("ALREADY_MEMBER", text, false);
-    }
     const other = members.find((id) => this.#peers.nodeOf(id) === nodeId);
-    if (other === undefined) return rejectReplacing(replaces, confState);
+    if (other === undefined) {
+      return rejectReplacing(replaces, confState) ??
+        this.#rejectNamesake(member, replaces, succeeds);
+    }
     const text = `node ${nodeId} already hosts peer ${other} of this region`;
     return new MembershipError("ALREADY_MEMBER", text, false);
+  }
+
+  /** Only a voter and its replacement may be the same replica, or admission would be ambiguous. */
+  #rejectNamesake(
+    member: Pick<MemberRecord, "peerId" | "name" | "address">,
+    replaces?: PeerId,
+    succeeds?: PeerId,
+  ): RequestError | undefined {
+    const { records } = this.#peers.list();
+    // Numbered members are never admitted by address.
+    if (!records.some(({ name }) => name !== undefined)) return undefined;
+    const own = records.find(({ peerId }) => peerId === member.peerId);
+    // An update that keeps the member's name cannot conflict.
+    const keepsName = own !== undefined && (member.name ?? own.name) === own.name;
+    if (keepsName && replaces === undefined) return undefined;
+    const voter = replaces ?? own?.replaces;
+    const leaving = [member.peerId, voter, succeeds, heirOf(replaces, records)];
+    const replica = { name: member.name ?? own?.name, address: member.address ?? own?.address };
+    const namesake = records.find((record) =>
+      !leaving.includes(record.peerId) && isSameReplica(record, replica)
+    );
+    if (namesake === undefined) return undefined;
+    const text = `peer ${namesake.peerId} already has the ` +
+      (namesake.name && replica.name ? `name "${replica.name}"` : `address ${namesake.address}`);
+    return new MembershipError("ALREADY_MEMBER", text, false);
+  }
+
+  /** A replacement votes only in place of its voter. */
+  #rejectReplacement(peerId: PeerId, { voters }: ConfState): RequestError | undefined {
+    const { replaces = NO_PEER } = this.#peers.list().records.find((it) => it.peerId === peerId) ??
+      {};
+    if (!voters.includes(replaces)) return undefined;
+    const text =
+      `peer ${peerId} replaces peer ${replaces} as soon as it can, and needs no promotion`;
+    return new MembershipError("CHANGE_IN_PROGRESS", text, false);
   }
 
   #rejectPromotion(queued: Queued, peerId: PeerId, status: Status): Outcome {
@@ -541,6 +573,14 @@ function isMember(peerId: PeerId, { voters, learners }: ConfState): boolean {
   return voters.includes(peerId) || learners.includes(peerId);
 }
 
+/** Returns the learner that replaces a voter as the same replica. It would keep the name in use. */
+function heirOf(peerId: PeerId | undefined, records: readonly MemberRecord[]): PeerId | undefined {
+  const voter = records.find((record) => record.peerId === peerId);
+  if (voter?.name === undefined) return undefined;
+  return records.find((record) => record.replaces === peerId && isSameReplica(record, voter))
+    ?.peerId;
+}
+
 function encode(
   change: LoggedChange,
   { id, confState: { learners } }: Status,
@@ -554,17 +594,11 @@ function encode(
       changes: [{ type: "remove-node" as const, peerId: removed }, step],
       context,
     };
-  /** Returns the learner that replaces a voter under the same name. It would keep that name in use. */
-  const heirOf = (voter: PeerId | undefined) => {
-    const { name } = records.find(({ peerId }) => peerId === voter) ?? {};
-    return records.find((record) => name && record.name === name && record.replaces === voter);
-  };
   switch (change.kind) {
     case "add-learner": {
-      // The operator's replacement supersedes an automatic one.
       const { peerId, replaces } = change.member;
-      const heir = heirOf(replaces);
-      const superseded = heir?.isSelfAdded && heir.peerId !== peerId ? heir.peerId : undefined;
+      const heir = heirOf(replaces, records);
+      const superseded = heir === peerId ? undefined : heir;
       return removing(change.succeeds ?? superseded, { type: "add-learner", peerId });
     }
     case "update":
@@ -576,7 +610,7 @@ function encode(
     case "promote":
       return { type: "add-node", peerId: change.peerId, context };
     case "remove":
-      return removing(heirOf(change.peerId)?.peerId, {
+      return removing(heirOf(change.peerId, records), {
         type: "remove-node",
         peerId: change.peerId,
       });

@@ -77,7 +77,9 @@ export async function checkLostMajority(cluster: Cluster, random: RandomStream):
     wiped.some(({ pod }) => pod!.name === name)
   );
   world.coverage.add(isAllInitial ? "all initial members wiped" : "majorities wiped");
-  if (isAllInitial && areSurvivorsDown) world.coverage.add("initial members waiting with all survivors down");
+  if (isAllInitial && areSurvivorsDown) {
+    world.coverage.add("initial members waiting with all survivors down");
+  }
   const moved = wiped.find(({ isLost, isUp, contents }) => isLost || isUp || contents.bootstrap);
   if (moved !== undefined) violated("one-bootstrap", `${moved.pod!.name} started without a quorum`);
 }

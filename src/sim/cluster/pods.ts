@@ -109,7 +109,9 @@ export class Pods implements PodHandler {
   /** Returns the transport that an address resolves to: that of the newest pod that is running. */
   at(address: string, from: Host): HostTransport | undefined {
     for (const outage of this.#outages) {
-      if (outage.address !== address || outage.callers?.includes(from.pod!.name) === false) continue;
+      if (outage.address !== address || outage.callers?.includes(from.pod!.name) === false) {
+        continue;
+      }
       return void this.#cluster.world.coverage.add("failed lookups");
     }
     return this.hosts.findLast((host) => host.pod!.address === address && host.isRunning)
@@ -258,7 +260,9 @@ export class Pods implements PodHandler {
     for (const event of events) {
       if (event.type === "tick") heard.ticks++;
       if (event.type !== "messages") continue;
-      for (const { from } of event.messages) heard.peers.set(from, { timeUs: now, ticks: heard.ticks });
+      for (const { from } of event.messages) {
+        heard.peers.set(from, { timeUs: now, ticks: heard.ticks });
+      }
     }
     const peer = replica.peer!;
     if (peer.state !== "leader") return;
@@ -268,9 +272,12 @@ export class Pods implements PodHandler {
       const { voters } = replica.confState;
       if (first?.type === "add-node" && !voters.includes(first.peerId)) {
         const dead = voters.find((id) =>
-          id !== peer.id && heard.ticks - (heard.peers.get(id)?.ticks ?? -Infinity) > 2 * electionTick
+          id !== peer.id &&
+          heard.ticks - (heard.peers.get(id)?.ticks ?? -Infinity) > 2 * electionTick
         );
-        if (dead) violated("roles", `${replica.name} promotes ${first.peerId} while ${dead} is dead`);
+        if (dead) {
+          violated("roles", `${replica.name} promotes ${first.peerId} while ${dead} is dead`);
+        }
       }
       if (second?.type === "add-learner") coverage.add("learners succeeded by their namesake");
       if (second?.type !== "add-node") continue;
@@ -282,7 +289,10 @@ export class Pods implements PodHandler {
       coverage.add("voters replaced by their namesake");
       const silentUs = now - (heard.peers.get(first.peerId)?.timeUs ?? -Infinity);
       if (silentUs >= (electionTick >> 1) * tickUs / CLOCK_RATE_MAX) continue;
-      violated("unique-peers", `${replica.name} displaces ${first.peerId}, heard ${silentUs} µs ago`);
+      violated(
+        "unique-peers",
+        `${replica.name} displaces ${first.peerId}, heard ${silentUs} µs ago`,
+      );
     }
   }
 

@@ -26,7 +26,7 @@ export const NODE_MUTANTS: readonly Mutant[] = [
     ],
     [
       "ignores members that have already bootstrapped",
-      "if (report?.isBootstrapped === true) return this.#follow(other, report.disks);",
+      "if (report!.disks.length > 0) return this.#follow(other, report!.disks);",
       "",
     ],
   ]),
@@ -208,6 +208,48 @@ export const NODE_MUTANTS: readonly Mutant[] = [
       "reports success for an overwritten configuration change",
       "const entry = entries.find(({ index }) => index === pending.index);",
       "const entry = entries[0];",
+    ],
+    [
+      "promotes a learner while a voter is dead",
+      "if (silent === undefined) return undefined;",
+      "if (true) return undefined;",
+    ],
+    [
+      "promotes a replacement beside its voter",
+      "if (!voters.includes(replaces)) return undefined;",
+      "if (true) return undefined;",
+    ],
+    [
+      "adds a second member with the same address",
+      "!leaving.includes(record.peerId) && isSameReplica(record, replica)",
+      "!leaving.includes(record.peerId) && record.name === replica.name",
+    ],
+  ]),
+  ...mutantsOf("node/join/admission.ts", [
+    ["admits a removed name", "!leader.members.removedNames?.includes(join.name)", "true"],
+    [
+      "makes a wiped learner a voter",
+      "const role = { becomesVoter, replaces, isSelfAdded };",
+      "const role = { becomesVoter: true, replaces, isSelfAdded };",
+    ],
+  ]),
+  ...mutantsOf("node/join/init.ts", [
+    [
+      "accepts init although another initial member knows the cluster",
+      "if (informed !== undefined) return clusterExists(informed.name!);",
+      "",
+    ],
+    [
+      "accepts init while an initial member is silent",
+      "if (failures.length > 0) {",
+      "if (false) {",
+    ],
+  ]),
+  ...mutantsOf("node/join/placement.ts", [
+    [
+      "bootstraps without init",
+      "if (initial !== undefined && !options.isAutomatic) return initial;",
+      "if (initial !== undefined) return initial;",
     ],
   ]),
   ...mutantsOf("node/peer/core_input.ts", [

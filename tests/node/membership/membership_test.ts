@@ -109,6 +109,27 @@ test("a leader that joined later rejects a removed member's ID, even after a res
   });
 });
 
+test("only a voter and its replacement share a name, and they never both vote", async () => {
+  await withResource(await open(), async (cluster) => {
+    const leader = await cluster.leader();
+    const node = cluster.node(leader);
+    const [a, b] = cluster.others(leader);
+    await cluster.complete(node.updateMember({ peerId: a, name: "a" }));
+    await cluster.complete(node.addLearner({ peerId: 4, address: "memory:4" }));
+    await cluster.complete(node.addLearner({ peerId: 5, name: "a", replaces: a }));
+    const ambiguous = [
+      () => node.updateMember({ peerId: b, name: "a" }),
+      () => node.addLearner({ peerId: 6, address: "memory:4" }),
+      () => node.addLearner({ name: "c", address: "memory:4" }),
+      () => node.replace(b, { name: "a" }),
+    ];
+    for (const call of ambiguous) assert.equal(await rejection(cluster, call()), "ALREADY_MEMBER");
+    assert.equal(await rejection(cluster, node.promote(5)), "CHANGE_IN_PROGRESS");
+    const superseding = node.addLearner({ peerId: 6, name: "c", replaces: a });
+    assert.deepEqual((await cluster.complete(superseding)).learners, [4, 6]);
+  });
+});
+
 test("invalid membership changes are rejected with a specific code", async () => {
   await withResource(await open(), async (cluster) => {
     const leader = await cluster.leader();
