@@ -181,11 +181,14 @@ export class Pods implements PodHandler {
     const { members } = this.roles;
     const isMember = ({ id }: Host) => members.some(({ peerId }) => peerId === id);
     const awaited = members.filter((member) => member.replaces && !member.isSelfAdded).map(nameOf);
-    for (const name of new Set(members.map(nameOf))) {
+    for (const member of members) {
+      const name = nameOf(member);
       const pods = this.#named(name);
-      const isAwaited = !this.#hasFaults && awaited.includes(name) &&
-        pods.length < members.filter((member) => nameOf(member) === name).length;
-      if (pods.length === 0 || (isAwaited && pods[0].holdsMember)) this.#start(this.#pod(name));
+      // Only the newest pod at an address is reachable there, so an older one cannot join.
+      const newest = pods.findLast(({ pod }) => pod!.address === addressOf(name));
+      const isAwaited = !this.#hasFaults && member.replaces && awaited.includes(name) &&
+        newest?.isUp !== false && !pods.some(({ id }) => id === member.peerId);
+      if (pods.length === 0 || isAwaited) this.#start(this.#pod(name));
     }
     if (this.#hasFaults) return;
     const { voters } = this.#cluster.region(1).oracle.configuration;
