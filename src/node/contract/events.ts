@@ -162,6 +162,8 @@ export class MemberChangeRequest {
   readonly deadline: number;
   /** Callbacks through which the driver reports the outcome. */
   readonly caller: WaitingCaller<MemberChangeResult>;
+  /** The members as the node knows them. They stand in until the first change records a list. */
+  readonly known: readonly MemberRecord[];
 
   /** Creates a request that times out at `deadline`. */
   constructor(
@@ -169,7 +171,9 @@ export class MemberChangeRequest {
     members: () => readonly MemberRecord[],
     deadline: number,
     caller: WaitingCaller<MemberChangeResult> = NO_CALLER,
+    known: readonly MemberRecord[] = [],
   ) {
+    this.known = known;
     this.change = change;
     this.members = members;
     this.deadline = deadline;

@@ -245,7 +245,8 @@ export class MemberForwarding {
     const { operation, region: { peer, inbox }, deadline, signal } = call;
     const members = () => this.#deps.members.prepare(peer, change);
     return inbox.request<MemberChangeResult>(operation, signal, (caller) => {
-      const request = new MemberChangeRequest(change, members, deadline, caller);
+      const known = this.#deps.members.records(peer);
+      const request = new MemberChangeRequest(change, members, deadline, caller, known);
       inbox.push({ type: "change-members", request });
       return request;
     });

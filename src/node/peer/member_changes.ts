@@ -381,12 +381,15 @@ export class MemberChanges {
         false,
       );
     }
+    const { records } = this.#peers.list();
+    const listed = records.length > 0 ? records : queued.request.known;
     switch (change.kind) {
       case "add-learner":
-        return this.#rejectAdding(change, confState);
+        return this.#rejectAdding(change.member, confState) ??
+          rejectNamesake(change.member, listed, change.succeeds);
       case "update":
         return isMember(change.member.peerId, confState)
-          ? this.#rejectNamesake({ peerId: change.member.peerId, name: change.member.name })
+          ? rejectNamesake({ peerId: change.member.peerId, name: change.member.name }, listed)
           : unknownPeer(change.member.peerId);
       case "upgrade":
         // A member that was added or has published other versions since has not confirmed these.
@@ -394,7 +397,7 @@ export class MemberChanges {
           ? undefined
           : new MembershipError("DROPPED", "the members changed during the upgrade", false);
       case "promote":
-        return this.#rejectReplacement(change.peerId, confState) ??
+        return rejectReplacement(change.peerId, records, confState) ??
           this.#rejectPromotion(queued, change.peerId, status) ??
           this.#rejectGrowth(queued, status);
       case "remove":
@@ -409,15 +412,12 @@ export class MemberChanges {
     }
   }
 
-  #rejectAdding(
-    { member, succeeds }: Extract<MemberChange, { kind: "add-learner" }>,
-    confState: ConfState,
-  ): RequestError | undefined {
+  #rejectAdding(member: MemberRecord, confState: ConfState): RequestError | undefined {
     const { peerId, nodeId, replaces } = member;
     if (
       replaces !== undefined && confState.learners.includes(peerId) && this.#isSameMember(member)
     ) {
-      return rejectReplacing(replaces, confState) ?? this.#rejectNamesake(member, replaces);
+      return rejectReplacing(replaces, confState);
     }
     if (this.#peers.list().removed.includes(peerId)) {
       const text = `peer ${peerId} was removed, and its ID cannot be reused`;
@@ -428,47 +428,9 @@ export class MemberChanges {
       return new MembershipError("ALREADY_MEMBER", `peer ${peerId} is already a member`, false);
     }
     const other = members.find((id) => this.#peers.nodeOf(id) === nodeId);
-    if (other === undefined) {
-      return rejectReplacing(replaces, confState) ??
-        this.#rejectNamesake(member, replaces, succeeds);
-    }
+    if (other === undefined) return rejectReplacing(replaces, confState);
     const text = `node ${nodeId} already hosts peer ${other} of this region`;
     return new MembershipError("ALREADY_MEMBER", text, false);
-  }
-
-  /** Only a voter and its replacement may be the same replica, or admission would be ambiguous. */
-  #rejectNamesake(
-    member: Pick<MemberRecord, "peerId" | "name" | "address">,
-    replaces?: PeerId,
-    succeeds?: PeerId,
-  ): RequestError | undefined {
-    const { records } = this.#peers.list();
-    // Numbered members are never admitted by address.
-    if (!records.some(({ name }) => name !== undefined)) return undefined;
-    const own = records.find(({ peerId }) => peerId === member.peerId);
-    // An update that keeps the member's name cannot conflict.
-    const keepsName = own !== undefined && (member.name ?? own.name) === own.name;
-    if (keepsName && replaces === undefined) return undefined;
-    const voter = replaces ?? own?.replaces;
-    const leaving = [member.peerId, voter, succeeds, heirOf(replaces, records)];
-    const replica = { name: member.name ?? own?.name, address: member.address ?? own?.address };
-    const namesake = records.find((record) =>
-      !leaving.includes(record.peerId) && isSameReplica(record, replica)
-    );
-    if (namesake === undefined) return undefined;
-    const text = `peer ${namesake.peerId} already has the ` +
-      (namesake.name && replica.name ? `name "${replica.name}"` : `address ${namesake.address}`);
-    return new MembershipError("ALREADY_MEMBER", text, false);
-  }
-
-  /** A replacement votes only in place of its voter. */
-  #rejectReplacement(peerId: PeerId, { voters }: ConfState): RequestError | undefined {
-    const { replaces = NO_PEER } = this.#peers.list().records.find((it) => it.peerId === peerId) ??
-      {};
-    if (!voters.includes(replaces)) return undefined;
-    const text =
-      `peer ${peerId} replaces peer ${replaces} as soon as it can, and needs no promotion`;
-    return new MembershipError("CHANGE_IN_PROGRESS", text, false);
   }
 
   #rejectPromotion(queued: Queued, peerId: PeerId, status: Status): Outcome {
@@ -567,6 +529,39 @@ function rejectReplacing(
     `cannot replace peer ${peerId}: it is not a voter`,
     false,
   );
+}
+
+/** Only a voter and its replacement may be the same replica, or admission would be ambiguous. */
+function rejectNamesake(
+  member: Omit<MemberRecord, "nodeId">,
+  records: readonly MemberRecord[],
+  succeeds?: PeerId,
+): RequestError | undefined {
+  const own = records.find(({ peerId }) => peerId === member.peerId);
+  const { name = own?.name, address = own?.address, replaces = own?.replaces } = member;
+  const isUnchanged = own !== undefined && name === own.name && replaces === own.replaces;
+  // Numbered members are never admitted by address.
+  if (isUnchanged || records.every(({ name }) => name === undefined)) return undefined;
+  const others = [member.peerId, replaces, succeeds, heirOf(replaces, records)];
+  const namesake = records.find((record) =>
+    !others.includes(record.peerId) && isSameReplica(record, { name, address })
+  );
+  if (namesake === undefined) return undefined;
+  const shared = name && namesake.name ? `name "${name}"` : `address ${namesake.address}`;
+  const text = `peer ${namesake.peerId} already has the ${shared}`;
+  return new MembershipError("ALREADY_MEMBER", text, false);
+}
+
+/** A replacement votes only in place of its voter. */
+function rejectReplacement(
+  peerId: PeerId,
+  records: readonly MemberRecord[],
+  { voters }: ConfState,
+): RequestError | undefined {
+  const replaces = records.find((record) => record.peerId === peerId)?.replaces ?? NO_PEER;
+  if (!voters.includes(replaces)) return undefined;
+  const text = `peer ${peerId} needs no promotion: it replaces peer ${replaces} as soon as it can`;
+  return new MembershipError("CHANGE_IN_PROGRESS", text, false);
 }
 
 function isMember(peerId: PeerId, { voters, learners }: ConfState): boolean {

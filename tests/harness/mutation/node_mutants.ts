@@ -221,8 +221,8 @@ export const NODE_MUTANTS: readonly Mutant[] = [
     ],
     [
       "adds a second member with the same address",
-      "!leaving.includes(record.peerId) && isSameReplica(record, replica)",
-      "!leaving.includes(record.peerId) && record.name === replica.name",
+      "isSameReplica(record, { name, address })",
+      "record.name === name",
     ],
   ]),
   ...mutantsOf("node/join/admission.ts", [
