@@ -20,8 +20,8 @@ export const SECOND_PROCESS_DIALED =
 /** Consecutive timers that make up the probe timeout. A local stall can use up only one of them. */
 const TIMEOUT_STEPS = 4;
 
-/** Maximum number of rejected processes that are remembered. The oldest is forgotten first. */
-const REJECTED_MAX = 1024;
+/** Maximum number of accepted, and of rejected, processes. The oldest is forgotten first. */
+const PROCESSES_MAX = 4096;
 
 /** Dependencies of `Processes`. */
 export interface ProcessesDeps {
@@ -80,15 +80,10 @@ export class Processes {
     const incumbent = this.#accepted.get(nodeId);
     const hasRival = await this.#hasRival(nodeId, process, wasDialed);
     this.#pending.delete(key);
-    if (hasRival) {
-      this.#rejected.add(key);
-      const [oldest] = this.#rejected;
-      if (this.#rejected.size > REJECTED_MAX) this.#rejected.delete(oldest);
-      return;
-    }
+    if (hasRival) return trim(this.#rejected.add(key));
     // A process that was accepted meanwhile has not been probed, so `check` starts over.
     if (this.#accepted.get(nodeId) !== incumbent) return;
-    this.#accepted.set(nodeId, process);
+    trim(this.#accepted.set(nodeId, process));
     this.#deps.onAccepted?.(nodeId);
   }
 
@@ -106,4 +101,9 @@ export class Processes {
       void Promise.race([Promise.all(probes), timeout()]).then(() => resolve(false));
     });
   }
+}
+
+function trim<Key>(processes: Set<Key> | Map<Key, string>): void {
+  const [oldest] = processes.keys();
+  if (processes.size > PROCESSES_MAX) processes.delete(oldest);
 }

@@ -75,3 +75,15 @@ test("a local stall does not count as the member's silence", async () => {
   await respond("a");
   assert.deepEqual(decisions, ["copy rejected"]);
 });
+
+test("callers with many node IDs cannot grow the table without bound", async () => {
+  const processes = new Processes({
+    probe: () => [],
+    timeoutMs: 1,
+    sleep: () => Promise.resolve(),
+  });
+  for (let nodeId = 1; nodeId <= 5_000; nodeId++) {
+    await new Promise((done) => processes.check(nodeId, "a", false, done));
+  }
+  assert.deepEqual([1, 5_000].map((nodeId) => processes.isAccepted(nodeId, "a")), [false, true]);
+});

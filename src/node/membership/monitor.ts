@@ -113,7 +113,10 @@ export class MemberMonitor {
       ? monitored.leaderlessTicks + 1
       : 0;
     if (monitored.leaderlessTicks > 0) {
-      if (monitored.ticks === Math.ceil(electionTick / 2)) this.#announceAddress(region);
+      const isStarting = monitored.leaderlessTicks === monitored.ticks;
+      if (isStarting && monitored.ticks % electionTick === electionTick >> 1) {
+        this.#announce(region);
+      }
       const intervalTicks = LEADERLESS_TIMEOUTS * electionTick;
       // A joining replica may not know the leader's address, so it queries immediately.
       if (lastApplied === 0 || monitored.leaderlessTicks >= intervalTicks) pollRole(intervalTicks);
@@ -259,11 +262,11 @@ export class MemberMonitor {
   }
 
   /** Tells all members where a replica is that hears no leader after its start: it may have moved. */
-  #announceAddress(region: Region): void {
-    const { members, status, electionTick } = this.#deps;
+  #announce(region: Region): void {
+    const { members, status } = this.#deps;
     const address = members.ownAddress(region.peer);
     for (const nodeId of address === undefined ? [] : members.otherNodes(region.peer)) {
-      status.poll(`node ${nodeId}: address`, electionTick, async (ask) => {
+      status.poll(`node ${nodeId}: address`, 1, async (ask) => {
         await ask(nodeId, { region, address });
       });
     }

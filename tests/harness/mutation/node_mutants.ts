@@ -8,6 +8,18 @@ import { type Mutant, mutantsOf } from "./mutant.ts";
 
 /** Mutants of the node module and the wire codec. */
 export const NODE_MUTANTS: readonly Mutant[] = [
+  ...mutantsOf("transport/processes.ts", [
+    [
+      "accepts a second process beside the original",
+      "if (hasRival) return",
+      "if (hasRival && nodeId < 0) return",
+    ],
+    [
+      "accepts a rejected process while the original is down",
+      "if (this.#rejected.has(key)) return done(false);",
+      "if (this.#rejected.delete(key)) return done(false);",
+    ],
+  ]),
   ...mutantsOf("node/bootstrap/protocol.ts", [
     [
       "lets an initial member rejoin after losing its disk",
