@@ -99,7 +99,10 @@ export async function serve(serverOptions: ServerOptions): Promise<RunningServer
     const stored = node.members().find(({ nodeId }) => nodeId === options.nodeId);
     warnOfUnreachable({ peer, client: client ?? stored?.clientAddress }, logger);
     const peerUrls = urlsOf(bound.peer, tls.peer !== undefined);
-    if (node.members().length > 1) warnOfSchemeMismatch(stored?.address, peerUrls, logger);
+    // `members` has the configured address, which the others do not dial until it is replicated.
+    const records = opened.storage.region(node.status().regionId)?.members().records;
+    const dialed = records?.find(({ nodeId }) => nodeId === options.nodeId) ?? stored;
+    if (node.members().length > 1) warnOfSchemeMismatch(dialed?.address, peerUrls, logger);
     const published = { name, ...own, address: advertised(own.address) };
     const ready = publish(node, published, stopping.signal);
     // Tools that launch etcd wait for this log message.
