@@ -209,7 +209,7 @@ fullTest(
       const outsider = nodes.join(second).process;
       nodes.running.delete(2);
       await until("the join warning", () =>
-        /has no data and is waiting: .*certificate/.test(outsider.standardError));
+        /is waiting: .*may not trust this node.s CA/.test(outsider.standardError));
       const members = await nodes.members();
       assert.deepEqual(members.map(({ nodeId, clientUrls }) => [nodeId, clientUrls.length]), [
         [1, 1],
