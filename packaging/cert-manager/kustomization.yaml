@@ -5,6 +5,8 @@
 #   kubectl kustomize --load-restrictor LoadRestrictionsNone packaging/cert-manager |
 #     kubectl apply --filename -
 #
+# Then run `flaredb init` once, as in ../kubernetes.yaml.
+#
 # The secret flaredb-ca holds the CA's key, which gives full access to the cluster: let no pod or
 # client read it. Once it is issued, publish the certificate alone, and give clients this ConfigMap:
 #

@@ -124,22 +124,24 @@ async function operate(
 
   const order = Array.from({ length: set.replicas }, (_, pod) => ({ pod, rank: Math.random() }))
     .sort((a, b) => a.rank - b.rank).map(({ pod }) => pod);
-  for (const pod of order.slice(0, -1)) {
+  for (const pod of order) {
     set.start(pod);
-    await logged(pod, /bootstrap needs all initial members/);
+    await logged(pod, /no cluster was found.*flaredb init/);
     assert.equal(await set.passes(pod, "readiness"), false);
   }
   assert.equal(writers.acknowledged.size, 0);
-  set.start(order.at(-1)!);
+  const created = await set.init();
+  assert.equal(created.code, 0, created.stderr);
   await settle(`bootstrap in the order ${order}`);
+  assert.match((await set.init()).stderr, /knows that the cluster exists/);
 
   for (const pod of [3, 4]) set.start(pod);
   await settle("3 to 5");
 
+  const flags = ["--endpoints", endpoint(0), ...ca ? ["--cacert", set.path(0, ca)] : []];
   const remove = async (pod: number): Promise<void> => {
     const removed = set.running.get(pod)!;
     set.running.delete(pod);
-    const flags = ["--endpoints", endpoint(0), ...ca ? ["--cacert", set.path(0, ca)] : []];
     // The command is refused until the voters have been connected for some time.
     await set.until(`the removal of pod ${pod}`, async () => {
       const { code, stderr } = await sandbox.run(["member", "remove", set.name(pod), ...flags]);
@@ -150,7 +152,13 @@ async function operate(
   };
   for (const pod of [4, 3]) await remove(pod);
   await settle("5 to 3");
-  set.start(3);
+  const returning = set.start(3);
+  await logged(3, /was removed from the cluster/);
+  const [address] = /(?<=flaredb member add )[^`]+/.exec(returning.transcript())!;
+  await set.until("the addition of pod 3", async () => {
+    const { code, stderr } = await sandbox.run(["member", "add", address, ...flags]);
+    return code === 0 || /already/.test(stderr);
+  });
   await settle("3 to 4, with a removed name");
   await remove(3);
   await settle("4 to 3");
@@ -186,6 +194,7 @@ async function operate(
   writers.start();
   for (const pod of wiped) set.start(pod);
   for (const pod of wiped) await logged(pod, /is waiting: .*flaredb recover/);
+  assert.match((await set.init()).stderr, /knows that the cluster exists/);
   for (const pod of order) assert.equal(await set.passes(pod, "readiness"), false);
   assert.ok(await set.passes(survivor, "liveness"));
   assert.equal(writers.acknowledged.size, count);

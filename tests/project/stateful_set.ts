@@ -1,6 +1,6 @@
 /** Runs the StatefulSet of a Kubernetes manifest as processes on loopback. */
 import assert from "node:assert/strict";
-import { copyFileSync, existsSync, mkdirSync, readdirSync, rmSync } from "node:fs";
+import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { request as httpRequest } from "node:http";
 import { request as httpsRequest } from "node:https";
 import { dirname, join } from "node:path";
@@ -25,10 +25,18 @@ export class StatefulSet {
   readonly #name: string;
   readonly #container: Json;
   readonly #reserved: readonly number[];
+  /** Arguments of the `flaredb` command that the header runs in the first pod. */
+  readonly #init: readonly string[];
   /** The ports that the arguments mention. */
   readonly #ports: readonly number[];
 
-  private constructor(sandbox: Sandbox, { metadata, spec }: Json, reserved: readonly number[]) {
+  private constructor(
+    sandbox: Sandbox,
+    { metadata, spec }: Json,
+    reserved: readonly number[],
+    init: readonly string[],
+  ) {
+    this.#init = init;
     assert.equal(spec.podManagementPolicy, "Parallel");
     this.#sandbox = sandbox;
     this.#name = metadata.name;
@@ -43,14 +51,15 @@ export class StatefulSet {
     const text = readSource(path);
     const script = `set -e; cd "$1"; shift; cli=("$@"); mkdir secret
       flaredb() { "\${cli[@]}" "$@"; }
-      kubectl() { for arg; do [[ $arg != --from-file=* ]] || cp "\${arg#*=}" secret; done; }
+      kubectl() { [[ $1 != exec ]] || echo "\${@:6}" > init; for arg; do [[ $arg != --from-file=* ]] || cp "\${arg#*=}" secret; done; }
       ${text.match(/(?<=^# {3}).*/gm)!.join("\n")}`;
     const args = ["-c", script, "bash", sandbox.directory, ...selfCommand([]).flat()];
     const { code, stderr } = await sandbox.runProgram("bash", args);
     assert.equal(code, 0, stderr);
     assert.ok(!readdirSync(join(sandbox.directory, "secret")).includes("ca.key"));
     const set = (loadAll(text) as Json[]).find(({ kind }) => kind === "StatefulSet");
-    return new StatefulSet(sandbox, set, await reservePorts(PODS_MAX * PORTS_MAX));
+    const init = readFileSync(join(sandbox.directory, "init"), "utf8").trim().split(" ");
+    return new StatefulSet(sandbox, set, await reservePorts(PODS_MAX * PORTS_MAX), init);
   }
 
   name(pod: number): string {
@@ -78,12 +87,7 @@ export class StatefulSet {
       if (name !== "certs" || existsSync(path)) continue;
       copyFileSync(join(this.#sandbox.directory, "secret", subPath ?? expand(subPathExpr)), path);
     }
-    const host = new RegExp(`(?:${this.#name}-(\\d)\\.${this.#name}|[\\d.]{7,}):(\\d+)`, "g");
-    const args = (this.#container.args as string[]).map((arg) =>
-      expand(arg)
-        .replace(host, (_, owner = pod, port) => `127.0.0.1:${this.port(+owner, +port)}`)
-        .replace(/(?<==)\/.*/, (path) => this.path(pod, path))
-    );
+    const args = this.#localize(pod, this.#container.args.map(expand));
     const main = this.#container.command?.[1].replace("/flaredb", PROJECT_ROOT);
     const runtime = process.versions.deno === undefined ? [] : ["run", "-A", "--no-check"];
     const started = main === undefined
@@ -91,6 +95,20 @@ export class StatefulSet {
       : this.#sandbox.spawn(process.execPath, [...runtime, main, ...args]);
     this.running.set(pod, started);
     return started;
+  }
+
+  /** Runs the header's `flaredb init`. */
+  init(): ReturnType<Sandbox["run"]> {
+    return this.#sandbox.run(this.#localize(0, this.#init));
+  }
+
+  /** Replaces the addresses and paths in a pod's arguments with local ones. */
+  #localize(pod: number, args: readonly string[]): string[] {
+    const host = new RegExp(`(?:${this.#name}-(\\d)\\.${this.#name}|[\\d.]{7,}):(\\d+)`, "g");
+    return args.map((arg) =>
+      arg.replace(host, (_, owner = pod, port) => `127.0.0.1:${this.port(+owner, +port)}`)
+        .replace(/(?<==)\/.*/, (path) => this.path(pod, path))
+    );
   }
 
   async stop(signal: "SIGKILL" | "SIGTERM", ...pods: number[]): Promise<void> {
