@@ -4,7 +4,6 @@
  * @module
  */
 
-import { setTimeout } from "node:timers/promises";
 import { checkOptionNames } from "../base/option_names.ts";
 import { BootstrapError, requestInit, TimedOutError } from "../node/mod.ts";
 import { checkInteger } from "../raft/mod.ts";
@@ -61,7 +60,7 @@ export async function initCluster(address: string, options: InitOptions = {}): P
   const deadline = performance.now() + timeoutMs;
   try {
     // After a dry run has found no cluster, one that exists is the result of this call.
-    for (let isDryRun = true;; await setTimeout(RETRY_MS)) {
+    for (let isDryRun = true;;) {
       const { refusal, refusalCode } = await requestInit(transport, address, isDryRun);
       if (refusalCode === "CLUSTER_EXISTS" && !isDryRun) return;
       if (refusalCode === "CLUSTER_EXISTS" || refusalCode === "INIT_REFUSED") {
@@ -72,6 +71,7 @@ export async function initCluster(address: string, options: InitOptions = {}): P
         throw new TimedOutError("cluster initialization", !isDryRun, reason);
       }
       isDryRun &&= refusal !== "";
+      await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
     }
   } finally {
     await transport.close();

@@ -4,7 +4,7 @@
  * @module
  */
 
-export { initCluster } from "./init.ts";
+export { initCluster, type InitOptions } from "./init.ts";
 export { placeByName } from "./names.ts";
 export {
   open,

@@ -17,7 +17,7 @@ function commands(): string[][] {
   )!;
   const lines = block!.replaceAll("\\\n", " ").split("\n").map((line) => line.replace(/ # .*/, ""));
   const words = lines.filter((line) => line !== "").map((line) => line.trim().split(/\s+/));
-  assert.deepEqual(words.map(([program]) => program), new Array(5).fill("flaredb"));
+  assert.deepEqual(words.map(([program]) => program), new Array(6).fill("flaredb"));
   return words.map(([, ...args]) => args);
 }
 
@@ -55,7 +55,7 @@ fullTest("the documented commands start a three-node TLS cluster and write to it
   timeout: 180_000,
 }, () =>
   withSandbox(async (sandbox) => {
-    const [ca, certificate, client, start, put] = commands();
+    const [ca, certificate, client, start, init, put] = commands();
     const machine = new OneMachine(sandbox, await reservePorts(2 * NODES.length));
     const run = async (id: number, args: readonly string[]) => {
       const { code, stdout, stderr } = await sandbox.run(machine.argumentsFor(id, args));
@@ -66,6 +66,7 @@ fullTest("the documented commands start a three-node TLS cluster and write to it
     for (const id of NODES) await run(id, certificate!);
     await run(1, client!);
     const nodes = NODES.map((id): TestProcess => sandbox.flaredb(machine.argumentsFor(id, start!)));
+    assert.equal(await run(1, init!), "Cluster created.\n");
     await until("all three nodes to serve clients", () => {
       for (const node of nodes) assert.ok(node.isRunning, node.transcript());
       return nodes.every(({ standardError }) => standardError.includes("serving clients"));

@@ -5,10 +5,9 @@
  */
 
 import type { Command } from "@commander-js/extra-typings";
-import { initCluster } from "../../embed/init.ts";
-import { TimedOutError } from "../../node/mod.ts";
+import { initCluster, type InitOptions } from "../../embed/mod.ts";
+import { TimedOutError } from "../../node/contract/errors.ts";
 import { certificateDnsNames, parseNodeName } from "../../tls/mod.ts";
-import type { TlsOptions } from "../../transport/grpc/mod.ts";
 import { type ClientTlsFlags, clientTlsOf } from "../common/client_tls.ts";
 import { examples, integer } from "../common/command.ts";
 import { CommandFailedError, EXIT_CODE, UsageError } from "../common/errors.ts";
@@ -44,7 +43,7 @@ export function defineInit(command: Command, terminal: Terminal): void {
 }
 
 /** Selects the trust model that fits the certificate. */
-function peerTlsOf(flags: ClientTlsFlags, address: string): TlsOptions | undefined {
+function peerTlsOf(flags: ClientTlsFlags, address: string): InitOptions["tls"] {
   if (/^(http|unix):/.test(address)) return undefined;
   const given = clientTlsOf(flags);
   if (given === undefined && !/^(https|unixs):/.test(address)) return undefined;
