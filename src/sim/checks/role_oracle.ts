@@ -78,7 +78,7 @@ export class RoleOracle {
     this.#members = after;
     this.#learn(records);
     for (const role of [after.voters, after.learners]) {
-      const names = role.map((id) => nameOf(this.#records.get(id)!));
+      const names = role.flatMap((id) => this.#records.get(id)!.name ?? []);
       if (new Set(names).size < names.length) unasked(`peers ${role} have the names ${names}`);
     }
   }

@@ -124,6 +124,17 @@ export class Pods implements PodHandler {
     return member && nameOf(member);
   }
 
+  /** A learner that no pod can claim, because the name of the pod at its address is in use. */
+  get unclaimable(): number | undefined {
+    const { members } = this.roles;
+    return members.find(({ name, address, replaces }) =>
+      name === undefined &&
+      members.some((other) =>
+        other.name === nameOf({ address }) && other.address !== address && other.peerId !== replaces
+      )
+    )?.peerId;
+  }
+
   /** Makes the lookups of a pod's address fail for a while. */
   failLookups(random: RandomStream): void {
     const callers = random.hits(500) ? this.names.filter(() => random.hits(500)) : undefined;

@@ -249,7 +249,11 @@ export class Membership {
   /** Performs operator repairs: leaves explicit joint configurations and replaces lost members. */
   repair(region: SimRegion): void {
     const { pods } = this.#cluster;
-    if (pods !== undefined) return pods.repair((host) => this.canLoseDisk(host.id));
+    if (pods !== undefined) {
+      const [leader, learner] = [this.#cluster.leaderOf(region), pods.unclaimable];
+      if (leader !== undefined && learner !== undefined) this.remove(leader, learner, false);
+      return pods.repair((host) => this.canLoseDisk(host.id));
+    }
     const { configuration } = region.oracle;
     if (configuration.votersOutgoing.length > 0) {
       if (!configuration.autoLeave) {
