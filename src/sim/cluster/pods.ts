@@ -60,6 +60,8 @@ export class Pods implements PodHandler {
   readonly roles: RoleOracle;
   /** The names that pods may have. */
   readonly names: readonly string[];
+  /** Called at times while faults last, when a pod has just begun to run as a learner. */
+  onJoined: (host: Host, random: RandomStream) => void = () => {};
   readonly #cluster: PodCluster;
   readonly #initial: readonly MemberRecord[];
   /** Each replica's ticks, and when it last processed a message from each peer. */
@@ -130,7 +132,9 @@ export class Pods implements PodHandler {
     return members.find(({ name, address, replaces }) =>
       name === undefined &&
       members.some((other) =>
-        other.name === nameOf({ address }) && other.address !== address && other.peerId !== replaces
+        other.name === nameOf({ address }) &&
+        (this.#cluster.hosts.get(other.peerId)?.pod ?? other).address !== address &&
+        other.peerId !== replaces
       )
     )?.peerId;
   }
@@ -163,15 +167,13 @@ export class Pods implements PodHandler {
     } while (random.hits(500));
   }
 
-  /** Starts a pod with an empty disk, under a name that no pod has. It may be a removed one. */
+  /** Starts a pod with an empty disk, under a name that no pod has. */
   scaleUp(random: RandomStream): void {
     const free = this.names.filter((name) => this.#named(name).length === 0);
-    const barred = free.filter((name) => this.roles.isBarred(name));
     if (free.length === 0) return;
-    const name = random.pick(barred.length > 0 && random.hits(700) ? barred : free);
+    const name = random.pick(free);
     if (!this.mayLose(name)) return;
-    const { coverage } = this.#cluster.world;
-    coverage.add(barred.includes(name) ? "pods of removed names started" : "pods added");
+    this.#cluster.world.coverage.add("pods added");
     this.#start(this.#pod(name));
   }
 
@@ -201,7 +203,7 @@ export class Pods implements PodHandler {
         newest?.isUp !== false && !pods.some(({ id }) => id === member.peerId);
       if (pods.length === 0 || isAwaited) this.#start(this.#pod(name));
     }
-    if (this.#hasFaults) return;
+    if (this.#hasFaults) return this.#restartRemoved();
     const { voters } = this.#cluster.region(1).oracle.configuration;
     // A new name knows only the addresses of the initial members.
     const isReachable = this.#initial.some(({ address }) =>
@@ -250,8 +252,12 @@ export class Pods implements PodHandler {
     const host = this.#cluster.addHost(nodeId, from.pod!);
     host.release = from.release;
     host.start(placement);
-    if (!this.#hasFaults || !this.#random.hits(CRASH_PER_MILLE)) return;
+    if (!this.#hasFaults) return;
     const { world } = this.#cluster;
+    world.schedule(this.#random.below(3 * world.environment.tickUs), () => {
+      if (this.#hasFaults && this.#random.hits(500)) this.onJoined(host, this.#random);
+    });
+    if (!this.#random.hits(CRASH_PER_MILLE)) return;
     world.schedule(this.#random.below(2 * world.environment.diskMaxUs), () => {
       if (!this.#hasFaults) return;
       host.crash(false);
@@ -321,6 +327,17 @@ export class Pods implements PodHandler {
     const [pods, ids] = [this.hosts.map(({ id }) => id), members.map(({ peerId }) => peerId)]
       .map((list) => `${list.sort((a, b) => a - b)}`);
     return pods === ids ? undefined : `the pods are ${pods}, but the members ${ids}`;
+  }
+
+  /** Restarts the pods of removed names with empty disks, as an orchestrator would. */
+  #restartRemoved(): void {
+    for (const name of this.names) {
+      if (!this.roles.isBarred(name) || this.#named(name).length > 0 || !this.mayLose(name)) {
+        continue;
+      }
+      this.#cluster.world.coverage.add("pods of removed names started");
+      this.#start(this.#pod(name));
+    }
   }
 
   #start(pod: NamedReplica): void {

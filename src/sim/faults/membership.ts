@@ -78,6 +78,15 @@ export class Membership {
 
   constructor(cluster: Cluster) {
     this.#cluster = cluster;
+    const { pods } = cluster;
+    if (pods === undefined) return;
+    // An admission is short, so that faults at random times rarely interrupt one.
+    pods.onJoined = (host, random) => {
+      if (random.hits(600)) return this.#changePods(cluster.region(1), pods, "promote", random);
+      if (host.isLost || !this.canLoseDisk(host.id) || !pods.mayLose(host.pod!.name)) return;
+      cluster.forget(host);
+      host.start();
+    };
   }
 
   /** Whether no earlier request can still reach the log. */
