@@ -126,17 +126,21 @@ export class Pods implements PodHandler {
     return member && nameOf(member);
   }
 
-  /** A learner that no pod can claim, because the name of the pod at its address is in use. */
-  get unclaimable(): number | undefined {
+  /** Returns a learner that the operator has added, but that no pod can claim. */
+  unclaimable(leader: number): number | undefined {
     const { members } = this.roles;
-    return members.find(({ name, address, replaces }) =>
-      name === undefined &&
-      members.some((other) =>
-        other.name === nameOf({ address }) &&
-        (this.#cluster.hosts.get(other.peerId)?.pod ?? other).address !== address &&
-        other.peerId !== replaces
-      )
-    )?.peerId;
+    const { hosts } = this.#cluster;
+    return members.find((learner) => {
+      const name = nameOf(learner);
+      const other = members.find((each) => each !== learner && each.name === name);
+      if (other === undefined || hosts.has(learner.peerId)) return false;
+      // The pod at the learner's address has a name that is in use elsewhere.
+      if (other.peerId !== learner.replaces) {
+        return !learner.name && (hosts.get(other.peerId)?.pod ?? other).address !== learner.address;
+      }
+      // The pod knows no address but its own, which it has taken from the leader.
+      return other.peerId === leader && !this.#isAnchoredWithout(name);
+    })?.peerId;
   }
 
   /** Makes the lookups of a pod's address fail for a while. */

@@ -259,7 +259,8 @@ export class Membership {
   repair(region: SimRegion): void {
     const { pods } = this.#cluster;
     if (pods !== undefined) {
-      const [leader, learner] = [this.#cluster.leaderOf(region), pods.unclaimable];
+      const leader = this.#cluster.leaderOf(region);
+      const learner = leader && pods.unclaimable(leader.peerId);
       if (leader !== undefined && learner !== undefined) this.remove(leader, learner, false);
       return pods.repair((host) => this.canLoseDisk(host.id));
     }
