@@ -179,6 +179,7 @@ const ENTRY_POINTS = [
   "grpc/status.ts",
   "transport/address.ts",
   "transport/contract.ts",
+  "transport/processes.ts",
   "transport/grpc/mod.ts",
   "transport/processes.ts",
   "node/contract/clock.ts",

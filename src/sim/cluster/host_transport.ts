@@ -18,19 +18,17 @@ import { NoResponseError } from "../../transport/contract.ts";
 import { NO_PROCESS, Processes, SECOND_PROCESS } from "../../transport/processes.ts";
 import { collect } from "./machines.ts";
 import type { Network, Stream } from "./network.ts";
-import { encodePacket, messagesOf, type Packet } from "./packet.ts";
+import {
+  type CloneObserver,
+  encodePacket,
+  messagesOf,
+  type Packet,
+  type Sender,
+} from "./packet.ts";
 import type { World } from "../world/world.ts";
 
 /** Ticks to wait for a response before timing out. */
 const RESPONSE_TIMEOUT_TICKS = 6;
-
-/** Observes how the other nodes treat a process that runs on a cloned disk. */
-export interface CloneObserver {
-  /** Called when traffic of the clone reaches a process. */
-  seen(by: HostTransport): void;
-  /** Called with that process's decision, in place of delivering the traffic. */
-  decided(by: HostTransport, isAccepted: boolean): void;
-}
 
 /** Options for a `HostTransport`. */
 export interface HostTransportOptions {
@@ -82,6 +80,11 @@ export class HostTransport implements Transport {
     return this.#options.nodeId;
   }
 
+  get #sender(): Sender {
+    const { nodeId, isRunning, clone } = this.#options;
+    return { nodeId, process: this.#process, isRunning, clone };
+  }
+
   get #process(): string {
     return this.identity === "" ? NO_PROCESS : this.#options.process;
   }
@@ -125,7 +128,7 @@ export class HostTransport implements Transport {
     const { batched, encodesMessages } = world.environment;
     for (const messages of batched ? [batch] : batch.map((item) => [item])) {
       const packet = {
-        sender: this,
+        sender: this.#sender,
         identity: this.identity,
         from,
         to,
@@ -140,20 +143,20 @@ export class HostTransport implements Transport {
   receive(packet: Packet): void {
     if (packet.identity !== this.identity) return;
     const receive = (): void => this.#handler?.receive(packet.from, messagesOf(packet));
-    const { clone, isRunning } = packet.sender.#options;
+    const { clone, isRunning } = packet.sender;
     // Raft must tolerate late messages of an ended process, which other transports may deliver.
     if (clone === undefined && !isRunning()) this.#options.enter(receive);
     else this.#admit(packet.sender, receive);
   }
 
   /** Runs `accept` in this process if the production rule accepts the sender's process. */
-  #admit(sender: HostTransport, accept: () => void, reject?: (reason: string) => void): void {
-    const { nodeId, clone } = sender.#options;
+  #admit(sender: Sender, accept: () => void, reject?: (reason: string) => void): void {
+    const { nodeId, process, clone } = sender;
     const { enter } = this.#options;
     enter(() => {
       if (this.#handler === undefined) return;
       clone?.seen(this);
-      this.#processes.check(nodeId, sender.#process, false, (isAccepted) =>
+      this.#processes.check(nodeId, process, false, (isAccepted) =>
         enter(() => {
           clone?.decided(this, isAccepted);
           if (!isAccepted) reject?.(SECOND_PROCESS);
@@ -188,7 +191,7 @@ export class HostTransport implements Transport {
     action: (handler: TransportHandler) => void,
     reject: (reason: string) => void,
   ): void {
-    this.#admit(sender, () => this.deliver(action), reject);
+    this.#admit(sender.#sender, () => this.deliver(action), reject);
   }
 
   /** Runs a transport callback in the node's process and schedules a microtask flush. */

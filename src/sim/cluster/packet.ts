@@ -7,11 +7,31 @@
 import type { RegionMessage } from "../../transport/contract.ts";
 import { decodeFrame, encodeFrame } from "../../wire/mod.ts";
 import { violated } from "../errors.ts";
-import type { HostTransport } from "./host_transport.ts";
+
+/** A process that receives traffic. Compared by reference. */
+export interface Receiver {
+  readonly nodeId: number;
+}
+
+/** Observes how the other nodes treat a process that runs on a cloned disk. */
+export interface CloneObserver {
+  /** Called when traffic of the clone reaches a process. */
+  seen(by: Receiver): void;
+  /** Called with that process's decision, in place of delivering the traffic. */
+  decided(by: Receiver, isAccepted: boolean): void;
+}
+
+/** A process that sends traffic. */
+export interface Sender {
+  readonly nodeId: number;
+  readonly process: string;
+  readonly isRunning: () => boolean;
+  readonly clone: CloneObserver | undefined;
+}
 
 /** A batch of messages from one node to another. */
 export interface Packet {
-  readonly sender: HostTransport;
+  readonly sender: Sender;
   /** The sender's cluster identity. */
   readonly identity: string;
   readonly from: number;

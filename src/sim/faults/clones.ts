@@ -20,6 +20,7 @@ import type { Cluster } from "../cluster/cluster.ts";
 import type { Host } from "../cluster/host.ts";
 import { HostStorage } from "../cluster/host_storage.ts";
 import { HostTransport } from "../cluster/host_transport.ts";
+import type { Receiver } from "../cluster/packet.ts";
 import { Replica } from "../cluster/replica.ts";
 import { InvariantViolation } from "../errors.ts";
 import type { RandomStream } from "../world/random.ts";
@@ -45,9 +46,9 @@ class Clone {
   /** The last time at which the original could not respond to each node in time. */
   readonly #silentAt = new Map<number, number>();
   /** The processes that have rejected this clone. */
-  readonly #rejectedBy = new Set<HostTransport>();
+  readonly #rejectedBy = new Set<Receiver>();
   /** The time at which each process first saw this clone. */
-  readonly #seenAt = new Map<HostTransport, number>();
+  readonly #seenAt = new Map<Receiver, number>();
   #incarnation: number;
   #isRunning = true;
 
@@ -79,7 +80,7 @@ class Clone {
   }
 
   /** Checks a node's decision about this clone. Its traffic is never processed. */
-  #decided(by: HostTransport, isAccepted: boolean): void {
+  #decided(by: Receiver, isAccepted: boolean): void {
     if (!this.#isRunning) return;
     const { world } = this.#cluster;
     if (!isAccepted) {
