@@ -453,7 +453,7 @@ fullTest(
       const [a] = await replicas.bootstrap(() => ({ autoJoin: false }));
       await assert.rejects(initCluster(replicas.address("a")), { code: "INIT_REFUSED" });
       const opening = replicas.start("c", { autoJoin: false });
-      await replicas.logged(/lists no learner with its name/);
+      await replicas.logged(/lists no learner with the name "c".*add it/);
       const address = replicas.address("c");
       await assert.rejects(a.addLearner({ name: "b", address }, LONG), { code: "ALREADY_MEMBER" });
       await a.addLearner({ name: "c", address, becomesVoter: true }, LONG);
