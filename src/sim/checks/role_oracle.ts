@@ -17,7 +17,7 @@ export interface Command {
   readonly replaces?: string;
 }
 
-/** What a learner may become without a further command. */
+/** The role that a learner may take without a further command. */
 interface Goal {
   readonly mayVote: boolean;
   /** The voter that a replica of the same name succeeds by itself. */
