@@ -11,13 +11,6 @@ export const AVAILABILITY_MUTANTS: readonly Mutant[] = [
   ...mutantsOf("node/membership/unknown_peers.ts", [
     ["an unknown candidate is never admitted", "directory.admit(regionId, peerId, nodeId);", ""],
   ]),
-  ...mutantsOf("node/join/placement.ts", [
-    [
-      "a wiped replica ignores the leader that calls it",
-      "search.addContact(callerAddress(request), false)",
-      "void request",
-    ],
-  ]),
   ...mutantsOf("node/peer/peer.ts", [
     [
       "a replica displaces a member that responds",

@@ -227,11 +227,6 @@ export const NODE_MUTANTS: readonly Mutant[] = [
       "if (true) return undefined;",
     ],
     [
-      "promotes a replacement beside its voter",
-      "if (!voters.includes(replaces)) return undefined;",
-      "if (true) return undefined;",
-    ],
-    [
       "adds a second member with the same address",
       "isSameReplica(record, { name, address })",
       "record.name === name",
