@@ -121,6 +121,7 @@ export type {
   NodeStorage,
   RaftStorage,
   RegionInit,
+  ReplicaFacts,
 } from "./src/storage/mod.ts";
 export type {
   CertificateFilesOptions,

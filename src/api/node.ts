@@ -123,6 +123,7 @@ export type {
   NodeStorage,
   RaftStorage,
   RegionInit,
+  ReplicaFacts,
 } from "../storage/mod.ts";
 export type {
   IncomingSnapshot,

@@ -27,4 +27,5 @@ export type {
   NodeStorage,
   RaftStorage,
   RegionInit,
+  ReplicaFacts,
 } from "../storage/mod.ts";

@@ -38,4 +38,5 @@ export type {
   NodeStorage,
   RaftStorage,
   RegionInit,
+  ReplicaFacts,
 } from "../storage/mod.ts";

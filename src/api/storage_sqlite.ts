@@ -32,5 +32,6 @@ export type {
   NodeStorage,
   RaftStorage,
   RegionInit,
+  ReplicaFacts,
 } from "../storage/mod.ts";
 export type { SqliteStorageOptions } from "../storage/sqlite/mod.ts";

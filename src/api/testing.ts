@@ -82,6 +82,7 @@ export type {
   NodeStorage,
   RaftStorage,
   RegionInit,
+  ReplicaFacts,
 } from "../storage/mod.ts";
 export type { MemberContext, TestClusterOptions, TestMember } from "../testing/mod.ts";
 export type { Certificates, CertificateSource, NamedMember } from "../tls/mod.ts";

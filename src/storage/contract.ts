@@ -34,6 +34,22 @@ export interface NodeIdentity {
   readonly id: number;
 }
 
+/** Durable facts about one replica. They are local: no snapshot or compaction changes them. */
+export interface ReplicaFacts {
+  /**
+   * The last term in which this log was found to lack acknowledged entries, for example after a
+   * disk rollback. The replica must not vote until its log has an entry from a later term. A write
+   * never lowers it.
+   * @default 0
+   */
+  readonly lostTerm: number;
+  /**
+   * IDs of the replicas whose unconfirmed state this replica's state derives from.
+   * @default []
+   */
+  readonly sources: readonly number[];
+}
+
 /** An atomic write to a region. Omitted fields leave the stored values unchanged. */
 export interface LogWrite {
   /**
@@ -54,8 +70,8 @@ export interface LogWrite {
    * the new commit index. Entries in the same write are appended after the snapshot.
    */
   readonly snapshot?: Snapshot | undefined;
-  /** New value for `lostTerm()`. Ignored if lower than the stored value. */
-  readonly lostTerm?: number;
+  /** New values for `facts()`. Each given field replaces the stored one; the others are kept. */
+  readonly facts?: Partial<ReplicaFacts> | undefined;
 }
 
 /** The durable log and state of one replica of one region. */
@@ -71,12 +87,8 @@ export interface RaftStorage extends LogStorage {
   confStateIndex(): number;
   /** Returns the member list as of `confStateIndex()`, from the latest save or snapshot. */
   members(): MemberList;
-  /**
-   * Returns the last term in which this log was found to lack acknowledged entries, for example
-   * after a disk rollback, or 0 if there is no such term. The replica must not vote until its log
-   * has an entry from a later term.
-   */
-  lostTerm(): number;
+  /** Returns the facts saved by {@linkcode LogWrite.facts}, with defaults for the others. */
+  facts(): ReplicaFacts;
   /**
    * Applies `write` in one transaction and resolves once it is durable. Writes take effect in call
    * order and may be visible to reads before they are durable.

@@ -14,7 +14,14 @@ import type {
   RaftLogEntry,
   Snapshot,
 } from "../raft/mod.ts";
-import type { LogWrite, NodeIdentity, NodeStorage, RaftStorage, RegionInit } from "./contract.ts";
+import type {
+  LogWrite,
+  NodeIdentity,
+  NodeStorage,
+  RaftStorage,
+  RegionInit,
+  ReplicaFacts,
+} from "./contract.ts";
 import { LogImage } from "./log_image.ts";
 import { closedError, destroyedError, StorageError } from "./errors.ts";
 import {
@@ -102,9 +109,9 @@ export class MemoryStorage implements RaftStorage {
     return this.#log.state.members;
   }
 
-  /** Returns the last term in which this log was found to lack acknowledged entries, or 0. */
-  lostTerm(): number {
-    return this.#log.state.lostTerm;
+  /** Returns the durable facts about this replica. */
+  facts(): ReplicaFacts {
+    return this.#log.state.facts;
   }
 
   /** Returns the entries in [low, high), limited to `sizeMax` bytes but at least one entry. */

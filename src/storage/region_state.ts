@@ -17,7 +17,7 @@ import {
   type Snapshot,
   type SnapshotMetadata,
 } from "../raft/mod.ts";
-import type { LogWrite, NodeIdentity, RegionInit } from "./contract.ts";
+import type { LogWrite, NodeIdentity, RegionInit, ReplicaFacts } from "./contract.ts";
 import { StorageError, type StorageErrorCode } from "./errors.ts";
 
 /** A region's persistent state, excluding log entries. Immutable: each write creates a copy. */
@@ -43,9 +43,12 @@ export interface RegionState {
   readonly lastTerm: number;
   /** Metadata of the stored snapshot, whose index is at least `truncatedIndex`. */
   readonly snapshot: SnapshotMetadata | undefined;
-  /** Last term in which this log was found to lack acknowledged entries, or 0 if none. */
-  readonly lostTerm: number;
+  /** Durable facts about the replica. */
+  readonly facts: ReplicaFacts;
 }
+
+/** The facts of a new replica. */
+export const NO_FACTS: ReplicaFacts = { lostTerm: 0, sources: [] };
 
 /** Returns the term at an index between `truncatedIndex` and `lastIndex`. */
 export type TermLookup = (index: number) => number;
@@ -64,7 +67,7 @@ export function createRegionState(initial: SnapshotMetadata | undefined): Region
     lastIndex: index,
     lastTerm: term,
     snapshot: initial,
-    lostTerm: 0,
+    facts: NO_FACTS,
   };
 }
 
@@ -81,7 +84,7 @@ export function afterAppend(state: RegionState, write: LogWrite, termAt: TermLoo
     next = afterEntries(next, entries, next === state ? termAt : undefined);
   }
   if (write.hardState !== undefined) next = afterHardState(next, write.hardState);
-  if (write.lostTerm !== undefined) next = afterLoss(next, write.lostTerm);
+  if (write.facts !== undefined) next = { ...next, facts: mergeFacts(next.facts, write.facts) };
   return next;
 }
 
@@ -105,13 +108,15 @@ function afterInstall(state: RegionState, metadata: SnapshotMetadata): RegionSta
     lastIndex: index,
     lastTerm: term,
     snapshot: metadata,
-    lostTerm: state.lostTerm,
+    facts: state.facts,
   };
 }
 
-function afterLoss(state: RegionState, lostTerm: number): RegionState {
+function mergeFacts(stored: ReplicaFacts, given: Partial<ReplicaFacts>): ReplicaFacts {
+  const { lostTerm = 0, sources = stored.sources } = given;
   checkStorageInteger("lostTerm", lostTerm, 0);
-  return { ...state, lostTerm: Math.max(state.lostTerm, lostTerm) };
+  for (const source of sources) checkStorageInteger("The ID of a source", source, 0);
+  return { lostTerm: Math.max(stored.lostTerm, lostTerm), sources: [...sources] };
 }
 
 function afterEntries(

@@ -5,6 +5,7 @@
  */
 
 import type { Logger, LogStorage, MemberList, PeerId, Versions } from "../../raft/mod.ts";
+import type { ReplicaFacts } from "../../storage/contract.ts";
 import type { PeerLimits } from "./limits.ts";
 
 /** The read-only subset of `RaftStorage` that a peer uses. */
@@ -13,8 +14,8 @@ export interface PeerStorage extends LogStorage {
   confStateIndex(): number;
   /** Returns the member list as of `confStateIndex()`. */
   members(): MemberList;
-  /** Returns the last term in which this log was found to lack acknowledged entries, or 0. */
-  lostTerm(): number;
+  /** Returns the durable facts about this replica. */
+  facts(): ReplicaFacts;
 }
 
 /**

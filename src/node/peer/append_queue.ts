@@ -117,7 +117,7 @@ export class AppendQueue {
    * Issues a write recording that this log was found to lack acknowledged entries in `lostTerm`.
    */
   saveLostTerm(lostTerm: number): AppendWork {
-    return this.#start({ lostTerm }, NO_RESPONSES);
+    return this.#start({ facts: { lostTerm } }, NO_RESPONSES);
   }
 
   #start(write: LogWrite, responses: readonly Message[]): AppendWork {

@@ -58,7 +58,7 @@ export class LogLossDetector {
     this.#name = name;
     this.#storage = storage;
     this.#save = save;
-    this.#lostTerm = storage.lostTerm();
+    this.#lostTerm = storage.facts().lostTerm;
     if (this.#isLost) this.#logger.error(`${name} ${PROBLEM}`);
   }
 

@@ -7,6 +7,7 @@
 
 import { createConfState, NO_MEMBERS } from "../../raft/mod.ts";
 import type { RaftStorage, RegionInit } from "../../storage/contract.ts";
+import { NO_FACTS } from "../../storage/region_state.ts";
 
 /** Returns a read-only view of a region's initial state. */
 export function placeholderLog({ regionId, peerId, initial }: RegionInit): RaftStorage {
@@ -23,7 +24,7 @@ export function placeholderLog({ regionId, peerId, initial }: RegionInit): RaftS
     }),
     confStateIndex: () => index,
     members: () => NO_MEMBERS,
-    lostTerm: () => 0,
+    facts: () => NO_FACTS,
     entries: () => [],
     term: () => term,
     firstIndex: () => index + 1,

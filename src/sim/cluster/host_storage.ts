@@ -123,7 +123,7 @@ function storageOf(replica: Replica, write: Write): RaftStorage {
     initialState: () => ({ hardState: image.state.hardState, confState: image.state.confState }),
     confStateIndex: () => image.state.confStateIndex,
     members: () => image.state.members,
-    lostTerm: () => image.state.lostTerm,
+    facts: () => image.state.facts,
     entries: (low, high, sizeMax) => image.slice(low, high, sizeMax),
     term: (index) => image.term(index),
     firstIndex: () => image.truncatedIndex + 1,
@@ -135,6 +135,8 @@ function storageOf(replica: Replica, write: Write): RaftStorage {
     append(part) {
       // Effects are not inspected until the peer starts, so record earlier writes here.
       if (replica.peer === undefined) written.append(part);
+      // Facts are also written outside the peer's effects.
+      else if (part.facts !== undefined) written.append({ facts: part.facts });
       return write(() => {
         const before = durable.entriesReplaced;
         durable.append(part);

@@ -140,12 +140,20 @@ export const APPEND_CASES: Cases = {
     await region.append({ hardState: hardState(4, 7, 5) });
     await scenario.expectDurable(region, { hardState: hardState(4, 7, 8) });
   },
-  "lostTerm is durable, never decreases and survives a snapshot": async (region, scenario) => {
-    expectContents(region, { lostTerm: 0 });
-    await region.append({ lostTerm: 7 });
-    await region.append({ lostTerm: 5 });
-    await region.append({ snapshot: snapshotOf(9, 6, voters(1)) });
-    await scenario.expectDurable(region, { lostTerm: 7 });
+  "facts are durable, and survive a snapshot and compaction": async (region, scenario) => {
+    expectContents(region, { facts: { lostTerm: 0, sources: [] } });
+    const facts = { lostTerm: 7, sources: [2, 3] };
+    await region.append({ facts });
+    await region.append({ snapshot: snapshotOf(9, 6, voters(1)), entries: entriesOf(10, 12, 6) });
+    await region.compact(11);
+    await scenario.expectDurable(region, { facts });
+  },
+  "a write replaces only the given facts, and never lowers lostTerm": async (region, scenario) => {
+    await region.append({ facts: { lostTerm: 7, sources: [2, 3] } });
+    await region.append({ facts: { lostTerm: 5 } });
+    expectContents(region, { facts: { lostTerm: 7, sources: [2, 3] } });
+    await region.append({ snapshot: snapshotOf(9, 6, voters(1)), facts: { sources: [4] } });
+    await scenario.expectDurable(region, { log: "9:6", facts: { lostTerm: 7, sources: [4] } });
   },
   "a large term, vote and index survive": async (_, scenario) => {
     const index = 2 ** 45;

@@ -13,7 +13,13 @@ import {
   type RaftLogEntry,
   type Snapshot,
 } from "../../raft/mod.ts";
-import type { NodeIdentity, NodeStorage, RaftStorage, RegionInit } from "../contract.ts";
+import type {
+  NodeIdentity,
+  NodeStorage,
+  RaftStorage,
+  RegionInit,
+  ReplicaFacts,
+} from "../contract.ts";
 import { StorageError } from "../errors.ts";
 
 /** An isolated, initially empty storage that the suite can open, close and reopen. */
@@ -174,7 +180,7 @@ const CONTENTS = {
   confStateIndex: (region: RaftStorage): number => region.confStateIndex(),
   members: (region: RaftStorage): MemberList => region.members(),
   snapshot: (region: RaftStorage): Snapshot => region.snapshot(),
-  lostTerm: (region: RaftStorage): number => region.lostTerm(),
+  facts: (region: RaftStorage): ReplicaFacts => region.facts(),
 };
 
 /** Expected contents of a region. Omitted fields are not checked. */

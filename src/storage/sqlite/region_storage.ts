@@ -16,7 +16,7 @@ import {
   type Snapshot,
   UnavailableError,
 } from "../../raft/mod.ts";
-import type { LogWrite, RaftStorage } from "../contract.ts";
+import type { LogWrite, RaftStorage, ReplicaFacts } from "../contract.ts";
 import { closedError, destroyedError, StorageError } from "../errors.ts";
 import {
   afterAppend,
@@ -133,10 +133,10 @@ export class SqliteRaftStorage implements RaftStorage, GroupMember {
     return this.#state.members;
   }
 
-  /** Returns the last term in which this log was found to lack acknowledged entries, or 0. */
-  lostTerm(): number {
+  /** Returns the durable facts about this replica. */
+  facts(): ReplicaFacts {
     this.#checkOpen();
-    return this.#state.lostTerm;
+    return this.#state.facts;
   }
 
   /** Returns the first log index that has not been compacted. */

@@ -14,7 +14,7 @@ import type {
   RaftLogEntry,
   SnapshotMetadata,
 } from "../../raft/mod.ts";
-import type { NodeIdentity } from "../contract.ts";
+import type { NodeIdentity, ReplicaFacts } from "../contract.ts";
 import type { RegionState } from "../region_state.ts";
 import type { SqlValue } from "../../base/sqlite.ts";
 
@@ -126,23 +126,25 @@ export const REGION_COLUMNS: readonly string[] = [
   "truncated_term",
   "last_index",
   "last_term",
-  "lost_term",
+  "facts",
   "snapshot",
   "checksum",
 ];
 
-const jsonCache = new WeakMap<ConfState | MemberList | SnapshotMetadata, string>();
+type JsonColumn = ConfState | MemberList | SnapshotMetadata | ReplicaFacts;
 
-/** Serializes a configuration, member list or snapshot metadata to JSON, cached per object. */
-function toJson(value: ConfState | MemberList | SnapshotMetadata): string {
+const jsonCache = new WeakMap<JsonColumn, string>();
+
+/** Serializes the value of a JSON column, cached per object. */
+function toJson(value: JsonColumn): string {
   let text = jsonCache.get(value);
   if (text === undefined) {
     text = JSON.stringify(
       "confState" in value
         ? metadataFields(value)
-        : "records" in value
-        ? value
-        : confStateFields(value),
+        : "voters" in value
+        ? confStateFields(value)
+        : value,
     );
     jsonCache.set(value, text);
   }
@@ -180,7 +182,7 @@ export function encodeRegion(
     state.truncatedTerm,
     state.lastIndex,
     state.lastTerm,
-    state.lostTerm,
+    toJson(state.facts),
     state.snapshot === undefined ? null : toJson(state.snapshot),
   ];
   row.push(crc32(row.join("\n")));
@@ -191,10 +193,7 @@ export function encodeRegion(
 export function decodeRegion(row: SqlValue[]): RegionRow | undefined {
   if (crc32(row.slice(0, -1).join("\n")) !== row[row.length - 1]) return undefined;
   const [slot, regionId, peerId, currentTerm, votedFor, commitIndex] = row as number[];
-  const [truncatedIndex, truncatedTerm, lastIndex, lastTerm, lostTerm] = row.slice(
-    9,
-    14,
-  ) as number[];
+  const [truncatedIndex, truncatedTerm, lastIndex, lastTerm] = row.slice(9, 13) as number[];
   const snapshot = row[14] as string | null;
   return {
     slot,
@@ -209,7 +208,7 @@ export function decodeRegion(row: SqlValue[]): RegionRow | undefined {
       truncatedTerm,
       lastIndex,
       lastTerm,
-      lostTerm,
+      facts: JSON.parse(row[13] as string),
       snapshot: snapshot === null ? undefined : JSON.parse(snapshot),
     },
   };

@@ -34,7 +34,7 @@ export const APPLICATION_ID = 0x666c7264;
  * On-disk format version. Databases with any other version are rejected. Increment it when the
  * tables or the encoding of log entries change.
  */
-export const FORMAT_VERSION = 3;
+export const FORMAT_VERSION = 4;
 
 /** The statements that create the tables. */
 export const TABLES: readonly string[] = [
@@ -59,7 +59,7 @@ export const TABLES: readonly string[] = [
     truncated_term INTEGER NOT NULL,
     last_index INTEGER NOT NULL,
     last_term INTEGER NOT NULL,
-    lost_term INTEGER NOT NULL,
+    facts TEXT NOT NULL,
     snapshot TEXT,
     checksum INTEGER NOT NULL
   ) STRICT`,

@@ -155,7 +155,7 @@ test("a learner that lost log entries can still lead the recovered cluster", () 
       cluster: CLUSTER,
       id: 1,
     });
-    await storage.region(1)!.append({ lostTerm: 2 });
+    await storage.region(1)!.append({ facts: { lostTerm: 2 } });
     await storage.close();
     const { code, output } = await recover(data, "--data-dir", join(root, "new"), "--yes");
     assert.equal(code, 0, output);

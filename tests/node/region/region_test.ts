@@ -28,7 +28,7 @@ test("writes complete in order when one waits for a snapshot install", async () 
       events.push(...handled);
       return {
         ...createPeerEffects(),
-        appends: [{ id: 1, write: { lostTerm: 1 } }, { id: 2, write: { snapshot } }],
+        appends: [{ id: 1, write: { facts: { lostTerm: 1 } } }, { id: 2, write: { snapshot } }],
       };
     },
   };
@@ -75,12 +75,12 @@ test("writes complete in order when one waits for a snapshot install", async () 
   };
   region.install(createMessage({ type: "snapshot", from: 2, to: 1, term: 2, snapshot }), stored);
   for (const work of region.handle(0).appends) region.append(work);
-  region.append({ id: 3, write: { lostTerm: 2 } });
+  region.append({ id: 3, write: { facts: { lostTerm: 2 } } });
   for (const written of writes) written();
   await setImmediate();
   restored();
   await setImmediate();
-  region.append({ id: 4, write: { lostTerm: 3 } });
+  region.append({ id: 4, write: { facts: { lostTerm: 3 } } });
   for (const written of writes) written();
   await setImmediate();
   region.handle(0);

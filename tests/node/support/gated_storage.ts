@@ -44,7 +44,7 @@ export function gated(
       initialState: () => region.initialState(),
       confStateIndex: () => region.confStateIndex(),
       members: () => region.members(),
-      lostTerm: () => region.lostTerm(),
+      facts: () => region.facts(),
       entries: (low, high, sizeMax) => region.entries(low, high, sizeMax),
       term: (index) => region.term(index),
       firstIndex: () => region.firstIndex(),

@@ -319,7 +319,7 @@ function regionReport(
     firstIndex: truncatedIndex + 1,
     lastIndex,
     lastTerm,
-    hasLostEntries: state.lostTerm > 0 && lastTerm <= state.lostTerm,
+    hasLostEntries: state.facts.lostTerm > 0 && lastTerm <= state.facts.lostTerm,
     snapshotIndex: state.snapshot?.index,
     appliedIndex,
   };
