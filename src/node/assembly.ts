@@ -5,14 +5,12 @@
  */
 
 import { NO_PEER, type PeerId, type RaftError } from "../raft/mod.ts";
-import { ApplicationRequests } from "./requests/application_requests.ts";
 import { dispatcher, type RequestTable } from "./requests/peer_requests.ts";
 import { Calls } from "./requests/calls.ts";
 import type { CheckedNodeOptions } from "./resolved_options.ts";
-import { ELECTION_TICK_DEFAULT } from "./peer/core.ts";
 import { PeerDirectory } from "./common/peer_directory.ts";
-import { StoppedError } from "./contract/errors.ts";
-import { decodeBootstrapRecord, readBootstrapReport } from "./bootstrap/codec.ts";
+import { NodeRequestError, StoppedError } from "./contract/errors.ts";
+import { readBootstrapReport } from "./bootstrap/codec.ts";
 import { BootstrapCoordinator } from "./bootstrap/coordinator.ts";
 import { Admission } from "./join/admission.ts";
 import { DivergenceMonitor } from "./divergence/monitor.ts";
@@ -24,7 +22,6 @@ import { MemberMonitor } from "./membership/monitor.ts";
 import { UnknownPeers } from "./membership/unknown_peers.ts";
 import { NodeMembers } from "./membership/node_members.ts";
 import { Notifier } from "./common/notifier.ts";
-import { Random } from "./common/random.ts";
 import { RegionLifecycle } from "./region/lifecycle.ts";
 import { Scheduler } from "./scheduling/scheduler.ts";
 import type { NodeOptions } from "./contract/options.ts";
@@ -33,7 +30,6 @@ import { Router } from "./routing.ts";
 import { ClientSessions } from "./sessions/client_session.ts";
 import { SnapshotReceiver } from "./snapshots/receiver.ts";
 import { SnapshotSender } from "./snapshots/sender.ts";
-import type { SnapshotStore } from "./snapshots/store.ts";
 import type { NodeContext } from "./node_context.ts";
 import {
   NodeCounters,
@@ -42,122 +38,80 @@ import {
   SessionCounters,
 } from "./contract/status.ts";
 import { LeaderTasks } from "./requests/leader_tasks.ts";
-import { LeaderTransfers } from "./requests/leader_transfers.ts";
 import { EventLoop, rejectEnded } from "./event_loop.ts";
+import { Waiters } from "./common/waiters.ts";
 
 const NO_SESSIONS = { sessions: 0, sessionResultBytes: 0, counters: new SessionCounters() };
 
-/** The components that `Node` calls, ticks and stops. */
-export interface NodeComponents extends Pick<NodeContext, "transfers" | "notifier" | "counters"> {
-  /** Hosted regions by ID. */
-  readonly regions: Map<number, Region>;
-  readonly members: NodeMembers;
-  readonly options: NodeOptions;
-  readonly checked: CheckedNodeOptions;
-  readonly bootstrap: BootstrapCoordinator;
-  readonly forwarding: MemberForwarding;
-  readonly unknownPeers: UnknownPeers;
-  readonly calls: Calls;
-  readonly divergence: DivergenceMonitor;
-  readonly requests: ApplicationRequests;
-  readonly sessions: ClientSessions;
-  readonly snapshots: SnapshotStore;
-  readonly receiver: SnapshotReceiver;
-  readonly sender: SnapshotSender;
-  readonly router: Router;
-  readonly eventLoop: EventLoop;
-  readonly tasks: LeaderTasks;
-  readonly scheduler: Scheduler;
-  readonly lifecycle: RegionLifecycle;
-  readonly status: StatusExchange;
-  readonly fail: (error: RaftError) => void;
-}
+/** The context and the components that `Node` calls, ticks and stops. */
+export type NodeComponents = ReturnType<typeof createComponents>;
 
 /**
  * Creates and connects the components of a node.
  *
- * @param begin Opens the regions once bootstrap completes.
  * @param fail Stops the node with an error.
  */
 export function createComponents(
   options: NodeOptions,
   checked: CheckedNodeOptions,
-  begin: () => Promise<void>,
   fail: (error: RaftError) => void,
-): NodeComponents {
+) {
   const { nodeId, logger, clock, snapshots } = checked;
   const { transport, replicas } = options;
-  const { electionTick = ELECTION_TICK_DEFAULT, heartbeatTick = 1 } = options;
   const directory = new PeerDirectory();
   const counters = new NodeCounters();
   const regions = new Map<number, Region>();
   const members = new NodeMembers(nodeId, directory, transport);
-  const transfers = new LeaderTransfers();
-  const notifier = new Notifier(nodeId, logger, options.observer ?? {}, counters);
-  // Each component declares which of these it uses.
-  const shared = {
-    nodeId,
-    directory,
-    transport,
-    transfers,
-    notifier,
-    counters,
-    clock,
-    logger,
-    fail,
+  const context: NodeContext = {
+    ...checked,
+    options,
+    checked,
     regions,
     members,
-    electionTick,
+    directory,
+    transport,
+    transfers: new Waiters(true),
+    notifier: new Notifier(nodeId, logger, options.observer ?? {}, counters),
+    counters,
+    shutdown: { hasBegun: false },
+    fail,
   };
   const nodeOf = (regionId: number, peerId: PeerId) => directory.nodeOf(regionId, peerId);
   const sender = new SnapshotSender(transport, nodeOf, checked.snapshotSendsMax, logger);
   const receiver = new SnapshotReceiver(snapshots, logger);
+  const tasks = new LeaderTasks(clock, options.logger);
+  const forwarding = new MemberForwarding(context);
+  const begin = (): Promise<void> => lifecycle.openAll(true);
+  const bootstrap = new BootstrapCoordinator({ ...context, begin });
   const status: StatusExchange = new StatusExchange({
-    ...shared,
-    mayBeLost: replicas !== undefined && options.storage.directory !== undefined,
-    isLost: (other) => {
-      const record = options.storage.bootstrapRecord();
-      return record !== undefined &&
-        (decodeBootstrapRecord(record).lostNodes ?? []).includes(other);
-    },
+    ...context,
     introduced: (other, address) => unknownPeers.introduced(other, address),
     // A quiesced leader sends nothing that the stranded replica could admit.
     onStranded: (other) => scheduler.recovered(other),
   });
-  const unknownPeers = new UnknownPeers({
-    ...shared,
-    status,
-    createsReplicas: replicas !== undefined,
-  });
-  const forwarding = new MemberForwarding(shared);
-  const change = forwarding.change.bind(forwarding);
+  // Each layer may use the components of those before it.
+  const base = { ...context, sender, receiver, tasks, forwarding, bootstrap, status };
+  const unknownPeers = new UnknownPeers(base);
   const destroy = replicas &&
-    (({ regionId, peerId }: Region) => lifecycle.destroy(regionId, peerId));
-  const monitor = new MemberMonitor({ ...shared, status, change, destroy });
-  const scheduler: Scheduler = new Scheduler({
-    ...shared,
-    monitor,
-    sender,
-    incarnation: checked.quiesce ? 1 + checked.entropy() : undefined,
-    heartbeatTick,
-    electionsMax: checked.electionsMax,
-    random: new Random(checked.seed),
-  });
+    (({ regionId, peerId }: Region): Promise<void> => lifecycle.destroy(regionId, peerId));
+  const monitor = new MemberMonitor({ ...base, destroy });
+  const scheduler = new Scheduler({ ...base, monitor });
   members.onLeft = (regionId, peerId, nodeId) =>
     scheduler.wakeRemote(regions.get(regionId)!, peerId, nodeId);
-  const bootstrap = new BootstrapCoordinator({
-    ...shared,
-    options,
-    checked,
-    roundTicks: electionTick,
-    isMember: (other) => router.isMember(other),
-    // Elsewhere, a node can receive a new replica after its removal.
-    isRemoved: (other) =>
-      replicas === undefined &&
-      [...regions.values()].some(({ peer }) => peer.id === nodeId && peer.hasLeft(other)),
-    begin,
-  });
-  const requests = new ApplicationRequests(transport);
+  const calls = new Calls({ ...base, scheduler });
+  const services = { ...base, unknownPeers, monitor, scheduler, calls };
+  const divergence = new DivergenceMonitor(services);
+  const admission = new Admission(services);
+  const eventLoop = new EventLoop(services);
+  const lifecycle = new RegionLifecycle({ ...services, divergence, eventLoop });
+  const sessions = new ClientSessions(calls, context);
+  // Replaced by `Node.serveRequests` and `Node.serveReports`.
+  const handlers = {
+    application: (_request: Uint8Array): Promise<Uint8Array> =>
+      Promise.reject(new NodeRequestError("no request handler is set")),
+    dashboard: (): Promise<Uint8Array> | Uint8Array =>
+      Promise.reject(new NodeRequestError("this node has no dashboard")),
+  };
   const table: RequestTable = {
     bootstrap: {
       callers: "identified",
@@ -189,101 +143,22 @@ export function createComponents(
     application: {
       callers: "members",
       needsBootstrap: true,
-      respond: (_from, request) => requests.respond(request),
+      respond: (_from, request) => handlers.application(request),
     },
-    dashboard: { callers: "members", needsBootstrap: false, respond: () => requests.report() },
+    dashboard: { callers: "members", needsBootstrap: false, respond: () => handlers.dashboard() },
   };
   const respond = dispatcher(table, bootstrap, (other) =>
     members.hasNode(other) ||
     [...regions.values()].some(({ peer }) => members.hasMemberOn(peer, other)));
-  const calls = new Calls({
-    ...shared,
-    bootstrap,
-    forwarding,
-    defaultRegionId: checked.regions[0]?.regionId,
-    prioritize: (region) => scheduler.prioritize(region),
-    requestTimeoutMs: checked.requestTimeoutMs,
-  });
-  const divergence = new DivergenceMonitor({
-    ...shared,
-    calls,
-    tickMs: checked.tickMs,
-    checkIntervalMs: checked.checkIntervalMs,
-    quiesce: checked.quiesce,
-  });
-  // The members of a region are created and destroyed at different times.
-  const mayBeAbsent = (regionId: number): boolean =>
-    replicas !== undefined || options.storage.tombstones().has(regionId);
-  const tasks = new LeaderTasks(clock, options.logger);
-  const admission: Admission = new Admission({
-    ...shared,
-    options,
-    calls,
-    forwarding,
-    bootstrap,
-    tickMs: checked.tickMs,
-  });
-  const router: Router = new Router({
-    ...shared,
-    unknownPeers,
-    status,
-    bootstrap,
-    receiver,
-    scheduler,
-    admission,
-    respond,
-    mayBeAbsent,
-  });
-  const eventLoop = new EventLoop({ ...shared, sender, tasks, scheduler });
-  const lifecycle: RegionLifecycle = new RegionLifecycle({
-    ...shared,
-    options,
-    checked,
-    snapshots,
-    bootstrap,
-    calls,
-    sender,
-    receiver,
-    eventLoop,
-    scheduler,
-    tasks,
-    monitor,
-    divergence,
-  });
-  const sessions = new ClientSessions(calls, 2 * electionTick * checked.tickMs, checked.entropy);
-  return {
-    options,
-    checked,
-    regions,
-    members,
-    transfers,
-    notifier,
-    counters,
-    bootstrap,
-    forwarding,
-    unknownPeers,
-    calls,
-    requests,
-    divergence,
-    sessions,
-    snapshots,
-    receiver,
-    sender,
-    router,
-    eventLoop,
-    tasks,
-    scheduler,
-    lifecycle,
-    status,
-    fail,
-  };
+  const router = new Router({ ...services, admission, respond });
+  return { ...services, divergence, lifecycle, sessions, handlers, router };
 }
 
 /** Starts the transport and the tick timer. Returns a function that stops the timer. */
 export async function startTicking(components: NodeComponents): Promise<() => void> {
-  const { options, checked, router, regions, sender, forwarding, sessions } = components;
+  const { transport, clock, tickMs, router, regions, sender, forwarding, sessions } = components;
   const { bootstrap, scheduler, transfers, unknownPeers, status } = components;
-  await options.transport.start(router);
+  await transport.start(router);
   bootstrap.start();
   await status.checkNotLost();
   if (components.calls.isStopped) return () => {};
@@ -293,14 +168,14 @@ export async function startTicking(components: NodeComponents): Promise<() => vo
     const isAlone = voters.length === 1 && voters[0] === peerId;
     if (isAlone && bootstrap.isComplete) region.inbox.push({ type: "campaign" });
   }
-  return checked.clock.every(checked.tickMs, () => {
+  return clock.every(tickMs, () => {
     if (!bootstrap.isComplete) return bootstrap.tick();
-    const now = checked.clock.now();
+    const now = clock.now();
     status.tick();
     scheduler.tick(now);
     transfers.expire(now);
     sender.tick();
-    forwarding.tick();
+    forwarding.retries.settle();
     unknownPeers.tick();
     sessions.tick();
     components.divergence.tick(now);
@@ -314,18 +189,18 @@ export async function startTicking(components: NodeComponents): Promise<() => vo
  * @param handoverMs Maximum wait for each of these steps, in milliseconds. Defaults to one election timeout.
  */
 export async function handOver(components: NodeComponents, handoverMs?: number): Promise<void> {
-  const { options, checked, regions, transfers, calls, tasks } = components;
-  const electionMs = (options.electionTick ?? ELECTION_TICK_DEFAULT) * checked.tickMs;
+  const { electionTick, tickMs, regions, transfers, calls, tasks } = components;
+  const electionMs = electionTick * tickMs;
   tasks.stop();
   if (handoverMs === 0) return;
   if (tasks.isRunning) await tasks.drain(handoverMs ?? electionMs);
   if (calls.isStopped) return;
   const deadline = calls.now() + (handoverMs ?? electionMs);
-  await Promise.allSettled([...regions.values()].map((region) => {
-    const to = region.peer.successor;
+  await Promise.allSettled([...regions.values()].map(({ regionId, peer, inbox }) => {
+    const to = peer.successor;
     if (to === NO_PEER) return undefined;
-    region.inbox.push({ type: "transfer-leader", to });
-    return transfers.wait(region.regionId, to, deadline, true);
+    inbox.push({ type: "transfer-leader", to });
+    return transfers.wait({ operation: "handover", deadline, regionId, to, isHandover: true });
   }));
 }
 
@@ -376,9 +251,7 @@ export async function stopComponents(
   error: RaftError | undefined,
 ): Promise<void> {
   const { options, checked, regions, notifier, tasks, lifecycle } = components;
-  components.calls.stop(error);
-  components.eventLoop.stop();
-  components.router.stop();
+  Object.assign(components.shutdown, { hasBegun: true, cause: error });
   const now = components.calls.now();
   for (const region of regions.values()) {
     rejectEnded(region.stop(error, now));
@@ -386,7 +259,7 @@ export async function stopComponents(
   }
   components.bootstrap.stop(error);
   components.transfers.stop(error);
-  components.forwarding.stop();
+  components.forwarding.retries.settle();
   components.sender.stop();
   components.receiver.stop();
   tasks.stop();

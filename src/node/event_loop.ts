@@ -6,7 +6,7 @@
  * @module
  */
 
-import type { Message } from "../raft/mod.ts";
+import { type Message, NO_PEER } from "../raft/mod.ts";
 import type { RegionMessage } from "../transport/contract.ts";
 import { InternalError, RequestError } from "./contract/errors.ts";
 import type { PeerEffects, WaitingCaller } from "./contract/events.ts";
@@ -15,7 +15,6 @@ import type { Region } from "./region/region.ts";
 import type { Scheduler } from "./scheduling/scheduler.ts";
 import { DuplicateResult } from "./sessions/machine.ts";
 import type { SnapshotSender } from "./snapshots/sender.ts";
-import type { NodeMembers } from "./membership/node_members.ts";
 import type { NodeContext } from "./node_context.ts";
 
 /** Maximum passes over the regions with input per event-loop tick, when work completes synchronously. */
@@ -25,19 +24,7 @@ const ROUNDS_PER_TICK_MAX = 4;
 const TICK_MS = 10;
 
 /** Dependencies of an `EventLoop`. */
-export interface EventLoopDeps extends
-  Pick<
-    NodeContext,
-    | "nodeId"
-    | "directory"
-    | "transport"
-    | "transfers"
-    | "notifier"
-    | "counters"
-    | "clock"
-    | "fail"
-  > {
-  readonly members: NodeMembers;
+interface EventLoopDeps extends NodeContext {
   readonly sender: SnapshotSender;
   readonly tasks: LeaderTasks;
   readonly scheduler: Scheduler;
@@ -51,7 +38,6 @@ export class EventLoop {
   /** Regions whose inbox is not empty. */
   #pending: Region[] = [];
   #scheduled = false;
-  #stopped = false;
 
   constructor(deps: EventLoopDeps) {
     this.#deps = deps;
@@ -59,7 +45,7 @@ export class EventLoop {
 
   /** Schedules a region after the current I/O event, so that its inputs form one batch. */
   readonly wake = (region: Region): void => {
-    if (this.#stopped) return;
+    if (this.#deps.shutdown.hasBegun) return;
     this.#pending.push(region);
     if (this.#scheduled) return;
     this.#scheduled = true;
@@ -75,18 +61,12 @@ export class EventLoop {
     });
   };
 
-  /** Stops processing, including the rest of the current event-loop tick. */
-  stop(): void {
-    this.#stopped = true;
-    this.#outbox.clear();
-  }
-
   /** Processes queued events and any synchronous completions they cause. */
   #work(): void {
     const { counters, clock } = this.#deps;
     counters.eventLoopTicks++;
     const now = clock.now();
-    for (let round = 0; round < ROUNDS_PER_TICK_MAX && !this.#stopped; round++) {
+    for (let round = 0; round < ROUNDS_PER_TICK_MAX && !this.#deps.shutdown.hasBegun; round++) {
       if (!this.#handleRegions(now) || clock.now() - now > TICK_MS) break;
     }
   }
@@ -119,7 +99,7 @@ export class EventLoop {
     }
     for (const { region, effects } of handled) {
       const { apply } = effects;
-      if (apply === undefined || this.#stopped) continue;
+      if (apply === undefined || this.#deps.shutdown.hasBegun) continue;
       if (apply.type === "batch") this.#deps.notifier.committed(region.peer, apply.batch);
       region.apply(apply);
     }
@@ -148,7 +128,7 @@ export class EventLoop {
 
   /** Sends the queued messages, one batch per node. */
   #flush(): void {
-    if (this.#outbox.size === 0) return;
+    if (this.#outbox.size === 0 || this.#deps.shutdown.hasBegun) return;
     const { transport, counters } = this.#deps;
     const outbox = this.#outbox;
     this.#outbox = new Map();
@@ -188,7 +168,10 @@ export class EventLoop {
     const { leaderPeerId } = leaderState;
     const leaderNodeId = directory.routeTo(region.regionId, leaderPeerId);
     notifier.leaderState(region.peer, leaderState, leaderNodeId);
-    transfers.settle(region.regionId, leaderPeerId);
+    if (leaderPeerId === NO_PEER) return;
+    transfers.settle(({ regionId, to, isHandover }) =>
+      regionId === region.regionId && (isHandover || to === leaderPeerId)
+    );
   }
 }
 

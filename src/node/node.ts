@@ -12,6 +12,7 @@
  */
 
 import { checkOptionNames } from "../base/option_names.ts";
+import { PeerRequest } from "../proto/generated/raft.ts";
 import {
   checkInteger,
   type MemberRecord,
@@ -78,7 +79,6 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
 
   readonly #components: NodeComponents;
   #stopTicks: () => void = () => {};
-  #isStopping = false;
   #reportStopped: (error: RaftError | undefined) => void = () => {};
 
   private constructor(components: NodeComponents) {
@@ -128,14 +128,8 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
       await closeResources(options);
       throw error;
     }
-    const begin = (): Promise<void> => components.lifecycle.openAll(true);
-    const components = createComponents(
-      options,
-      checked,
-      begin,
-      (error) => void node.#shutDown(error),
-    );
-    const node = new Node<Command, Result>(components);
+    const components = createComponents(options, checked, (error) => void node.#shutDown(error));
+    const node: Node<Command, Result> = new Node(components);
     try {
       for (const [id, address] of Object.entries(options.nodes ?? {})) {
         node.addNode(Number(id), address);
@@ -586,17 +580,18 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
    * @throws NoResponseError if the request fails or takes more than `timeoutMs` milliseconds.
    */
   request(nodeId: number, request: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
-    return this.#components.requests.send(nodeId, request, timeoutMs);
+    const bytes = PeerRequest.encode({ application: request });
+    return this.#components.transport.request(nodeId, bytes, timeoutMs, { reuseConnection: true });
   }
 
   /** Sets the handler for other members' `request` calls, replacing any earlier one. */
   serveRequests(handler: (request: Uint8Array) => Promise<Uint8Array>): void {
-    this.#components.requests.handler = handler;
+    this.#components.handlers.application = handler;
   }
 
   /** @internal Sets the source of the encoded `DashboardReport` that other members may request. */
   serveReports(report: () => Uint8Array): void {
-    this.#components.requests.report = report;
+    this.#components.handlers.dashboard = report;
   }
 
   /**
@@ -620,7 +615,7 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
    */
   async stop(options: StopOptions = {}): Promise<void> {
     checkOptionNames(options, names.STOP_OPTIONS);
-    if (!this.#isStopping) await handOver(this.#components, options.handoverMs);
+    if (!this.#components.shutdown.hasBegun) await handOver(this.#components, options.handoverMs);
     await this.#shutDown(undefined);
   }
 
@@ -654,8 +649,7 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
 
   /** Shuts the node down once. Sending stops synchronously. */
   async #shutDown(error: RaftError | undefined): Promise<void> {
-    if (!this.#isStopping) {
-      this.#isStopping = true;
+    if (!this.#components.shutdown.hasBegun) {
       this.#stopTicks();
       await stopComponents(this.#components, error);
       this.#reportStopped(error);

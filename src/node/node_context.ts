@@ -1,27 +1,42 @@
 /**
- * Dependencies that several components of a node share. Created in `assembly.ts`.
+ * The options and state that all components of a node share. Created in `assembly.ts`.
  *
  * @module
  */
 
-import type { Logger, RaftError } from "../raft/mod.ts";
+import type { PeerId, RaftError } from "../raft/mod.ts";
 import type { Transport } from "../transport/contract.ts";
-import type { Clock } from "./contract/clock.ts";
 import type { PeerDirectory } from "./common/peer_directory.ts";
 import type { Notifier } from "./common/notifier.ts";
+import type { TimedCall, Waiters } from "./common/waiters.ts";
+import type { NodeOptions } from "./contract/options.ts";
 import type { NodeCounters } from "./contract/status.ts";
-import type { LeaderTransfers } from "./requests/leader_transfers.ts";
+import type { NodeMembers } from "./membership/node_members.ts";
+import type { Region } from "./region/region.ts";
+import type { CheckedNodeOptions } from "./resolved_options.ts";
 
-/** Shared dependencies. Each component picks those that it uses. */
-export interface NodeContext {
-  readonly nodeId: number;
+/** A caller that waits until `to` is the region's leader. */
+export interface Transfer extends TimedCall {
+  readonly regionId: number;
+  readonly to: PeerId;
+  /** True during shutdown: any new leader completes the transfer, and so does an unreachable `to`. */
+  readonly isHandover?: boolean;
+}
+
+/** Shared dependencies. A component declares only the other components that it also needs. */
+export interface NodeContext extends Omit<CheckedNodeOptions, "regions"> {
+  readonly options: NodeOptions;
+  readonly checked: CheckedNodeOptions;
+  /** Hosted regions by ID. */
+  readonly regions: Map<number, Region>;
+  readonly members: NodeMembers;
   readonly directory: PeerDirectory;
   readonly transport: Transport;
-  readonly transfers: LeaderTransfers;
+  readonly transfers: Waiters<Transfer>;
   readonly notifier: Notifier;
   readonly counters: NodeCounters;
-  readonly clock: Clock;
-  readonly logger: Logger;
+  /** Once shutdown has begun, the node sends, accepts and retries nothing. */
+  readonly shutdown: { hasBegun: boolean; cause?: RaftError };
   /** Stops the node with a fatal error. */
   readonly fail: (error: RaftError) => void;
 }

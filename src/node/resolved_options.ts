@@ -82,6 +82,8 @@ export interface CheckedNodeOptions extends NodeInternals {
   readonly regions: readonly CheckedRegion[];
   readonly quiesce: boolean;
   readonly tickMs: number;
+  readonly electionTick: number;
+  readonly heartbeatTick: number;
   readonly requestTimeoutMs: number;
   readonly logger: Logger;
   readonly seed: number;
@@ -150,9 +152,9 @@ export function checkNodeOptions(
   if (options.autoJoin !== undefined && options.quiesce) {
     throw new ConfigError("autoJoin needs heartbeats to tell which members respond: unset quiesce");
   }
+  const { heartbeatTick = 1, electionTick = ELECTION_TICK_DEFAULT } = options;
   if (regions.length === 0) {
     // Validate these now: a node without regions has no `Peer` that would.
-    const { heartbeatTick = 1, electionTick = ELECTION_TICK_DEFAULT } = options;
     checkInteger("heartbeatTick", heartbeatTick, 1);
     checkInteger("electionTick", electionTick, heartbeatTick + 1);
     checkLimits(options.limits);
@@ -165,6 +167,8 @@ export function checkNodeOptions(
     quiesce: options.quiesce ?? (replicas !== undefined || regions.length > 1),
     electionsMax: ELECTIONS_MAX,
     tickMs,
+    electionTick,
+    heartbeatTick,
     requestTimeoutMs,
     logger: options.logger ?? SILENT_LOGGER,
     seed: options.seed ?? unpredictableSeed(),

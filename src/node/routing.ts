@@ -24,7 +24,6 @@ import type { Region } from "./region/region.ts";
 import type { SnapshotReceiver } from "./snapshots/receiver.ts";
 import { QUIESCENCE_FEATURE } from "./scheduling/liveness.ts";
 import type { Scheduler } from "./scheduling/scheduler.ts";
-import type { NodeMembers } from "./membership/node_members.ts";
 import type { NodeContext } from "./node_context.ts";
 
 /**
@@ -36,19 +35,13 @@ const FORWARDED_TYPES: ReadonlySet<MessageType> = new Set<MessageType>([
 ]);
 
 /** Dependencies of a `Router`. */
-export interface RouterDeps
-  extends
-    Pick<NodeContext, "nodeId" | "directory" | "transfers" | "notifier" | "counters" | "fail"> {
-  readonly regions: ReadonlyMap<number, Region>;
-  readonly members: NodeMembers;
+interface RouterDeps extends NodeContext {
   readonly unknownPeers: UnknownPeers;
   readonly status: StatusExchange;
   /** Raft messages are dropped until bootstrap completes. */
   readonly bootstrap: { readonly isComplete: boolean };
   readonly receiver: SnapshotReceiver;
   readonly scheduler: Scheduler;
-  /** Returns whether messages for a region are expected although this node does not host it. */
-  readonly mayBeAbsent: (regionId: number) => boolean;
   readonly admission: Pick<Required<TransportHandler>, "describe">;
   /** Handles an RPC from another node. */
   readonly respond: (fromNodeId: number, request: Uint8Array) => Promise<Uint8Array>;
@@ -59,7 +52,6 @@ export class Router implements TransportHandler {
   /** Optional parts of the protocol. */
   readonly features: readonly string[];
   readonly #deps: RouterDeps;
-  #stopped = false;
 
   constructor(deps: RouterDeps) {
     this.#deps = deps;
@@ -68,8 +60,8 @@ export class Router implements TransportHandler {
 
   /** Delivers a batch of messages to the inboxes of their regions. */
   receive(fromNodeId: number, batch: readonly RegionMessage[]): void {
-    if (this.#stopped || !this.#deps.bootstrap.isComplete) return;
-    const { regions, notifier, counters, scheduler: { liveness }, mayBeAbsent } = this.#deps;
+    if (this.#deps.shutdown.hasBegun || !this.#deps.bootstrap.isComplete) return;
+    const { regions, notifier, counters, scheduler: { liveness }, options } = this.#deps;
     liveness?.heard(fromNodeId);
     this.#deps.status.heard(fromNodeId);
     for (const { regionId, message } of batch) {
@@ -80,7 +72,8 @@ export class Router implements TransportHandler {
       const region = regions.get(regionId);
       if (region === undefined || region.peerId !== message.to) {
         counters.messagesMisrouted++;
-        if (mayBeAbsent(regionId)) continue;
+        // The members of a region are created and destroyed at different times.
+        if (options.replicas !== undefined || options.storage.tombstones().has(regionId)) continue;
         notifier.warnOnce(
           `misrouted ${regionId}/${message.to}`,
           `node ${fromNodeId} sent a ${message.type} for peer ${message.to} of region ${regionId}, ` +
@@ -103,7 +96,7 @@ export class Router implements TransportHandler {
   receiveSnapshot(fromNodeId: number, snapshot: IncomingSnapshot): SnapshotSink | string {
     const { nodeId, regions, directory, receiver, notifier, counters } = this.#deps;
     const { regionId, message } = snapshot;
-    if (this.#stopped) return "the node is stopping";
+    if (this.#deps.shutdown.hasBegun) return "the node is stopping";
     if (!this.#deps.bootstrap.isComplete) return "the node is not bootstrapped yet";
     const region = regions.get(regionId);
     if (region?.peerId !== message.to) {
@@ -142,7 +135,7 @@ export class Router implements TransportHandler {
 
   /** Whether a node hosts a known peer, or was added by the application. */
   isMember(nodeId: number): boolean {
-    return this.#deps.directory.hosts(nodeId) || this.#deps.members.hasNode(nodeId);
+    return this.#deps.members.isKnown(nodeId);
   }
 
   /** Requeues a forwarded proposal that the transport never sent. */
@@ -153,17 +146,12 @@ export class Router implements TransportHandler {
   /** Reports the peers on a node as unreachable, in regions that may have sent them messages. */
   unreachable(nodeId: number): void {
     const { scheduler, directory, transfers } = this.#deps;
-    for (const region of scheduler.ticking) {
-      for (const peerId of directory.peersOn(region.regionId, nodeId)) {
-        region.inbox.push({ type: "unreachable", peerId });
-        transfers.unreachable(region.regionId, peerId);
+    for (const { regionId, inbox } of scheduler.ticking) {
+      for (const peerId of directory.peersOn(regionId, nodeId)) {
+        inbox.push({ type: "unreachable", peerId });
+        transfers.settle((it) => !!it.isHandover && it.regionId === regionId && it.to === peerId);
       }
     }
-  }
-
-  /** Drops all further messages and snapshots. */
-  stop(): void {
-    this.#stopped = true;
   }
 
   /** If the node may not send this message, counts and logs it and returns the reason. */

@@ -6,13 +6,7 @@
  */
 
 import { RaftError } from "../../raft/mod.ts";
-import type { CheckedNodeOptions } from "../resolved_options.ts";
-import {
-  CancelledError,
-  OverloadedError,
-  StoppedError,
-  TimedOutError,
-} from "../contract/errors.ts";
+import { OverloadedError, StoppedError } from "../contract/errors.ts";
 import {
   Bootstrap,
   type BootstrapRecord,
@@ -28,8 +22,8 @@ import {
   type StoredBootstrap,
 } from "./codec.ts";
 import { checkRestored, checkUnchanged, describeMachine, initialStates } from "./initial_state.ts";
-import type { NodeOptions } from "../contract/options.ts";
 import type { NodeContext } from "../node_context.ts";
+import { Waiters } from "../common/waiters.ts";
 
 /** Timeout of a bootstrap request. */
 const REQUEST_MS = 2_000;
@@ -44,26 +38,9 @@ const WAITING_MAX = 16_384;
 const INITIAL_STATES_MAX = 512;
 
 /** Dependencies of a `BootstrapCoordinator`. */
-export interface BootstrapCoordinatorOptions
-  extends Pick<NodeContext, "nodeId" | "transport" | "clock" | "logger" | "fail"> {
-  readonly options: NodeOptions;
-  readonly checked: CheckedNodeOptions;
-  /** Ticks between polling rounds. */
-  readonly roundTicks: number;
-  /** Returns whether the operator has added a node. */
-  readonly isMember: (nodeId: number) => boolean;
-  /** Returns whether the operator has removed a node. */
-  readonly isRemoved: (nodeId: number) => boolean;
+interface BootstrapDeps extends NodeContext {
   /** Opens the regions. Bootstrap is complete when the promise resolves. */
   readonly begin: () => Promise<void>;
-}
-
-/** A request queued until bootstrap completes. */
-interface Waiter {
-  readonly operation: string;
-  readonly deadline: number;
-  readonly resolve: () => void;
-  readonly reject: (error: RaftError) => void;
 }
 
 /** Generates a disk ID of 32 hexadecimal digits. */
@@ -74,8 +51,9 @@ function randomDisk(entropy: () => number): string {
 
 /** Runs the bootstrap protocol for one node. */
 export class BootstrapCoordinator {
-  readonly #deps: BootstrapCoordinatorOptions;
-  readonly #waiters = new Set<Waiter>();
+  readonly #deps: BootstrapDeps;
+  /** Requests queued until bootstrap completes. */
+  readonly #waiters = new Waiters(false);
   /** Error message of the latest request to each node, if it failed. */
   readonly #failures = new Map<number, string>();
   /** Warnings logged in the last `ROUNDS_BETWEEN_WARNINGS` rounds. */
@@ -84,13 +62,12 @@ export class BootstrapCoordinator {
   #local: Pick<StoredBootstrap, "machine" | "stateDigest"> = {};
   #saving: Promise<void> | undefined;
   #isComplete = false;
-  #stopped = false;
   #ticks = 0;
   #rounds = 0;
   #lastReason = "";
   #waitsFor = "the node is starting";
 
-  constructor(deps: BootstrapCoordinatorOptions) {
+  constructor(deps: BootstrapDeps) {
     this.#deps = deps;
   }
 
@@ -196,19 +173,11 @@ export class BootstrapCoordinator {
 
   /** Times out queued requests and starts a polling round when one is due. */
   tick(): void {
-    const now = this.#deps.clock.now();
-    for (const waiter of this.#waiters) {
-      if (now < waiter.deadline) continue;
-      this.#waiters.delete(waiter);
-      waiter.reject(
-        new TimedOutError(
-          waiter.operation,
-          false,
-          `the cluster is not bootstrapped: ${this.waitsFor}`,
-        ),
-      );
-    }
-    if (++this.#ticks % this.#deps.roundTicks !== 0) return;
+    this.#waiters.expire(
+      this.#deps.clock.now(),
+      `the cluster is not bootstrapped: ${this.waitsFor}`,
+    );
+    if (++this.#ticks % this.#deps.electionTick !== 0) return;
     this.#warnIfStalled();
     this.#bootstrap!.startRound();
     this.#proceed();
@@ -224,10 +193,13 @@ export class BootstrapCoordinator {
     bootstrap.handleRequest(fromNodeId, request);
     // Wait for a pending save, so that the response reports only durable bootstrap state.
     while (this.#saving !== undefined) await this.#saving;
-    if (this.#stopped) throw new StoppedError(false);
-    const { isMember, isRemoved } = this.#deps;
+    if (this.#deps.shutdown.hasBegun) throw new StoppedError(false);
+    const { nodeId, members, regions, options } = this.#deps;
+    // With `replicas`, a node can receive a new replica after its removal.
+    const isRemoved = options.replicas === undefined &&
+      [...regions.values()].some(({ peer }) => peer.id === nodeId && peer.hasLeft(fromNodeId));
     const response = encodeBootstrapResponse(
-      bootstrap.reportFor(fromNodeId, isMember(fromNodeId), isRemoved(fromNodeId)),
+      bootstrap.reportFor(fromNodeId, members.isKnown(fromNodeId), isRemoved),
     );
     this.#proceed();
     return response;
@@ -243,33 +215,17 @@ export class BootstrapCoordinator {
     if (this.#waiters.size >= WAITING_MAX) {
       throw new OverloadedError("requests", WAITING_MAX, this.#waiters.size);
     }
-    let cancel = (): void => {};
-    try {
-      await new Promise<void>((resolve, reject) => {
-        const waiter = { operation, deadline, resolve, reject };
-        this.#waiters.add(waiter);
-        cancel = (): void => {
-          this.#waiters.delete(waiter);
-          reject(new CancelledError(operation, false, { cause: signal!.reason }));
-        };
-        if (signal?.aborted) cancel();
-        else signal?.addEventListener("abort", cancel, { once: true });
-      });
-    } finally {
-      signal?.removeEventListener("abort", cancel);
-    }
+    await this.#waiters.wait({ operation, deadline, signal });
   }
 
-  /** Stops polling and rejects all queued requests. */
+  /** Rejects all queued requests. */
   stop(cause: RaftError | undefined): void {
-    this.#stopped = true;
-    for (const { reject } of this.#waiters) reject(new StoppedError(false, { cause }));
-    this.#waiters.clear();
+    this.#waiters.stop(cause);
   }
 
   /** Performs the next protocol step and sends any requests that are due. */
   #proceed(): void {
-    if (this.#stopped || this.#isComplete || this.#saving !== undefined) return;
+    if (this.#deps.shutdown.hasBegun || this.#isComplete || this.#saving !== undefined) return;
     const bootstrap = this.#bootstrap!;
     const step = bootstrap.next();
     if (step.type === "reject") return this.#deps.fail(step.error);
@@ -289,7 +245,7 @@ export class BootstrapCoordinator {
     this.#bootstrap!.saved(record);
     this.#saving = undefined;
     if (!record.isBootstrapped) return this.#proceed();
-    if (this.#stopped) return;
+    if (this.#deps.shutdown.hasBegun) return;
     await this.#deps.begin();
     this.#complete();
   }
@@ -313,8 +269,7 @@ export class BootstrapCoordinator {
     const { logger, nodeId } = this.#deps;
     if (this.#lastReason !== "") logger.info(`node ${nodeId} completed bootstrap`);
     this.#deps.transport.identify(this.#bootstrap!.identity);
-    for (const { resolve } of this.#waiters) resolve();
-    this.#waiters.clear();
+    this.#waiters.settle();
   }
 
   /**

@@ -4,6 +4,7 @@
  * @module
  */
 
+import { abortable } from "../../base/abortable.ts";
 import {
   CancelledError,
   MembershipError,
@@ -29,14 +30,8 @@ export function cancellable<Value>(
   signal: AbortSignal | undefined,
   cancel: () => boolean,
 ): Promise<Value> {
-  if (signal === undefined) return promise;
-  let abort: () => void;
-  return new Promise<Value>((resolve, reject) => {
-    abort = () => reject(new CancelledError(operation, cancel(), { cause: signal.reason }));
-    promise.then(resolve, reject);
-    if (signal.aborted) abort();
-    else signal.addEventListener("abort", abort, { once: true });
-  }).finally(() => signal.removeEventListener("abort", abort));
+  const error = () => new CancelledError(operation, cancel(), { cause: signal!.reason });
+  return abortable(promise, signal, error);
 }
 
 /** Sets `mayHaveTakenEffect` on an error, because an earlier attempt or step may have had one. */

@@ -14,9 +14,8 @@ import { sharesEndpoint } from "../../transport/address.ts";
 import type { BootstrapCoordinator } from "../bootstrap/coordinator.ts";
 import { isSameReplica } from "../common/member_list.ts";
 import type { MemberChange } from "../contract/events.ts";
-import type { MemberStatus, NodeOptions } from "../contract/options.ts";
+import type { MemberStatus } from "../contract/options.ts";
 import type { MemberForwarding } from "../membership/forwarding.ts";
-import type { NodeMembers } from "../membership/node_members.ts";
 import type { NodeContext } from "../node_context.ts";
 import type { Peer } from "../peer/peer.ts";
 import type { Region } from "../region/region.ts";
@@ -39,13 +38,10 @@ import { respondToInit } from "./init.ts";
 const SPLIT_VOTE_TICKS = 3;
 
 /** Dependencies of `Admission`. */
-export interface AdmissionDeps extends Pick<NodeContext, "transport" | "clock" | "logger"> {
-  readonly options: NodeOptions;
+export interface AdmissionDeps extends NodeContext {
   readonly calls: Calls;
-  readonly members: NodeMembers;
   readonly forwarding: MemberForwarding;
   readonly bootstrap: BootstrapCoordinator;
-  readonly tickMs: number;
 }
 
 /** The change that admits a replica. */
@@ -158,7 +154,8 @@ export class Admission {
     );
     if (problem !== undefined) return { refusal: problem };
     const precondition = () => peer.members === list && "kind" in this.#decide(peer, join);
-    await forwarding.change(region, { ...decision, precondition }, clock.now() + STEP_MS);
+    const deadline = clock.now() + STEP_MS;
+    await forwarding.change({ region, deadline }, { ...decision, precondition });
     const { nodeId, replaces } = decision.member;
     logger.info(
       `admitted member "${name}" at ${address} as node ${nodeId}` +

@@ -30,77 +30,44 @@ import {
   encodeChangeRequest,
 } from "./request_codec.ts";
 import type { Region } from "../region/region.ts";
-import type { NodeMembers } from "./node_members.ts";
 import type { NodeContext } from "../node_context.ts";
-
-/** Dependencies of `MemberForwarding`. */
-export interface MemberForwardingDeps
-  extends Pick<NodeContext, "transport" | "transfers" | "clock"> {
-  readonly regions: ReadonlyMap<number, Region>;
-  readonly members: NodeMembers;
-}
+import { type TimedCall, Waiters } from "../common/waiters.ts";
 
 /** Errors after which an idempotent change is repeated. */
 const RETRYABLE = new Set(["NOT_LEADER", "CHANGE_IN_PROGRESS", "DROPPED", "OUTCOME_UNKNOWN"]);
 
-/** A caller's request. `operation` names it in errors. */
-interface Call {
-  readonly operation: string;
+/** A caller's request to a region. */
+export interface Call extends TimedCall {
   readonly region: Region;
-  readonly deadline: number;
-  readonly signal?: AbortSignal | undefined;
 }
 
 /** Routes membership changes to the leader, and serves those of other nodes. */
 export class MemberForwarding {
-  readonly #deps: MemberForwardingDeps;
   /** Retries waiting for the next tick. */
-  readonly #waiting = new Set<() => void>();
-  #stopped = false;
+  readonly retries: Waiters = new Waiters(false);
+  readonly #deps: NodeContext;
 
-  constructor(deps: MemberForwardingDeps) {
+  constructor(deps: NodeContext) {
     this.#deps = deps;
   }
 
-  /** Fails waiting retries and prevents new ones. */
-  stop(): void {
-    this.#stopped = true;
-    this.tick();
-  }
-
-  /** Resumes waiting retries. */
-  tick(): void {
-    for (const resolve of this.#waiting) resolve();
-    this.#waiting.clear();
-  }
-
   /** Submits a membership change to the region's leader. See `Node.addLearner` for errors. */
-  async change(
-    region: Region,
-    change: MemberChange,
-    deadline: number,
-    signal?: AbortSignal,
-  ): Promise<MemberChangeResult> {
-    const call = { operation: operationOf(change), region, deadline, signal };
+  async change(call: Omit<Call, "operation">, change: MemberChange): Promise<MemberChangeResult> {
+    const named = { ...call, operation: operationOf(change) };
     for (;;) {
       try {
-        return await this.#changeAtLeader(call, change);
+        return await this.#changeAtLeader(named, change);
       } catch (error) {
         // The next leader may accept the change.
         if (!(error instanceof NotLeaderError)) throw error;
       }
-      await this.#nextTick(call);
+      await this.#nextTick(named);
     }
   }
 
   /** Implements `Node.transferLeader`. */
-  async transfer(
-    region: Region,
-    to: PeerId,
-    deadline: number,
-    signal: AbortSignal | undefined,
-  ): Promise<void> {
-    const call = { operation: "leadership transfer", region, deadline, signal };
+  async transfer(call: Call, to: PeerId): Promise<void> {
+    const { region, signal } = call;
     const { peer, regionId } = region;
     throwIfCancelled(call.operation, signal);
     let isInDoubt = false;
@@ -111,7 +78,7 @@ export class MemberForwarding {
           if (peer.leader === to) return;
           isInDoubt = true;
           this.#checkRunning(region);
-          return await this.#deps.transfers.wait(regionId, to, deadline, false, signal);
+          return await this.#deps.transfers.wait({ ...call, regionId, to });
         } catch (error) {
           const isUnanswered = (error as Error).cause instanceof NoResponseError;
           if (!isUnanswered && !(error instanceof NotLeaderError)) throw error;
@@ -133,13 +100,8 @@ export class MemberForwarding {
    * Implements `Node.replace`: records the replacement in the log, which is idempotent, and waits
    * until the leader's `MemberMonitor` has completed it.
    */
-  async replace(
-    region: Region,
-    member: MemberRecord,
-    deadline: number,
-    signal: AbortSignal | undefined,
-  ): Promise<MemberChangeResult> {
-    const call = { operation: "replacement", region, deadline, signal };
+  async replace(call: Call, member: MemberRecord): Promise<MemberChangeResult> {
+    const { region, signal } = call;
     const { peer } = region;
     const { peerId, replaces = 0 } = member;
     throwIfCancelled(call.operation, signal);
@@ -180,20 +142,15 @@ export class MemberForwarding {
   }
 
   /** Waits for the next tick. Throws an error without effect if the call must end instead. */
-  async #nextTick({ operation, region, deadline, signal }: Call): Promise<void> {
-    this.#checkRunning(region);
-    if (this.#deps.clock.now() >= deadline) throw new TimedOutError(operation, false);
-    let resume: () => void;
-    const tick = new Promise<void>((resolve) => this.#waiting.add(resume = resolve));
-    await cancellable(operation, tick, signal, () => {
-      this.#waiting.delete(resume);
-      return false;
-    });
-    this.#checkRunning(region);
+  async #nextTick(call: Call): Promise<void> {
+    this.#checkRunning(call.region);
+    if (this.#deps.clock.now() >= call.deadline) throw new TimedOutError(call.operation, false);
+    await this.retries.wait(call);
+    this.#checkRunning(call.region);
   }
 
   #checkRunning(region: Region): void {
-    if (this.#stopped) throw new StoppedError(false);
+    if (this.#deps.shutdown.hasBegun) throw new StoppedError(false);
     if (this.#deps.regions.get(region.regionId) !== region) {
       throw new UnknownRegionError(region.regionId);
     }
@@ -206,7 +163,7 @@ export class MemberForwarding {
    */
   async respond(fromNodeId: number, request: ChangeRequest): Promise<Uint8Array> {
     const region = this.#deps.regions.get(request.regionId);
-    if (region === undefined || this.#stopped) {
+    if (region === undefined || this.#deps.shutdown.hasBegun) {
       throw new NodeRequestError(`region ${request.regionId} is not hosted here`);
     }
     const { members, clock } = this.#deps;
@@ -225,7 +182,7 @@ export class MemberForwarding {
   }
 
   async #changeAtLeader(call: Call, change: MemberChange): Promise<MemberChangeResult> {
-    const { operation, region, deadline, signal } = call;
+    const { operation, region, signal } = call;
     // A sent request cannot be withdrawn, so let a caller that aborts synchronously go first.
     if (signal !== undefined) await undefined;
     throwIfCancelled(operation, signal);
@@ -237,7 +194,7 @@ export class MemberForwarding {
     }
     const nodeId = this.#deps.members.nodeOf(region.peer, leader);
     if (nodeId === 0) throw new NotLeaderError(leader, 0);
-    const response = this.#forward(nodeId, region, change, deadline);
+    const response = this.#forward(nodeId, call, change);
     return await cancellable(operation, response, signal, () => true);
   }
 
@@ -252,14 +209,9 @@ export class MemberForwarding {
     });
   }
 
-  async #forward(
-    nodeId: number,
-    region: Region,
-    change: MemberChange,
-    deadline: number,
-  ): Promise<MemberChangeResult> {
+  async #forward(nodeId: number, call: Call, change: MemberChange): Promise<MemberChangeResult> {
     const { transport, clock } = this.#deps;
-    const { regionId } = region;
+    const { region: { regionId }, deadline } = call;
     const timeoutMs = Math.max(1, Math.ceil(deadline - clock.now()));
     const request = encodeChangeRequest({ regionId, change, timeoutMs });
     try {

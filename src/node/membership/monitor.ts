@@ -13,8 +13,8 @@ import { BootstrapError } from "../contract/errors.ts";
 import type { MemberChange } from "../contract/events.ts";
 import type { Ask, StatusExchange } from "./status_exchange.ts";
 import type { Region } from "../region/region.ts";
-import type { NodeMembers } from "./node_members.ts";
 import type { NodeContext } from "../node_context.ts";
+import type { MemberForwarding } from "./forwarding.ts";
 
 /** Election timeouts without a leader before a replica queries another node for its own role. */
 const LEADERLESS_TIMEOUTS = 2;
@@ -29,35 +29,29 @@ const REMOVED_TIMEOUTS = 2;
 const CHANGE_MS = 5_000;
 
 /** Dependencies of a `MemberMonitor`. */
-export interface MemberMonitorDeps
-  extends Pick<NodeContext, "nodeId" | "notifier" | "clock" | "logger" | "fail"> {
-  readonly regions: ReadonlyMap<number, Region>;
-  readonly members: NodeMembers;
+interface MemberMonitorDeps extends NodeContext {
   readonly status: StatusExchange;
-  /** Submits a membership change to the region's leader. */
-  readonly change: (region: Region, change: MemberChange, deadline: number) => Promise<unknown>;
-  /** Election timeout, in ticks. */
-  readonly electionTick: number;
+  readonly forwarding: MemberForwarding;
   /** Destroys a removed replica. If undefined, the node stops once all its replicas are removed. */
   readonly destroy: ((region: Region) => Promise<void>) | undefined;
 }
 
-interface MonitorState {
-  ticks: number;
+class MonitorState {
+  ticks = 0;
   /** Consecutive ticks with no known leader or no applied entries. */
-  leaderlessTicks: number;
+  leaderlessTicks = 0;
   /** Ticks since the removal of this replica. */
-  removedTicks: number;
-  removalReported: boolean;
-  waitLogged: boolean;
+  removedTicks = 0;
+  removalReported = false;
+  waitLogged = false;
   /** Whether a background change is in flight. */
-  busy: boolean;
+  busy = false;
   /** Number of queries sent, for choosing nodes round-robin. */
-  queryCount: number;
+  queryCount = 0;
   /** Earliest value of `ticks` at which this replica may publish its addresses again. */
-  nextUpdateTick: number;
+  nextUpdateTick = 0;
   /** Number of checks for a learner to promote, for choosing learners round-robin. */
-  promotions: number;
+  promotions = 0;
 }
 
 /** Runs the background membership tasks of all regions of a node. */
@@ -162,18 +156,7 @@ export class MemberMonitor {
   #of(region: Region): MonitorState {
     let monitored = this.#monitored.get(region.regionId);
     if (monitored === undefined) {
-      monitored = {
-        ticks: 0,
-        leaderlessTicks: 0,
-        removedTicks: 0,
-        removalReported: false,
-        waitLogged: false,
-        busy: false,
-        queryCount: 0,
-        nextUpdateTick: 0,
-        promotions: 0,
-      };
-      this.#monitored.set(region.regionId, monitored);
+      this.#monitored.set(region.regionId, monitored = new MonitorState());
     }
     return monitored;
   }
@@ -195,9 +178,9 @@ export class MemberMonitor {
   }
 
   #change(region: Region, monitored: MonitorState, change: MemberChange): void {
-    const { clock, logger, notifier } = this.#deps;
+    const { forwarding, clock, logger, notifier } = this.#deps;
     monitored.busy = true;
-    this.#deps.change(region, change, clock.now() + CHANGE_MS).then(
+    forwarding.change({ region, deadline: clock.now() + CHANGE_MS }, change).then(
       () => logger.info(`region ${region.regionId} peer ${region.peerId}: ${describe(change)}`),
       ({ code, message }) => {
         const line = `region ${region.regionId}: ${message}`;
@@ -212,7 +195,7 @@ export class MemberMonitor {
    * because its member may have been rolled back since.
    */
   async #upgrade(region: Region, ask: Ask): Promise<void> {
-    const { members, regions, clock, logger } = this.#deps;
+    const { forwarding, members, regions, clock, logger } = this.#deps;
     const { peer, regionId, peerId } = region;
     const { confStateIndex, awaitsVersion, leader, term } = peer;
     const query = (id: PeerId) =>
@@ -233,7 +216,7 @@ export class MemberMonitor {
     if (step === undefined) return;
     const precondition = () => peer.awaitsVersion === awaitsVersion;
     const change = { kind: "upgrade", ...step, confStateIndex, precondition } as const;
-    await this.#deps.change(region, change, clock.now() + CHANGE_MS);
+    await forwarding.change({ region, deadline: clock.now() + CHANGE_MS }, change);
     if (step.isFinal) logger.info(`region ${regionId} peer ${peerId}: ${describe(change)}`);
   }
 
@@ -256,9 +239,12 @@ export class MemberMonitor {
       if (this.#deps.destroy !== undefined) logger.error(`region ${regionId}: ${message}`);
       else this.#deps.fail(new BootstrapError("DISK_LOST", message));
     }
-    if (role === "none" && region.peer.lastApplied === 0) {
-      this.#logWaiting(region, monitored, nodeId);
-    }
+    if (role !== "none" || region.peer.lastApplied > 0 || monitored.waitLogged) return;
+    monitored.waitLogged = true;
+    logger.info(
+      `region ${regionId} peer ${peerId}: not yet a member according to node ${nodeId}: ` +
+        "waiting to be added",
+    );
   }
 
   /** Tells all members where a replica is that hears no leader after its start: it may have moved. */
@@ -270,15 +256,6 @@ export class MemberMonitor {
         await ask(nodeId, { region, address });
       });
     }
-  }
-
-  #logWaiting(region: Region, monitored: MonitorState, nodeId: number): void {
-    if (monitored.waitLogged) return;
-    monitored.waitLogged = true;
-    this.#deps.logger.info(
-      `region ${region.regionId} peer ${region.peerId}: not yet a member according to node ${nodeId}: ` +
-        "waiting to be added",
-    );
   }
 }
 

@@ -48,6 +48,11 @@ export class NodeMembers {
     return this.#nodes.has(nodeId);
   }
 
+  /** Returns whether a node hosts a known peer, or was registered with `addNode`. */
+  isKnown(nodeId: number): boolean {
+    return this.#directory.hosts(nodeId) || this.#nodes.has(nodeId);
+  }
+
   /** Fills in a member's address from its node's, if it has none. */
   withAddress<Given extends CheckedMember>(member: Given): Given {
     const { address = this.#nodes.get(member.nodeId) } = member;
@@ -308,7 +313,6 @@ export class NodeMembers {
     this.#directory.delete(regionId, peerId);
     this.#configured.get(regionId)?.delete(peerId);
     if (!this.#directory.hosts(nodeId)) this.learnedNames.delete(nodeId);
-    const isNeeded = this.#directory.hosts(nodeId) || this.#nodes.has(nodeId);
-    if (nodeId !== 0 && !isNeeded) this.#transport.removeNode(nodeId);
+    if (nodeId !== 0 && !this.isKnown(nodeId)) this.#transport.removeNode(nodeId);
   }
 }

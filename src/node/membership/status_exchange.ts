@@ -16,8 +16,8 @@ import { isAddress } from "../../transport/address.ts";
 import { BootstrapError, NodeRequestError } from "../contract/errors.ts";
 import type { NodeContext } from "../node_context.ts";
 import type { Region } from "../region/region.ts";
-import type { NodeMembers } from "./node_members.ts";
 import { decodeStatus, type ReportedStatus, ROLES } from "./request_codec.ts";
+import { recordedNodes } from "../bootstrap/codec.ts";
 
 /** Timeout of a request. An unreachable node delays a start by at most this long. */
 const REQUEST_MS = 2_000;
@@ -38,16 +38,7 @@ interface Query {
 export type Ask = (nodeId: number, query: Query) => Promise<ReportedStatus>;
 
 /** Dependencies of a `StatusExchange`. */
-export interface StatusExchangeDeps
-  extends Pick<NodeContext, "nodeId" | "directory" | "transport" | "logger" | "fail"> {
-  readonly regions: ReadonlyMap<number, Region>;
-  readonly members: NodeMembers;
-  /** Election timeout, in ticks. */
-  readonly electionTick: number;
-  /** Whether a recovery could declare this node lost. */
-  readonly mayBeLost: boolean;
-  /** Returns whether a recovery declared another node lost. */
-  readonly isLost: (nodeId: number) => boolean;
+interface StatusExchangeDeps extends NodeContext {
   /** Receives a caller's address, and returns whether a local replica is stranded. */
   readonly introduced: (nodeId: number, address: string | undefined) => boolean;
   /** Called when a silent node turns out to be running but stranded. */
@@ -61,10 +52,13 @@ export class StatusExchange {
   readonly #nextTicks = new Map<string, number>();
   /** Nodes that sent a message in the current election timeout. */
   readonly #heard = new Set<number>();
+  /** Whether a recovery could declare this node lost. */
+  readonly #mayBeLost: boolean;
   #ticks = 0;
 
   constructor(deps: StatusExchangeDeps) {
-    this.#deps = deps;
+    const { options: { replicas, storage } } = this.#deps = deps;
+    this.#mayBeLost = replicas !== undefined && storage.directory !== undefined;
   }
 
   /** Records traffic from a node. */
@@ -87,13 +81,13 @@ export class StatusExchange {
 
   /** Advances the schedule, and polls the other nodes once per election timeout if needed. */
   tick(): void {
-    const { electionTick, mayBeLost } = this.#deps;
+    const { electionTick } = this.#deps;
     this.#ticks++;
     for (const [topic, tick] of this.#nextTicks) {
       if (tick <= this.#ticks) this.#nextTicks.delete(topic);
     }
     if (this.#ticks % electionTick !== 0) return;
-    const checksLost = mayBeLost && this.#ticks % (LOST_CHECK_TIMEOUTS * electionTick) === 0;
+    const checksLost = this.#mayBeLost && this.#ticks % (LOST_CHECK_TIMEOUTS * electionTick) === 0;
     for (const nodeId of this.#otherNodes()) {
       const introduction = this.#heard.has(nodeId) ? undefined : this.#introductionTo(nodeId);
       if (introduction === undefined && !checksLost) continue;
@@ -107,7 +101,7 @@ export class StatusExchange {
 
   /** Throws `BootstrapError` if a reachable node that shares a region has declared this one lost. */
   async checkNotLost(): Promise<void> {
-    if (!this.#deps.mayBeLost) return;
+    if (!this.#mayBeLost) return;
     await Promise.all(
       this.#otherNodes().map(async (nodeId) => {
         const status = await this.#request(nodeId, {}).catch(() => undefined);
@@ -122,10 +116,11 @@ export class StatusExchange {
    * @throws NodeRequestError if the request is malformed or not permitted.
    */
   respond(fromNodeId: number, request: MemberStatusRequest): Uint8Array {
-    const { regions, members, isLost, introduced } = this.#deps;
+    const { regions, members, options, introduced } = this.#deps;
     const { regionId, peerId } = request;
     const address = isAddress(request.address) ? request.address : undefined;
-    if (isLost(fromNodeId)) return MemberStatusResponse.encode({ lost: true });
+    const { lost } = recordedNodes(options.storage.bootstrapRecord());
+    if (lost.includes(fromNodeId)) return MemberStatusResponse.encode({ lost: true });
     if (regionId === 0) {
       return MemberStatusResponse.encode({ stranded: introduced(fromNodeId, address) });
     }

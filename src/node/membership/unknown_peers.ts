@@ -12,7 +12,6 @@
 import { type MessageType, NO_PEER, type PeerId } from "../../raft/mod.ts";
 import { checkReachable } from "../../transport/address.ts";
 import type { NodeContext } from "../node_context.ts";
-import type { NodeMembers } from "./node_members.ts";
 import type { Region } from "../region/region.ts";
 import type { ReportedStatus } from "./request_codec.ts";
 import type { Ask, StatusExchange } from "./status_exchange.ts";
@@ -38,14 +37,7 @@ const PROVISIONAL_TYPES: ReadonlySet<MessageType> = new Set<MessageType>([
 ]);
 
 /** Dependencies of `UnknownPeers`. */
-export interface UnknownPeersDeps
-  extends Pick<NodeContext, "nodeId" | "directory" | "transport" | "logger"> {
-  readonly regions: ReadonlyMap<number, Region>;
-  readonly members: NodeMembers;
-  /** Election timeout, in ticks. */
-  readonly electionTick: number;
-  /** Whether a node can receive a new replica, and so a new peer ID, after its removal. */
-  readonly createsReplicas: boolean;
+interface UnknownPeersDeps extends NodeContext {
   readonly status: StatusExchange;
 }
 
@@ -102,7 +94,8 @@ export class UnknownPeers {
 
   /** Detects a removed node that claims a new peer ID, where node IDs and peer IDs are equal. */
   #isRemovedNode({ peerId, peer }: Region, nodeId: number): boolean {
-    return !this.#deps.createsReplicas && peerId === this.#deps.nodeId && peer.isRemoved(nodeId);
+    // With `replicas`, a node can receive a new replica, and so a new peer ID, after its removal.
+    return !this.#deps.options.replicas && peerId === this.#deps.nodeId && peer.isRemoved(nodeId);
   }
 
   /** Queues a sender, and starts an inquiry about the one that has waited longest if one is due. */
@@ -155,7 +148,7 @@ export class UnknownPeers {
       if (directory.provisional(regionId).size === 0) this.#admitting.delete(region);
     }
     // An introduction never changes the address of a known node.
-    const isUnknown = (nodeId: number) => !directory.hosts(nodeId) && !members.hasNode(nodeId);
+    const isUnknown = (nodeId: number) => !members.isKnown(nodeId);
     for (const nodeId of this.#connected) {
       if (!nodes.has(nodeId) && isUnknown(nodeId)) transport.removeNode(nodeId);
     }

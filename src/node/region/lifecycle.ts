@@ -310,7 +310,8 @@ export class RegionLifecycle {
     rejectEnded(region.destroy(calls.now()));
     region.feed.stop(new UnknownRegionError(region.regionId));
     const { tasks, transfers, sender, receiver, monitor, notifier } = this.#deps;
-    transfers.cancel(regionId, new UnknownRegionError(regionId, true));
+    const destroyed = () => new UnknownRegionError(regionId, true);
+    transfers.settle((call) => call.regionId === regionId, destroyed);
     for (const component of [tasks, sender, receiver, monitor, notifier, members]) {
       component.release(regionId);
     }

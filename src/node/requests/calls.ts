@@ -18,26 +18,19 @@ import {
   type WaitingCaller,
 } from "../contract/events.ts";
 import type { ProposalOptions, ReadOptions, RequestOptions } from "../contract/options.ts";
-import type { MemberForwarding } from "../membership/forwarding.ts";
+import type { Call, MemberForwarding } from "../membership/forwarding.ts";
 import type { Region } from "../region/region.ts";
 import { encodeSessionOperation, type SessionOperation } from "../sessions/operation.ts";
 import type { NodeContext } from "../node_context.ts";
+import type { BootstrapCoordinator } from "../bootstrap/coordinator.ts";
+import type { Scheduler } from "../scheduling/scheduler.ts";
 
 const NO_COMMAND = new Uint8Array(0);
 
 /** Dependencies of `Calls`. */
-export interface CallDeps extends Pick<NodeContext, "clock"> {
-  readonly regions: ReadonlyMap<number, Region>;
-  readonly bootstrap: {
-    readonly isComplete: boolean;
-    wait(name: string, deadline: number, signal: AbortSignal | undefined): Promise<void>;
-  };
-  /** Default region, for requests without a `regionId`. */
-  readonly defaultRegionId: number | undefined;
-  /** Moves a leaderless region to the front of the election queue. */
-  readonly prioritize: (region: Region) => void;
-  /** Default request timeout. */
-  readonly requestTimeoutMs: number;
+interface CallDeps extends NodeContext {
+  readonly bootstrap: BootstrapCoordinator;
+  readonly scheduler: Scheduler;
   readonly forwarding: MemberForwarding;
 }
 
@@ -47,7 +40,6 @@ type Begin<Result> = (region: Region, deadline: number) => Promise<Result>;
 /** Implements the request methods of `Node`, where their errors are documented. */
 export class Calls {
   readonly #deps: CallDeps;
-  #ended: { readonly cause: unknown } | undefined;
 
   constructor(deps: CallDeps) {
     this.#deps = deps;
@@ -55,7 +47,7 @@ export class Calls {
 
   /** Whether the node has stopped accepting requests. */
   get isStopped(): boolean {
-    return this.#ended !== undefined;
+    return this.#deps.shutdown.hasBegun;
   }
 
   /** The monotonic clock, in milliseconds. */
@@ -81,9 +73,10 @@ export class Calls {
    * @throws UnknownRegionError or StoppedError.
    */
   region(regionId: number | undefined): Region {
-    if (this.#ended !== undefined) throw new StoppedError(false, this.#ended);
-    const id = regionId ?? this.#deps.defaultRegionId;
-    const region = id === undefined ? undefined : this.#deps.regions.get(id);
+    const { shutdown, checked, regions } = this.#deps;
+    if (shutdown.hasBegun) throw new StoppedError(false, { cause: shutdown.cause });
+    const id = regionId ?? checked.regions[0]?.regionId;
+    const region = regions.get(id);
     if (region === undefined) throw new UnknownRegionError(id);
     return region;
   }
@@ -139,10 +132,9 @@ export class Calls {
 
   /** Resolves once this node sees `to` as the leader. */
   transferLeader(to: PeerId, options: RequestOptions): Promise<void> {
-    return this.#run("leadership transfer", options, (region, deadline) => {
+    return this.#atLeader("leadership transfer", options, (call) => {
       checkInteger("to", to, 1);
-      this.#deps.prioritize(region);
-      return this.#deps.forwarding.transfer(region, to, deadline, options.signal);
+      return this.#deps.forwarding.transfer(call, to);
     });
   }
 
@@ -154,23 +146,26 @@ export class Calls {
 
   /** Submits a membership change. */
   changeMembers(change: MemberChange, options: RequestOptions): Promise<MemberChangeResult> {
-    return this.#run("membership change", options, (region, deadline) => {
-      this.#deps.prioritize(region);
-      return this.#deps.forwarding.change(region, change, deadline, options.signal);
-    });
+    const { forwarding } = this.#deps;
+    return this.#atLeader("membership change", options, (call) => forwarding.change(call, change));
   }
 
   /** Adds a learner and resolves once it has replaced the voter `member.replaces`. */
   replace(member: MemberRecord, options: RequestOptions): Promise<MemberChangeResult> {
-    return this.#run("replacement", options, (region, deadline) => {
-      this.#deps.prioritize(region);
-      return this.#deps.forwarding.replace(region, member, deadline, options.signal);
-    });
+    const { forwarding } = this.#deps;
+    return this.#atLeader("replacement", options, (call) => forwarding.replace(call, member));
   }
 
-  /** Rejects all future requests with `StoppedError`. */
-  stop(cause: unknown): void {
-    this.#ended = { cause };
+  /** Runs a request that needs a leader, whose election therefore skips the queue. */
+  #atLeader<T>(
+    name: string,
+    options: RequestOptions,
+    begin: (call: Call) => Promise<T>,
+  ): Promise<T> {
+    return this.#run(name, options, (region, deadline) => {
+      this.#deps.scheduler.prioritize(region);
+      return begin({ operation: name, region, deadline, signal: options.signal });
+    });
   }
 
   #run<Result>(name: string, options: RequestOptions, begin: Begin<Result>): Promise<Result> {

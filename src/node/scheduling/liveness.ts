@@ -21,37 +21,30 @@ export interface LivenessListener {
   recovered(nodeId: number): void;
 }
 
-/** Dependencies of `Liveness`. */
-export interface LivenessDeps
-  extends Pick<NodeContext, "nodeId" | "directory" | "transport" | "counters"> {
-  /** Positive, and different on each start. */
-  readonly incarnation: number;
-  readonly electionTick: number;
-  readonly heartbeatTick: number;
-  readonly listener: LivenessListener;
-}
-
-interface RemoteNode {
-  state: NodeState;
-  silentTicks: number;
+class RemoteNode {
+  state: NodeState = "unsupported";
+  silentTicks = 0;
   /** The remote node's incarnation, or 0 until its first heartbeat. */
-  incarnation: number;
+  incarnation = 0;
   /** Number of times that this node has considered the remote node down. */
-  outagesSeen: number;
+  outagesSeen = 0;
   /** Number of times that the remote node has considered this node down. */
-  outagesReported: number;
+  outagesReported = 0;
 }
 
 /** The liveness of the nodes that share a region with this one. */
 export class Liveness implements NodeLiveness {
+  /** Positive, and different on each start. */
   readonly incarnation: number;
-  readonly #deps: LivenessDeps;
+  readonly #deps: NodeContext;
+  readonly #listener: LivenessListener;
   readonly #nodes = new Map<number, RemoteNode>();
   #ticks = 0;
 
-  constructor(deps: LivenessDeps) {
+  constructor(deps: NodeContext, listener: LivenessListener) {
     this.#deps = deps;
-    this.incarnation = deps.incarnation;
+    this.#listener = listener;
+    this.incarnation = 1 + deps.entropy();
   }
 
   stateOf(nodeId: number): NodeState {
@@ -78,8 +71,8 @@ export class Liveness implements NodeLiveness {
     if (!hasRestarted && !hasMissedUs) return;
     node.incarnation = incarnation;
     node.outagesReported = outages;
-    if (hasRestarted) this.#deps.listener.lost(nodeId);
-    this.#deps.listener.recovered(nodeId);
+    if (hasRestarted) this.#listener.lost(nodeId);
+    this.#listener.recovered(nodeId);
   }
 
   /** Updates each node's state, and sends heartbeats when they are due. */
@@ -92,31 +85,17 @@ export class Liveness implements NodeLiveness {
     for (const nodeId of directory.nodes()) {
       if (nodeId === self) continue;
       const isSupported = transport.featuresOf(nodeId)?.includes(QUIESCENCE_FEATURE);
-      const node = this.#track(nodeId);
+      const node = this.#nodes.get(nodeId) ?? new RemoteNode();
+      this.#nodes.set(nodeId, node);
       this.#update(nodeId, node, isSupported);
       if (isDue && isSupported) this.#sendHeartbeat(nodeId, node);
     }
   }
 
-  #track(nodeId: number): RemoteNode {
-    let node = this.#nodes.get(nodeId);
-    if (node === undefined) {
-      node = {
-        state: "unsupported",
-        silentTicks: 0,
-        incarnation: 0,
-        outagesSeen: 0,
-        outagesReported: 0,
-      };
-      this.#nodes.set(nodeId, node);
-    }
-    return node;
-  }
-
   /** `isSupported` is undefined until a handshake with the node has succeeded. */
   #update(nodeId: number, node: RemoteNode, isSupported: boolean | undefined): void {
-    const { electionTick, listener } = this.#deps;
-    const isDown = ++node.silentTicks > electionTick && isSupported !== false;
+    const listener = this.#listener;
+    const isDown = ++node.silentTicks > this.#deps.electionTick && isSupported !== false;
     const state = isDown ? "down" : isSupported ? "up" : "unsupported";
     if (state === node.state) return;
     node.state = state;

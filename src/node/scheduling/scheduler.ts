@@ -10,7 +10,7 @@
  */
 
 import { type Message, NO_PEER, type PeerId } from "../../raft/mod.ts";
-import type { Random } from "../common/random.ts";
+import { Random } from "../common/random.ts";
 import type { PeerEffects } from "../contract/events.ts";
 import type { MemberMonitor } from "../membership/monitor.ts";
 import { wakeUp } from "../peer/quiescence.ts";
@@ -29,18 +29,9 @@ const DETECTION_SKEW_TICKS = 2;
 const REPEAT_TIMEOUTS = 4;
 
 /** Dependencies of a `Scheduler`. */
-export interface SchedulerDeps
-  extends Pick<NodeContext, "nodeId" | "directory" | "transport" | "counters"> {
-  readonly regions: ReadonlyMap<number, Region>;
+interface SchedulerDeps extends NodeContext {
   readonly monitor: MemberMonitor;
   readonly sender: SnapshotSender;
-  /** The node's incarnation, or undefined if regions never quiesce. */
-  readonly incarnation: number | undefined;
-  readonly electionTick: number;
-  readonly heartbeatTick: number;
-  /** See `ELECTIONS_MAX`. */
-  readonly electionsMax: number;
-  readonly random: Random;
 }
 
 /** A region's place in the election queue. */
@@ -64,6 +55,7 @@ export class Scheduler implements LivenessListener {
   /** Undefined if regions never quiesce. */
   readonly liveness: Liveness | undefined;
   readonly #deps: SchedulerDeps;
+  readonly #random: Random;
   readonly #ticking = new Set<Region>();
   /** Leaderless regions that hold an election slot, with the tick at which they acquired it. */
   readonly #electing = new Map<Region, number>();
@@ -81,10 +73,8 @@ export class Scheduler implements LivenessListener {
 
   constructor(deps: SchedulerDeps) {
     this.#deps = deps;
-    const { incarnation } = deps;
-    this.liveness = incarnation === undefined
-      ? undefined
-      : new Liveness({ ...deps, incarnation, listener: this });
+    this.#random = new Random(deps.seed);
+    this.liveness = deps.quiesce ? new Liveness(deps, this) : undefined;
   }
 
   /** The regions that are being ticked. Only they can have messages in flight. */
@@ -212,18 +202,18 @@ export class Scheduler implements LivenessListener {
   }
 
   #enqueue(region: Region): void {
-    const { random, electionTick } = this.#deps;
+    const { electionTick } = this.#deps;
     this.remove(region);
     const urgentAt = this.#ticks + DETECTION_SKEW_TICKS;
     // Randomized like an election timeout, to avoid split votes.
-    const queued = { region, urgentAt, dueAt: urgentAt + 1 + random.below(electionTick) };
+    const queued = { region, urgentAt, dueAt: urgentAt + 1 + this.#random.below(electionTick) };
     this.#queued.set(region, queued);
     this.#lottery.push(queued);
   }
 
   /** Starts the elections of urgent regions, then of random queued ones while slots are free. */
   #startElections(): void {
-    const { electionsMax, random } = this.#deps;
+    const { electionsMax } = this.#deps;
     for (const queued of this.#urgent) {
       if (queued.urgentAt > this.#ticks) continue;
       this.#urgent.delete(queued);
@@ -232,7 +222,7 @@ export class Scheduler implements LivenessListener {
     const lottery = this.#lottery;
     const early: Queued[] = [];
     while (lottery.length > 0 && this.#electing.size < electionsMax) {
-      const position = random.below(lottery.length);
+      const position = this.#random.below(lottery.length);
       const queued = lottery[position];
       lottery[position] = lottery[lottery.length - 1];
       lottery.pop();

@@ -31,29 +31,14 @@ import {
   formatSessionId,
   parseSessionId,
   type SessionKey,
-  type SessionOperation,
 } from "./operation.ts";
 import { SequenceNumbers } from "./sequence_numbers.ts";
-
-/** Payload of operations that only manage a session. */
-const NO_COMMAND = new Uint8Array(0);
-
-/** The node methods that sessions use. */
-export interface SessionNode {
-  /** The monotonic clock, in milliseconds. */
-  now(): number;
-  /** Returns a request's deadline on the monotonic clock. */
-  deadline(options: RequestOptions): number;
-  propose<Result>(
-    command: unknown,
-    options: ProposalOptions,
-    operation: SessionOperation,
-  ): Promise<ProposalResult<Result>>;
-}
+import type { Calls } from "../requests/calls.ts";
+import type { NodeContext } from "../node_context.ts";
 
 /** Dependencies and timeouts of a `ClientSession`. */
 interface ClientSessionDeps {
-  readonly node: SessionNode;
+  readonly node: Calls;
   readonly regionId: number | undefined;
   readonly attemptMs: number;
   readonly idleTimeoutMs: number;
@@ -183,7 +168,7 @@ export class ClientSession<Command = Uint8Array, Result = unknown> {
     options: RequestOptions,
   ): Promise<void> {
     const { node, regionId } = this.#deps;
-    await node.propose(NO_COMMAND, { ...options, regionId }, operation);
+    await node.propose(undefined, { ...options, regionId }, operation);
   }
 
   #detectExpiry(error: unknown): void {
@@ -201,21 +186,19 @@ function withoutEffect(error: RequestError): RequestError {
 
 /** Opens sessions and keeps them alive. Invalid arguments reject the returned promise. */
 export class ClientSessions {
-  readonly #node: SessionNode;
-  readonly #attemptMs: number;
-  readonly #entropy: () => number;
+  readonly #node: Calls;
+  readonly #context: NodeContext;
   readonly #keptAlive = new Set<{ tick(): void }>();
 
-  /** `attemptMs` is the default timeout of one attempt of a command. */
-  constructor(node: SessionNode, attemptMs: number, entropy: () => number) {
-    this.#entropy = entropy;
+  constructor(node: Calls, context: NodeContext) {
     this.#node = node;
-    this.#attemptMs = attemptMs;
+    this.#context = context;
   }
 
   /** Opens a session for callers on this node. */
   async open<Command, Result>(options: SessionOptions): Promise<ClientSession<Command, Result>> {
-    const { regionId, attemptMs = this.#attemptMs, keepsAlive = true } = options;
+    const { electionTick, tickMs } = this.#context;
+    const { regionId, attemptMs = 2 * electionTick * tickMs, keepsAlive = true } = options;
     const idleTimeoutMs = checkSessionTimeout(options.idleTimeoutMs);
     const session = new ClientSession<Command, Result>(await this.#open(options), {
       node: this.#node,
@@ -235,7 +218,7 @@ export class ClientSessions {
 
   async closeId(id: string, { owner, ...options }: SessionEndOptions): Promise<void> {
     const session = { ...parseSessionId(id), owner };
-    await this.#node.propose(NO_COMMAND, options, { kind: "close", session });
+    await this.#node.propose(undefined, options, { kind: "close", session });
   }
 
   /** Proposes a command with a caller-supplied session ID and sequence number. */
@@ -255,9 +238,9 @@ export class ClientSessions {
   }
 
   async #open({ idleTimeoutMs, owner = 0, ...options }: SessionIdOptions): Promise<SessionKey> {
-    const { result } = await this.#node.propose<SessionKey>(NO_COMMAND, options, {
+    const { result } = await this.#node.propose<SessionKey>(undefined, options, {
       kind: "open",
-      nonce: this.#entropy() % EPOCH_BOUND,
+      nonce: this.#context.entropy() % EPOCH_BOUND,
       owner,
       timeoutMs: checkSessionTimeout(idleTimeoutMs),
     });

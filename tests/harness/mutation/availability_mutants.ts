@@ -52,18 +52,18 @@ export const AVAILABILITY_MUTANTS: readonly Mutant[] = [
   ...mutantsOf("node/requests/calls.ts", [
     [
       "a membership change ignores its signal",
-      "change, deadline, options.signal)",
-      "change, deadline, undefined)",
+      "change(call, change)",
+      "change({ ...call, signal: undefined }, change)",
     ],
     [
       "a replacement ignores its signal",
-      "member, deadline, options.signal)",
-      "member, deadline, undefined)",
+      "replace(call, member)",
+      "replace({ ...call, signal: undefined }, member)",
     ],
     [
       "a leadership transfer ignores its signal",
-      "to, deadline, options.signal)",
-      "to, deadline, undefined)",
+      "transfer(call, to)",
+      "transfer({ ...call, signal: undefined }, to)",
     ],
   ]),
   ...mutantsOf("node/peer/member_changes.ts", [

@@ -53,7 +53,7 @@ export const REGION_MUTANTS: readonly Mutant[] = [
     ],
     [
       "quiescence: the restart of a node wakes no follower",
-      "if (hasRestarted) this.#deps.listener.lost(nodeId);",
+      "if (hasRestarted) this.#listener.lost(nodeId);",
       "",
     ],
     [
