@@ -269,10 +269,9 @@ export class HostTransport implements Transport {
     const { transportOf, transportAt } = this.#options;
     const receiver = () => {
       const address = this.#addresses.get(to);
-      if (transportAt === undefined || address === undefined) return transportOf(to);
-      // A running pod keeps its connections when a second one takes its address.
-      const listener = transportAt(address);
-      return listener && (transportOf(to) ?? listener);
+      const own = transportOf(to);
+      // A member is reached by ID, as for Raft messages. Otherwise any pod may have its address.
+      return own?.identity || address === undefined ? own : transportAt?.(address) ?? own;
     };
     return this.#ask(to, receiver, timeoutMs, (other, handler) => {
       if (this.identity !== "" && other.identity === "") handler.misdirected?.(request);
