@@ -5,7 +5,6 @@
  */
 
 import { NO_PEER, type PeerId, type RaftError } from "../raft/mod.ts";
-import { dispatcher, type RequestTable } from "./requests/peer_requests.ts";
 import { Calls } from "./requests/calls.ts";
 import type { CheckedNodeOptions } from "./resolved_options.ts";
 import { PeerDirectory } from "./common/peer_directory.ts";
@@ -26,7 +25,7 @@ import { RegionLifecycle } from "./region/lifecycle.ts";
 import { Scheduler } from "./scheduling/scheduler.ts";
 import type { NodeOptions } from "./contract/options.ts";
 import type { Region } from "./region/region.ts";
-import { Router } from "./routing.ts";
+import { type RequestTable, Router } from "./routing.ts";
 import { ClientSessions } from "./sessions/client_session.ts";
 import { SnapshotReceiver } from "./snapshots/receiver.ts";
 import { SnapshotSender } from "./snapshots/sender.ts";
@@ -99,7 +98,7 @@ export function createComponents(
   members.onLeft = (regionId, peerId, nodeId) =>
     scheduler.wakeRemote(regions.get(regionId)!, peerId, nodeId);
   const calls = new Calls({ ...base, scheduler });
-  const services = { ...base, unknownPeers, monitor, scheduler, calls };
+  const services = { ...base, unknownPeers, scheduler, calls };
   const divergence = new DivergenceMonitor(services);
   const admission = new Admission(services);
   const eventLoop = new EventLoop(services);
@@ -147,10 +146,7 @@ export function createComponents(
     },
     dashboard: { callers: "members", needsBootstrap: false, respond: () => handlers.dashboard() },
   };
-  const respond = dispatcher(table, bootstrap, (other) =>
-    members.hasNode(other) ||
-    [...regions.values()].some(({ peer }) => members.hasMemberOn(peer, other)));
-  const router = new Router({ ...services, admission, respond });
+  const router = new Router({ ...services, admission, table });
   return { ...services, divergence, lifecycle, sessions, handlers, router };
 }
 
@@ -176,7 +172,7 @@ export async function startTicking(components: NodeComponents): Promise<() => vo
     transfers.expire(now);
     sender.tick();
     forwarding.retries.settle();
-    unknownPeers.tick();
+    unknownPeers.updateAdmissions();
     sessions.tick();
     components.divergence.tick(now);
   });

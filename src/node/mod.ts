@@ -24,47 +24,29 @@ export {
   wasBootstrappedAlone,
   withLostNodes,
 } from "./bootstrap/codec.ts";
-export { type CheckedLimits, checkLimits, type PeerLimits } from "./contract/limits.ts";
+export { checkLimits, type PeerLimits } from "./contract/limits.ts";
 export { PROMOTION_LAG_MAX } from "./peer/member_changes.ts";
 export { MemoryMachine } from "./region/memory_machine.ts";
 export { Node } from "./node.ts";
 export * from "./contract/observer.ts";
 export * from "./contract/options.ts";
 export { Peer } from "./peer/peer.ts";
-export type { NodeLiveness, NodeState, PeerOptions, PeerStorage } from "./contract/peer_options.ts";
 export { Random, unpredictableSeed } from "./common/random.ts";
-export {
-  INITIAL_INDEX,
-  INITIAL_TERM,
-  openRegion,
-  recoverLastApplied,
-  type RegionRecovery,
-} from "./region/recovery.ts";
+export { INITIAL_INDEX, INITIAL_TERM } from "./region/recovery.ts";
 export { ClientSession } from "./sessions/client_session.ts";
 export * from "./sessions/limits.ts";
 export * from "./sessions/machine.ts";
-export {
-  encodeSessionOperation,
-  formatSessionId,
-  parseSessionId,
-  type SessionCommand,
-  type SessionKey,
-  type SessionOperation,
-} from "./sessions/operation.ts";
+export { type SessionKey, type SessionOperation } from "./sessions/operation.ts";
 export { SequenceNumbers } from "./sessions/sequence_numbers.ts";
 export { checkStoredSnapshot, newestStoredSnapshot } from "./snapshots/store_check.ts";
 export * from "./contract/state_machine.ts";
 export {
   type Divergence,
-  type IncomingSnapshotStatus,
-  NodeCounters,
   type NodeStatus,
   type NodeSummary,
-  type OutgoingSnapshotStatus,
   PeerCounters,
   type PeerStatus,
   type ReplicaCheck,
-  SessionCounters,
   type SessionStatus,
   type UpgradeBlocker,
 } from "./contract/status.ts";

@@ -442,7 +442,7 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
     checkOptionNames(options, names.REQUEST_OPTIONS);
     const replaces = typeof voter === "string" ? (await this.#named(voter, options))[0] : voter;
     checkInteger("peerId", replaces, 1);
-    const { calls, members } = this.#components;
+    const { calls, members, forwarding } = this.#components;
     const { peer } = calls.region(options.regionId);
     const {
       peerId = members.list(peer).find((member) =>
@@ -450,10 +450,8 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
       )?.peerId,
     } = by;
     const nodeId = by.nodeId ?? (members.nodeOf(peer, peerId ?? 0) || peerId);
-    return await calls.replace(
-      this.#recordOf({ ...by, peerId, nodeId, replaces }, options),
-      options,
-    );
+    const member = this.#recordOf({ ...by, peerId, nodeId, replaces }, options);
+    return await calls.atLeader("replacement", options, (call) => forwarding.replace(call, member));
   }
 
   /**
@@ -465,7 +463,9 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
    */
   async transferLeader(to: PeerId, options: RequestOptions = {}): Promise<void> {
     checkOptionNames(options, names.REQUEST_OPTIONS);
-    await this.#components.calls.transferLeader(to, options);
+    checkInteger("to", to, 1);
+    const { calls, forwarding } = this.#components;
+    await calls.atLeader("leadership transfer", options, (call) => forwarding.transfer(call, to));
   }
 
   /**
@@ -497,7 +497,8 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
    * not eligible.
    */
   campaign(regionId?: number): void {
-    this.#components.calls.campaign(regionId);
+    const { inbox } = this.#components.calls.region(regionId);
+    if (this.#components.bootstrap.isComplete) inbox.push({ type: "campaign" });
   }
 
   /**

@@ -1,5 +1,6 @@
 /**
- * Routes incoming messages to their region and peer. Misrouted messages are counted and logged.
+ * Routes incoming messages to their region and peer, and requests to their handler. Misrouted
+ * messages are counted and logged.
  *
  * A message's `from` field can be forged, but the transport identifies the sending node (by
  * certificate, with TLS). A node may therefore send only on behalf of the peers it hosts.
@@ -9,6 +10,7 @@
  * @module
  */
 
+import { PeerRequest } from "../proto/generated/raft.ts";
 import type { Message, MessageType } from "../raft/mod.ts";
 import {
   type IncomingSnapshot,
@@ -17,6 +19,10 @@ import {
   type SnapshotSink,
   type TransportHandler,
 } from "../transport/contract.ts";
+import type { BootstrapCoordinator } from "./bootstrap/coordinator.ts";
+import { decodePayload } from "./common/payloads.ts";
+import { NodeRequestError } from "./contract/errors.ts";
+import type { Admission } from "./join/admission.ts";
 import { tooOldError } from "./common/versions.ts";
 import type { StatusExchange } from "./membership/status_exchange.ts";
 import type { UnknownPeers } from "./membership/unknown_peers.ts";
@@ -34,17 +40,29 @@ const FORWARDED_TYPES: ReadonlySet<MessageType> = new Set<MessageType>([
   "transfer-leader",
 ]);
 
+type Kind = NonNullable<PeerRequest["request"]>;
+
+/** The preconditions and the handler of one kind of request. */
+interface Entry<Request> {
+  /** `identified` is any node that passed the transport's handshake. */
+  readonly callers: "identified" | "members";
+  readonly needsBootstrap: boolean;
+  readonly respond: (fromNodeId: number, request: Request) => Uint8Array | Promise<Uint8Array>;
+}
+
+/** The requests that a node serves. */
+export type RequestTable = { readonly [K in Kind]?: Entry<NonNullable<PeerRequest[K]>> };
+
 /** Dependencies of a `Router`. */
 interface RouterDeps extends NodeContext {
   readonly unknownPeers: UnknownPeers;
   readonly status: StatusExchange;
   /** Raft messages are dropped until bootstrap completes. */
-  readonly bootstrap: { readonly isComplete: boolean };
+  readonly bootstrap: BootstrapCoordinator;
   readonly receiver: SnapshotReceiver;
   readonly scheduler: Scheduler;
-  readonly admission: Pick<Required<TransportHandler>, "describe">;
-  /** Handles an RPC from another node. */
-  readonly respond: (fromNodeId: number, request: Uint8Array) => Promise<Uint8Array>;
+  readonly admission: Admission;
+  readonly table: RequestTable;
 }
 
 /** Authorizes and routes everything that the transport receives. */
@@ -123,9 +141,29 @@ export class Router implements TransportHandler {
     return receiver.receive(region, fromNodeId, snapshot);
   }
 
-  /** Handles an RPC from another node. */
-  respond(fromNodeId: number, request: Uint8Array): Promise<Uint8Array> {
-    return this.#deps.respond(fromNodeId, request);
+  /**
+   * Decodes another node's `PeerRequest`, checks its preconditions and calls its handler.
+   *
+   * @throws NodeRequestError if the request is malformed, unsupported or not permitted.
+   */
+  async respond(fromNodeId: number, bytes: Uint8Array): Promise<Uint8Array> {
+    const { table, bootstrap, members, regions } = this.#deps;
+    const isMember = () =>
+      members.hasNode(fromNodeId) ||
+      [...regions.values()].some(({ peer }) => members.hasMemberOn(peer, fromNodeId));
+    const request = decodePayload(PeerRequest, bytes);
+    const kind = request.request;
+    const entry = kind && table[kind] as Entry<unknown> | undefined;
+    if (kind === undefined || entry === undefined) {
+      throw new NodeRequestError(`unsupported kind of PeerRequest: ${kind ?? "unknown"}`);
+    }
+    if (entry.needsBootstrap && !bootstrap.isComplete) {
+      throw new NodeRequestError(`the cluster is not bootstrapped: ${bootstrap.waitsFor}`);
+    }
+    if (entry.callers === "members" && !isMember()) {
+      throw new NodeRequestError(`node ${fromNodeId} is not a member`);
+    }
+    return await entry.respond(fromNodeId, request[kind]);
   }
 
   /** Handles a discovery request. */

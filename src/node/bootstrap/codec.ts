@@ -4,12 +4,12 @@
  * @module
  */
 
-import { randomBytes } from "node:crypto";
 import * as pb from "../../proto/generated/raft.ts";
 import { NodeRequestError, RecoveryError } from "../contract/errors.ts";
 import type { MachineDescriptor } from "../contract/state_machine.ts";
 import type { BootstrapDisks, BootstrapRecord, BootstrapReport } from "./protocol.ts";
 import { decodePayload, isId } from "../common/payloads.ts";
+import { unpredictableSeed } from "../common/random.ts";
 
 const DISK = /^[0-9a-f]{32}$/;
 const RECORD_VERSION = 1;
@@ -174,8 +174,10 @@ function parseObject(text: string): Record<string, unknown> {
   }
 }
 
-function randomDisk(): string {
-  return randomBytes(16).toString("hex");
+/** Generates a disk ID of 32 hexadecimal digits. */
+export function randomDisk(entropy: () => number = unpredictableSeed): string {
+  const words = [entropy(), entropy(), entropy()];
+  return words.map((word) => word.toString(16).padStart(12, "0")).join("").slice(-32);
 }
 
 function isDisk(value: unknown): value is string {

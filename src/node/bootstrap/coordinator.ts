@@ -19,6 +19,7 @@ import {
   encodeBootstrapRecord,
   encodeBootstrapRequest,
   encodeBootstrapResponse,
+  randomDisk,
   type StoredBootstrap,
 } from "./codec.ts";
 import { checkRestored, checkUnchanged, describeMachine, initialStates } from "./initial_state.ts";
@@ -41,12 +42,6 @@ const INITIAL_STATES_MAX = 512;
 interface BootstrapDeps extends NodeContext {
   /** Opens the regions. Bootstrap is complete when the promise resolves. */
   readonly begin: () => Promise<void>;
-}
-
-/** Generates a disk ID of 32 hexadecimal digits. */
-function randomDisk(entropy: () => number): string {
-  const words = [entropy(), entropy(), entropy()];
-  return words.map((word) => word.toString(16).padStart(12, "0")).join("").slice(-32);
 }
 
 /** Runs the bootstrap protocol for one node. */

@@ -8,12 +8,13 @@
  * @module
  */
 
+import { abortable } from "../../base/abortable.ts";
 import { ConfigError, type ConfState, type MemberList, type MemberRecord } from "../../raft/mod.ts";
 import type { Transport } from "../../transport/contract.ts";
 import { decodeBootstrapRecord } from "../bootstrap/codec.ts";
 import { unpredictableSeed } from "../common/random.ts";
 import { NO_VERSIONS, tooOldError } from "../common/versions.ts";
-import { type Clock, SYSTEM_CLOCK } from "../contract/clock.ts";
+import { SYSTEM_CLOCK } from "../contract/clock.ts";
 import type { AutoJoin, NodeOptions } from "../contract/options.ts";
 import { callerAddress } from "../membership/request_codec.ts";
 import { ELECTION_TICK_DEFAULT } from "../peer/core.ts";
@@ -143,32 +144,24 @@ export function storedPlacement(stored: StoredMember, replica: NamedReplica): Pl
  * @throws The transport's error if it cannot listen, or the reason of `signal`.
  */
 export async function findPlacement(options: PlacementOptions): Promise<Placement> {
-  const { transport, signal, tickMs = TICK_MS_DEFAULT } = options;
-  const clock: Clock = options.clock ?? SYSTEM_CLOCK;
-  let stop = (): void => {};
+  const { transport, signal, clock = SYSTEM_CLOCK, tickMs = TICK_MS_DEFAULT } = options;
   try {
     const initial = initialPlacement(options);
     if (initial !== undefined && !options.isAutomatic) return initial;
-    return await new Promise<Placement>((resolve, reject) => {
-      signal?.throwIfAborted();
-      const search = new Search(options, resolve, reject);
-      const abort = (): void => reject(signal!.reason);
-      signal?.addEventListener("abort", abort);
-      const stopTicks = clock.every(tickMs, () => search.tick());
-      stop = () => {
-        stopTicks();
-        search.stop();
-        signal?.removeEventListener("abort", abort);
-      };
-      transport.start({
-        receive() {},
-        unreachable() {},
-        describe: (request, mayClaim) => search.describe(request, mayClaim),
-        misdirected: (request) => search.addContact(callerAddress(request), false),
-      }).then(() => search.start(), reject);
+    signal?.throwIfAborted();
+    const search = new Search(options);
+    transport.start({
+      receive() {},
+      unreachable() {},
+      describe: (request, mayClaim) => search.describe(request, mayClaim),
+      misdirected: (request) => search.addContact(callerAddress(request), false),
+    }).then(() => search.start(), search.result.reject);
+    const stopTicks = clock.every(tickMs, () => search.tick());
+    return await abortable(search.result.promise, signal, () => signal!.reason).finally(() => {
+      stopTicks();
+      search.stop();
     });
   } finally {
-    stop();
     await transport.close();
   }
 }
@@ -197,9 +190,8 @@ interface Contact {
 
 /** Polls the known addresses until the replica is admitted or permitted to bootstrap. */
 class Search {
+  readonly result = Promise.withResolvers<Placement>();
   readonly #options: PlacementOptions;
-  readonly #resolve: (placement: Placement) => void;
-  readonly #reject: (error: unknown) => void;
   readonly #contacts = new Map<string, Contact>();
   readonly #electionTick: number;
   /** Identifies this process to the leader and to `init`. */
@@ -213,14 +205,8 @@ class Search {
   #ticks = 0;
   #loggedReason = "";
 
-  constructor(
-    options: PlacementOptions,
-    resolve: (placement: Placement) => void,
-    reject: (error: unknown) => void,
-  ) {
+  constructor(options: PlacementOptions) {
     const { entropy = unpredictableSeed, stored, members } = this.#options = options;
-    this.#resolve = resolve;
-    this.#reject = reject;
     this.#electionTick = options.electionTick ?? ELECTION_TICK_DEFAULT;
     this.#token = `${entropy()}-${entropy()}`;
     this.#disk = stored?.bootstrap && decodeBootstrapRecord(stored.bootstrap).disk;
@@ -276,7 +262,7 @@ class Search {
 
   #bootstrap(): void {
     const initial = initialPlacement(this.#options);
-    if (initial !== undefined) this.#resolve(initial);
+    if (initial !== undefined) this.result.resolve(initial);
   }
 
   #pollAll(isDue: (contact: Contact) => boolean): void {
@@ -286,7 +272,9 @@ class Search {
     );
     for (const [address, contact] of this.#contacts) {
       if (!this.#isRunning || contact.isBusy || !isDue(contact)) continue;
-      if (contact.isConfigured || needsOthers) this.#poll(address, contact).catch(this.#reject);
+      if (contact.isConfigured || needsOthers) {
+        this.#poll(address, contact).catch(this.result.reject);
+      }
     }
   }
 
@@ -321,7 +309,7 @@ class Search {
     this.stop();
     logger?.info(`member "${name}" joins the cluster as node ${nodeId}`);
     const self = { peerId: nodeId, nodeId, name, address };
-    this.#resolve({ cluster, nodeId, members: [self, ...others], join: true });
+    this.result.resolve({ cluster, nodeId, members: [self, ...others], join: true });
   }
 
   #warn(): void {

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Logger, LogStorage, PeerId, RaftLogEntry } from "../../raft/mod.ts";
+import type { Logger, LogStorage, RaftLogEntry } from "../../raft/mod.ts";
 import type { LogWrite } from "../../storage/contract.ts";
 import {
   type CheckedCompaction,
@@ -14,7 +14,7 @@ import {
   neededByFollowers,
 } from "./policy.ts";
 import type { DurableStateMachine } from "../contract/state_machine.ts";
-import type { PeerStatus } from "../contract/status.ts";
+import type { Peer } from "../peer/peer.ts";
 
 /** Log bytes sampled at startup to estimate the average entry size. */
 const SAMPLE_BYTES = 256 * 1024;
@@ -35,18 +35,7 @@ const FLUSH_TICKS = 20;
 const PATIENCE_TICKS = 5 * FLUSH_TICKS;
 
 /** The subset of `Peer` that log compaction needs. */
-export interface LogOwner {
-  /** ID of the replica within its region. */
-  readonly id: PeerId;
-  /** ID of the replica's region. */
-  readonly regionId: number;
-  /** The last index the state machine has applied. */
-  readonly lastApplied: number;
-  /** Returns whether a follower was active within the last `timeouts` election timeouts. */
-  isAlive(peerId: PeerId, timeouts: number): boolean;
-  /** Replication progress of the followers. Set only on the leader. */
-  readonly progress: PeerStatus["progress"];
-}
+export type LogOwner = Pick<Peer, "id" | "regionId" | "lastApplied" | "isAlive" | "progress">;
 
 /** Persisted application state: a durable state machine, or an in-memory one's snapshots. */
 export interface DurableState extends Pick<DurableStateMachine, "durableIndex"> {

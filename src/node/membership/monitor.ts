@@ -57,7 +57,7 @@ class MonitorState {
 /** Runs the background membership tasks of all regions of a node. */
 export class MemberMonitor {
   readonly #deps: MemberMonitorDeps;
-  readonly #monitored = new Map<number, MonitorState>();
+  readonly #monitored = new WeakMap<Region, MonitorState>();
 
   constructor(deps: MemberMonitorDeps) {
     this.#deps = deps;
@@ -72,13 +72,8 @@ export class MemberMonitor {
   }
 
   /** Returns whether another member has confirmed that the local replica was removed. */
-  isRemovalConfirmed({ regionId }: Region): boolean {
-    return this.#monitored.get(regionId)?.removalReported ?? false;
-  }
-
-  /** Forgets a destroyed region. */
-  release(regionId: number): void {
-    this.#monitored.delete(regionId);
+  isRemovalConfirmed(region: Region): boolean {
+    return this.#monitored.get(region)?.removalReported ?? false;
   }
 
   /** Runs the tasks that are due for a region. */
@@ -154,9 +149,9 @@ export class MemberMonitor {
   }
 
   #of(region: Region): MonitorState {
-    let monitored = this.#monitored.get(region.regionId);
+    let monitored = this.#monitored.get(region);
     if (monitored === undefined) {
-      this.#monitored.set(region.regionId, monitored = new MonitorState());
+      this.#monitored.set(region, monitored = new MonitorState());
     }
     return monitored;
   }

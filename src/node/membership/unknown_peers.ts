@@ -83,11 +83,6 @@ export class UnknownPeers {
     return true;
   }
 
-  /** Ends provisional admissions that are no longer needed. */
-  tick(): void {
-    if (this.#admitting.size > 0) this.#updateAdmissions();
-  }
-
   #isStranded({ peer }: Region): boolean {
     return peer.leaderlessTicks >= STRANDED_TIMEOUTS * this.#deps.electionTick;
   }
@@ -126,7 +121,7 @@ export class UnknownPeers {
     if (admitted.size >= SENDERS_MAX) directory.revoke(regionId, first(admitted.keys()));
     directory.admit(regionId, peerId, nodeId);
     this.#admitting.add(region);
-    this.#updateAdmissions();
+    this.updateAdmissions();
     logger.warn(
       `region ${regionId} peer ${peer.id}: no known member has a leader: accepting votes and ` +
         `entries from unknown peer ${peerId} on node ${nodeId}`,
@@ -134,7 +129,8 @@ export class UnknownPeers {
   }
 
   /** Revokes obsolete admissions, and keeps the transport connected to the remaining ones. */
-  #updateAdmissions(): void {
+  updateAdmissions(): void {
+    if (this.#admitting.size === 0) return;
     const { directory, members, transport } = this.#deps;
     const nodes = new Set<number>();
     for (const region of this.#admitting) {

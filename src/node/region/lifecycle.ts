@@ -24,7 +24,6 @@ import type { CreateRegionOptions, ReplicaId } from "../contract/options.ts";
 import type { DurableStateMachine } from "../contract/state_machine.ts";
 import type { DivergenceMonitor } from "../divergence/monitor.ts";
 import { rejectEnded } from "../event_loop.ts";
-import type { MemberMonitor } from "../membership/monitor.ts";
 import type { Scheduler } from "../scheduling/scheduler.ts";
 import type { SnapshotReceiver } from "../snapshots/receiver.ts";
 import type { SnapshotSender } from "../snapshots/sender.ts";
@@ -54,7 +53,6 @@ export interface LifecycleDeps
   readonly members: NodeMembers;
   readonly bootstrap: BootstrapCoordinator;
   readonly calls: Calls;
-  readonly monitor: MemberMonitor;
   readonly scheduler: Scheduler;
   readonly divergence: DivergenceMonitor;
   readonly sender: SnapshotSender;
@@ -309,10 +307,10 @@ export class RegionLifecycle {
     this.#deps.divergence.release(region);
     rejectEnded(region.destroy(calls.now()));
     region.feed.stop(new UnknownRegionError(region.regionId));
-    const { tasks, transfers, sender, receiver, monitor, notifier } = this.#deps;
+    const { tasks, transfers, sender, receiver, notifier } = this.#deps;
     const destroyed = () => new UnknownRegionError(regionId, true);
     transfers.settle((call) => call.regionId === regionId, destroyed);
-    for (const component of [tasks, sender, receiver, monitor, notifier, members]) {
+    for (const component of [tasks, sender, receiver, notifier, members]) {
       component.release(regionId);
     }
   }

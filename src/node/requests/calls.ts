@@ -5,7 +5,7 @@
  * @module
  */
 
-import { checkInteger, ConfigError, type MemberRecord, type PeerId } from "../../raft/mod.ts";
+import { checkInteger, ConfigError } from "../../raft/mod.ts";
 import { CHECK_COMMAND } from "../common/envelope.ts";
 import { SessionError, StoppedError, UnknownRegionError } from "../contract/errors.ts";
 import {
@@ -130,34 +130,14 @@ export class Calls {
     );
   }
 
-  /** Resolves once this node sees `to` as the leader. */
-  transferLeader(to: PeerId, options: RequestOptions): Promise<void> {
-    return this.#atLeader("leadership transfer", options, (call) => {
-      checkInteger("to", to, 1);
-      return this.#deps.forwarding.transfer(call, to);
-    });
-  }
-
-  /** Starts an election if bootstrap has completed. */
-  campaign(regionId: number | undefined): void {
-    const region = this.region(regionId);
-    if (this.#deps.bootstrap.isComplete) region.inbox.push({ type: "campaign" });
-  }
-
   /** Submits a membership change. */
   changeMembers(change: MemberChange, options: RequestOptions): Promise<MemberChangeResult> {
     const { forwarding } = this.#deps;
-    return this.#atLeader("membership change", options, (call) => forwarding.change(call, change));
-  }
-
-  /** Adds a learner and resolves once it has replaced the voter `member.replaces`. */
-  replace(member: MemberRecord, options: RequestOptions): Promise<MemberChangeResult> {
-    const { forwarding } = this.#deps;
-    return this.#atLeader("replacement", options, (call) => forwarding.replace(call, member));
+    return this.atLeader("membership change", options, (call) => forwarding.change(call, change));
   }
 
   /** Runs a request that needs a leader, whose election therefore skips the queue. */
-  #atLeader<T>(
+  atLeader<T>(
     name: string,
     options: RequestOptions,
     begin: (call: Call) => Promise<T>,

@@ -6,14 +6,13 @@
 
 import process from "node:process";
 import { errorMessage } from "../../base/error_message.ts";
+import { LONGEST_TIMER_MS } from "../../base/timers.ts";
 import { checkInteger, ConfigError, type Logger } from "../../raft/mod.ts";
 import type { Clock } from "../contract/clock.ts";
 import { CancelledError, StoppedError, UnknownRegionError } from "../contract/errors.ts";
 import type { Leadership, LeaderTask, LeaderTaskOptions } from "../contract/leader_task.ts";
 
 const RETRY_MS_DEFAULT = 1_000;
-/** Longest delay that timers support. */
-const RETRY_MS_MAX = 2 ** 31 - 1;
 
 type Work = (leadership: Leadership) => unknown;
 
@@ -43,7 +42,7 @@ export class LeaderTasks {
     if (typeof work !== "function") {
       throw new ConfigError(`task must be a function: current value is ${String(work)}`);
     }
-    checkInteger("retryMs", retryMs, 1, RETRY_MS_MAX);
+    checkInteger("retryMs", retryMs, 1, LONGEST_TIMER_MS);
     const runner = new Runner(work, this.#clock, retryMs, (error, term) => {
       const failed = `a leader task of region ${regionId} failed in term ${term}`;
       if (onError === undefined) return this.#report(`${failed}: ${errorMessage(error)}`);
@@ -86,7 +85,7 @@ export class LeaderTasks {
   /** Waits up to `timeoutMs` for the runs in progress. Returns whether they have all ended. */
   drain(timeoutMs: number): Promise<boolean> {
     return new Promise((resolve) => {
-      const cancel = this.#clock.after(Math.min(timeoutMs, RETRY_MS_MAX), () => resolve(false));
+      const cancel = this.#clock.after(Math.min(timeoutMs, LONGEST_TIMER_MS), () => resolve(false));
       void Promise.all([...this.#runners].map(({ running }) => running)).then(() => {
         cancel();
         resolve(true);

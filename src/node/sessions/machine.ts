@@ -80,7 +80,8 @@ export class SessionMachine {
   readonly #codec: ResultCodec;
   readonly #clockMs: number;
   readonly #counters: SessionCounters = new SessionCounters();
-  readonly #table: SessionTable;
+  readonly #limits: SessionLimits | undefined;
+  #table!: SessionTable;
   /** Start of the clock interval being measured in `#term`. */
   #since = 0;
   #term = 0;
@@ -94,7 +95,7 @@ export class SessionMachine {
     this.#machine = machine;
     this.#codec = options.resultCodec;
     this.#clockMs = options.clockMs ?? SESSION_CLOCK_MS_DEFAULT;
-    this.#table = new SessionTable(new Map(), this.#counters, options.limits);
+    this.#limits = options.limits;
     this.reload();
   }
 
@@ -111,7 +112,8 @@ export class SessionMachine {
 
   /** Reloads the sessions after the state machine was restored from a snapshot. */
   reload(): void {
-    this.#table.replace(this.#machine.sessionRows?.() ?? new Map());
+    const rows = this.#machine.sessionRows?.() ?? new Map();
+    this.#table = new SessionTable(rows, this.#counters, this.#limits);
   }
 
   /**

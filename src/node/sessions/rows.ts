@@ -5,6 +5,7 @@
  * @module
  */
 
+import { joinBytes } from "../../base/join_bytes.ts";
 import * as pb from "../../proto/generated/raft.ts";
 
 const LENGTH_BYTES = 4;
@@ -33,10 +34,7 @@ export async function takeRows(
     while (head.length < length) {
       const { done, value } = await iterator.next();
       if (done === true) throw new RangeError("the snapshot's session rows are truncated");
-      const joined = new Uint8Array(head.length + value.length);
-      joined.set(head);
-      joined.set(value, head.length);
-      head = joined;
+      head = joinBytes([head, value]);
     }
   };
   await fill(LENGTH_BYTES);

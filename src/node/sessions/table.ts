@@ -55,11 +55,11 @@ const CLOCK = "session-clock";
 export class SessionTable {
   readonly #counters: SessionCounters;
   /** Sessions by index, least recently used first. */
-  #sessions = new Map<number, Session>();
+  readonly #sessions: Map<number, Session>;
   /** Session count by owner. */
-  #owned = new Map<number, number>();
+  readonly #owned = new Map<number, number>();
   readonly #limits: SessionLimits;
-  #account: ResultAccount;
+  readonly #account: ResultAccount;
   #nowMs = 0;
   #wasUsed = false;
   /** Changes since the last call to `record`. */
@@ -68,6 +68,11 @@ export class SessionTable {
   #ended = new Set<number>();
   #clockChanged = false;
 
+  /**
+   * Loads the table from stored rows, at startup or after a snapshot install.
+   *
+   * @throws EnvelopeError if a record version is unsupported.
+   */
   constructor(
     sessionRows: ReadonlyMap<string, Uint8Array>,
     counters: SessionCounters,
@@ -76,7 +81,18 @@ export class SessionTable {
     this.#counters = counters;
     this.#limits = limits;
     this.#account = new ResultAccount(limits);
-    this.replace(sessionRows);
+    const sessions: Session[] = [];
+    for (const [key, value] of sessionRows) {
+      if (!key.startsWith(SESSION)) continue;
+      sessions.push(decodeSession(Number(key.slice(SESSION.length)), value));
+    }
+    sessions.sort((a, b) => a.usedIndex - b.usedIndex || a.index - b.index);
+    this.#sessions = new Map(sessions.map((session) => [session.index, session]));
+    for (const { owner } of sessions) this.#count(owner, 1);
+    for (const { bytes } of sessions) this.#account.bytes += bytes;
+    const clock = sessionRows.get(CLOCK);
+    this.#nowMs = clock === undefined ? 0 : read48(clock, 0);
+    this.#wasUsed = clock !== undefined;
   }
 
   /** Number of open sessions. */
@@ -97,32 +113,6 @@ export class SessionTable {
   /** Total size of cached results. */
   get resultBytes(): number {
     return this.#account.bytes;
-  }
-
-  /**
-   * Loads the table from stored rows, at startup or after a snapshot install.
-   *
-   * @throws EnvelopeError if a record version is unsupported.
-   */
-  replace(sessionRows: ReadonlyMap<string, Uint8Array>): void {
-    const sessions: Session[] = [];
-    for (const [key, value] of sessionRows) {
-      if (!key.startsWith(SESSION)) continue;
-      sessions.push(decodeSession(Number(key.slice(SESSION.length)), value));
-    }
-    sessions.sort((a, b) => a.usedIndex - b.usedIndex || a.index - b.index);
-    this.#sessions = new Map(sessions.map((session) => [session.index, session]));
-    this.#owned = new Map();
-    for (const { owner } of sessions) this.#count(owner, 1);
-    this.#account = new ResultAccount(this.#limits);
-    for (const { bytes } of sessions) this.#account.bytes += bytes;
-    const clock = sessionRows.get(CLOCK);
-    this.#nowMs = clock === undefined ? 0 : read48(clock, 0);
-    this.#wasUsed = clock !== undefined;
-    this.#changes = [];
-    this.#touched.clear();
-    this.#ended.clear();
-    this.#clockChanged = false;
   }
 
   /** Applies an entry's session operation. Must be called once per entry, in log order. */

@@ -55,6 +55,8 @@ export const AVAILABILITY_MUTANTS: readonly Mutant[] = [
       "change(call, change)",
       "change({ ...call, signal: undefined }, change)",
     ],
+  ]),
+  ...mutantsOf("node/node.ts", [
     [
       "a replacement ignores its signal",
       "replace(call, member)",

@@ -100,8 +100,8 @@ export const SESSION_MUTANTS: readonly Mutant[] = [
   ...mutantsOf("node/sessions/machine.ts", [
     [
       "forgets the sessions at a restart and when it installs a snapshot",
-      "this.#table.replace(this.#machine.sessionRows?.() ?? new Map());",
-      "this.#table.replace(new Map());",
+      "this.#machine.sessionRows?.() ?? new Map()",
+      "new Map()",
     ],
     [
       "keeps the result of another command",
