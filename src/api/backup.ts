@@ -2,7 +2,7 @@
  * Backup, restore, offline verification and recovery from lost quorum, for any state machine.
  * The key-value store can also be imported from and exported to etcd snapshots.
  *
- * @example Save a backup and restore it as a new cluster
+ * @example Save a backup and restore it
  * ```ts
  * import { mkdtempSync } from "node:fs";
  * import { tmpdir } from "node:os";
@@ -15,7 +15,7 @@
  * await using node = await open({ id: 1, cluster: "a", data: `${root}/a`, members, machine });
  * const file = `${root}/a.backup`;
  * await saveBackup(node, file);
- * await restoreBackup({ file, data: `${root}/b`, id: 1, cluster: "b", voters: [1] });
+ * await restoreBackup({ file, data: `${root}/b`, id: 1, voters: [1] });
  * ```
  *
  * @module

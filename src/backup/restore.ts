@@ -1,5 +1,5 @@
 /**
- * Restores a backup or an etcd snapshot into the data directory of a new cluster member.
+ * Restores a backup or an etcd snapshot into the data directory of a member.
  *
  * @module
  */
@@ -8,10 +8,11 @@ import { checkOptionNames, type OptionNames } from "../base/option_names.ts";
 import { type Alarm, KV_FILE } from "../kv/mod.ts";
 import { openBackup } from "../node/backup/format.ts";
 import { type Seed, seedStorage } from "../node/backup/seed.ts";
-import { INITIAL_INDEX } from "../node/mod.ts";
+import { INITIAL_INDEX, isName } from "../node/mod.ts";
 import { ConfigError, type MemberRecord } from "../raft/mod.ts";
 import { SqliteNodeStorage } from "../storage/sqlite/mod.ts";
 import { type ImportOptions, importSnapshot, isEtcdSnapshot } from "./etcd/import.ts";
+import { originOf, readReplay } from "./replay.ts";
 import { bumpCommand, type BumpOptions } from "./revision_bump.ts";
 import { createDataDirectory } from "./staging.ts";
 
@@ -27,28 +28,47 @@ export interface RestoreOptions extends BumpOptions, ImportOptions {
   readonly file: string;
   /** Data directory to create. Must not contain node data. */
   readonly data: string;
-  /** ID of the node that will use the directory. */
-  readonly id: number;
+  /** Name or node ID of the member that will use the directory: the `id` of `open`. */
+  readonly id: number | string;
   /**
-   * ID of the new cluster, which must differ from the ID in the backup. May be a function of the
-   * backup's ID, which is undefined for an etcd snapshot.
+   * Cluster name. Required for an etcd snapshot.
+   *
+   * @default the name in the backup
    */
-  readonly cluster: string | ((original: string | undefined) => string);
-  /** Node IDs of all initial members, including `id`. */
-  readonly voters: readonly number[];
+  readonly cluster?: string | undefined;
   /**
-   * Addresses and names of the voters to store, ascending by ID and equal on all members.
+   * Names or node IDs of all members that are restored, including `id`. With `autoJoin`, restore
+   * only one.
+   */
+  readonly voters: readonly (number | string)[];
+  /**
+   * Addresses and names of numbered voters to store, ascending by ID and equal on all members.
    *
    * @default none; supply the addresses when the nodes start
    */
   readonly members?: readonly MemberRecord[];
+  /**
+   * Data directory of a stopped member of the backup's cluster. Its committed commands after the
+   * backup are replayed with their indexes, terms, times and versions. It is not modified.
+   *
+   * @default no replay
+   */
+  readonly replayFrom?: string | undefined;
+  /**
+   * Last log index to replay.
+   *
+   * @default all committed entries
+   */
+  readonly toIndex?: number | undefined;
+  /** Replays the commands up to and including this time, in Unix milliseconds, instead. */
+  readonly toTimeMs?: number | undefined;
 }
 
 /** Result of {@linkcode restoreBackup}. */
 export interface RestoredBackup {
-  /** ID of the new cluster. */
+  /** Name of the cluster. */
   readonly clusterId: string;
-  /** Index after which the new Raft log starts. */
+  /** Last index of the restored Raft log. */
   readonly index: number;
   /** Format of the state machine: `"kv"` for the key-value store. */
   readonly format: string;
@@ -63,6 +83,9 @@ const OPTION_NAMES: OptionNames<RestoreOptions> = {
   cluster: true,
   voters: true,
   members: true,
+  replayFrom: true,
+  toIndex: true,
+  toTimeMs: true,
   bumpRevision: true,
   skipHashCheck: true,
   onProgress: true,
@@ -70,52 +93,47 @@ const OPTION_NAMES: OptionNames<RestoreOptions> = {
 };
 
 /**
- * Creates the data directory of one member of a new cluster. Call it for every member with the same
- * file, voters and revision bump. Membership and the Raft log are reset, and client sessions expire.
- * A failed restore leaves nothing behind.
+ * Creates the data directory of one member. Call it for every voter with the same file, voters,
+ * replay target and revision bump. The cluster keeps its name, but gets a new identity, so old
+ * members cannot connect to it. Membership is reset, removed names stay barred, and client sessions
+ * expire. A failed restore leaves nothing behind.
  *
  * A backup is loaded into its state machine when the node first starts. An etcd snapshot is
  * converted immediately, in constant memory apart from its leases, users and roles. It keeps its
  * revisions, history, compacted revision, leases, alarms, users, roles and passwords.
  *
- * @throws ConfigError if `voters`, `cluster` or `bumpRevision` is invalid.
+ * @throws ConfigError if `voters`, `cluster`, the replay target or `bumpRevision` is invalid.
  * @throws BackupError `DATA_EXISTS` if the directory already contains data.
  * @throws BackupError `BACKUP` if the file is truncated or corrupted.
+ * @throws BackupError `LOG_UNUSABLE` if the log does not lead from the backup to the target.
+ * @throws StorageError if `replayFrom` has no readable storage, or its node is running.
  */
 export async function restoreBackup(options: RestoreOptions): Promise<RestoredBackup> {
   checkOptionNames(options, OPTION_NAMES);
-  const { file, id: nodeId, bumpRevision, signal } = options;
+  const { file, bumpRevision, signal } = options;
   signal?.throwIfAborted();
-  const voters = [...options.voters].sort((a, b) => a - b);
-  const validIds = new Set(voters.filter((id) => Number.isSafeInteger(id) && id > 0));
-  if (validIds.size !== voters.length || !validIds.has(nodeId)) {
-    throw new ConfigError(
-      `voters must be distinct positive integers including id ${nodeId}: got [${voters}]`,
-    );
-  }
+  const { nodeId, voters, members } = membershipOf(options);
   const backup = await isEtcdSnapshot(file) ? undefined : await openBackup(file, signal);
-  const clusterId = typeof options.cluster === "string"
-    ? options.cluster
-    : options.cluster(backup?.clusterId);
-  if (backup?.clusterId === clusterId) {
-    throw new ConfigError(
-      `cluster ID "${clusterId}" must differ from the ID in the backup, so that nodes of the ` +
-        "two clusters cannot be confused",
-    );
-  }
+  const clusterId = options.cluster ?? backup?.clusterId;
+  if (clusterId === undefined) throw new ConfigError("cluster is required for an etcd snapshot");
+  const replay = readReplay(backup, options);
   const format = backup?.format ?? "kv";
   const command = bumpCommand(options, format);
   return await createDataDirectory(options.data, async (directory) => {
     const { sha256, alarms } = backup === undefined
       ? await importSnapshot(file, directory, IMPORT_INDEX, options)
       : { sha256: backup.sha256, alarms: [] };
-    const origin = sha256.slice(0, 16) + (command ? ` with revision bump ${bumpRevision}` : "");
+    // Members that were restored differently, or with different quorums, reject each other.
+    const origin = originOf({ sha256 }) + (replay?.origin ?? "") +
+      (command ? ` with revision bump ${bumpRevision}` : "") +
+      ` for ${voters.map((id, at) => isName(options.id) ? members![at].name : id).join(", ")}`;
     const seed: Seed = {
       ...backup ?? { regionId: 1, index: IMPORT_INDEX, hasSessions: false },
+      ...replay,
       machine: backup === undefined ? { format, path: KV_FILE } : { format },
       origin,
       voters,
-      members: options.members,
+      members,
       command,
     };
     const identity = { cluster: clusterId, id: nodeId };
@@ -131,4 +149,27 @@ export async function restoreBackup(options: RestoreOptions): Promise<RestoredBa
       await storage.close();
     }
   });
+}
+
+/** Returns the node IDs of the voters. As in `open`, names are numbered in their order. */
+function membershipOf(
+  { id, voters, members }: RestoreOptions,
+): Pick<Seed, "voters" | "members"> & { readonly nodeId: number } {
+  const isNamed = voters.every((name) => isName(name) && /\D/.test(name));
+  const isNumbered = voters.every((id) => Number.isSafeInteger(id) && Number(id) > 0);
+  if (!(isNamed || isNumbered) || new Set(voters).size < voters.length || !voters.includes(id)) {
+    throw new ConfigError(
+      `voters must be distinct names or positive integers including id ${id}: got [${voters}]`,
+    );
+  }
+  if (isNumbered) {
+    return { nodeId: Number(id), voters: voters.map(Number).sort((a, b) => a - b), members };
+  }
+  if (members !== undefined) throw new ConfigError("members needs node IDs in id and voters");
+  const names = voters.map(String).sort();
+  return {
+    nodeId: names.indexOf(String(id)) + 1,
+    voters: names.map((_, at) => at + 1),
+    members: names.map((name, at) => ({ peerId: at + 1, nodeId: at + 1, name })),
+  };
 }

@@ -30,7 +30,7 @@ import type { MemberChangeResult, ProposalResult, ReadResult } from "./contract/
 import type { Leadership, LeaderTask, LeaderTaskOptions } from "./contract/leader_task.ts";
 import { MembershipError } from "./contract/errors.ts";
 import * as names from "./contract/option_names.ts";
-import { streamBackup } from "./backup/stream.ts";
+import { lineageOf, streamBackup } from "./backup/stream.ts";
 import type {
   BackupOptions,
   CreateRegionOptions,
@@ -255,6 +255,15 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
   backup(options: BackupOptions = {}): AsyncGenerator<Uint8Array, void> {
     checkOptionNames(options, names.BACKUP_OPTIONS);
     return streamBackup(this.#components, options);
+  }
+
+  /**
+   * Describes the cluster for a backup that the key-value store streams itself.
+   * @internal
+   */
+  lineage(): object {
+    const { bootstrap, calls } = this.#components;
+    return lineageOf(bootstrap.report, calls.region(undefined));
   }
 
   /**

@@ -2,7 +2,7 @@
  * Derives the cluster ID and the node IDs of a new cluster from etcd's `--initial-*` settings.
  *
  * The IDs are derived only to create a data directory. Later starts read them from that directory,
- * so a restore may choose another cluster ID, as long as all members choose the same.
+ * so a restore may keep the backup's cluster ID.
  *
  * @module
  */

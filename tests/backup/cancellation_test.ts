@@ -96,7 +96,11 @@ test("a cancelled save, export or restore leaves nothing behind", () =>
         data: path("new"),
         id: 1,
         voters: [1],
-        cluster: () => (afterVerification.abort(new Error("stop")), "new"),
+        // The option is read once the file has been verified.
+        get cluster() {
+          afterVerification.abort(new Error("stop"));
+          return "new";
+        },
         signal: afterVerification.signal,
       });
       await assert.rejects(restored, { message: "stop" });

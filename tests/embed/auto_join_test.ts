@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { initCluster, type Node, open, type OpenOptions } from "../../mod.ts";
 import { adminPort } from "../../src/admin/mod.ts";
+import { restoreBackup, saveBackup } from "../../src/backup/mod.ts";
 import { decodeBootstrapResponse } from "../../src/node/bootstrap/codec.ts";
 import { discover } from "../../src/node/join/codec.ts";
 import { PeerRequest } from "../../src/proto/generated/raft.ts";
@@ -501,3 +502,33 @@ test("autoJoin needs certificates that are bound to names, or insecure, even on 
       });
     }
   }));
+
+fullTest(
+  "after one replica is restored, the others join it and not the old cluster",
+  () =>
+    withReplicas("abc", async (replicas) => {
+      const tlsOf = await replicas.issue("abcde");
+      const start = (name: string) => replicas.start(name, { tls: tlsOf(name) });
+      const [a] = await replicas.bootstrap((name) => ({ tls: tlsOf(name) }));
+      await start("d");
+      await replicas.expect("a", "abcd");
+      await a.remove("d", LONG);
+      const file = join(replicas.directory, "backup");
+      await saveBackup(a, file, LONG);
+      await a.propose(Uint8Array.of(1), LONG);
+      await replicas.wipe("b", "d");
+      await restoreBackup({ file, data: join(replicas.directory, "b"), id: "b", voters: ["b"] });
+      const b = await start("b");
+      await replicas.expect("b", "b");
+
+      // The old cluster still has a quorum, and would admit a new name.
+      const waiting = start("e");
+      await replicas.logged(/^e: .*different clusters of this name have responded/);
+      assert.deepEqual([a.members().length, b.members().length], [3, 1]);
+      await replicas.wipe("a", "c");
+      await Promise.all([start("a"), start("c"), waiting]);
+      for (const name of "abce") await replicas.expect(name, "abce");
+      void start("d");
+      await replicas.logged(/^d: .*"d" was removed/);
+    }),
+);

@@ -71,8 +71,6 @@ test("a restored cluster has the same keys and revisions", LONG, async () => {
       );
     for (const id of [1, 2]) assert.equal((await restore(id)).code, 0);
     assert.match((await restore(1)).errors, /already contains data/);
-    const same = { file, data: join(directory, "same"), id: 1, cluster: "old", voters: [1] };
-    await assert.rejects(restoreBackup(same), /must differ from the ID in the backup/);
     for (const length of [3, 300]) {
       const cut = join(directory, `cut-${length}.db`);
       await writeFile(cut, bytes.subarray(0, length));

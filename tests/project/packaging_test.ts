@@ -206,6 +206,21 @@ async function operate(
   for (const pod of order) set.start(pod);
   await settle("two of three wiped, and recovered");
 
+  await writers.stop();
+  const backup = set.path(survivor, "/data/backup.db");
+  const source = ["--endpoints", endpoint(survivor), ...flags.slice(2)];
+  assert.equal((await sandbox.run(["snapshot", "save", backup, ...source])).code, 0);
+  await settle("after the backup");
+  await set.stop("SIGTERM", ...order);
+  rmSync(old, { recursive: true });
+  renameSync(data, old);
+  const target = ["--name", set.name(survivor), "--data-dir", data, "--replay-from", old];
+  const restored = await sandbox.run(["snapshot", "restore", backup, ...target]);
+  assert.equal(restored.code, 0, restored.stderr);
+  for (const pod of wiped) rmSync(set.path(pod, "/data"), { recursive: true });
+  for (const pod of order) set.start(pod);
+  await settle("one restored with its log, and the others joined");
+
   await set.stop("SIGTERM", ...order);
   context.diagnostic(`${writers.acknowledged.size} writes were acknowledged`);
 }

@@ -1,11 +1,11 @@
 /**
- * `flaredb snapshot restore`: creates a member of a new cluster from a backup or an etcd snapshot.
+ * `flaredb snapshot restore`: creates a data directory from a backup or an etcd snapshot.
  *
  * @module
  */
 
 import { resolve } from "node:path";
-import { type Command, Option } from "@commander-js/extra-typings";
+import { type Command, InvalidArgumentError, Option } from "@commander-js/extra-typings";
 import type { ImportProgress, RestoreOptions } from "../../backup/mod.ts";
 import { AlarmType } from "../../kv/model/mod.ts";
 import { ConfigError } from "../../raft/mod.ts";
@@ -15,7 +15,7 @@ import {
   memberRecords,
   resolveInitialCluster,
 } from "../../server/initial_cluster.ts";
-import { nonEmpty, toInteger } from "../common/command.ts";
+import { examples, integer, nonEmpty, toInteger } from "../common/command.ts";
 import { failureOf, UsageError } from "../common/errors.ts";
 import { byteSize } from "../common/format.ts";
 import type { Terminal } from "../common/terminal.ts";
@@ -33,6 +33,9 @@ interface RestoreFlags extends BumpFlags {
   readonly initialCluster?: string;
   readonly initialClusterToken?: string;
   readonly initialAdvertisePeerUrls?: string;
+  readonly replayFrom?: string;
+  readonly toIndex?: number;
+  readonly toTime?: number;
   readonly skipHashCheck?: boolean;
   readonly walDir?: string;
 }
@@ -42,11 +45,11 @@ export function defineRestore(command: Command, terminal: Terminal): void {
   command
     .summary("Create a data directory from a snapshot")
     .description(
-      "Create the data directory for one member of a new cluster, from a snapshot of FlareDB or " +
-        "of etcd 3.4 to 3.7. Run this for every member with the same file, member list and " +
-        "revision bump. The state is preserved; membership and the Raft log are reset. For a " +
-        "backup of an embedded state machine, the names are the `id` of `open`, and the token is " +
-        "its new `cluster`.",
+      "Create the data directory for one member, from a snapshot of FlareDB or of etcd 3.4 to " +
+        "3.7. Run this for every member with the same file, member list, replay target and " +
+        "revision bump. With automatic membership, run it for one member only, without a list. " +
+        "Membership is reset, and old members cannot connect. For a backup of an embedded " +
+        "state machine, the names are the `id` of `open`, and a token replaces its `cluster`.",
     )
     .argument("<file>", "snapshot file")
     .option("--data-dir <dir>", "new data directory (default: NAME.etcd)", nonEmpty)
@@ -54,11 +57,22 @@ export function defineRestore(command: Command, terminal: Terminal): void {
     .option("--initial-cluster <list>", "members as NAME=PEER-URL,… (default: this member)")
     .option("--initial-cluster-token <token>", "distinguishes clusters (default: etcd-cluster)")
     .option("--initial-advertise-peer-urls <urls>", "peer URLs of this member")
+    .option(
+      "--replay-from <dir>",
+      "replay the log of this stopped member's data directory",
+      nonEmpty,
+    )
+    .option("--to-index <index>", "last index to replay (default: all committed)", integer(1))
+    .option("--to-time <time>", "last time to replay, such as 2026-01-31T09:30:00.250Z", timeMs)
     .option("--skip-hash-check", "accept an etcd snapshot whose SHA-256 is missing or wrong")
     .addOption(bumpOption())
     .addOption(markCompactedOption())
     .addOption(new Option("--wal-dir <dir>").hideHelp())
     .addOption(new Option("--initial-memory-map-size <bytes>").hideHelp())
+    .addHelpText(
+      "after",
+      examples("flaredb snapshot restore backup.db --name a --replay-from old --to-index 1041"),
+    )
     .action((file, flags) => restore(flags, resolve(file), terminal));
   // Scripts for etcdutl often give booleans a value, which commander does not parse.
   const booleans = { "skip-hash-check": "skipHashCheck", "mark-compacted": "markCompacted" };
@@ -67,6 +81,13 @@ export function defineRestore(command: Command, terminal: Terminal): void {
       command.addOption(new Option(`--${flag}=${value}`).implies({ [name]: value }).hideHelp());
     }
   }
+}
+
+/** Parses an ISO 8601 time. It needs a zone, because members may restore in different ones. */
+function timeMs(text: string): number {
+  const value = /^\d{4}-.+T.+(Z|[+-]\d\d:\d\d)$/.test(text) ? Date.parse(text) : NaN;
+  if (value >= 0) return value;
+  throw new InvalidArgumentError("Expected a time with a zone, such as 2026-01-31T09:30:00Z.");
 }
 
 async function restore(flags: RestoreFlags, file: string, terminal: Terminal): Promise<void> {
@@ -87,13 +108,19 @@ async function restore(flags: RestoreFlags, file: string, terminal: Terminal): P
     );
   }
   const membership = backup === undefined || backup.format === "kv"
-    ? serverMembership(cluster)
+    ? serverMembership(
+      cluster,
+      backup !== undefined && !flags.initialCluster && !flags.initialClusterToken,
+    )
     : embeddedMembership(cluster, flags.initialClusterToken);
   const { clusterId, index, format, alarms } = await restoreBackup({
     ...membership,
     file,
     data,
     bumpRevision,
+    replayFrom: flags.replayFrom,
+    toIndex: flags.toIndex,
+    toTimeMs: flags.toTime,
     skipHashCheck: flags.skipHashCheck,
     onProgress: progressPrinter(terminal),
     signal: terminal.signal,
@@ -101,7 +128,7 @@ async function restore(flags: RestoreFlags, file: string, terminal: Terminal): P
     throw failureOf("cannot restore", error);
   });
   terminal.out(
-    `restored node ${membership.id} of cluster ${clusterId} in ${data}: its log begins after ` +
+    `restored node ${membership.id} of cluster ${clusterId} in ${data}: its log ends at ` +
       `index ${index}\n`,
   );
   warnWithoutBump(flags, format, terminal);
@@ -124,13 +151,12 @@ function initialClusterOf(flags: RestoreFlags): InitialCluster {
   }
 }
 
-function serverMembership(cluster: InitialCluster): Membership {
-  const { clusterId: id, nodeId, members } = cluster;
+/** @param keepsId Whether the flags describe no cluster, so that the backup's ID stays. */
+function serverMembership(cluster: InitialCluster, keepsId: boolean): Membership {
+  const { clusterId, nodeId, members } = cluster;
   return {
     id: nodeId,
-    // etcdutl allows reusing the original cluster's URLs and token, which would derive the same
-    // cluster ID.
-    cluster: (original) => original === id ? `${id}-restored` : id,
+    cluster: keepsId ? undefined : clusterId,
     voters: members.map(({ nodeId }) => nodeId),
     members: memberRecords(cluster),
   };
@@ -138,14 +164,8 @@ function serverMembership(cluster: InitialCluster): Membership {
 
 /** Returns the membership for `open`, whose caller chooses the IDs and supplies the addresses. */
 function embeddedMembership({ nodeId, members }: InitialCluster, token?: string): Membership {
-  const voters = members.flatMap(({ name }) => toInteger(name, 1, Number.MAX_SAFE_INTEGER) ?? []);
-  if (voters.length < members.length || !token) {
-    throw new UsageError(
-      "the backup is of an embedded state machine: name the members by the `id` of `open`, and " +
-        "set --initial-cluster-token to the new `cluster`",
-    );
-  }
-  return { id: voters[nodeId - 1], cluster: token, voters };
+  const voters = members.map(({ name }) => toInteger(name, 1, Number.MAX_SAFE_INTEGER) ?? name);
+  return { id: voters[nodeId - 1], cluster: token || undefined, voters };
 }
 
 /** Prints the import progress: in place on a TTY, otherwise one line for every 10%. */

@@ -5,15 +5,16 @@
  */
 
 import { Buffer } from "node:buffer";
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { decodeCommand, KV_FILE } from "../../kv/mod.ts";
+import { timeOf } from "../../node/common/envelope.ts";
 import { type DumpRecord, dumpStorage, type VerifyOptions } from "../../storage/sqlite/mod.ts";
 import { EXIT_CODE } from "../common/errors.ts";
 import type { Terminal } from "../common/terminal.ts";
 
 /** Number of characters buffered before output is flushed. */
 const CHUNK_LENGTH = 64 * 1024;
-
-/** Maximum bytes of an entry's command or context shown in text output. */
-const SHOWN_BYTES = 48;
 
 /** Prints the selected records. Verification problems go to stderr and result in exit code 1. */
 export function runDump(
@@ -22,6 +23,7 @@ export function runDump(
   terminal: Terminal,
 ): number {
   const write = flags.json ? jsonLine : textLine;
+  const isStore = existsSync(join(data.directory, KV_FILE));
   let chunk = "";
   let isValid = true;
   const flush = (): void => {
@@ -42,7 +44,9 @@ export function runDump(
         isValid = false;
         terminal.error(problemLine(record) + "\n");
       }
-      const line = write(record.kind === "entry" ? withoutHashes(record) : record);
+      const line = write(
+        record.kind === "entry" ? annotated(withoutHashes(record), isStore) : record,
+      );
       if (line !== undefined) chunk += line + "\n";
       if (chunk.length >= CHUNK_LENGTH) flush();
     });
@@ -60,7 +64,7 @@ function problemLine({ problem, omitted }: Extract<DumpRecord, { kind: "problem"
 }
 
 /** Formats a record as JSON. Binary fields are base64-encoded and named accordingly. */
-function jsonLine(record: DumpRecord): string {
+function jsonLine(record: Printed): string {
   if (record.kind === "entry") {
     const { command, context, ...entry } = record;
     return JSON.stringify({
@@ -76,7 +80,7 @@ function jsonLine(record: DumpRecord): string {
 }
 
 /** Formats a record as text. Returns undefined for problems, which go only to stderr. */
-function textLine(record: DumpRecord): string | undefined {
+function textLine(record: Printed): string | undefined {
   switch (record.kind) {
     case "problem":
       return undefined;
@@ -92,13 +96,10 @@ function textLine(record: DumpRecord): string | undefined {
         `members ${JSON.stringify(members)}`;
     }
     case "entry": {
-      const context = record.context === undefined
-        ? ""
-        : `, context ${formatValue(record.context)}`;
-      const type = record.type === "normal" ? "" : ` ${record.type}`;
-      return `  ${record.index} term ${record.term}${type} ${
-        formatValue(record.command)
-      }${context}`;
+      const { index, term, type, time, operation, command, context } = record;
+      const labels = [type !== "normal" && type, time, operation].filter(Boolean);
+      const line = `  ${[index, "term", term, ...labels, formatValue(command)].join(" ")}`;
+      return context === undefined || time ? line : `${line}, context ${formatValue(context)}`;
     }
     case "corrupt":
       return `  CORRUPTED row in ${record.table}: ${record.row.map(formatValue).join(" ")}`;
@@ -107,16 +108,32 @@ function textLine(record: DumpRecord): string | undefined {
 
 function formatValue(value: string | number | Uint8Array | null): string {
   if (!(value instanceof Uint8Array)) return String(value);
-  // Escape quotes, backslashes and all bytes outside printable ASCII in hexadecimal.
+  // Escape backslashes and all bytes outside printable ASCII in hexadecimal.
   let text = "";
-  for (const byte of value.subarray(0, SHOWN_BYTES)) {
-    const plain = byte >= 0x20 && byte < 0x7f && byte !== 0x5c && byte !== 0x22;
+  for (const byte of value) {
+    const plain = byte >= 0x20 && byte < 0x7f && byte !== 0x5c;
     text += plain ? String.fromCharCode(byte) : `\\x${byte.toString(16).padStart(2, "0")}`;
   }
-  return `"${text}"${value.length > SHOWN_BYTES ? "…" : ""} (${value.length} B)`;
+  return `"${text}" (${value.length} B)`;
 }
 
 type Entry = Extract<DumpRecord, { kind: "entry" }>;
+
+/** A record as it is printed. */
+type Printed =
+  | Exclude<DumpRecord, Entry>
+  | Entry & { readonly time?: string | undefined; readonly operation?: string | undefined };
+
+/** Adds the leader's time and, for the key-value store, the kind of command. */
+function annotated(entry: Entry, isStore: boolean): Printed {
+  const timeMs = timeOf(entry.context);
+  const isDecodable = isStore && entry.type === "normal" && entry.command.length > 0;
+  return {
+    ...entry,
+    time: timeMs === 0 ? undefined : new Date(timeMs).toISOString(),
+    operation: isDecodable ? decodeCommand(entry.command).kind : undefined,
+  };
+}
 
 /** Masks password hashes in a log entry, since they could be brute-forced offline. */
 function withoutHashes(entry: Entry): Entry {

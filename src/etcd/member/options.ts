@@ -86,6 +86,8 @@ export interface ReplicatedNode {
   rebuild?(peerId: number, options?: ReplicatedNodeCall): Promise<void>;
   /** Returns the node's current status. */
   status(): ReplicatedNodeStatus;
+  /** Returns further fields for the description of a backup. If absent, no log can be replayed onto it. */
+  lineage?(): object;
   /** Opens a client session for `owner`. If absent, the Sessions service is disabled. */
   openSessionId?(
     options?: ReplicatedNodeCall & { readonly idleTimeoutMs?: number; readonly owner?: number },

@@ -36,7 +36,7 @@ export interface BackupSource {
 
 /** Opens a backup of the key-value store through a caller's view. */
 export function storeBackup(
-  { store, clusterId, backupWalBytesMax }: CheckedServerOptions,
+  { store, node, clusterId, backupWalBytesMax }: CheckedServerOptions,
   view: StoreView,
 ): BackupSource {
   const description = {
@@ -45,6 +45,7 @@ export function storeBackup(
     regionId: 1,
     format: "kv",
     hasSessions: true,
+    ...node.lineage?.(),
   };
   const snapshot = view.snapshot();
   return {

@@ -12,6 +12,7 @@ import { RaftError } from "../../raft/errors.ts";
  * - `BACKUP`: a backup cannot be created, or its file is unreadable, corrupt or not a backup.
  * - `BACKUP_INTERRUPTED`: the member installed a snapshot during the backup. Retry it.
  * - `DATA_EXISTS`: the target directory of a restore or recovery already contains data.
+ * - `LOG_UNUSABLE`: the log given for a replay does not lead from the backup to the target.
  * - `RESTORE_REQUIRED`: a data directory holds etcd's data or an unfinished restore.
  * - `BACKUP_NOT_DURABLE`: the backup file is complete, but its directory could not be synced.
  * - `SURVIVOR_UNUSABLE`: a directory given for recovery is locked, corrupted, empty or from another
@@ -24,6 +25,7 @@ export type BackupErrorCode =
   | "BACKUP"
   | "BACKUP_INTERRUPTED"
   | "DATA_EXISTS"
+  | "LOG_UNUSABLE"
   | "RESTORE_REQUIRED"
   | "BACKUP_NOT_DURABLE"
   | "SURVIVOR_UNUSABLE"

@@ -21,6 +21,7 @@ import { Buffer } from "node:buffer";
 import { createHash } from "node:crypto";
 import { type FileHandle, open } from "node:fs/promises";
 import type { Versions } from "../../raft/mod.ts";
+import { isName } from "../join/codec.ts";
 import { BackupError } from "./errors.ts";
 
 /** Metadata in the header of a backup. */
@@ -37,6 +38,12 @@ export interface BackupDescription {
   readonly hasSessions: boolean;
   /** The agreed versions at `index`, if there are any. */
   readonly versions?: Versions | undefined;
+  /** Term of the entry at `index`, if known. */
+  readonly term?: number | undefined;
+  /** Tells the source cluster from others of the same name. See `fingerprintOf`. */
+  readonly fingerprint?: string | undefined;
+  /** Names that the operator has removed, which a restore keeps barred. */
+  readonly removedNames?: readonly string[] | undefined;
 }
 
 const MAGIC = Buffer.from("flarebak");
@@ -45,7 +52,7 @@ const BLOCK_BYTES = 512;
 const LENGTH_BYTES = 8;
 const SHA256_BYTES = 32;
 const READ_BYTES = 256 * 1024;
-const DESCRIPTION_BYTES_MAX = 64 * 1024;
+const DESCRIPTION_BYTES_MAX = 16 * 1024 * 1024;
 
 /** A chunk of a backup stream. */
 export interface BackupChunk {
@@ -151,6 +158,7 @@ async function readBackup(
   const start = head.length + descriptionBytes;
   if (start + stateBytes + LENGTH_BYTES + SHA256_BYTES > size) throw corruptionError(path);
   const { clusterId, index, regionId, format, hasSessions, versions } = description;
+  const { term, fingerprint, removedNames } = description;
   const validity = {
     clusterId: typeof clusterId === "string" && clusterId !== "",
     index: Number.isSafeInteger(index) && index >= 0,
@@ -159,6 +167,8 @@ async function readBackup(
     hasSessions: typeof hasSessions === "boolean",
     versions: versions === undefined || (typeof versions?.build === "string" &&
       [versions.version, versions.machineVersion].every((n) => Number.isSafeInteger(n) && n >= 0)),
+    removedNames: removedNames === undefined ||
+      Array.isArray(removedNames) && removedNames.every(isName),
   };
   for (const [field, isValid] of Object.entries(validity)) {
     if (isValid) continue;
@@ -179,6 +189,9 @@ async function readBackup(
     format,
     hasSessions,
     ...(versions && { versions }),
+    term,
+    fingerprint,
+    removedNames,
     sha256,
     state,
   };

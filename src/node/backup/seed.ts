@@ -9,13 +9,15 @@ import { join } from "node:path";
 import {
   createConfState,
   createEntry,
+  type MemberList,
   type MemberRecord,
   RaftError,
+  type RaftLogEntry,
   type SnapshotMetadata,
 } from "../../raft/mod.ts";
 import type { NodeStorage, RaftStorage, RegionInit } from "../../storage/contract.ts";
 import { restoredBootstrap } from "../bootstrap/codec.ts";
-import { encodeProposalId } from "../common/envelope.ts";
+import { encodeProposalId, sessionPartOf } from "../common/envelope.ts";
 import type { MachineDescriptor } from "../contract/state_machine.ts";
 import { INITIAL_INDEX, INITIAL_TERM } from "../region/recovery.ts";
 import { SESSION_TIMEOUT_MS_MAX } from "../sessions/limits.ts";
@@ -26,8 +28,11 @@ import type { SnapshotStore, StoredSnapshot } from "../snapshots/store.ts";
 import type { OpenBackup } from "./format.ts";
 
 /** The starting point of a restored cluster, which must be the same on all of its members. */
-export interface Seed extends Pick<OpenBackup, "regionId" | "index" | "hasSessions" | "versions"> {
-  /** Identifies the state and `command`, for example by a hash. */
+export interface Seed
+  extends
+    Pick<OpenBackup, "regionId" | "index" | "hasSessions" | "versions">,
+    Pick<MemberList, "removedNames" | "upgrades"> {
+  /** Identifies the state, `entries`, `command` and `voters`, for example by a hash. */
   readonly origin: string;
   /** The state machine that the state belongs to. */
   readonly machine: MachineDescriptor;
@@ -37,7 +42,9 @@ export interface Seed extends Pick<OpenBackup, "regionId" | "index" | "hasSessio
   readonly voters: readonly number[];
   /** Addresses and names of the initial members, ascending by ID. */
   readonly members: readonly MemberRecord[] | undefined;
-  /** A command to apply before any other. */
+  /** Committed entries of the old cluster that follow `index`, and to which `upgrades` apply. */
+  readonly entries?: readonly RaftLogEntry[];
+  /** A command to apply before any new one. */
   readonly command: Uint8Array | undefined;
 }
 
@@ -50,21 +57,26 @@ export async function seedStorage(
   storage: NodeStorage & { readonly directory: string },
   seed: Seed,
 ): Promise<number> {
-  const { regionId, index, voters, command } = seed;
+  const { regionId, index, voters, versions, members: records = [], entries = [] } = seed;
   const term = INITIAL_TERM;
-  const upgrades = seed.versions && { upgrades: [{ index, versions: seed.versions }] };
-  const list = { records: seed.members ?? [], removed: [], ...upgrades };
-  const members = (seed.members ?? upgrades) && { members: list };
-  const initial = { index, term, confState: createConfState({ voters }), ...members };
+  const upgrades = seed.upgrades ?? (versions && [{ index, versions }]);
+  const removedNames = seed.removedNames?.filter((name) => !records.some((it) => it.name === name));
+  const members = {
+    records,
+    removed: [],
+    ...(removedNames?.length && { removedNames }),
+    ...(upgrades?.length && { upgrades }),
+  };
+  const initial = { index, term, confState: createConfState({ voters }), members };
   if (seed.state !== undefined) {
     const snapshots = new FileSnapshotStore(join(storage.directory, SNAPSHOT_DIRECTORY));
     await storeState(snapshots, regionId, initial, seed.state());
   }
-  // Include the voters, so that nodes restored with different quorums reject each other.
-  const origin = `${seed.origin} for ${voters.join(", ")}`;
-  await storage.saveBootstrapRecord(restoredBootstrap(origin, seed.machine));
+  await storage.saveBootstrapRecord(restoredBootstrap(seed.origin, seed.machine));
   const region = await storage.createRegion({ regionId, peerId: storage.identity.id, initial });
-  return await beginLog(region, seed.hasSessions, command);
+  const hasSessions = seed.hasSessions ||
+    entries.some(({ index, context }) => sessionPartOf(index, context) !== undefined);
+  return await beginLog(region, hasSessions, seed.command, entries);
 }
 
 /**
@@ -121,17 +133,19 @@ async function beginLog(
   region: RaftStorage,
   hasSessions: boolean,
   command: Uint8Array | undefined,
+  replayed: readonly RaftLogEntry[] = [],
 ): Promise<number> {
-  const [index, term] = [region.lastIndex(), INITIAL_TERM];
-  // The first entry expires all sessions, whose clients may have seen writes after the backup.
+  const commitIndex = region.lastIndex();
+  const { index, term } = replayed.at(-1) ?? { index: commitIndex, term: INITIAL_TERM };
+  // The first new entry expires all sessions, whose clients may have seen writes after the backup.
   // Every member has these entries, so the first leader commits them.
   const expiry = encodeSessionEntry({ kind: "clock", elapsedMs: SESSION_TIMEOUT_MS_MAX });
   const context = hasSessions ? encodeProposalId(0, 0, 0, 0, expiry) : undefined;
   const entries = [createEntry({ index: index + 1, term, context })];
   if (command !== undefined) entries.push(createEntry({ index: index + 2, term, command }));
   await region.append({
-    entries,
-    hardState: { currentTerm: term, votedFor: 0, commitIndex: index },
+    entries: replayed.concat(entries),
+    hardState: { currentTerm: term, votedFor: 0, commitIndex },
   });
   return index + entries.length;
 }

@@ -8,6 +8,8 @@
 import { abortable } from "../../base/abortable.ts";
 import { errorMessage } from "../../base/error_message.ts";
 import type { NodeComponents } from "../assembly.ts";
+import { fingerprintOf } from "../bootstrap/codec.ts";
+import type { BootstrapRecord } from "../bootstrap/protocol.ts";
 import { formatOf } from "../bootstrap/initial_state.ts";
 import { CancelledError, TimedOutError } from "../contract/errors.ts";
 import type { BackupOptions } from "../contract/options.ts";
@@ -55,10 +57,12 @@ export async function* streamBackup(
   const description = {
     clusterId: storage.identity.cluster,
     index: snapshot.metadata.index,
+    term: snapshot.metadata.term,
     regionId,
     format: formatOf(stateMachine),
     hasSessions: sessions?.wasUsed ?? false,
     versions: snapshot.metadata.members?.upgrades?.at(-1)?.versions,
+    ...lineageOf(bootstrap.report, region),
   };
   const state = closedOnAbort(snapshot.chunks, signal);
   const chunks = backupChunks(description, state);
@@ -79,6 +83,11 @@ export async function* streamBackup(
   } finally {
     if (!signal?.aborted) await chunks.return(undefined);
   }
+}
+
+/** Returns the part of a backup's description that comes from the cluster, not from its state. */
+export function lineageOf(record: BootstrapRecord, { peer }: Region) {
+  return { fingerprint: fingerprintOf(record), removedNames: peer.members.removedNames };
 }
 
 /** Closes a snapshot as soon as `signal` aborts, because the consumer may never read again. */

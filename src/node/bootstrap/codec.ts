@@ -4,10 +4,16 @@
  * @module
  */
 
+import { createHash } from "node:crypto";
 import * as pb from "../../proto/generated/raft.ts";
 import { NodeRequestError, RecoveryError } from "../contract/errors.ts";
 import type { MachineDescriptor } from "../contract/state_machine.ts";
-import type { BootstrapDisks, BootstrapRecord, BootstrapReport } from "./protocol.ts";
+import {
+  type BootstrapDisks,
+  type BootstrapRecord,
+  type BootstrapReport,
+  identityOf,
+} from "./protocol.ts";
 import { decodePayload, isId } from "../common/payloads.ts";
 import { unpredictableSeed } from "../common/random.ts";
 
@@ -149,6 +155,12 @@ export function wasBootstrappedAlone(record: string | undefined): boolean {
   if (record === undefined) return false;
   const { origin, disks } = decodeBootstrapRecord(record);
   return origin === "" && disks.length === 1;
+}
+
+/** Returns a hash of the secret cluster identity that may be shown, or "" before bootstrap. */
+export function fingerprintOf({ isBootstrapped, disks }: BootstrapRecord): string {
+  if (!isBootstrapped) return "";
+  return createHash("sha256").update(identityOf(disks)).digest("hex").slice(0, 16);
 }
 
 /** Returns the IDs of the initial nodes and of the lost nodes in a stored bootstrap record. */

@@ -217,6 +217,14 @@ export class Bootstrap {
     if (this.isBootstrapped) return { type: "done" };
     const { nodeId, initialNodes } = this.#options;
     const running = [...this.#others].filter(([, { report }]) => report?.isBootstrapped);
+    const { disk, disks, origin } = this.report;
+    if (origin !== "") {
+      // Restored data never enters a cluster that was bootstrapped without it, such as the old one.
+      if (initialNodes.length === 0) return wait("`members` to list the restored node", [nodeId]);
+      const own = running.find(([, { report }]) => report!.disks.some(([, id]) => id === disk));
+      if (own !== undefined) return this.#follow(own[0], own[1].report!.disks);
+      if (running.length > 0) return waitForRestore(running.map(([id]) => id));
+    }
     for (const [other, { report }] of running) {
       if (report!.disks.length > 0) return this.#follow(other, report!.disks);
       if (report!.isCallerRemoved) return rejectRemoved(nodeId);
@@ -229,7 +237,6 @@ export class Bootstrap {
       );
     }
     if (initialNodes.length === 0) return wait("a member of the cluster", [...this.#others.keys()]);
-    const { disks, origin } = this.report;
     const recorded = disks.map(([id]) => id);
     if (recorded.length > 0 && !isSame(recorded, initialNodes)) {
       return rejectMemberMismatch(recorded, initialNodes);
@@ -311,6 +318,13 @@ function isSame(left: unknown, other: unknown): boolean {
 
 function wait(condition: string, nodes: readonly number[]): BootstrapStep {
   return { type: "wait", reason: `waiting for ${condition}: ${nodeList(nodes)}` };
+}
+
+function waitForRestore(nodes: readonly number[]): BootstrapStep {
+  const reason = `a cluster that was bootstrapped without this restored data runs on ${
+    nodeList(nodes)
+  }: stop and restore those too, or keep that cluster and replace this member`;
+  return { type: "wait", reason };
 }
 
 function rejectMemberMismatch(

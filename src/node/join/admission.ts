@@ -12,6 +12,7 @@ import { type JoinRequest, PeerRequest } from "../../proto/generated/raft.ts";
 import { NO_PEER, RaftError } from "../../raft/mod.ts";
 import { sharesEndpoint } from "../../transport/address.ts";
 import type { BootstrapCoordinator } from "../bootstrap/coordinator.ts";
+import { fingerprintOf } from "../bootstrap/codec.ts";
 import { isSameReplica } from "../common/member_list.ts";
 import type { MemberChange } from "../contract/events.ts";
 import type { MemberStatus } from "../contract/options.ts";
@@ -69,8 +70,9 @@ export class Admission {
     const outcome = join !== undefined
       ? await this.#join(join, mayClaim(join.name))
       : init && await respondToInit(init, mayClaim, receiver);
+    const fingerprint = fingerprintOf(bootstrap.report);
     // Only `init` needs the name, and only while there is no cluster.
-    return encodeDiscoveryResponse({ ...outcome, exists, name: exists ? "" : name });
+    return encodeDiscoveryResponse({ ...outcome, exists, fingerprint, name: exists ? "" : name });
   }
 
   /** Handles a join request that another member has forwarded. */

@@ -27,6 +27,7 @@ import {
   encodeDiscoveryResponse,
   failureOf,
   REQUEST_MS,
+  STEP_MS,
 } from "./codec.ts";
 import { mayInit, respondToInit } from "./init.ts";
 
@@ -186,6 +187,8 @@ interface Contact {
   /** The latest response, unless a later request failed. */
   response?: DiscoveryResponse | undefined;
   failure?: string | undefined;
+  /** The cluster of the member at this address, or "". */
+  fingerprint?: string;
 }
 
 /** Polls the known addresses until the replica is admitted or permitted to bootstrap. */
@@ -281,16 +284,33 @@ class Search {
   async #poll(to: string, contact: Contact): Promise<void> {
     const { transport, cluster, name, address, version = 0, isAutomatic } = this.#options;
     const join = { name, address, version, isAutomatic, token: this.#token, disk: this.#disk };
+    // An old cluster may run beside a restored one, so look at every address before joining.
+    const mayJoin = contact.response !== undefined && this.#conflict() === undefined &&
+      ![...this.#contacts.values()].some((other) => other.isConfigured && isNew(other));
+    const request = mayJoin ? { cluster, join } : { cluster };
     contact.isBusy = true;
     try {
-      contact.response = await discover(transport, to, { cluster, join }, REQUEST_MS);
+      contact.response = await discover(transport, to, request, mayJoin ? REQUEST_MS : STEP_MS);
+      contact.fingerprint = contact.response.fingerprint;
       contact.failure = undefined;
     } catch (error) {
       contact.response = undefined;
       contact.failure = failureOf(error);
+      // Silence settles no conflict: the right cluster may be the one that restarts.
+      if (this.#conflict() === undefined) contact.fingerprint = "";
     }
     contact.isBusy = false;
     if (contact.response !== undefined && this.#isRunning) this.#receive(contact.response);
+  }
+
+  /** Describes the clusters at the configured addresses, if there is more than one. */
+  #conflict(): string | undefined {
+    const members = [...this.#contacts].filter(([, it]) => it.isConfigured && it.fingerprint);
+    if (new Set(members.map(([, { fingerprint }]) => fingerprint)).size < 2) return undefined;
+    const list = members.map(([address, { fingerprint }]) => `${fingerprint} at ${address}`);
+    return `different clusters of this name have responded (${list.join(", ")}), as after a ` +
+      "restore or recovery. Restart the obsolete members with empty data directories, or stop " +
+      "them and restart this one";
   }
 
   #receive(response: DiscoveryResponse): void {
@@ -314,7 +334,7 @@ class Search {
 
   #warn(): void {
     const { logger, name } = this.#options;
-    const reason = this.#reason();
+    const reason = this.#conflict() ?? this.#reason();
     if (reason === this.#loggedReason) return;
     this.#loggedReason = reason;
     logger?.warn(`member "${name}" has no data and is waiting: ${reason}`);

@@ -23,6 +23,11 @@ export const INITIAL_INDEX = 1;
 /** Term of the empty snapshot that initial members start from. */
 export const INITIAL_TERM = 1;
 
+type StoredLog = Pick<
+  RaftStorage,
+  "regionId" | "peerId" | "firstIndex" | "lastIndex" | "term" | "initialState"
+>;
+
 /** Options for `openRegion`. */
 export interface RegionRecovery {
   /** ID of the region. */
@@ -114,7 +119,7 @@ async function enterInitialTerm(storage: RaftStorage): Promise<RaftStorage> {
  * @throws SnapshotStoreError if the snapshots cannot be read.
  */
 export async function finishInstallation(
-  storage: Pick<RaftStorage, "regionId" | "peerId" | "firstIndex" | "term" | "initialState">,
+  storage: StoredLog,
   stateMachine: Pick<DurableStateMachine, "lastApplied" | "restore">,
   snapshots: SnapshotStore,
   logger: Logger,
@@ -248,14 +253,18 @@ export async function recoverMemory(
 }
 
 /** Returns whether a replica is the sole voter, or was just restored and has never had a leader. */
-function hasOnlyCopy(storage: Pick<RaftStorage, "peerId" | "initialState">): boolean {
+function hasOnlyCopy(storage: StoredLog): boolean {
   const { voters, votersOutgoing } = storage.initialState().confState;
   return !hasHadLeader(storage) ||
     [...voters, ...votersOutgoing].every((id) => id === storage.peerId);
 }
 
-function hasHadLeader(storage: Pick<RaftStorage, "initialState">): boolean {
-  return storage.initialState().hardState.currentTerm > INITIAL_TERM;
+function hasHadLeader(storage: StoredLog): boolean {
+  const { currentTerm, commitIndex } = storage.initialState().hardState;
+  const base = storage.firstIndex() - 1;
+  // The entries that a restore replays keep their terms, but only a new leader commits them.
+  const isUntouched = commitIndex === base && storage.term(base) === INITIAL_TERM;
+  return currentTerm > (isUntouched ? storage.term(storage.lastIndex()) : INITIAL_TERM);
 }
 
 /**

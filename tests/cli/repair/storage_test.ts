@@ -199,7 +199,7 @@ test("storage verify and dump check the key-value store", () =>
 
 test("storage dump masks password hashes", () =>
   withData(2, async (data) => {
-    assert.match((await run("dump", data)).output, /"user=\$2a\$10\$\*+"… \(69 B\)/);
+    assert.match((await run("dump", data)).output, /"user=\$2a\$10\$\*{53} end" \(69 B\)/);
     const [line] = (await run("dump", data, "--json", "--from", "1")).output.split("\n").slice(2);
     const { commandBase64 } = JSON.parse(line!);
     const command = Buffer.from(commandBase64, "base64").toString();
@@ -252,7 +252,7 @@ test("storage dump prints state and entries as text and JSON", () =>
     const lines = output.trimEnd().split("\n");
     assert.equal(lines.length, 4);
     assert.match(lines[1], /^region 1: peer 3, term 4, vote 3, commit 2, log 1\.\.2/);
-    assert.equal(lines[3], '  2 term 1 "set \\x22a\\x22" (7 B)');
+    assert.equal(lines[3], '  2 term 1 "set "a"" (7 B)');
     const json = (await run("dump", data, "--json", "--from", "2", "--limit", "5")).output;
     const records = json.trimEnd().split("\n").map((line) => JSON.parse(line));
     assert.deepEqual(records.map((record) => record.kind), ["node", "region", "entry"]);
