@@ -17,6 +17,7 @@ import {
   createEntry,
   decodeConfChange,
   type MemberList,
+  type PeerId,
   type RaftLogEntry,
   toConfChangeV2,
 } from "../raft/mod.ts";
@@ -56,9 +57,12 @@ export function readReplay(
   }
   if (toIndex !== undefined) checkInteger("toIndex", toIndex, 1);
   if (toTimeMs !== undefined) checkInteger("toTimeMs", toTimeMs, 0);
-  const { state, log, fingerprint } = readCommitted(directory, backup);
+  const { state, all, fingerprint } = readLog(directory, backup);
   const { truncatedIndex, hardState: { commitIndex } } = state;
-  const end = toTimeMs === undefined ? toIndex ?? commitIndex : indexAt(toTimeMs, log, directory);
+  const log = all.filter(({ index }) => index <= commitIndex);
+  // The stored commit index can lag, so a later command may have been acknowledged.
+  const lastIndex = Math.max(commitIndex, all.findLast(carriesCommand)?.index ?? 0);
+  const end = toTimeMs === undefined ? toIndex ?? lastIndex : indexAt(toTimeMs, log, directory);
   if (end < backup.index) {
     throw unusable(
       directory,
@@ -76,7 +80,8 @@ export function readReplay(
   if (end > commitIndex) {
     throw unusable(
       directory,
-      `it is known to be committed up to index ${commitIndex}, not ${end}: use another member`,
+      `it is known to be committed up to index ${commitIndex}, not ${end}: use another member, ` +
+        "or set a target up to that index",
     );
   }
   // Removals count even after the target, because a restore must not let a name back in.
@@ -97,23 +102,22 @@ export function readReplay(
   return { entries, origin, removedNames, upgrades: upgrades?.filter(({ index }) => index <= end) };
 }
 
-/** Reads the committed log of the backup's region, and checks that both have one history. */
-function readCommitted(
+/** Reads the log of the backup's region, and checks that both have one history. */
+function readLog(
   directory: string,
   backup: OpenBackup,
-): { state: RegionState; log: RaftLogEntry[]; fingerprint: string } {
+): { state: RegionState; all: RaftLogEntry[]; fingerprint: string } {
   const { regionId } = backup;
   const found: { bootstrap?: string | undefined; state?: RegionState } = {};
-  const log: RaftLogEntry[] = [];
+  const all: RaftLogEntry[] = [];
   const onBootstrapRecord = (text: string | undefined) => void (found.bootstrap = text);
   dumpStorage({ directory, regionId, onBootstrapRecord }, (record) => {
     if (record.kind === "problem" || record.kind === "corrupt") {
       const problem = record.kind === "problem" ? record.problem : "a row is corrupt";
       throw unusable(directory, `${problem}: use another member`);
     }
-    if (record.kind === "region") found.state = record.state;
-    if (record.kind !== "entry" || record.index > found.state!.hardState.commitIndex) return;
-    log.push(createEntry(record));
+    if (record.kind === "region") found.state = withKnownCommit(record.state, record.peerId);
+    if (record.kind === "entry") all.push(createEntry(record));
   });
   const { bootstrap, state } = found;
   if (bootstrap === undefined || state === undefined) {
@@ -121,16 +125,23 @@ function readCommitted(
   }
   const record = decodeBootstrapRecord(bootstrap);
   // Disks that were rolled back keep their fingerprint, but may have another entry at this index.
-  const term = log.find(({ index }) => index === backup.index)?.term;
+  const term = all.find(({ index }) => index === backup.index)?.term;
   const fingerprint = fingerprintOf(record);
   const isSource = fingerprint === backup.fingerprint &&
     (term === undefined || term === (backup.term ?? term));
-  if (isSource || record.origin.startsWith(originOf(backup))) return { state, log, fingerprint };
+  if (isSource || record.origin.startsWith(originOf(backup))) return { state, all, fingerprint };
   throw unusable(
     directory,
     "it belongs to another cluster or history than the backup: use a backup that this cluster " +
       "made since it was last created, restored or recovered",
   );
+}
+
+/** A sole voter commits whatever it has stored. */
+function withKnownCommit(state: RegionState, peerId: PeerId): RegionState {
+  const { confState: { voters, votersOutgoing }, hardState, lastIndex } = state;
+  const isAlone = `${[...voters, ...votersOutgoing]}` === `${peerId}`;
+  return isAlone ? { ...state, hardState: { ...hardState, commitIndex: lastIndex } } : state;
 }
 
 /** Returns the index before the first command after a time. As in `apply`, time never goes back. */

@@ -57,7 +57,7 @@ export interface RestoreOptions extends BumpOptions, ImportOptions {
   /**
    * Last log index to replay.
    *
-   * @default all committed entries
+   * @default the whole log, if all of its commands are known to be committed
    */
   readonly toIndex?: number | undefined;
   /** Replays the commands up to and including this time, in Unix milliseconds, instead. */

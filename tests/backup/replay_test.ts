@@ -87,7 +87,7 @@ test("a replay of the key-value store repeats a lease expiry, and stops before a
     const before = await withSingleServer(1, path("old"), async (client) => {
       await client.put("a", "saved");
       await saveBackup(client, path("backup"));
-      const { id } = await client.grantLease(1);
+      const { id } = await client.leaseGrant(1);
       await client.put("leased", "1", { lease: id });
       await until("the expiry", async () => (await client.get("leased")).kvs.length === 0);
       await client.put("b", "later");
@@ -116,16 +116,15 @@ test("a replay of the key-value store repeats a lease expiry, and stops before a
 
 test("a replay replaces a state machine that is at the backup's index", () =>
   withSite(async ({ start, path }) => {
-    const members = [];
-    for (const cluster of ["shop", "other"]) {
+    const indexes = [];
+    for (const cluster of ["other", "shop"]) {
       const member = await start(sqlite(), cluster, 1, [1], LONG_LOG);
       await member.node.propose(command(cluster), LONG);
-      members.push(member);
+      indexes.push((await saveBackup(member.node, path("backup"), LONG)).index);
+      if (cluster === "shop") await write(member, 1);
+      await stop(member);
     }
-    const { index } = await saveBackup(members[0].node, path("backup"), LONG);
-    assert.equal(members[1].node.status().lastApplied, index);
-    await write(members[0], 1);
-    await stop(...members);
+    assert.equal(indexes[0], indexes[1]);
     const data = path("new");
     await restoreBackup({
       file: path("backup"),
@@ -181,10 +180,7 @@ test("a replay is refused unless the log leads from the backup to the target", (
       /another cluster or history/,
     );
     // The copy reaches the same index in another term.
-    await run("copy", 0, "unused");
-    await run("copy", 0, "unused");
     await run("old", 1, "later");
-    await stop(await start(memory(), "shop", 1, [1], { data: path("copy") }));
     await run("copy", 9, "unused");
     await refuses({ file: path("later"), replayFrom: path("copy") }, /another cluster or history/);
 
@@ -195,6 +191,23 @@ test("a replay is refused unless the log leads from the backup to the target", (
     );
     await start(memory(), "shop", 1, [1], { data: path("old") });
     await refuses({}, /stop it first/);
+  }));
+
+test("a replay neither applies nor silently drops a command that may be uncommitted", () =>
+  withSite(async ({ start, path }) => {
+    const old = await Promise.all([1, 2].map((id) => start(memory(), "shop", id, [1, 2])));
+    await write(old[0], 1);
+    const [leader, follower] = old[0].node.status().state === "leader" ? old : old.toReversed();
+    const { index } = await saveBackup(leader.node, path("backup"), LONG);
+    await stop(follower);
+    await assert.rejects(leader.node.propose(command("unknown"), { timeoutMs: 100 }));
+    await stop(leader);
+    const replayFrom = path(`shop-${leader.node.nodeId}`);
+    const options = { file: path("backup"), data: path("new"), id: 1, voters: [1], replayFrom };
+    await assert.rejects(restoreBackup(options), {
+      message: new RegExp(`up to index ${index}, not`),
+    });
+    await restoreBackup({ ...options, toIndex: index });
   }));
 
 test("restored members wait while an old member runs, and never enter its cluster", () =>

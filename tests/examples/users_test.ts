@@ -276,14 +276,8 @@ fullTest(
           "--initial-cluster",
           members,
         ];
-        await service.flaredb(
-          "snapshot",
-          "restore",
-          backup,
-          ...target,
-          "--initial-cluster-token=users-2",
-        );
-        service.start(id, { cluster: "users-2" });
+        await service.flaredb("snapshot", "restore", backup, ...target);
+        service.start(id);
       }
       service.users = backedUp;
       assert.deepEqual(await service.assertRows("restore"), migrated);

@@ -211,7 +211,10 @@ async function operate(
   const source = ["--endpoints", endpoint(survivor), ...flags.slice(2)];
   assert.equal((await sandbox.run(["snapshot", "save", backup, ...source])).code, 0);
   await settle("after the backup");
-  await set.stop("SIGTERM", ...order);
+  // A member stores its commit index within a tick, long before it misses the others.
+  await set.stop("SIGTERM", ...wiped);
+  await set.until("the loss of quorum", async () => !await set.passes(survivor, "readiness"));
+  await set.stop("SIGTERM", survivor);
   rmSync(old, { recursive: true });
   renameSync(data, old);
   const target = ["--name", set.name(survivor), "--data-dir", data, "--replay-from", old];

@@ -62,7 +62,7 @@ export function defineRestore(command: Command, terminal: Terminal): void {
       "replay the log of this stopped member's data directory",
       nonEmpty,
     )
-    .option("--to-index <index>", "last index to replay (default: all committed)", integer(1))
+    .option("--to-index <index>", "last index to replay (default: the whole log)", integer(1))
     .option("--to-time <time>", "last time to replay, such as 2026-01-31T09:30:00.250Z", timeMs)
     .option("--skip-hash-check", "accept an etcd snapshot whose SHA-256 is missing or wrong")
     .addOption(bumpOption())
