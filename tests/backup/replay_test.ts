@@ -197,7 +197,7 @@ test("a replay neither applies nor silently drops a command that may be uncommit
   withSite(async ({ start, path }) => {
     const old = await Promise.all([1, 2].map((id) => start(memory(), "shop", id, [1, 2])));
     await write(old[0], 1);
-    const [leader, follower] = old[0].node.status().state === "leader" ? old : old.toReversed();
+    const [leader, follower] = old[0].node.status().leaderNodeId === 1 ? old : old.toReversed();
     const { index } = await saveBackup(leader.node, path("backup"), LONG);
     await stop(follower);
     await assert.rejects(leader.node.propose(command("unknown"), { timeoutMs: 100 }));
