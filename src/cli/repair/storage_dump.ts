@@ -128,10 +128,11 @@ type Printed =
 function annotated(entry: Entry, isStore: boolean): Printed {
   const timeMs = timeOf(entry.context);
   const isDecodable = isStore && entry.type === "normal" && entry.command.length > 0;
+  const kind = isDecodable ? decodeCommand(entry.command).kind : undefined;
   return {
     ...entry,
     time: timeMs === 0 ? undefined : new Date(timeMs).toISOString(),
-    operation: isDecodable ? decodeCommand(entry.command).kind : undefined,
+    operation: kind === "rejected" ? undefined : kind,
   };
 }
 
