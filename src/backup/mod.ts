@@ -9,6 +9,7 @@
 
 export { BackupError, type BackupErrorCode } from "../node/backup/errors.ts";
 export { type BackupDescription, type OpenBackup, openBackup } from "../node/backup/format.ts";
+export { timeOf } from "../node/mod.ts";
 export { type ExportedSnapshot, exportEtcdSnapshot } from "./etcd/export.ts";
 export type { ImportOptions, ImportProgress } from "./etcd/import.ts";
 export { checkRecovery, inspectSurvivor, recoverCluster, type Survivor } from "./recover.ts";

@@ -7,10 +7,13 @@
 
 import { BackupError } from "../node/backup/errors.ts";
 import type { OpenBackup } from "../node/backup/format.ts";
-import { decodeBootstrapRecord, fingerprintOf } from "../node/bootstrap/codec.ts";
-import { timeOf } from "../node/common/envelope.ts";
-import { afterChange } from "../node/mod.ts";
-import { carriesCommand } from "../node/peer/apply_queue.ts";
+import {
+  afterChange,
+  carriesCommand,
+  decodeBootstrapRecord,
+  fingerprintOf,
+  timeOf,
+} from "../node/mod.ts";
 import {
   checkInteger,
   ConfigError,
@@ -22,9 +25,8 @@ import {
   toConfChangeV2,
 } from "../raft/mod.ts";
 import { dumpStorage, type RegionState } from "../storage/sqlite/mod.ts";
-import type { RestoreOptions } from "./restore.ts";
 
-/** What a member's log adds to a backup. */
+/** The part of a member's log that continues a backup. */
 export interface Replay extends Pick<MemberList, "removedNames" | "upgrades"> {
   /** The entries after the backup. Those without a command are no-ops. */
   readonly entries: readonly RaftLogEntry[];
@@ -45,7 +47,11 @@ export function originOf({ sha256 }: { readonly sha256: string }): string {
  */
 export function readReplay(
   backup: OpenBackup | undefined,
-  { replayFrom: directory, toIndex, toTimeMs }: RestoreOptions,
+  { replayFrom: directory, toIndex, toTimeMs }: {
+    replayFrom?: string | undefined;
+    toIndex?: number | undefined;
+    toTimeMs?: number | undefined;
+  },
 ): Replay | undefined {
   if (directory === undefined) {
     if ((toIndex ?? toTimeMs) === undefined) return undefined;

@@ -15,9 +15,13 @@ export * from "./contract/errors.ts";
 export * from "./contract/events.ts";
 export type * from "./contract/leader_task.ts";
 export { codecWithErrors, decodeCommand, toApplyError } from "./common/apply_errors.ts";
+export { timeOf } from "./common/envelope.ts";
+export { carriesCommand } from "./peer/apply_queue.ts";
 export { EPOCH_BOUND } from "./common/integers.ts";
 export * from "./bootstrap/protocol.ts";
 export {
+  decodeBootstrapRecord,
+  fingerprintOf,
   recordedMachine,
   recordedNodes,
   soleBootstrap,
