@@ -137,7 +137,7 @@ export async function saveSoleMember(
 ): Promise<void> {
   const { peerId } = region;
   const { voters, votersOutgoing, learners } = region.initialState().confState;
-  const { records, removed, ...kept } = membersAtEnd(region);
+  const { records, removed, repairs: _, ...kept } = membersAtEnd(region);
   const old = [voters, votersOutgoing, learners, removed, known, records.map((it) => it.peerId)];
   await region.saveConfState(createConfState({ voters: [peerId] }), region.lastIndex(), {
     records: region.members().records.filter((record) => record.peerId === peerId)

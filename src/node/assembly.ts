@@ -24,7 +24,7 @@ import { Notifier } from "./common/notifier.ts";
 import { RegionLifecycle } from "./region/lifecycle.ts";
 import { Scheduler } from "./scheduling/scheduler.ts";
 import type { NodeOptions } from "./contract/options.ts";
-import type { Region } from "./region/region.ts";
+import { disputeProblem, type Region } from "./region/region.ts";
 import { type RequestTable, Router } from "./routing.ts";
 import { ClientSessions } from "./sessions/client_session.ts";
 import { SnapshotReceiver } from "./snapshots/receiver.ts";
@@ -205,12 +205,16 @@ export function statusOf(components: NodeComponents, region: Region): NodeStatus
   const { sender, receiver, bootstrap, counters } = components;
   const peer = region.peer.status();
   const sessions = region.sessions?.status() ?? NO_SESSIONS;
+  const { findings = [], rebuilds = [] } = region.peer.members.repairs ?? {};
+  const dispute = findings.find(({ isStopped }) => !isStopped);
   return {
     ...peer,
     ...sessions,
     counters: { ...peer.counters, ...sessions.counters },
-    problem: peer.problem ?? region.comparison.problem ?? region.snapshotProblem,
-    divergences: region.comparison.divergences,
+    problem: peer.problem ?? (dispute && disputeProblem(dispute.index, dispute.cause)) ??
+      region.snapshotProblem,
+    divergences: findings,
+    rebuilds,
     upgradeBlockers: upgradeBlockers(region.peer, components.members),
     outgoingSnapshots: sender.status(region.regionId),
     incomingSnapshot: receiver.status(region.regionId),

@@ -19,6 +19,7 @@ import {
   type PeerId,
   type RaftError,
   type RaftLogEntry,
+  type Rebuild,
 } from "../raft/mod.ts";
 import {
   type CheckedNodeOptions,
@@ -40,6 +41,7 @@ import type {
   NodeOptions,
   ProposalOptions,
   ReadOptions,
+  RebuildOptions,
   RemovalOptions,
   RequestOptions,
   SessionEndOptions,
@@ -473,8 +475,7 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
   async transferLeader(to: PeerId, options: RequestOptions = {}): Promise<void> {
     checkOptionNames(options, names.REQUEST_OPTIONS);
     checkInteger("to", to, 1);
-    const { calls, forwarding } = this.#components;
-    await calls.atLeader("leadership transfer", options, (call) => forwarding.transfer(call, to));
+    await this.#components.calls.transferLeader(to, options);
   }
 
   /**
@@ -490,15 +491,19 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
   }
 
   /**
-   * Replaces the state of a member in `status().divergences` with a snapshot from the leader, and
-   * resolves once it is restored. Does nothing to any other member. Can be called on any member.
+   * Replaces a member's state with that of `source`, and resolves once it is restored. The member
+   * first saves its own state as a backup, whose path is the result's `keptAt`. Can be called on any
+   * member. The log records the rebuild, so it survives restarts, and only one runs at a time.
    *
-   * @throws MembershipError `UNKNOWN_PEER`, StoppedError or UnknownRegionError.
-   * @throws TimedOutError or CancelledError. A rebuild that has begun continues.
+   * @throws MembershipError `CANNOT_REBUILD` if the source is missing or unusable, or the member
+   * lacks the disk space. `CHANGE_IN_PROGRESS` during another rebuild. See `addLearner` for others.
+   * @throws TimedOutError or CancelledError. A rebuild that has begun continues: repeat the call.
    */
-  async rebuild(peerId: PeerId, options: RequestOptions = {}): Promise<void> {
-    checkOptionNames(options, names.REQUEST_OPTIONS);
-    await this.#components.divergence.rebuild(peerId, options);
+  async rebuild(peerId: PeerId, options: RebuildOptions = {}): Promise<Rebuild> {
+    checkOptionNames(options, { ...names.REQUEST_OPTIONS, source: true });
+    checkInteger("peerId", peerId, 1);
+    checkInteger("source", options.source ?? 1, 1);
+    return await this.#components.divergence.rebuild(peerId, options);
   }
 
   /**

@@ -22,7 +22,6 @@ import {
 } from "./contract/option_names.ts";
 import { checkLimits } from "./contract/limits.ts";
 import { ELECTION_TICK_DEFAULT } from "./peer/core.ts";
-import { type DivergenceMarks, marksOf } from "./divergence/marks.ts";
 import { Peer } from "./peer/peer.ts";
 import type { PeerOptions } from "./contract/peer_options.ts";
 import { NODE_REGION_ID } from "../transport/contract.ts";
@@ -68,7 +67,6 @@ export interface NodeInternals {
   /** Overrides the client session limits. */
   readonly sessionLimits: SessionLimits | undefined;
   readonly snapshots: SnapshotStore;
-  readonly marks: DivergenceMarks;
   /** Creates a replica's peer. The simulator observes its effects through a subclass. */
   readonly createPeer: (options: PeerOptions) => Peer;
 }
@@ -176,7 +174,6 @@ export function checkNodeOptions(
     entropy: unpredictableSeed,
     sessionLimits: undefined,
     checkIntervalMs,
-    marks: marksOf(storage),
     snapshots: storage.directory === undefined
       ? new MemorySnapshotStore()
       : new FileSnapshotStore(join(storage.directory, SNAPSHOT_DIRECTORY)),

@@ -123,9 +123,6 @@ export class Router implements TransportHandler {
     }
     const unauthorized = this.#rejectionOf(region, message, fromNodeId);
     if (unauthorized !== undefined) return unauthorized;
-    if (region.keepsState) {
-      return "the replica has diverged, and keeps its data until it is rebuilt";
-    }
     const rejection = region.peer.rejectionOf(message);
     if (rejection !== undefined) {
       notifier.messageRejected(region.peer, rejection);

@@ -116,10 +116,61 @@ export interface MemberList {
   readonly removed: readonly PeerId[];
   /** Names that only removed members had, sorted. They stay out until they are added again. */
   readonly removedNames?: readonly string[];
+  /** The members whose state differs, and their rebuilds. */
+  readonly repairs?: Repairs;
   /** Changes of the agreed versions, ascending. Each applies to the entries after its index. */
   readonly upgrades?: readonly { readonly index: number; readonly versions: Versions }[];
   /** The upgrade that the last configuration change announced, if it did. */
   readonly announced?: Versions;
+}
+
+/**
+ * A member whose state differs from that of other members. Opaque to the Raft core.
+ * @ignore
+ */
+export interface Finding {
+  /** Peer ID of the member. */
+  readonly peerId: PeerId;
+  /** Index of the command whose outcome differed, or of the check at which the digest did. */
+  readonly index: number;
+  /** True if a majority outvoted the member, which stopped serving. False if there is no majority. */
+  readonly isStopped: boolean;
+  /** The members that it differs from. For a stopped member, the majority that outvoted it. */
+  readonly differsFrom: readonly PeerId[];
+  /** What differed: the command's exception, or the tables if the digest knows them. */
+  readonly cause: string;
+  /** Index of the log entry that recorded the finding. */
+  readonly recordedAt: number;
+}
+
+/**
+ * The latest rebuild of a member. Opaque to the Raft core.
+ * @ignore
+ */
+export interface Rebuild {
+  /** Peer ID of the member whose state is replaced. */
+  readonly peerId: PeerId;
+  /** Peer ID of the member whose state replaces it. */
+  readonly source: PeerId;
+  /** Index of the log entry that began the rebuild. */
+  readonly index: number;
+  /** Whether it has yet to succeed or fail. */
+  readonly isRunning: boolean;
+  /** Why it failed, or the empty string. */
+  readonly failure: string;
+  /** Path, on the member's host, of the backup of its former state. Empty if it had none. */
+  readonly keptAt: string;
+}
+
+/**
+ * The findings and rebuilds of a group, each in ascending order of peer ID.
+ * @ignore
+ */
+export interface Repairs {
+  /** The members that differ from others. */
+  readonly findings: readonly Finding[];
+  /** The latest rebuild of each member. At most one is running. */
+  readonly rebuilds: readonly Rebuild[];
 }
 
 /** The empty member list of a group whose membership has never changed. */

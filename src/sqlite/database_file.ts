@@ -188,7 +188,7 @@ export class DatabaseFile {
    *
    * @throws StateMachineError if the database is closed, or another program's reader prevents it.
    */
-  *view(read: (connection: DatabaseSync) => Iterable<string>): Generator<string> {
+  *view<Chunk>(read: (connection: DatabaseSync) => Iterable<Chunk>): Generator<Chunk | string> {
     if (!this.#isPinned && !this.#pinFiles()) throw this.#pinError();
     const catchUp = this.#catchUp;
     this.#snapshots++;

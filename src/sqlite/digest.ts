@@ -23,7 +23,9 @@ const KEY_SQL = "SELECT name FROM pragma_index_list(?) WHERE origin = 'pk'";
 /** Returns the SHA-256 of `contentOf`, including the internal structure of virtual tables. */
 export function digestOf(connection: DatabaseSync, scripts: readonly string[]): string {
   const hash = createHash("sha256");
-  for (const chunk of contentOf(connection, scripts, true)) hash.update(chunk);
+  for (const chunk of contentOf(connection, scripts, true)) {
+    hash.update(typeof chunk === "string" ? chunk : chunk.table);
+  }
   return hash.digest("hex");
 }
 
@@ -38,7 +40,7 @@ export function* contentOf(
   connection: DatabaseSync,
   scripts: readonly string[],
   withIndexes = false,
-): Generator<string> {
+): Generator<string | { table: string }> {
   yield JSON.stringify([scripts, connection.prepare(SCHEMA_SQL).all().map(({ text }) => text)]);
   for (const { name, type, wr } of connection.prepare(TABLES_SQL).all()) {
     if (type === "shadow" && !withIndexes && !String(name).endsWith("_content")) continue;
@@ -51,7 +53,8 @@ export function* contentOf(
       `SELECT ${wr ? "" : "'i' || _rowid_,"} ${columns} FROM ${quote(name)} ${order}`,
     );
     rows.setReturnArrays(true);
-    let chunk = `${quote(name)}\n`;
+    yield { table: String(name) };
+    let chunk = "\n";
     for (const row of rows.iterate()) {
       chunk += `${(row as unknown as unknown[]).join()}\n`;
       if (chunk.length < CHUNK_LENGTH) continue;

@@ -215,7 +215,7 @@ export class SqliteMachine<Command = unknown, Result = unknown>
   }
 
   /** Yields the schema and all rows as of the first chunk. Called by the node to compare members. */
-  digestChunks(): Iterable<string> {
+  digestChunks(): Iterable<string | { readonly table: string }> {
     const { scripts } = this.#metadata;
     this.#write(({ file }) => file.checkpoint("PASSIVE"));
     return this.#live.file.view((connection) => contentOf(connection, scripts));

@@ -15,13 +15,14 @@ export function snapshotFromProto({ data, metadata }: pb.Snapshot): Snapshot {
   const upgrades = members.upgrades.flatMap(({ index, versions }) =>
     versions === undefined ? [] : { index, versions }
   );
-  const { removed, removedNames, announced } = members;
+  const { removed, removedNames, announced, repairs } = members;
   const list = {
     records,
     removed,
     ...(removedNames.length > 0 && { removedNames }),
     ...(upgrades.length > 0 && { upgrades }),
     ...(announced && { announced }),
+    ...(repairs && { repairs }),
   };
   return { data, metadata: { ...metadata, members: list } };
 }

@@ -83,7 +83,7 @@ export interface ReplicatedNode {
   /** Compares the members. If absent, `Diagnostics.Check` returns `UNIMPLEMENTED`. */
   checkReplicas?(options?: ReplicatedNodeCall): Promise<ReplicaCheck>;
   /** Rebuilds a diverged member. If absent, `Diagnostics.Rebuild` returns `UNIMPLEMENTED`. */
-  rebuild?(peerId: number, options?: ReplicatedNodeCall): Promise<void>;
+  rebuild?(peerId: number, options?: ReplicatedNodeCall): Promise<unknown>;
   /** Returns the node's current status. */
   status(): ReplicatedNodeStatus;
   /** Returns further fields for the description of a backup. If absent, no log can be replayed onto it. */

@@ -57,6 +57,9 @@ export function statusOfError(error: unknown, knowsLeader: () => boolean): Statu
         : EtcdStatus.timedOut;
     case "DIVERGED":
       return { code: GrpcStatus.UNAVAILABLE, details: `flaredb: ${details}` };
+    case "CANNOT_REBUILD":
+    case "OUTDATED":
+      return { code: GrpcStatus.FAILED_PRECONDITION, details: `flaredb: ${details}` };
     case "INVALID_CONFIG":
       return { code: GrpcStatus.INVALID_ARGUMENT, details: `flaredb: ${details}` };
     default:

@@ -10,7 +10,6 @@ import { errorMessage } from "../../base/error_message.ts";
 import type { NodeComponents } from "../assembly.ts";
 import { fingerprintOf } from "../bootstrap/codec.ts";
 import type { BootstrapRecord } from "../bootstrap/protocol.ts";
-import { formatOf } from "../bootstrap/initial_state.ts";
 import { CancelledError, TimedOutError } from "../contract/errors.ts";
 import type { BackupOptions } from "../contract/options.ts";
 import type { Region } from "../region/region.ts";
@@ -22,7 +21,7 @@ const POLL_MS = 20;
 
 /** Implements `Node.backup`. */
 export async function* streamBackup(
-  { calls, checked: { clock }, bootstrap, options: { storage } }: NodeComponents,
+  { calls, checked: { clock }, bootstrap }: NodeComponents,
   options: BackupOptions,
 ): AsyncGenerator<Uint8Array, void> {
   const { signal } = options;
@@ -37,7 +36,7 @@ export async function* streamBackup(
   if (!bootstrap.isComplete) await bootstrap.wait("backup", deadline, signal);
   if (!options.stale) await calls.read(options);
   const region = active();
-  const { regionId, stateMachine, retention, sessions } = region;
+  const { regionId, stateMachine, retention } = region;
   const index = stateMachine.lastApplied();
   active().snapshotFailures.skipBackoff();
   let snapshot: ReturnType<Region["openSnapshot"]>;
@@ -55,12 +54,10 @@ export async function* streamBackup(
     await new Promise<void>((resolve) => clock.after(POLL_MS, resolve));
   }
   const description = {
-    clusterId: storage.identity.cluster,
+    ...region.describeBackup(),
     index: snapshot.metadata.index,
     term: snapshot.metadata.term,
     regionId,
-    format: formatOf(stateMachine),
-    hasSessions: sessions?.wasUsed ?? false,
     versions: snapshot.metadata.members?.upgrades?.at(-1)?.versions,
     ...lineageOf(bootstrap.report, region),
   };

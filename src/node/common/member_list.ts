@@ -1,6 +1,6 @@
 /**
- * The replicated member list of a region: member addresses, the IDs and names of removed members
- * and the agreed versions. It is stored with the `ConfState` and included in snapshots, so all members have
+ * The replicated member list of a region: member addresses, the IDs and names of removed members,
+ * the agreed versions and the repairs. It is stored with the `ConfState` and included in snapshots, so all members have
  * the same list at the same index. Configuration changes carry updates in a `ConfChangeContext`.
  *
  * @module
@@ -14,10 +14,12 @@ import {
   type MemberRecord,
   NO_PEER,
   type PeerId,
+  type Repairs,
   type Versions,
 } from "../../raft/mod.ts";
 import { isAddress, sharesEndpoint } from "../../transport/address.ts";
 import { isId } from "./payloads.ts";
+import { withoutMembers } from "./repairs.ts";
 
 /** Maximum length of a member's name: that of a host name. */
 export const NAME_LENGTH_MAX = 253;
@@ -32,6 +34,8 @@ export interface ChangeContext {
   readonly versions?: Versions | undefined;
   /** Whether `versions` are the agreed versions for all later entries. */
   readonly isFinal?: boolean;
+  /** If set, the findings and rebuilds from this change on. */
+  readonly repairs?: Repairs | undefined;
 }
 
 /**
@@ -47,7 +51,9 @@ export function afterChange(list: MemberList, change: ConfChangeV2, index: numbe
     else if (type !== "update-node") removed.delete(peerId);
   }
   const records = new Map(list.records.map((record) => [record.peerId, record]));
-  const { members = [], versions, isFinal } = decodeChangeContext(change.context) ?? {};
+  const context = decodeChangeContext(change.context);
+  const { members = [], versions, isFinal } = context ?? {};
+  const repairs = withoutMembers(context?.repairs ?? list.repairs, removed);
   for (const record of members) records.set(record.peerId, record);
   const upgrades = versions && isFinal
     ? [...list.upgrades ?? [], { index, versions }]
@@ -63,6 +69,7 @@ export function afterChange(list: MemberList, change: ConfChangeV2, index: numbe
     ...(names.size > 0 && { removedNames: [...names].sort() }),
     ...(upgrades && { upgrades }),
     ...(versions && !isFinal && { announced: versions }),
+    ...(repairs && { repairs }),
   };
 }
 
@@ -92,14 +99,16 @@ export function encodeChangeContext({ id, ...rest }: ChangeContext): Uint8Array 
 export function decodeChangeContext(context: Uint8Array | undefined): ChangeContext | undefined {
   if (context === undefined) return undefined;
   try {
-    const { proposer, epoch, sequence, members, versions, isFinal } = pb.ConfChangeContext.decode(
-      context,
-    );
+    const { proposer, epoch, sequence, members, versions, isFinal, repairs } = pb.ConfChangeContext
+      .decode(
+        context,
+      );
     if (!members.every(hasIds)) return undefined;
     return {
       id: [proposer, epoch, sequence],
       members: members.map(fromMember),
       ...(versions && { versions, isFinal }),
+      ...(repairs && { repairs }),
     };
   } catch (error) {
     // A committed change takes effect regardless of its context.

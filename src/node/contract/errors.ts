@@ -133,12 +133,12 @@ export class StoppedError extends RequestError {
   }
 }
 
-/** This member's state differs from the majority's, so it serves no requests. Use another member. */
+/** A majority has outvoted this member, or it is being rebuilt, so it serves no requests. */
 export class DivergedError extends RequestError {
   /** Creates the error for a member that differed at log index `index`. */
   constructor(index: number, mayHaveTakenEffect: boolean) {
-    const text = `this member has diverged from the majority at index ${index}: use another ` +
-      "member, and rebuild this one";
+    const text = `this member has diverged at index ${index}: use another member until this one ` +
+      "is rebuilt";
     super("DIVERGED", text, mayHaveTakenEffect);
   }
 }
@@ -156,7 +156,7 @@ export class ApplyError extends RequestError {
 }
 
 /**
- * Reasons why a membership change or leadership transfer failed:
+ * Reasons why a membership change, leadership transfer or rebuild failed:
  *
  * - `CHANGE_IN_PROGRESS`: another change has not been applied yet. Retry.
  * - `NOT_ACCEPTED`: the leader is not accepting proposals, or the caller is not a member.
@@ -168,6 +168,8 @@ export class ApplyError extends RequestError {
  * - `NOT_CAUGHT_UP`: the learner is too far behind to be promoted. Retry later.
  * - `OUTCOME_UNKNOWN`: the leader's response was lost. Check the member list before retrying.
  * - `CANNOT_LEAD`: the target of a leadership transfer is a learner, lags or does not respond.
+ * - `CANNOT_REBUILD`: the rebuild has no usable source, or has failed. No data was deleted.
+ * - `OUTDATED`: a member's finding, or the end of its rebuild, no longer applies. Only logged.
  * - `LAST_VOTER`: no voter would remain.
  * - `QUORUM_AT_RISK`: too few of the remaining voters are active to form a quorum, or a promotion
  *   would raise the quorum while a voter does not respond.
@@ -184,6 +186,8 @@ export type MembershipErrorCode =
   | "NOT_CAUGHT_UP"
   | "OUTCOME_UNKNOWN"
   | "CANNOT_LEAD"
+  | "CANNOT_REBUILD"
+  | "OUTDATED"
   | "LAST_VOTER"
   | "QUORUM_AT_RISK";
 

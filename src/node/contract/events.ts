@@ -19,6 +19,7 @@ import type {
 import type { LogWrite } from "../../storage/contract.ts";
 import { type RequestError, StoppedError } from "./errors.ts";
 import type { ApplyBatch } from "./state_machine.ts";
+import type { RepairRequest } from "../common/repairs.ts";
 
 /**
  * The configuration produced by a membership change. It may be a later configuration if the replica
@@ -149,6 +150,8 @@ type MemberChangeKind =
     readonly isFinal: boolean;
     readonly confStateIndex: number;
   }
+  /** Changes the findings or rebuilds. */
+  | { readonly kind: "repair"; readonly request: RepairRequest }
   /** Makes a voter the leader. Writes no log entry. */
   | { readonly kind: "transfer"; readonly peerId: PeerId };
 
@@ -215,10 +218,6 @@ export type PeerEvent =
   }
   /** The last snapshot could not be restored. Directly follows its `appended` event, if any. */
   | { readonly type: "state-lost" }
-  /** The state differed from the majority's at `index`. It is kept, but no longer used. */
-  | { readonly type: "diverged"; readonly index: number }
-  /** A diverged replica may request a snapshot to replace its state. */
-  | { readonly type: "rebuild" }
   /** The snapshot that `Peer.beginRestore` accepted has been restored. */
   | { readonly type: "state-restored"; readonly index: number }
   /** The outstanding configuration is durable. */

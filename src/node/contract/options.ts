@@ -407,6 +407,19 @@ export interface RemovalOptions extends RequestOptions {
   readonly force?: boolean;
 }
 
+/**
+ * Options for rebuilding a member.
+ * @ignore
+ */
+export interface RebuildOptions extends RequestOptions {
+  /**
+   * Peer ID of the voter that has the correct state. It becomes the leader and, if it was stopped,
+   * serves again.
+   * @default a member of the majority that stopped the target. Required for any other target.
+   */
+  readonly source?: PeerId | undefined;
+}
+
 /** The options of `Node.stop`. */
 export interface StopOptions {
   /**

@@ -54,11 +54,6 @@ export interface PeerOptions {
    * @default all 0
    */
   readonly versions?: Versions;
-  /**
-   * The index at which the state was found to differ from the majority's.
-   * @default 0, for a replica that has not diverged
-   */
-  readonly divergedIndex?: number;
   /** Incarnation ID, from 0 to 2^48-1. Must be different on every start of this peer. */
   readonly epoch: number;
   /** Returns a random integer from 0 to `bound - 1`, for election timeouts. */

@@ -80,6 +80,13 @@ export function json<Value>(): Codec<Value> {
 export type ResultCodec<Result = unknown> = Codec<Result>;
 
 /**
+ * Part of a state's canonical form, or the name of the table that the following chunks belong to. A
+ * finding lists the tables that differ.
+ * @ignore
+ */
+export type DigestChunk = Uint8Array | string | { readonly table: string };
+
+/**
  * Optional methods with which members compare their state at the same log index. A member whose
  * digest differs from the majority's stops serving, so it must depend on the applied commands alone:
  * not on batching, restarts, snapshots or the runtime. See `docs/guides/divergence.md`.
@@ -95,7 +102,7 @@ export interface Digestible {
    * the first chunk, in chunks that each take a few milliseconds at most. A durable state machine
    * applies batches meanwhile; an in-memory one is paused. The node calls `return` to cancel.
    */
-  digestChunks?(): Iterable<Uint8Array | string>;
+  digestChunks?(): Iterable<DigestChunk>;
   /**
    * Name of the digest's format. Members compare only digests of the same format.
    * @default the member's application `version`

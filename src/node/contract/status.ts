@@ -5,8 +5,10 @@
  */
 
 import {
+  type Finding,
   NO_PEER,
   type PeerId,
+  type Rebuild,
   type ReplicationStatus,
   type Role,
   type Status,
@@ -232,14 +234,7 @@ export interface IncomingSnapshotStatus {
 }
 
 /** A member whose state differs from that of other members. */
-export interface Divergence {
-  /** Peer ID of the member. */
-  readonly peerId: PeerId;
-  /** Index of the command whose outcome differed, or of the check at which the digest did. */
-  readonly index: number;
-  /** True if a majority outvoted the member, which stopped serving. False if there is no majority. */
-  readonly isStopped: boolean;
-}
+export type Divergence = Finding;
 
 /** The result of `Node.checkReplicas`. */
 export interface ReplicaCheck {
@@ -257,6 +252,8 @@ export interface NodeStatus extends PeerStatus, Omit<SessionStatus, "counters"> 
   readonly counters: Readonly<PeerCounters & SessionCounters>;
   /** The members known to differ, including this one. See `docs/guides/divergence.md`. */
   readonly divergences: readonly Divergence[];
+  /** The latest rebuild of each member that has had one. At most one is running. */
+  readonly rebuilds: readonly Rebuild[];
   /** The members that hold back an upgrade. Empty unless some member supports a higher version. */
   readonly upgradeBlockers: readonly UpgradeBlocker[];
   /** Snapshots being sent to other nodes. */

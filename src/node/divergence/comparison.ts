@@ -1,29 +1,28 @@
 /**
  * Compares one replica with the other members of its region. Each replica judges only itself, from
- * reports that `DivergenceMonitor` fetches. See `docs/internals/divergence.md`.
+ * reports that `DivergenceMonitor` fetches. It judges a difference again in every round until the
+ * log has recorded the finding. See `docs/internals/divergence.md`.
  *
  * @module
  */
 
 import { errorMessage } from "../../base/error_message.ts";
-import type {
-  ComparisonQuery,
-  ComparisonReport,
-  ReplicaVerdict,
-} from "../../proto/generated/raft.ts";
+import type { ComparisonQuery, ComparisonReport } from "../../proto/generated/raft.ts";
 import type { Logger, PeerId } from "../../raft/mod.ts";
+import { findingOf, type RepairRequest, runningRebuild } from "../common/repairs.ts";
 import type { Clock } from "../contract/clock.ts";
 import type { ApplyBatch, Digestible } from "../contract/state_machine.ts";
-import type { Divergence } from "../contract/status.ts";
 import type { Peer } from "../peer/peer.ts";
 import { Digest } from "./digest.ts";
 import { OutcomeLog } from "./outcome_log.ts";
+import type { Provenance } from "./provenance.ts";
 import {
   compareDigests,
   compareOutcomes,
   type Difference,
+  type Electorate,
   isMajority,
-  type Voters,
+  votesOf,
 } from "./verdict.ts";
 
 /** Digests kept for members that finish theirs later. */
@@ -32,7 +31,7 @@ const DIGESTS_KEPT = 8;
 /** Digests computed concurrently. Further checks are skipped. */
 const DIGESTS_RUNNING_MAX = 2;
 
-/** Rounds for which a lagging voter is awaited before a difference is reported as undecided. */
+/** Rounds for which a lagging member is awaited before a comparison ends without it. */
 const PATIENCE_ROUNDS = 4;
 
 /** The reports of the members that responded, by peer ID. */
@@ -42,13 +41,30 @@ export type Reports = ReadonlyMap<PeerId, ComparisonReport>;
 export interface ComparisonDeps {
   readonly peer: Peer;
   readonly machine: Digestible;
+  readonly provenance: Provenance;
   /** Only digests of the same format are compared. */
   readonly digestFormat: string;
   readonly clock: Clock;
   readonly logger: Logger;
   /** Schedules a round of comparison. */
   readonly changed: (isUrgent: boolean) => void;
+  readonly storageFailed: (error: unknown) => void;
 }
+
+/** The responses to one query. */
+interface Round {
+  readonly query: ComparisonQuery;
+  readonly electorate: Electorate;
+  /** All other members, whether or not they responded. */
+  readonly peerIds: readonly PeerId[];
+  /** The reports of the members in service. */
+  readonly reports: Reports;
+  /** The part of `reports` that is from voters. */
+  readonly votes: Reports;
+}
+
+/** A finding for the log, or `pending` if a later round must decide, or undefined once settled. */
+type Verdict = RepairRequest["report"] | "pending";
 
 /** The comparison of a replica's state since it started or was last restored. */
 export class Comparison {
@@ -62,7 +78,6 @@ export class Comparison {
   readonly #outcomes: OutcomeLog;
   /** Commit index at the start. Earlier check entries are replayed, and too old to compare. */
   readonly #startIndex: number;
-  readonly #isRestored: boolean;
   /** The first index whose outcome has not been compared. */
   #nextIndex: number;
   #digests: Digest[] = [];
@@ -70,26 +85,15 @@ export class Comparison {
   #judgedIndex = 0;
   /** The last index at which a majority had this replica's digest. */
   #verifiedIndex = 0;
-  /** A difference that no majority has decided. */
-  #dispute: Difference | undefined;
-  /** Members that received a snapshot of the disputed state, and so only repeat their leader. */
-  readonly #copies = new Set<PeerId>();
-  /** Voters whose outcomes no longer count, with the index at which they differed. */
-  readonly #discredited = new Map<PeerId, number>();
-  /** The differences that other members have reported about themselves. */
-  readonly #others = new Map<PeerId, Divergence>();
-  /** Whether some member may not know this replica's latest verdict. */
-  #hasNews: boolean;
+  /** Index of the difference whose cause the next query asks for, or 0. */
+  #detailIndex = 0;
 
-  /** @param rebuiltIndex Index of the snapshot that has just replaced the state, if one has. */
-  constructor(deps: ComparisonDeps, rebuiltIndex?: number) {
-    const { peer } = this.#deps = deps;
-    const lastApplied = rebuiltIndex ?? peer.lastApplied;
+  /** @param lastApplied The index of the state. */
+  constructor(deps: ComparisonDeps, lastApplied: number) {
+    this.#deps = deps;
     this.#outcomes = new OutcomeLog(lastApplied);
     this.#nextIndex = lastApplied + 1;
-    this.#startIndex = Math.max(peer.commitIndex, lastApplied);
-    this.#isRestored = rebuiltIndex !== undefined;
-    this.#hasNews = peer.divergedIndex > 0;
+    this.#startIndex = Math.max(deps.peer.commitIndex, lastApplied);
   }
 
   get hasDigest(): boolean {
@@ -108,39 +112,8 @@ export class Comparison {
 
   /** Whether another round is needed. */
   get isPending(): boolean {
-    if (this.#hasNews) return true;
     if (this.#deps.peer.lacksState) return false;
     return this.#nextIndex <= this.#outcomes.lastIndex || this.#unjudged !== undefined;
-  }
-
-  /** The known differences of current members, including this one. */
-  get divergences(): Divergence[] {
-    const { peer } = this.#deps;
-    const own = divergenceOf(this.verdict);
-    const others = [...this.#others.values()].filter(({ peerId }) => !peer.isRemoved(peerId));
-    return (own === undefined ? others : [own, ...others]).sort((a, b) => a.peerId - b.peerId);
-  }
-
-  /** Describes a difference that no majority has decided, if a member has one. */
-  get problem(): string | undefined {
-    if (this.#dispute === undefined && this.#others.size === 0) return undefined;
-    const disputed = this.divergences.find(({ isStopped }) => !isStopped);
-    return disputed && disputeProblem(disputed.index);
-  }
-
-  /** This replica's conclusions about itself. */
-  get verdict(): ReplicaVerdict {
-    const { peer } = this.#deps;
-    const open = this.#digests.find((digest) => digest.isRunning || this.#isUnjudged(digest));
-    const comparedIndex = Math.min(this.#nextIndex, open?.index ?? Infinity) - 1;
-    return {
-      peerId: peer.id,
-      divergedIndex: peer.divergedIndex,
-      disputedIndex: this.#dispute?.index ?? 0,
-      restoredIndex: this.#isRestored ? this.#startIndex : 0,
-      comparedIndex,
-      verifiedIndex: this.hasDigest ? this.#verifiedIndex : comparedIndex,
-    };
   }
 
   /** The newest complete digest, if it has yet to be compared. */
@@ -152,6 +125,10 @@ export class Comparison {
     return value !== "" && index > this.#judgedIndex;
   }
 
+  #digestAt(index: number): Digest | undefined {
+    return this.#digests.find((digest) => digest.index === index);
+  }
+
   /** Records an applied batch. If it ends with a check entry, starts a digest of the state. */
   applied(batch: ApplyBatch, results: readonly unknown[], isCheck: boolean): void {
     this.#outcomes.add(batch, results);
@@ -161,14 +138,15 @@ export class Comparison {
   }
 
   #startDigest(index: number): void {
-    const { machine, clock, logger, changed } = this.#deps;
+    const { peer, machine, clock, logger, changed } = this.#deps;
     this.hasNewCommands = false;
     this.checkIndex = index;
     const running = this.#digests.filter((digest) => digest.isRunning).length;
     if (!this.hasDigest || running >= DIGESTS_RUNNING_MAX) return;
     const digest = new Digest(index, clock, (error) => {
       if (error === undefined) return changed(true);
-      logger.warn(`${this.#name} skipped the digest at index ${index}: ${errorMessage(error)}`);
+      const name = `region ${peer.regionId} peer ${peer.id}:`;
+      logger.warn(`${name} skipped the digest at index ${index}: ${errorMessage(error)}`);
     });
     this.#digests = [...this.#digests, digest]
       .filter((kept, at, all) => kept.isRunning || at >= all.length - DIGESTS_KEPT);
@@ -180,177 +158,159 @@ export class Comparison {
     for (const digest of this.#digests) digest.cancel();
   }
 
-  /** Schedules rounds until every member has this replica's verdict. */
-  announce(): void {
-    this.#hasNews = true;
-    this.#deps.changed(true);
-  }
-
   /** Returns the query for the next round. */
   query(): ComparisonQuery {
+    const { regionId, id: peerId } = this.#deps.peer;
     const { firstIndex, lastIndex } = this.#outcomes.range(this.#nextIndex, Infinity);
-    return {
-      regionId: this.#deps.peer.regionId,
-      verdict: this.verdict,
-      firstIndex,
-      lastIndex,
-      digestIndex: this.#unjudged?.index ?? 0,
-      urgent: false,
-      rebuild: false,
-    };
+    const [digestIndex, detailIndex] = [this.#unjudged?.index ?? 0, this.#detailIndex];
+    return { regionId, peerId, firstIndex, lastIndex, digestIndex, detailIndex, urgent: false };
   }
 
-  /** Responds to another member's query. A replica without valid state reports only its verdict. */
-  report({ firstIndex, lastIndex, digestIndex }: ComparisonQuery): Partial<ComparisonReport> {
-    const { peer, digestFormat } = this.#deps;
-    const report = { regionId: peer.regionId, verdict: this.verdict };
-    if (peer.lacksState) return report;
-    const digest = this.#digests.find(({ index }) => index === digestIndex);
+  /** Responds to another member's query. A replica that is out of service reports no state. */
+  report(query: ComparisonQuery): Partial<ComparisonReport> {
+    const { peer, provenance: { sources }, digestFormat } = this.#deps;
+    const { regionId, id: peerId, confStateIndex } = peer;
+    if (peer.lacksState) return { regionId, peerId, confStateIndex };
+    const open = this.#digests.find((digest) => digest.isRunning || this.#isUnjudged(digest));
+    const comparedIndex = Math.min(this.#nextIndex, open?.index ?? Infinity) - 1;
+    const digest = this.#digestAt(query.digestIndex);
     return {
-      ...report,
-      ...this.#outcomes.range(firstIndex, lastIndex),
+      ...{ regionId, peerId, confStateIndex, sources, comparedIndex },
+      ...this.#outcomes.range(query.firstIndex, query.lastIndex),
+      ...digest?.value && { digest: digest.value, digestFormat },
       lastApplied: this.#outcomes.lastIndex,
       hashing: digest?.isRunning,
-      ...digest?.value && { digest: digest.value, digestFormat },
+      verifiedIndex: this.hasDigest ? this.#verifiedIndex : comparedIndex,
+      exception: this.#outcomes.exceptionAt(query.detailIndex),
+      tables: this.#digestAt(query.detailIndex)?.tables,
     };
   }
 
-  /** Records what another member has concluded about itself. */
-  heard(verdict: ReplicaVerdict): void {
-    const { peerId, restoredIndex } = verdict;
-    const divergence = divergenceOf(verdict);
-    if (divergence?.isStopped && !this.#others.get(peerId)?.isStopped) {
-      const text = `peer ${peerId} has diverged at index ${divergence.index}: rebuild it`;
-      this.#deps.logger.warn(`${this.#name} ${text}`);
-    }
-    if (divergence === undefined) this.#others.delete(peerId);
-    else this.#others.set(peerId, divergence);
-    if (restoredIndex >= (this.#discredited.get(peerId) ?? Infinity)) {
-      this.#discredited.delete(peerId);
-    }
-    const dispute = this.#dispute;
-    if (restoredIndex >= (dispute?.index ?? Infinity)) this.#copies.add(peerId);
-    if (dispute?.peerIds.includes(peerId) && restoredIndex >= dispute.index) {
-      const peerIds = dispute.peerIds.filter((id) => id !== peerId);
-      this.#setDispute(peerIds.length === 0 ? undefined : { ...dispute, peerIds });
-    }
-  }
-
-  /**
-   * Evaluates the responses to `query`.
-   *
-   * @param isComplete Whether all members responded.
-   * @returns The index at which a majority has outvoted this replica, or 0.
-   */
-  judge(query: ComparisonQuery, reports: Reports, isComplete: boolean): number {
-    const { peer } = this.#deps;
-    const [sent, now] = [query.verdict!, this.verdict];
-    const isTold = sent.divergedIndex === now.divergedIndex &&
-      sent.disputedIndex === now.disputedIndex;
-    if (isComplete && isTold) this.#hasNews = false;
+  /** Evaluates the responses of `peerIds` to `query`. Returns a finding that the log lacks, if any. */
+  judge(query: ComparisonQuery, peerIds: readonly PeerId[], all: Reports): RepairRequest["report"] {
+    const { peer, provenance } = this.#deps;
     this.attempts++;
-    if (peer.lacksState) return 0;
-    const config = peer.status();
-    if (!this.#dispute?.peerIds.some((id) => isVoter(config, id))) this.#copies.clear();
-    const voters = new Map(
-      [...reports].filter(([id, { lastApplied }]) =>
-        lastApplied > 0 && isVoter(config, id) && !this.#copies.has(id)
-      ),
+    if (peer.lacksState) return undefined;
+    const { voters, votersOutgoing } = peer.status();
+    const reports = new Map([...all].filter(([, { lastApplied }]) => lastApplied > 0));
+    const votes = new Map(
+      [...reports].filter(([id]) => [...voters, ...votersOutgoing].includes(id)),
     );
-    const outvotedAt = this.#judgeOutcomes(query, config, voters) ||
-      this.#judgeDigest(query, config, voters);
+    const sourcesOf = (id: PeerId) => id === peer.id ? provenance.sources : all.get(id)!.sources;
+    const { findings = [] } = peer.members.repairs ?? {};
+    const electorate = { voters, votersOutgoing, sourcesOf, findings };
+    const round = { query, electorate, peerIds, reports, votes };
+    const finding = this.#judgeOutcomes(round) ?? this.#judgeDigest(round);
     const hasProgressed = this.#nextIndex > query.firstIndex ||
-      [...voters.values()].some(({ hashing }) => hashing);
+      [...reports.values()].some(({ hashing }) => hashing);
     if (hasProgressed || !this.isPending) this.attempts = 0;
-    return outvotedAt;
+    return finding;
   }
 
-  #judgeOutcomes(query: ComparisonQuery, config: Voters, reports: Reports): number {
+  #judgeOutcomes(round: Round): RepairRequest["report"] {
+    const { query, electorate, votes } = round;
     const { id } = this.#deps.peer;
     const own = this.#outcomes.range(query.firstIndex, query.lastIndex);
-    const credible = new Map([...reports].filter(([peerId]) => !this.#discredited.has(peerId)));
-    const reached = (index: number) => idsOf(reports, ({ lastIndex }) => lastIndex >= index);
+    const reached = (index: number) => idsOf(votes, ({ lastIndex }) => lastIndex >= index);
     // Members that apply the entries later compare them with this replica's outcomes.
-    const ends = [own, ...reports.values()].map(({ lastIndex }) => lastIndex)
-      .filter((end) => end <= own.lastIndex && isMajority(config, [id, ...reached(end)]));
-    let nextIndex = Math.max(this.#nextIndex - 1, ...ends) + 1;
-    for (const difference of compareOutcomes(config, id, own, credible)) {
-      const { index, peerIds, majority } = difference;
-      if (majority === "other") return index;
-      if (majority === "own" && this.#dispute?.index === index) this.#setDispute(undefined);
-      if (majority === "none" && !this.#isFinal(difference, config, reports, reached(index))) {
-        nextIndex = Math.min(nextIndex, index);
-      } else for (const peerId of peerIds) this.#discredited.set(peerId, index);
-    }
-    this.#nextIndex = nextIndex;
-    const isTruncated = nextIndex > own.lastIndex && own.lastIndex < this.#outcomes.lastIndex &&
-      own.failures.at(-1) === own.lastIndex;
+    const ends = [own, ...votes.values()].map(({ lastIndex }) => lastIndex)
+      .filter((end) => end <= own.lastIndex && isMajority(electorate, [id, ...reached(end)]));
+    const difference = compareOutcomes(electorate, id, own, votes);
+    const verdict = difference && this.#verdictOn(difference, round, reached(difference.index));
+    const nextIndex = Math.max(this.#nextIndex - 1, ...ends) + 1;
+    this.#nextIndex = verdict === undefined ? nextIndex : Math.min(nextIndex, difference!.index);
+    const isTruncated = this.#nextIndex > own.lastIndex &&
+      own.lastIndex < this.#outcomes.lastIndex && own.failures.at(-1) === own.lastIndex;
     if (isTruncated) this.#deps.changed(true);
-    return 0;
+    return verdict === "pending" ? undefined : verdict;
   }
 
-  #judgeDigest({ digestIndex: index }: ComparisonQuery, config: Voters, reports: Reports): number {
+  #judgeDigest(round: Round): RepairRequest["report"] {
+    const { query: { digestIndex: index }, electorate, reports, votes } = round;
     const { peer, digestFormat } = this.#deps;
-    const own = this.#digests.find((digest) => digest.index === index)?.value;
-    if (!own) return 0;
-    const comparable = idsOf(reports, (it) => it.digest !== "" && it.digestFormat === digestFormat);
-    const digests = new Map(comparable.map((id) => [id, reports.get(id)!.digest]));
-    const difference = compareDigests(config, peer.id, index, own, digests);
-    if (difference.majority === "other") return index;
-    for (const [id, digest] of digests) if (digest === own) this.#discredited.delete(id);
-    if (difference.majority === "own") {
-      this.#verifiedIndex = index;
-      if ((this.#dispute?.index ?? Infinity) <= index) this.#setDispute(undefined);
-    } else {
-      if (idsOf(reports, ({ hashing }) => hashing).length > 0) return 0;
-      const reached = idsOf(reports, ({ lastApplied }) => lastApplied >= index);
-      if (!this.#isFinal(difference, config, reports, reached)) return 0;
-    }
-    this.#judgedIndex = index;
-    return 0;
+    const own = this.#digestAt(index)?.value;
+    if (!own) return undefined;
+    const comparable = idsOf(votes, (it) => it.digest !== "" && it.digestFormat === digestFormat);
+    const digests = new Map(comparable.map((id) => [id, votes.get(id)!.digest]));
+    const equal = idsOf(reports, (it) => it.digest === own && it.digestFormat === digestFormat);
+    const reached = idsOf(votes, ({ lastApplied, hashing }) => lastApplied >= index && !hashing);
+    const difference = compareDigests(electorate, peer.id, index, own, digests);
+    const verdict = difference === undefined
+      ? this.#confirm(round, equal, reached)
+      : this.#verdictOn(difference, round, reached);
+    if (verdict === undefined) this.#judgedIndex = index;
+    return verdict === "pending" ? undefined : verdict;
   }
 
   /**
-   * Handles a comparison without a majority, and returns whether every voter has had its say.
+   * Handles a digest that is not disputed: it confirms the state's sources, and may end a dispute.
    *
-   * @param reached The voters that have applied the entry in question.
+   * @param equal The members that have the same digest.
+   * @param reached The voters that have applied the check entry, and are not hashing.
    */
-  #isFinal(difference: Difference, config: Voters, reports: Reports, reached: PeerId[]): boolean {
-    const { id } = this.#deps.peer;
-    const isAwaited = reached.length < reports.size && this.attempts <= PATIENCE_ROUNDS;
-    if (difference.peerIds.length > 0 && !isAwaited && this.#dispute === undefined) {
-      this.#deps.logger.error(`${this.#name} ${disputeProblem(difference.index)}`);
-      this.#setDispute(difference);
+  #confirm(round: Round, equal: PeerId[], reached: PeerId[]): Verdict {
+    const { query: { digestIndex: index }, electorate, peerIds, reports } = round;
+    const { peer, provenance, storageFailed } = this.#deps;
+    // If all members agree, no other state exists that the sources could have got wrong.
+    const isConfirmed = equal.length === peerIds.length ||
+      equal.some((id) => votesOf(electorate, [peer.id, id]) === 2);
+    if (isConfirmed) provenance.confirm(index)?.catch(storageFailed);
+    const dispute = findingOf(peer.members, peer.id);
+    if (dispute && dispute.index < index && dispute.differsFrom.every((id) => equal.includes(id))) {
+      return { peerId: peer.id, index, isStopped: false, differsFrom: [], cause: "" };
     }
-    return [...config.voters, ...config.votersOutgoing]
-      .every((voter) => voter === id || reached.includes(voter) || this.#copies.has(voter));
+    if (!isMajority(electorate, [peer.id, ...equal])) {
+      return hasHeardAll(electorate, [peer.id, ...reached]) ? undefined : "pending";
+    }
+    this.#verifiedIndex = index;
+    const needsMore = dispute !== undefined || (!isConfirmed && provenance.sources.length > 0);
+    const late = idsOf(reports, ({ lastApplied, hashing }) => lastApplied < index || hashing);
+    return needsMore && late.length > 0 && this.attempts <= PATIENCE_ROUNDS ? "pending" : undefined;
   }
 
-  #setDispute(dispute: Difference | undefined): void {
-    this.#dispute = dispute;
-    if (dispute === undefined) this.#copies.clear();
-    this.announce();
+  /**
+   * Handles a difference in which this replica has no majority.
+   *
+   * @param reached The voters that have a say about the entry in question.
+   */
+  #verdictOn({ index, peerIds, majority }: Difference, round: Round, reached: PeerId[]): Verdict {
+    const { peer, changed } = this.#deps;
+    const isStopped = majority === "other" && runningRebuild(peer.members)?.source !== peer.id;
+    const isAwaited = reached.length < round.votes.size && this.attempts <= PATIENCE_ROUNDS;
+    if (!isStopped && isAwaited) return "pending";
+    const { differsFrom = [] } = findingOf(peer.members, peer.id) ?? {};
+    if (!isStopped && peerIds.every((id) => differsFrom.includes(id))) {
+      // A voter that has yet to respond may decide the dispute.
+      return hasHeardAll(round.electorate, [peer.id, ...reached]) ? undefined : "pending";
+    }
+    if (round.query.detailIndex === index) {
+      const cause = this.#causeOf(index, peerIds.map((id) => round.reports.get(id)!));
+      return { peerId: peer.id, index, isStopped, differsFrom: peerIds, cause };
+    }
+    this.#detailIndex = index;
+    changed(true);
+    return "pending";
   }
 
-  get #name(): string {
-    return `region ${this.#deps.peer.regionId} peer ${this.#deps.peer.id}:`;
+  /** Describes the difference at `index` from the details in the opponents' reports. */
+  #causeOf(index: number, opponents: readonly ComparisonReport[]): string {
+    const digest = this.#digestAt(index);
+    if (digest !== undefined) {
+      const names = opponents.flatMap(({ tables }) => digest.differingTables(tables));
+      if (names.length === 0) return "the digests differ";
+      return `the rows differ in ${[...new Set(names)].map((it) => `table "${it}"`).join(", ")}`;
+    }
+    const hasThrown = this.#outcomes.range(index, index).failures.length > 0;
+    const { peerId, exception } = hasThrown
+      ? { peerId: this.#deps.peer.id, exception: this.#outcomes.exceptionAt(index) }
+      : opponents[0];
+    return `the command threw on peer ${peerId}, but not on all members` +
+      (exception ? `: ${exception}` : "");
   }
 }
 
-/** Returns the difference that a verdict states, if any. */
-export function divergenceOf(verdict: ReplicaVerdict): Divergence | undefined {
-  const { peerId, divergedIndex, disputedIndex } = verdict;
-  const index = divergedIndex || disputedIndex;
-  return index === 0 ? undefined : { peerId, index, isStopped: divergedIndex > 0 };
-}
-
-function disputeProblem(index: number): string {
-  return `the replicas differ at index ${index}, and no majority of the voters agrees: all keep ` +
-    "serving. Start any voter that is down, or choose the correct member and rebuild the others";
-}
-
-function isVoter({ voters, votersOutgoing }: Voters, id: PeerId): boolean {
-  return voters.includes(id) || votersOutgoing.includes(id);
+function hasHeardAll({ voters, votersOutgoing }: Electorate, heard: readonly PeerId[]): boolean {
+  return [...voters, ...votersOutgoing].every((voter) => heard.includes(voter));
 }
 
 function idsOf(reports: Reports, matches: (report: ComparisonReport) => boolean): PeerId[] {

@@ -1,7 +1,7 @@
 /**
- * Exchanges the reports with which replicas detect divergence, and starts digest checks. One
- * request per node carries the queries of many regions, outside the Raft log. A region without new
- * commands causes no traffic, and a comparison does not wake a quiesced one.
+ * Exchanges the reports with which replicas detect divergence, starts digest checks, and takes
+ * findings and rebuilds to the log. One request per node carries the queries of many regions. A
+ * region without new commands causes no traffic, and a comparison does not wake a quiesced one.
  *
  * @module
  */
@@ -13,18 +13,19 @@ import {
   ComparisonResponse,
   PeerRequest,
 } from "../../proto/generated/raft.ts";
-import type { PeerId } from "../../raft/mod.ts";
-import { throwIfCancelled } from "../common/cancellation.ts";
+import type { PeerId, Rebuild } from "../../raft/mod.ts";
+import { inDoubt, throwIfCancelled } from "../common/cancellation.ts";
 import { CHECK_COMMAND } from "../common/envelope.ts";
 import { decodePayload } from "../common/payloads.ts";
-import { InternalError, MembershipError, TimedOutError } from "../contract/errors.ts";
-import type { RequestOptions } from "../contract/options.ts";
+import { findingOf, type RepairRequest, runningRebuild } from "../common/repairs.ts";
+import { InternalError, MembershipError, RequestError, TimedOutError } from "../contract/errors.ts";
+import type { RebuildOptions, RequestOptions } from "../contract/options.ts";
 import type { ReplicaCheck } from "../contract/status.ts";
 import type { NodeMembers } from "../membership/node_members.ts";
 import type { NodeContext } from "../node_context.ts";
 import type { Region } from "../region/region.ts";
 import type { Calls } from "../requests/calls.ts";
-import { divergenceOf, type Reports } from "./comparison.ts";
+import type { Reports } from "./comparison.ts";
 
 /** Timeout of a request for reports. */
 const REQUEST_MS = 2_000;
@@ -34,6 +35,9 @@ const QUERIES_MAX = 256;
 
 /** Failures after which a response omits the remaining regions' outcomes, to stay within 64 KiB. */
 const RESPONSE_FAILURES_MAX = 4_096;
+
+/** Failures that take about as much of a response as the digest of one table. */
+const TABLE_FAILURES = 8;
 
 /** Election timeouts between rounds while each one succeeds. A round costs a call per node. */
 const STEADY_TIMEOUTS = 3;
@@ -79,6 +83,10 @@ export class DivergenceMonitor {
   readonly #pending = new Map<Region, number>();
   /** Regions that await a periodic check: when it is due, and the index of their previous one. */
   readonly #unchecked = new Map<Region, { readonly dueAt: number; readonly after: number }>();
+  /** Regions in which this node may have a part in a rebuild. */
+  readonly #rebuilding = new Set<Region>();
+  /** Regions with a request to their leader in flight. */
+  readonly #requesting = new Set<Region>();
   /** The region whose periodic check this node started last. */
   #checking: Region | undefined;
   #ticks = 0;
@@ -95,6 +103,7 @@ export class DivergenceMonitor {
   readonly changed = (region: Region, isUrgent: boolean): void => {
     if (isUrgent || !this.#pending.has(region)) this.#pending.set(region, 0);
     this.#isUrgent ||= isUrgent;
+    if (isUrgent) this.#rebuilding.add(region);
     if (this.#unchecked.get(region)?.after !== region.comparison.checkIndex) this.#plan(region);
   };
 
@@ -102,6 +111,7 @@ export class DivergenceMonitor {
   release(region: Region): void {
     this.#pending.delete(region);
     this.#unchecked.delete(region);
+    this.#rebuilding.delete(region);
     if (this.#checking === region) this.#checking = undefined;
   }
 
@@ -109,6 +119,7 @@ export class DivergenceMonitor {
     const isDue = ++this.#ticks % this.#deps.electionTick === 0 &&
       this.#ticks >= this.#nextRoundTick;
     this.#startPeriodicCheck(now);
+    for (const region of this.#rebuilding) this.#advanceRebuild(region);
     if (this.#isBusy || this.#pending.size === 0 || !(isDue || this.#isUrgent)) return;
     this.#isBusy = true;
     this.#isUrgent = false;
@@ -124,17 +135,15 @@ export class DivergenceMonitor {
     let failures = 0;
     for (const query of comparison.queries.slice(0, QUERIES_MAX)) {
       const region = regions.get(query.regionId);
-      if (region === undefined || region.isStopped || query.verdict === undefined) continue;
-      const { peerId } = query.verdict;
+      if (region === undefined || region.isStopped) continue;
+      const { peerId } = query;
       if (members.nodeOf(region.peer, peerId) !== fromNodeId) continue;
       if (!otherMembers(region).includes(peerId)) continue;
-      region.comparison.heard(query.verdict);
-      if (query.rebuild) region.rebuild();
       if (query.urgent && region.comparison.isPending) this.changed(region, true);
       const report = region.comparison.report(query);
-      const count = report.failures?.length ?? 0;
+      const count = (report.failures?.length ?? 0) + TABLE_FAILURES * (report.tables?.length ?? 0);
       if (failures + count > RESPONSE_FAILURES_MAX) {
-        reports.push({ ...report, lastIndex: 0, failures: [] });
+        reports.push({ ...report, lastIndex: 0, failures: [], tables: [] });
       } else {
         failures += count;
         reports.push(report);
@@ -157,19 +166,27 @@ export class DivergenceMonitor {
       if (region.comparison.isPending) this.changed(region, true);
       const [reports] = await this.#ask([{ region, query, peerIds }]);
       const all = [region.comparison.report(query), ...reports.values()];
-      const verdicts = all.map(({ verdict }) => verdict!);
       const state = all.map(({ lastApplied = 0 }) => Math.min(lastApplied, index)).join();
       const now = clock.now();
       if (state !== progress || all.some(({ hashing }) => hashing)) progressAt = now;
       progress = state;
       for (const [id, { hashing }] of reports) hashingAt.set(id, hashing ? now : -Infinity);
       if (now - Math.max(...hashingAt.values()) < SILENT_TIMEOUTS * timeoutMs) continue;
-      const isDone = verdicts.every((it) => it.comparedIndex >= index || it.divergedIndex > 0);
+      const { members, confStateIndex } = region.peer;
+      // A member compares on only after its finding is in the log, which this one must then apply.
+      const isDone = all.every(({ peerId, comparedIndex = 0, confStateIndex: known = 0 }) =>
+        known <= confStateIndex &&
+        (comparedIndex >= index || findingOf(members, peerId!)?.isStopped)
+      );
       if (!isDone && now - progressAt < STALL_TIMEOUTS * timeoutMs) continue;
-      const decided = verdicts.filter((it) => it.verifiedIndex >= index || divergenceOf(it));
+      const { findings: divergences = [] } = members.repairs ?? {};
+      const decided = [
+        ...divergences,
+        ...all.filter(({ verifiedIndex = 0 }) => verifiedIndex >= index),
+      ];
       return {
         index,
-        divergences: region.comparison.divergences,
+        divergences,
         unchecked: [region.peerId, ...peerIds].sort((a, b) => a - b)
           .filter((id) => !decided.some(({ peerId }) => peerId === id)),
       };
@@ -177,26 +194,66 @@ export class DivergenceMonitor {
   }
 
   /** Implements `Node.rebuild`. */
-  async rebuild(peerId: PeerId, options: RequestOptions): Promise<void> {
+  async rebuild(peerId: PeerId, options: RebuildOptions): Promise<Rebuild> {
     const { calls } = this.#deps;
+    const { source = 0 } = options;
     const deadline = calls.deadline(options);
-    throwIfCancelled("rebuild", options.signal);
-    for (;; await this.#pause("rebuild", options)) {
-      const region = calls.region(options.regionId);
-      let verdict: ComparisonReport["verdict"];
-      if (peerId === region.peerId) {
-        region.rebuild();
-        verdict = region.comparison.verdict;
-      } else if (otherMembers(region).includes(peerId)) {
-        const query = { ...statusQuery(region), rebuild: true };
-        const [reports] = await this.#ask([{ region, query, peerIds: [peerId] }]);
-        verdict = reports.get(peerId)?.verdict;
-      } else throw new MembershipError("UNKNOWN_PEER", `peer ${peerId} is not a member`, false);
-      if (verdict !== undefined && divergenceOf(verdict) === undefined) return;
-      if (calls.now() < deadline) continue;
-      const reason = verdict === undefined ? "does not respond" : "has no snapshot yet";
-      throw new TimedOutError("rebuild", true, `peer ${peerId} ${reason}`);
+    const request = { start: { peerId, source } };
+    const { index } = await calls.changeMembers({ kind: "repair", request }, options);
+    try {
+      for (;; await this.#pause("rebuild", options)) {
+        const { members, confStateIndex } = calls.region(options.regionId).peer;
+        const rebuild = members.repairs?.rebuilds.find((it) => it.peerId === peerId);
+        const isSuperseded = rebuild === undefined || (source !== 0 && source !== rebuild.source);
+        if (confStateIndex >= index && (isSuperseded || !rebuild.isRunning)) {
+          const failure = isSuperseded ? "a later change superseded it" : rebuild.failure;
+          if (failure === "") return rebuild!;
+          const text = `the rebuild of peer ${peerId} has failed: ${failure}`;
+          throw new MembershipError("CANNOT_REBUILD", text, true);
+        }
+        if (calls.now() >= deadline) throw new TimedOutError("rebuild", true, "it continues");
+      }
+    } catch (error) {
+      throw error instanceof RequestError ? inDoubt("rebuild", error) : error;
     }
+  }
+
+  /** Reports the outcome of this replica's rebuild, or takes the leadership as a rebuild's source. */
+  #advanceRebuild(region: Region): void {
+    const { peer, replacement, regionId } = region;
+    const { source, index = 0 } = runningRebuild(peer.members) ?? {};
+    const end = replacement.outcome;
+    if (region.isStopped || (source !== peer.id && !replacement.isRebuilding)) {
+      this.#rebuilding.delete(region);
+    } else if (end !== undefined) {
+      this.#submit(region, { end }, () => replacement.reported(end.index));
+    } else if (source !== peer.id) return;
+    else if (peer.phase === "lost") {
+      this.#submit(region, {
+        end: { index, keptAt: "", failure: "its source has lost its state" },
+      });
+    } else if (peer.state !== "leader" && peer.lastApplied >= index) {
+      // Only a leader sends snapshots.
+      this.#request(region, () => this.#deps.calls.transferLeader(peer.id, { regionId }));
+    }
+  }
+
+  /** Sends a request to the leader. Calls `decided` if it was recorded or is outdated. */
+  #submit(region: Region, request: RepairRequest, decided?: () => void): void {
+    const { regionId } = region;
+    this.#request(region, async () => {
+      await this.#deps.calls.changeMembers({ kind: "repair", request }, { regionId })
+        .catch((error) => error.code === "OUTDATED" || Promise.reject(error));
+      decided?.();
+    });
+  }
+
+  /** Runs at most one request per region at a time. A later tick or round repeats a failed one. */
+  #request(region: Region, send: () => Promise<unknown>): void {
+    if (this.#requesting.has(region)) return;
+    this.#requesting.add(region);
+    send().catch((error) => this.#deps.logger.debug(`region ${region.regionId}: ${error.message}`))
+      .finally(() => this.#requesting.delete(region));
   }
 
   async #pause(operation: string, { signal }: RequestOptions): Promise<void> {
@@ -253,11 +310,12 @@ export class DivergenceMonitor {
       for (const [at, { region, comparison, query, peerIds }] of inquiries.entries()) {
         // A snapshot may have replaced the state that the query was about.
         if (region.isStopped || region.comparison !== comparison) continue;
-        const reports = responses[at];
-        const index = region.installing
-          ? 0
-          : comparison.judge(query, reports, reports.size === peerIds.length);
-        if (index > 0) region.diverged(index);
+        const report = region.installing
+          ? undefined
+          : comparison.judge(query, peerIds, responses[at]);
+        if (report !== undefined) {
+          this.#submit(region, { report }, () => this.changed(region, true));
+        }
         if (comparison.attempts > 0) this.#nextRoundTick = 0;
         if (!comparison.isPending || this.#pending.has(region)) continue;
         const rounds = Math.min(Math.max(0, comparison.attempts - 1), BACKOFF_ROUNDS_MAX);
@@ -285,9 +343,7 @@ export class DivergenceMonitor {
       const byRegion = new Map(reports.map((report) => [report.regionId, report]));
       for (const { region, peerId, reports } of sent) {
         const report = byRegion.get(region.regionId);
-        if (report?.verdict?.peerId !== peerId) continue;
-        reports.set(peerId, report);
-        region.comparison.heard(report.verdict);
+        if (report?.peerId === peerId) reports.set(peerId, report);
       }
     }));
     return results;
@@ -301,5 +357,5 @@ function otherMembers({ peer }: Region): PeerId[] {
 
 /** Returns a query that asks for no outcomes. */
 function statusQuery({ comparison }: Region): ComparisonQuery {
-  return { ...comparison.query(), lastIndex: 0, digestIndex: 0 };
+  return { ...comparison.query(), lastIndex: 0, digestIndex: 0, detailIndex: 0 };
 }

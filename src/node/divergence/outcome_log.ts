@@ -14,6 +14,9 @@ const FAILURES_MAX = 128 * 1024;
 /** Failures in one range, so that it fits in a peer response. */
 export const RANGE_FAILURES_MAX = 4_096;
 
+/** Failures whose exception is remembered, and the characters kept of each. */
+const [EXCEPTIONS_MAX, EXCEPTION_LENGTH_MAX] = [8_192, 200];
+
 /** The outcomes of the entries from `firstIndex` to `lastIndex`, which may be none. */
 export interface Outcomes {
   readonly firstIndex: number;
@@ -27,6 +30,8 @@ export class OutcomeLog {
   #firstIndex: number;
   #lastIndex: number;
   #failures: number[] = [];
+  /** The messages of the last failures, in the same order. */
+  #exceptions: string[] = [];
 
   constructor(lastApplied: number) {
     this.#firstIndex = lastApplied + 1;
@@ -40,12 +45,25 @@ export class OutcomeLog {
   /** Records the next batch. A session duplicate counts as a success, since it is not applied. */
   add({ commands, lastApplied }: ApplyBatch, results: readonly unknown[]): void {
     for (let at = 0; at < commands.length; at++) {
-      if (results[at] instanceof ApplyError) this.#failures.push(commands[at].index);
+      const result = results[at];
+      if (!(result instanceof ApplyError)) continue;
+      this.#failures.push(commands[at].index);
+      this.#exceptions.push(result.message.slice(0, EXCEPTION_LENGTH_MAX));
+    }
+    if (this.#exceptions.length > 2 * EXCEPTIONS_MAX) {
+      this.#exceptions = this.#exceptions.slice(-EXCEPTIONS_MAX);
     }
     this.#lastIndex = lastApplied;
     if (this.#failures.length < FAILURES_MAX) return;
     this.#failures = this.#failures.slice(-FAILURES_MAX / 2);
     this.#firstIndex = this.#failures[0];
+  }
+
+  /** Returns the message of the exception that the command at `index` threw, if it is remembered. */
+  exceptionAt(index: number): string | undefined {
+    const position = this.#position(index);
+    if (this.#failures[position] !== index) return undefined;
+    return this.#exceptions.at(position - this.#failures.length);
   }
 
   /** Returns the known part of a range. It ends early after `RANGE_FAILURES_MAX` failures. */

@@ -1,43 +1,96 @@
 /**
- * Decides from other members' reports whether a replica has diverged. Only a majority of the voters
- * that agree with each other can outvote it, and a missing report never counts against it.
+ * Decides from other members' reports whether a replica has diverged. Only a majority of
+ * independent voters that agree with each other can outvote it, and a missing report never counts
+ * against it.
  *
  * @module
  */
 
-import type { ConfState, PeerId } from "../../raft/mod.ts";
+import type { ConfState, Finding, PeerId } from "../../raft/mod.ts";
 import type { Outcomes } from "./outcome_log.ts";
+import { NEWER_RELEASE } from "./provenance.ts";
 
 /** The voters of a region. */
 export type Voters = Pick<ConfState, "voters" | "votersOutgoing">;
 
+/** What is known about the members that are compared. */
+export interface Electorate extends Voters {
+  /** Returns a member's `Provenance.sources`. */
+  readonly sourcesOf: (peerId: PeerId) => readonly PeerId[];
+  readonly findings: readonly Finding[];
+}
+
 /** A difference between this replica and other voters. */
 export interface Difference {
   readonly index: number;
-  /** The voters that differ from this replica. */
+  /** The majority that outvotes this replica or, without one, all voters that differ from it. */
   readonly peerIds: readonly PeerId[];
   /** The side that has a majority, if either has. */
   readonly majority: "own" | "other" | "none";
 }
 
 /** Returns whether `ids` include a majority of the voters, in both halves of a joint configuration. */
-export function isMajority({ voters, votersOutgoing }: Voters, ids: readonly PeerId[]): boolean {
+export function isMajority(
+  { voters, votersOutgoing }: Voters,
+  ids: readonly PeerId[],
+  count = (ids: readonly PeerId[]) => ids.length,
+): boolean {
   const holds = (set: readonly PeerId[]) =>
-    2 * set.filter((id) => ids.includes(id)).length > set.length;
+    2 * count(set.filter((id) => ids.includes(id))) > set.length;
   return holds(voters) && (votersOutgoing.length === 0 || holds(votersOutgoing));
 }
 
+/** Counts the votes of members. Those whose states have a common source share one. */
+export function votesOf({ sourcesOf }: Electorate, ids: readonly PeerId[]): number {
+  let groups: PeerId[][] = [];
+  for (const id of ids) {
+    const lineage = [id, ...sourcesOf(id)];
+    const related = groups.filter((group) => group.some((it) => lineage.includes(it)));
+    groups = [...groups.filter((group) => !related.includes(group)), [lineage, ...related].flat()];
+  }
+  return groups.length;
+}
+
+/** Returns whether members that agree with each other outvote those in `against`. */
+function outvotes(electorate: Electorate, ids: PeerId[], against: readonly PeerId[]): boolean {
+  const isNewer = (id: PeerId) => electorate.sourcesOf(id).includes(NEWER_RELEASE);
+  const credible = ids.filter((id) => {
+    // Members that are known to differ may agree by accident.
+    const { differsFrom = [] } = electorate.findings.find(({ peerId }) => peerId === id) ?? {};
+    return !differsFrom.some((other) => ids.includes(other)) &&
+      (!isNewer(id) || against.every(isNewer));
+  });
+  return isMajority(electorate, credible, (voters) => votesOf(electorate, voters));
+}
+
 /**
- * Returns the differences between this replica's outcomes and the voters', up to the first in which
- * it lacks a majority. A voter that was outvoted has no say about later commands.
+ * Decides a difference.
+ *
+ * @param allies This replica and the voters that agree with it.
+ * @param opposed The voters that differ, each with those that agree with it.
+ */
+function decide(
+  electorate: Electorate,
+  index: number,
+  allies: PeerId[],
+  opposed: ReadonlyMap<PeerId, PeerId[]>,
+): Difference {
+  const peerIds = [...opposed.keys()];
+  if (outvotes(electorate, allies, peerIds)) return { index, peerIds, majority: "own" };
+  const majority = [...opposed.values()].find((ids) => outvotes(electorate, ids, allies));
+  return { index, peerIds: majority ?? peerIds, majority: majority ? "other" : "none" };
+}
+
+/**
+ * Returns the first difference between this replica's outcomes and the voters' in which it lacks a
+ * majority. A voter that was outvoted has no say about later commands.
  */
 export function compareOutcomes(
-  config: Voters,
+  electorate: Electorate,
   id: PeerId,
   own: Outcomes,
   others: ReadonlyMap<PeerId, Outcomes>,
-): Difference[] {
-  const found: Difference[] = [];
+): Difference | undefined {
   const remaining = new Map(others);
   for (;;) {
     const firsts = [...remaining].map(([peerId, outcomes]) => ({
@@ -46,35 +99,39 @@ export function compareOutcomes(
       index: firstDifference(own, outcomes),
     }));
     const index = Math.min(...firsts.map((first) => first.index));
-    if (index === Infinity) return found;
+    if (index === Infinity) return undefined;
     const opposed = firsts.filter((first) => first.index === index);
     const allies = firsts.filter((first) => first.index > index && covers(first.outcomes, index));
-    const isOutvoted = opposed.some(({ outcomes }) => {
-      const equal = opposed.filter((it) => firstDifference(outcomes, it.outcomes) === Infinity);
-      return isMajority(config, equal.map(({ peerId }) => peerId));
-    });
-    const isBacked = isMajority(config, [id, ...allies.map(({ peerId }) => peerId)]);
-    const peerIds = opposed.map(({ peerId }) => peerId);
-    found.push({ index, peerIds, majority: isBacked ? "own" : isOutvoted ? "other" : "none" });
-    if (!isBacked) return found;
-    for (const peerId of peerIds) remaining.delete(peerId);
+    const agreeing = (outcomes: Outcomes) =>
+      opposed.filter((it) => firstDifference(outcomes, it.outcomes) === Infinity)
+        .map(({ peerId }) => peerId);
+    const difference = decide(
+      electorate,
+      index,
+      [id, ...allies.map(({ peerId }) => peerId)],
+      new Map(opposed.map(({ peerId, outcomes }) => [peerId, agreeing(outcomes)])),
+    );
+    if (difference.majority !== "own") return difference;
+    for (const peerId of difference.peerIds) remaining.delete(peerId);
   }
 }
 
-/** Compares this replica's digest at `index` with the voters' digests of the same format. */
+/**
+ * Compares this replica's digest at `index` with the voters' digests of the same format. Returns
+ * the difference unless there is none, or this replica has a majority.
+ */
 export function compareDigests(
-  config: Voters,
+  electorate: Electorate,
   id: PeerId,
   index: number,
   own: string,
   others: ReadonlyMap<PeerId, string>,
-): Difference {
-  const peers = [...others.keys()];
-  const holders = (digest: string) => peers.filter((peerId) => others.get(peerId) === digest);
-  const peerIds = peers.filter((peerId) => others.get(peerId) !== own);
-  if (isMajority(config, [id, ...holders(own)])) return { index, peerIds, majority: "own" };
-  const isOutvoted = peerIds.some((peerId) => isMajority(config, holders(others.get(peerId)!)));
-  return { index, peerIds, majority: isOutvoted ? "other" : "none" };
+): Difference | undefined {
+  const holders = (digest: string) => [...others.keys()].filter((it) => others.get(it) === digest);
+  const opposed = [...others].filter(([, digest]) => digest !== own)
+    .map(([peerId, digest]) => [peerId, holders(digest)] as const);
+  const difference = decide(electorate, index, [id, ...holders(own)], new Map(opposed));
+  return opposed.length > 0 && difference.majority !== "own" ? difference : undefined;
 }
 
 function covers({ firstIndex, lastIndex }: Outcomes, index: number): boolean {

@@ -16,7 +16,7 @@ import type { Peer } from "../peer/peer.ts";
 /** The members of all regions of a node. */
 export class NodeMembers {
   /** Member names that other members reported, by node ID. Certificates are bound to them. */
-  readonly learnedNames = new Map<number, string>();
+  readonly learnedNames: Map<number, string> = new Map();
   readonly #nodeId: number;
   readonly #directory: PeerDirectory;
   readonly #transport: Transport;

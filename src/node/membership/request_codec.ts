@@ -109,6 +109,8 @@ function changeField(change: MemberChange): Init<pb.MemberChangeRequest> {
       return { swap: change };
     case "transfer":
       return { transfer: change };
+    case "repair":
+      return { repair: change.request };
     case "upgrade":
       throw new NodeRequestError("an upgrade cannot be forwarded");
   }
@@ -128,6 +130,8 @@ function readChange(request: pb.MemberChangeRequest): MemberChange {
       return { kind: "swap", ...positive(request.swap!) };
     case "transfer":
       return { kind: "transfer", ...positive(request.transfer!) };
+    case "repair":
+      return { kind: "repair", request: request.repair! };
     default:
       throw new NodeRequestError("unsupported kind of membership change");
   }

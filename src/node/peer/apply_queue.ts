@@ -54,8 +54,8 @@ export type ApplyConfChange = (change: ConfChange | ConfChangeV2) => ConfState;
 export interface AppliedState {
   /** Last applied index, or the index before the first log entry if the state was lost. */
   readonly lastApplied: number;
-  /** Whether the state machine lost its state. No command is applied until a snapshot arrives. */
-  readonly lacksState: boolean;
+  /** Returns the last index to apply. Later entries are skipped. See `ReplicaState`. */
+  readonly limit: () => number;
   /** The log index at which the stored configuration was applied. */
   readonly confStateIndex: number;
   /** The member list as of `confStateIndex`. */
@@ -77,9 +77,11 @@ export class ApplyQueue {
   readonly #counters: PeerCounters;
   #entries: RaftLogEntry[] = [];
   #responses: { readonly lastIndex: number; readonly messages: readonly Message[] }[] = [];
+  /** The last index that was applied or skipped. */
+  #lastIndex: number;
   #lastApplied: number;
   #confStateIndex: number;
-  #lacksState: boolean;
+  readonly #limit: () => number;
   #members: MemberList;
   #inFlight: InFlight | undefined;
   #savingConfiguration = false;
@@ -90,24 +92,24 @@ export class ApplyQueue {
   readonly #versions: Versions;
 
   constructor(applied: AppliedState, counters: PeerCounters) {
-    this.#lastApplied = applied.lastApplied;
+    this.#lastIndex = this.#lastApplied = applied.lastApplied;
     this.#confStateIndex = applied.confStateIndex;
     this.#members = applied.members;
-    this.#lacksState = applied.lacksState;
+    this.#limit = applied.limit;
     this.#counters = counters;
     this.#servesSessions = applied.servesSessions;
     this.#versions = applied.versions;
     checkSupported(applied.versions, applied.members);
   }
 
-  /** The last index the state machine has applied; 0 while it lacks its state. */
+  /** The last index the state machine has applied, unless its state is lost. */
   get lastApplied(): number {
-    return this.#lacksState ? 0 : this.#lastApplied;
+    return this.#lastApplied;
   }
 
-  /** Whether the state machine lost the state that precedes the log. */
-  get lacksState(): boolean {
-    return this.#lacksState;
+  /** Whether the next entry is applied: it is within the limit, and none was skipped. */
+  get isApplying(): boolean {
+    return this.#lastIndex === this.#lastApplied && this.#lastApplied < this.#limit();
   }
 
   /** Index up to which configuration changes have been applied to the Raft core. */
@@ -124,7 +126,7 @@ export class ApplyQueue {
   push(message: Message): void {
     const { entries, responses } = message;
     const waiting = this.#entries.at(-1) ?? this.#inFlight?.entries.at(-1);
-    const expected = Math.max(this.#lastApplied, waiting?.index ?? 0);
+    const expected = Math.max(this.#lastIndex, waiting?.index ?? 0);
     if (entries.length === 0 || entries[0].index !== expected + 1) {
       throw new RaftInvariantError(
         `committed entries must follow ${expected}: found ${entries[0]?.index ?? "none"}`,
@@ -153,38 +155,31 @@ export class ApplyQueue {
    * @returns Responses for the Raft core, for the entries that the snapshot covers.
    */
   restored(index: number): readonly Message[] {
-    this.#lastApplied = Math.max(this.#lastApplied, index);
-    this.#lacksState = false;
+    this.#lastIndex = this.#lastApplied = Math.max(this.#lastIndex, index);
     return this.#takeResponses();
   }
 
-  /** While the state is lost, the index up to which entries have been skipped. */
+  /** The index up to which entries have been applied or skipped. */
   get skippedIndex(): number {
-    return this.#lastApplied;
+    return this.#lastIndex;
   }
 
-  /** Resumes applying after a state at `index` was restored. `skipped` are the entries after it. */
+  /** Resumes applying to a state at `index`. `skipped` are the entries after it. */
   replay(index: number, skipped: readonly RaftLogEntry[]): void {
     this.#entries = skipped.concat(this.#entries);
-    this.#lastApplied = index;
-    this.#lacksState = false;
-  }
-
-  /** Records that the state machine could not be restored, or has diverged. */
-  loseState(): void {
-    this.#lacksState = true;
+    this.#lastIndex = this.#lastApplied = index;
   }
 
   /**
-   * While the state is lost, drops the entries before the next configuration change; the snapshot
+   * Beyond the limit, drops the entries before the next configuration change; the snapshot
    * will cover them. The replica thus keeps its configuration current, as elections require.
    */
   skip(): Pick<AppliedEntries, "entries" | "responses"> | undefined {
-    if (!this.#lacksState || this.#savingConfiguration || this.#inFlight) return undefined;
+    if (this.isApplying || this.#savingConfiguration || this.#inFlight) return undefined;
     const end = this.#entries.findIndex((entry) => this.#changesConfiguration(entry));
     const entries = this.#entries.splice(0, end === -1 ? Infinity : end);
     if (entries.length === 0) return undefined;
-    this.#lastApplied = entries[entries.length - 1].index;
+    this.#lastIndex = entries[entries.length - 1].index;
     return { entries, responses: this.#takeResponses() };
   }
 
@@ -194,7 +189,7 @@ export class ApplyQueue {
     if (isBusy || this.#entries.length === 0) return undefined;
     const first = this.#entries[0];
     if (this.#changesConfiguration(first)) return this.#configuration(first, applyConfChange);
-    return this.#lacksState ? undefined : this.#nextBatch();
+    return this.isApplying ? this.#nextBatch() : undefined;
   }
 
   #changesConfiguration(entry: RaftLogEntry): boolean {
@@ -214,7 +209,11 @@ export class ApplyQueue {
   }
 
   #nextBatch(): ApplyWork {
-    const endMax = Math.min(this.#entries.length, this.#entriesMax);
+    const endMax = Math.min(
+      this.#entries.length,
+      this.#entriesMax,
+      this.#limit() - this.#lastApplied,
+    );
     let end = 1;
     while (
       end < endMax && !this.#changesConfiguration(this.#entries[end]) &&
@@ -276,7 +275,7 @@ export class ApplyQueue {
       throw resultCountError(batch.commands.length, results.length);
     }
     this.#inFlight = undefined;
-    this.#lastApplied = Math.max(this.#lastApplied, batch.lastApplied);
+    this.#lastIndex = this.#lastApplied = Math.max(this.#lastApplied, batch.lastApplied);
     return {
       entries,
       results: entries.length === results.length ? results : spreadResults(entries, results),
@@ -288,7 +287,7 @@ export class ApplyQueue {
     const responses = this.#responses;
     const messages: Message[] = [];
     let done = 0;
-    for (; done < responses.length && responses[done].lastIndex <= this.#lastApplied; done++) {
+    for (; done < responses.length && responses[done].lastIndex <= this.#lastIndex; done++) {
       messages.push(...responses[done].messages);
     }
     this.#responses = responses.slice(done);

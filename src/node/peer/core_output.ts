@@ -19,6 +19,7 @@ import type { PeerEffects } from "../contract/events.ts";
 import type { LogLossDetector } from "./log_loss.ts";
 import type { MemberChanges } from "./member_changes.ts";
 import type { ReadQueue } from "./reads.ts";
+import type { ReplicaState } from "./replica_state.ts";
 
 /** Dependencies of a `CoreOutput`. */
 export interface CoreOutputDeps {
@@ -26,6 +27,7 @@ export interface CoreOutputDeps {
   readonly core: RawNode;
   readonly appends: AppendQueue;
   readonly applies: ApplyQueue;
+  readonly state: ReplicaState;
   readonly commitNotifier: CommitNotifier;
   readonly reads: ReadQueue;
   readonly changes: MemberChanges;
@@ -46,11 +48,6 @@ export class CoreOutput {
 
   constructor(deps: CoreOutputDeps) {
     this.#deps = deps;
-  }
-
-  /** Whether a snapshot is being written and installed. */
-  get installsSnapshot(): boolean {
-    return this.#snapshot !== undefined;
   }
 
   /** Processes a `Ready`, and repeats while it yields responses that need not wait for a write. */
@@ -93,13 +90,14 @@ export class CoreOutput {
    * Completes a durable write and delivers its responses. If the write installed a snapshot, calls
    * `restored` first.
    */
-  appended(id: number, restored: () => void, effects: PeerEffects): void {
+  appended(id: number, restored: (index: number) => void, effects: PeerEffects): void {
     const { appends, applies } = this.#deps;
     const responses = appends.complete(id);
     let superseded: readonly Message[] = [];
     if (this.#snapshot?.appendId === id) {
-      superseded = applies.restored(this.#snapshot.snapshot.metadata.index);
-      restored();
+      const { index } = this.#snapshot.snapshot.metadata;
+      superseded = applies.restored(index);
+      restored(index);
       this.#snapshot = undefined;
     }
     this.deliver(responses, effects);
@@ -107,13 +105,14 @@ export class CoreOutput {
   }
 
   #append(message: Message, effects: PeerEffects): readonly Message[] {
-    const { changes, appends, applies } = this.#deps;
+    const { changes, appends, applies, state } = this.#deps;
     changes.appended(message.entries);
     const responses = appends.push(message, effects.appends);
     if (message.snapshot !== undefined) {
       const work = effects.appends[effects.appends.length - 1];
       this.#snapshot = { appendId: work.id, snapshot: message.snapshot };
       applies.supersede(message.snapshot.metadata);
+      state.replacing();
     }
     return responses;
   }

@@ -37,6 +37,7 @@ import {
 } from "../contract/errors.ts";
 import type { MemberChange, MemberChangeRequest, PeerEffects } from "../contract/events.ts";
 import { decodeChangeContext, encodeChangeContext, isSameReplica } from "../common/member_list.ts";
+import { afterRequest, type RepairRequest } from "../common/repairs.ts";
 import { agreedVersions, NO_VERSIONS, supports } from "../common/versions.ts";
 
 /**
@@ -47,6 +48,9 @@ export const PROMOTION_LAG_MAX = 1_024;
 
 /** Ticks that a transfer waits for a target that appears to be down. */
 const SILENT_TICKS = 2;
+
+/** Changes that run in the background, which must not fail a caller's change. */
+const BACKGROUND_CHANGES: readonly unknown[] = ["update", "upgrade", "repair"];
 
 /** The subset of the Raft core that membership changes need. */
 export interface ChangeCore {
@@ -98,6 +102,7 @@ interface Queued {
 
 /** Returns the name of a change for error messages. */
 export function operationOf({ kind }: MemberChange): string {
+  if (kind === "repair") return "rebuild";
   return kind === "transfer" ? "leadership transfer" : "membership change";
 }
 
@@ -197,9 +202,8 @@ export class MemberChanges {
       return this.#rejectTarget(change.peerId, status) ??
         this.#transfer(queued, change.peerId, status, effects);
     }
-    // Updates and upgrades run in the background, which must not fail a caller's change.
     const pending = this.#pending?.request.change.kind;
-    const isBusy = pending === "update" || pending === "upgrade" || leadTransferee !== NO_PEER;
+    const isBusy = BACKGROUND_CHANGES.includes(pending) || leadTransferee !== NO_PEER;
     if (isBusy || !this.#peers.isEstablished()) return "wait";
     // A member that joined earlier could not tell that the region is new.
     if (change.kind !== "upgrade" && this.#peers.awaitsVersion()) return "wait";
@@ -265,10 +269,13 @@ export class MemberChanges {
   }
 
   #propose(request: MemberChangeRequest, change: LoggedChange, status: Status): Outcome {
+    const repairs = change.kind === "repair" ? this.#repairs(change.request, status) : undefined;
+    if (repairs instanceof MembershipError) return repairs;
     const sequence = ++this.#sequence;
     const context = encodeChangeContext({
       id: [this.#peerId, this.#epoch, sequence],
       members: request.members(),
+      repairs,
       ...(change.kind === "upgrade" && { versions: change.versions, isFinal: change.isFinal }),
     });
     try {
@@ -279,6 +286,19 @@ export class MemberChanges {
     }
     this.#pending = { request, sequence, index: 0, applied: false };
     return undefined;
+  }
+
+  #repairs(request: RepairRequest, { id, confState, progress, firstIndex, lastIndex }: Status) {
+    return afterRequest(this.#peers.list(), request, {
+      ...confState,
+      index: lastIndex + 1,
+      leader: id,
+      isAlive: (peerId) => peerId === id || this.#peers.isAlive(peerId),
+      needsSnapshot: (peerId) => {
+        const { state, nextIndex } = progress!.get(peerId)!;
+        return state === "snapshot" || nextIndex < firstIndex;
+      },
+    });
   }
 
   /** Records the log index of the pending change if it is among the entries being written. */
@@ -396,6 +416,8 @@ export class MemberChanges {
         return change.confStateIndex === this.#peers.confStateIndex()
           ? undefined
           : new MembershipError("DROPPED", "the members changed during the upgrade", false);
+      case "repair":
+        return undefined;
       case "promote":
         return rejectReplacement(change.peerId, records, confState) ??
           this.#rejectPromotion(queued, change.peerId, status) ??
@@ -597,6 +619,7 @@ function encode(
       return removing(change.succeeds ?? superseded, { type: "add-learner", peerId });
     }
     case "update":
+    case "repair":
     case "upgrade": {
       // A no-op conf change that carries the context: it re-adds a member in its current role.
       const peerId = change.kind === "update" ? change.member.peerId : id;

@@ -55,7 +55,8 @@ import type { PeerOptions } from "../contract/peer_options.ts";
 import { ProposalQueue } from "./proposals.ts";
 import { Quiescence } from "./quiescence.ts";
 import { ReadQueue } from "./reads.ts";
-import { divergedProblem, LOST_STATE_PROBLEM, SnapshotRequests } from "./snapshot_request.ts";
+import { type Phase, ReplicaState } from "./replica_state.ts";
+import { SnapshotRequests } from "./snapshot_request.ts";
 import { describeCore, PeerCounters, type PeerStatus } from "../contract/status.ts";
 
 /** Events that wake a quiesced replica, apart from messages. */
@@ -68,7 +69,6 @@ const WAKING_EVENTS: ReadonlySet<PeerEvent["type"]> = new Set<PeerEvent["type"]>
   "campaign",
   "snapshot-received",
   "unquiesce",
-  "diverged",
 ]);
 
 /** One replica of one region. */
@@ -128,8 +128,9 @@ export class Peer {
   #mayBeNew = true;
   /** The last term whose leader was found to record no first version. */
   #unversionedTerm = -1;
-  #divergedIndex: number;
-  #isRebuilding = false;
+  readonly #state: ReplicaState;
+  /** The last problem of `#state` that was logged. */
+  #loggedProblem: string | undefined;
   #stopped = false;
 
   /**
@@ -176,12 +177,13 @@ export class Peer {
       awaitsVersion: () => this.awaitsVersion,
     }, electionTick);
     this.#appends = new AppendQueue(storage.initialState().hardState, counters);
-    this.#divergedIndex = options.divergedIndex ?? 0;
+    const members = options.storage.members();
+    const state = this.#state = new ReplicaState(options.id, options.lastApplied < base, members);
     const applied = {
       lastApplied,
-      lacksState: options.lastApplied < base || this.#divergedIndex > 0,
+      limit: () => state.applyLimit,
       confStateIndex: options.storage.confStateIndex(),
-      members: options.storage.members(),
+      members,
       servesSessions: options.servesSessions ?? false,
       versions,
     };
@@ -191,12 +193,11 @@ export class Peer {
       id: options.id,
       core: this.#core,
       electionTick,
-      lacksState: () => this.lacksState,
-      keepsState: () => this.#divergedIndex > 0 && !this.#isRebuilding,
+      state,
       isSnapshotFailing: options.isSnapshotFailing ?? (() => false),
       isAlive: (peerId) => this.isAlive(peerId),
     });
-    if (this.lacksState) this.#logger.error(`${this.#name} ${this.#stateProblem}`);
+    this.#logProblem();
     this.#lostLog = new LogLossDetector(
       this.#logger,
       this.#name,
@@ -227,6 +228,7 @@ export class Peer {
       core: this.#core,
       appends: this.#appends,
       applies: this.#applies,
+      state,
       commitNotifier: this.#commitNotifier,
       reads: this.#reads,
       changes: this.#changes,
@@ -271,26 +273,32 @@ export class Peer {
     return this.#basic.commitIndex;
   }
 
-  /** The last index the state machine has applied. */
+  /** The last index the state machine has applied, or 0 while the replica `lacksState`. */
   get lastApplied(): number {
-    return this.#applies.lastApplied;
+    return this.#state.serves ? this.#applies.lastApplied : 0;
   }
 
   /**
-   * Whether the state machine lost the state that precedes the log. The peer still votes and stores
-   * entries, but applies no command until it receives a snapshot. See `snapshot_request.ts`.
+   * What the replica does with its state. See `replica_state.ts`.
+   * @internal
    */
+  get phase(): Phase {
+    return this.#state.phase;
+  }
+
+  /** Whether the state is lost or out of service. The peer still votes and stores entries. */
   get lacksState(): boolean {
-    return this.#applies.lacksState;
+    return !this.#state.serves;
   }
 
-  /** The index at which the state differed from the majority's, or 0. Implies `lacksState`. */
+  /** Whether a state that is out of service has yet to reach the entry at which it stopped. */
+  get isReplaying(): boolean {
+    return this.lacksState && this.#applies.isApplying;
+  }
+
+  /** The index at which the state diverged, if the log has taken it out of service. Otherwise 0. */
   get divergedIndex(): number {
-    return this.#divergedIndex;
-  }
-
-  get #stateProblem(): string {
-    return this.#divergedIndex > 0 ? divergedProblem(this.#divergedIndex) : LOST_STATE_PROBLEM;
+    return this.#state.divergedIndex;
   }
 
   /** Peer ID of the leader, or 0 if unknown. */
@@ -359,7 +367,9 @@ export class Peer {
   #advance(now: number, effects: PeerEffects): void {
     this.#input.releaseProposals(effects);
     this.#refresh();
-    if (this.#divergedIndex > 0) this.#rejectRequests(effects);
+    if (this.#state.follow(this.members)) this.#replayAfter(this.#applies.lastApplied);
+    this.#logProblem();
+    if (this.divergedIndex > 0) this.#rejectRequests(effects);
     const skipped = this.#applies.skip();
     if (skipped !== undefined) {
       this.#skippedTerm = skipped.entries[skipped.entries.length - 1].term;
@@ -384,12 +394,19 @@ export class Peer {
     effects.leaderState = this.#leaderStateChange();
   }
 
+  #logProblem(): void {
+    const { problem, phase } = this.#state;
+    const level = phase === "rebuilding" ? "info" : "error";
+    if (problem && problem !== this.#loggedProblem) this.#logger[level](`${this.#name} ${problem}`);
+    this.#loggedProblem = problem;
+  }
+
   /** Rejects the pending proposals and reads of a diverged replica. */
   #rejectRequests(effects: PeerEffects): void {
     const ended = createPeerEffects();
     for (const waiting of [this.#proposals, this.#reads]) waiting.stop(undefined, ended);
     for (const { request, error: { mayHaveTakenEffect } } of ended.rejected) {
-      const error = new DivergedError(this.#divergedIndex, mayHaveTakenEffect);
+      const error = new DivergedError(this.divergedIndex, mayHaveTakenEffect);
       effects.rejected.push({ request, error });
     }
   }
@@ -436,10 +453,7 @@ export class Peer {
    * applied, or a snapshot is being installed.
    */
   snapshotMetadata(index: number): SnapshotMetadata | undefined {
-    if (
-      index === 0 || this.lacksState || this.#output.installsSnapshot ||
-      index < this.#applies.confStateIndex
-    ) {
+    if (index === 0 || this.phase !== "serving" || index < this.#applies.confStateIndex) {
       return undefined;
     }
     return describeSnapshot(this.#storage, index, this.#core.status().confState, this.members);
@@ -576,7 +590,7 @@ export class Peer {
       pendingAppends: this.#appends.count,
       isDiskStalled: this.#disk.isStalled,
       isQuiesced: this.isQuiesced,
-      problem: this.#lostLog.problem ?? (this.lacksState ? this.#stateProblem : undefined),
+      problem: this.#lostLog.problem ?? this.#state.problem,
       counters: { ...this.#counters },
     };
   }
@@ -642,18 +656,10 @@ export class Peer {
         this.#applies.adaptBatchSize(event.blockedMs ?? 0);
         return this.#applied(event.results, effects);
       case "state-lost":
-        this.#logger.error(`${this.#name} ${LOST_STATE_PROBLEM}`);
-        this.#snapshotRequests.isRestoring = false;
-        return this.#applies.loseState();
-      case "diverged":
-        this.#divergedIndex = event.index;
-        this.#logger.error(`${this.#name} ${this.#stateProblem}`);
-        return this.#applies.loseState();
-      case "rebuild":
-        this.#isRebuilding = this.#divergedIndex > 0;
-        return;
+        return this.#state.failed();
       case "state-restored":
-        return this.#replayAfter(event.index);
+        this.#replayAfter(event.index);
+        return this.#restored(event.index);
       case "configuration-saved":
         return this.#applies.configurationSaved();
       case "unreachable":
@@ -709,11 +715,11 @@ export class Peer {
    * the log continues from the snapshot. If so, `state-restored` or `state-lost` must follow.
    */
   beginRestore({ index, term }: SnapshotMetadata): boolean {
-    const isUsable = this.lacksState && !this.#stopped && !this.#output.installsSnapshot &&
+    const isUsable = this.lacksState && !this.#stopped && !this.#state.isReplacing &&
       index >= this.#storage.firstIndex() - 1 && index <= this.#applies.skippedIndex &&
       this.#storage.term(index) === term;
     if (!isUsable) return false;
-    this.#snapshotRequests.isRestoring = true;
+    this.#state.replacing();
     this.#core.withdrawSnapshotRequest();
     return true;
   }
@@ -722,14 +728,11 @@ export class Peer {
     const end = this.#applies.skippedIndex + 1;
     const skipped = index + 1 < end ? this.#storage.entries(index + 1, end, Infinity) : [];
     this.#applies.replay(index, skipped);
-    this.#snapshotRequests.isRestoring = false;
-    this.#restored();
   }
 
   /** Called when a snapshot has replaced the state. */
-  #restored(): void {
-    this.#divergedIndex = 0;
-    this.#isRebuilding = false;
+  #restored(index: number): void {
+    this.#state.restored(index);
     this.#proposals.disableRetries();
   }
 
@@ -755,7 +758,7 @@ export class Peer {
   }
 
   #appended(id: number, effects: PeerEffects): void {
-    this.#output.appended(id, () => this.#restored(), effects);
+    this.#output.appended(id, (index) => this.#restored(index), effects);
     if (this.#disk.isStalled) this.#watchDisk();
   }
 

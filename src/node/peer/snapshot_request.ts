@@ -1,5 +1,5 @@
 /**
- * Recovers a replica that lost its state but kept its log and vote. It requests a snapshot from the
+ * Recovers a replica that is out of service but keeps its log and vote. It requests a snapshot from the
  * leader, as in tikv/raft-rs. It still votes and stores entries, since the others may need it for a
  * quorum.
  *
@@ -23,19 +23,7 @@ import {
   SnapshotRequestDroppedError,
 } from "../../raft/mod.ts";
 import { mostAdvancedVoter } from "./disk_watchdog.ts";
-
-/** Log and status message of a replica that lost its state. */
-export const LOST_STATE_PROBLEM: string =
-  "the state is lost: the replica votes and stores entries, but serves no requests until it " +
-  "receives a snapshot. If no voter has intact state, promote a learner that has, or restore " +
-  "the cluster from a backup";
-
-/** Returns the log and status message of a replica that has diverged. */
-export function divergedProblem(index: number): string {
-  return `the state has diverged from the majority's at index ${index}: the replica keeps its ` +
-    "data, votes and stores entries, but serves no requests. Fix the cause, then rebuild it with " +
-    "`flaredb member rebuild` or `node.rebuild`";
-}
+import type { ReplicaState } from "./replica_state.ts";
 
 /** Election timeouts that members with state are given to elect a leader among themselves. */
 const CAMPAIGN_DELAY_TIMEOUTS = 4;
@@ -48,9 +36,7 @@ export interface SnapshotRequestsDeps {
   readonly id: PeerId;
   readonly core: RawNode;
   readonly electionTick: number;
-  readonly lacksState: () => boolean;
-  /** Whether the state has diverged, and must be kept until an operator asks for a rebuild. */
-  readonly keepsState: () => boolean;
+  readonly state: ReplicaState;
   /** Whether this replica is backing off after a failed snapshot. */
   readonly isSnapshotFailing: () => boolean;
   readonly isAlive: (peerId: PeerId) => boolean;
@@ -58,8 +44,6 @@ export interface SnapshotRequestsDeps {
 
 /** Requests a snapshot for a replica without state, and declines requests that it cannot serve. */
 export class SnapshotRequests {
-  /** Whether a snapshot that leaves the log in place is being restored. */
-  isRestoring = false;
   readonly #deps: SnapshotRequestsDeps;
   /** Ticks since the leader's last message. */
   #silentTicks = 0;
@@ -83,8 +67,8 @@ export class SnapshotRequests {
   /** Returns whether the core may process a message. */
   admits(message: Message): boolean {
     const { type, from } = message;
-    const { core, lacksState, isSnapshotFailing } = this.#deps;
-    if (lacksState()) {
+    const { core, state, isSnapshotFailing } = this.#deps;
+    if (!state.serves) {
       if (type === "append" || type === "heartbeat" || type === "snapshot") this.#silentTicks = 0;
       if (type === "append") {
         this.#offered = { index: message.index + message.entries.length, ticks: 0 };
@@ -96,23 +80,23 @@ export class SnapshotRequests {
       const isResponse = type === "append-response" || type === "heartbeat-response";
       if (isResponse && this.#isResigning) return false;
     }
-    if (message.requestSnapshot === 0 || !(lacksState() || isSnapshotFailing())) return true;
+    if (message.requestSnapshot === 0 || (state.serves && !isSnapshotFailing())) return true;
     const { softState, hardState } = core.basicStatus();
     if (softState.role !== "leader" || message.term !== hardState.currentTerm) return true;
     // The core would send this follower no entries until it has had its snapshot.
     this.#declined.set(from, message.term);
-    if (lacksState()) this.#stateless.add(from);
+    if (!state.serves) this.#stateless.add(from);
     return false;
   }
 
   /** Ticks the core, unless that would let a replica without state campaign too early. */
   tick(): void {
-    const { id, core, lacksState, isSnapshotFailing } = this.#deps;
+    const { id, core, state, isSnapshotFailing } = this.#deps;
     for (const [from, term] of this.#declined) {
       core.step(createMessage({ type: "heartbeat-response", from, to: id, term }));
     }
     this.#declined.clear();
-    if (!lacksState()) {
+    if (state.serves) {
       if (isSnapshotFailing()) this.#resumeAppends();
       core.tick();
     } else if (core.basicStatus().softState.role === "leader") this.#lead();
@@ -156,14 +140,15 @@ export class SnapshotRequests {
 
   /** Repeats the snapshot request, and forgets a silent leader so that this replica can vote. */
   #follow(): void {
-    const { core, electionTick, keepsState, isSnapshotFailing } = this.#deps;
+    const { core, electionTick, state, isSnapshotFailing } = this.#deps;
     this.#stuckTicks = 0;
     this.#stateless.clear();
     this.#tried.clear();
     this.#offered.ticks++;
     if (++this.#silentTicks > electionTick) core.forgetLeader();
     if (this.#silentTicks > CAMPAIGN_DELAY_TIMEOUTS * electionTick) core.tick();
-    if (this.isRestoring || keepsState() || isSnapshotFailing() || this.#mayBlockCommit()) {
+    const isWanted = state.wantsSnapshotFrom(core.basicStatus().softState.leader);
+    if (!isWanted || isSnapshotFailing() || this.#mayBlockCommit()) {
       return core.withdrawSnapshotRequest();
     }
     try {

@@ -287,7 +287,6 @@ export class RegionLifecycle {
     await this.#write(this.#deps.options.storage.destroyRegion(regionId));
     this.#deps.logger.info(`region ${regionId} peer ${peerId}: was destroyed`);
     await region.removeSnapshots();
-    if (region.peer.divergedIndex > 0) this.#deps.checked.marks.set(region, 0);
     await this.#closeMachine(regionId);
     await this.#deleteData({ regionId, peerId });
   }

@@ -14,6 +14,7 @@ import { encodeRows, takeRows } from "../sessions/rows.ts";
 import type {
   ApplyBatch,
   Codec,
+  DigestChunk,
   DurableStateMachine,
   LogCommand,
   MachineDescriptor,
@@ -35,7 +36,7 @@ export class MemoryMachine implements DurableStateMachine {
   /** The wrapped state machine's `digest`, if it has one. */
   readonly digest?: () => string;
   /** The wrapped state machine's `digestChunks`, if it has one. Applies are paused meanwhile. */
-  readonly digestChunks?: () => Iterable<Uint8Array | string>;
+  readonly digestChunks?: () => Iterable<DigestChunk>;
   /** The wrapped state machine's `digestFormat`. */
   readonly digestFormat: string | undefined;
   /** Receives each result before the next command is applied. Set by the node. */
@@ -150,7 +151,7 @@ export class MemoryMachine implements DurableStateMachine {
     await this.#machine.close?.();
   }
 
-  *#digestChunks(): Generator<Uint8Array | string> {
+  *#digestChunks(): Generator<DigestChunk> {
     let ended = (): void => {};
     this.#hashing = new Promise((resolve) => ended = resolve);
     try {

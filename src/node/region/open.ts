@@ -13,6 +13,7 @@ import type { NodeOptions } from "../contract/options.ts";
 import type { NodeLiveness } from "../contract/peer_options.ts";
 import { ELECTION_TICK_DEFAULT } from "../peer/core.ts";
 import { Random } from "../common/random.ts";
+import { formatOf } from "../bootstrap/initial_state.ts";
 import { ChangeFeed } from "./change_feed.ts";
 import { checkSupported } from "../common/versions.ts";
 import { MemoryMachine } from "./memory_machine.ts";
@@ -97,7 +98,6 @@ export async function hostRegion(
     storage,
     lastApplied,
     versions,
-    divergedIndex: checked.marks.get(region),
     epoch: checked.entropy() % EPOCH_BOUND,
     random: (bound) => random.below(bound),
     electionTick: options.electionTick,
@@ -138,7 +138,11 @@ export async function hostRegion(
     compaction,
     logger,
     clock,
-    marks: checked.marks,
+    describeBackup: () => ({
+      clusterId: options.storage.identity.cluster,
+      format: formatOf(stateMachine),
+      hasSessions: sessions?.wasUsed ?? false,
+    }),
     digestFormat: stateMachine.digestFormat ?? `version ${options.version ?? 0}`,
     compare: deps.divergence.changed,
     wake,

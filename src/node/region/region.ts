@@ -11,6 +11,7 @@ import {
   type Message,
   type PeerId,
   RaftError,
+  type Repairs,
   type SnapshotMetadata,
 } from "../../raft/mod.ts";
 import type { RaftStorage } from "../../storage/contract.ts";
@@ -28,7 +29,10 @@ import {
 import type { AppendWork, ApplyWork, PeerEffects, PeerEvent } from "../contract/events.ts";
 import type { ChangeFeed } from "./change_feed.ts";
 import { Comparison, type ComparisonDeps } from "../divergence/comparison.ts";
-import type { DivergenceMarks } from "../divergence/marks.ts";
+import { NEWER_RELEASE, Provenance } from "../divergence/provenance.ts";
+import { Replacement, type ReplacementDeps, snapshotContext } from "../divergence/replacement.ts";
+import { runningRebuild } from "../common/repairs.ts";
+import { agreedVersions, supports } from "../common/versions.ts";
 import { Inbox } from "./inbox.ts";
 import type { Peer } from "../peer/peer.ts";
 import { restoreReceived } from "./recovery.ts";
@@ -70,7 +74,7 @@ export interface RegionDeps {
   readonly compaction: CheckedCompaction;
   readonly logger: Logger;
   readonly clock: Clock;
-  readonly marks: DivergenceMarks;
+  readonly describeBackup: ReplacementDeps["describeBackup"];
   readonly digestFormat: string;
   /** Schedules a comparison with the other members. */
   readonly compare: (region: Region, isUrgent: boolean) => void;
@@ -103,9 +107,10 @@ export class Region implements ReceivingRegion, SendingRegion {
   /** Compares the current state with the other members'. Replaced together with the state. */
   comparison: Comparison;
   readonly #comparisonDeps: ComparisonDeps;
-  readonly #marks: DivergenceMarks;
-  /** Whether the state has diverged and, if so, how far its replacement has come. */
-  #divergence: "none" | "kept" | "discarding" | "rebuilding";
+  readonly replacement: Replacement;
+  readonly describeBackup: RegionDeps["describeBackup"];
+  /** The findings and rebuilds that were last acted on. */
+  #repairs: Repairs | undefined;
   readonly #stored: SnapshotRetention;
   readonly #electionTimeoutMs: number;
   readonly #snapshots: SnapshotStore;
@@ -116,14 +121,13 @@ export class Region implements ReceivingRegion, SendingRegion {
   readonly #clock: Clock;
   readonly #fail: (error: RaftError) => void;
   #applying: Promise<unknown> = Promise.resolve();
-  /** A fully received snapshot whose Raft message has not been processed yet. */
-  #received: StoredSnapshot | undefined;
-  /** The snapshot being installed, and the ID of the log write that records it. */
-  #install: { readonly appendId: number; readonly stored: StoredSnapshot } | undefined;
+  /**
+   * A fully received snapshot until it is restored. `appendId` is the log write that records it, or
+   * 0 if it leaves the log in place, and undefined until the peer has processed its Raft message.
+   */
+  #incoming: { readonly stored: StoredSnapshot; appendId?: number } | undefined;
   /** A snapshot that could not be restored. It tells the next start why the state is missing. */
   #unrestored: StoredSnapshot | undefined;
-  /** A snapshot that is being restored without replacing the log. */
-  #restoring: StoredSnapshot | undefined;
   #installing: Promise<void> = Promise.resolve();
   /** A snapshot install, or the last write queued behind it. Later writes complete after this. */
   #writeBarrier: Promise<void> | undefined;
@@ -159,10 +163,16 @@ export class Region implements ReceivingRegion, SendingRegion {
     this.#fail = deps.fail;
     const { peer, stateMachine: machine, digestFormat, clock, logger, compare } = deps;
     const changed = (isUrgent: boolean) => compare(this, isUrgent);
-    this.#comparisonDeps = { peer, machine, digestFormat, clock, logger, changed };
-    this.comparison = new Comparison(this.#comparisonDeps);
-    this.#marks = deps.marks;
-    this.#divergence = peer.divergedIndex > 0 ? "kept" : "none";
+    const provenance = new Provenance(deps.storage);
+    const storageFailed = (error: unknown) => this.#storageFailed(error);
+    const shared = { peer, provenance, logger };
+    this.#comparisonDeps = { ...shared, machine, digestFormat, clock, changed, storageFailed };
+    this.comparison = new Comparison(
+      this.#comparisonDeps,
+      peer.lastApplied || machine.lastApplied(),
+    );
+    this.replacement = new Replacement({ ...deps, ...shared, changed: () => changed(true) });
+    this.describeBackup = deps.describeBackup;
   }
 
   get regionId(): number {
@@ -213,71 +223,19 @@ export class Region implements ReceivingRegion, SendingRegion {
     return this.#incoming !== undefined;
   }
 
-  get #incoming(): StoredSnapshot | undefined {
-    return this.#received ?? this.#install?.stored ?? this.#restoring;
-  }
-
   /** The index of the snapshot that is being installed, or 0. */
   get installingIndex(): number {
-    return this.#incoming?.metadata.index ?? 0;
+    return this.#incoming?.stored.metadata.index ?? 0;
   }
 
   leadsIn(term: number): boolean {
-    return this.peer.state === "leader" && this.peer.term === term && this.#divergence === "none";
-  }
-
-  /** Whether the state has diverged, and no snapshot may replace it yet. */
-  get keepsState(): boolean {
-    return this.#divergence === "kept" || this.#divergence === "discarding";
-  }
-
-  /** Takes a state out of service that differed from the majority's at `index`. */
-  diverged(index: number): void {
-    if (this.#divergence !== "none") return;
-    this.#divergence = "kept";
-    this.comparison.cancel();
-    this.inbox.push({ type: "diverged", index });
-    this.comparison.announce();
-    this.feed.stop(new DivergedError(index, false));
-    this.#mark(index);
+    return this.peer.state === "leader" && this.peer.term === term && this.peer.divergedIndex === 0;
   }
 
   /** Throws `DivergedError` from the moment the state has diverged until it is rebuilt. */
   throwIfDiverged(): void {
-    if (this.#divergence !== "none") throw new DivergedError(this.#marks.get(this), false);
-  }
-
-  /** Lets a snapshot replace the state, if it differs from that of other members. */
-  rebuild(): void {
-    const { disputedIndex } = this.comparison.verdict;
-    // Without a majority, at least one voter must keep its state.
-    const isSpare = this.peer.status().voters.some((id) =>
-      id !== this.peerId &&
-      !this.comparison.divergences.some(({ peerId, isStopped }) => peerId === id && isStopped)
-    );
-    if (!isSpare || this.installing) return;
-    if (disputedIndex > 0) this.diverged(disputedIndex);
-    if (this.#divergence !== "kept") return;
-    this.#divergence = "discarding";
-    this.#installing = this.#discardSnapshots().then(() => {
-      this.#divergence = "rebuilding";
-      this.inbox.push({ type: "rebuild" });
-    }, (error) => this.#storageFailed(error));
-  }
-
-  /** Deletes the snapshots of a diverged state, which a restart could prefer to the received one. */
-  async #discardSnapshots(): Promise<void> {
-    await this.#stored.saving;
-    this.#stored.replace(undefined);
-    await this.#snapshots.purge(this.regionId);
-  }
-
-  #mark(divergedIndex: number): void {
-    try {
-      this.#marks.set(this, divergedIndex);
-    } catch (error) {
-      this.#storageFailed(error);
-    }
+    const { divergedIndex } = this.peer;
+    if (divergedIndex > 0) throw new DivergedError(divergedIndex, false);
   }
 
   hasPeer(peerId: PeerId): boolean {
@@ -303,8 +261,9 @@ export class Region implements ReceivingRegion, SendingRegion {
   }
 
   install(message: Message, stored: StoredSnapshot): void {
-    if (this.keepsState) return void stored.remove();
-    this.#received = stored;
+    // The log may have stopped this replica, or replaced its rebuild, during the transfer.
+    if (!this.replacement.isPrepared(message)) return void stored.remove();
+    this.#incoming = { stored };
     this.inbox.push({ type: "snapshot-received", message });
   }
 
@@ -313,8 +272,18 @@ export class Region implements ReceivingRegion, SendingRegion {
     const replica = this.peer.progress?.get(peerId);
     if (stored === undefined || replica === undefined) return undefined;
     const base = this.#storage.firstIndex() - 1;
-    const indexMin = Math.max(base, replica.pendingRequestSnapshot || replica.matchIndex);
+    const rebuild = runningRebuild(this.peer.members);
+    const rebuildIndex = rebuild?.peerId === peerId ? rebuild.index : 0;
+    const indexMin = Math.max(
+      base,
+      rebuildIndex,
+      replica.pendingRequestSnapshot || replica.matchIndex,
+    );
     return stored.index >= indexMin ? stored : undefined;
+  }
+
+  snapshotContextFor(peerId: PeerId): Uint8Array {
+    return snapshotContext(this.peer, this.#comparisonDeps.provenance, peerId);
   }
 
   openSnapshot(index: number): { metadata: SnapshotMetadata; chunks: SnapshotChunks } | undefined {
@@ -377,11 +346,32 @@ export class Region implements ReceivingRegion, SendingRegion {
 
   /** Passes the contents of the inbox to the peer. */
   handle(now: number): PeerEffects {
-    const received = this.#received;
+    const [incoming, wasInService] = [this.#incoming, this.peer.divergedIndex === 0];
     const effects = this.peer.handle(this.inbox.take(), now);
-    if (received !== undefined) this.#settleReceived(received, effects);
+    if (incoming && incoming.appendId === undefined) this.#settleReceived(incoming.stored, effects);
+    if (this.peer.members.repairs !== this.#repairs) this.#repairsChanged();
+    if (wasInService && this.peer.divergedIndex > 0) {
+      this.comparison.cancel();
+      this.feed.stop(new DivergedError(this.peer.divergedIndex, false));
+    }
     if (effects.wakeAt !== Infinity) this.#scheduleWake(effects.wakeAt, now);
     return effects;
+  }
+
+  /** Logs new findings, and schedules this replica's part in a rebuild. */
+  #repairsChanged(): void {
+    const known = this.#repairs?.findings ?? [];
+    this.#repairs = this.peer.members.repairs;
+    for (const { peerId, index, isStopped, cause } of this.#repairs?.findings ?? []) {
+      if (known.some((it) => it.peerId === peerId && it.isStopped === isStopped)) continue;
+      const name = `region ${this.regionId} peer ${this.peerId}:`;
+      if (isStopped) {
+        this.#logger.warn(`${name} peer ${peerId} has diverged at index ${index}: ${cause}`);
+      } else if (peerId === this.peerId) {
+        this.#logger.error(`${name} ${disputeProblem(index, cause)}`);
+      }
+    }
+    this.#comparisonDeps.changed(true);
   }
 
   /** Schedules a `wake` event, unless one is due earlier. The peer then repeats its request. */
@@ -397,22 +387,21 @@ export class Region implements ReceivingRegion, SendingRegion {
 
   /** Schedules the install of a received snapshot, or deletes it if the core ignored it. */
   #settleReceived(stored: StoredSnapshot, effects: PeerEffects): void {
-    this.#received = undefined;
     const work = effects.appends.find(({ write }) =>
       write.snapshot?.metadata.index === stored.metadata.index &&
       write.snapshot.metadata.term === stored.metadata.term
     );
-    if (work !== undefined) this.#install = { appendId: work.id, stored };
-    else if (this.peer.beginRestore(stored.metadata)) this.#restoreBehindLog(stored);
-    else void stored.remove();
+    this.#incoming = { stored, appendId: work?.id ?? 0 };
+    if (work !== undefined) return;
+    if (this.peer.beginRestore(stored.metadata)) return this.#restoreBehindLog(stored);
+    this.#incoming = undefined;
+    void stored.remove();
   }
 
   /** Restores a lost state from a snapshot that the log continues. */
   #restoreBehindLog(stored: StoredSnapshot): void {
-    this.#restoring = stored;
     this.installs++;
     this.#installing = this.#restore(stored).then((isRestored) => {
-      this.#restoring = undefined;
       if (isRestored) this.inbox.push({ type: "state-restored", index: stored.metadata.index });
       else void stored.remove();
       this.#settleRestored(stored, isRestored);
@@ -422,12 +411,11 @@ export class Region implements ReceivingRegion, SendingRegion {
 
   /** Reports a failed restore, or keeps or deletes the restored snapshot. */
   #settleRestored(stored: StoredSnapshot, isRestored: boolean): void {
+    this.#incoming = undefined;
     this.sessions?.reload();
+    this.replacement.replaced(stored.metadata.index, isRestored);
     this.comparison = new Comparison(this.#comparisonDeps, stored.metadata.index);
-    if (isRestored && this.#divergence !== "none") {
-      this.#divergence = "none";
-      this.#mark(0);
-      this.comparison.announce();
+    if (isRestored && this.replacement.isRebuilding) {
       this.#logger.info(`region ${this.regionId} peer ${this.peerId}: was rebuilt from a snapshot`);
     }
     if (!isRestored) this.inbox.push({ type: "state-lost" });
@@ -457,13 +445,7 @@ export class Region implements ReceivingRegion, SendingRegion {
 
   /** Deletes the stored snapshots of a stopped region that is `idle`. */
   async removeSnapshots(): Promise<void> {
-    const snapshots = [
-      this.#received,
-      this.#install?.stored,
-      this.#restoring,
-      this.#unrestored,
-      this.#stored.newest,
-    ];
+    const snapshots = [this.#incoming?.stored, this.#unrestored, this.#stored.newest];
     await Promise.all(snapshots.map((stored) => stored?.remove()));
   }
 
@@ -511,12 +493,11 @@ export class Region implements ReceivingRegion, SendingRegion {
   append(work: AppendWork): void {
     this.#compactor.written(work.write);
     const done = { type: "appended", id: work.id } as const;
-    if (this.#install?.appendId === work.id) {
-      const { stored } = this.#install;
+    if (this.#incoming?.appendId === work.id) {
+      const { stored } = this.#incoming;
       this.installs++;
       this.#installing = this.#setWriteBarrier(this.#installSnapshot(work, stored));
       this.#installing.then(() => {
-        this.#install = undefined;
         this.inbox.push(done);
         this.#settleRestored(stored, this.#unrestored !== stored);
       }, () => {});
@@ -587,7 +568,13 @@ export class Region implements ReceivingRegion, SendingRegion {
 
   /** Applies a batch or saves a configuration; the completion comes back as an event. */
   apply(work: ApplyWork): void {
-    if (work.type === "batch") return this.#applyBatch(work.batch, work.isCheck ?? false);
+    if (work.type === "batch") {
+      const start = () => this.#applyBatch(work.batch, work.isCheck ?? false);
+      const recorded = this.#recordRelease(work.batch);
+      this.#applying = (recorded?.then(start, (error) => this.#storageFailed(error)) ?? start()) ??
+        this.#applying;
+      return;
+    }
     const done: PeerEvent = { type: "configuration-saved" };
     this.#write(() => this.#storage.saveConfState(work.confState, work.index, work.members), done);
   }
@@ -600,7 +587,17 @@ export class Region implements ReceivingRegion, SendingRegion {
     }
   }
 
-  #applyBatch(batch: ApplyBatch, isCheck: boolean): void {
+  /** Records first if a release above the cluster's version is about to apply commands. */
+  #recordRelease({ commands, lastApplied }: ApplyBatch): Promise<void> | undefined {
+    const { members, versions } = this.peer;
+    if (commands.length === 0 || supports(agreedVersions(members, commands[0].index), versions)) {
+      return;
+    }
+    return this.#comparisonDeps.provenance.add([NEWER_RELEASE], lastApplied);
+  }
+
+  /** Returns a promise if the state machine applies the batch asynchronously. */
+  #applyBatch(batch: ApplyBatch, isCheck: boolean): Promise<void> | void {
     this.feed.applying();
     try {
       const start = this.#clock.now();
@@ -609,7 +606,7 @@ export class Region implements ReceivingRegion, SendingRegion {
         : this.sessions.apply(batch);
       const blockedMs = this.#clock.now() - start;
       if (Array.isArray(results)) return this.#applied(batch, results, blockedMs, isCheck);
-      this.#applying = Promise.resolve(results)
+      return Promise.resolve(results)
         .then((resolved) => this.#applied(batch, resolved, blockedMs, isCheck))
         .catch((error) => this.#stateMachineFailed(error));
     } catch (error) {
@@ -646,6 +643,13 @@ export class Region implements ReceivingRegion, SendingRegion {
       ),
     );
   }
+}
+
+/** Returns the log and status message of a difference that no majority has decided. */
+export function disputeProblem(index: number, cause: string): string {
+  return `the replicas differ at index ${index}, and no independent majority of the voters agrees: ` +
+    "all keep serving. Start any voter that is down, or choose the correct member and rebuild " +
+    `the others from it. The cause: ${cause}`;
 }
 
 /**

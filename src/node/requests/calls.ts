@@ -5,7 +5,7 @@
  * @module
  */
 
-import { checkInteger, ConfigError } from "../../raft/mod.ts";
+import { checkInteger, ConfigError, type PeerId } from "../../raft/mod.ts";
 import { CHECK_COMMAND } from "../common/envelope.ts";
 import { SessionError, StoppedError, UnknownRegionError } from "../contract/errors.ts";
 import {
@@ -134,6 +134,12 @@ export class Calls {
   changeMembers(change: MemberChange, options: RequestOptions): Promise<MemberChangeResult> {
     const { forwarding } = this.#deps;
     return this.atLeader("membership change", options, (call) => forwarding.change(call, change));
+  }
+
+  /** Transfers the leadership to a peer. */
+  transferLeader(to: PeerId, options: RequestOptions): Promise<void> {
+    const { forwarding } = this.#deps;
+    return this.atLeader("leadership transfer", options, (call) => forwarding.transfer(call, to));
   }
 
   /** Runs a request that needs a leader, whose election therefore skips the queue. */

@@ -35,6 +35,9 @@ import {
 
 const READ_BYTES = 256 * 1024;
 
+/** Subdirectory of the data directory for the states that a repair has replaced. */
+const KEPT_DIRECTORY = "replaced";
+
 /**
  * Bytes written between syncs. Small syncs avoid stalling log fsyncs on the same disk and keep the
  * final sync short.
@@ -205,14 +208,32 @@ class FileWriter implements SnapshotWriter {
     const footer = { ...this.#identity, bytes: this.#bytes, checksum: this.#checksum };
     await this.#guard(async () => {
       await this.#handle.writeFile(encodeFooter(footer));
-      await this.#handle.sync();
-      this.#open = false;
-      await this.#handle.close();
-      await rename(this.#path + ARRIVING, this.#path + SEALED);
-      syncDirectory(dirname(this.#path));
+      await this.#moveTo(this.#path + SEALED);
     });
     this.#sealed = true;
     return new FileSnapshot(this.#path + SEALED, footer, this.#changes);
+  }
+
+  async keep(name: string): Promise<string> {
+    const data = dirname(dirname(this.#path));
+    let path = join(data, KEPT_DIRECTORY, `${name}.backup`);
+    for (let copy = 2; existsSync(path); copy++) {
+      path = join(dirname(path), `${name}-${copy}.backup`);
+    }
+    await this.#guard(async () => {
+      makePrivateDirectory(dirname(path));
+      syncDirectory(data);
+      await this.#moveTo(path);
+    });
+    return path;
+  }
+
+  async #moveTo(path: string): Promise<void> {
+    await this.#handle.sync();
+    this.#open = false;
+    await this.#handle.close();
+    await rename(this.#path + ARRIVING, path);
+    syncDirectory(dirname(path));
   }
 
   discard(): Promise<void> {

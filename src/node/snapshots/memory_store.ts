@@ -33,6 +33,13 @@ export class MemorySnapshotStore implements SnapshotStore {
         return Promise.resolve();
       },
       seal: () => Promise.resolve(sealed(regionId, metadata, bytes, chunks)),
+      keep: () =>
+        Promise.reject(
+          new SnapshotStoreError(
+            "cannot keep the replaced state, because the storage has no directory: set its " +
+              "`directory`, or remove the member and add it again",
+          ),
+        ),
       discard() {
         chunks = [];
         return Promise.resolve();

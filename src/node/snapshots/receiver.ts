@@ -9,6 +9,7 @@ import type { Logger, Message } from "../../raft/mod.ts";
 import type { IncomingSnapshot, SnapshotSink } from "../../transport/contract.ts";
 import { SnapshotStoreError } from "../contract/errors.ts";
 import type { IncomingSnapshotStatus } from "../contract/status.ts";
+import type { Replacement } from "../divergence/replacement.ts";
 import type { SnapshotFailures } from "./failures.ts";
 import type { SnapshotStore, SnapshotWriter, StoredSnapshot } from "./store.ts";
 
@@ -21,6 +22,7 @@ export interface ReceivingRegion {
   /** Whether the state machine writes its own copy of a snapshot to disk. */
   readonly copiesSnapshots: boolean;
   readonly receiveFailures: SnapshotFailures;
+  readonly replacement: Pick<Replacement, "admit">;
   /** Responds to the Raft message of an obsolete snapshot. */
   respond(message: Message): void;
   /** Processes the Raft message of a fully received snapshot. */
@@ -58,11 +60,21 @@ export class SnapshotReceiver {
     if (before !== undefined && !supersedes(message, before.message)) {
       return `another snapshot is being received from node ${before.fromNodeId}`;
     }
+    const prepare = region.replacement.admit(message);
+    if (typeof prepare === "string") return prepare;
     before?.supersede("superseded by a newer transfer");
-    const received = new ReceivedSnapshot(this.#store, region, fromNodeId, message, (ended) => {
-      if (this.#incoming.get(region.regionId) === ended) this.#incoming.delete(region.regionId);
-      if (ended.outcome !== undefined) this.#logger.info(`${ended.name}: ${ended.outcome}`);
-    });
+    const writer = prepare().then(() => this.#store.create(region.regionId, metadata));
+    const received = new ReceivedSnapshot(
+      this.#store,
+      writer,
+      region,
+      fromNodeId,
+      message,
+      (ended) => {
+        if (this.#incoming.get(region.regionId) === ended) this.#incoming.delete(region.regionId);
+        if (ended.outcome !== undefined) this.#logger.info(`${ended.name}: ${ended.outcome}`);
+      },
+    );
     this.#incoming.set(region.regionId, received);
     this.#logger.info(`${received.name} is being received from node ${fromNodeId}`);
     return received;
@@ -110,6 +122,7 @@ class ReceivedSnapshot implements SnapshotSink {
 
   constructor(
     store: SnapshotStore,
+    writer: Promise<SnapshotWriter>,
     region: ReceivingRegion,
     fromNodeId: number,
     message: Message,
@@ -120,7 +133,7 @@ class ReceivedSnapshot implements SnapshotSink {
     this.#region = region;
     this.#ended = ended;
     this.#store = store;
-    this.#writer = store.create(region.regionId, message.snapshot!.metadata);
+    this.#writer = writer;
     // `write` and `finish` report the error.
     this.#writer.catch(() => {});
   }

@@ -101,6 +101,16 @@ export class SnapshotRetention {
     this.#isCorrupt = false;
   }
 
+  /** Runs `work` while no snapshot is being taken, because a state machine streams one at a time. */
+  async exclusively<Result>(work: () => Promise<Result>): Promise<Result> {
+    while (this.#making !== undefined) await this.#making;
+    if (this.#stopped) throw new SnapshotStoreError("the node is stopping");
+    const result = work();
+    const ended = () => this.#making = undefined;
+    this.#making = result.then(ended, ended);
+    return await result;
+  }
+
   /** Cancels any snapshot being written and waits for it to end. */
   async stop(): Promise<void> {
     this.#stopped = true;

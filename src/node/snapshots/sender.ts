@@ -34,6 +34,8 @@ export interface SendingRegion {
   openSnapshot(index: number):
     | { readonly metadata: SnapshotMetadata; readonly chunks: SnapshotChunks }
     | undefined;
+  /** Returns the `SnapshotContext` of an offer to a peer. */
+  snapshotContextFor(peerId: PeerId): Uint8Array;
   /** Reports the outcome of a transfer to the Raft core. */
   sent(peerId: PeerId, ok: boolean): void;
 }
@@ -227,7 +229,11 @@ export class SnapshotSender {
     const snapshot = { metadata, data: message.snapshot!.data };
     queued.transfer = this.#transport.sendSnapshot(nodeId, {
       regionId: region.regionId,
-      message: createMessage({ ...message, snapshot }),
+      message: createMessage({
+        ...message,
+        snapshot,
+        context: region.snapshotContextFor(message.to),
+      }),
       chunks,
     });
     this.#logger.info(`${nameOf(queued)} is being sent`);

@@ -48,6 +48,12 @@ export interface SnapshotWriter {
   write(bytes: Uint8Array): Promise<void>;
   /** Completes the snapshot and makes it durable. The region's older snapshots may be dropped. */
   seal(): Promise<StoredSnapshot>;
+  /**
+   * Instead of `seal`, makes the data durable as a backup file that is never deleted or replaced.
+   *
+   * @returns Its path, which begins with `name` after the directory.
+   */
+  keep(name: string): Promise<string>;
   /** Deletes the incomplete snapshot. Never rejects. */
   discard(): Promise<void>;
 }

@@ -13,7 +13,7 @@ const codec = /* @__PURE__ */ bundle(() => ({
   "flaredb.v1.CountersResponse": {"fields":{"counters":{"id":1,"type":".flaredb.v1.Counter","rule":"repeated"}}},
   "flaredb.v1.CheckRequest": {"fields":{}},
   "flaredb.v1.CheckResponse": {"fields":{"index":{"id":1,"type":"uint64"},"divergences":{"id":2,"type":".flaredb.v1.DivergedMember","rule":"repeated"},"unchecked":{"id":3,"type":"uint64","rule":"repeated"}}},
-  "flaredb.v1.DivergedMember": {"fields":{"peerId":{"id":1,"type":"uint64","options":{"protoName":"peer_id"}},"index":{"id":2,"type":"uint64"},"isStopped":{"id":3,"type":"bool","options":{"protoName":"is_stopped"}}}},
+  "flaredb.v1.DivergedMember": {"fields":{"peerId":{"id":1,"type":"uint64","options":{"protoName":"peer_id"}},"index":{"id":2,"type":"uint64"},"isStopped":{"id":3,"type":"bool","options":{"protoName":"is_stopped"}},"differsFrom":{"id":4,"type":"uint64","rule":"repeated","options":{"protoName":"differs_from"}},"cause":{"id":5,"type":"string"},"recordedAt":{"id":6,"type":"uint64","options":{"protoName":"recorded_at"}}}},
   "flaredb.v1.RebuildRequest": {"fields":{"nodeId":{"id":1,"type":"uint64","options":{"protoName":"node_id"}},"regionId":{"id":2,"type":"uint64","options":{"protoName":"region_id"}}}},
   "flaredb.v1.RebuildResponse": {"fields":{}},
   "flaredb.v1.SessionOpenRequest": {"fields":{"timeoutMs":{"id":1,"type":"uint64","options":{"protoName":"timeout_ms","overflow":"clamp"}}}},
@@ -226,6 +226,12 @@ export interface DivergedMember {
   readonly index: number;
   /** False if no majority agrees. */
   readonly isStopped: boolean;
+  /** The members that it differs from. */
+  readonly differsFrom: readonly number[];
+  /** The command's exception, or the tables whose rows differ. */
+  readonly cause: string;
+  /** The log index of the finding. */
+  readonly recordedAt: number;
 }
 /** @ignore */
 export const DivergedMember: Codec<DivergedMember> = /* @__PURE__ */ codec(".flaredb.v1.DivergedMember");

@@ -11,7 +11,10 @@ const codec = /* @__PURE__ */ bundle(() => ({
   "eraftpb.EntryType": {"values":{"EntryNormal":0,"EntryConfChange":1,"EntryConfChangeV2":2}},
   "eraftpb.Entry": {"fields":{"type":{"id":1,"type":".eraftpb.EntryType","options":{"protoName":"entry_type"}},"term":{"id":2,"type":"uint64"},"index":{"id":3,"type":"uint64"},"data":{"id":4,"type":"bytes"},"syncLog":{"id":5,"type":"bool","options":{"protoName":"sync_log"}},"context":{"id":6,"type":"bytes"}}},
   "eraftpb.SnapshotMetadata": {"fields":{"confState":{"id":1,"type":".eraftpb.ConfState","options":{"protoName":"conf_state","always":true}},"index":{"id":2,"type":"uint64"},"term":{"id":3,"type":"uint64"},"members":{"id":15,"type":".eraftpb.MemberList"}}},
-  "eraftpb.MemberList": {"fields":{"records":{"id":1,"type":".eraftpb.Member","rule":"repeated"},"removed":{"id":2,"type":"uint64","rule":"repeated"},"upgrades":{"id":3,"type":".eraftpb.Upgrade","rule":"repeated"},"removedNames":{"id":4,"type":"string","rule":"repeated","options":{"protoName":"removed_names"}},"announced":{"id":5,"type":".eraftpb.Versions"}}},
+  "eraftpb.MemberList": {"fields":{"records":{"id":1,"type":".eraftpb.Member","rule":"repeated"},"removed":{"id":2,"type":"uint64","rule":"repeated"},"upgrades":{"id":3,"type":".eraftpb.Upgrade","rule":"repeated"},"removedNames":{"id":4,"type":"string","rule":"repeated","options":{"protoName":"removed_names"}},"announced":{"id":5,"type":".eraftpb.Versions"},"repairs":{"id":6,"type":".eraftpb.Repairs"}}},
+  "eraftpb.Repairs": {"fields":{"findings":{"id":1,"type":".eraftpb.Finding","rule":"repeated"},"rebuilds":{"id":2,"type":".eraftpb.Rebuild","rule":"repeated"}}},
+  "eraftpb.Finding": {"fields":{"peerId":{"id":1,"type":"uint64","options":{"protoName":"peer_id"}},"index":{"id":2,"type":"uint64"},"isStopped":{"id":3,"type":"bool","options":{"protoName":"is_stopped"}},"differsFrom":{"id":4,"type":"uint64","rule":"repeated","options":{"protoName":"differs_from"}},"cause":{"id":5,"type":"string"},"recordedAt":{"id":6,"type":"uint64","options":{"protoName":"recorded_at"}}}},
+  "eraftpb.Rebuild": {"fields":{"peerId":{"id":1,"type":"uint64","options":{"protoName":"peer_id"}},"source":{"id":2,"type":"uint64"},"index":{"id":3,"type":"uint64"},"isRunning":{"id":4,"type":"bool","options":{"protoName":"is_running"}},"failure":{"id":5,"type":"string"},"keptAt":{"id":6,"type":"string","options":{"protoName":"kept_at"}}}},
   "eraftpb.Member": {"fields":{"peerId":{"id":1,"type":"uint64","options":{"protoName":"id"}},"nodeId":{"id":2,"type":"uint64","options":{"protoName":"node_id"}},"address":{"id":3,"type":"string"},"clientAddress":{"id":4,"type":"string","options":{"protoName":"client_address"}},"becomesVoter":{"id":5,"type":"bool","options":{"protoName":"becomes_voter"}},"replaces":{"id":6,"type":"uint64"},"name":{"id":7,"type":"string"},"joinToken":{"id":8,"type":"string","options":{"protoName":"join_token"}},"isSelfAdded":{"id":9,"type":"bool","options":{"protoName":"is_self_added"}},"versions":{"id":15,"type":".eraftpb.Versions"}}},
   "eraftpb.Versions": {"fields":{"version":{"id":1,"type":"uint64"},"machineVersion":{"id":2,"type":"uint64","options":{"protoName":"machine_version"}},"build":{"id":3,"type":"string"},"isHeld":{"id":4,"type":"bool","options":{"protoName":"is_held"}}}},
   "eraftpb.Upgrade": {"fields":{"index":{"id":1,"type":"uint64"},"versions":{"id":2,"type":".eraftpb.Versions"}}},
@@ -35,7 +38,8 @@ const codec = /* @__PURE__ */ bundle(() => ({
   "flaredb.raft.v1.BootstrapDisk": {"fields":{"nodeId":{"id":1,"type":"uint64","options":{"protoName":"node_id"}},"diskId":{"id":2,"type":"string","options":{"protoName":"disk_id"}}}},
   "flaredb.raft.v1.MemberStatusRequest": {"fields":{"regionId":{"id":1,"type":"uint64","options":{"protoName":"region_id"}},"peerId":{"id":2,"type":"uint64","options":{"protoName":"peer_id"}},"address":{"id":3,"type":"string"}}},
   "flaredb.raft.v1.MemberStatusResponse": {"fields":{"role":{"id":1,"type":".flaredb.raft.v1.MemberStatusResponse.Role"},"members":{"id":2,"type":".eraftpb.Member","rule":"repeated"},"leaderPeerId":{"id":3,"type":"uint64","options":{"protoName":"leader_peer_id"}},"versions":{"id":4,"type":".eraftpb.Versions"},"lost":{"id":5,"type":"bool"},"stranded":{"id":6,"type":"bool"},"configuredIndex":{"id":7,"type":"uint64","options":{"protoName":"configured_index"}},"awaitsVersion":{"id":8,"type":"bool","options":{"protoName":"awaits_version"}}},"nested":{"Role":{"values":{"NONE":0,"VOTER":1,"LEARNER":2,"REMOVED":3}}}},
-  "flaredb.raft.v1.MemberChangeRequest": {"fields":{"regionId":{"id":1,"type":"uint64","options":{"protoName":"region_id"}},"timeoutMs":{"id":2,"type":"uint64","options":{"protoName":"timeout_ms"}},"addLearner":{"id":3,"type":".eraftpb.Member","options":{"protoName":"add_learner"}},"update":{"id":4,"type":".eraftpb.Member"},"promote":{"id":5,"type":".flaredb.raft.v1.MemberPromotion"},"remove":{"id":6,"type":".flaredb.raft.v1.MemberRemoval"},"swap":{"id":7,"type":".flaredb.raft.v1.MemberSwap"},"transfer":{"id":8,"type":".flaredb.raft.v1.LeadershipTransfer"}},"oneofs":{"change":{"oneof":["addLearner","update","promote","remove","swap","transfer"]}}},
+  "flaredb.raft.v1.MemberChangeRequest": {"fields":{"regionId":{"id":1,"type":"uint64","options":{"protoName":"region_id"}},"timeoutMs":{"id":2,"type":"uint64","options":{"protoName":"timeout_ms"}},"addLearner":{"id":3,"type":".eraftpb.Member","options":{"protoName":"add_learner"}},"update":{"id":4,"type":".eraftpb.Member"},"promote":{"id":5,"type":".flaredb.raft.v1.MemberPromotion"},"remove":{"id":6,"type":".flaredb.raft.v1.MemberRemoval"},"swap":{"id":7,"type":".flaredb.raft.v1.MemberSwap"},"transfer":{"id":8,"type":".flaredb.raft.v1.LeadershipTransfer"},"repair":{"id":9,"type":".flaredb.raft.v1.RepairRequest"}},"oneofs":{"change":{"oneof":["addLearner","update","promote","remove","swap","transfer","repair"]}}},
+  "flaredb.raft.v1.RepairRequest": {"fields":{"report":{"id":1,"type":".eraftpb.Finding"},"start":{"id":2,"type":".eraftpb.Rebuild"},"end":{"id":3,"type":".eraftpb.Rebuild"}},"oneofs":{"request":{"oneof":["report","start","end"]}}},
   "flaredb.raft.v1.LeadershipTransfer": {"fields":{"peerId":{"id":1,"type":"uint64","options":{"protoName":"peer_id"}}}},
   "flaredb.raft.v1.MemberPromotion": {"fields":{"peerId":{"id":1,"type":"uint64","options":{"protoName":"peer_id"}}}},
   "flaredb.raft.v1.MemberRemoval": {"fields":{"peerId":{"id":1,"type":"uint64","options":{"protoName":"peer_id"}},"force":{"id":2,"type":"bool"}}},
@@ -43,15 +47,16 @@ const codec = /* @__PURE__ */ bundle(() => ({
   "flaredb.raft.v1.MemberChangeResponse": {"fields":{"result":{"id":1,"type":".flaredb.raft.v1.MemberChangeResult"},"error":{"id":2,"type":".flaredb.raft.v1.MemberChangeError"}},"oneofs":{"outcome":{"oneof":["result","error"]}}},
   "flaredb.raft.v1.MemberChangeResult": {"fields":{"index":{"id":1,"type":"uint64"},"voters":{"id":2,"type":"uint64","rule":"repeated"},"learners":{"id":3,"type":"uint64","rule":"repeated"}}},
   "flaredb.raft.v1.MemberChangeError": {"fields":{"code":{"id":1,"type":"string"},"message":{"id":2,"type":"string"},"noEffect":{"id":3,"type":"bool","options":{"protoName":"no_effect"}},"leaderPeerId":{"id":4,"type":"uint64","options":{"protoName":"leader_peer_id"}},"leaderNodeId":{"id":5,"type":"uint64","options":{"protoName":"leader_node_id"}}}},
-  "flaredb.raft.v1.ConfChangeContext": {"fields":{"proposer":{"id":1,"type":"uint64"},"epoch":{"id":2,"type":"uint64"},"sequence":{"id":3,"type":"uint64"},"members":{"id":4,"type":".eraftpb.Member","rule":"repeated"},"versions":{"id":5,"type":".eraftpb.Versions"},"isFinal":{"id":6,"type":"bool","options":{"protoName":"is_final"}}}},
+  "flaredb.raft.v1.ConfChangeContext": {"fields":{"proposer":{"id":1,"type":"uint64"},"epoch":{"id":2,"type":"uint64"},"sequence":{"id":3,"type":"uint64"},"members":{"id":4,"type":".eraftpb.Member","rule":"repeated"},"versions":{"id":5,"type":".eraftpb.Versions"},"isFinal":{"id":6,"type":"bool","options":{"protoName":"is_final"}},"repairs":{"id":7,"type":".eraftpb.Repairs"}}},
+  "flaredb.raft.v1.SnapshotContext": {"fields":{"sources":{"id":1,"type":"uint64","rule":"repeated"},"isDisputed":{"id":2,"type":"bool","options":{"protoName":"is_disputed"}},"isNeeded":{"id":3,"type":"bool","options":{"protoName":"is_needed"}}}},
   "flaredb.raft.v1.TraceContexts": {"fields":{"contexts":{"id":1,"type":".flaredb.raft.v1.TraceContext","rule":"repeated"}}},
   "flaredb.raft.v1.TraceContext": {"fields":{"entry":{"id":1,"type":"uint32"},"headers":{"id":2,"type":".flaredb.raft.v1.TraceHeader","rule":"repeated"}}},
   "flaredb.raft.v1.TraceHeader": {"fields":{"name":{"id":1,"type":"string"},"value":{"id":2,"type":"string"}}},
   "flaredb.raft.v1.ComparisonRequest": {"fields":{"queries":{"id":1,"type":".flaredb.raft.v1.ComparisonQuery","rule":"repeated"}}},
-  "flaredb.raft.v1.ComparisonQuery": {"fields":{"regionId":{"id":1,"type":"uint64","options":{"protoName":"region_id"}},"verdict":{"id":2,"type":".flaredb.raft.v1.ReplicaVerdict"},"firstIndex":{"id":3,"type":"uint64","options":{"protoName":"first_index"}},"lastIndex":{"id":4,"type":"uint64","options":{"protoName":"last_index"}},"digestIndex":{"id":5,"type":"uint64","options":{"protoName":"digest_index"}},"urgent":{"id":6,"type":"bool"},"rebuild":{"id":7,"type":"bool"}}},
+  "flaredb.raft.v1.ComparisonQuery": {"fields":{"regionId":{"id":1,"type":"uint64","options":{"protoName":"region_id"}},"peerId":{"id":2,"type":"uint64","options":{"protoName":"peer_id"}},"firstIndex":{"id":3,"type":"uint64","options":{"protoName":"first_index"}},"lastIndex":{"id":4,"type":"uint64","options":{"protoName":"last_index"}},"digestIndex":{"id":5,"type":"uint64","options":{"protoName":"digest_index"}},"urgent":{"id":6,"type":"bool"},"detailIndex":{"id":7,"type":"uint64","options":{"protoName":"detail_index"}}}},
   "flaredb.raft.v1.ComparisonResponse": {"fields":{"reports":{"id":1,"type":".flaredb.raft.v1.ComparisonReport","rule":"repeated"}}},
-  "flaredb.raft.v1.ComparisonReport": {"fields":{"regionId":{"id":1,"type":"uint64","options":{"protoName":"region_id"}},"verdict":{"id":2,"type":".flaredb.raft.v1.ReplicaVerdict"},"lastApplied":{"id":3,"type":"uint64","options":{"protoName":"last_applied"}},"firstIndex":{"id":4,"type":"uint64","options":{"protoName":"first_index"}},"lastIndex":{"id":5,"type":"uint64","options":{"protoName":"last_index"}},"failures":{"id":6,"type":"uint64","rule":"repeated"},"digest":{"id":7,"type":"string"},"digestFormat":{"id":8,"type":"string","options":{"protoName":"digest_format"}},"hashing":{"id":9,"type":"bool"}}},
-  "flaredb.raft.v1.ReplicaVerdict": {"fields":{"peerId":{"id":1,"type":"uint64","options":{"protoName":"peer_id"}},"divergedIndex":{"id":2,"type":"uint64","options":{"protoName":"diverged_index"}},"disputedIndex":{"id":3,"type":"uint64","options":{"protoName":"disputed_index"}},"restoredIndex":{"id":4,"type":"uint64","options":{"protoName":"restored_index"}},"comparedIndex":{"id":5,"type":"uint64","options":{"protoName":"compared_index"}},"verifiedIndex":{"id":6,"type":"uint64","options":{"protoName":"verified_index"}}}},
+  "flaredb.raft.v1.ComparisonReport": {"fields":{"regionId":{"id":1,"type":"uint64","options":{"protoName":"region_id"}},"peerId":{"id":2,"type":"uint64","options":{"protoName":"peer_id"}},"confStateIndex":{"id":3,"type":"uint64","options":{"protoName":"conf_state_index"}},"lastApplied":{"id":4,"type":"uint64","options":{"protoName":"last_applied"}},"firstIndex":{"id":5,"type":"uint64","options":{"protoName":"first_index"}},"lastIndex":{"id":6,"type":"uint64","options":{"protoName":"last_index"}},"failures":{"id":7,"type":"uint64","rule":"repeated"},"digest":{"id":8,"type":"string"},"digestFormat":{"id":9,"type":"string","options":{"protoName":"digest_format"}},"hashing":{"id":10,"type":"bool"},"sources":{"id":11,"type":"uint64","rule":"repeated"},"comparedIndex":{"id":12,"type":"uint64","options":{"protoName":"compared_index"}},"verifiedIndex":{"id":13,"type":"uint64","options":{"protoName":"verified_index"}},"exception":{"id":14,"type":"string"},"tables":{"id":15,"type":".flaredb.raft.v1.TableDigest","rule":"repeated"}}},
+  "flaredb.raft.v1.TableDigest": {"fields":{"name":{"id":1,"type":"string"},"digest":{"id":2,"type":"string"}}},
   "flaredb.raft.v1.DashboardRequest": {"fields":{}},
   "flaredb.raft.v1.DashboardReport": {"fields":{"nodeId":{"id":1,"type":"uint64","options":{"protoName":"node_id"}},"role":{"id":2,"type":"string"},"term":{"id":3,"type":"uint64"},"leaderNodeId":{"id":4,"type":"uint64","options":{"protoName":"leader_node_id"}},"commitIndex":{"id":5,"type":"uint64","options":{"protoName":"commit_index"}},"lastApplied":{"id":6,"type":"uint64","options":{"protoName":"last_applied"}},"lastIndex":{"id":7,"type":"uint64","options":{"protoName":"last_index"}},"problem":{"id":8,"type":"string"},"followers":{"id":9,"type":".flaredb.raft.v1.DashboardFollower","rule":"repeated"},"version":{"id":10,"type":"string"},"startedAt":{"id":11,"type":"double","options":{"protoName":"started_at"}},"cpuSeconds":{"id":12,"type":"double","options":{"protoName":"cpu_seconds"}},"memoryBytes":{"id":13,"type":"uint64","options":{"protoName":"memory_bytes"}},"revision":{"id":14,"type":"uint64"},"bytes":{"id":15,"type":"uint64"},"inUseBytes":{"id":16,"type":"uint64","options":{"protoName":"in_use_bytes"}},"elections":{"id":17,"type":".flaredb.raft.v1.DashboardElection","rule":"repeated"},"reads":{"id":18,"type":".flaredb.raft.v1.DashboardHistogram"},"writes":{"id":19,"type":".flaredb.raft.v1.DashboardHistogram"},"syncs":{"id":20,"type":".flaredb.raft.v1.DashboardHistogram"}}},
   "flaredb.raft.v1.DashboardFollower": {"fields":{"nodeId":{"id":1,"type":"uint64","options":{"protoName":"node_id"}},"matchIndex":{"id":2,"type":"uint64","options":{"protoName":"match_index"}},"state":{"id":3,"type":"string"}}},
@@ -124,9 +129,57 @@ export interface MemberList {
   readonly removedNames: readonly string[];
   /** Set if the last configuration change announced an upgrade. */
   readonly announced?: Versions;
+  /** Absent if there is no finding and no rebuild. */
+  readonly repairs?: Repairs;
 }
 /** @ignore */
 export const MemberList: Codec<MemberList> = /* @__PURE__ */ codec(".eraftpb.MemberList");
+
+/** The members whose state differs, and their rebuilds, each ascending by peer ID. */
+export interface Repairs {
+  /** `eraftpb.Repairs.findings`. */
+  readonly findings: readonly Finding[];
+  /** The latest of each member. At most one is running. */
+  readonly rebuilds: readonly Rebuild[];
+}
+/** @ignore */
+export const Repairs: Codec<Repairs> = /* @__PURE__ */ codec(".eraftpb.Repairs");
+
+/** `eraftpb.Finding`. */
+export interface Finding {
+  /** `eraftpb.Finding.peer_id`. */
+  readonly peerId: number;
+  /** The command whose outcome differed, or the check entry. */
+  readonly index: number;
+  /** Whether a majority outvoted the member. */
+  readonly isStopped: boolean;
+  /** That majority, or else all voters that differ from it. */
+  readonly differsFrom: readonly number[];
+  /** `eraftpb.Finding.cause`. */
+  readonly cause: string;
+  /** A stopped member applies no entry from this index on. */
+  readonly recordedAt: number;
+}
+/** @ignore */
+export const Finding: Codec<Finding> = /* @__PURE__ */ codec(".eraftpb.Finding");
+
+/** `eraftpb.Rebuild`. */
+export interface Rebuild {
+  /** `eraftpb.Rebuild.peer_id`. */
+  readonly peerId: number;
+  /** The member whose snapshot replaces the state. */
+  readonly source: number;
+  /** The entry that began the rebuild. The snapshot must include it. */
+  readonly index: number;
+  /** `eraftpb.Rebuild.is_running`. */
+  readonly isRunning: boolean;
+  /** Empty unless it has failed. */
+  readonly failure: string;
+  /** Path of the backup of the replaced state. */
+  readonly keptAt: string;
+}
+/** @ignore */
+export const Rebuild: Codec<Rebuild> = /* @__PURE__ */ codec(".eraftpb.Rebuild");
 
 /** A member's IDs, addresses and pending promotion. */
 export interface Member {
@@ -474,11 +527,27 @@ export interface MemberChangeRequest {
   readonly swap?: MemberSwap;
   /** `flaredb.raft.v1.MemberChangeRequest.transfer`. */
   readonly transfer?: LeadershipTransfer;
+  /** `flaredb.raft.v1.MemberChangeRequest.repair`. */
+  readonly repair?: RepairRequest;
   /** Name of the field that is set. Ignored when encoding. */
-  readonly change?: "addLearner" | "update" | "promote" | "remove" | "swap" | "transfer";
+  readonly change?: "addLearner" | "update" | "promote" | "remove" | "swap" | "transfer" | "repair";
 }
 /** @ignore */
 export const MemberChangeRequest: Codec<MemberChangeRequest> = /* @__PURE__ */ codec(".flaredb.raft.v1.MemberChangeRequest");
+
+/** Changes the findings or rebuilds in the member list. */
+export interface RepairRequest {
+  /** The sender's finding about itself. Without `differs_from`, it withdraws its dispute. */
+  readonly report?: Finding;
+  /** Begins the rebuild of `peer_id`. A `source` of 0 selects one from the finding's majority. */
+  readonly start?: Rebuild;
+  /** Ends the rebuild that began at `index`, with `failure` and `kept_at`. */
+  readonly end?: Rebuild;
+  /** Name of the field that is set. Ignored when encoding. */
+  readonly request?: "report" | "start" | "end";
+}
+/** @ignore */
+export const RepairRequest: Codec<RepairRequest> = /* @__PURE__ */ codec(".flaredb.raft.v1.RepairRequest");
 
 /** Makes a voter the leader, once it has responded and caught up. */
 export interface LeadershipTransfer {
@@ -570,9 +639,23 @@ export interface ConfChangeContext {
   readonly versions?: Versions;
   /** Whether `versions` are the agreed versions for all later entries. */
   readonly isFinal: boolean;
+  /** If set, replaces the findings and rebuilds in the member list. */
+  readonly repairs?: Repairs;
 }
 /** @ignore */
 export const ConfChangeContext: Codec<ConfChangeContext> = /* @__PURE__ */ codec(".flaredb.raft.v1.ConfChangeContext");
+
+/** Carried in `Message.context` of a MsgSnapshot. See docs/internals/divergence.md. */
+export interface SnapshotContext {
+  /** The sender's ComparisonReport.sources. */
+  readonly sources: readonly number[];
+  /** Whether the receiver's state may be more correct than the sender's. */
+  readonly isDisputed: boolean;
+  /** Whether the sender has no quorum without the receiver. */
+  readonly isNeeded: boolean;
+}
+/** @ignore */
+export const SnapshotContext: Codec<SnapshotContext> = /* @__PURE__ */ codec(".flaredb.raft.v1.SnapshotContext");
 
 /** Distributed tracing data, carried in `Message.context` of a MsgPropose and in `Entry.context` of a MsgReadIndex. */
 export interface TraceContexts {
@@ -614,8 +697,8 @@ export const ComparisonRequest: Codec<ComparisonRequest> = /* @__PURE__ */ codec
 export interface ComparisonQuery {
   /** `flaredb.raft.v1.ComparisonQuery.region_id`. */
   readonly regionId: number;
-  /** The sender's own verdict. Required. */
-  readonly verdict?: ReplicaVerdict;
+  /** The sender's replica. */
+  readonly peerId: number;
   /** The log entries whose outcomes are requested. */
   readonly firstIndex: number;
   /** `flaredb.raft.v1.ComparisonQuery.last_index`. */
@@ -624,8 +707,8 @@ export interface ComparisonQuery {
   readonly digestIndex: number;
   /** Asks the receiver to run its own comparison now. */
   readonly urgent: boolean;
-  /** Asks the receiver to replace its state with a snapshot, if it differs from other members. */
-  readonly rebuild: boolean;
+  /** The entry for which `exception` or `tables` are requested, or 0. */
+  readonly detailIndex: number;
 }
 /** @ignore */
 export const ComparisonQuery: Codec<ComparisonQuery> = /* @__PURE__ */ codec(".flaredb.raft.v1.ComparisonQuery");
@@ -638,12 +721,14 @@ export interface ComparisonResponse {
 /** @ignore */
 export const ComparisonResponse: Codec<ComparisonResponse> = /* @__PURE__ */ codec(".flaredb.raft.v1.ComparisonResponse");
 
-/** A replica without valid state sets only the first two fields. */
+/** A replica that is out of service sets only the first three fields. */
 export interface ComparisonReport {
   /** `flaredb.raft.v1.ComparisonReport.region_id`. */
   readonly regionId: number;
-  /** `flaredb.raft.v1.ComparisonReport.verdict`. */
-  readonly verdict?: ReplicaVerdict;
+  /** `flaredb.raft.v1.ComparisonReport.peer_id`. */
+  readonly peerId: number;
+  /** Index of the last configuration change that it has applied. */
+  readonly confStateIndex: number;
   /** `flaredb.raft.v1.ComparisonReport.last_applied`. */
   readonly lastApplied: number;
   /** The part of the requested entries whose outcomes follow. May be empty. */
@@ -658,27 +743,29 @@ export interface ComparisonReport {
   readonly digestFormat: string;
   /** Whether that digest is still being computed. */
   readonly hashing: boolean;
-}
-/** @ignore */
-export const ComparisonReport: Codec<ComparisonReport> = /* @__PURE__ */ codec(".flaredb.raft.v1.ComparisonReport");
-
-/** A replica's conclusions about itself. An index of 0 means none. */
-export interface ReplicaVerdict {
-  /** `flaredb.raft.v1.ReplicaVerdict.peer_id`. */
-  readonly peerId: number;
-  /** Where a majority outvoted it. */
-  readonly divergedIndex: number;
-  /** Where it differs from a voter, and neither has a majority. */
-  readonly disputedIndex: number;
-  /** Its commit index when a snapshot last replaced its state. */
-  readonly restoredIndex: number;
+  /** The replicas from whose unconfirmed snapshots its state derives. 0 stands for commands that it applied with a release above the cluster's version. */
+  readonly sources: readonly number[];
   /** The index up to which it has finished comparing. */
   readonly comparedIndex: number;
   /** The last index at which a majority had its digest. Without a digest, `compared_index`. */
   readonly verifiedIndex: number;
+  /** What the command at `detail_index` threw, or the parts of the digest at that index. */
+  readonly exception: string;
+  /** `flaredb.raft.v1.ComparisonReport.tables`. */
+  readonly tables: readonly TableDigest[];
 }
 /** @ignore */
-export const ReplicaVerdict: Codec<ReplicaVerdict> = /* @__PURE__ */ codec(".flaredb.raft.v1.ReplicaVerdict");
+export const ComparisonReport: Codec<ComparisonReport> = /* @__PURE__ */ codec(".flaredb.raft.v1.ComparisonReport");
+
+/** `flaredb.raft.v1.TableDigest`. */
+export interface TableDigest {
+  /** `flaredb.raft.v1.TableDigest.name`. */
+  readonly name: string;
+  /** `flaredb.raft.v1.TableDigest.digest`. */
+  readonly digest: string;
+}
+/** @ignore */
+export const TableDigest: Codec<TableDigest> = /* @__PURE__ */ codec(".flaredb.raft.v1.TableDigest");
 
 /** `flaredb.raft.v1.DashboardRequest`. */
 export interface DashboardRequest {

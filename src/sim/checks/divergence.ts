@@ -35,6 +35,8 @@ export async function runDivergenceDrill(
   const drill = new Drill({ cluster, membership, region, command, random, name });
   const healthy = members.filter((replica) => replica !== victim);
   const isOutvoted = voters.length > 2 || !voters.includes(victim.peerId);
+  // Copies of one snapshot share a vote until a check has confirmed them.
+  await drill.succeeds("a check", drill.call(victim, (node, it) => node.checkReplicas(it)));
   cluster.world.coverage.add("divergences injected");
   for (const replica of members) replica.mayDispute = true;
   victim.injected = { kind, index: 0 };
@@ -64,7 +66,11 @@ export async function runDivergenceDrill(
   else if (victim.peer!.lacksState) drill.fail("it is stopped without a majority");
 
   victim.isRebuilding = true;
-  const rebuild = drill.call(random.pick(members), (node, it) => node.rebuild(victim.peerId, it));
+  const source = isOutvoted ? undefined : healthy.find((it) => voters.includes(it.peerId))!.peerId;
+  const rebuild = drill.call(
+    random.pick(members),
+    (node, it) => node.rebuild(victim.peerId, { ...it, source }),
+  );
   await drill.succeeds("the rebuild", rebuild);
   if (victim.injected !== undefined) drill.fail("the rebuild does not replace its state");
   await drill.until(

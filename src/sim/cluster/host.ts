@@ -27,12 +27,7 @@ import {
   storedPlacement,
   VersionError,
 } from "../../node/mod.ts";
-import {
-  INTERNALS,
-  memoryMarks,
-  type NodeInternals,
-  type PeerOptions,
-} from "../../node/simulation.ts";
+import { INTERNALS, type NodeInternals, type PeerOptions } from "../../node/simulation.ts";
 import type { PeerId, RaftError } from "../../raft/mod.ts";
 import type { RandomStream } from "../world/random.ts";
 import type { RareEvent } from "../world/coverage.ts";
@@ -332,7 +327,6 @@ export class Host {
       clock: this.#clockOf(enter),
       [INTERNALS]: {
         electionsMax: 1,
-        marks: memoryMarks(this.contents),
         entropy: () => this.#random.epoch(),
         sessionLimits: environment.sessionLimits ?? undefined,
         snapshots: new HostSnapshots(this.contents, write, this.snapshotFaults),

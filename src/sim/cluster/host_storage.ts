@@ -179,7 +179,11 @@ export class HostSnapshots extends MemorySnapshotStore {
       });
       return this.#open(file);
     };
-    return { ...writer, seal };
+    const keep = async (name: string): Promise<string> => {
+      await this.#write(() => {});
+      return name;
+    };
+    return { ...writer, seal, keep };
   }
 
   override list(regionId?: number): Promise<StoredSnapshots> {

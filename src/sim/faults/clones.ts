@@ -9,12 +9,7 @@
  */
 
 import { type DurableStateMachine, Node, Peer, VersionError } from "../../node/mod.ts";
-import {
-  INTERNALS,
-  memoryMarks,
-  MemorySnapshotStore,
-  type NodeInternals,
-} from "../../node/simulation.ts";
+import { INTERNALS, MemorySnapshotStore, type NodeInternals } from "../../node/simulation.ts";
 import { SILENT_LOGGER } from "../../raft/mod.ts";
 import type { Cluster } from "../cluster/cluster.ts";
 import type { Host } from "../cluster/host.ts";
@@ -128,7 +123,6 @@ class Clone {
       sessionLimits: undefined,
       snapshots: new MemorySnapshotStore(),
       createPeer: (options) => new Peer(options),
-      marks: memoryMarks(disk),
       entropy: () => this.#random.epoch(),
     };
     const options = {

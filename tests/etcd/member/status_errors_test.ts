@@ -22,6 +22,8 @@ const CODES: Readonly<Record<MembershipErrorCode, number>> = {
   CANNOT_LEAD: FAILED_PRECONDITION,
   LAST_VOTER: FAILED_PRECONDITION,
   QUORUM_AT_RISK: FAILED_PRECONDITION,
+  CANNOT_REBUILD: FAILED_PRECONDITION,
+  OUTDATED: FAILED_PRECONDITION,
 };
 
 test("every membership error maps to a specific gRPC status", () => {

@@ -1,12 +1,16 @@
 /** Detection, quarantine and rebuild on real nodes. The simulator adds faults and restarts. */
 
 import assert from "node:assert/strict";
-import { join } from "node:path";
+import { readdirSync, rmSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
+import { restoreBackup } from "../../../src/api/backup.ts";
+import { open } from "../../../src/embed/mod.ts";
 import { Comparison } from "../../../src/node/divergence/comparison.ts";
-import { json, type Node } from "../../../src/node/mod.ts";
+import { json, type Node, type ReplicaCheck } from "../../../src/node/mod.ts";
 import { SqliteMachine } from "../../../src/sqlite/mod.ts";
 import { TestCluster, type TestClusterOptions } from "../../../src/testing/mod.ts";
+import { reservePorts } from "../../harness/reserved_ports.ts";
 import { fullTest } from "../../harness/tiers.ts";
 import { until } from "../../harness/wait.ts";
 import { withResource } from "../support/cluster.ts";
@@ -28,15 +32,17 @@ class Sum {
   restore = (state: Uint8Array) => void (this.sum = json<number>().decode(state));
 }
 
+const PATIENT = { timeoutMs: 60_000 };
+
 const QUIET = { debug() {}, info() {}, warn() {}, error() {} };
+
+const SUMS = { machine: ({ id }: { id: number }) => new Sum(id), commands: json(), logger: QUIET };
 
 async function withSums(
   options: Partial<Omit<TestClusterOptions<Sum>, "machine">>,
   body: (cluster: TestCluster<Sum>) => Promise<void>,
 ): Promise<void> {
-  const machine = ({ id }: { id: number }) => new Sum(id);
-  const defaults = { machine, commands: json(), logger: QUIET };
-  await withResource(await TestCluster.open({ ...defaults, ...options }), body);
+  await withResource(await TestCluster.open({ ...SUMS, ...options }), body);
 }
 
 function reported(members: readonly { node: Pick<Node, "status"> }[], count: number) {
@@ -56,7 +62,9 @@ fullTest(
       const changes = node.changes();
       const { index } = await node.propose({ throwsOn: [1, 2, 3].filter((it) => it !== id) });
       await reported(cluster.members, 1);
-      assert.deepEqual(other.node.status().divergences, [{ peerId: id, index, isStopped: true }]);
+      const [finding] = other.node.status().divergences;
+      assert.deepEqual([finding.peerId, finding.index, finding.isStopped], [id, index, true]);
+      assert.match(finding.cause, /^the command threw on peer (\d), .*: .*refused by \1$/);
       const error = { code: "DIVERGED", message: new RegExp(`index ${index}:`) };
       await assert.rejects(node.propose({}), { ...error, mayHaveTakenEffect: false });
       await assert.rejects(node.backup({ stale: true }).next(), error);
@@ -96,49 +104,186 @@ fullTest(
       await cluster.member(1).node.checkReplicas();
       await reported(cluster.members, 3);
       for (const { node } of cluster.members) {
-        assert.match(node.status().problem!, /no majority/);
+        assert.match(node.status().problem!, /no independent majority/);
         await node.read();
       }
-      await cluster.member(3).node.transferLeader(3, { timeoutMs: 60_000 });
-      for (const id of [1, 2]) await cluster.member(3).node.rebuild(id, { timeoutMs: 60_000 });
+      const { node } = cluster.member(1);
+      await assert.rejects(node.rebuild(1), { code: "CANNOT_REBUILD", message: /name it/ });
+      await node.transferLeader(1, PATIENT);
+      for (const id of [1, 2]) await node.rebuild(id, { ...PATIENT, source: 3 });
       await reported(cluster.members, 0);
       assert.deepEqual(cluster.members.map(({ machine }) => machine.sum), [1, 1, 1]);
     }),
 );
 
-fullTest(
-  "a member that receives the leader's snapshot does not decide a difference",
-  () =>
-    withSums(
-      { compaction: { entriesMax: 4, keepEntries: 0, laggingEntriesMax: 1 } },
-      async (cluster) => {
-        const options = { timeoutMs: 60_000 };
-        const { id, node } = await cluster.leader();
-        const [right, down] = [cluster.member(id % 3 + 1), (id + 1) % 3 + 1];
-        await cluster.stop(down);
-        await node.propose({ driftsOn: [id] }, options);
-        await node.checkReplicas(options);
-        await reported([{ node }, right], 2);
-        await until("the log is compacted", async () => {
-          const { index } = await node.propose({}, options);
-          return index > 50 && node.status().firstIndex > 20;
-        });
-        await cluster.restart(down);
-        await cluster.member(down).node.read(options);
-        assert.equal(cluster.member(down).machine.sum, cluster.member(id).machine.sum);
-        const { divergences } = await node.checkReplicas(options);
-        assert.deepEqual(divergences.map(({ isStopped }) => isStopped), [false, false]);
+const SHORT_LOG = { compaction: { entriesMax: 4, keepEntries: 0, laggingEntriesMax: 1 } };
 
-        await node.transferLeader(right.id, options);
-        await right.node.rebuild(id, options);
-        await until("the copy is outvoted", async () => {
-          const { divergences } = await right.node.checkReplicas(options);
-          return divergences.length === 1 && divergences[0].peerId === down &&
-            divergences[0].isStopped;
-        });
-      },
-    ),
+/** Proposes until a member that is down needs a snapshot. */
+async function compactLog({ node }: TestCluster<Sum>["members"][number]): Promise<void> {
+  const { lastIndex } = node.status();
+  await until("the log is compacted", async () => {
+    await node.propose({}, PATIENT);
+    return node.status().firstIndex > lastIndex + 20;
+  });
+}
+
+/** Restores a backup as a cluster of its own, and returns its sum. */
+async function sumInBackup(file: string): Promise<number> {
+  const [data, machine] = [`${file}.restored`, new Sum(1)];
+  await restoreBackup({ file, data, id: 1, cluster: "copy", voters: [1] });
+  const options = { id: 1, data, cluster: "copy", machine, commands: json(), logger: QUIET };
+  const members = { 1: `127.0.0.1:${(await reservePorts(1))[0]}` };
+  await withResource(
+    await open({ ...options, members }),
+    async (it) => void await it.read(PATIENT),
+  );
+  return machine.sum;
+}
+
+const stoppedIn = ({ divergences }: Pick<ReplicaCheck, "divergences">) =>
+  divergences.filter(({ isStopped }) => isStopped).map(({ peerId }) => peerId);
+
+fullTest(
+  "a member that was seeded by a wrong leader does not outvote the correct one, even after restarts",
+  () =>
+    withSums(SHORT_LOG, async (cluster) => {
+      const wrong = await cluster.leader();
+      const [right, copy] = [wrong.id % 3 + 1, (wrong.id + 1) % 3 + 1];
+      await cluster.stop(copy);
+      await wrong.node.propose({ driftsOn: [wrong.id] }, PATIENT);
+      await compactLog(wrong);
+      await cluster.restart(copy);
+      await cluster.member(copy).node.read(PATIENT);
+      assert.equal(cluster.member(copy).machine.sum, wrong.machine.sum);
+      await cluster.restart(copy);
+      const { node, machine } = cluster.member(right);
+      await node.checkReplicas(PATIENT);
+      await reported(cluster.members, 3);
+      assert.deepEqual(stoppedIn(await node.checkReplicas(PATIENT)), []);
+
+      const { sum } = machine;
+      for (const id of [wrong.id, copy]) await node.rebuild(id, { ...PATIENT, source: right });
+      await reported(cluster.members, 0);
+      assert.deepEqual(cluster.members.map(({ machine }) => machine.sum), [sum, sum, sum]);
+    }),
 );
+
+fullTest(
+  "a copy votes on its own once an independent member has confirmed its state",
+  () =>
+    withSums(SHORT_LOG, async (cluster) => {
+      const leader = await cluster.leader();
+      const [other, copy] = [leader.id % 3 + 1, (leader.id + 1) % 3 + 1];
+      await cluster.stop(copy);
+      await compactLog(leader);
+      await cluster.restart(copy);
+      await cluster.member(copy).node.read(PATIENT);
+      await leader.node.checkReplicas(PATIENT);
+      await leader.node.propose({ driftsOn: [other] }, PATIENT);
+      assert.deepEqual(stoppedIn(await leader.node.checkReplicas(PATIENT)), [other]);
+    }),
+);
+
+fullTest(
+  "the snapshot of a disputed leader replaces a state only for the quorum, and after it is kept",
+  () =>
+    withSums(SHORT_LOG, async (cluster) => {
+      const leader = await cluster.leader();
+      const [other, down] = [leader.id % 3 + 1, (leader.id + 1) % 3 + 1];
+      await cluster.member(down).node.propose({}, PATIENT);
+      await cluster.stop(down);
+      await leader.node.propose({ driftsOn: [leader.id] }, PATIENT);
+      await leader.node.checkReplicas(PATIENT);
+      await reported([leader], 2);
+      await compactLog(leader);
+      await cluster.restart(down);
+      const { node, machine, data } = cluster.member(down);
+      await assert.rejects(node.read({ timeoutMs: 1_000 }), { code: "TIMED_OUT" });
+      assert.equal(machine.sum, 1);
+
+      await cluster.stop(other);
+      await node.read(PATIENT);
+      assert.equal(machine.sum, leader.machine.sum);
+      assert.equal(readdirSync(join(data, "replaced")).length, 1);
+    }),
+);
+
+fullTest(
+  "two members that run a newer release do not outvote the one that runs the cluster's version",
+  () =>
+    withSums({}, async (cluster) => {
+      for (const id of [1, 2]) await cluster.restart(id, { version: 1 });
+      const { node } = cluster.member(3);
+      await node.propose({ throwsOn: [1, 2] }, PATIENT);
+      await reported(cluster.members, 3);
+      assert.deepEqual(stoppedIn(node.status()), []);
+      assert.equal((await node.propose({}, PATIENT)).result, 2);
+    }),
+);
+
+fullTest(
+  "a finding survives a restart of all members, and the rebuild keeps the replaced state",
+  () =>
+    withSums({}, async (cluster) => {
+      await cluster.member(2).node.propose({ driftsOn: [2] }, PATIENT);
+      assert.deepEqual(stoppedIn(await cluster.member(1).node.checkReplicas(PATIENT)), [2]);
+      for (const id of [1, 2, 3]) await cluster.stop(id);
+      await Promise.all([1, 2, 3].map((id) => cluster.restart(id)));
+      await reported(cluster.members, 1);
+      await assert.rejects(cluster.member(2).node.read(), { code: "DIVERGED" });
+
+      const { node } = cluster.member(3);
+      const [{ keptAt }] = await Promise.all([node.rebuild(2, PATIENT), node.rebuild(2, PATIENT)]);
+      assert.equal(cluster.member(2).machine.sum, 1);
+      assert.equal(dirname(keptAt), join(cluster.member(2).data, "replaced"));
+      assert.equal(await sumInBackup(keptAt), 3);
+      await assert.rejects(node.rebuild(2, PATIENT), { code: "CANNOT_REBUILD" });
+    }),
+);
+
+fullTest(
+  "the operator can overrule a majority by naming the stopped member as the source",
+  () =>
+    withSums({}, async (cluster) => {
+      const { node } = cluster.member(1);
+      await node.propose({ throwsOn: [1, 2] }, PATIENT).catch(() => {});
+      await reported(cluster.members, 1);
+      await node.propose({}, PATIENT);
+      for (const id of [1, 2]) await node.rebuild(id, { ...PATIENT, source: 3 });
+      await reported(cluster.members, 0);
+      assert.deepEqual(cluster.members.map(({ machine }) => machine.sum), [2, 2, 2]);
+    }),
+);
+
+fullTest(
+  "a rebuild fails, and replaces nothing, if the member cannot keep its state",
+  () =>
+    withSums({}, async (cluster) => {
+      const [{ node }, victim] = [cluster.member(1), cluster.member(2)];
+      await victim.node.propose({ driftsOn: [2] }, PATIENT);
+      await node.checkReplicas(PATIENT);
+      const obstacle = join(victim.data, "replaced");
+      writeFileSync(obstacle, "");
+      await assert.rejects(node.rebuild(2, PATIENT), {
+        code: "CANNOT_REBUILD",
+        message: /replaced/,
+      });
+      assert.equal(victim.machine.sum, 3);
+      assert.deepEqual(stoppedIn(node.status()), [2]);
+      rmSync(obstacle);
+      await node.rebuild(2, PATIENT);
+      assert.equal(victim.machine.sum, 1);
+    }),
+);
+
+fullTest("a removed member leaves no finding", () =>
+  withSums({}, async (cluster) => {
+    const { node } = cluster.member(1);
+    await node.propose({ driftsOn: [2] }, PATIENT);
+    assert.deepEqual(stoppedIn(await node.checkReplicas(PATIENT)), [2]);
+    await node.remove(2, PATIENT);
+    await reported([cluster.member(1), cluster.member(3)], 0);
+  }));
 
 fullTest(
   "digests of different application versions are not compared",
@@ -166,7 +311,7 @@ fullTest("a check awaits a member that goes silent while it is hashing", async (
   const { report } = Comparison.prototype;
   Comparison.prototype.report = function (query) {
     const result = report.call(this, query);
-    if (query.urgent && result.verdict!.peerId === 1) polls.own++;
+    if (query.urgent && result.peerId === 1) polls.own++;
     if (query.urgent && result.hashing) polls.hashing++;
     return result;
   };
@@ -206,7 +351,15 @@ fullTest("a check finds a row that was changed behind a SqliteMachine", async ()
     database.exec("UPDATE users SET name = 'eve'");
     database.close();
     const { index, divergences } = await node.checkReplicas();
-    assert.deepEqual(divergences, [{ peerId: 2, index, isStopped: true }]);
+    assert.deepEqual(divergences.map(({ recordedAt: _, ...finding }) => finding), [
+      {
+        peerId: 2,
+        index,
+        isStopped: true,
+        differsFrom: [1, 3],
+        cause: 'the rows differ in table "users"',
+      },
+    ]);
     assert.deepEqual(victim.machine.db.all("SELECT * FROM users"), [{ name: "eve" }]);
     await victim.node.rebuild(2, { timeoutMs: 60_000 });
     assert.deepEqual(victim.machine.db.all("SELECT * FROM users"), [{ name: "ada" }]);

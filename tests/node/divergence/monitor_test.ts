@@ -14,10 +14,14 @@ test("rounds slow down under steady writes, unless one is undecided or urgent", 
   const monitor = new DivergenceMonitor(deps as unknown as DivergenceMonitorDeps);
   const rounds: number[] = [];
   let tick = 0;
-  const judge = () => (rounds.push(tick), 0);
+  const judge = () => void rounds.push(tick);
   const comparison = { isPending: true, attempts: 0, query: () => ({}), judge };
-  const peer = { id: 1, status: () => ({ voters: [1], votersOutgoing: [], learners: [] }) };
-  const region = { peer, comparison } as unknown as Region;
+  const peer = {
+    id: 1,
+    members: {},
+    status: () => ({ voters: [1], votersOutgoing: [], learners: [] }),
+  };
+  const region = { peer, comparison, replacement: {} } as unknown as Region;
   const writeUntil = async (end: number) => {
     while (tick < end) {
       monitor.changed(region, false);

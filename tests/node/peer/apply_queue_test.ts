@@ -13,6 +13,7 @@ const START = {
   members: NO_MEMBERS,
   versions: NO_VERSIONS,
   servesSessions: false,
+  limit: () => Infinity,
 };
 
 /** Applies all queued entries at a simulated `entryMs` each, and returns the batch sizes. */

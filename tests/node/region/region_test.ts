@@ -7,14 +7,18 @@ import {
   type PeerEvent,
   SYSTEM_CLOCK,
 } from "../../../src/node/mod.ts";
-import { memoryMarks } from "../../../src/node/divergence/marks.ts";
 import { checkCompaction } from "../../../src/node/log_compaction/policy.ts";
 import { SnapshotFailures } from "../../../src/node/snapshots/failures.ts";
 import { MemorySnapshotStore } from "../../../src/node/snapshots/memory_store.ts";
 import type { SnapshotRetention } from "../../../src/node/snapshots/retention.ts";
 import { ChangeFeed } from "../../../src/node/region/change_feed.ts";
 import { Region } from "../../../src/node/region/region.ts";
-import { createConfState, createMessage, SILENT_LOGGER } from "../../../src/raft/mod.ts";
+import {
+  createConfState,
+  createMessage,
+  NO_MEMBERS,
+  SILENT_LOGGER,
+} from "../../../src/raft/mod.ts";
 import { MemoryStorage } from "../../../src/storage/memory.ts";
 
 test("writes complete in order when one waits for a snapshot install", async () => {
@@ -24,6 +28,8 @@ test("writes complete in order when one waits for a snapshot install", async () 
   const events: PeerEvent[] = [];
   const peer = {
     regionId: 1,
+    members: NO_MEMBERS,
+    phase: "serving",
     handle: (handled: readonly PeerEvent[]) => {
       events.push(...handled);
       return {
@@ -62,7 +68,7 @@ test("writes complete in order when one waits for a snapshot install", async () 
     compaction: checkCompaction({}),
     logger: SILENT_LOGGER,
     clock: SYSTEM_CLOCK,
-    marks: memoryMarks(storage),
+    describeBackup: () => assert.fail("unexpected backup"),
     digestFormat: "",
     compare: () => {},
     wake: () => {},

@@ -40,6 +40,7 @@ function sendTo(isActive: () => boolean, bytes: number) {
     isActive,
     hasAcknowledged: () => false,
     storedSnapshotFor: () => undefined,
+    snapshotContextFor: () => new Uint8Array(),
     openSnapshot: () => ({ metadata: METADATA, chunks: (async function* () {})() }),
     sent: (_peerId, ok) => void reports.push(ok),
   };

@@ -59,6 +59,7 @@ test("a received snapshot is rejected if a durable state machine has no room for
     const receiveFailures = new SnapshotFailures({ now: () => 0 }, "install a snapshot");
     const region = {
       ...{ regionId: 1, commitIndex: 0, installing: false, copiesSnapshots: true, receiveFailures },
+      replacement: { admit: () => () => Promise.resolve() },
       respond: () => assert.fail("unexpected response"),
       install: () => assert.fail("unexpected installation"),
     };

@@ -1,0 +1,170 @@
+/**
+ * Decides whether an offered snapshot may replace a replica's state, and first saves a state that
+ * could be the last correct one. See `docs/internals/divergence.md`.
+ *
+ * @module
+ */
+
+import { SnapshotContext } from "../../proto/generated/raft.ts";
+import { type Logger, type Message, NO_MEMBERS, type PeerId } from "../../raft/mod.ts";
+import { backupChunks, type BackupDescription } from "../backup/format.ts";
+import { decodePayload } from "../common/payloads.ts";
+import { type RepairRequest, runningRebuild } from "../common/repairs.ts";
+import { agreedVersions } from "../common/versions.ts";
+import type { DurableStateMachine } from "../contract/state_machine.ts";
+import type { Peer } from "../peer/peer.ts";
+import { orderOf } from "../peer/replica_state.ts";
+import { INITIAL_INDEX } from "../region/recovery.ts";
+import type { SnapshotFailures } from "../snapshots/failures.ts";
+import type { SnapshotRetention } from "../snapshots/retention.ts";
+import type { SnapshotStore } from "../snapshots/store.ts";
+import type { Provenance } from "./provenance.ts";
+import { isMajority } from "./verdict.ts";
+
+/** Dependencies of a `Replacement`. */
+export interface ReplacementDeps {
+  readonly peer: Peer;
+  readonly stateMachine: DurableStateMachine;
+  readonly provenance: Provenance;
+  readonly stored: SnapshotRetention;
+  readonly snapshots: SnapshotStore;
+  readonly receiveFailures: SnapshotFailures;
+  readonly logger: Logger;
+  /** Tells the monitor that a rebuild has begun. */
+  readonly changed: () => void;
+  /** Returns the fields of a backup's header that do not depend on its index. */
+  readonly describeBackup: () => Pick<BackupDescription, "clusterId" | "format" | "hasSessions">;
+}
+
+/** Returns the context of a snapshot that a leader offers. */
+export function snapshotContext(leader: Peer, provenance: Provenance, to: PeerId): Uint8Array {
+  const { members } = leader;
+  const status = leader.status();
+  const isDisputed = members.repairs?.findings.some(({ isStopped }) => !isStopped) ||
+    runningRebuild(members)?.source === to;
+  const able = [...status.progress ?? []]
+    .filter(([id, { state }]) => id !== to && state !== "snapshot" && leader.isAlive(id))
+    .map(([id]) => id);
+  const isNeeded = !status.learners.includes(to) && !isMajority(status, [leader.id, ...able]);
+  return SnapshotContext.encode({ sources: provenance.sources, isDisputed, isNeeded });
+}
+
+/** The receiving side of the snapshots of one replica. */
+export class Replacement {
+  readonly #deps: ReplacementDeps;
+  /** The file that holds the current state at `index`, once it is written. */
+  #kept: { readonly index: number; readonly path: Promise<string> } | undefined;
+  /** The rebuild whose snapshot was accepted last, until the log has its outcome. */
+  #rebuild: { readonly index: number; keptAt: string; isRestored: boolean } | undefined;
+
+  constructor(deps: ReplacementDeps) {
+    this.#deps = deps;
+  }
+
+  /** The outcome of this replica's rebuild, if the log has yet to record it. */
+  get outcome(): RepairRequest["end"] {
+    const { index = 0, keptAt = "", isRestored } = this.#rebuild ?? {};
+    const failure = isRestored ? "" : this.#deps.receiveFailures.problem;
+    return index === 0 || failure === undefined ? undefined : { index, keptAt, failure };
+  }
+
+  /** Whether a rebuild has begun whose outcome the log lacks. */
+  get isRebuilding(): boolean {
+    return this.#rebuild !== undefined;
+  }
+
+  /** Records that the log has the outcome of the rebuild that began at `index`. */
+  reported(index: number): void {
+    if (this.#rebuild?.index === index) this.#rebuild = undefined;
+  }
+
+  /** Records that the snapshot at `index` has replaced the state, or else has destroyed it. */
+  replaced(index: number, isRestored: boolean): void {
+    this.#kept = undefined;
+    if (this.#rebuild && index >= this.#rebuild.index) this.#rebuild.isRestored = isRestored;
+  }
+
+  /** Returns the reason to reject a snapshot, or else a function to call before its data is stored. */
+  admit(message: Message): string | (() => Promise<void>) {
+    const { provenance, receiveFailures, changed } = this.#deps;
+    const decision = this.#decide(message);
+    if (typeof decision === "string") return decision;
+    const { rebuild, keepsState, sources } = decision;
+    return async () => {
+      const attempt = rebuild && { index: rebuild.index, keptAt: "", isRestored: false };
+      if (attempt) {
+        this.#rebuild = attempt;
+        receiveFailures.succeeded();
+        changed();
+      }
+      const keptAt = keepsState ? await this.#keep(message) : "";
+      if (attempt) attempt.keptAt = keptAt;
+      await provenance.add([message.from, ...sources], message.snapshot!.metadata.index);
+    };
+  }
+
+  /** Returns whether a snapshot that `admit` accepted may still replace the state. */
+  isPrepared(message: Message): boolean {
+    const decision = this.#decide(message);
+    if (typeof decision === "string") return false;
+    return !decision.keepsState || this.#kept?.index === this.#deps.stateMachine.lastApplied();
+  }
+
+  #decide({ from, snapshot, context = new Uint8Array() }: Message) {
+    const { peer, stateMachine } = this.#deps;
+    const { index, members = NO_MEMBERS } = snapshot!.metadata;
+    const { sources, isDisputed, isNeeded } = decodePayload(SnapshotContext, context);
+    // A replica that lags learns of its stop or its rebuild from the offer.
+    const list = index >= peer.confStateIndex ? members : peer.members;
+    const order = orderOf(list, peer.id);
+    const rebuild = order?.source === from ? runningRebuild(list) : undefined;
+    const hasState = peer.phase !== "lost" && stateMachine.lastApplied() > INITIAL_INDEX;
+    if (peer.isReplaying) return "the replica is applying the entries before its stop";
+    if (order?.source ? index < (rebuild?.index ?? Infinity) : order && hasState) {
+      return "the replica keeps its data until the source of a rebuild replaces it";
+    }
+    if (rebuild === undefined && isDisputed && hasState && !isNeeded) {
+      return "the sender's state is disputed, and the quorum does not need this replica";
+    }
+    const keepsState = hasState && (rebuild !== undefined || isDisputed || peer.lacksState);
+    return { rebuild, keepsState, sources };
+  }
+
+  /** Saves the state as a backup, unless that was done for an earlier offer. Returns its path. */
+  #keep(message: Message): Promise<string> {
+    const index = this.#deps.stateMachine.lastApplied();
+    if (this.#kept?.index === index) return this.#kept.path;
+    const path = this.#deps.stored.exclusively(() => this.#write(message));
+    this.#kept = { index, path };
+    path.catch(() => this.#kept = undefined);
+    return path;
+  }
+
+  async #write({ snapshot }: Message): Promise<string> {
+    const { peer: { regionId, id, members }, stateMachine, snapshots, logger } = this.#deps;
+    const writer = await snapshots.create(regionId, snapshot!.metadata);
+    try {
+      const index = stateMachine.lastApplied();
+      const versions = members.upgrades && agreedVersions(members, index + 1);
+      const { removedNames } = members;
+      const description = {
+        ...this.#deps.describeBackup(),
+        index,
+        regionId,
+        versions,
+        removedNames,
+      };
+      for await (const { bytes } of backupChunks(description, stateMachine.snapshot())) {
+        await writer.write(bytes);
+      }
+      const path = await writer.keep(`region-${regionId}-peer-${id}-index-${index}`);
+      logger.warn(
+        `region ${regionId} peer ${id}: the state that a snapshot will replace is kept in ${path}`,
+      );
+      return path;
+    } catch (error) {
+      await writer.discard();
+      throw error;
+    }
+  }
+}
