@@ -143,15 +143,17 @@ export class PeerClient extends Client {
 
   /** Explains a failure after the TCP handshake. A listener that rejects TLS may just disconnect. */
   #handshakeFailure(): string {
+    // A listener that is closing, as when a replica has been admitted, looks the same.
+    const closed = "it closed the connection: it is restarting, or";
     const error: NodeJS.ErrnoException | undefined = this.#credentials.lastError;
-    if (!this.#credentials._isSecure()) return "it closed the connection: it may require TLS";
+    if (!this.#credentials._isSecure()) return `${closed} may require TLS`;
     if (error !== undefined && error.code !== "ECONNRESET" && error.code !== "EPIPE") {
       return `the TLS handshake failed: ${tlsErrorMessage(error)}`;
     }
-    if (this.#handshake === "tcp") return "it closed the connection: it may not use TLS";
+    if (this.#handshake === "tcp") return `${closed} may not use TLS`;
     const problem = this.#certificate && certificateProblem(this.#certificate, "clientAuth");
     return problem === undefined
-      ? "it closed the connection after the TLS handshake: it may not trust this node's CA"
+      ? `${closed} may not trust this node's CA`
       : `this node's certificate ${problem}`;
   }
 }
