@@ -47,9 +47,10 @@ test("a leader sends its address to a silent node once per election timeout", as
 test("certificates are bound to the name of a member that a replica has only learned of", async () => {
   await withResource(await TestCluster.open(), async (cluster) => {
     const leader = await cluster.leader();
-    const [away] = cluster.others(leader);
+    const [away, replaces] = cluster.others(leader);
     await cluster.crash(away);
-    const added = { peerId: 4, address: "memory:1", name: "d", becomesVoter: true };
+    // Unlike a further voter, a replacement is promoted while a voter is down.
+    const added = { peerId: 4, address: "memory:1", name: "d", becomesVoter: true, replaces };
     await cluster.complete(cluster.node(leader).addLearner(added));
     await join(cluster, added, "learned/4");
     await cluster.until("it is a voter", () => cluster.node(leader).status().voters.includes(4));
@@ -65,7 +66,7 @@ test("certificates are bound to the name of a member that a replica has only lea
 
     cluster.network.setDeliveryPolicy(() => [0]);
     await cluster.complete(cluster.node(leader).remove(4));
-    await cluster.until("the name is forgotten", () => named().length === 3);
+    await cluster.until("the name is forgotten", () => named().every(({ nodeId }) => nodeId !== 4));
   });
 });
 

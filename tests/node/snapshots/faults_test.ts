@@ -232,8 +232,8 @@ fullTest(
       const { cluster } = scenario;
       await cluster.complete(cluster.node(1).addLearner({ peerId: 2, address: "memory:1" }));
       await scenario.join(2);
-      await scenario.untilHealthy(0);
       await scenario.compact(1);
+      await scenario.untilHealthy(40);
       await scenario.restartCorrupt(1);
       assert.equal(await scenario.add(2, 1), 41);
       await cluster.complete(cluster.node(2).promote(2));

@@ -146,7 +146,8 @@ test("missing, untrusted and expired certificates are rejected in both direction
 test("a TLS client without a certificate is rejected", () =>
   withTransports(async (start) => {
     const authority = await createTestCa();
-    const a = await start(1, await secured(authority, 1));
+    const logger = new Lines();
+    const a = await start(1, { ...await secured(authority, 1), logger });
     const ca = Buffer.from(authority.keyPair.certificate);
     const pass = (bytes: Buffer): Buffer => bytes;
     const client = new grpc.Client(a.transport.address(), grpc.credentials.createSsl(ca), {
@@ -157,7 +158,9 @@ test("a TLS client without a certificate is rejected", () =>
     const error = await new Promise<grpc.ServiceError>((resolve) => call.on("error", resolve));
     assert.equal(error.code, grpc.status.UNAVAILABLE);
     client.close();
-    assert.equal(a.transport.counters().rejectedHandshake, 0);
+    await until("the handshake is rejected", () => a.transport.counters().rejectedHandshake > 0);
+    assert.match(logger.warnings.join("\n"), /the TLS handshake failed/);
+    assert.equal(a.transport.counters().framesReceived, 0);
   }));
 
 test("no messages are sent to a peer that presents another node's certificate", () =>
