@@ -5,7 +5,7 @@
  */
 
 import { checkOptionNames } from "../base/option_names.ts";
-import { BootstrapError, requestInit, TimedOutError } from "../node/mod.ts";
+import { BootstrapError, CancelledError, requestInit, TimedOutError } from "../node/mod.ts";
 import { checkInteger } from "../raft/mod.ts";
 import { certificateDnsNames, certificateSource, parseNodeName } from "../tls/mod.ts";
 import { checkReachable } from "../transport/address.ts";
@@ -29,6 +29,8 @@ export interface InitOptions {
    * @default 60_000
    */
   readonly timeoutMs?: number | undefined;
+  /** Cancels the call. A request that has been sent may still create the cluster. */
+  readonly signal?: AbortSignal | undefined;
 }
 
 /**
@@ -42,11 +44,12 @@ export interface InitOptions {
  * @throws BootstrapError `CLUSTER_EXISTS` if an initial member knows a cluster, or `INIT_REFUSED`
  * if the replica or the certificate is not that of an initial member with `autoJoin`.
  * @throws TimedOutError with the members that did not respond. The call can be repeated.
+ * @throws CancelledError if `signal` is aborted.
  * @throws ConfigError or CertificateError if an argument is invalid.
  */
 export async function initCluster(address: string, options: InitOptions = {}): Promise<void> {
-  checkOptionNames(options, { tls: true, timeoutMs: true });
-  const { tls, timeoutMs = 60_000 } = options;
+  checkOptionNames(options, { tls: true, timeoutMs: true, signal: true });
+  const { tls, timeoutMs = 60_000, signal } = options;
   checkInteger("timeoutMs", timeoutMs, 1);
   checkReachable("address", address);
   const security = tls === undefined ? { insecure: true } : { tls: withNames(tls) };
@@ -61,6 +64,9 @@ export async function initCluster(address: string, options: InitOptions = {}): P
   try {
     // After a dry run has found no cluster, one that exists is the result of this call.
     for (let isDryRun = true;;) {
+      if (signal?.aborted) {
+        throw new CancelledError("cluster initialization", !isDryRun, { cause: signal.reason });
+      }
       const { refusal, refusalCode } = await requestInit(transport, address, isDryRun);
       if (refusalCode === "CLUSTER_EXISTS" && !isDryRun) return;
       if (refusalCode === "CLUSTER_EXISTS" || refusalCode === "INIT_REFUSED") {

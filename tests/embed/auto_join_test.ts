@@ -5,10 +5,12 @@ import { test } from "node:test";
 import { initCluster, type Node, open, type OpenOptions } from "../../mod.ts";
 import { adminPort } from "../../src/admin/mod.ts";
 import { restoreBackup, saveBackup } from "../../src/backup/mod.ts";
+import { runCommandLine } from "../../src/cli/command_line.ts";
 import { decodeBootstrapResponse } from "../../src/node/bootstrap/codec.ts";
 import { discover } from "../../src/node/join/codec.ts";
 import { PeerRequest } from "../../src/proto/generated/raft.ts";
 import { GrpcTransport, type TlsOptions } from "../../src/transport/grpc/mod.ts";
+import { FakeTerminal } from "../cli/fake_terminal.ts";
 import { reservePorts } from "../harness/reserved_ports.ts";
 import { fullTest } from "../harness/tiers.ts";
 import { until } from "../harness/wait.ts";
@@ -250,6 +252,22 @@ fullTest(
 );
 
 fullTest(
+  "flaredb init stops waiting when it is interrupted",
+  () =>
+    withReplicas("ab", async (replicas) => {
+      const opening = replicas.start("a");
+      const terminal = new FakeTerminal();
+      const exited = runCommandLine(["init", replicas.address("a")], terminal);
+      await replicas.logged(/no cluster was found/);
+      terminal.controller.abort("SIGINT");
+      assert.notEqual(await exited, 0);
+      assert.match(terminal.errors, /was cancelled by its caller and has no effect/);
+      replicas.abort.abort(new Error("interrupted"));
+      await assert.rejects(opening, /interrupted/);
+    }),
+);
+
+fullTest(
   "a wiped initial member that knows no other member learns a contact from the leader",
   () =>
     withReplicas("a", async (replicas) => {
@@ -324,7 +342,7 @@ fullTest(
       await a.read(LONG);
       await a.addLearner({ name: "d", address: replicas.address("d"), replaces: 3 }, LONG);
       void replicas.start("c");
-      await replicas.logged(/^c: .*another member is replacing "c"/);
+      await replicas.logged(/^c: .*another member is replacing "c": stop this replica/);
       assert.equal((await replicas.start("d")).nodeId, 4);
       await replicas.expect("d", "abd");
       await replicas.logged(/^c: .*"c" was removed/);

@@ -6,7 +6,7 @@
 
 import type { Command } from "@commander-js/extra-typings";
 import { initCluster, type InitOptions } from "../../embed/mod.ts";
-import { TimedOutError } from "../../node/contract/errors.ts";
+import { CancelledError, TimedOutError } from "../../node/contract/errors.ts";
 import { certificateDnsNames, parseNodeName } from "../../tls/mod.ts";
 import { type ClientTlsFlags, clientTlsOf } from "../common/client_tls.ts";
 import { examples, integer } from "../common/command.ts";
@@ -34,7 +34,9 @@ export function defineInit(command: Command, terminal: Terminal): void {
     )
     .action(async (address, flags) => {
       const tls = peerTlsOf(flags, address);
-      await initCluster(address, { tls, timeoutMs: flags.timeoutMs }).catch((cause) => {
+      const options = { tls, timeoutMs: flags.timeoutMs, signal: terminal.signal };
+      await initCluster(address, options).catch((cause) => {
+        if (cause instanceof CancelledError) throw new CommandFailedError(cause.message, { cause });
         if (!(cause instanceof TimedOutError)) throw cause;
         throw new CommandFailedError(cause.message, { cause, exitCode: EXIT_CODE.unavailable });
       });

@@ -229,7 +229,7 @@ function refuseAutomatic(
   );
   if (!isReplaced && !leader.members.removedNames?.includes(join.name)) return undefined;
   const refusal = isReplaced
-    ? `another member is replacing "${join.name}"`
+    ? `another member is replacing "${join.name}": stop this replica, or remove that learner`
     : `"${join.name}" was removed from the cluster. To let it in again, run ` +
       `\`flaredb member add ${join.address}\` or call addLearner`;
   return { refusal };
