@@ -19,9 +19,7 @@ import {
 import { ConfigError } from "../raft/mod.ts";
 import { discardUnusedStorage, readStoredNode } from "../storage/sqlite/mod.ts";
 import type { Transport } from "../transport/contract.ts";
-
-/** Placeholder for the node ID of a replica that has none yet. No member has it. */
-const NO_ID = Number.MAX_SAFE_INTEGER;
+import { NO_ID } from "../transport/processes.ts";
 
 /** The options of `open` that name a node and the initial members. */
 interface NameOptions {

@@ -8,6 +8,9 @@
 /** Process ID of a node that has no cluster identity, or does not send one. It is not checked. */
 export const NO_PROCESS = "";
 
+/** Placeholder for the node ID of a replica that has none yet. No member has it. */
+export const NO_ID = Number.MAX_SAFE_INTEGER;
+
 /** Reason for rejecting a second process. */
 export const SECOND_PROCESS: string =
   "two processes ran under one node ID, and this is the rejected one. If it runs on a copy of a " +

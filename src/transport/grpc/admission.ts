@@ -7,7 +7,7 @@
 import { GrpcStatus } from "../../grpc/status.ts";
 import { encodeReply, type Hello } from "../../wire/mod.ts";
 import type { TransportCounters } from "../counters.ts";
-import { SECOND_PROCESS } from "../processes.ts";
+import { NO_ID, SECOND_PROCESS } from "../processes.ts";
 import { ANY_NODE, type Context } from "./context.ts";
 import { type CheckedOptions, PROTOCOL_VERSION } from "./options.ts";
 import { failStream, type ServerStream } from "./server.ts";
@@ -63,10 +63,10 @@ function targetRejection(hello: Hello, id: number, identity: string): StreamReje
       "while a member is being replaced; otherwise correct the address";
     return { counter, reason, isExpected: true };
   }
-  return {
-    counter,
-    reason: `node ID mismatch: dialed node ${hello.toNode} but reached node ${id}`,
-  };
+  const reason = id === NO_ID
+    ? `the replica dialed as node ${hello.toNode} has no data, and waits to join or for init`
+    : `node ID mismatch: dialed node ${hello.toNode} but reached node ${id}`;
+  return { counter, reason };
 }
 
 /** Checks the protocol version and the certificate, which is all that discovery requires. */

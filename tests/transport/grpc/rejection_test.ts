@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import * as grpc from "@grpc/grpc-js";
 import protobuf from "protobufjs/minimal.js";
 import { createMessage } from "../../../src/raft/mod.ts";
+import { NO_ID } from "../../../src/transport/processes.ts";
 import { encodeFrame, encodeHello, encodeMessage, type Hello } from "../../../src/wire/mod.ts";
 import { HELLO, RawClient, RawServer, rejections, welcome, withTransports } from "./support.ts";
 import { heartbeat, Lines, proposal } from "../support.ts";
@@ -55,6 +56,15 @@ function rejectsHello(
       good.close();
     }));
 }
+
+test("a replica without a node ID says that it waits, and not its placeholder", () =>
+  withTransports(async (start) => {
+    const { transport } = await start(NO_ID);
+    const client = new RawClient(transport.address());
+    client.send(encodeHello(HELLO));
+    assert.match((await client.ended()).details, /dialed as node 1 has no data, and waits/);
+    client.close();
+  }));
 
 rejectsHello(
   "comes from another cluster",

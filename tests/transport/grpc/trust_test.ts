@@ -177,7 +177,10 @@ test("a failed request names the fault of a certificate, and the listener logs i
 });
 
 test("a failed request names a TLS mismatch, a closed port and a missing socket", async () => {
-  assert.match(await dial(undefined, etcd(LOCAL)), /restarting, or may require TLS\n.*: it does not use TLS/);
+  assert.match(
+    await dial(undefined, etcd(LOCAL)),
+    /restarting, or may require TLS\n.*: it does not use TLS/,
+  );
   assert.match(await dial(etcd(LOCAL), undefined), /may not use TLS\n/);
   const to = (address: string) => dial(undefined, undefined, { address: () => address });
   // A timestamp would make each failure look new to the log of a waiting node.
