@@ -205,7 +205,8 @@ function startCommandOf(added: Member, members: readonly Member[]): string {
   );
   return `  ${displayedCommand()} start --name NAME --data-dir DIR --initial-cluster-state existing \\\n` +
     `    --listen-client-urls URL --listen-peer-urls ${added.peerUrls} --initial-cluster ${list}\n` +
-    "Add the TLS flags of the other members, if any.";
+    "Add the TLS flags of the other members, if any. If they use --auto-join, use their command " +
+    "instead, with the same --initial-cluster and this member's name and URLs.";
 }
 
 /** Returns the call that starts a new member of an embedded cluster. */

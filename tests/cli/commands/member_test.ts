@@ -153,6 +153,7 @@ test("member add prints the command that starts the new member", () =>
     const added = await member("add", "h4:2380");
     assert.equal(added.code, EXIT_CODE.ok, added.err);
     assert.match(added.out, /^Member 4 added\. It becomes a voter once it has caught up\./);
+    assert.match(added.out, /If they use --auto-join, use their command instead/);
     assert.match(added.out, /start --name NAME --data-dir DIR --initial-cluster-state existing/);
     assert.match(
       added.out,
