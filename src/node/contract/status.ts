@@ -84,7 +84,10 @@ export class PeerCounters {
   diskStalls = 0;
 }
 
-/** A member that holds back an upgrade that other members are ready for. */
+/**
+ * A member that holds back an upgrade that other members are ready for.
+ * @ignore
+ */
 export interface UpgradeBlocker {
   /** ID of the replica within its region. */
   readonly peerId: PeerId;

@@ -234,7 +234,8 @@ export class MemberMonitor {
       if (this.#deps.destroy !== undefined) logger.error(`region ${regionId}: ${message}`);
       else this.#deps.fail(new BootstrapError("DISK_LOST", message));
     }
-    if (role !== "none" || region.peer.lastApplied > 0 || monitored.waitLogged) return;
+    // A replica that has only lost its state is still a member, whatever an empty one responds.
+    if (role !== "none" || region.peer.status().lastIndex > 0 || monitored.waitLogged) return;
     monitored.waitLogged = true;
     logger.info(
       `region ${regionId} peer ${peerId}: not yet a member according to node ${nodeId}: ` +
