@@ -78,6 +78,21 @@ export async function createPrivateFile(path: string): Promise<FileHandle> {
   return await open(path, "wx", PRIVATE_FILE_MODE);
 }
 
+/**
+ * Returns a check that an open database and its WAL are still the files at their paths. Writes to a
+ * deleted or replaced file succeed, but a restart does not find them. The check opens no file.
+ */
+export function databaseFilesCheck(path: string): () => void {
+  const inodeOf = (file: string) => statSync(file, { bigint: true, throwIfNoEntry: false })?.ino;
+  const files = [path, `${path}-wal`].map((file) => ({ file, inode: inodeOf(file) }));
+  return () => {
+    for (const { file, inode } of files) {
+      if (inodeOf(file) === inode) continue;
+      throw new Error(`${file} was deleted or replaced while it was open`);
+    }
+  };
+}
+
 /** Whether a path is world-accessible. False on Windows and for a missing path. */
 export function isOpenToOthers(path: string): boolean {
   if (process.platform === "win32") return false;

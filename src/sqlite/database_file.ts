@@ -20,6 +20,7 @@ import { DatabaseSync } from "node:sqlite";
 import {
   createPrivateDatabase,
   createPrivateFile,
+  databaseFilesCheck,
   rewriteFile,
   syncDirectory,
 } from "../base/files.ts";
@@ -69,6 +70,7 @@ export class DatabaseFile {
   /** Closed last, because closing a descriptor releases the process's POSIX locks on the file. */
   readonly #main: number;
   readonly #wal: number;
+  readonly #checkFiles: () => void;
   readonly #closers: (() => void)[] = [];
   #snapshots = 0;
   #isPinned = false;
@@ -97,6 +99,7 @@ export class DatabaseFile {
       this.run("SELECT count(*) FROM sqlite_schema");
       // Windows can sync only through a writable descriptor.
       this.#wal = this.#openDescriptor(`${path}-wal`, "r+");
+      this.#checkFiles = databaseFilesCheck(path);
       this.reader = this.#openReader();
       this.#pin = this.#openReader();
       syncDirectory(dirname(path));
@@ -130,6 +133,7 @@ export class DatabaseFile {
   checkpoint(mode: "PASSIVE" | "TRUNCATE"): boolean {
     if (this.#failure !== undefined) throw this.#failure;
     if (this.#catchUp !== undefined) return false;
+    this.#checkFiles();
     // The WAL grows during a snapshot. Syncing or truncating all of it at once would block the
     // event loop for long enough to cause an election, so both happen in steps.
     const { size } = fstatSync(this.#wal);
@@ -240,6 +244,7 @@ export class DatabaseFile {
   /** Repeats a background checkpoint until one is short, so that few frames were added during it. */
   async #runCatchUp(catchUp: CatchUp): Promise<void> {
     try {
+      this.#checkFiles();
       this.run(THREAD_BUSY_SQL);
       this.#checkpointer ??= new Checkpointer(this.#path, [THREAD_BUSY_SQL, ...SETTINGS]);
       for (let position = 0, frames = Infinity; frames * WAL_FRAME_BYTES > WAL_BYTES_MAX;) {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
-import { copyFileSync, existsSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { copyFileSync, existsSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { connect, whileConnected } from "../../src/base/sqlite.ts";
 import { SqliteMachine } from "../../src/sqlite/mod.ts";
@@ -71,6 +71,16 @@ function checkpointed({ machine }: Replica): Promise<unknown> {
     return machine.durableIndex() === machine.lastApplied();
   });
 }
+
+test(
+  "a checkpoint fails once the WAL has been deleted",
+  withReplicas((create) => {
+    const replica = create(TABLE);
+    replica.sql(MEGABYTE);
+    rmSync(`${replica.path}-wal`);
+    assert.throws(() => replica.machine.flush(), /-wal was deleted or replaced/);
+  }),
+);
 
 test(
   "overlapping snapshots each hold the state of their call",

@@ -19,6 +19,7 @@ import {
   type Statement,
   writeSettings,
 } from "../../base/sqlite.ts";
+import { databaseFilesCheck } from "../../base/files.ts";
 import { checkRow, type ColumnType, type Row } from "./columns.ts";
 import { KvCorruptError, KvStorageError } from "../model/errors.ts";
 
@@ -70,6 +71,8 @@ export class Database {
   readonly #connection: Connection;
   #inTransaction = false;
   #open = true;
+  /** Set by the first checkpoint, when the WAL exists. */
+  #checkFiles: (() => void) | undefined;
   readonly #rowWriters: RowWriter[] = [];
 
   /**
@@ -197,9 +200,11 @@ export class Database {
    * that all commits survive a power failure. An open reader of an older state prevents completion.
    */
   checkpoint(): boolean {
+    this.#checkFiles?.();
     const types = ["integer", "integer", "integer"] as const;
     const [[busy, frames, checkpointed]] = this.query("PRAGMA wal_checkpoint(PASSIVE)", types)
       .all();
+    this.#checkFiles ??= databaseFilesCheck(this.path);
     return busy === 0 && frames === checkpointed;
   }
 

@@ -3,6 +3,9 @@
  * releases the lock when the process exits or crashes. Using a separate file keeps the log database
  * accessible to readers.
  *
+ * Except on Windows, the process loses that lock when it closes any descriptor of the file, as when
+ * the application copies the directory. The directory itself is therefore locked too, with `flock`.
+ *
  * @module
  */
 
@@ -10,20 +13,18 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { StorageError } from "../errors.ts";
 import { connect, type Connection } from "../../base/sqlite.ts";
-import { toStorageError } from "./disk_errors.ts";
+import { type LockMode, tryFlock } from "../../base/flock.ts";
+import { toStorageError, withStorageErrors } from "./disk_errors.ts";
 
 /** Name of the lock file in the data directory. */
 export const LOCK_FILE = "lock.db";
 
-/**
- * An exclusive lock on a data directory. On POSIX systems, closing any other descriptor of the lock
- * file in this process releases the lock.
- */
+/** An exclusive lock on a data directory. */
 export class DirectoryLock {
-  #database: Connection | undefined;
+  #held: { readonly database: Connection; readonly unlock: () => void } | undefined;
 
-  private constructor(database: Connection) {
-    this.#database = database;
+  private constructor(database: Connection, unlock: () => void) {
+    this.#held = { database, unlock };
   }
 
   /**
@@ -32,6 +33,7 @@ export class DirectoryLock {
    * @throws StorageError `STORAGE_LOCKED` if the lock is held, or a disk error.
    */
   static acquire(directory: string): DirectoryLock {
+    const unlock = flock(directory, "exclusive");
     let database: Connection | undefined;
     try {
       database = connect(join(directory, LOCK_FILE));
@@ -40,26 +42,40 @@ export class DirectoryLock {
       // On a read-only file, BEGIN EXCLUSIVE silently takes a shared lock. This write, which is
       // never committed, requires the exclusive lock.
       database.run("CREATE TABLE held (id INTEGER)");
-      return new DirectoryLock(database);
+      return new DirectoryLock(database, unlock);
     } catch (error) {
+      unlock();
       database?.close();
       const failure = toStorageError(error, `lock ${join(directory, LOCK_FILE)}`);
       if (failure.code === "STORAGE_CORRUPT") throw corruptedLock(directory, error);
-      if (failure.code !== "STORAGE_LOCKED") throw failure;
-      throw new StorageError(
-        "STORAGE_LOCKED",
-        `Cannot open the storage in ${directory} as it is open already, in this process or ` +
-          "another: stop that node first, or use another directory",
-        { cause: error },
-      );
+      throw failure.code === "STORAGE_LOCKED" ? lockedError(directory, "exclusive") : failure;
     }
   }
 
   /** Releases the lock. Idempotent. */
   release(): void {
-    this.#database?.close();
-    this.#database = undefined;
+    const held = this.#held;
+    this.#held = undefined;
+    held?.unlock();
+    held?.database.close();
   }
+}
+
+/** Locks the directory itself, and returns the function that unlocks it. */
+function flock(directory: string, mode: LockMode): () => void {
+  const unlock = withStorageErrors(`lock ${directory}`, () => tryFlock(directory, mode));
+  if (unlock === undefined) throw lockedError(directory, mode);
+  return unlock;
+}
+
+function lockedError(directory: string, mode: LockMode): StorageError {
+  return new StorageError(
+    "STORAGE_LOCKED",
+    mode === "shared"
+      ? `A node has the storage in ${directory} open: stop it first`
+      : `Cannot open the storage in ${directory} as it is open already, in this process or ` +
+        "another: stop that node first, or use another directory",
+  );
 }
 
 /** Creates the error for a corrupt lock file, which holds no data and can simply be removed. */
@@ -80,6 +96,7 @@ function corruptedLock(directory: string, cause: unknown): StorageError {
 export function withDirectoryLock<T>(directory: string, work: () => T): T {
   const path = join(directory, LOCK_FILE);
   if (!existsSync(path)) return work();
+  const unlock = flock(directory, "shared");
   let database: Connection | undefined;
   try {
     try {
@@ -89,15 +106,11 @@ export function withDirectoryLock<T>(directory: string, work: () => T): T {
       database.prepare("SELECT count(*) FROM sqlite_schema").all();
     } catch (error) {
       const failure = toStorageError(error, `read ${path}`);
-      if (failure.code !== "STORAGE_LOCKED") throw failure;
-      throw new StorageError(
-        "STORAGE_LOCKED",
-        `A node has the storage in ${directory} open: stop it first`,
-        { cause: error },
-      );
+      throw failure.code === "STORAGE_LOCKED" ? lockedError(directory, "shared") : failure;
     }
     return work();
   } finally {
+    unlock();
     database?.close();
   }
 }

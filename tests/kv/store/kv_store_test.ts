@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { readFileSync, writeFileSync } from "node:fs";
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { SYSTEM_CLOCK } from "../../../src/node/contract/clock.ts";
@@ -294,6 +294,14 @@ test("the durable index advances only at a checkpoint", () =>
     store.flush();
     assert.equal(store.durableIndex(), 9);
   }, { commitRows: 2, checkpointRows: 8 }));
+
+test("the durable index does not advance once the database has been deleted", () =>
+  withStore((store) => {
+    put(store, "a", "1");
+    rmSync(store.path);
+    assert.throws(() => store.flush(), { code: "KV_STORAGE", message: /deleted or replaced/ });
+    assert.equal(store.durableIndex(), 0);
+  }));
 
 test("a file that is not a database is rejected as corrupt", () =>
   withDirectory((directory) => {

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { existsSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { whileConnected } from "../../../src/base/sqlite.ts";
@@ -57,6 +57,24 @@ test(
         assert.ok(existsSync(`${path}-wal`));
       } finally {
         await child.kill();
+      }
+    }),
+);
+
+test(
+  "copying the directory in the same process does not release the lock",
+  SLOW,
+  () =>
+    withDirectory(async (parent) => {
+      const data = join(parent, "data");
+      const storage = await SqliteNodeStorage.open({ data, ...identity });
+      try {
+        cpSync(data, join(parent, "copy"), { recursive: true });
+        const child = new StorageChild("hold", data);
+        await child.waitForLines(1).finally(() => child.kill());
+        assert.match(child.lines[0], /^rejected STORAGE_LOCKED/);
+      } finally {
+        await storage.close();
       }
     }),
 );

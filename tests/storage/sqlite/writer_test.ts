@@ -1,5 +1,13 @@
 import assert from "node:assert/strict";
-import { readdirSync, readFileSync, statSync } from "node:fs";
+import {
+  copyFileSync,
+  linkSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+} from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { createEntry, type RaftLogEntry } from "../../../src/raft/mod.ts";
@@ -106,6 +114,38 @@ test("resetting the WAL changes only its two headers, which share a sector", () 
       writer.close();
     }
   }));
+
+const FILE_FAULTS: Record<string, (path: string) => void> = {
+  "deleted": (path) => rmSync(path),
+  "deleted while it has another link": (path) => (linkSync(path, `${path}.link`), rmSync(path)),
+  "replaced": (path) => (copyFileSync(path, `${path}.new`), renameSync(`${path}.new`, path)),
+};
+
+for (const [name, fault] of Object.entries(FILE_FAULTS)) {
+  test(`no write is acknowledged after the WAL or the database was ${name}`, async () => {
+    for (const file of ["raft.db-wal", "raft.db"]) {
+      await withDirectory(async (data) => {
+        const storage = await SqliteNodeStorage.open({ data, ...identity });
+        try {
+          const region = await storage.createRegion({ regionId: 1, peerId: 1 });
+          await region.append({ entries: entriesOf(1, 3, 10) });
+          fault(join(data, file));
+          await assert.rejects(region.append({ entries: entriesOf(4, 4, 10) }), {
+            code: "STORAGE_IO",
+            message: new RegExp(`${file} was deleted or replaced`),
+          });
+        } finally {
+          await storage.close();
+        }
+        if (file === "raft.db") return;
+        const reopened = await SqliteNodeStorage.open({ data, ...identity });
+        const lastIndex = reopened.region(1)?.lastIndex() ?? 0;
+        await reopened.close();
+        assert.ok(lastIndex >= 3, "closing saves the acknowledged entries");
+      });
+    }
+  });
+}
 
 test(
   "a write to a region with a missing row fails and changes nothing",

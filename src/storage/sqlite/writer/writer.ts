@@ -15,6 +15,7 @@
 import { closeSync, fdatasync, fstatSync, openSync, readSync } from "node:fs";
 import process from "node:process";
 import { Checkpointer } from "../../../base/checkpointer.ts";
+import { databaseFilesCheck } from "../../../base/files.ts";
 import { type Connection, LOG_BYTES_KEPT, type Statement } from "../../../base/sqlite.ts";
 import { SETTINGS } from "../files.ts";
 import type { WriteOperation } from "./operations.ts";
@@ -38,6 +39,8 @@ export class LogWriter {
   readonly #path: string;
   /** Safe to open and close, because SQLite does not lock that file. */
   readonly #walFile: number;
+  /** If it fails, the checkpoint on close saves the frames of a deleted WAL. */
+  readonly #checkFiles: () => void;
   #checkpointer: Checkpointer | undefined;
   /** The page that a reset transaction writes. */
   readonly #resetPage: number;
@@ -61,6 +64,7 @@ export class LogWriter {
       .prepare("SELECT rootpage FROM sqlite_schema WHERE name = 'node_identity'")
       .first()?.[0] as number;
     this.#walFile = openSync(`${path}-wal`, "r+");
+    this.#checkFiles = databaseFilesCheck(path);
     this.#path = path;
   }
 
@@ -72,6 +76,7 @@ export class LogWriter {
 
   /** Copies the WAL into the database and resets it. The first call blocks the event loop. */
   async checkpoint(): Promise<void> {
+    this.#checkFiles();
     try {
       if (this.#wasReset) this.#checkpointer ??= new Checkpointer(this.#path, SETTINGS);
       const isCopied = this.#checkpointer && await this.#checkpointer.checkpoint() > 0;
@@ -115,13 +120,14 @@ export class LogWriter {
     return page.getUint32(0) === this.#resetPage;
   }
 
-  #sync(): Promise<void> {
-    return new Promise((resolve, reject) =>
+  async #sync(): Promise<void> {
+    await new Promise<void>((resolve, reject) =>
       fdatasync(this.#walFile, (error) => {
         if (!error) return resolve();
         this.#database.keepLog();
         reject(error);
       })
     );
+    this.#checkFiles();
   }
 }
