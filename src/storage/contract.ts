@@ -50,6 +50,9 @@ export interface ReplicaFacts {
   readonly sources: readonly number[];
 }
 
+/** The facts of a new replica. */
+export const NO_FACTS: ReplicaFacts = { lostTerm: 0, sources: [] };
+
 /** An atomic write to a region. Omitted fields leave the stored values unchanged. */
 export interface LogWrite {
   /**

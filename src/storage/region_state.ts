@@ -17,7 +17,13 @@ import {
   type Snapshot,
   type SnapshotMetadata,
 } from "../raft/mod.ts";
-import type { LogWrite, NodeIdentity, RegionInit, ReplicaFacts } from "./contract.ts";
+import {
+  type LogWrite,
+  NO_FACTS,
+  type NodeIdentity,
+  type RegionInit,
+  type ReplicaFacts,
+} from "./contract.ts";
 import { StorageError, type StorageErrorCode } from "./errors.ts";
 
 /** A region's persistent state, excluding log entries. Immutable: each write creates a copy. */
@@ -46,9 +52,6 @@ export interface RegionState {
   /** Durable facts about the replica. */
   readonly facts: ReplicaFacts;
 }
-
-/** The facts of a new replica. */
-export const NO_FACTS: ReplicaFacts = { lostTerm: 0, sources: [] };
 
 /** Returns the term at an index between `truncatedIndex` and `lastIndex`. */
 export type TermLookup = (index: number) => number;

@@ -285,6 +285,8 @@ export class RecoveryError extends RaftError {
  * Reasons why a node must not participate in its cluster, or create one:
  *
  * - `DISK_LOST`: the node lost the data that held its votes and acknowledged entries.
+ * - `HISTORY_CONFLICT`: the node's committed entries differ from its leader's, because the members'
+ *   disks were restored to different points in time. Its data is kept.
  * - `REMOVED`: the node was removed from all its regions.
  * - `NOT_AN_INITIAL_MEMBER`: the cluster was already bootstrapped without this node.
  * - `INITIAL_MEMBERS_DIFFER`: the stored initial members differ from the configured ones.
@@ -297,6 +299,7 @@ export class RecoveryError extends RaftError {
  */
 export type BootstrapErrorCode =
   | "DISK_LOST"
+  | "HISTORY_CONFLICT"
   | "REMOVED"
   | "NOT_AN_INITIAL_MEMBER"
   | "INITIAL_MEMBERS_DIFFER"

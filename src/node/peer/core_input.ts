@@ -31,6 +31,7 @@ import { PeerMessageError } from "../contract/errors.ts";
 import type { CommitNotifier } from "./commit_notifier.ts";
 import type { PeerEffects } from "../contract/events.ts";
 import { ForwardedProposals } from "./forwarded_proposals.ts";
+import type { CommittedHistory } from "./history.ts";
 import type { LogLossDetector } from "./log_loss.ts";
 import { setTime } from "../common/envelope.ts";
 import { reusedId } from "../common/member_list.ts";
@@ -61,6 +62,7 @@ export interface CoreInputDeps {
   readonly members: () => MemberList;
   readonly counters: PeerCounters;
   readonly lostLog: LogLossDetector;
+  readonly history: CommittedHistory;
   readonly commitNotifier: CommitNotifier;
   readonly wallMs: () => number;
 }
@@ -130,11 +132,18 @@ export class CoreInput {
     return votes ? lostVoterError(id, "a snapshot lists it as a voter") : undefined;
   }
 
-  /** Passes a local or already validated message to the Raft core. */
+  /**
+   * Passes a local or already validated message to the Raft core.
+   *
+   * @throws BootstrapError `HISTORY_CONFLICT` if it contradicts a committed entry.
+   */
   step(message: Message, effects: PeerEffects): void {
-    const { core, storage, lostLog } = this.#deps;
+    const { core, storage, lostLog, history } = this.#deps;
+    const conflict = history.conflictWith(message);
     const error = core.step(message);
     if (error === undefined) {
+      // Only a well-formed message is evidence. The core's response is never sent.
+      if (conflict !== undefined) throw conflict;
       if (message.type === "heartbeat" && this.#hasLog) this.#acknowledgedTerm = message.term;
       return;
     }

@@ -48,6 +48,7 @@ import {
   turnIntoFailure,
 } from "../contract/events.ts";
 import { checkLimits } from "../contract/limits.ts";
+import { CommittedHistory } from "./history.ts";
 import { LogLossDetector } from "./log_loss.ts";
 import { isNewLog } from "./new_log.ts";
 import { MemberChanges } from "./member_changes.ts";
@@ -160,7 +161,6 @@ export class Peer {
       limits,
       counters,
     });
-    this.#reads = new ReadQueue(options.epoch, limits, counters);
     const base = options.storage.firstIndex() - 1;
     const lastApplied = Math.max(options.lastApplied, base);
     const versions = this.#versions = options.versions ?? NO_VERSIONS;
@@ -189,6 +189,8 @@ export class Peer {
     };
     this.#applies = new ApplyQueue(applied, counters);
     this.#core = createCore({ ...options, lastApplied }, storage, limits);
+    const history = new CommittedHistory(this.#core, storage);
+    this.#reads = new ReadQueue(options.epoch, limits, counters, () => history.readIndexMin());
     this.#snapshotRequests = new SnapshotRequests({
       id: options.id,
       core: this.#core,
@@ -220,6 +222,7 @@ export class Peer {
       members: () => this.members,
       counters,
       lostLog: this.#lostLog,
+      history,
       commitNotifier: this.#commitNotifier,
       wallMs: options.wallMs ?? (() => 0),
     });

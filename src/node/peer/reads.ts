@@ -9,6 +9,9 @@
  * A round is lost silently if there is no leader or its messages are dropped. The latest round is
  * retried after `ROUND_TICKS` ticks, or as soon as the leader or term changes.
  *
+ * A read index that contradicts this replica's committed entries confirms nothing, so no read is
+ * served before the conflict stops the replica. See `history.ts`.
+ *
  * @module
  */
 
@@ -45,6 +48,8 @@ interface Round {
 /** Reads that the round numbered `round`, or any later round, confirms. */
 interface ReadBatch {
   readonly round: number;
+  /** The lowest read index that was possible when that round started. */
+  readonly indexMin: number;
   readonly reads: ReadRequest[];
 }
 
@@ -61,6 +66,7 @@ export class ReadQueue {
   readonly #epoch: number;
   readonly #limits: CheckedLimits;
   readonly #counters: PeerCounters;
+  readonly #indexMin: () => number;
   #waiting: ReadRequest[] = [];
   #unconfirmed: ReadBatch[] = [];
   #confirmed: ConfirmedRound[] = [];
@@ -70,10 +76,16 @@ export class ReadQueue {
   #count = 0;
   #earliestDeadline = Infinity;
 
-  constructor(epoch: number, limits: CheckedLimits, counters: PeerCounters) {
+  constructor(
+    epoch: number,
+    limits: CheckedLimits,
+    counters: PeerCounters,
+    indexMin: () => number,
+  ) {
     this.#epoch = epoch;
     this.#limits = limits;
     this.#counters = counters;
+    this.#indexMin = indexMin;
   }
 
   /** Number of pending reads. */
@@ -122,7 +134,9 @@ export class ReadQueue {
     this.#counters.readRounds++;
     const number = this.#latest.number + 1;
     this.#latest = { number, leader, term, startedAt: now, ticks: 0 };
-    if (this.#waiting.length > 0) this.#unconfirmed.push({ round: number, reads: this.#waiting });
+    if (this.#waiting.length > 0) {
+      this.#unconfirmed.push({ round: number, indexMin: this.#indexMin(), reads: this.#waiting });
+    }
     this.#waiting = [];
     return encodeReadRound(this.#epoch, number);
   }
@@ -131,6 +145,9 @@ export class ReadQueue {
   confirm({ index, context }: ReadState): void {
     const number = decodeReadRound(context, this.#epoch);
     if (number <= this.#confirmedNumber || number > this.#latest.number) return;
+    if (this.#unconfirmed.some(({ round, indexMin }) => round <= number && index < indexMin)) {
+      return;
+    }
     this.#confirmedNumber = number;
     while (this.#unconfirmed.length > 0 && this.#unconfirmed[0].round <= number) {
       this.#confirmed.push({ index, reads: this.#unconfirmed.shift()!.reads });

@@ -6,8 +6,7 @@
  */
 
 import { createConfState, NO_MEMBERS } from "../../raft/mod.ts";
-import type { RaftStorage, RegionInit } from "../../storage/contract.ts";
-import { NO_FACTS } from "../../storage/region_state.ts";
+import { NO_FACTS, type RaftStorage, type RegionInit } from "../../storage/contract.ts";
 
 /** Returns a read-only view of a region's initial state. */
 export function placeholderLog({ regionId, peerId, initial }: RegionInit): RaftStorage {

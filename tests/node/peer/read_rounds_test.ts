@@ -18,14 +18,22 @@ function heartbeatsTo(member: number, { messages }: PeerEffects) {
   return messages.filter(({ type, to }) => type === "heartbeat" && to === member);
 }
 
+/** Makes the peer follow `from`, which has committed the first entry of its term. */
+function follow(follower: ScriptedLeader, from: number, term: number): void {
+  const index = follower.peer.commitIndex;
+  const entries = [createEntry({ index: index + 1, term })];
+  const append = { index, logTerm: term - 1, entries, commit: index + 1 };
+  follower.finish(follower.receive({ type: "append", from, term, ...append }));
+}
+
 test("a follower starts the next read round as soon as the previous one is confirmed", () => {
   const follower = new ScriptedLeader();
-  follower.receive({ type: "heartbeat", from: 2, term: 2 });
+  follow(follower, 2, 2);
   assert.equal(follower.peer.state, "follower");
   const [{ to, entries }] = follower.handle(readEvent()).messages;
   assert.equal(to, 2);
   assert.deepEqual(follower.handle(readEvent()).messages, []);
-  const response = { type: "read-index-response", from: 2, term: 2, index: 2, entries } as const;
+  const response = { type: "read-index-response", from: 2, term: 2, index: 3, entries } as const;
   const next = follower.receive(response);
   assert.equal(next.readable.length, 1);
   assert.deepEqual(next.messages.map(({ type, to }) => [type, to]), [["read-index", 2]]);
@@ -38,12 +46,14 @@ test("a follower's read request counts toward the quorum once it has acknowledge
   const confirms = (): boolean => {
     const [{ type, entries, context }] = follower.handle(readEvent()).messages;
     assert.equal(type, "read-index");
-    follower.receive({ type: "read-index-response", from: 2, index: 2, term: 0, entries });
+    const index = follower.peer.commitIndex;
+    follower.receive({ type: "read-index-response", from: 2, index, term: 0, entries });
     return context !== undefined;
   };
+  follow(follower, 2, 2);
   receive({ type: "heartbeat", from: 2, term: 2 });
   assert.equal(confirms(), true);
-  receive({ type: "append", from: 3, term: 3, index: 2, logTerm: 1 });
+  follow(follower, 3, 3);
   assert.equal(confirms(), false);
   receive({ type: "heartbeat", from: 3, term: 3 });
   assert.equal(confirms(), true);
@@ -72,7 +82,7 @@ test("a leader starts the next read round as soon as the previous one is confirm
 /** Returns a follower with `count` rounds in flight, each for one read. */
 function pipeliningFollower(count: number) {
   const follower = new ScriptedLeader();
-  follower.finish(follower.receive({ type: "heartbeat", from: 2, term: 2 }));
+  follow(follower, 2, 2);
   const reads = Array.from({ length: count }, () => {
     const event = readEvent();
     assert.equal(follower.handle(event).messages.length, 1);
@@ -82,7 +92,7 @@ function pipeliningFollower(count: number) {
   /** Confirms a ReadIndex round and returns the 1-based numbers of the reads that complete. */
   const confirm = (round: number, epoch = 1): number[] => {
     const entries = [createEntry({ index: 0, term: 0, command: encodeReadRound(epoch, round) })];
-    return follower.receive({ type: "read-index-response", from: 2, term: 2, index: 2, entries })
+    return follower.receive({ type: "read-index-response", from: 2, term: 2, index: 3, entries })
       .readable.map(({ read }) => reads.indexOf(read) + 1);
   };
   return { follower, confirm, counters: follower.peer.counters };

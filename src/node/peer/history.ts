@@ -1,0 +1,89 @@
+/**
+ * Checks that a replica's committed entries are also its leader's. Raft guarantees this (§5.4) only
+ * while a majority keeps its disks. If disks are restored to different points in time, the older
+ * members can elect a leader and commit other entries at the same indexes. The core would not
+ * notice: it acknowledges everything up to its commit index without a comparison.
+ *
+ * A leader's first append to a follower includes an entry of the leader's own term, so the conflict
+ * shows before the follower acknowledges anything. Terms alone are not enough, because a restored
+ * majority can use a term twice.
+ *
+ * @module
+ */
+
+import type { LogStorage, Message, RaftLogEntry, RawNode } from "../../raft/mod.ts";
+import { BootstrapError } from "../contract/errors.ts";
+
+/** Compares a replica's committed entries with what its leader sends. */
+export class CommittedHistory {
+  readonly #core: RawNode;
+  readonly #storage: LogStorage;
+  /** The latest term that is known to have a committed entry. */
+  #committedTerm = 0;
+
+  constructor(core: RawNode, storage: LogStorage) {
+    this.#core = core;
+    this.#storage = storage;
+  }
+
+  /**
+   * Returns the lowest read index that the current leader can confirm from now on: its commit index
+   * is at least this replica's, and at an entry of its own term (thesis §6.4).
+   */
+  readIndexMin(): number {
+    const { currentTerm, commitIndex } = this.#core.basicStatus().hardState;
+    if (this.#committedTerm === currentTerm) return commitIndex;
+    const term = this.#termAt(commitIndex);
+    if (term === undefined) return commitIndex;
+    this.#committedTerm = term;
+    return term < currentTerm ? commitIndex + 1 : commitIndex;
+  }
+
+  /** Returns a fatal error if a leader's append or snapshot contradicts a committed entry. */
+  conflictWith(message: Message): BootstrapError | undefined {
+    const { type, snapshot, index, entries } = message;
+    if (type !== "append" && type !== "snapshot") return undefined;
+    const { currentTerm, commitIndex } = this.#core.basicStatus().hardState;
+    if (message.term < currentTerm) return undefined;
+    // The core compares the entries after its commit index.
+    if (type === "append" && index >= commitIndex) return undefined;
+    // By the Log Matching Property, the last entry that both have stands for the earlier ones.
+    const entry = entries[Math.min(entries.length, commitIndex - index) - 1];
+    const theirs = snapshot?.metadata ?? entry ?? { index, term: message.logTerm };
+    const at = Math.min(Math.max(theirs.index, this.#storage.firstIndex() - 1), commitIndex);
+    const term = this.#termAt(at);
+    if (term === undefined) return undefined;
+    // Terms never decrease along a log, which also covers compacted entries.
+    const conflicts = theirs.index <= at && theirs.term > term ||
+      theirs.index >= at && theirs.term < term ||
+      entry !== undefined && differ(entry, this.#entryAt(entry.index));
+    if (!conflicts) return undefined;
+    return new BootstrapError(
+      "HISTORY_CONFLICT",
+      `entry ${theirs.index} of term ${theirs.term} from leader ${message.from} contradicts this ` +
+        `replica's committed entry ${at} of term ${term}: the members' disks were restored to ` +
+        "different points in time. This member's data is unchanged and may hold writes that the " +
+        "leader lacks. Copy it, then replace the members that have the unwanted history",
+    );
+  }
+
+  #entryAt(index: number): RaftLogEntry | undefined {
+    const [entry] = this.#core.logEntries(index, 0);
+    return entry?.index === index ? entry : undefined;
+  }
+
+  /** Returns the term at a committed index, unless a snapshot that is being installed covers it. */
+  #termAt(index: number): number | undefined {
+    const isBase = index === this.#storage.firstIndex() - 1;
+    return isBase ? this.#storage.term(index) : this.#entryAt(index)?.term;
+  }
+}
+
+function differ(theirs: RaftLogEntry, ours: RaftLogEntry | undefined): boolean {
+  if (ours === undefined) return false;
+  return !areEqual(theirs.command, ours.command) || !areEqual(theirs.context, ours.context);
+}
+
+function areEqual(a: Uint8Array = new Uint8Array(0), b: Uint8Array = new Uint8Array(0)): boolean {
+  return a.length === b.length && a.every((byte, position) => byte === b[position]);
+}
