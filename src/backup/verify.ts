@@ -15,7 +15,6 @@ import {
   INITIAL_INDEX,
   type MachineDescriptor,
   newestStoredSnapshot,
-  readMachineCatalog,
   recordedMachine,
 } from "../node/mod.ts";
 import { verifyDatabase } from "../sqlite/verify.ts";
@@ -101,9 +100,9 @@ const KEY_VALUE_STORE: MachineDescriptor = { format: "kv", path: KV_FILE };
 /** Maximum number of notes in a report. */
 const NOTES_MAX = 20;
 
-type LogBounds = Pick<RegionReport, "peerId" | "firstIndex" | "lastIndex" | "lastTerm">;
+type LogBounds = Pick<RegionReport, "firstIndex" | "lastIndex" | "lastTerm">;
 
-/** Verifies the state machines that a directory's bootstrap record or catalog describes. */
+/** Verifies the state machines that a directory's bootstrap record or replicas describe. */
 class MachineCheck {
   machine: MachineDescriptor | undefined;
   store: VerifiedStore | undefined;
@@ -124,26 +123,26 @@ class MachineCheck {
     let durable: { index: number | undefined } | undefined;
     const durableIndex = () =>
       (durable ??= { index: this.#verifyDurable(this.machine ?? KEY_VALUE_STORE) }).index;
-    let catalog: ReturnType<typeof readMachineCatalog> | undefined;
-    const machineOf = (regionId: number) => catalog ? catalog.get(regionId) : this.machine;
+    const inMemory = new Set<number>();
     return {
       directory,
       scratchDirectory,
-      onBootstrapRecord: (record) => {
-        this.machine = recordedMachine(record);
-        if (this.machine?.format === "multi-region") catalog = readMachineCatalog(directory);
-      },
-      appliedIndex: (regionId, log) => {
-        const entry = catalog?.get(regionId);
-        if (catalog !== undefined && entry?.peerId !== log.peerId) {
+      onBootstrapRecord: (record) => void (this.machine = recordedMachine(record)),
+      appliedIndex: (regionId, log, facts) => {
+        const isMultiRegion = this.machine?.format === "multi-region";
+        const machine = isMultiRegion ? facts.machine : this.machine;
+        if (isMultiRegion && machine === undefined) {
           this.notes.add(`Only the log of region ${regionId} was verified: its format is unknown`);
           return undefined;
         }
-        if (machineOf(regionId)?.format === "memory") return this.#verifyMemory(regionId, log);
-        return entry === undefined ? durableIndex() : this.#verifyDurable(entry);
+        if (machine?.format === "memory") {
+          inMemory.add(regionId);
+          return this.#verifyMemory(regionId, log);
+        }
+        return isMultiRegion ? this.#verifyDurable(machine!) : durableIndex();
       },
       hasReceivedSnapshot: (regionId, index, term) =>
-        machineOf(regionId)?.format !== "memory" &&
+        !inMemory.has(regionId) &&
         checkStoredSnapshot(directory, regionId, index, term),
       checkOtherFiles: (report, regions) => {
         const applied = durableIndex() ?? 0;

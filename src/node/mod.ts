@@ -70,4 +70,3 @@ export {
 } from "./join/placement.ts";
 export { namedMembers } from "./join/named_members.ts";
 export { checkMemberAddresses } from "./resolved_options.ts";
-export { readMachineCatalog } from "./region/machine_catalog.ts";

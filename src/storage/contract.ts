@@ -48,6 +48,12 @@ export interface ReplicaFacts {
    * @default []
    */
   readonly sources: readonly number[];
+  /**
+   * Format and file of the replica's state machine, for offline tools. Set on multi-region nodes
+   * that have a data directory, at which a relative path starts.
+   * @default absent
+   */
+  readonly machine?: { readonly format: string; readonly path?: string | undefined };
 }
 
 /** The facts of a new replica. */

@@ -116,10 +116,11 @@ function afterInstall(state: RegionState, metadata: SnapshotMetadata): RegionSta
 }
 
 function mergeFacts(stored: ReplicaFacts, given: Partial<ReplicaFacts>): ReplicaFacts {
-  const { lostTerm = 0, sources = stored.sources } = given;
+  const { lostTerm = 0, sources = stored.sources, machine = stored.machine } = given;
   checkStorageInteger("lostTerm", lostTerm, 0);
   for (const source of sources) checkStorageInteger("The ID of a source", source, 0);
-  return { lostTerm: Math.max(stored.lostTerm, lostTerm), sources: [...sources] };
+  const facts = { lostTerm: Math.max(stored.lostTerm, lostTerm), sources: [...sources] };
+  return machine === undefined ? facts : { ...facts, machine };
 }
 
 function afterEntries(

@@ -57,8 +57,8 @@ export class StatusExchange {
   #ticks = 0;
 
   constructor(deps: StatusExchangeDeps) {
-    const { options: { replicas, storage } } = this.#deps = deps;
-    this.#mayBeLost = replicas !== undefined && storage.directory !== undefined;
+    this.#deps = deps;
+    this.#mayBeLost = deps.options.replicas !== undefined;
   }
 
   /** Records traffic from a node. */

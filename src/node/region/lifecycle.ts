@@ -31,7 +31,6 @@ import type { Calls } from "../requests/calls.ts";
 import type { LeaderTasks } from "../requests/leader_tasks.ts";
 import type { NodeContext } from "../node_context.ts";
 import type { NodeMembers } from "../membership/node_members.ts";
-import { MachineCatalog } from "./machine_catalog.ts";
 import { hostRegion, type HostRegionOptions } from "./open.ts";
 import { regionInitOf } from "./recovery.ts";
 import type { Region } from "./region.ts";
@@ -69,7 +68,6 @@ export class RegionLifecycle {
   readonly #machines = new Map<number, CheckedMachine>();
   /** The latest unfinished creation or destruction, by region ID. Never rejects. */
   readonly #changes = new Map<number, Promise<unknown>>();
-  #catalog: MachineCatalog | undefined;
 
   constructor(deps: LifecycleDeps) {
     this.#deps = deps;
@@ -358,25 +356,26 @@ export class RegionLifecycle {
     return { ...placement, stateMachine, commands };
   }
 
-  #open(checked: CheckedRegion, isBootstrapped: boolean): Promise<Region> {
+  async #open(checked: CheckedRegion, isBootstrapped: boolean): Promise<Region> {
     this.#deps.members.configure(checked.regionId, checked.members);
+    const region = await hostRegion(checked, isBootstrapped, this.#deps);
     this.#recordMachine(checked);
-    return hostRegion(checked, isBootstrapped, this.#deps);
+    return region;
   }
 
-  /** Records a replica's state machine for offline verification. */
+  /** Records a replica's state machine for offline verification, which nothing waits for. */
   #recordMachine(checked: CheckedRegion): void {
-    const { options: { storage, replicas }, checked: { regions }, notifier } = this.#deps;
+    const { options: { storage, replicas }, checked: { regions } } = this.#deps;
     const { directory } = storage;
     // The bootstrap record describes the state machine of a single-region node.
     if (directory === undefined || (replicas === undefined && regions.length === 1)) return;
-    const { regionId, peerId } = checked;
-    try {
-      this.#catalog ??= new MachineCatalog(directory, storage.regionIds());
-      this.#catalog.record({ regionId, peerId, ...describeMachine([checked], directory, false) });
-    } catch (error) {
-      notifier.warnOnce("catalog", `cannot record the state machines: ${errorMessage(error)}`);
+    const log = storage.region(checked.regionId);
+    const machine = describeMachine([checked], directory, false);
+    if (log === undefined || JSON.stringify(log.facts().machine) === JSON.stringify(machine)) {
+      return;
     }
+    // A failed write stops the node.
+    this.#write(log.append({ facts: { machine } })).catch(() => {});
   }
 
   /** Adds a region, replacing its placeholder. Returns the result of `Scheduler.add`. */

@@ -142,10 +142,11 @@ export const APPEND_CASES: Cases = {
   },
   "facts are durable, and survive a snapshot and compaction": async (region, scenario) => {
     expectContents(region, { facts: { lostTerm: 0, sources: [] } });
-    const facts = { lostTerm: 7, sources: [2, 3] };
+    const facts = { lostTerm: 7, sources: [2, 3], machine: { format: "sqlite", path: "a.db" } };
     await region.append({ facts });
     await region.append({ snapshot: snapshotOf(9, 6, voters(1)), entries: entriesOf(10, 12, 6) });
     await region.compact(11);
+    await region.append({ facts: {} });
     await scenario.expectDurable(region, { facts });
   },
   "a write replaces only the given facts, and never lowers lostTerm": async (region, scenario) => {

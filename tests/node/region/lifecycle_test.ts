@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { mkdirSync, readdirSync, truncateSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { decodeBootstrapRecord, encodeBootstrapRecord } from "../../../src/node/bootstrap/codec.ts";
 import { json, type Member, type NodeOptions, type ReplicaId } from "../../../src/node/mod.ts";
 import { createConfState } from "../../../src/raft/mod.ts";
 import { type NodeStorage, StorageError } from "../../../src/storage/mod.ts";
@@ -67,6 +68,17 @@ async function createOnThree(cluster: TestCluster): Promise<void> {
   );
   await cluster.complete(cluster.node(1).propose(command("a"), { regionId }));
 }
+
+test("a node that was declared lost stops, also if its storage has no directory", () =>
+  withNodes(3, async (cluster) => {
+    await createOnThree(cluster);
+    await cluster.crash(1);
+    const disk = cluster.disk(1);
+    const record = decodeBootstrapRecord(disk.bootstrapRecord!);
+    disk.bootstrapRecord = encodeBootstrapRecord({ ...record, lostNodes: [3] });
+    await cluster.start(1);
+    assert.match((await cluster.complete(cluster.node(3).stopped))!.message, /lost/);
+  }));
 
 test("an aborted createRegion() creates nothing, also while it waits for another change", () =>
   withNodes(1, async (cluster) => {

@@ -15,7 +15,7 @@ import {
   type PeerId,
   RaftError,
 } from "../../../raft/mod.ts";
-import type { NodeIdentity } from "../../contract.ts";
+import type { NodeIdentity, ReplicaFacts } from "../../contract.ts";
 import { StorageError } from "../../errors.ts";
 import type { Connection } from "../../../base/sqlite.ts";
 import { CORRUPT_ADVICE, toStorageError } from "../disk_errors.ts";
@@ -49,7 +49,8 @@ export interface VerifyOptions {
    */
   readonly appliedIndex?: (
     regionId: number,
-    log: Pick<RegionReport, "peerId" | "firstIndex" | "lastIndex" | "lastTerm">,
+    log: Pick<RegionReport, "firstIndex" | "lastIndex" | "lastTerm">,
+    facts: ReplicaFacts,
   ) => number | undefined;
   /**
    * Returns whether a received snapshot with this index and term is on disk, so that startup can
@@ -261,8 +262,10 @@ function inspect(
     ?.map((region) => {
       const guarded = <T>(callback: () => T): T | undefined => attempt(report, path, callback);
       const { truncatedIndex: index, truncatedTerm: term, lastIndex, lastTerm } = region.state;
-      const log = { peerId: region.peerId, firstIndex: index + 1, lastIndex, lastTerm };
-      const applied = guarded(() => options.appliedIndex?.(region.regionId, log));
+      const log = { firstIndex: index + 1, lastIndex, lastTerm };
+      const applied = guarded(() =>
+        options.appliedIndex?.(region.regionId, log, region.state.facts)
+      );
       const arrived = (): boolean =>
         guarded(() => options.hasReceivedSnapshot?.(region.regionId, index, term)) === true;
       return regionReport(region, applied, arrived, report);
