@@ -172,6 +172,20 @@ test("a permit is ignored by a replica that has since seen the cluster", async (
   assert.equal(network.bootstrapping, "");
 });
 
+test("a permit is ignored until a caller, which may be a member, has been asked", async () => {
+  for (const isMember of [true, false]) {
+    const network = await new Network().start("b");
+    const { token: permit } = await discover(network.as("a"), "b:1", {}, 1);
+    const send = () => discover(network.as("a"), "b:1", { permit }, 1).then(() => network.run());
+    if (isMember) network.member("e");
+    network.call("b", "e");
+    await send();
+    assert.equal(network.bootstrapping, "");
+    await send();
+    assert.equal(network.bootstrapping, isMember ? "" : "b");
+  }
+});
+
 test("concurrent init requests give every initial member the same cluster", async () => {
   const network = await new Network().start("abc");
   await Promise.all([..."abca"].map((name) => network.init(name)));

@@ -254,7 +254,9 @@ class Search {
     const request = decodeDiscoveryRequest(bytes, [cluster]);
     const autoJoin = isAutomatic ? this.#options : undefined;
     const permit = (): void => {
-      if (!this.#knowsCluster) this.#bootstrap();
+      // A caller that has not been asked yet may be a member. `init` repeats the permit.
+      const isAsking = [...this.#contacts.values()].some((it) => !it.isConfigured && isNew(it));
+      if (!this.#knowsCluster && !isAsking) this.#bootstrap();
     };
     if (request.permit === this.#token && autoJoin && mayInit(autoJoin, mayClaim)) permit();
     const receiver = { autoJoin, transport, name, knowsCluster: this.#knowsCluster, permit };
