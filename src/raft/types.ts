@@ -137,7 +137,7 @@ export interface Finding {
   readonly isStopped: boolean;
   /** The members that it differs from. For a stopped member, the majority that outvoted it. */
   readonly differsFrom: readonly PeerId[];
-  /** What differed: the command's exception, or the tables if the digest knows them. */
+  /** The difference: the command's exception, or the tables if the digest knows them. */
   readonly cause: string;
   /** Index of the log entry that recorded the finding. */
   readonly recordedAt: number;

@@ -13,7 +13,7 @@ import { NEWER_RELEASE } from "./provenance.ts";
 /** The voters of a region. */
 export type Voters = Pick<ConfState, "voters" | "votersOutgoing">;
 
-/** What is known about the members that are compared. */
+/** The known facts about the members that are compared. */
 export interface Electorate extends Voters {
   /** Returns a member's `Provenance.sources`. */
   readonly sourcesOf: (peerId: PeerId) => readonly PeerId[];

@@ -282,7 +282,7 @@ export class Peer {
   }
 
   /**
-   * What the replica does with its state. See `replica_state.ts`.
+   * The replica's current use of its state. See `replica_state.ts`.
    * @internal
    */
   get phase(): Phase {

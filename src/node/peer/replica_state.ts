@@ -9,7 +9,7 @@
 import type { MemberList, PeerId } from "../../raft/mod.ts";
 import { findingOf, runningRebuild } from "../common/repairs.ts";
 
-/** What a replica does with its state. */
+/** A replica's current use of its state. */
 export type Phase =
   /** It applies commands and serves requests. */
   | "serving"

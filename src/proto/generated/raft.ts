@@ -749,7 +749,7 @@ export interface ComparisonReport {
   readonly comparedIndex: number;
   /** The last index at which a majority had its digest. Without a digest, `compared_index`. */
   readonly verifiedIndex: number;
-  /** What the command at `detail_index` threw, or the parts of the digest at that index. */
+  /** The exception of the command at `detail_index`, or the parts of the digest at that index. */
   readonly exception: string;
   /** `flaredb.raft.v1.ComparisonReport.tables`. */
   readonly tables: readonly TableDigest[];
