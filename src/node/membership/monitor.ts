@@ -196,9 +196,7 @@ export class MemberMonitor {
     const query = (id: PeerId) =>
       id === peerId ? peer : reportOf(ask(members.nodeOf(peer, id), { region }));
     if (leader !== peerId) {
-      const report = await query(leader);
-      const isCurrent = report !== undefined && report.configuredIndex <= peer.configuredIndex;
-      if (isCurrent && !report.awaitsVersion) peer.stopAwaitingVersion(term);
+      if ((await query(leader))?.isVersioned === false) peer.stopAwaitingVersion(term);
       return;
     }
     const queries = members.list(peer).map(async ({ peerId }) =>

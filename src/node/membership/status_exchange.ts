@@ -137,14 +137,14 @@ export class StatusExchange {
     if (nodeId === fromNodeId) members.moved(peer, peerId, address);
     const role = ROLES.indexOf(roleOf(region, peerId));
     if (!isMember) return MemberStatusResponse.encode({ role });
-    const { activeLeader: leaderPeerId, versions, configuredIndex, awaitsVersion } = peer;
+    const { activeLeader: leaderPeerId, versions, configuredIndex, isVersioned } = peer;
     return MemberStatusResponse.encode({
       role,
       members: members.records(peer),
       leaderPeerId,
       versions,
       configuredIndex,
-      awaitsVersion,
+      isVersioned,
     });
   }
 

@@ -14,7 +14,7 @@ import type { NodeMembers } from "./node_members.ts";
 import type { ReportedStatus } from "./request_codec.ts";
 
 /** The state of a member that an upgrade depends on. */
-type VersionReport = Pick<Peer, "versions" | "configuredIndex" | "awaitsVersion">;
+type VersionReport = Pick<Peer, "versions" | "configuredIndex" | "isVersioned">;
 
 /** The report of each member that was asked, or undefined if it did not respond. */
 type Reports = ReadonlyMap<PeerId, VersionReport | undefined>;
@@ -27,11 +27,11 @@ export async function reportOf(
   response: Promise<ReportedStatus>,
 ): Promise<VersionReport | undefined> {
   try {
-    const { versions, configuredIndex, awaitsVersion } = await response;
-    return versions && { versions, configuredIndex, awaitsVersion };
+    const { versions, configuredIndex, isVersioned } = await response;
+    return versions && { versions, configuredIndex, isVersioned };
   } catch (error) {
     if (!(error instanceof NoResponseError && error.isUnimplemented)) return undefined;
-    return { versions: NO_VERSIONS, configuredIndex: 0, awaitsVersion: false };
+    return { versions: NO_VERSIONS, configuredIndex: 0, isVersioned: false };
   }
 }
 

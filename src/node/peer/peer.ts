@@ -491,6 +491,14 @@ export class Peer {
       this.#unversionedTerm !== this.term && this.#isNew;
   }
 
+  /**
+   * Whether the region has a version, or waits for its first one.
+   * @internal
+   */
+  get isVersioned(): boolean {
+    return this.members.upgrades !== undefined || this.awaitsVersion;
+  }
+
   /** Whether the region has neither a version nor a command yet. */
   get #isNew(): boolean {
     return this.#mayBeNew &&= this.members.upgrades === undefined &&

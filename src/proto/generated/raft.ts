@@ -37,7 +37,7 @@ const codec = /* @__PURE__ */ bundle(() => ({
   "flaredb.raft.v1.InitialState": {"fields":{"regionId":{"id":1,"type":"uint64","options":{"protoName":"region_id"}},"digest":{"id":2,"type":"string"}}},
   "flaredb.raft.v1.BootstrapDisk": {"fields":{"nodeId":{"id":1,"type":"uint64","options":{"protoName":"node_id"}},"diskId":{"id":2,"type":"string","options":{"protoName":"disk_id"}}}},
   "flaredb.raft.v1.MemberStatusRequest": {"fields":{"regionId":{"id":1,"type":"uint64","options":{"protoName":"region_id"}},"peerId":{"id":2,"type":"uint64","options":{"protoName":"peer_id"}},"address":{"id":3,"type":"string"}}},
-  "flaredb.raft.v1.MemberStatusResponse": {"fields":{"role":{"id":1,"type":".flaredb.raft.v1.MemberStatusResponse.Role"},"members":{"id":2,"type":".eraftpb.Member","rule":"repeated"},"leaderPeerId":{"id":3,"type":"uint64","options":{"protoName":"leader_peer_id"}},"versions":{"id":4,"type":".eraftpb.Versions"},"lost":{"id":5,"type":"bool"},"stranded":{"id":6,"type":"bool"},"configuredIndex":{"id":7,"type":"uint64","options":{"protoName":"configured_index"}},"awaitsVersion":{"id":8,"type":"bool","options":{"protoName":"awaits_version"}}},"nested":{"Role":{"values":{"NONE":0,"VOTER":1,"LEARNER":2,"REMOVED":3}}}},
+  "flaredb.raft.v1.MemberStatusResponse": {"fields":{"role":{"id":1,"type":".flaredb.raft.v1.MemberStatusResponse.Role"},"members":{"id":2,"type":".eraftpb.Member","rule":"repeated"},"leaderPeerId":{"id":3,"type":"uint64","options":{"protoName":"leader_peer_id"}},"versions":{"id":4,"type":".eraftpb.Versions"},"lost":{"id":5,"type":"bool"},"stranded":{"id":6,"type":"bool"},"configuredIndex":{"id":7,"type":"uint64","options":{"protoName":"configured_index"}},"isVersioned":{"id":8,"type":"bool","options":{"protoName":"is_versioned"}}},"nested":{"Role":{"values":{"NONE":0,"VOTER":1,"LEARNER":2,"REMOVED":3}}}},
   "flaredb.raft.v1.MemberChangeRequest": {"fields":{"regionId":{"id":1,"type":"uint64","options":{"protoName":"region_id"}},"timeoutMs":{"id":2,"type":"uint64","options":{"protoName":"timeout_ms"}},"addLearner":{"id":3,"type":".eraftpb.Member","options":{"protoName":"add_learner"}},"update":{"id":4,"type":".eraftpb.Member"},"promote":{"id":5,"type":".flaredb.raft.v1.MemberPromotion"},"remove":{"id":6,"type":".flaredb.raft.v1.MemberRemoval"},"swap":{"id":7,"type":".flaredb.raft.v1.MemberSwap"},"transfer":{"id":8,"type":".flaredb.raft.v1.LeadershipTransfer"},"repair":{"id":9,"type":".flaredb.raft.v1.RepairRequest"}},"oneofs":{"change":{"oneof":["addLearner","update","promote","remove","swap","transfer","repair"]}}},
   "flaredb.raft.v1.RepairRequest": {"fields":{"report":{"id":1,"type":".eraftpb.Finding"},"start":{"id":2,"type":".eraftpb.Rebuild"},"end":{"id":3,"type":".eraftpb.Rebuild"}},"oneofs":{"request":{"oneof":["report","start","end"]}}},
   "flaredb.raft.v1.LeadershipTransfer": {"fields":{"peerId":{"id":1,"type":"uint64","options":{"protoName":"peer_id"}}}},
@@ -503,8 +503,8 @@ export interface MemberStatusResponse {
   readonly stranded: boolean;
   /** The index up to which the responder has applied configuration changes and made them durable. */
   readonly configuredIndex: number;
-  /** Whether the responder waits for the first version of a new region. */
-  readonly awaitsVersion: boolean;
+  /** Whether the responder's region has a version, or waits for its first one. */
+  readonly isVersioned: boolean;
 }
 /** @ignore */
 export const MemberStatusResponse: Codec<MemberStatusResponse> = /* @__PURE__ */ codec(".flaredb.raft.v1.MemberStatusResponse");

@@ -330,15 +330,17 @@ function inspectApply(replica: Replica, work: ApplyWork, replicas: Replicas): vo
     work.confState.voters.length,
   );
   if (isPartial) coverage.add("first versions recorded without a member");
-  for (const id of version ? [...work.confState.voters, ...work.confState.learners] : []) {
-    const status = replicas.get(id)?.peer?.status();
-    if (status && status.rollbackLimit.version < Math.min(version!, status.version)) {
-      violated("version", `the version rose to ${version} while peer ${id} allowed a rollback`);
-    }
-  }
   for (const event of membershipEvents(before, work.confState)) coverage.add(event);
   const leads = replica.peer!.state === "leader";
   if (leads && !work.confState.voters.includes(replica.peerId)) coverage.add("leaders removed");
+  // A first version precedes all commands, and is not announced.
+  if (!version || replica.oracle.versions.isFirst(work.index)) return;
+  for (const id of [...work.confState.voters, ...work.confState.learners]) {
+    const status = replicas.get(id)?.peer?.status();
+    if (status && status.rollbackLimit.version < Math.min(version, status.version)) {
+      violated("version", `the version rose to ${version} while peer ${id} allowed a rollback`);
+    }
+  }
 }
 
 /**

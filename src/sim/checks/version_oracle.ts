@@ -48,6 +48,11 @@ export class VersionOracle {
     violated("version", `entry ${entry.index} lowers version ${before} or requires a higher one`);
   }
 
+  /** Returns whether no command or upgrade was committed before `index`. */
+  isFirst(index: number): boolean {
+    return index === this.#firstIndex;
+  }
+
   /** Checks the version with which a replica that supports `supported` applies a command. */
   checkCommand({ index, version }: LogCommand, supported: number): void {
     if (!this.known.has(version)) {
@@ -77,7 +82,7 @@ export class VersionOracle {
     const sinceUs = this.#configuredUs;
     this.#configuredUs = nowUs;
     if (upgrade === undefined) return false;
-    const isFirst = upgrade.index === this.#firstIndex;
+    const isFirst = this.isFirst(upgrade.index);
     if (isFirst && upgrade.version > 0) this.known.add(upgrade.version);
     const confirms = ({ version, isHeld, endUs }: ReplicaRun) =>
       endUs >= sinceUs && version >= upgrade.version && (isFirst || !isHeld);

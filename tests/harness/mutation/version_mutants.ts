@@ -21,7 +21,7 @@ export const VERSION_MUTANTS: readonly Mutant[] = [
       "raises the version on published records alone",
       "reportOf(ask(members.nodeOf(peer, id), { region }))",
       "({ versions: peer.recordOf(id)?.versions ?? peer.versions, " +
-      "configuredIndex: Infinity, awaitsVersion: false })",
+      "configuredIndex: Infinity, isVersioned: false })",
     ],
   ]),
   ...mutantsOf("node/peer/peer.ts", [
