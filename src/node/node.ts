@@ -31,7 +31,7 @@ import type { MemberChangeResult, ProposalResult, ReadResult } from "./contract/
 import type { Leadership, LeaderTask, LeaderTaskOptions } from "./contract/leader_task.ts";
 import { MembershipError } from "./contract/errors.ts";
 import * as names from "./contract/option_names.ts";
-import { lineageOf, streamBackup } from "./backup/stream.ts";
+import { streamBackup } from "./backup/stream.ts";
 import type {
   BackupOptions,
   CreateRegionOptions,
@@ -264,8 +264,8 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
    * @internal
    */
   lineage(): object {
-    const { bootstrap, calls } = this.#components;
-    return lineageOf(bootstrap.report, calls.region(undefined));
+    const { fingerprint, removedNames } = this.#components.calls.region(undefined).describeBackup();
+    return { fingerprint, removedNames };
   }
 
   /**

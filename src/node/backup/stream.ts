@@ -8,8 +8,6 @@
 import { abortable } from "../../base/abortable.ts";
 import { errorMessage } from "../../base/error_message.ts";
 import type { NodeComponents } from "../assembly.ts";
-import { fingerprintOf } from "../bootstrap/codec.ts";
-import type { BootstrapRecord } from "../bootstrap/protocol.ts";
 import { CancelledError, TimedOutError } from "../contract/errors.ts";
 import type { BackupOptions } from "../contract/options.ts";
 import type { Region } from "../region/region.ts";
@@ -59,7 +57,6 @@ export async function* streamBackup(
     term: snapshot.metadata.term,
     regionId,
     versions: snapshot.metadata.members?.upgrades?.at(-1)?.versions,
-    ...lineageOf(bootstrap.report, region),
   };
   const state = closedOnAbort(snapshot.chunks, signal);
   const chunks = backupChunks(description, state);
@@ -80,11 +77,6 @@ export async function* streamBackup(
   } finally {
     if (!signal?.aborted) await chunks.return(undefined);
   }
-}
-
-/** Returns the part of a backup's description that comes from the cluster, not from its state. */
-export function lineageOf(record: BootstrapRecord, { peer }: Region) {
-  return { fingerprint: fingerprintOf(record), removedNames: peer.members.removedNames };
 }
 
 /** Closes a snapshot as soon as `signal` aborts, because the consumer may never read again. */

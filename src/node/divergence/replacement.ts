@@ -33,7 +33,7 @@ export interface ReplacementDeps {
   /** Tells the monitor that a rebuild has begun. */
   readonly changed: () => void;
   /** Returns the fields of a backup's header that do not depend on its index. */
-  readonly describeBackup: () => Pick<BackupDescription, "clusterId" | "format" | "hasSessions">;
+  readonly describeBackup: () => Omit<BackupDescription, "index" | "regionId">;
 }
 
 /** Returns the context of a snapshot that a leader offers. */
@@ -146,13 +146,11 @@ export class Replacement {
     try {
       const index = stateMachine.lastApplied();
       const versions = members.upgrades && agreedVersions(members, index + 1);
-      const { removedNames } = members;
       const description = {
         ...this.#deps.describeBackup(),
         index,
         regionId,
         versions,
-        removedNames,
       };
       for await (const { bytes } of backupChunks(description, stateMachine.snapshot())) {
         await writer.write(bytes);

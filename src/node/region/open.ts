@@ -13,6 +13,8 @@ import type { NodeOptions } from "../contract/options.ts";
 import type { NodeLiveness } from "../contract/peer_options.ts";
 import { ELECTION_TICK_DEFAULT } from "../peer/core.ts";
 import { Random } from "../common/random.ts";
+import { fingerprintOf } from "../bootstrap/codec.ts";
+import type { BootstrapRecord } from "../bootstrap/protocol.ts";
 import { formatOf } from "../bootstrap/initial_state.ts";
 import { ChangeFeed } from "./change_feed.ts";
 import { checkSupported } from "../common/versions.ts";
@@ -38,6 +40,7 @@ export interface HostRegionOptions {
   readonly directory: PeerDirectory;
   readonly snapshots: SnapshotStore;
   readonly regions: ReadonlyMap<number, Region>;
+  readonly bootstrap: { readonly report: BootstrapRecord };
   readonly eventLoop: { readonly wake: (region: Region) => void };
   readonly scheduler: { readonly liveness: NodeLiveness | undefined };
   readonly divergence: { readonly changed: (region: Region, isUrgent: boolean) => void };
@@ -142,6 +145,8 @@ export async function hostRegion(
       clusterId: options.storage.identity.cluster,
       format: formatOf(stateMachine),
       hasSessions: sessions?.wasUsed ?? false,
+      fingerprint: fingerprintOf(deps.bootstrap.report),
+      removedNames: peer.members.removedNames,
     }),
     digestFormat: stateMachine.digestFormat ?? `version ${options.version ?? 0}`,
     compare: deps.divergence.changed,

@@ -31,6 +31,17 @@ const MEMBERS: MemberList = {
   ],
   removed: [3, 2 ** 52],
   removedNames: ["db-2", "db-ü"],
+  repairs: {
+    findings: [{
+      peerId: 7,
+      index: 2,
+      isStopped: true,
+      differsFrom: [1],
+      cause: "c",
+      recordedAt: 3,
+    }],
+    rebuilds: [{ peerId: 7, source: 1, index: 4, isRunning: false, failure: "f", keptAt: "k" }],
+  },
 };
 
 const NO_DATA = new Uint8Array(0);

@@ -1,7 +1,7 @@
 /** Detection, quarantine and rebuild on real nodes. The simulator adds faults and restarts. */
 
 import assert from "node:assert/strict";
-import { readdirSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { restoreBackup } from "../../../src/api/backup.ts";
@@ -128,9 +128,9 @@ async function compactLog({ node }: TestCluster<Sum>["members"][number]): Promis
 }
 
 /** Restores a backup as a cluster of its own, and returns its sum. */
-async function sumInBackup(file: string): Promise<number> {
-  const [data, machine] = [`${file}.restored`, new Sum(1)];
-  await restoreBackup({ file, data, id: 1, cluster: "copy", voters: [1] });
+async function sumInBackup(file: string, replayFrom?: string): Promise<number> {
+  const [data, machine] = [mkdtempSync(`${file}.`), new Sum(1)];
+  await restoreBackup({ file, data, id: 1, cluster: "copy", voters: [1], replayFrom });
   const options = { id: 1, data, cluster: "copy", machine, commands: json(), logger: QUIET };
   const members = { 1: `127.0.0.1:${(await reservePorts(1))[0]}` };
   await withResource(
@@ -237,6 +237,11 @@ fullTest(
       assert.equal(cluster.member(2).machine.sum, 1);
       assert.equal(dirname(keptAt), join(cluster.member(2).data, "replaced"));
       assert.equal(await sumInBackup(keptAt), 3);
+      await node.propose({}, PATIENT);
+      await node.propose({}, PATIENT);
+      const { data } = cluster.member(3);
+      await cluster.stop(3);
+      assert.equal(await sumInBackup(keptAt, data), 5);
       await assert.rejects(node.rebuild(2, PATIENT), { code: "CANNOT_REBUILD" });
     }),
 );
