@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
+import { test } from "node:test";
 import { restoreBackup } from "../../../src/api/backup.ts";
 import { open } from "../../../src/embed/mod.ts";
 import { Comparison } from "../../../src/node/divergence/comparison.ts";
@@ -13,7 +14,7 @@ import { TestCluster, type TestClusterOptions } from "../../../src/testing/mod.t
 import { reservePorts } from "../../harness/reserved_ports.ts";
 import { fullTest } from "../../harness/tiers.ts";
 import { until } from "../../harness/wait.ts";
-import { withResource } from "../support/cluster.ts";
+import { TestCluster as ManualCluster, withResource } from "../support/cluster.ts";
 
 /** Adds numbers. A command can name the members on which it throws, or adds its own ID. */
 class Sum {
@@ -128,9 +129,9 @@ async function compactLog({ node }: TestCluster<Sum>["members"][number]): Promis
 }
 
 /** Restores a backup as a cluster of its own, and returns its sum. */
-async function sumInBackup(file: string, replayFrom?: string): Promise<number> {
+async function sumInBackup(file: string, replay = {}): Promise<number> {
   const [data, machine] = [mkdtempSync(`${file}.`), new Sum(1)];
-  await restoreBackup({ file, data, id: 1, cluster: "copy", voters: [1], replayFrom });
+  await restoreBackup({ file, data, id: 1, cluster: "copy", voters: [1], ...replay });
   const options = { id: 1, data, cluster: "copy", machine, commands: json(), logger: QUIET };
   const members = { 1: `127.0.0.1:${(await reservePorts(1))[0]}` };
   await withResource(
@@ -236,13 +237,13 @@ fullTest(
       const [{ keptAt }] = await Promise.all([node.rebuild(2, PATIENT), node.rebuild(2, PATIENT)]);
       assert.equal(cluster.member(2).machine.sum, 1);
       assert.equal(dirname(keptAt), join(cluster.member(2).data, "replaced"));
-      assert.equal(await sumInBackup(keptAt), 3);
-      await node.propose({}, PATIENT);
-      await node.propose({}, PATIENT);
-      const { data } = cluster.member(3);
-      await cluster.stop(3);
-      assert.equal(await sumInBackup(keptAt, data), 5);
       await assert.rejects(node.rebuild(2, PATIENT), { code: "CANNOT_REBUILD" });
+      assert.equal(await sumInBackup(keptAt), 3);
+      const { index: toIndex } = await node.propose({}, PATIENT);
+      await node.propose({}, PATIENT);
+      const { data: replayFrom } = cluster.member(3);
+      await cluster.stop(3);
+      assert.equal(await sumInBackup(keptAt, { replayFrom, toIndex }), 4);
     }),
 );
 
@@ -280,6 +281,23 @@ fullTest(
       assert.equal(victim.machine.sum, 1);
     }),
 );
+
+test("a stopped member stays stopped after a restart on a storage without a directory", async () => {
+  const memory = (id: number) => ({ machine: new Sum(id), commands: json() });
+  await withResource(await ManualCluster.open({ memory }), async (cluster) => {
+    const node = cluster.node(1) as Node<unknown>;
+    await cluster.complete(node.propose({ throwsOn: [2] }));
+    await cluster.until("it stops", () => stoppedIn(cluster.node(2).status()).includes(2));
+    await cluster.crash(2);
+    cluster.isolate(2);
+    const restarted = await cluster.start(2);
+    await assert.rejects(restarted.backup({ stale: true }).next(), { code: "DIVERGED" });
+    cluster.network.heal();
+    await cluster.complete(node.read());
+    await assert.rejects(cluster.complete(restarted.rebuild(2)), { message: /has no directory/ });
+    await assert.rejects(restarted.read(), { code: "DIVERGED" });
+  });
+});
 
 fullTest("a removed member leaves no finding", () =>
   withSums({}, async (cluster) => {
