@@ -200,7 +200,9 @@ export class Comparison {
     const { findings = [] } = peer.members.repairs ?? {};
     const electorate = { voters, votersOutgoing, sourcesOf, findings };
     const round = { query, electorate, peerIds, reports, votes };
-    const finding = this.#judgeOutcomes(round) ?? this.#judgeDigest(round);
+    let finding = this.#judgeOutcomes(round);
+    // A different outcome names the command, so a later digest must not displace its query.
+    if (this.#detailIndex === query.detailIndex) finding ??= this.#judgeDigest(round);
     const hasProgressed = this.#nextIndex > query.firstIndex ||
       [...reports.values()].some(({ hashing }) => hashing);
     if (hasProgressed || !this.isPending) this.attempts = 0;
