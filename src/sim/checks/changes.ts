@@ -33,8 +33,8 @@ export class ChangeReader {
 
   /** The oracle does not know the results of a replica into which divergence was injected. */
   get #isActive(): boolean {
-    const { peer, mayDispute } = this.#replica;
-    return !this.#hasEnded && peer === this.#peer && !mayDispute;
+    const { peer, oracle } = this.#replica;
+    return !this.#hasEnded && peer === this.#peer && oracle.divergence === undefined;
   }
 
   async #follow(changes: AsyncIterable<Change>): Promise<void> {

@@ -7,6 +7,7 @@
 
 import type { ConfState, PeerId, RaftLogEntry } from "../../raft/mod.ts";
 import { type ApplyBatch, RequestError, type SessionOperation } from "../../node/mod.ts";
+import type { DivergenceOracle } from "./divergence_oracle.ts";
 import { violated } from "../errors.ts";
 import { markCommand, markOf } from "../cluster/replicated_state.ts";
 import { everyQuorumOverlaps, sameConfState } from "./quorums.ts";
@@ -43,6 +44,8 @@ export interface Attempt {
 
 /** Records a region's global history and checks Raft's safety properties against it. */
 export class RegionOracle {
+  /** Set once divergence is injected. */
+  divergence: DivergenceOracle | undefined;
   /** Set if the members have names. */
   roles: RoleOracle | undefined;
   /** Leaders by term. */

@@ -315,7 +315,8 @@ export class Host {
         ...SILENT_LOGGER,
         error: (text) => {
           const regionId = Number(/^region (\d+) .*the replicas differ/.exec(text)?.[1]);
-          if (this.replicas.get(regionId)?.mayDispute !== false) return;
+          const replica = this.replicas.get(regionId);
+          if (replica === undefined || replica.oracle.divergence !== undefined) return;
           this.#world.fail(new InvariantViolation("equal-state", `false alarm: ${text}`));
         },
       },

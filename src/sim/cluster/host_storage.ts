@@ -17,6 +17,7 @@ import type { NodeStorage, RaftStorage, RegionInit } from "../../storage/mod.ts"
 import type { LogImage } from "../../storage/log_image.ts";
 import { violated } from "../errors.ts";
 import type { Replica } from "./replica.ts";
+import { parseSnapshot } from "./replicated_state.ts";
 import type { SnapshotFaults } from "./snapshot_faults.ts";
 
 /** Submits a write to the virtual disk, which calls `commit` when the write becomes durable. */
@@ -180,7 +181,10 @@ export class HostSnapshots extends MemorySnapshotStore {
       return this.#open(file);
     };
     const keep = async (name: string): Promise<string> => {
-      await this.#write(() => {});
+      const chunks = await Array.fromAsync((await writer.seal()).read());
+      const kept = this.#faults.keeping(regionId);
+      // A backup ends with its length and its checksum.
+      await this.#write(() => kept.set(name, parseSnapshot(chunks.at(-3)!).isCorrupt));
       return name;
     };
     return { ...writer, seal, keep };

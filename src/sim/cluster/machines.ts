@@ -16,6 +16,7 @@ import {
 import { encodeRows, takeRows } from "../../node/simulation.ts";
 import { JSON_RESULTS } from "../checks/retained_results.ts";
 import type { Replica } from "./replica.ts";
+import { parseSnapshot } from "./replicated_state.ts";
 
 /** Dependencies of a simulated state machine. */
 export interface MachineOptions {
@@ -91,17 +92,16 @@ class OnDisk implements DurableStateMachine {
 
   snapshot(): SnapshotChunks {
     this.#options.snapshotting();
-    const { sessionRows, machine } = this.#options.replica.state;
-    return chunksOf([encodeRows(sessionRows), machine.save()]);
+    const { state, peerId } = this.#options.replica;
+    return chunksOf([encodeRows(state.sessionRows), state.snapshot(peerId)]);
   }
 
   async restore(chunks: SnapshotChunks, lastApplied: number): Promise<void> {
     const { replica, write } = this.#options;
     const { rows, state } = await takeRows(chunks);
-    const saved = { index: lastApplied, rows, bytes: await collect(state) };
+    const saved = { index: lastApplied, rows, ...parseSnapshot(await collect(state)) };
     await write(() => replica.keep(saved));
-    await replica.state.load(saved);
-    replica.restored();
+    await replica.restore(saved, saved.takenBy);
   }
 }
 
@@ -125,7 +125,7 @@ class InMemory extends MemoryMachine {
       },
       snapshot: () => {
         if (options.replica.state === state) options.snapshotting();
-        return state.machine.save();
+        return state.snapshot(options.replica.peerId);
       },
       digestChunks: () => options.replica.digestChunks(),
       restore: (bytes) => void (restored.bytes = bytes.slice()),
@@ -161,8 +161,8 @@ class InMemory extends MemoryMachine {
     // The node may have restarted during the restore.
     if (replica.state !== this.#state) return;
     // Load the data and its index in one step, because clients read concurrently.
-    const { bytes } = this.#restored;
-    await replica.state.load({ index: lastApplied, rows: this.sessionRows(), bytes });
-    replica.restored();
+    const parsed = parseSnapshot(this.#restored.bytes);
+    const saved = { index: lastApplied, rows: this.sessionRows(), ...parsed };
+    await replica.restore(saved, saved.takenBy);
   }
 }

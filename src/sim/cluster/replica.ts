@@ -85,15 +85,6 @@ export class Replica {
   isRetired = false;
   /** Whether the replica has read a damaged snapshot, and so may lack its state. */
   hasReadDamage = false;
-  /**
-   * Makes the next command throw or corrupt the state on this replica only, at `index` once it is
-   * applied. Lasts until a received snapshot replaces the state.
-   */
-  injected: { readonly kind: "outcome" | "state"; index: number } | undefined;
-  /** Whether divergence was injected into some member of the region. */
-  mayDispute = false;
-  /** Whether the operator has asked to rebuild this replica. */
-  isRebuilding = false;
   /** The latest `ChangeReader` of this replica's changes. */
   reader: { readonly lag: string | undefined } | undefined;
   /** Last term in which this replica was leader. */
@@ -152,7 +143,7 @@ export class Replica {
   begin(peer: Peer): void {
     const { currentTerm, commitIndex } = this.durable.state.hardState;
     const { truncatedIndex } = this.written;
-    const lacksState = (this.hasReadDamage || this.injected !== undefined) && peer.lacksState;
+    const lacksState = peer.lacksState && (this.hasReadDamage || peer.divergedIndex > 0);
     const applied = lacksState
       ? 0
       : Math.max(this.state.lastApplied(), Math.min(truncatedIndex, INITIAL_INDEX));
@@ -223,45 +214,49 @@ export class Replica {
     apply: () => unknown[] | Promise<unknown[]>,
   ): Promise<unknown[]> {
     this.oracle.checkBatch(batch, Math.max(this.state.lastApplied(), INITIAL_INDEX));
+    const { state } = this;
     const results = await apply();
     this.world.trace.add(this.oracle.checkState(batch, results, this.state.digest()));
-    const { injected } = this;
-    if (injected?.index !== 0 || batch.commands.length === 0) return results;
-    injected.index = batch.commands[0].index;
-    return injected.kind === "state"
-      ? results
-      : results.with(0, new ApplyError("injected failure"));
+    const { divergence } = this.oracle;
+    if (!divergence?.faulty.has(this)) return results;
+    divergence.index ||= batch.commands[0]?.index ?? 0;
+    const at = batch.commands.findIndex(({ index }) => index === divergence.index);
+    if (at === -1) return results;
+    state.isCorrupt = true;
+    if (divergence.kind === "state") return results;
+    divergence.differs(this, divergence.index);
+    return results.with(at, new ApplyError("injected failure"));
   }
 
   /** Yields the state's digest as of the first chunk, for the node to compare. */
   *digestChunks(): Generator<string> {
-    // A command that threw on this replica only is missing from its state too.
-    const isCorrupt = (this.injected?.index ?? 0) > 0;
-    yield `${this.state.digest()} ${isCorrupt}`;
+    const { state } = this;
+    if (state.isCorrupt) this.oracle.divergence!.differs(this, state.lastApplied());
+    yield `${state.digest()} ${state.isCorrupt}`;
   }
 
-  /** Checks that only a replica with injected divergence stops, and that it sends no snapshot. */
-  checkDiverged({ snapshots }: PeerEffects): void {
+  /** Checks that a replica stops only after an injected divergence, and then sends no snapshot. */
+  checkDiverged({ snapshots, apply }: PeerEffects): void {
+    const { divergence } = this.oracle;
+    if (apply?.type === "configuration") divergence?.configured(apply.index, apply.members.repairs);
     const { divergedIndex } = this.peer!;
     if (divergedIndex === 0) return;
     this.seenApplied = 0;
-    if (this.injected === undefined && !this.isRebuilding) {
+    if (divergence === undefined) {
       violated("equal-state", `false alarm: ${this.name} stopped at index ${divergedIndex}`);
     }
     if (snapshots.length > 0) violated("equal-state", `diverged ${this.name} sends a snapshot`);
   }
 
-  /** Checks the state machine's digest after a snapshot restore. */
-  restored(): void {
-    const isStart = this.peer === undefined;
-    if (!isStart && this.injected?.index) {
-      if (this.peer!.divergedIndex > 0 && !this.isRebuilding) {
-        violated("equal-state", `the data of diverged ${this.name} is replaced without a rebuild`);
-      }
-      this.injected = undefined;
-    }
+  /** Replaces the state with a snapshot, and checks its digest. */
+  async restore(saved: SavedState, takenBy: PeerId): Promise<void> {
+    const before = { index: this.state.lastApplied(), isCorrupt: this.state.isCorrupt };
+    await this.state.load(saved);
+    this.oracle.divergence?.restored(this, before, takenBy);
     this.world.coverage.add(
-      isStart ? "machines restored from the stored snapshot" : "snapshots installed",
+      this.peer === undefined
+        ? "machines restored from the stored snapshot"
+        : "snapshots installed",
     );
     const digest = this.state.digest();
     this.world.trace.add(digest);

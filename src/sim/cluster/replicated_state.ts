@@ -8,11 +8,13 @@
  * @module
  */
 
+import { Buffer } from "node:buffer";
 import type { ApplyBatch, SessionRowChanges } from "../../node/mod.ts";
 import type { SimStateMachine } from "../workload/machine.ts";
 import { hashBytes, hashText, mix } from "../world/trace.ts";
 
 const MARK_BYTES = 4;
+const TRAILER_BYTES = MARK_BYTES + 1;
 
 /** Prefixes a command with `mark`, an identifying integer from 0 to 2^32-1. */
 export function markCommand(command: Uint8Array, mark: number): Uint8Array {
@@ -37,12 +39,22 @@ export interface SavedState {
   readonly index: number;
   readonly rows: Iterable<readonly [string, Uint8Array]>;
   readonly bytes: Uint8Array;
+  readonly isCorrupt: boolean;
+}
+
+/** Splits the output of `ReplicatedState.snapshot`. */
+export function parseSnapshot(snapshot: Uint8Array) {
+  const trailer = snapshot.subarray(-TRAILER_BYTES);
+  const bytes = snapshot.slice(0, -TRAILER_BYTES);
+  return { bytes, takenBy: markOf(trailer), isCorrupt: trailer[MARK_BYTES] === 1 };
 }
 
 /** A state machine and its client session table. */
 export class ReplicatedState {
   /** The state machine under test. */
   readonly machine: SimStateMachine;
+  /** Whether the state counts as wrong. Checkpoints and snapshots carry this injected fault. */
+  isCorrupt = false;
   #sessionRows = new Map<string, Uint8Array>();
   #digest = 0;
 
@@ -92,11 +104,22 @@ export class ReplicatedState {
 
   /** Returns a checkpoint of the state machine and session table. */
   save(): SavedState {
-    return { index: this.lastApplied(), rows: [...this.#sessionRows], bytes: this.machine.save() };
+    const { machine, isCorrupt } = this;
+    const rows = [...this.#sessionRows];
+    return { index: this.lastApplied(), rows, bytes: machine.save(), isCorrupt };
+  }
+
+  /** Serializes the state machine, followed by the ID of its peer and `isCorrupt`. */
+  snapshot(peerId: number): Uint8Array {
+    // Bootstrap compares the members' initial snapshots.
+    const takenBy = this.lastApplied() > 0 ? peerId : 0;
+    const trailer = markCommand(Uint8Array.of(Number(this.isCorrupt)), takenBy);
+    return new Uint8Array(Buffer.concat([this.machine.save(), trailer]));
   }
 
   /** Restores the state machine and session table from a checkpoint. */
-  load({ index, rows, bytes }: SavedState): void | Promise<void> {
+  load({ index, rows, bytes, isCorrupt }: SavedState): void | Promise<void> {
+    this.isCorrupt = isCorrupt;
     this.replaceRows(rows);
     return this.machine.load(bytes, index);
   }

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { NodeStatus, Peer } from "../../node/mod.ts";
+import { type NodeStatus, type Peer, SnapshotStoreError } from "../../node/mod.ts";
 import type { StoredSnapshot } from "../../node/simulation.ts";
 import { InvariantViolation, violated } from "../errors.ts";
 import type { World } from "../world/world.ts";
@@ -31,6 +31,8 @@ export class SnapshotFaults {
   slowUntil = 0;
   /** Until this time, taking a snapshot throws. */
   failingUntil = 0;
+  /** Until this time, the disk has no room to keep a replaced state. */
+  fullUntil = 0;
   /** Number of snapshots that the node's state machines were asked for. */
   attempts = 0;
   readonly #host: Host;
@@ -62,11 +64,20 @@ export class SnapshotFaults {
   /** Ends the faults. Damaged files stay damaged. */
   repair(): void {
     this.slowUntil = this.failingUntil = this.#damagingUntil = 0;
+    this.fullUntil = 0;
   }
 
   /** Called when a snapshot file becomes durable. */
   stored(file: StoredSnapshot): void {
     if (this.#world.now < this.#damagingUntil) this.#damaged.add(file);
+  }
+
+  /** Called before a replaced state is kept. Returns the region's `DivergenceOracle.kept`. */
+  keeping(regionId: number): Map<string, boolean> {
+    const isFull = this.#world.now < this.fullUntil;
+    this.#world.coverage.add(isFull ? "replaced states without room" : "replaced states kept");
+    if (isFull) throw new SnapshotStoreError("the disk is full");
+    return this.#host.replicas.get(regionId)!.oracle.divergence!.kept;
   }
 
   /** Returns whether a file that has been read fails its checksum. */

@@ -140,6 +140,9 @@ export const RARE_EVENTS = [
   "majorities that needed a stale member",
   "divergences injected",
   "diverged members stopped",
+  "replaced states kept",
+  "replaced states without room",
+  "corrupt snapshots installed",
   "changes followed",
   "change readers reloaded",
 ] as const;
