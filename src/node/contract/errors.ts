@@ -265,6 +265,15 @@ export class StorageFailedError extends RaftError {
   }
 }
 
+/**
+ * Returns the error of a failed storage call as a `RaftError`.
+ * @internal
+ */
+export function storageFailure(cause: unknown): RaftError {
+  if (cause instanceof RaftError) return cause;
+  return new StorageFailedError(`the storage failed: ${errorMessage(cause)}`, { cause });
+}
+
 /** An unexpected exception stopped the node. This indicates a bug. See `cause`. */
 export class InternalError extends RaftError {
   /** Creates an error with code `INTERNAL`. */

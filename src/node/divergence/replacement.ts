@@ -21,6 +21,9 @@ import type { SnapshotStore } from "../snapshots/store.ts";
 import type { Provenance } from "./provenance.ts";
 import { isMajority } from "./verdict.ts";
 
+const DISPUTED = "the leader's state is disputed: this replica keeps its own until the members " +
+  "that differ are rebuilt, or the quorum needs it";
+
 /** Dependencies of a `Replacement`. */
 export interface ReplacementDeps {
   readonly peer: Peer;
@@ -88,6 +91,8 @@ export class Replacement {
   admit(message: Message): string | (() => Promise<void>) {
     const { provenance, receiveFailures, changed } = this.#deps;
     const decision = this.#decide(message);
+    // A replica that lags does not know of the dispute, so its status has no other reason.
+    if (decision === DISPUTED) receiveFailures.failed(decision);
     if (typeof decision === "string") return decision;
     const { rebuild, keepsState, sources } = decision;
     return async () => {
@@ -123,9 +128,7 @@ export class Replacement {
     if (order?.source ? index < (rebuild?.index ?? Infinity) : order && hasState) {
       return "the replica keeps its data until the source of a rebuild replaces it";
     }
-    if (rebuild === undefined && isDisputed && hasState && !isNeeded) {
-      return "the sender's state is disputed, and the quorum does not need this replica";
-    }
+    if (rebuild === undefined && isDisputed && hasState && !isNeeded) return DISPUTED;
     const keepsState = hasState && (rebuild !== undefined || isDisputed || peer.lacksState);
     return { rebuild, keepsState, sources };
   }

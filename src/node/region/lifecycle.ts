@@ -17,7 +17,7 @@ import {
   RecoveryError,
   StateMachineError,
   StoppedError,
-  StorageFailedError,
+  storageFailure,
   UnknownRegionError,
 } from "../contract/errors.ts";
 import type { CreateRegionOptions, ReplicaId } from "../contract/options.ts";
@@ -435,9 +435,7 @@ export class RegionLifecycle {
     try {
       await write;
     } catch (cause) {
-      const error = cause instanceof RaftError
-        ? cause
-        : new StorageFailedError(`the storage failed: ${errorMessage(cause)}`, { cause });
+      const error = storageFailure(cause);
       if (error.code !== "STORAGE_LIMIT" && error.code !== "STORAGE_OPTION") this.#deps.fail(error);
       throw error;
     }

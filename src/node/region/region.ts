@@ -23,7 +23,7 @@ import {
   InvalidCommandError,
   SnapshotStoreError,
   StateMachineError,
-  StorageFailedError,
+  storageFailure,
   UnknownRegionError,
 } from "../contract/errors.ts";
 import type { AppendWork, ApplyWork, PeerEffects, PeerEvent } from "../contract/events.ts";
@@ -111,15 +111,8 @@ export class Region implements ReceivingRegion, SendingRegion {
   readonly describeBackup: RegionDeps["describeBackup"];
   /** The findings and rebuilds that were last acted on. */
   #repairs: Repairs | undefined;
-  readonly #stored: SnapshotRetention;
-  readonly #electionTimeoutMs: number;
-  readonly #snapshots: SnapshotStore;
-  readonly #logger: Logger;
-  readonly #storage: RaftStorage;
-  readonly #commands: Codec | undefined;
+  readonly #deps: RegionDeps;
   readonly #compactor: Compactor;
-  readonly #clock: Clock;
-  readonly #fail: (error: RaftError) => void;
   #applying: Promise<unknown> = Promise.resolve();
   /**
    * A fully received snapshot until it is restored. `appendId` is the log write that records it, or
@@ -138,41 +131,26 @@ export class Region implements ReceivingRegion, SendingRegion {
   #stopped = false;
 
   constructor(deps: RegionDeps) {
-    this.peer = deps.peer;
+    const { peer, storage, stateMachine: machine, compaction, logger, compare } = this.#deps = deps;
+    this.peer = peer;
     this.inbox = new Inbox(deps.wake.bind(undefined, this));
-    this.stateMachine = deps.stateMachine;
+    this.stateMachine = machine;
     this.sessions = deps.sessions;
     this.feed = deps.feed;
-    this.#stored = deps.stored;
     this.retention = deps.isInMemory ? deps.stored : undefined;
-    this.#electionTimeoutMs = deps.electionTimeoutMs;
     this.snapshotFailures = deps.snapshotFailures;
     this.receiveFailures = deps.receiveFailures;
-    this.#snapshots = deps.snapshots;
-    this.#logger = deps.logger;
-    this.#commands = deps.commands;
-    this.#storage = deps.storage;
-    this.#compactor = new Compactor(
-      deps.peer,
-      deps.storage,
-      this.retention ?? deps.stateMachine,
-      deps.compaction,
-      deps.logger,
-    );
-    this.#clock = deps.clock;
-    this.#fail = deps.fail;
-    const { peer, stateMachine: machine, digestFormat, clock, logger, compare } = deps;
+    this.describeBackup = deps.describeBackup;
+    this.#compactor = new Compactor(peer, storage, this.retention ?? machine, compaction, logger);
     const changed = (isUrgent: boolean) => compare(this, isUrgent);
-    const provenance = new Provenance(deps.storage);
+    const provenance = new Provenance(storage);
     const storageFailed = (error: unknown) => this.#storageFailed(error);
-    const shared = { peer, provenance, logger };
-    this.#comparisonDeps = { ...shared, machine, digestFormat, clock, changed, storageFailed };
+    this.#comparisonDeps = { ...deps, machine, provenance, changed, storageFailed };
     this.comparison = new Comparison(
       this.#comparisonDeps,
       peer.lastApplied || machine.lastApplied(),
     );
-    this.replacement = new Replacement({ ...deps, ...shared, changed: () => changed(true) });
-    this.describeBackup = deps.describeBackup;
+    this.replacement = new Replacement({ ...deps, provenance, changed: () => changed(true) });
   }
 
   get regionId(): number {
@@ -251,7 +229,7 @@ export class Region implements ReceivingRegion, SendingRegion {
   }
 
   sent(peerId: PeerId, ok: boolean): void {
-    if (ok && this.retention === undefined) this.#stored.replace(undefined);
+    if (ok && this.retention === undefined) this.#deps.stored.replace(undefined);
     this.inbox.push({ type: "snapshot-sent", peerId, ok });
   }
 
@@ -268,10 +246,10 @@ export class Region implements ReceivingRegion, SendingRegion {
   }
 
   storedSnapshotFor(peerId: PeerId): SnapshotMetadata | undefined {
-    const stored = this.#stored.newest?.metadata;
+    const stored = this.#deps.stored.newest?.metadata;
     const replica = this.peer.progress?.get(peerId);
     if (stored === undefined || replica === undefined) return undefined;
-    const base = this.#storage.firstIndex() - 1;
+    const base = this.#deps.storage.firstIndex() - 1;
     const rebuild = runningRebuild(this.peer.members);
     const rebuildIndex = rebuild?.peerId === peerId ? rebuild.index : 0;
     const indexMin = Math.max(
@@ -289,14 +267,14 @@ export class Region implements ReceivingRegion, SendingRegion {
   openSnapshot(index: number): { metadata: SnapshotMetadata; chunks: SnapshotChunks } | undefined {
     this.throwIfDiverged();
     if (this.installing || this.#stopped) return undefined;
-    const stored = this.#stored;
+    const stored = this.#deps.stored;
     const isStored = (stored.newest?.metadata.index ?? -1) >= index;
     if (this.retention !== undefined || isStored) return stored.open(index);
     const metadata = this.peer.snapshotMetadata(this.stateMachine.lastApplied());
     if (metadata === undefined || stored.saving !== undefined) return undefined;
-    const start = this.#clock.now();
+    const start = this.#deps.clock.now();
     const chunks = prefetch(this.#streamState());
-    if (this.#clock.now() - start < this.#electionTimeoutMs) return { metadata, chunks };
+    if (this.#deps.clock.now() - start < this.#deps.electionTimeoutMs) return { metadata, chunks };
     // An election is likely, which would end the transfer. Keep the snapshot for a later term.
     stored.save(metadata, chunks);
     return undefined;
@@ -308,7 +286,7 @@ export class Region implements ReceivingRegion, SendingRegion {
     const { installs } = this;
     try {
       return observeChunks(this.stateMachine.snapshot(), {
-        check: this.#snapshots.guardSpace?.(),
+        check: this.#deps.snapshots.guardSpace?.(),
         failed: (error) => {
           // An installation ends the streams of the state that it replaces.
           if (this.installs === installs) failures.failed(error);
@@ -328,7 +306,7 @@ export class Region implements ReceivingRegion, SendingRegion {
    * @throws ConfigError if the result is not a `Uint8Array`.
    */
   encode(command: unknown): Uint8Array {
-    const codec = this.#commands;
+    const codec = this.#deps.commands;
     let bytes = command;
     try {
       if (codec !== undefined) bytes = codec.encode(command);
@@ -366,9 +344,9 @@ export class Region implements ReceivingRegion, SendingRegion {
       if (known.some((it) => it.peerId === peerId && it.isStopped === isStopped)) continue;
       const name = `region ${this.regionId} peer ${this.peerId}:`;
       if (isStopped) {
-        this.#logger.warn(`${name} peer ${peerId} has diverged at index ${index}: ${cause}`);
+        this.#deps.logger.warn(`${name} peer ${peerId} has diverged at index ${index}: ${cause}`);
       } else if (peerId === this.peerId) {
-        this.#logger.error(`${name} ${disputeProblem(index, cause)}`);
+        this.#deps.logger.error(`${name} ${disputeProblem(index, cause)}`);
       }
     }
     this.#comparisonDeps.changed(true);
@@ -378,7 +356,7 @@ export class Region implements ReceivingRegion, SendingRegion {
   #scheduleWake(at: number, now: number): void {
     if (this.#wake !== undefined && this.#wake.at <= at) return;
     this.#wake?.cancel();
-    const cancel = this.#clock.after(Math.ceil(at - now), () => {
+    const cancel = this.#deps.clock.after(Math.ceil(at - now), () => {
       this.#wake = undefined;
       this.inbox.push({ type: "wake" });
     });
@@ -416,7 +394,9 @@ export class Region implements ReceivingRegion, SendingRegion {
     this.replacement.replaced(stored.metadata.index, isRestored);
     this.comparison = new Comparison(this.#comparisonDeps, stored.metadata.index);
     if (isRestored && this.replacement.isRebuilding) {
-      this.#logger.info(`region ${this.regionId} peer ${this.peerId}: was rebuilt from a snapshot`);
+      this.#deps.logger.info(
+        `region ${this.regionId} peer ${this.peerId}: was rebuilt from a snapshot`,
+      );
     }
     if (!isRestored) this.inbox.push({ type: "state-lost" });
     else if (this.retention === undefined) void stored.remove();
@@ -428,7 +408,7 @@ export class Region implements ReceivingRegion, SendingRegion {
     this.#stopped = true;
     this.#wake?.cancel();
     this.comparison.cancel();
-    this.#retentionStopped ??= this.#stored.stop();
+    this.#retentionStopped ??= this.#deps.stored.stop();
     const requests = this.inbox.take().filter(({ type }) => REQUEST_EVENTS.has(type));
     return this.peer.handle([{ type: "stop", cause }, ...requests], now);
   }
@@ -445,7 +425,7 @@ export class Region implements ReceivingRegion, SendingRegion {
 
   /** Deletes the stored snapshots of a stopped region that is `idle`. */
   async removeSnapshots(): Promise<void> {
-    const snapshots = [this.#incoming?.stored, this.#unrestored, this.#stored.newest];
+    const snapshots = [this.#incoming?.stored, this.#unrestored, this.#deps.stored.newest];
     await Promise.all(snapshots.map((stored) => stored?.remove()));
   }
 
@@ -468,21 +448,21 @@ export class Region implements ReceivingRegion, SendingRegion {
       // Only its complete log shows that a region is new.
       if (index !== undefined && !this.peer.awaitsVersion) void this.#compact(index);
     } catch (error) {
-      if (error instanceof RaftError) this.#fail(error);
+      if (error instanceof RaftError) this.#deps.fail(error);
       else this.#stateMachineFailed(error);
     }
   }
 
   /** Deletes the stored snapshot of a durable state machine once the log has moved past it. */
   #dropObsoleteSnapshot(): void {
-    const index = this.#stored.newest?.metadata.index;
-    if (index === undefined || index >= this.#storage.firstIndex() - 1) return;
-    this.#stored.replace(undefined);
+    const index = this.#deps.stored.newest?.metadata.index;
+    if (index === undefined || index >= this.#deps.storage.firstIndex() - 1) return;
+    this.#deps.stored.replace(undefined);
   }
 
   async #compact(index: number): Promise<void> {
     try {
-      await this.#storage.compact(index);
+      await this.#deps.storage.compact(index);
       this.#compactor.compacted();
     } catch (error) {
       this.#storageFailed(error);
@@ -505,7 +485,7 @@ export class Region implements ReceivingRegion, SendingRegion {
     }
     const before = this.#writeBarrier;
     this.#write(() => {
-      const written = this.#storage.append(work.write);
+      const written = this.#deps.storage.append(work.write);
       return before === undefined ? written : this.#setWriteBarrier(written.then(() => before));
     }, done);
   }
@@ -525,7 +505,7 @@ export class Region implements ReceivingRegion, SendingRegion {
    */
   async #installSnapshot(work: AppendWork, stored: StoredSnapshot): Promise<void> {
     try {
-      await this.#storage.append(work.write);
+      await this.#deps.storage.append(work.write);
     } catch (error) {
       this.#storageFailed(error);
       throw error;
@@ -545,10 +525,10 @@ export class Region implements ReceivingRegion, SendingRegion {
       if (this.#stopped) throw new SnapshotStoreError("the node is stopping");
     };
     // Restoring into memory uses no disk space.
-    const disk = this.copiesSnapshots ? this.#snapshots : {};
+    const disk = this.copiesSnapshots ? this.#deps.snapshots : {};
     const failure = await restoreReceived(this.stateMachine, stored, disk, checkRunning)
       .catch((error) => {
-        if (!this.#stopped) this.#fail(error);
+        if (!this.#stopped) this.#deps.fail(error);
         throw error;
       });
     if (failure === undefined) {
@@ -560,7 +540,7 @@ export class Region implements ReceivingRegion, SendingRegion {
     }
     checkRunning();
     this.receiveFailures.failed(failure);
-    this.#logger.error(
+    this.#deps.logger.error(
       `region ${this.regionId}: cannot restore from ${stored.location}: ${failure}`,
     );
     return false;
@@ -576,7 +556,10 @@ export class Region implements ReceivingRegion, SendingRegion {
       return;
     }
     const done: PeerEvent = { type: "configuration-saved" };
-    this.#write(() => this.#storage.saveConfState(work.confState, work.index, work.members), done);
+    this.#write(
+      () => this.#deps.storage.saveConfState(work.confState, work.index, work.members),
+      done,
+    );
   }
 
   #write(start: () => Promise<void>, done: PeerEvent): void {
@@ -600,11 +583,11 @@ export class Region implements ReceivingRegion, SendingRegion {
   #applyBatch(batch: ApplyBatch, isCheck: boolean): Promise<void> | void {
     this.feed.applying();
     try {
-      const start = this.#clock.now();
+      const start = this.#deps.clock.now();
       const results = this.sessions === undefined
         ? applyInTimeOrder(this.stateMachine, batch)
         : this.sessions.apply(batch);
-      const blockedMs = this.#clock.now() - start;
+      const blockedMs = this.#deps.clock.now() - start;
       if (Array.isArray(results)) return this.#applied(batch, results, blockedMs, isCheck);
       return Promise.resolve(results)
         .then((resolved) => this.#applied(batch, resolved, blockedMs, isCheck))
@@ -628,15 +611,11 @@ export class Region implements ReceivingRegion, SendingRegion {
   }
 
   #storageFailed(error: unknown): void {
-    this.#fail(
-      error instanceof RaftError
-        ? error
-        : new StorageFailedError(`the storage failed: ${errorMessage(error)}`, { cause: error }),
-    );
+    this.#deps.fail(storageFailure(error));
   }
 
   #stateMachineFailed(cause: unknown): void {
-    this.#fail(
+    this.#deps.fail(
       new StateMachineError(
         `the state machine of region ${this.regionId} failed: ${errorMessage(cause)}`,
         { cause },

@@ -199,7 +199,7 @@ fullTest(
       await compactLog(leader);
       await cluster.restart(down);
       const { node, machine, data } = cluster.member(down);
-      await assert.rejects(node.read({ timeoutMs: 1_000 }), { code: "TIMED_OUT" });
+      await until("it refuses", () => /state is disputed/.test(node.status().problem ?? ""));
       assert.equal(machine.sum, 1);
 
       await cluster.stop(other);
