@@ -6,8 +6,15 @@
  */
 
 import type { AdminTarget } from "../embed/mod.ts";
-import type { AdminServerOptions } from "../etcd/admin_server.ts";
+import {
+  type AdminServerOptions,
+  describeFinding,
+  otherProblem,
+  type RebuildRequest,
+  type RebuiltReplica,
+} from "../etcd/admin_server.ts";
 import { CallRejection, GrpcStatus } from "../grpc/mod.ts";
+import { allDivergences } from "../monitor/mod.ts";
 import { RaftError } from "../raft/mod.ts";
 import { urlsOf } from "../transport/address.ts";
 
@@ -16,8 +23,8 @@ type Node = AdminTarget["node"];
 /** Maximum number of IDs that one problem names. */
 const IDS_MAX = 10;
 
-/** Maximum characters of an application's error message in a problem. */
-const MESSAGE_LENGTH_MAX = 300;
+/** Maximum characters of a region's message, which may quote an application's error. */
+const MESSAGE_LENGTH_MAX = 500;
 
 /** Regions that are checked concurrently. */
 const CHECKS_MAX = 16;
@@ -54,9 +61,10 @@ export function multiRegionView(
     },
     regions: {
       summary: () => node.summary(),
+      divergences: () => allDivergences(node),
       problems: () => problemsOf(target),
       check: (timeoutMs, call) => checkRegions(node, timeoutMs, call),
-      rebuild: (nodeId, regionId, timeoutMs) => rebuildRegions(node, nodeId, regionId, timeoutMs),
+      rebuild: (request, timeoutMs) => rebuildRegions(node, request, timeoutMs),
     },
   };
 }
@@ -91,40 +99,54 @@ async function checkRegions(
   return [...unchecked];
 }
 
-/** Returns the replicas of a region that differ, with their nodes. */
-function divergencesOf(node: Node, regionId: number) {
-  return node.status(regionId).divergences.map((divergence) => ({
-    ...divergence,
-    regionId,
-    nodeId: node.members(regionId).find(({ peerId }) => peerId === divergence.peerId)?.nodeId ?? 0,
-  }));
+/** Returns the node of a region's peer, or 0. */
+function nodeOf(node: Node, regionId: number, peerId: number): number {
+  return node.members(regionId).find((it) => it.peerId === peerId)?.nodeId ?? 0;
 }
 
+/** Rebuilds a node's replica of one region, or by default all its replicas that have stopped. */
 async function rebuildRegions(
   node: Node,
-  nodeId: number,
-  selectedId: number,
+  { nodeId, regionId: selectedId, sourceNodeId }: RebuildRequest,
   timeoutMs: number,
-): Promise<void> {
+): Promise<RebuiltReplica[]> {
   const reject = (code: number, text: string): never => {
     throw new CallRejection({ code, details: `flaredb: ${text}` });
   };
-  const regionIds = node.regionIds().filter((id) => selectedId === 0 || id === selectedId);
-  if (selectedId !== 0 && regionIds.length === 0) {
+  if (selectedId !== 0 && !node.regionIds().includes(selectedId)) {
     reject(GrpcStatus.INVALID_ARGUMENT, `this node does not host region ${selectedId}`);
   }
-  const deadline = performance.now() + timeoutMs;
-  const disputed: number[] = [];
-  const replicas = regionIds.flatMap((id) => divergencesOf(node, id));
-  for (const { regionId, peerId, isStopped } of replicas.filter((it) => it.nodeId === nodeId)) {
-    if (isStopped || selectedId !== 0) {
-      const remainingMs = Math.max(0, Math.round(deadline - performance.now()));
-      await node.rebuild(peerId, { regionId, timeoutMs: remainingMs });
-    } else disputed.push(regionId);
+  const peerOf = (regionId: number, id: number) =>
+    node.members(regionId).find((it) => it.nodeId === id)?.peerId ??
+      reject(GrpcStatus.INVALID_ARGUMENT, `node-${id} has no replica of region ${regionId}`);
+  const regionsWhere = (isStopped: boolean) =>
+    node.regionIds().filter((id) =>
+      node.status(id).divergences.some((it) =>
+        it.isStopped === isStopped && nodeOf(node, id, it.peerId) === nodeId
+      )
+    );
+  // Resolve every peer first, so that a wrong argument changes nothing.
+  const targets = (selectedId === 0 ? regionsWhere(true) : [selectedId]).map((regionId) => ({
+    regionId,
+    peerId: peerOf(regionId, nodeId),
+    source: sourceNodeId === 0 ? undefined : peerOf(regionId, sourceNodeId),
+  }));
+  if (targets.length === 0) {
+    // Only the operator can tell which replica is right.
+    const fix = "rebuild each with --region and --from";
+    const disputed = describe("regions without a majority", regionsWhere(false), fix);
+    const text = `rebuilt nothing: node-${nodeId} has not stopped in any region of this node`;
+    reject(GrpcStatus.FAILED_PRECONDITION, [text, ...disputed].join("; "));
   }
-  // Only the operator can tell which replica is right.
-  const [problem] = describe("regions without a majority", disputed, "rebuild each with --region");
-  if (problem !== undefined) reject(GrpcStatus.FAILED_PRECONDITION, problem);
+  const deadline = performance.now() + timeoutMs;
+  const replicas: RebuiltReplica[] = [];
+  for (const { regionId, peerId, source } of targets) {
+    const remainingMs = Math.max(0, Math.round(deadline - performance.now()));
+    const rebuild = await node.rebuild(peerId, { regionId, source, timeoutMs: remainingMs });
+    const { keptAt } = rebuild;
+    replicas.push({ regionId, sourceNodeId: nodeOf(node, regionId, rebuild.source), keptAt });
+  }
+  return replicas;
 }
 
 const NO_REGION = {
@@ -143,18 +165,17 @@ function problemsOf({ node, isConnected }: AdminTarget): string[] {
   const unreachable = new Set<number>();
   const stuck = new Map<number, string>();
   const diverged = new Map<number, string>();
+  const disputed = new Map<number, string>();
   for (const regionId of node.regionIds()) {
-    const { leaderNodeId, problem, divergences } = node.status(regionId);
-    const stopped = divergences.length > 0 &&
-      divergencesOf(node, regionId).find(({ isStopped }) => isStopped);
-    if (stopped) {
-      const { nodeId, index } = stopped;
-      const fix = `fix the cause, then run \`flaredb member rebuild node-${nodeId}\``;
-      diverged.set(regionId, `node-${nodeId} stopped serving at index ${index}; ${fix}`);
+    const status = node.status(regionId);
+    const { leaderNodeId, divergences } = status;
+    for (const finding of divergences) {
+      const nameOf = (peerId: number) => `node-${nodeOf(node, regionId, peerId)}`;
+      const text = describeFinding(finding, nameOf, ` --region ${regionId}`);
+      (finding.isStopped ? diverged : disputed).set(regionId, text);
     }
-    if (problem !== undefined && !(stopped && stopped.nodeId === node.nodeId)) {
-      stuck.set(regionId, problem);
-    }
+    const problem = otherProblem(status);
+    if (problem !== undefined) stuck.set(regionId, problem);
     if (leaderNodeId === 0) noQuorum.push(regionId);
     if (leaderNodeId !== node.nodeId) continue;
     // A quiesced leader does not step down when it loses its followers.
@@ -174,6 +195,7 @@ function problemsOf({ node, isConnected }: AdminTarget): string[] {
     ...describe("regions that failed to open", [...failed.keys()], firstOf(failed)),
     ...describe("regions with a faulty replica", [...stuck.keys()], firstOf(stuck)),
     ...describe("regions with a diverged replica", [...diverged.keys()], firstOf(diverged)),
+    ...describe("regions whose replicas differ", [...disputed.keys()], firstOf(disputed)),
   ];
 }
 

@@ -47,6 +47,7 @@ export type {
   PutResponse,
   RangeRequest,
   RangeResponse,
+  RebuiltReplica,
   RegionCounts,
   ResponseHeader,
   StatusResponse,

@@ -8,6 +8,7 @@
 import type { Histogram } from "../base/histogram.ts";
 import {
   allCountersOf,
+  allDivergences,
   CertificateMonitor,
   countersOf,
   type CounterSources,
@@ -128,7 +129,8 @@ export class Monitoring {
       const labels = { raft_cluster: cluster, raft_node: String(node.nodeId) };
       this.#cleanups.push(registerMetrics(metrics, labels, () => {
         try {
-          return raftMetrics(status(), allCountersOf(sources), durations());
+          const state = { ...status(), divergences: allDivergences(node) };
+          return raftMetrics(state, allCountersOf(sources), durations());
         } catch (error) {
           // A node that is shutting down must not fail the application's scrape.
           if (!(error instanceof StoppedError)) throw error;

@@ -27,6 +27,9 @@ import { HEALTH_METHODS } from "./services/health.ts";
 import { addMemberMethods } from "./services/maintenance.ts";
 import { type BackupSource, snapshotMethod } from "./services/snapshot_stream.ts";
 
+export type { RebuildRequest, RebuiltReplica } from "./api/messages.ts";
+export { describeFinding, otherProblem } from "./member/divergence.ts";
+
 /** Options of {@linkcode serveAdmin}. */
 export interface AdminServerOptions
   extends Omit<MemberOptions, "version" | keyof typeof TIMEOUT_DEFAULTS> {

@@ -8,7 +8,7 @@
 import { GrpcServer, type HttpHandler, type Method, type Methods } from "../grpc/mod.ts";
 import { AutoCompaction } from "./member/auto_compaction.ts";
 import { addClusterMethods } from "./services/cluster.ts";
-import { CorruptionAlarm } from "./member/corruption_alarm.ts";
+import { DivergenceGuard } from "./member/divergence.ts";
 import { listenOn, serverTls } from "./member/listener.ts";
 import { addMemberMethods } from "./services/maintenance.ts";
 import {
@@ -41,7 +41,7 @@ export class EtcdServer {
   readonly #server: GrpcServer;
   readonly #probes: HttpHandler;
   #bound = { client: [] as string[], http: [] as string[], metrics: [] as string[] };
-  /** Background tasks: lease expiry, automatic compaction and the CORRUPT alarm. */
+  /** Background tasks: lease expiry, automatic compaction and the divergence guard. */
   readonly #background: readonly { start(): void; stop(): void }[];
 
   /**
@@ -55,13 +55,9 @@ export class EtcdServer {
     const { limits, requestBytesMax, logger } = this.#options;
     const handlers = new EtcdHandlers(this.#options);
     const lessor = new Lessor(this.#options.node, this.#options.store);
-    const alarm = new CorruptionAlarm(this.#options);
-    this.#background = [
-      lessor,
-      new AutoCompaction(this.#options),
-      alarm,
-    ];
-    const methods = allMethods(handlers, this.#options, lessor, alarm);
+    const divergence = new DivergenceGuard(this.#options.node);
+    this.#background = [lessor, new AutoCompaction(this.#options), divergence];
+    const methods = allMethods(handlers, this.#options, lessor, divergence);
     const http = httpHandlers(
       this.#options,
       handlers,
@@ -122,16 +118,16 @@ function allMethods(
   handlers: EtcdHandlers,
   options: CheckedServerOptions,
   lessor: Lessor,
-  alarm: CorruptionAlarm,
+  divergence: DivergenceGuard,
 ): Methods {
-  const methods = servedMethods(handlers, options, lessor, alarm);
+  const methods = servedMethods(handlers, options, lessor);
   for (const path of API_METHODS.keys()) {
     if (!methods.has(path)) methods.set(path, unimplementedMethod(path));
   }
   for (const [path, method] of HEALTH_METHODS) methods.set(path, method);
   for (const [path, method] of methods) {
     const timed = handlers.calls.timed(path, method);
-    const guarded = alarm.guard(path, handlers.authenticator.guard(path, timed));
+    const guarded = divergence.guard(path, handlers.authenticator.guard(path, timed));
     methods.set(path, options.tracing?.method(path, guarded) ?? guarded);
   }
   options.requestLatency?.observe(methods);
@@ -142,7 +138,6 @@ function servedMethods(
   handlers: EtcdHandlers,
   options: CheckedServerOptions,
   lessor: Lessor,
-  alarm: CorruptionAlarm,
 ): Map<string, Method> {
   const served = new Map<string, Method>();
   const add: AddMethod = ({ path, request }, handle) =>
@@ -152,7 +147,7 @@ function servedMethods(
   add(METHODS.deleteRange, handlers.deleteRange.bind(handlers));
   add(withTxnLimit(METHODS.txn, options.txnOperationsMax), handlers.txn.bind(handlers));
   const methods = new AsyncMethods(served, handlers, options);
-  addMemberMethods(methods, options, (nodeId) => alarm.disarm(nodeId));
+  addMemberMethods(methods, options);
   served.set(
     METHODS.snapshot.path,
     snapshotMethod(options, (call) => storeBackup(options, methods.storeOf(call))),

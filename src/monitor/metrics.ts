@@ -6,7 +6,7 @@
  */
 
 import type { Histogram } from "../base/histogram.ts";
-import type { NodeStatus, NodeSummary } from "../node/mod.ts";
+import type { Divergence, Node, NodeStatus, NodeSummary } from "../node/mod.ts";
 import type { Counters } from "./counters.ts";
 
 /** Label values by name. */
@@ -85,16 +85,25 @@ type Status =
 /**
  * Collects the metrics that every node has, whatever its state machine.
  *
- * @param status The status of a node's only region, or the summary of a multi-region node.
+ * @param status The status of a node's only region, or the summary of a multi-region node with
+ * the findings of all its regions.
  */
 export function raftMetrics(
-  status: Status | NodeSummary,
+  status: Status | NodeSummary & Pick<NodeStatus, "divergences">,
   counters: Partial<Counters>,
   durations: Partial<Record<keyof typeof DURATIONS, Histogram>>,
 ): Metrics {
   const metrics = new Metrics();
   if ("regions" in status) addSummary(metrics, status);
   else addStatus(metrics, status);
+  const { divergences = [] } = status;
+  const stopped = divergences.filter(({ isStopped }) => isStopped).length;
+  metrics.add(
+    "flaredb_diverged_replicas",
+    "Replicas whose state differs: stopped by a majority, or disputed without one.",
+    [{ state: "stopped" }, stopped],
+    [{ state: "disputed" }, divergences.length - stopped],
+  );
   for (const [name, help, ...parts] of ETCD_COUNTERS) {
     const known = parts.map((part) => counters[part]).filter((count) => count !== undefined);
     if (known.length > 0) metrics.add(name, help, known.reduce((a, b) => a + b));
@@ -104,6 +113,11 @@ export function raftMetrics(
   }
   addInternalCounters(metrics, counters);
   return metrics;
+}
+
+/** Returns the findings of all regions of a node. Wakes no region. */
+export function allDivergences(node: Pick<Node<unknown>, "regionIds" | "status">): Divergence[] {
+  return node.regionIds().flatMap((regionId) => node.status(regionId).divergences);
 }
 
 function addSummary(metrics: Metrics, summary: NodeSummary): void {

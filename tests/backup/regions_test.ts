@@ -339,10 +339,19 @@ clusterTest("doctor checks every region, and member rebuild repairs a node", 3, 
   }
   const found = await doctor();
   assert.match(found, /diverged replica \(2, 6\).*`flaredb member rebuild node-2`/);
-  assert.match(found, /faulty replica \(8\).*no majority/);
-  assert.match(await run("member", "rebuild", "node-2"), /without a majority \(8\).*--region/);
-  assert.match(await run("member", "rebuild", "node-2", "--region", "9"), /not host region 9/);
-  assert.match(await run("member", "rebuild", "node-2", "--region", "8"), /in service/);
+  assert.match(found, /replicas differ \(8\).*no majority.*--from CORRECT --region 8.*amounts/);
+  assert.doesNotMatch(found, /faulty/);
+  const metrics = await (await fetch(`http://${c.address(0)}/metrics`)).text();
+  assert.match(metrics, /^flaredb_diverged_replicas{state="stopped"} 2$/m);
+  assert.match(metrics, /^flaredb_diverged_replicas{state="disputed"} [12]$/m);
+  const rebuild = (...args: string[]) => run("member", "rebuild", "node-2", ...args);
+  assert.match(await rebuild(), /in region 2\. Its former state.*\n.*in region 6\. Its former/);
+  assert.match(await rebuild(), /rebuilt nothing.*--region and --from/);
+  assert.match(await rebuild("--region", "9"), /not host region 9/);
+  assert.match(await rebuild("--region", "8"), /no majority has stopped it.*--from/);
+  assert.match(await rebuild("--region", "8", "--from", "3"), /node-3 has no replica of region 8/);
+  assert.match(await rebuild("--region", "8", "--from", "1"), /from member 1 in region 8/);
+  assert.equal((await flaredb("member", "rebuild", "2", "--endpoints", c.address(0))).code, 1);
   for (const regionId of [2, 6, 8]) assert.equal(await add(c.nodes[2], regionId, 1), 2);
   assert.doesNotMatch(await doctor(), /region/);
 }, ["sqlite"]);

@@ -51,6 +51,30 @@ test(
 );
 
 fullTest(
+  "a diverged member alone is unready, and status and metrics report it with the cause",
+  SLOW,
+  () =>
+    withNodes([1, 2, 3], async ({ start, admin }) => {
+      const apply = () => {
+        throw new Error("no such column");
+      };
+      const machine = { apply, snapshot: () => new Uint8Array(), restore() {} };
+      const nodes = await Promise.all([start(1), start(2), start(3, { machine })]);
+      await nodes[0].propose(Uint8Array.of(1), LONG);
+      await until("the finding", () => nodes.every((it) => it.status().divergences.length > 0));
+      await nodes[0].propose(Uint8Array.of(2), LONG);
+      for (const id of [1, 2, 3]) {
+        for (const path of ["/readyz", "/health?serializable=true"]) {
+          assert.match(await get(admin(id), path), id === 3 ? /^503 [^]*CORRUPT/ : /^200 /);
+        }
+        assert.equal(await get(admin(id), "/livez"), "200 ok\n");
+        assert.match(await get(admin(id), "/metrics"), /diverged_replicas{state="stopped"} 1$/m);
+        assert.match(await run(admin(id), "status"), /member rebuild 3`.*no such column/);
+      }
+    }),
+);
+
+fullTest(
   "the admin port reports a pending bootstrap",
   SLOW,
   () =>

@@ -518,57 +518,109 @@ async function putWrongly(server: RunningEtcd, data: string): Promise<void> {
 async function run(...args: string[]): Promise<string> {
   const terminal = new FakeTerminal();
   await runCommandLine(args, terminal);
-  return terminal.output;
+  return terminal.output + terminal.errors;
+}
+
+/** Returns the HTTP status codes of a member's readiness and health checks. */
+async function probes({ endpoints }: RunningEtcd): Promise<number[]> {
+  const paths = ["/readyz", "/readyz/data_corruption", "/health", "/health?serializable=true"];
+  return await Promise.all(paths.map(async (path) => {
+    const response = await fetch(endpoints[0] + path);
+    await response.text();
+    return response.status;
+  }));
+}
+
+/** Returns the numbers of stopped and disputed replicas in a member's metrics. */
+async function divergedCounts({ endpoints }: RunningEtcd): Promise<number[]> {
+  const text = await (await fetch(`${endpoints[0]}/metrics`)).text();
+  return ["stopped", "disputed"].map((state) =>
+    Number(new RegExp(`^flaredb_diverged_replicas{state="${state}"} (\\d+)$`, "m").exec(text)?.[1])
+  );
 }
 
 fullTest(
-  "members that differ without a majority report it, and raise no alarm",
+  "members that differ without a majority stay ready, and are rebuilt only from a named source",
   () =>
     withMembers(async ({ directory, bootstrap }) => {
       const servers = await bootstrap(["a", "b"]);
+      const cli = (...args: string[]) => run(...args, "--endpoints", servers[0].endpoints[0]);
       await putWrongly(servers[1], join(directory, "b"));
-      assert.match(await run("doctor", servers[0].endpoints[0]), /no majority/);
-      for (const { endpoints } of servers) {
-        await call(endpoints, async (client) => {
-          assert.match((await client.status()).errors.join(), /no majority/);
-          // The alarm is polled for, and each check takes several ticks.
-          for (let count = 0; count < 8; count++) await client.checkReplicas();
-          await client.put("k", "more");
+      const finding = /no majority.*rebuild WRONG --from CORRECT`\. The cause: \w/;
+      assert.match(await run("doctor", servers[0].endpoints[0]), finding);
+      assert.match(await cli("status"), finding);
+      for (const server of servers) {
+        await call(server.endpoints, async (client) => {
+          await client.put("other", "more");
           assert.deepEqual(await client.alarms(), []);
+          assert.doesNotMatch((await client.status()).errors.join(), /the replicas differ/);
         });
+        assert.deepEqual(await probes(server), [200, 200, 200, 200]);
+        const [stopped, disputed] = await divergedCounts(server);
+        assert.ok(stopped === 0 && disputed > 0);
       }
+      assert.match(await cli("member", "rebuild", "b"), /no majority has stopped it.*--from/);
+      assert.match(await cli("member", "rebuild", "b", "--from", "z"), /member z not found/);
+      const rebuilt = await cli("member", "rebuild", "b", "--from", "a");
+      assert.ok(existsSync(/on its host at (.*)/.exec(rebuilt)?.[1] ?? ""), rebuilt);
+      await call(servers[1].endpoints, async (client) => {
+        await until("it serves again", () => client.get("k").then(() => true, () => false));
+        assert.deepEqual((await client.get("k")).kvs[0].value, bytes("right"));
+      });
+      assert.deepEqual(await divergedCounts(servers[0]), [0, 0]);
     }),
 );
 
-fullTest(
-  "doctor finds a member with other data, which raises CORRUPT until it is rebuilt",
-  () =>
-    withMembers(async ({ directory, bootstrap }) => {
-      const servers = await bootstrap(["a", "b", "c"]);
-      const victim = servers[2];
-      await putWrongly(victim, join(directory, "c"));
-      const watch = await fetch(`${victim.endpoints[0]}/v3/watch`, {
-        method: "POST",
-        body: JSON.stringify({ create_request: { key: btoa("k") } }),
-        signal: AbortSignal.timeout(60_000),
-      });
-      const found = /Member (\d+) has diverged at index \d+/;
-      const [, id] = found.exec(await run("doctor", servers[0].endpoints[0])) ??
-        assert.fail("not found");
-      assert.match(await watch.text(), /"created":true[^]*diverged/);
-      await call(servers[0].endpoints, async (client) => {
-        await until("the alarm is raised", async () => (await client.alarms()).length > 0);
-        await assert.rejects(client.put("k", "more"), /corrupt cluster/);
-      });
-      const read = () =>
-        call(victim.endpoints, (client) => client.get("k", { serializable: true, timeoutMs: 500 }));
-      await until("it rejects reads", () => read().then(() => false, () => true));
-      await run("member", "rebuild", id, "--endpoints", servers[0].endpoints[0]);
-      await call(servers[0].endpoints, (client) => client.put("k", "more"));
-      await until("it serves again", () => read().then(() => true, () => false));
-      assert.doesNotMatch(
-        await run("doctor", servers[0].endpoints[0]),
-        /diverged|inconsistent|compared/,
-      );
-    }),
-);
+for (const fix of ["rebuild", "remove"]) {
+  fullTest(
+    `a diverged member alone is unready, and has a CORRUPT alarm until member ${fix}`,
+    () =>
+      withMembers(async ({ directory, bootstrap }) => {
+        const [first, second, victim] = await bootstrap(["a", "b", "c"]);
+        const cli = (...args: string[]) => run(...args, "--endpoints", first.endpoints[0]);
+        await putWrongly(victim, join(directory, "c"));
+        const watch = await fetch(`${victim.endpoints[0]}/v3/watch`, {
+          method: "POST",
+          body: JSON.stringify({ create_request: { key: btoa("k") } }),
+          signal: AbortSignal.timeout(60_000),
+        });
+        const finding = /ember (\d+) has diverged at index \d+.*rebuild \1`\. The cause: \w/;
+        const [, id] = finding.exec(await run("doctor", first.endpoints[0])) ??
+          assert.fail("not found");
+        assert.match(await watch.text(), /"created":true[^]*diverged/);
+        // Every member now lists the finding.
+        const again = await run("doctor", first.endpoints[0]);
+        assert.equal(again.match(/has diverged/g)?.length, 1, again);
+        assert.match(await cli("status"), finding);
+        const read = () =>
+          call(victim.endpoints, (it) => it.get("k", { serializable: true, timeoutMs: 500 }));
+        await assert.rejects(read());
+        assert.deepEqual(await probes(victim), [503, 503, 503, 503]);
+        for (const server of [first, second]) {
+          await call(server.endpoints, (client) => client.put("k", "more"));
+          assert.deepEqual(await probes(server), [200, 200, 200, 200]);
+          assert.deepEqual(await divergedCounts(server), [1, 0]);
+        }
+
+        // The derived alarm must not keep a stored one from being disarmed.
+        await fetch(`${first.endpoints[0]}/v3/maintenance/alarm`, {
+          method: "POST",
+          body: JSON.stringify({ action: "ACTIVATE", memberID: "1", alarm: "NOSPACE" }),
+        }).then((response) => response.text());
+        assert.match(await cli("alarm", "list"), /NOSPACE\n.*CORRUPT/);
+        assert.match(await cli("alarm", "disarm"), /rebuilt or removed.*flaredb member rebuild/);
+        assert.match(await cli("alarm", "list"), /^member \w+ alarm CORRUPT\n$/);
+
+        assert.match(await cli("member", fix, id), /was rebuilt from|removed/);
+        await call(first.endpoints, async (client) => {
+          await client.put("k", "more");
+          assert.deepEqual(await client.alarms(), []);
+        });
+        assert.deepEqual(await divergedCounts(first), [0, 0]);
+        if (fix === "remove") return;
+        await until("it is ready", async () => (await probes(victim)).every((it) => it === 200));
+        await read();
+        assert.doesNotMatch(await run("doctor", first.endpoints[0]), /diverged|alarm|compared/);
+      }),
+  );
+}

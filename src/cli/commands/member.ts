@@ -94,23 +94,19 @@ export function defineMember(command: Command, terminal: Terminal): void {
     .action((id, address) => run(add(address, id, false)));
 
   group.command("rebuild")
-    .description("Replace the data of a diverged member with a snapshot from the leader")
+    .description("Replace the data of a member with that of another, and keep a backup of it")
     .argument("<member>", "name, node ID or member ID", memberArgument)
+    .option(
+      "--from <member>",
+      "voter with the correct data; required unless a majority has stopped the member",
+      memberArgument,
+    )
     .option(
       "--region <id>",
       "region to rebuild, on a multi-region node; by default, all in which the member has stopped",
       integer(1),
     )
-    .action((id, { region: regionId }) =>
-      run(change(id, "", async (client, member, members) => {
-        await client.rebuild(member.nodeId, { regionId, timeoutMs: REBUILD_MS });
-        const where = regionId === undefined ? "" : ` in region ${regionId}`;
-        return {
-          members,
-          text: `Member ${memberName(member)} is in service${where}, with no known divergence.`,
-        };
-      }))
-    );
+    .action((id, { from, region }) => run(rebuild(id, from, region)));
 
   group.command("update")
     .description("Update the peer address of a member")
@@ -190,6 +186,28 @@ function add(address: string, memberArg: string, isLearner: boolean): Call {
   });
 }
 
+/** Returns a call that rebuilds a member, and prints where its former state is kept. */
+function rebuild(memberArg: string, from: string | undefined, regionId: number | undefined): Call {
+  return withMembers(memberArg, "", async (client, members, member) => {
+    const source = from === undefined ? undefined : requireMember(members, from).nodeId;
+    const options = { source, regionId, timeoutMs: REBUILD_MS };
+    const replicas = await client.rebuild(member!.nodeId, options);
+    const lines = replicas.map(({ regionId, sourceNodeId, keptAt }) =>
+      `Member ${memberName(member!)} was rebuilt from member ${sourceNodeId}` +
+      (regionId === 0 ? ". " : ` in region ${regionId}. `) +
+      (keptAt === "" ? "It had no state to keep." : `Its former state is on its host at ${keptAt}`)
+    );
+    return { text: lines.join("\n"), replicas };
+  });
+}
+
+function requireMember(members: readonly Member[], memberArg: string): Member {
+  const member = findMember(members, memberArg);
+  if (member !== undefined) return member;
+  const names = members.map(memberName).join(", ");
+  throw new CommandFailedError(`member ${memberArg} not found: the members are ${names}`);
+}
+
 function requireVoter(replaced: Member): void {
   if (!replaced.isLearner) return;
   throw new CommandFailedError(
@@ -257,11 +275,7 @@ function withMembers(
 ): Call {
   return async (client) => {
     const { members } = await client.memberList();
-    const member = memberArg === "" ? undefined : findMember(members, memberArg);
-    if (memberArg !== "" && member === undefined) {
-      const names = members.map(memberName).join(", ");
-      throw new CommandFailedError(`member ${memberArg} not found: the members are ${names}`);
-    }
+    const member = memberArg === "" ? undefined : requireMember(members, memberArg);
     try {
       return await call(client, members, member);
     } catch (error) {

@@ -63,6 +63,9 @@ function messageFor(
     return "another membership change is still in progress. Check that a quorum of voters is " +
       "running (see `flaredb member list`), then retry";
   }
+  if (/name it as the source/.test(reason)) {
+    return `${reason.replace(/^flaredb: /, "")} with --from`;
+  }
   if (/does not implement/.test(reason)) {
     return `the server does not support membership changes: ${reason}`;
   }

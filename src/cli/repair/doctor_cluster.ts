@@ -37,6 +37,9 @@ const CLOCK_MS_MAX = 1_000;
 /** Time to wait while the members read all their data. The server ends a check that stalls. */
 const CHECK_MS = 24 * 3_600_000;
 
+/** Matches a divergence finding, which every member lists in its status errors. */
+const FINDING = /^flaredb: member \d+ (has diverged|differs from) /;
+
 /** Diagnostic data collected from one member. */
 export interface MemberReport {
   readonly member: Member;
@@ -49,8 +52,6 @@ export interface MemberReport {
   readonly counters?: Readonly<Record<string, number | undefined>>;
   /** Lower and upper bounds on how far the member's clock is ahead of the local clock. */
   readonly aheadMs?: readonly [least: number, most: number];
-  /** Set if the member's data differs from the others'. */
-  readonly divergence?: { readonly index: number; readonly isStopped: boolean };
   /** The reason why the member's data was not compared, although the cluster has a leader. */
   readonly uncompared?: string;
 }
@@ -78,25 +79,28 @@ async function compareMembers(
   reports: MemberReport[],
   options: EtcdClientOptions,
 ): Promise<MemberReport[]> {
-  const serving = reports.find(({ status }) =>
-    status?.regions !== undefined ||
-    status?.errors.every((text) => /alarm:|replicas differ/.test(text))
+  const serving = reports.find((report) =>
+    report.status?.regions !== undefined ||
+    report.status?.errors.every((text) => /alarm:/.test(text) || FINDING.test(text)) &&
+      !hasDiverged(report)
   );
   if (serving === undefined || checkQuorum(reports).length > 0 && !isEmbedded(serving.status!)) {
     return reports;
   }
   const client = new EtcdClient({ ...options, endpoints: serving.member.clientUrls });
   try {
-    const { divergences, unchecked } = await client.checkReplicas({ timeoutMs: CHECK_MS });
-    if (serving.status!.regions !== undefined) {
+    const { unchecked } = await client.checkReplicas({ timeoutMs: CHECK_MS });
+    // The status now includes the findings of this check.
+    const status = await client.status();
+    if (status.regions !== undefined) {
       const names = unchecked.map((nodeId) => `node-${nodeId}`).join(", ");
       const uncompared = names &&
         `regions on ${names} lack a quorum, or have a replica that is down, lags or has another digest format`;
-      return [{ ...serving, status: await client.status(), uncompared: uncompared || undefined }];
+      return [{ ...serving, status, uncompared: uncompared || undefined }];
     }
     return reports.map((report) => ({
       ...report,
-      divergence: divergences.find(({ peerId }) => peerId === report.member.nodeId),
+      status: report === serving ? { ...report.status!, errors: status.errors } : report.status,
       uncompared: unchecked.includes(report.member.nodeId)
         ? "it lags, or no majority has a digest of the same format"
         : undefined,
@@ -109,6 +113,12 @@ async function compareMembers(
   } finally {
     client.close();
   }
+}
+
+/** Returns whether a member reports that a majority has stopped it. */
+function hasDiverged({ member, status }: MemberReport): boolean {
+  const prefix = `flaredb: member ${member.nodeId} has diverged `;
+  return status?.errors.some((text) => text.startsWith(prefix)) ?? false;
 }
 
 async function examineMember(member: Member, options: EtcdClientOptions): Promise<MemberReport> {
@@ -147,9 +157,11 @@ export function diagnoseCluster(reports: readonly MemberReport[]): string[] {
   const unchecked = reports.some(({ status }) => status !== undefined && isEmbedded(status))
     ? reports.filter(({ member }) => member.clientUrls.length === 0)
     : [];
-  const hasLeader = reports.some(({ status }) => status?.errors.length === 0);
+  const hasLeader = reports.some(({ status }) =>
+    status?.errors.every((text) => FINDING.test(text))
+  );
   const quorum = unchecked.length > 0 && hasLeader ? [] : checkQuorum(reports);
-  // Deduplicate, because every member reports all of the cluster's alarms.
+  // Deduplicate, because every member reports all of the cluster's alarms and findings.
   return [
     ...new Set([
       ...quorum,
@@ -159,28 +171,16 @@ export function diagnoseCluster(reports: readonly MemberReport[]): string[] {
       ...reports.flatMap((report) =>
         unchecked.includes(report)
           ? describeUnchecked(report)
-          : checkMember(report, newest, quorum.length === 0)
+          // A diverged member applies no entries, so its lag is no separate problem.
+          : checkMember(report, hasDiverged(report) ? 0 : newest, quorum.length === 0)
       ),
     ]),
   ];
 }
 
-function checkData({ member, status, divergence, uncompared }: MemberReport): string[] {
-  const name = memberName(member);
-  if (divergence === undefined) {
-    if (uncompared === undefined || status === undefined) return [];
-    return [`Member ${name} could not be compared with the others: ${uncompared}.`];
-  }
-  // The member's own status is reported separately.
-  if (status?.errors.some((text) => /has diverged/.test(text))) return [];
-  const rebuild = `\`flaredb member rebuild ${name}\``;
-  return [
-    divergence.isStopped
-      ? `Member ${name} has diverged at index ${divergence.index} and stopped serving: fix the ` +
-        `cause, then run ${rebuild}.`
-      : `Member ${name} differs from another at index ${divergence.index}, and no majority ` +
-        `agrees: if its data is the wrong one, run ${rebuild}.`,
-  ];
+function checkData({ member, status, uncompared }: MemberReport): string[] {
+  if (uncompared === undefined || status === undefined) return [];
+  return [`Member ${memberName(member)} could not be compared with the others: ${uncompared}.`];
 }
 
 function describeUnchecked({ member }: MemberReport): string {
@@ -310,8 +310,9 @@ function describeStatusError(subject: string, text: string): string {
       "`flaredb defrag`, then `flaredb alarm disarm`.";
   }
   if (/alarm:CORRUPT/.test(text)) {
-    return `Members have inconsistent data (${text}): rebuild that member with ` +
-      "`flaredb member rebuild`, or run `flaredb alarm disarm` to allow writes without it.";
+    return `A client has activated an alarm (${text}), and writes are rejected: run ` +
+      "`flaredb alarm disarm` once the data is known to be correct.";
   }
+  if (FINDING.test(text)) return `${text.replace("flaredb: member", "Member")}.`;
   return `${subject} reports: ${text.replace(/^(etcdserver|flaredb): /, "")}.`;
 }

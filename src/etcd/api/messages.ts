@@ -23,6 +23,8 @@ export type {
   MemberListResponse,
   PutResponse,
   RangeResponse,
+  RebuildRequest,
+  RebuiltReplica,
   ResponseHeader,
   StatusResponse,
 } from "../../proto/generated/etcd.ts";

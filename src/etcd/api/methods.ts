@@ -143,7 +143,7 @@ export const METHODS = {
   observe: readMethod(pb.ElectionService.Observe),
   counters: readMethod(pb.DiagnosticsService.Counters),
   check: readMethod(pb.DiagnosticsService.Check),
-  rebuild: readMethod(pb.DiagnosticsService.Rebuild),
+  rebuild: writeMethod(pb.DiagnosticsService.Rebuild),
   sessionOpen: readMethod(pb.SessionsService.Open),
   sessionClose: readMethod(pb.SessionsService.Close),
   sessionPut: writeMethod(pb.SessionsService.Put, ZERO_COPY),

@@ -51,6 +51,7 @@ import type {
   MemberListResponse,
   PutResponse,
   RangeResponse,
+  RebuiltReplica,
   StatusResponse,
   TxnResponse,
 } from "../api/messages.ts";
@@ -212,21 +213,28 @@ export class EtcdClient {
   }
 
   /**
-   * Replaces the state of a member that differs from the others with a snapshot from the leader.
+   * Replaces the state of a member with that of another. Returns each rebuilt replica, with the
+   * path of the backup of its former state.
    *
-   * @throws EtcdError if the call fails. A rebuild that has begun continues.
+   * @throws EtcdError if the call fails or there is nothing to rebuild. A rebuild that has begun continues.
    */
   async rebuild(
     nodeId: number,
-    { regionId = 0, ...options }: CallOptions & {
+    { regionId = 0, source = 0, ...options }: CallOptions & {
+      /**
+       * Node ID of the voter that has the correct state.
+       * @default a member of the majority that stopped the target. Required for any other target.
+       */
+      readonly source?: number | undefined;
       /**
        * The region to rebuild, on the admin port of a multi-region node.
        * @default every region in which the member has stopped
        */
       readonly regionId?: number | undefined;
     } = {},
-  ): Promise<void> {
-    await this.#calls.call(METHODS.rebuild, { nodeId, regionId }, options);
+  ): Promise<readonly RebuiltReplica[]> {
+    const request = { nodeId, regionId, sourceNodeId: source };
+    return (await this.#calls.call(METHODS.rebuild, request, options)).replicas;
   }
 
   /**

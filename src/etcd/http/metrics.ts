@@ -38,10 +38,10 @@ export async function metricsText({ families }: Metrics): Promise<string> {
 
 /** Collects the metrics of a member, apart from those of the key-value store. */
 export function memberMetrics(options: MemberOptions, counts: ServerCounts): Metrics {
-  const { node, clusterId, version } = options;
+  const { node, regions, clusterId, version } = options;
   const status = node.status();
   const metrics = raftMetrics(
-    options.regions?.summary() ?? status,
+    regions ? { ...regions.summary(), divergences: regions.divergences() } : status,
     options.counters(),
     options.durations(),
   );

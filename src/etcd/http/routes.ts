@@ -18,6 +18,7 @@ import { MEMBER, rangeRequest } from "../../kv/mod.ts";
 import { alarmName, type EtcdHandlers } from "../services/kv.ts";
 import { isJsonPath, JsonGateway } from "./json_gateway.ts";
 import type { Metrics } from "../../monitor/mod.ts";
+import { ownStop } from "../member/divergence.ts";
 import type { MemberHandlers } from "../member/handlers.ts";
 import type { Lessor } from "../member/lessor.ts";
 import { metricsText, serverMetrics } from "./metrics.ts";
@@ -67,7 +68,7 @@ export function httpHandlers(
 interface MonitoredState {
   /** Throws if the local state is unavailable. */
   read(): void;
-  /** Returns the names of the active alarms. */
+  /** Returns the names of the stored alarms. */
   alarms(): string[];
   metrics(): Metrics;
 }
@@ -156,6 +157,11 @@ export const MONITORING_PATHS: readonly string[] = [
   ) => [`/${probe}`, ...checks.map((check) => `/${probe}/${check}`)]),
 ];
 
+/** Returns the names of the alarms that affect this member. Another member's stop does not. */
+function alarmsOf(node: MemberOptions["node"], state: MonitoredState): string[] {
+  return [...state.alarms(), ...ownStop(node.status()) ? ["CORRUPT"] : []];
+}
+
 function checksOf(
   { node, requestTimeoutMs }: MemberOptions,
   state: MonitoredState,
@@ -174,7 +180,7 @@ function checksOf(
       return learners.includes(peerId) ? "not supported for learner" : undefined;
     },
     data_corruption: () => {
-      const isCorrupt = state.alarms().includes("CORRUPT");
+      const isCorrupt = alarmsOf(node, state).includes("CORRUPT");
       return isCorrupt ? "alarm activated: CORRUPT" : undefined;
     },
   };
@@ -190,7 +196,7 @@ async function health(
 ): Promise<HttpResponse> {
   const isSerializable = parameters.get("serializable") === "true";
   const excluded = parameters.getAll("exclude");
-  const alarm = state.alarms().sort().findLast((name) => !excluded.includes(name));
+  const alarm = alarmsOf(node, state).sort().findLast((name) => !excluded.includes(name));
   let reason = "";
   if (alarm !== undefined) reason = `ALARM ${alarm}`;
   else if (!isSerializable && !regions && node.status().leaderNodeId === 0) {

@@ -10,6 +10,7 @@ import type { NodeSummary } from "../../node/mod.ts";
 import { memberIdOf } from "../api/member_id.ts";
 import type { Member, ResponseHeader, StatusResponse } from "../api/messages.ts";
 import { EtcdStatus } from "../api/statuses.ts";
+import { describeFinding, otherProblem } from "./divergence.ts";
 import { knowsLeader } from "./leader_lookup.ts";
 import {
   type ClusterMember,
@@ -134,16 +135,16 @@ function toMember(clusterId: string, member: ClusterMember): Member {
   };
 }
 
-/** Lists the problems that prevent a member from serving requests. */
-function errorsOf(
-  { waitsFor, problem, leaderNodeId }: ReplicatedNodeStatus,
-  regions: MemberOptions["regions"],
-) {
+/** Lists the problems that prevent a member from serving requests, and the cluster's findings. */
+function errorsOf(status: ReplicatedNodeStatus, regions: MemberOptions["regions"]) {
+  const { waitsFor, leaderNodeId, divergences = [] } = status;
+  const problem = otherProblem(status);
   if (waitsFor !== undefined) return [`flaredb: the cluster is not bootstrapped: ${waitsFor}`];
   if (regions !== undefined) return regions.problems().map((text) => `flaredb: ${text}`);
   return [
     ...(leaderNodeId === 0 ? [EtcdStatus.noLeader.details] : []),
     ...(problem === undefined ? [] : [`flaredb: ${problem}`]),
+    ...divergences.map((finding) => `flaredb: ${describeFinding(finding)}`),
   ];
 }
 

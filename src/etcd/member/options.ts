@@ -11,10 +11,16 @@ import { memoryBudget } from "../../base/memory.ts";
 import type { GrpcServerLimits, HttpHandler, ServerTls } from "../../grpc/mod.ts";
 import { IGNORE_VALUE_BYTES_DEFAULT, type KvOutcome, type KvStore } from "../../kv/mod.ts";
 import type { Divergence, NodeSummary, ReplicaCheck, SessionPosition } from "../../node/mod.ts";
-import { checkInteger, type Logger, type RaftLogEntry, SILENT_LOGGER } from "../../raft/mod.ts";
+import {
+  checkInteger,
+  type Logger,
+  type RaftLogEntry,
+  type Rebuild,
+  SILENT_LOGGER,
+} from "../../raft/mod.ts";
 import { listenEndpoints } from "../../transport/address.ts";
 import type { RequestLatency } from "./request_latency.ts";
-import type { Counters } from "../api/messages.ts";
+import type { Counters, RebuildRequest, RebuiltReplica } from "../api/messages.ts";
 import type { JwtOptions } from "../auth/jwt.ts";
 import { SNAPSHOT_LOG_BYTES_DEFAULT } from "../services/snapshot_deadline.ts";
 import type { Tracing } from "./tracing.ts";
@@ -27,6 +33,8 @@ export interface ReplicatedNodeStatus {
   readonly problem?: string;
   /** The members known to differ from the others. */
   readonly divergences?: readonly Divergence[];
+  /** The latest rebuild of each member. */
+  readonly rebuilds?: readonly Rebuild[];
   /** ID of this node. */
   readonly nodeId: number;
   /** Raft peer ID of this node's replica. */
@@ -83,7 +91,10 @@ export interface ReplicatedNode {
   /** Compares the members. If absent, `Diagnostics.Check` returns `UNIMPLEMENTED`. */
   checkReplicas?(options?: ReplicatedNodeCall): Promise<ReplicaCheck>;
   /** Rebuilds a diverged member. If absent, `Diagnostics.Rebuild` returns `UNIMPLEMENTED`. */
-  rebuild?(peerId: number, options?: ReplicatedNodeCall): Promise<unknown>;
+  rebuild?(
+    peerId: number,
+    options?: ReplicatedNodeCall & { readonly source?: number | undefined },
+  ): Promise<Rebuild>;
   /** Returns the node's current status. */
   status(): ReplicatedNodeStatus;
   /** Returns further fields for the description of a backup. If absent, no log can be replayed onto it. */
@@ -468,11 +479,12 @@ export type MemberOptions =
     /** The regions of a multi-region node, which has no leader or log of its own. */
     readonly regions?: {
       summary(): NodeSummary;
+      divergences(): Divergence[];
       problems(): string[];
       /** Checks every region until `call` is over. Returns the nodes with an unchecked replica. */
       check(timeoutMs: number, call: { readonly isOver: boolean }): Promise<number[]>;
       /** Rebuilds a node's replica of a region, or with 0, all its replicas that have stopped. */
-      rebuild(nodeId: number, regionId: number, timeoutMs: number): Promise<void>;
+      rebuild(request: RebuildRequest, timeoutMs: number): Promise<RebuiltReplica[]>;
     };
   };
 

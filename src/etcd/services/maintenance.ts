@@ -9,6 +9,8 @@ import { type Call, CallRejection, GrpcStatus } from "../../grpc/mod.ts";
 import { AlarmAction, AlarmType, encodeCommand } from "../../kv/mod.ts";
 import { ALARMS_MAX } from "../member/command_limits.ts";
 import { EtcdStatus } from "../api/statuses.ts";
+import { memberIdOf } from "../api/member_id.ts";
+import { describeFinding } from "../member/divergence.ts";
 import { listMembers } from "../member/handlers.ts";
 import type { AlarmResponse } from "../api/messages.ts";
 import { METHODS, type RequestOf } from "../api/methods.ts";
@@ -16,7 +18,6 @@ import type { AsyncMethods, MemberMethods } from "../member/async_methods.ts";
 import {
   type CheckedServerOptions,
   type MemberOptions,
-  type ReadableStore,
   SERVER_VERSION,
 } from "../member/options.ts";
 
@@ -35,7 +36,7 @@ export function addMaintenanceMethods(methods: AsyncMethods, options: CheckedSer
     return { header };
   });
   methods.add(METHODS.alarm, (request, call) => {
-    return handleAlarm(methods, store, request, call);
+    return handleAlarm(methods, options, request, call);
   });
   methods.add(METHODS.defragment, async (_request, call) => {
     const { defragments } = methods.handlers;
@@ -64,16 +65,8 @@ export function addMaintenanceMethods(methods: AsyncMethods, options: CheckedSer
   });
 }
 
-/**
- * Registers `Status`, `MoveLeader` and `Diagnostics`, which need no store.
- *
- * @param rebuilt Completes the rebuild of a member.
- */
-export function addMemberMethods(
-  methods: MemberMethods,
-  options: MemberOptions,
-  rebuilt?: (nodeId: number) => Promise<void>,
-): void {
+/** Registers `Status`, `MoveLeader` and `Diagnostics`, which need no store. */
+export function addMemberMethods(methods: MemberMethods, options: MemberOptions): void {
   methods.add(METHODS.status, () => methods.handlers.status());
   methods.add(METHODS.counters, () => {
     const counters = Object.entries(options.counters());
@@ -86,16 +79,16 @@ export function addMemberMethods(
       if (regions === undefined) return await node.checkReplicas!({ timeoutMs });
       return { index: 0, divergences: [], unchecked: await regions.check(timeoutMs, call) };
     });
-    methods.add(METHODS.rebuild, async ({ nodeId, regionId }, call) => {
+    methods.add(METHODS.rebuild, async (request, call) => {
       const timeoutMs = Math.max(0, Math.min(call.deadline - Date.now(), REBUILD_MS_MAX));
-      if (regions !== undefined) await regions.rebuild(nodeId, regionId, timeoutMs);
-      else if (regionId === 0) await node.rebuild!(nodeId, { timeoutMs });
-      else {
+      if (regions !== undefined) return { replicas: await regions.rebuild(request, timeoutMs) };
+      if (request.regionId !== 0) {
         const details = "flaredb: this node has a single region: omit --region";
         throw new CallRejection({ code: GrpcStatus.INVALID_ARGUMENT, details });
       }
-      await rebuilt?.(nodeId);
-      return {};
+      const source = request.sourceNodeId || undefined;
+      const rebuild = await node.rebuild!(request.nodeId, { source, timeoutMs });
+      return { replicas: [{ regionId: 0, sourceNodeId: rebuild.source, keptAt: rebuild.keptAt }] };
     });
   }
   methods.add(METHODS.moveLeader, async (request, call) => {
@@ -150,19 +143,34 @@ function checkDowngrade(action: number, version: string): string {
 
 async function handleAlarm(
   methods: AsyncMethods,
-  store: ReadableStore,
+  { store, node, clusterId }: CheckedServerOptions,
   { action, memberId, type }: RequestOf<"alarm">,
   call: Call,
 ): Promise<AlarmResponse> {
-  const isRaised = store.alarms.some((alarm) => alarm.memberId === memberId && alarm.type === type);
+  const isStored = (memberId: bigint, type: number) =>
+    store.alarms.some((alarm) => alarm.memberId === memberId && alarm.type === type);
+  // A stopped member has a CORRUPT alarm that is not stored, and so blocks no writes.
+  const derived = (node.status().divergences ?? []).filter(({ isStopped }) => isStopped)
+    .map((finding) => ({ finding, memberId: memberIdOf(clusterId, finding.peerId) }))
+    .filter(({ memberId }) => !isStored(memberId, AlarmType.corrupt));
   if (action !== AlarmAction.activate && action !== AlarmAction.deactivate) {
-    const alarms = store.alarms.filter((alarm) => type === AlarmType.none || alarm.type === type);
+    // Stored alarms come first, because clients disarm in order and stop at the first error.
+    const alarms = [
+      ...store.alarms,
+      ...derived.map(({ memberId }) => ({ memberId, type: AlarmType.corrupt })),
+    ].filter((alarm) => type === AlarmType.none || alarm.type === type);
     return { header: methods.handlers.header(), alarms };
   }
   methods.storeOf(call).requirePrivilege("root");
+  const stopped = derived.find((it) => it.memberId === memberId);
+  if (stopped && action === AlarmAction.deactivate && type === AlarmType.corrupt) {
+    const details = "flaredb: this CORRUPT alarm blocks no writes, and ends only when its member " +
+      `is rebuilt or removed: ${describeFinding(stopped.finding)}`;
+    throw new CallRejection({ code: GrpcStatus.FAILED_PRECONDITION, details });
+  }
   // As in etcd, an unknown alarm type or clearing an inactive alarm is a silent no-op.
   const isKnown = type === AlarmType.noSpace || type === AlarmType.corrupt;
-  if (!isKnown || action === AlarmAction.deactivate && !isRaised) {
+  if (!isKnown || action === AlarmAction.deactivate && !isStored(memberId, type)) {
     return { header: methods.handlers.header(), alarms: [] };
   }
   const command = encodeCommand("alarm", { action, memberId, type }, { limit: ALARMS_MAX });

@@ -14,8 +14,9 @@ const codec = /* @__PURE__ */ bundle(() => ({
   "flaredb.v1.CheckRequest": {"fields":{}},
   "flaredb.v1.CheckResponse": {"fields":{"index":{"id":1,"type":"uint64"},"divergences":{"id":2,"type":".flaredb.v1.DivergedMember","rule":"repeated"},"unchecked":{"id":3,"type":"uint64","rule":"repeated"}}},
   "flaredb.v1.DivergedMember": {"fields":{"peerId":{"id":1,"type":"uint64","options":{"protoName":"peer_id"}},"index":{"id":2,"type":"uint64"},"isStopped":{"id":3,"type":"bool","options":{"protoName":"is_stopped"}},"differsFrom":{"id":4,"type":"uint64","rule":"repeated","options":{"protoName":"differs_from"}},"cause":{"id":5,"type":"string"},"recordedAt":{"id":6,"type":"uint64","options":{"protoName":"recorded_at"}}}},
-  "flaredb.v1.RebuildRequest": {"fields":{"nodeId":{"id":1,"type":"uint64","options":{"protoName":"node_id"}},"regionId":{"id":2,"type":"uint64","options":{"protoName":"region_id"}}}},
-  "flaredb.v1.RebuildResponse": {"fields":{}},
+  "flaredb.v1.RebuildRequest": {"fields":{"nodeId":{"id":1,"type":"uint64","options":{"protoName":"node_id"}},"regionId":{"id":2,"type":"uint64","options":{"protoName":"region_id"}},"sourceNodeId":{"id":3,"type":"uint64","options":{"protoName":"source_node_id"}}}},
+  "flaredb.v1.RebuildResponse": {"fields":{"replicas":{"id":1,"type":".flaredb.v1.RebuiltReplica","rule":"repeated"}}},
+  "flaredb.v1.RebuiltReplica": {"fields":{"regionId":{"id":1,"type":"uint64","options":{"protoName":"region_id"}},"sourceNodeId":{"id":2,"type":"uint64","options":{"protoName":"source_node_id"}},"keptAt":{"id":3,"type":"string","options":{"protoName":"kept_at"}}}},
   "flaredb.v1.SessionOpenRequest": {"fields":{"timeoutMs":{"id":1,"type":"uint64","options":{"protoName":"timeout_ms","overflow":"clamp"}}}},
   "flaredb.v1.SessionOpenResponse": {"fields":{"id":{"id":1,"type":"string","options":{"protoName":"session"}}}},
   "flaredb.v1.SessionCloseRequest": {"fields":{"id":{"id":1,"type":"string","options":{"protoName":"session"}}}},
@@ -242,15 +243,31 @@ export interface RebuildRequest {
   readonly nodeId: number;
   /** On a multi-region node, 0 selects all replicas that have stopped. */
   readonly regionId: number;
+  /** 0 selects a member of the majority that stopped the target. */
+  readonly sourceNodeId: number;
 }
 /** @ignore */
 export const RebuildRequest: Codec<RebuildRequest> = /* @__PURE__ */ codec(".flaredb.v1.RebuildRequest");
 
 /** `flaredb.v1.RebuildResponse`. */
 export interface RebuildResponse {
+  /** `flaredb.v1.RebuildResponse.replicas`. */
+  readonly replicas: readonly RebuiltReplica[];
 }
 /** @ignore */
 export const RebuildResponse: Codec<RebuildResponse> = /* @__PURE__ */ codec(".flaredb.v1.RebuildResponse");
+
+/** A replica whose state was replaced. */
+export interface RebuiltReplica {
+  /** 0 on a node with a single region. */
+  readonly regionId: number;
+  /** The member whose state it received. */
+  readonly sourceNodeId: number;
+  /** Path, on its host, of the backup of its former state. Empty if it had none. */
+  readonly keptAt: string;
+}
+/** @ignore */
+export const RebuiltReplica: Codec<RebuiltReplica> = /* @__PURE__ */ codec(".flaredb.v1.RebuiltReplica");
 
 /** `flaredb.v1.SessionOpenRequest`. */
 export interface SessionOpenRequest {

@@ -95,9 +95,14 @@ const FAULTS: readonly (readonly [string, Partial<MemberReport>, RegExp])[] = [
     /^The storage quota is exceeded.*`flaredb alarm disarm`/,
   ],
   [
-    "inconsistent data",
+    "a CORRUPT alarm that a client activated",
     { status: { ...STATUS, errors: ["memberID:3 alarm:CORRUPT"] } },
-    /^Members have inconsistent data \(memberID:3 /,
+    /^A client has activated an alarm \(memberID:3 .*`flaredb alarm disarm`/,
+  ],
+  [
+    "a diverged member",
+    { status: { ...STATUS, raftAppliedIndex: 7, errors: ["flaredb: member 3 has diverged at 7"] } },
+    /^Member 3 has diverged at 7\.$/,
   ],
   [
     "an error in a member's status",
