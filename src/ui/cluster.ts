@@ -152,7 +152,7 @@ export class Cluster {
       {},
       AbortSignal.timeout(TIMEOUT_MS),
     );
-    this.alarms = (status.errors ?? []).filter((text) => /^alarm|alarm:/i.test(text));
+    this.alarms = (status.errors ?? []).filter((text) => /^alarm|alarm:|has diverged/i.test(text));
     this.quotaBytes = Number(status.dbSizeQuota ?? 0);
     const { members } = await call<{ members: { clientURLs?: string[] }[] }>(
       "cluster/member/list",

@@ -584,7 +584,8 @@ for (const fix of ["rebuild", "remove"]) {
           body: JSON.stringify({ create_request: { key: btoa("k") } }),
           signal: AbortSignal.timeout(60_000),
         });
-        const finding = /ember (\d+) has diverged at index \d+.*rebuild \1`\. The cause: \w/;
+        const finding =
+          /ember (\d+) has diverged at index \d+.*rebuild \1`\. The cause: .*"history"/;
         const [, id] = finding.exec(await run("doctor", first.endpoints[0])) ??
           assert.fail("not found");
         assert.match(await watch.text(), /"created":true[^]*diverged/);
@@ -602,14 +603,11 @@ for (const fix of ["rebuild", "remove"]) {
           assert.deepEqual(await divergedCounts(server), [1, 0]);
         }
 
-        // The derived alarm must not keep a stored one from being disarmed.
-        await fetch(`${first.endpoints[0]}/v3/maintenance/alarm`, {
-          method: "POST",
-          body: JSON.stringify({ action: "ACTIVATE", memberID: "1", alarm: "NOSPACE" }),
-        }).then((response) => response.text());
-        assert.match(await cli("alarm", "list"), /NOSPACE\n.*CORRUPT/);
-        assert.match(await cli("alarm", "disarm"), /rebuilt or removed.*flaredb member rebuild/);
-        assert.match(await cli("alarm", "list"), /^member \w+ alarm CORRUPT\n$/);
+        // `etcdctl endpoint health` fails for a member that lists an alarm.
+        assert.deepEqual(await call(first.endpoints, (client) => client.alarms()), []);
+        const alarm = (action: string) => run("alarm", action, "--endpoints", victim.endpoints[0]);
+        assert.match(await alarm("list"), /^member \w+ alarm CORRUPT\n$/);
+        assert.match(await alarm("disarm"), /rebuilt or removed.*flaredb member rebuild/);
 
         assert.match(await cli("member", fix, id), /was rebuilt from|removed/);
         await call(first.endpoints, async (client) => {

@@ -17,8 +17,8 @@ export function defineAlarm(command: Command, terminal: Terminal): void {
     .description(
       "List or disarm alarms. NOSPACE means that a member has reached its storage quota, " +
         "and CORRUPT that members have inconsistent data. The cluster rejects writes while an " +
-        "alarm is active, except for the CORRUPT alarm of a diverged member, which lasts until " +
-        "that member is rebuilt or removed.",
+        "alarm is active, except for the CORRUPT alarm of a diverged member, which only that " +
+        "member lists, until it is rebuilt or removed.",
     )
     .addOption(jsonOption())
     .addHelpText("after", examples("flaredb alarm list", "flaredb alarm disarm"));

@@ -10,7 +10,7 @@ import { AlarmAction, AlarmType, encodeCommand } from "../../kv/mod.ts";
 import { ALARMS_MAX } from "../member/command_limits.ts";
 import { EtcdStatus } from "../api/statuses.ts";
 import { memberIdOf } from "../api/member_id.ts";
-import { describeFinding } from "../member/divergence.ts";
+import { describeFinding, ownStop } from "../member/divergence.ts";
 import { listMembers } from "../member/handlers.ts";
 import type { AlarmResponse } from "../api/messages.ts";
 import { METHODS, type RequestOf } from "../api/methods.ts";
@@ -149,23 +149,26 @@ async function handleAlarm(
 ): Promise<AlarmResponse> {
   const isStored = (memberId: bigint, type: number) =>
     store.alarms.some((alarm) => alarm.memberId === memberId && alarm.type === type);
-  // A stopped member has a CORRUPT alarm that is not stored, and so blocks no writes.
-  const derived = (node.status().divergences ?? []).filter(({ isStopped }) => isStopped)
-    .map((finding) => ({ finding, memberId: memberIdOf(clusterId, finding.peerId) }))
-    .filter(({ memberId }) => !isStored(memberId, AlarmType.corrupt));
+  // A stopped member has a CORRUPT alarm that is not stored, and so blocks no writes. The others do
+  // not list it, because `etcdctl endpoint health` fails for a member that lists any alarm.
+  const finding = ownStop(node.status());
+  const ownId = finding && memberIdOf(clusterId, finding.peerId);
+  const isDerived = ownId !== undefined && !isStored(ownId, AlarmType.corrupt);
   if (action !== AlarmAction.activate && action !== AlarmAction.deactivate) {
     // Stored alarms come first, because clients disarm in order and stop at the first error.
     const alarms = [
       ...store.alarms,
-      ...derived.map(({ memberId }) => ({ memberId, type: AlarmType.corrupt })),
+      ...isDerived ? [{ memberId: ownId, type: AlarmType.corrupt }] : [],
     ].filter((alarm) => type === AlarmType.none || alarm.type === type);
     return { header: methods.handlers.header(), alarms };
   }
   methods.storeOf(call).requirePrivilege("root");
-  const stopped = derived.find((it) => it.memberId === memberId);
-  if (stopped && action === AlarmAction.deactivate && type === AlarmType.corrupt) {
+  if (
+    isDerived && memberId === ownId && action === AlarmAction.deactivate &&
+    type === AlarmType.corrupt
+  ) {
     const details = "flaredb: this CORRUPT alarm blocks no writes, and ends only when its member " +
-      `is rebuilt or removed: ${describeFinding(stopped.finding)}`;
+      `is rebuilt or removed: ${describeFinding(finding!)}`;
     throw new CallRejection({ code: GrpcStatus.FAILED_PRECONDITION, details });
   }
   // As in etcd, an unknown alarm type or clearing an inactive alarm is a silent no-op.

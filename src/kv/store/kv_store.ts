@@ -19,6 +19,7 @@ import { Histogram } from "../../base/histogram.ts";
 import { type Clock, SYSTEM_CLOCK } from "../../node/contract/clock.ts";
 import type {
   ApplyBatch,
+  DigestChunk,
   DurableStateMachine,
   MachineDescriptor,
   ResultCodec,
@@ -423,7 +424,7 @@ export class KvStore implements DurableStateMachine<KvOutcome> {
    * Yields the store's state as of the first chunk, for the node to compare members. Verifies the
    * checksum of every row that it reads. Compacted rows are not deleted until it ends.
    */
-  digestChunks(): Iterable<Uint8Array | string> {
+  digestChunks(): Iterable<DigestChunk> {
     return this.#maintenance.digestChunks();
   }
 

@@ -7,6 +7,7 @@
 
 import { PAGE_BYTES } from "../../base/sqlite.ts";
 import type { Clock } from "../../node/contract/clock.ts";
+import type { DigestChunk } from "../../node/contract/state_machine.ts";
 import type { LiveDatabase } from "./live_database.ts";
 import { checkRevision } from "../mvcc/range.ts";
 import { stateChunks } from "../verify/digest.ts";
@@ -121,7 +122,7 @@ export class Maintenance {
   }
 
   /** See `KvStore.digestChunks`. */
-  *digestChunks(): Generator<Uint8Array | string> {
+  *digestChunks(): Generator<DigestChunk> {
     const database = this.#database;
     database.expectAvailable("hash");
     const reader = database.guard("hash", () => database.openReader());

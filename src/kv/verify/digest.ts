@@ -5,6 +5,7 @@
  * @module
  */
 
+import type { DigestChunk } from "../../node/contract/state_machine.ts";
 import type { RowRef } from "../index/version_slots.ts";
 import { isUnreachable } from "../mvcc/purge.ts";
 import type { Database } from "../sqlite/database.ts";
@@ -27,11 +28,13 @@ const CHUNK_BYTES = 128 * 1024;
 export function* stateChunks(
   tables: StoreTables,
   reader: Database,
-): Generator<Uint8Array | string> {
+): Generator<DigestChunk> {
   const { revision, compactedRevision, sequence: last } = tables.meta;
   const records = hashRecords(reader, 0);
   reader.rollback();
+  yield { table: "metadata" };
   yield `${revision} ${compactedRevision} ${records}\n`;
+  yield { table: "history" };
   const history = new HistoryTable(reader);
   const { index } = tables.versions;
   for (let next = 1; next <= last;) {

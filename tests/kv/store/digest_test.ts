@@ -7,6 +7,7 @@ import {
   type KvStore,
   putRequest,
 } from "../../../src/kv/mod.ts";
+import type { DigestChunk } from "../../../src/node/mod.ts";
 import { applyAll, bytes, withStore } from "../support.ts";
 
 const put = (key: string, value: string) =>
@@ -14,8 +15,10 @@ const put = (key: string, value: string) =>
 const remove = (key: string) =>
   encodeCommand("delete-range", deleteRangeRequest({ key: bytes(key) }));
 const compact = (revision: number) => encodeCommand("compact", { revision });
-const join = (chunks: Iterable<Uint8Array | string>) =>
-  Buffer.concat([...chunks].map((chunk) => Buffer.from(chunk))).toString("hex");
+const join = (chunks: Iterable<DigestChunk>) =>
+  [...chunks].map((it) =>
+    it instanceof Uint8Array ? Buffer.from(it).toString("hex") : JSON.stringify(it)
+  ).join("");
 const contentOf = (store: KvStore) => join(store.digestChunks());
 
 test("digestChunks() depends on neither purge progress, snapshots nor later commands", () =>
