@@ -159,23 +159,27 @@ export class DivergenceMonitor {
     const timeoutMs = electionTick * tickMs;
     /** When each member was last seen hashing, unless it has reported since. */
     const hashingAt = new Map<PeerId, number>();
-    for (let progress = "", progressAt = 0;; await this.#pause("check", options)) {
+    /** How far each member has been seen to apply the entries up to the check. */
+    const applied = new Map<PeerId, number>();
+    for (let progressAt = clock.now();; await this.#pause("check", options)) {
       const region = calls.region(options.regionId);
       const peerIds = otherMembers(region);
       const query = { ...statusQuery(region), digestIndex: index, urgent: true };
       if (region.comparison.isPending) this.changed(region, true);
       const [reports] = await this.#ask([{ region, query, peerIds }]);
       const all = [region.comparison.report(query), ...reports.values()];
-      const state = all.map(({ lastApplied = 0 }) => Math.min(lastApplied, index)).join();
       const now = clock.now();
-      if (state !== progress || all.some(({ hashing }) => hashing)) progressAt = now;
-      progress = state;
+      for (const { peerId = 0, lastApplied = 0, hashing } of all) {
+        const [before, reached] = [applied.get(peerId) ?? 0, Math.min(lastApplied, index)];
+        if (reached > before || hashing) progressAt = now;
+        applied.set(peerId, Math.max(before, reached));
+      }
       for (const [id, { hashing }] of reports) hashingAt.set(id, hashing ? now : -Infinity);
       if (now - Math.max(...hashingAt.values()) < SILENT_TIMEOUTS * timeoutMs) continue;
-      const { members, confStateIndex } = region.peer;
+      const { members, configuredIndex } = region.peer;
       // A member compares on only after its finding is in the log, which this one must then apply.
       const isDone = all.every(({ peerId, comparedIndex = 0, confStateIndex: known = 0 }) =>
-        known <= confStateIndex &&
+        known <= configuredIndex &&
         (comparedIndex >= index || findingOf(members, peerId!)?.isStopped)
       );
       if (!isDone && now - progressAt < STALL_TIMEOUTS * timeoutMs) continue;
@@ -218,21 +222,22 @@ export class DivergenceMonitor {
     }
   }
 
-  /** Reports the outcome of this replica's rebuild, or takes the leadership as a rebuild's source. */
+  /** Does this replica's part in a rebuild: as its target, as its source, or as the leader. */
   #advanceRebuild(region: Region): void {
     const { peer, replacement, regionId } = region;
-    const { source, index = 0 } = runningRebuild(peer.members) ?? {};
+    const { source = 0, index = 0 } = runningRebuild(peer.members) ?? {};
     const end = replacement.outcome;
-    if (region.isStopped || (source !== peer.id && !replacement.isRebuilding)) {
+    const fail = (failure: string) => this.#submit(region, { end: { index, keptAt: "", failure } });
+    if (region.isStopped || (source === 0 && !replacement.isRebuilding)) {
       this.#rebuilding.delete(region);
     } else if (end !== undefined) {
       this.#submit(region, { end }, () => replacement.reported(end.index));
+    } else if (peer.progress?.get(source)?.state === "snapshot") {
+      // It cannot lead without a snapshot, which would replace the state that is to be copied.
+      fail("its source has fallen too far behind to catch up from the log");
     } else if (source !== peer.id) return;
-    else if (peer.phase === "lost") {
-      this.#submit(region, {
-        end: { index, keptAt: "", failure: "its source has lost its state" },
-      });
-    } else if (peer.state !== "leader" && peer.lastApplied >= index) {
+    else if (peer.phase === "lost") fail("its source has lost its state");
+    else if (peer.state !== "leader" && peer.lastApplied >= index) {
       // Only a leader sends snapshots.
       this.#request(region, () => this.#deps.calls.transferLeader(peer.id, { regionId }));
     }

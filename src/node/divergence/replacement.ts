@@ -121,7 +121,8 @@ export class Replacement {
     const { sources, isDisputed, isNeeded } = decodePayload(SnapshotContext, context);
     // A replica that lags learns of its stop or its rebuild from the offer.
     const list = index >= peer.confStateIndex ? members : peer.members;
-    const order = orderOf(list, peer.id);
+    // A repeated offer must not reopen a rebuild that is complete.
+    const order = orderOf(list, peer.id, this.#rebuild?.isRestored ? this.#rebuild.index : 0);
     const rebuild = order?.source === from ? runningRebuild(list) : undefined;
     const hasState = peer.phase !== "lost" && stateMachine.lastApplied() > INITIAL_INDEX;
     if (peer.isReplaying) return "the replica is applying the entries before its stop";

@@ -142,17 +142,17 @@ async function repair(drill: Drill, oracle: DivergenceOracle): Promise<void> {
   const version = cluster.newestVersion;
   const old = membersOf(region).filter((it) => cluster.hostOf(it).release.version < version);
   await restart(drill, old, version);
+  const isIdle = () => !oracle.repairs.rebuilds.some(({ isRunning }) => isRunning);
   /** Sources that only a recovery of the cluster could use. */
   const unusable = new Set<Replica>();
   for (let attempts = 4 * hosts.length, problem = ""; attempts >= 0; attempts--) {
+    await drill.until("a rebuild does not end", isIdle);
     const members = membersOf(region);
     const rank = (it: Replica) => (oracle.isCorrect(it) ? 0 : 2) + (oracle.findingOf(it) ? 1 : 0);
     const [source] = members.toSorted((a, b) => rank(a) - rank(b))
       .filter((it) => region.oracle.configuration.voters.includes(it.peerId) && !unusable.has(it));
     const others = members.filter((it) => it !== source);
-    const running = oracle.repairs.rebuilds.find(({ isRunning }) => isRunning);
-    const target = others.find(({ peerId }) => peerId === running?.peerId) ??
-      others.find((it) => oracle.isCorrect(it) !== oracle.isCorrect(source)) ??
+    const target = others.find((it) => oracle.isCorrect(it) !== oracle.isCorrect(source)) ??
       others.find((it) => oracle.findingOf(it));
     if (attempts === 0) drill.fail(`${JSON.stringify(oracle.repairs)} remains: ${problem}`);
     const through = cluster.leaderOf(region) ?? source;
@@ -162,9 +162,8 @@ async function repair(drill: Drill, oracle: DivergenceOracle): Promise<void> {
     await drill.until("a repair does not return", () => outcome.isSettled);
     problem = outcome.error?.message ?? "";
     if (problem.includes("too far behind")) unusable.add(source);
-    const { findings, rebuilds } = oracle.repairs;
     if (problem !== "") await drill.ticks(2 * drill.electionTick);
-    else if (!target && findings.length === 0 && !rebuilds.some((it) => it.isRunning)) return;
+    else if (!target && oracle.repairs.findings.length === 0 && isIdle()) return;
   }
 }
 
