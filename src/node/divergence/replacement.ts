@@ -39,6 +39,15 @@ export interface ReplacementDeps {
   readonly describeBackup: () => Omit<BackupDescription, "index" | "regionId">;
 }
 
+/** A snapshot that was accepted during the replica's rebuild. */
+interface Attempt {
+  /** Index at which the rebuild began. */
+  readonly index: number;
+  readonly isFromSource: boolean;
+  keptAt: string;
+  isRestored: boolean;
+}
+
 /** Returns the context of a snapshot that a leader offers. */
 export function snapshotContext(leader: Peer, provenance: Provenance, to: PeerId): Uint8Array {
   const { members } = leader;
@@ -58,7 +67,7 @@ export class Replacement {
   /** The file that holds the current state at `index`, once it is written. */
   #kept: { readonly index: number; readonly path: Promise<string> } | undefined;
   /** The rebuild whose snapshot was accepted last, until the log has its outcome. */
-  #rebuild: { readonly index: number; keptAt: string; isRestored: boolean } | undefined;
+  #rebuild: Attempt | undefined;
 
   constructor(deps: ReplacementDeps) {
     this.#deps = deps;
@@ -66,9 +75,13 @@ export class Replacement {
 
   /** The outcome of this replica's rebuild, if the log has yet to record it. */
   get outcome(): RepairRequest["end"] {
-    const { index = 0, keptAt = "", isRestored } = this.#rebuild ?? {};
-    const failure = isRestored ? "" : this.#deps.receiveFailures.problem;
-    return index === 0 || failure === undefined ? undefined : { index, keptAt, failure };
+    if (this.#rebuild === undefined) return undefined;
+    const { index, isFromSource, keptAt, isRestored } = this.#rebuild;
+    const done = isFromSource
+      ? ""
+      : "the quorum needed it, so another member has replaced its state";
+    const failure = isRestored ? done : this.#deps.receiveFailures.problem;
+    return failure === undefined ? undefined : { index, keptAt, failure };
   }
 
   /** Whether a rebuild has begun whose outcome the log lacks. */
@@ -96,7 +109,9 @@ export class Replacement {
     if (typeof decision === "string") return decision;
     const { rebuild, keepsState, sources } = decision;
     return async () => {
-      const attempt = rebuild && { index: rebuild.index, keptAt: "", isRestored: false };
+      const isFromSource = rebuild?.source === message.from;
+      const attempt = rebuild &&
+        { index: rebuild.index, isFromSource, keptAt: "", isRestored: false };
       if (attempt) {
         this.#rebuild = attempt;
         receiveFailures.succeeded();
@@ -123,14 +138,17 @@ export class Replacement {
     const list = index >= peer.confStateIndex ? members : peer.members;
     // A repeated offer must not reopen a rebuild that is complete.
     const order = orderOf(list, peer.id, this.#rebuild?.isRestored ? this.#rebuild.index : 0);
-    const rebuild = order?.source === from ? runningRebuild(list) : undefined;
+    const running = order?.source ? runningRebuild(list) : undefined;
+    const rebuild = running && index >= running.index ? running : undefined;
     const hasState = peer.phase !== "lost" && stateMachine.lastApplied() > INITIAL_INDEX;
     if (peer.isReplaying) return "the replica is applying the entries before its stop";
-    if (order?.source ? index < (rebuild?.index ?? Infinity) : order && hasState) {
-      return "the replica keeps its data until the source of a rebuild replaces it";
+    if (!isNeeded && rebuild?.source !== from) {
+      if (running || (order && hasState)) {
+        return "the replica keeps its data until the source of a rebuild replaces it";
+      }
+      if (isDisputed && hasState) return DISPUTED;
     }
-    if (rebuild === undefined && isDisputed && hasState && !isNeeded) return DISPUTED;
-    const keepsState = hasState && (rebuild !== undefined || isDisputed || peer.lacksState);
+    const keepsState = hasState && (order !== undefined || isDisputed || peer.lacksState);
     return { rebuild, keepsState, sources };
   }
 

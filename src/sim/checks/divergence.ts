@@ -159,8 +159,9 @@ async function repair(drill: Drill, oracle: DivergenceOracle): Promise<void> {
     const outcome = target
       ? rebuild(drill, target, source, through, 4 * RETRY_MS)
       : check(drill, through, 4 * RETRY_MS);
-    await drill.until("a repair does not return", () => outcome.isSettled);
-    problem = outcome.error?.message ?? "";
+    const hasEnded = () => outcome.isSettled || !cluster.isLive(through);
+    await drill.until("a repair does not return", hasEnded);
+    problem = outcome.isSettled ? outcome.error?.message ?? "" : `${through.name} was removed`;
     if (problem.includes("too far behind")) unusable.add(source);
     if (problem !== "") await drill.ticks(2 * drill.electionTick);
     else if (!target && oracle.repairs.findings.length === 0 && isIdle()) return;

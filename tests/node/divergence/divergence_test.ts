@@ -210,6 +210,25 @@ fullTest(
 );
 
 fullTest(
+  "a stopped member that is far behind keeps its state, and then completes a quorum",
+  () =>
+    withSums(SHORT_LOG, async (cluster) => {
+      const leader = await cluster.leader();
+      const [other, wrong] = [leader.id % 3 + 1, (leader.id + 1) % 3 + 1];
+      await leader.node.propose({ throwsOn: [wrong] }, PATIENT);
+      await reported(cluster.members, 1);
+      await cluster.stop(wrong);
+      await compactLog(leader);
+      await cluster.stop(other);
+      await cluster.restart(wrong);
+      await until("a write commits", () => leader.node.propose({}).then(() => true, () => false));
+      const { node, data } = cluster.member(wrong);
+      assert.equal(readdirSync(join(data, "replaced")).length, 1);
+      await assert.rejects(node.read(PATIENT), { code: "DIVERGED" });
+    }),
+);
+
+fullTest(
   "two members that run a newer release do not outvote the one that runs the cluster's version",
   () =>
     withSums({}, async (cluster) => {
