@@ -242,7 +242,8 @@ async function checkStopped(
   const { code } = await drill.fails("a read", read, ticks);
   if (code !== "DIVERGED") drill.fail(`a read fails with ${code}`);
   await drill.until("it keeps leading", () => victim.peer!.state !== "leader");
-  // With one voter down, the quorum of three needs the diverged member's acknowledgement.
+  // With one voter down, the quorum of three needs the diverged member, even if it is far behind.
+  if (random.hits(300)) await lag(drill, victim);
   const { voters } = drill.region.oracle.configuration;
   const others = healthy.filter(({ peerId }) => voters.includes(peerId));
   const isNeeded = others.length === 2 && voters.includes(victim.peerId);

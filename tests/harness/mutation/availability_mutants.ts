@@ -33,7 +33,7 @@ export const AVAILABILITY_MUTANTS: readonly Mutant[] = [
     ["a corrupt snapshot is never replaced", "this.#isCorrupt = true;", "return;"],
   ]),
   ...mutantsOf("node/assembly.ts", [
-    ["the status hides a failed snapshot", " ?? region.snapshotProblem", ""],
+    ["the status hides a failed snapshot", "region.snapshotProblem,", "undefined,"],
   ]),
   ...mutantsOf("node/region/recovery.ts", [
     [
@@ -55,17 +55,17 @@ export const AVAILABILITY_MUTANTS: readonly Mutant[] = [
       "change(call, change)",
       "change({ ...call, signal: undefined }, change)",
     ],
+    [
+      "a leadership transfer ignores its signal",
+      "transfer(call, to)",
+      "transfer({ ...call, signal: undefined }, to)",
+    ],
   ]),
   ...mutantsOf("node/node.ts", [
     [
       "a replacement ignores its signal",
       "replace(call, member)",
       "replace({ ...call, signal: undefined }, member)",
-    ],
-    [
-      "a leadership transfer ignores its signal",
-      "transfer(call, to)",
-      "transfer({ ...call, signal: undefined }, to)",
     ],
   ]),
   ...mutantsOf("node/peer/member_changes.ts", [

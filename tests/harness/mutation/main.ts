@@ -10,6 +10,7 @@ import { Argument } from "commander";
 import { integer, task } from "../../../scripts/options.ts";
 import { AVAILABILITY_MUTANTS } from "./availability_mutants.ts";
 import { CORE_MUTANTS, SAFETY_MUTANTS } from "./core_mutants.ts";
+import { DIVERGENCE_MUTANTS } from "./divergence_mutants.ts";
 import type { Mutant } from "./mutant.ts";
 import { checkMutants, runMutant, runMutants } from "./runner.ts";
 import { simDetector } from "./sim_detector.ts";
@@ -29,6 +30,7 @@ const SIM_MUTANTS: readonly Mutant[] = [
   ...SAFETY_MUTANTS,
   ...NODE_MUTANTS,
   ...AVAILABILITY_MUTANTS,
+  ...DIVERGENCE_MUTANTS,
   ...REGION_MUTANTS,
   ...SESSION_MUTANTS,
   ...STORE_MUTANTS,

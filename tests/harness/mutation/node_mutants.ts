@@ -204,8 +204,8 @@ export const NODE_MUTANTS: readonly Mutant[] = [
   ...mutantsOf("node/peer/peer.ts", [
     [
       "loses used member IDs on restart",
-      "members: options.storage.members(),",
-      "members: { records: [], removed: [] },",
+      "const members = options.storage.members();",
+      "const members = { records: [], removed: [] };",
     ],
   ]),
   ...mutantsOf("node/peer/apply_queue.ts", [
