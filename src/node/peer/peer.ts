@@ -198,6 +198,9 @@ export class Peer {
       state,
       isSnapshotFailing: options.isSnapshotFailing ?? (() => false),
       isAlive: (peerId) => this.isAlive(peerId),
+      missesRebuildEnd: (peerId, index) =>
+        index < this.confStateIndex &&
+        !!this.members.repairs?.rebuilds.some((it) => it.peerId === peerId && !it.isRunning),
     });
     this.#logProblem();
     this.#lostLog = new LogLossDetector(

@@ -40,6 +40,8 @@ export interface SnapshotRequestsDeps {
   /** Whether this replica is backing off after a failed snapshot. */
   readonly isSnapshotFailing: () => boolean;
   readonly isAlive: (peerId: PeerId) => boolean;
+  /** Returns whether a follower whose log ends at `index` has yet to learn that its rebuild ended. */
+  readonly missesRebuildEnd: (peerId: PeerId, index: number) => boolean;
 }
 
 /** Requests a snapshot for a replica without state, and declines requests that it cannot serve. */
@@ -66,8 +68,8 @@ export class SnapshotRequests {
 
   /** Returns whether the core may process a message. */
   admits(message: Message): boolean {
-    const { type, from } = message;
-    const { core, state, isSnapshotFailing } = this.#deps;
+    const { type, from, requestSnapshot } = message;
+    const { core, state, isSnapshotFailing, missesRebuildEnd } = this.#deps;
     if (!state.serves) {
       if (type === "append" || type === "heartbeat" || type === "snapshot") this.#silentTicks = 0;
       if (type === "append") {
@@ -80,7 +82,10 @@ export class SnapshotRequests {
       const isResponse = type === "append-response" || type === "heartbeat-response";
       if (isResponse && this.#isResigning) return false;
     }
-    if (message.requestSnapshot === 0 || (state.serves && !isSnapshotFailing())) return true;
+    if (requestSnapshot === 0) return true;
+    if (state.serves && !isSnapshotFailing() && !missesRebuildEnd(from, requestSnapshot)) {
+      return true;
+    }
     const { softState, hardState } = core.basicStatus();
     if (softState.role !== "leader" || message.term !== hardState.currentTerm) return true;
     // The core would send this follower no entries until it has had its snapshot.
