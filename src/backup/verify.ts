@@ -82,11 +82,19 @@ export function verifyDataDirectory(
   checkOptionNames(options, OPTION_NAMES);
   const check = new MachineCheck(directory, options);
   const report = verifyStorage(check.storageOptions());
-  const notes = [...check.notes].slice(0, NOTES_MAX);
-  if (check.notes.size > NOTES_MAX) {
-    notes.push(`${check.notes.size - NOTES_MAX} more notes omitted`);
-  }
+  const all = [...report.regions.flatMap(divergenceNotes), ...check.notes];
+  const notes = all.slice(0, NOTES_MAX);
+  if (all.length > NOTES_MAX) notes.push(`${all.length - NOTES_MAX} more notes omitted`);
   return { ...report, machine: check.machine, store: check.store, notes };
+}
+
+/** Describes the replica's own finding, which a recovery from it would discard. */
+function divergenceNotes({ regionId, peerId, members }: RegionReport): string[] {
+  return (members.repairs?.findings ?? []).filter((it) => it.peerId === peerId).map((finding) =>
+    `The state of region ${regionId} ${finding.isStopped ? "has diverged" : "differs"} from that ` +
+    `of peers ${finding.differsFrom.join(", ")} at index ${finding.index} (${finding.cause}): ` +
+    "recover from this member only if you know that its state is correct"
+  );
 }
 
 /** Returns the options that make `dumpStorage` check the state machine too. */
