@@ -117,7 +117,7 @@ export class Replacement {
         receiveFailures.succeeded();
         changed();
       }
-      const keptAt = keepsState ? await this.#keep(message) : "";
+      const keptAt = keepsState ? await this.#keep(message, rebuild?.index) : "";
       if (attempt) attempt.keptAt = keptAt;
       await provenance.add([message.from, ...sources], message.snapshot!.metadata.index);
     };
@@ -152,17 +152,24 @@ export class Replacement {
     return { rebuild, keepsState, sources };
   }
 
-  /** Saves the state as a backup, unless that was done for an earlier offer. Returns its path. */
-  #keep(message: Message): Promise<string> {
-    const index = this.#deps.stateMachine.lastApplied();
-    if (this.#kept?.index === index) return this.#kept.path;
-    const path = this.#deps.stored.exclusively(() => this.#write(message));
+  /** Saves the state as a backup, unless the one from an earlier offer exists. Returns its path. */
+  #keep(message: Message, rebuildIndex = Infinity): Promise<string> {
+    const { peer: { regionId, id }, stateMachine, snapshots, stored } = this.#deps;
+    const [index, prefix] = [stateMachine.lastApplied(), `region-${regionId}-peer-${id}-index-`];
+    const earlier = this.#kept?.index === index ? this.#kept.path : undefined;
+    const path = Promise.resolve(earlier).then((known) =>
+      // A replica applies no entry during its rebuild, so a later state was installed before a crash.
+      snapshots.kept?.().findLast((it) =>
+        index < rebuildIndex ? it === known : it.includes(prefix)
+      ) ??
+        stored.exclusively(() => this.#write(message, prefix))
+    );
     this.#kept = { index, path };
     path.catch(() => this.#kept = undefined);
     return path;
   }
 
-  async #write({ snapshot }: Message): Promise<string> {
+  async #write({ snapshot }: Message, prefix: string): Promise<string> {
     const { peer: { regionId, id, members }, stateMachine, snapshots, logger } = this.#deps;
     const writer = await snapshots.create(regionId, snapshot!.metadata);
     try {
@@ -177,7 +184,7 @@ export class Replacement {
       for await (const { bytes } of backupChunks(description, stateMachine.snapshot())) {
         await writer.write(bytes);
       }
-      const path = await writer.keep(`region-${regionId}-peer-${id}-index-${index}`);
+      const path = await writer.keep(prefix + index);
       logger.warn(
         `region ${regionId} peer ${id}: the state that a snapshot will replace is kept in ${path}`,
       );

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { existsSync } from "node:fs";
+import { existsSync, readdirSync, statSync } from "node:fs";
 import { type FileHandle, open, readdir, rename, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { crc32 } from "node:zlib";
@@ -83,6 +83,13 @@ export class FileSnapshotStore implements SnapshotStore {
 
   guardSpace(): SpaceGuard {
     return createSpaceGuard(this.#space);
+  }
+
+  kept(): string[] {
+    const directory = join(dirname(this.#directory), KEPT_DIRECTORY);
+    return (existsSync(directory) ? readdirSync(directory) : [])
+      .map((name) => join(directory, name))
+      .sort((a, b) => statSync(a).mtimeMs - statSync(b).mtimeMs);
   }
 
   async create(regionId: number, metadata: SnapshotMetadata): Promise<SnapshotWriter> {

@@ -72,6 +72,8 @@ export interface SnapshotStore {
   readonly isDurable: boolean;
   /** Starts writing a snapshot. */
   create(regionId: number, metadata: SnapshotMetadata): Promise<SnapshotWriter>;
+  /** Returns the paths of the files from `SnapshotWriter.keep` that still exist, oldest first. */
+  kept?(): string[];
   /** Starts guarding a state machine operation that uses the store's disk, if it has one. */
   guardSpace?(): SpaceGuard;
   /**

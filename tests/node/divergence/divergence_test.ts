@@ -5,9 +5,11 @@ import { mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { test } from "node:test";
-import { restoreBackup } from "../../../src/api/backup.ts";
+import { inspectSurvivor, restoreBackup } from "../../../src/api/backup.ts";
 import { open } from "../../../src/embed/mod.ts";
 import { Comparison } from "../../../src/node/divergence/comparison.ts";
+import { Provenance } from "../../../src/node/divergence/provenance.ts";
+import { Replacement } from "../../../src/node/divergence/replacement.ts";
 import { json, type Node, type ReplicaCheck } from "../../../src/node/mod.ts";
 import { SqliteMachine } from "../../../src/sqlite/mod.ts";
 import { TestCluster, type TestClusterOptions } from "../../../src/testing/mod.ts";
@@ -44,6 +46,13 @@ async function withSums(
   body: (cluster: TestCluster<Sum>) => Promise<void>,
 ): Promise<void> {
   await withResource(await TestCluster.open({ ...SUMS, ...options }), body);
+}
+
+/** Replaces a method or getter, and returns a function that puts it back. */
+function override(prototype: object, name: string, value: unknown): () => void {
+  const original = Object.getOwnPropertyDescriptor(prototype, name)!;
+  Object.defineProperty(prototype, name, { value });
+  return () => void Object.defineProperty(prototype, name, original);
 }
 
 function reported(members: readonly { node: Pick<Node, "status"> }[], count: number) {
@@ -247,7 +256,13 @@ fullTest(
     withSums({}, async (cluster) => {
       await cluster.member(2).node.propose({ driftsOn: [2] }, PATIENT);
       assert.deepEqual(stoppedIn(await cluster.member(1).node.checkReplicas(PATIENT)), [2]);
+      await reported(cluster.members, 1);
+      const directories = cluster.members.map(({ data }) => data);
       for (const id of [1, 2, 3]) await cluster.stop(id);
+      const warned = directories.map((data) =>
+        /has diverged/.test(`${inspectSurvivor(data).notes}`)
+      );
+      assert.deepEqual(warned, [false, true, false]);
       await Promise.all([1, 2, 3].map((id) => cluster.restart(id)));
       await reported(cluster.members, 1);
       await assert.rejects(cluster.member(2).node.read(), { code: "DIVERGED" });
@@ -298,6 +313,50 @@ fullTest(
       rmSync(obstacle);
       await node.rebuild(2, PATIENT);
       assert.equal(victim.machine.sum, 1);
+    }),
+);
+
+test("a stopped member stores entries again after each failed rebuild", async () => {
+  const memory = (id: number) => ({ machine: new Sum(id), commands: json() });
+  await withResource(await ManualCluster.open({ memory }), async (cluster) => {
+    const node = cluster.node(1) as Node<unknown>;
+    await cluster.complete(node.propose({ throwsOn: [2] }));
+    await cluster.until("it stops", () => stoppedIn(node.status()).includes(2));
+    for (let attempt = 0; attempt < 5; attempt++) {
+      await assert.rejects(cluster.complete(node.rebuild(2, PATIENT)), /has no directory/);
+      const { index } = await cluster.complete(node.propose({}, PATIENT));
+      await cluster.until("it catches up", () => cluster.node(2).status().commitIndex >= index);
+    }
+  });
+});
+
+fullTest(
+  "a repeated rebuild saves the state again if the earlier copy was deleted",
+  () =>
+    withSums({}, async (cluster) => {
+      const [{ node }, victim] = [cluster.member(1), cluster.member(2)];
+      await victim.node.propose({ driftsOn: [2] }, PATIENT);
+      await node.checkReplicas(PATIENT);
+      const undo = override(Provenance.prototype, "add", () => Promise.reject(new Error("full")));
+      await assert.rejects(node.rebuild(2, PATIENT).finally(undo), /full/);
+      rmSync(join(victim.data, "replaced"), { recursive: true });
+      assert.equal(await sumInBackup((await node.rebuild(2, PATIENT)).keptAt), 3);
+    }),
+);
+
+fullTest(
+  "a rebuild names the original state if its target restarts before it has reported success",
+  () =>
+    withSums({}, async (cluster) => {
+      const [{ node }, victim] = [cluster.member(1), cluster.member(2)];
+      await victim.node.propose({ driftsOn: [2] }, PATIENT);
+      await node.checkReplicas(PATIENT);
+      const undo = override(Replacement.prototype, "outcome", undefined);
+      const rebuild = node.rebuild(2, PATIENT);
+      await until("it is restored", () => victim.machine.sum === 1);
+      await cluster.stop(2).finally(undo);
+      await cluster.restart(2);
+      assert.equal(await sumInBackup((await rebuild).keptAt), 3);
     }),
 );
 
