@@ -198,8 +198,8 @@ export class Peer {
       state,
       isSnapshotFailing: options.isSnapshotFailing ?? (() => false),
       isAlive: (peerId) => this.isAlive(peerId),
-      missesRebuildEnd: (peerId, index) =>
-        index < this.confStateIndex &&
+      missesRebuildEnd: (peerId) =>
+        (this.progress?.get(peerId)?.matchIndex ?? 0) < this.confStateIndex &&
         !!this.members.repairs?.rebuilds.some((it) => it.peerId === peerId && !it.isRunning),
     });
     this.#logProblem();

@@ -40,8 +40,8 @@ export interface SnapshotRequestsDeps {
   /** Whether this replica is backing off after a failed snapshot. */
   readonly isSnapshotFailing: () => boolean;
   readonly isAlive: (peerId: PeerId) => boolean;
-  /** Returns whether a follower whose log ends at `index` has yet to learn that its rebuild ended. */
-  readonly missesRebuildEnd: (peerId: PeerId, index: number) => boolean;
+  /** Returns whether a follower may not know yet that its rebuild has ended. */
+  readonly missesRebuildEnd: (peerId: PeerId) => boolean;
 }
 
 /** Requests a snapshot for a replica without state, and declines requests that it cannot serve. */
@@ -83,9 +83,7 @@ export class SnapshotRequests {
       if (isResponse && this.#isResigning) return false;
     }
     if (requestSnapshot === 0) return true;
-    if (state.serves && !isSnapshotFailing() && !missesRebuildEnd(from, requestSnapshot)) {
-      return true;
-    }
+    if (state.serves && !isSnapshotFailing() && !missesRebuildEnd(from)) return true;
     const { softState, hardState } = core.basicStatus();
     if (softState.role !== "leader" || message.term !== hardState.currentTerm) return true;
     // The core would send this follower no entries until it has had its snapshot.

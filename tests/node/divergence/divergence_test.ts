@@ -331,6 +331,20 @@ test("a stopped member stores entries again after each failed rebuild", async ()
 });
 
 fullTest(
+  "a member that was rebuilt receives another snapshot when it loses its state",
+  () =>
+    withSums({}, async (cluster) => {
+      const [{ node }, { data }] = [cluster.member(1), cluster.member(2)];
+      await node.propose({}, PATIENT);
+      await node.rebuild(2, { ...PATIENT, source: 1 });
+      await cluster.stop(2);
+      rmSync(join(data, "snapshots"), { recursive: true });
+      const restarted = await cluster.restart(2);
+      await until("it has the state", () => restarted.machine.sum === 1);
+    }),
+);
+
+fullTest(
   "a repeated rebuild saves the state again if the earlier copy was deleted",
   () =>
     withSums({}, async (cluster) => {
