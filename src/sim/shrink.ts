@@ -52,11 +52,14 @@ class Shrinker {
   #result: SimulationResult;
   #runs = 1;
   readonly #runsMax: number;
+  /** Length of the original run. A simpler world can take longer to fail. */
+  readonly #stepsMax: number;
 
   constructor(options: SimulationOptions, result: SimulationResult, runsMax: number) {
     this.#options = options;
     this.#result = result;
     this.#runsMax = runsMax;
+    this.#stepsMax = result.steps;
   }
 
   async run(): Promise<ShrinkResult> {
@@ -82,6 +85,7 @@ class Shrinker {
     const options = { ...this.#options, ...change };
     const result = await simulate(options);
     if (result.violation?.invariant !== this.#result.violation!.invariant) return false;
+    if (result.steps > this.#stepsMax) return false;
     this.#options = options;
     this.#result = result;
     return true;

@@ -249,7 +249,10 @@ export class Faults {
     this.#scheduleNext(0);
     this.#scheduleRepair();
     const random = new RandomStream(seed, STREAMS.earlyCrash);
-    if (cluster.newestVersion > 0 && random.hits(300)) this.#crashAfterBootstrap(random);
+    const hasFaults = cluster.world.environment.faultIntervalUs !== Infinity;
+    if (hasFaults && cluster.newestVersion > 0 && random.hits(300)) {
+      this.#crashAfterBootstrap(random);
+    }
     if (cluster.isMultiRegion) {
       this.#scheduleReconciliation(new RandomStream(seed, STREAMS.lifecycle));
     }
