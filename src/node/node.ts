@@ -356,7 +356,8 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
 
   /**
    * Adds a non-voting member. With `becomesVoter`, the leader promotes it once it has caught up and
-   * all voters respond. Start the new node with `join: true`, or with `open` and an ID that is not in `members`.
+   * all voters respond. Start the new node with `join: true`, or with `open` and an ID that is not
+   * in `members`.
    *
    * @returns The new configuration, once the leader has applied it.
    * @throws MembershipError, TimedOutError, StoppedError or UnknownRegionError.

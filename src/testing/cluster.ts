@@ -249,7 +249,8 @@ export class TestCluster<Machine extends TestMachine> implements AsyncDisposable
 
   /**
    * Starts a new member, and waits until it is a voter. Needs a quorum. In a partition, it joins the
-   * leader's group.
+   * leader's group. While a voter is stopped or cut off, it waits only until the member is a learner,
+   * which is promoted once all voters respond.
    *
    * @param release The member's `version` and `holdVersion`, if not those of the cluster's options.
    * @throws The error that stops the new member, or those of `leader`.
@@ -268,7 +269,9 @@ export class TestCluster<Machine extends TestMachine> implements AsyncDisposable
       const { node } = await this.leader();
       await throwIfStopped(member);
       // The leader rejects further changes until it has applied this one too.
-      if ([member.node, node].every((node) => node.status().voters.includes(id))) return member;
+      const { voters } = node.status();
+      const role = voters.includes(id) || this.#reachesAll(id, voters) ? "voters" : "learners";
+      if ([member.node, node].every((node) => node.status()[role].includes(id))) return member;
       if (performance.now() > end) throw new TimedOutError("membership change", true);
       try {
         if (!node.members().some(({ peerId }) => peerId === id)) await node.addLearner(learner);
@@ -278,6 +281,13 @@ export class TestCluster<Machine extends TestMachine> implements AsyncDisposable
       }
       await sleep(POLL_MS);
     }
+  }
+
+  /** Returns whether all of `others` are running, and in the same group as a member. */
+  #reachesAll(id: number, others: readonly number[]): boolean {
+    const running = this.members.map((member) => member.id);
+    const group = this.#groups.find((group) => group.includes(id)) ?? running;
+    return others.every((other) => running.includes(other) && group.includes(other));
   }
 
   /**

@@ -133,6 +133,9 @@ fullTest("a member added during a partition cannot reach the isolated member", a
     cluster.partition([1], [2, 3]);
     const { node } = await cluster.add();
     await assert.rejects(node.request(1, Uint8Array.of(1), TIMEOUT_MS), /partitioned/);
+    assert.deepEqual(node.status().learners, [4]);
+    cluster.heal();
+    await until("it is promoted", () => node.status().voters.includes(4));
   });
 });
 
