@@ -5,11 +5,19 @@
  * @module
  */
 
-import { INITIAL_INDEX } from "../../node/mod.ts";
+import { INITIAL_INDEX, type Peer } from "../../node/mod.ts";
 import type { Finding, Rebuild, Repairs } from "../../raft/mod.ts";
-import type { Replica } from "../cluster/replica.ts";
-import type { SavedState } from "../cluster/replicated_state.ts";
+import type { ReplicatedState, SavedState } from "../cluster/replicated_state.ts";
 import { violated } from "../errors.ts";
+
+/** The parts of a simulated replica that the oracle reads. */
+interface Replica {
+  readonly regionId: number;
+  readonly peerId: number;
+  readonly name: string;
+  readonly peer: Peer | undefined;
+  readonly state: ReplicatedState;
+}
 
 /** The ground truth about one injected divergence. */
 export class DivergenceOracle {
@@ -75,7 +83,6 @@ export class DivergenceOracle {
     const { regionId, peerId, name, peer, state } = replica;
     const index = state.lastApplied();
     this.#restores.push({ replica, index, takenBy });
-    if (state.isCorrupt && peer) replica.world.coverage.add("corrupt snapshots installed");
     const isUnanimous = !this.#members().some((it) => this.isCorrect(it));
     this.#wasUnanimous ||= isUnanimous;
     const isKept = this.kept.has(`region-${regionId}-peer-${peerId}-index-${before.index}`);

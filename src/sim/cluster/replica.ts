@@ -253,6 +253,7 @@ export class Replica {
     const before = { index: this.state.lastApplied(), isCorrupt: this.state.isCorrupt };
     await this.state.load(saved);
     this.oracle.divergence?.restored(this, before, takenBy);
+    if (saved.isCorrupt && this.peer) this.world.coverage.add("corrupt snapshots installed");
     this.world.coverage.add(
       this.peer === undefined
         ? "machines restored from the stored snapshot"
