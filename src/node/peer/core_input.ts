@@ -24,7 +24,6 @@ import {
   type PeerId,
   type RaftError,
   type RaftLogEntry,
-  type RawNode,
   toConfChangeV2,
 } from "../../raft/mod.ts";
 import { PeerMessageError } from "../contract/errors.ts";
@@ -35,8 +34,7 @@ import type { CommittedHistory } from "./history.ts";
 import type { LogLossDetector } from "./log_loss.ts";
 import { setTime } from "../common/envelope.ts";
 import { reusedId } from "../common/member_list.ts";
-import type { PeerStorage } from "../contract/peer_options.ts";
-import type { PeerCounters } from "../contract/status.ts";
+import type { PeerContext } from "./context.ts";
 
 /** Message types that must carry a term. A pre-vote rejection may come from a peer at term 0. */
 const REQUIRES_TERM: ReadonlySet<MessageType> = new Set<MessageType>([
@@ -54,13 +52,7 @@ const SELF_ADDRESSED: ReadonlySet<MessageType> = new Set<MessageType>([
 ]);
 
 /** Dependencies of a `CoreInput`. */
-export interface CoreInputDeps {
-  readonly id: PeerId;
-  readonly core: RawNode;
-  readonly storage: Pick<PeerStorage, "lastIndex">;
-  /** Returns the replicated member list. */
-  readonly members: () => MemberList;
-  readonly counters: PeerCounters;
+interface CoreInputDeps extends PeerContext {
   readonly lostLog: LogLossDetector;
   readonly history: CommittedHistory;
   readonly commitNotifier: CommitNotifier;
@@ -90,9 +82,9 @@ export class CoreInput {
 
   /** Handles a message from another peer. */
   receive(message: Message, effects: PeerEffects): void {
-    const { core, counters, lostLog, commitNotifier } = this.#deps;
+    const { counters, lostLog, commitNotifier } = this.#deps;
     counters.messagesReceived++;
-    if (!lostLog.admits(message, () => core.status())) return;
+    if (!lostLog.admits(message)) return;
     const rejection = this.rejectionOf(message) ?? this.#rejectionOfForged(message);
     if (rejection !== undefined) return this.reject(rejection, effects);
     if (message.type === "propose") return this.#receiveProposals(message, effects);
@@ -186,7 +178,7 @@ export class CoreInput {
       const text = "a proposal was forwarded to a member that is not the leader";
       return this.reject(new PeerMessageError("NOT_LEADING", text), effects);
     }
-    const members = this.#deps.members();
+    const { members } = this.#deps.peer;
     const reused = message.entries.map((entry) => reusedBy(entry, members)).find(Boolean);
     if (reused !== undefined) {
       const text = `the membership change reuses ID ${reused} of a removed member`;

@@ -5,16 +5,12 @@
  * @module
  */
 
-import {
-  createMessage,
-  type Message,
-  type PeerId,
-  type RawNode,
-  type Snapshot,
-} from "../../raft/mod.ts";
-import type { AppendQueue } from "./append_queue.ts";
+import { createMessage, type Message, type Snapshot } from "../../raft/mod.ts";
 import type { ApplyQueue } from "./apply_queue.ts";
 import type { CommitNotifier } from "./commit_notifier.ts";
+import type { PeerContext } from "./context.ts";
+import type { CoreInput } from "./core_input.ts";
+import type { DiskWatchdog } from "./disk_watchdog.ts";
 import type { PeerEffects } from "../contract/events.ts";
 import type { LogLossDetector } from "./log_loss.ts";
 import type { MemberChanges } from "./member_changes.ts";
@@ -22,22 +18,15 @@ import type { ReadQueue } from "./reads.ts";
 import type { ReplicaState } from "./replica_state.ts";
 
 /** Dependencies of a `CoreOutput`. */
-export interface CoreOutputDeps {
-  readonly id: PeerId;
-  readonly core: RawNode;
-  readonly appends: AppendQueue;
+interface CoreOutputDeps extends PeerContext {
   readonly applies: ApplyQueue;
   readonly state: ReplicaState;
   readonly commitNotifier: CommitNotifier;
   readonly reads: ReadQueue;
   readonly changes: MemberChanges;
   readonly lostLog: LogLossDetector;
-  /** Whether a disk stall suppresses all messages except `timeout-now`. See `disk_watchdog.ts`. */
-  readonly isSilent: () => boolean;
-  /** Returns the index before the first log entry. */
-  readonly logBase: () => number;
-  /** Passes a message to the Raft core. */
-  readonly step: (message: Message, effects: PeerEffects) => void;
+  readonly disk: DiskWatchdog;
+  readonly input: CoreInput;
 }
 
 /** Converts the Raft core's output to effects. */
@@ -52,10 +41,10 @@ export class CoreOutput {
 
   /** Processes a `Ready`, and repeats while it yields responses that need not wait for a write. */
   takeReady(effects: PeerEffects): void {
-    const { core, applies, reads, isSilent } = this.#deps;
+    const { core, applies, reads, disk } = this.#deps;
     while (core.hasReady()) {
       const ready = core.ready();
-      const silent = isSilent();
+      const silent = disk.isSilent;
       const suppressed: Message[] = [];
       let responses: readonly Message[] = [];
       for (const message of waitForTerm(ready.messages)) {
@@ -79,9 +68,9 @@ export class CoreOutput {
 
   /** Delivers responses that were waiting for storage, to the local core or to other peers. */
   deliver(messages: readonly Message[], effects: PeerEffects): void {
-    const { id, step } = this.#deps;
+    const { id, input } = this.#deps;
     for (const message of messages) {
-      if (message.to === id) step(message, effects);
+      if (message.to === id) input.step(message, effects);
       else this.#send(message, effects);
     }
   }
@@ -118,13 +107,13 @@ export class CoreOutput {
   }
 
   #send(message: Message, effects: PeerEffects): void {
-    const { lostLog, commitNotifier, logBase } = this.#deps;
+    const { lostLog, commitNotifier, storage } = this.#deps;
     if (!lostLog.maySend(message)) return;
     if (message.type === "snapshot") effects.snapshots.push(message);
     else if (message.requestSnapshot === 0) commitNotifier.send(message, effects.messages);
     else {
       // The core asks for its last index, but any snapshot that the log continues is enough.
-      const requestSnapshot = Math.max(1, logBase());
+      const requestSnapshot = Math.max(1, storage.firstIndex() - 1);
       commitNotifier.send(createMessage({ ...message, requestSnapshot }), effects.messages);
     }
   }

@@ -7,23 +7,16 @@
  * @module
  */
 
-import { type Logger, NO_PEER, type PeerId, type ReplicationStatus } from "../../raft/mod.ts";
+import { NO_PEER, type PeerId, type ReplicationStatus } from "../../raft/mod.ts";
+import type { PeerContext } from "./context.ts";
 
 /** Detects disk stalls from the age of the oldest in-flight write. */
 export class DiskWatchdog {
-  readonly #ticksMax: number;
-  readonly #logger: Logger;
-  readonly #name: string;
+  readonly #deps: PeerContext;
   #isStalled = false;
 
-  /**
-   * @param ticksMax Write age that counts as a stall: one election timeout.
-   * @param name Prefix for log lines.
-   */
-  constructor(ticksMax: number, logger: Logger, name: string) {
-    this.#ticksMax = ticksMax;
-    this.#logger = logger;
-    this.#name = name;
+  constructor(deps: PeerContext) {
+    this.#deps = deps;
   }
 
   /** Whether the disk is currently stalled. */
@@ -31,19 +24,23 @@ export class DiskWatchdog {
     return this.#isStalled;
   }
 
-  /** Updates the stall state from the oldest write's age, and returns the transition, if any. */
-  observe(oldestTicks: number): "stalled" | "recovered" | undefined {
-    const isStalled = oldestTicks >= this.#ticksMax;
-    if (isStalled === this.#isStalled) return undefined;
+  /** Whether a stall suppresses all messages except `timeout-now`. */
+  get isSilent(): boolean {
+    return this.#isStalled && this.#deps.core.basicStatus().softState.role === "leader";
+  }
+
+  /** Updates the stall state, and transfers leadership when a stall begins. */
+  check(): void {
+    const { peer, core, appends, electionTick, counters, logger, name } = this.#deps;
+    const { oldestTicks } = appends;
+    const isStalled = oldestTicks >= electionTick;
+    if (isStalled === this.#isStalled) return;
     this.#isStalled = isStalled;
-    if (isStalled) {
-      this.#logger.warn(
-        `${this.#name} disk stall: a write has been in flight for ${oldestTicks} ticks`,
-      );
-    } else {
-      this.#logger.info(`${this.#name} the disk has recovered from a stall`);
-    }
-    return isStalled ? "stalled" : "recovered";
+    if (!isStalled) return logger.info(`${name} the disk has recovered from a stall`);
+    logger.warn(`${name} disk stall: a write has been in flight for ${oldestTicks} ticks`);
+    counters.diskStalls++;
+    const { successor } = peer;
+    if (successor !== NO_PEER) core.transferLeader(successor);
   }
 }
 

@@ -11,19 +11,18 @@
  * @module
  */
 
-import type { LogStorage, Message, RaftLogEntry, RawNode } from "../../raft/mod.ts";
+import type { Message, RaftLogEntry } from "../../raft/mod.ts";
 import { BootstrapError } from "../contract/errors.ts";
+import type { PeerContext } from "./context.ts";
 
 /** Compares a replica's committed entries with what its leader sends. */
 export class CommittedHistory {
-  readonly #core: RawNode;
-  readonly #storage: LogStorage;
+  readonly #deps: PeerContext;
   /** The latest term that is known to have a committed entry. */
   #committedTerm = 0;
 
-  constructor(core: RawNode, storage: LogStorage) {
-    this.#core = core;
-    this.#storage = storage;
+  constructor(deps: PeerContext) {
+    this.#deps = deps;
   }
 
   /**
@@ -31,7 +30,7 @@ export class CommittedHistory {
    * is at least this replica's, and at an entry of its own term (thesis §6.4).
    */
   readIndexMin(): number {
-    const { currentTerm, commitIndex } = this.#core.basicStatus().hardState;
+    const { currentTerm, commitIndex } = this.#deps.core.basicStatus().hardState;
     if (this.#committedTerm === currentTerm) return commitIndex;
     const term = this.#termAt(commitIndex);
     if (term === undefined) return commitIndex;
@@ -43,14 +42,14 @@ export class CommittedHistory {
   conflictWith(message: Message): BootstrapError | undefined {
     const { type, snapshot, index, entries } = message;
     if (type !== "append" && type !== "snapshot") return undefined;
-    const { currentTerm, commitIndex } = this.#core.basicStatus().hardState;
+    const { currentTerm, commitIndex } = this.#deps.core.basicStatus().hardState;
     if (message.term < currentTerm) return undefined;
     // The core compares the entries after its commit index.
     if (type === "append" && index >= commitIndex) return undefined;
     // By the Log Matching Property, the last entry that both have stands for the earlier ones.
     const entry = entries[Math.min(entries.length, commitIndex - index) - 1];
     const theirs = snapshot?.metadata ?? entry ?? { index, term: message.logTerm };
-    const at = Math.min(Math.max(theirs.index, this.#storage.firstIndex() - 1), commitIndex);
+    const at = Math.min(Math.max(theirs.index, this.#deps.storage.firstIndex() - 1), commitIndex);
     const term = this.#termAt(at);
     if (term === undefined) return undefined;
     // Terms never decrease along a log, which also covers compacted entries.
@@ -68,14 +67,14 @@ export class CommittedHistory {
   }
 
   #entryAt(index: number): RaftLogEntry | undefined {
-    const [entry] = this.#core.logEntries(index, 0);
+    const [entry] = this.#deps.core.logEntries(index, 0);
     return entry?.index === index ? entry : undefined;
   }
 
   /** Returns the term at a committed index, unless a snapshot that is being installed covers it. */
   #termAt(index: number): number | undefined {
-    const isBase = index === this.#storage.firstIndex() - 1;
-    return isBase ? this.#storage.term(index) : this.#entryAt(index)?.term;
+    const isBase = index === this.#deps.storage.firstIndex() - 1;
+    return isBase ? this.#deps.storage.term(index) : this.#entryAt(index)?.term;
   }
 }
 

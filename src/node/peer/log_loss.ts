@@ -9,9 +9,9 @@
  * @module
  */
 
-import type { Logger, Message, MessageType, PeerId, Status } from "../../raft/mod.ts";
-import type { AppendWork, PeerEffects } from "../contract/events.ts";
-import type { PeerStorage } from "../contract/peer_options.ts";
+import type { Message, MessageType, PeerId } from "../../raft/mod.ts";
+import type { PeerEffects } from "../contract/events.ts";
+import type { PeerContext } from "./context.ts";
 
 /** Ticks of repeated rejections before the leader warns. A few may be network duplicates. */
 const REJECTIONS_BEFORE_WARNING = 5;
@@ -37,29 +37,14 @@ interface LostFollower {
 
 /** Detects lost log entries on this replica and, on a leader, on its followers. */
 export class LogLossDetector {
-  readonly #logger: Logger;
-  readonly #name: string;
+  readonly #deps: PeerContext;
   readonly #followers = new Map<PeerId, LostFollower>();
-  readonly #storage: PeerStorage;
-  readonly #save: (lostTerm: number) => AppendWork;
   #lostTerm: number;
 
-  /**
-   * @param name Prefix for log lines.
-   * @param save Creates the write that records the term in which a loss was detected.
-   */
-  constructor(
-    logger: Logger,
-    name: string,
-    storage: PeerStorage,
-    save: (lostTerm: number) => AppendWork,
-  ) {
-    this.#logger = logger;
-    this.#name = name;
-    this.#storage = storage;
-    this.#save = save;
-    this.#lostTerm = storage.facts().lostTerm;
-    if (this.#isLost) this.#logger.error(`${name} ${PROBLEM}`);
+  constructor(deps: PeerContext) {
+    this.#deps = deps;
+    this.#lostTerm = deps.storage.facts().lostTerm;
+    if (this.#isLost) deps.logger.error(`${deps.name} ${PROBLEM}`);
   }
 
   /** If this replica cannot catch up, the reason and the fix. */
@@ -73,11 +58,11 @@ export class LogLossDetector {
    */
   get #isLost(): boolean {
     if (this.#lostTerm === 0) return false;
-    return this.#storage.term(this.#storage.lastIndex()) <= this.#lostTerm;
+    return this.#deps.storage.term(this.#deps.storage.lastIndex()) <= this.#lostTerm;
   }
 
   /** Returns whether the core may process a message now. Repeated rejections wait for `tick`. */
-  admits(message: Message, status: () => Status): boolean {
+  admits(message: Message): boolean {
     if (ELECTION_MESSAGES.has(message.type)) return !this.#isLost;
     if (message.type !== "append-response") return true;
     const { from, index, reject } = message;
@@ -85,7 +70,7 @@ export class LogLossDetector {
       if (this.#followers.size > 0) this.#followers.delete(from);
       return true;
     }
-    const { progress, hardState } = status();
+    const { progress, hardState } = this.#deps.core.status();
     const isExpected = message.term !== hardState.currentTerm || message.requestSnapshot !== 0 ||
       index > (progress?.get(from)?.matchIndex ?? 0);
     if (isExpected) return true;
@@ -100,6 +85,7 @@ export class LogLossDetector {
 
   /** Returns the deferred append rejections, at most one per follower. */
   tick(): Message[] {
+    const { logger, name } = this.#deps;
     const due: Message[] = [];
     for (const [peerId, follower] of this.#followers) {
       const { deferred } = follower;
@@ -107,8 +93,8 @@ export class LogLossDetector {
       follower.deferred = undefined;
       due.push(deferred);
       if (++follower.rejections !== REJECTIONS_BEFORE_WARNING) continue;
-      this.#logger.warn(
-        `${this.#name} peer ${peerId} has lost acknowledged log entries up to ${deferred.index} ` +
+      logger.warn(
+        `${name} peer ${peerId} has lost acknowledged log entries up to ${deferred.index} ` +
           `and cannot catch up. ${ADVICE}`,
       );
     }
@@ -127,8 +113,8 @@ export class LogLossDetector {
    */
   lost(term: number, effects: PeerEffects): void {
     if (term <= this.#lostTerm) return;
-    if (!this.#isLost) this.#logger.error(`${this.#name} ${PROBLEM}`);
+    if (!this.#isLost) this.#deps.logger.error(`${this.#deps.name} ${PROBLEM}`);
     this.#lostTerm = term;
-    effects.appends.push(this.#save(term));
+    effects.appends.push(this.#deps.appends.saveLostTerm(term));
   }
 }

@@ -38,7 +38,8 @@ import {
 import type { MemberChange, MemberChangeRequest, PeerEffects } from "../contract/events.ts";
 import { decodeChangeContext, encodeChangeContext, isSameReplica } from "../common/member_list.ts";
 import { afterRequest, type RepairRequest } from "../common/repairs.ts";
-import { agreedVersions, NO_VERSIONS, supports } from "../common/versions.ts";
+import { NO_VERSIONS, supports } from "../common/versions.ts";
+import type { PeerContext } from "./context.ts";
 
 /**
  * Number of committed entries that a learner may lack and be promoted immediately. One that lacks
@@ -51,31 +52,6 @@ const SILENT_TICKS = 2;
 
 /** Changes that run in the background, which must not fail a caller's change. */
 const BACKGROUND_CHANGES: readonly unknown[] = ["update", "upgrade", "repair"];
-
-/** The subset of the Raft core that membership changes need. */
-export interface ChangeCore {
-  status(): Status;
-  proposeConfChange(change: ConfChange | ConfChangeV2): void;
-  transferLeader(to: PeerId): void;
-}
-
-/** Peer information used to validate membership changes. */
-export interface KnownPeers {
-  /** Returns the node that hosts a peer, or 0 if unknown. */
-  nodeOf(peerId: PeerId): number;
-  /** Returns whether a peer was recently active. */
-  isAlive(peerId: PeerId): boolean;
-  /** Returns the replicated member list. */
-  list(): MemberList;
-  /** Returns the index of the last applied configuration change. */
-  confStateIndex(): number;
-  /** Returns the best target for a leadership transfer, or 0. */
-  successor(): PeerId;
-  /** Returns whether this leader has applied all entries of earlier terms. */
-  isEstablished(): boolean;
-  /** Returns whether the region is new and has yet to record its first version. */
-  awaitsVersion(): boolean;
-}
 
 /** A change that is written to the log. */
 type LoggedChange = Exclude<MemberChange, { kind: "transfer" }>;
@@ -116,29 +92,15 @@ interface Pending {
 
 /** Tracks the leader's membership changes and leadership transfers. */
 export class MemberChanges {
-  readonly #peerId: PeerId;
-  readonly #epoch: number;
-  readonly #core: () => ChangeCore;
-  readonly #peers: KnownPeers;
-  readonly #electionTick: number;
+  readonly #deps: PeerContext;
   readonly #queued = new Set<Queued>();
   /** Whether a follower has responded since messages to it were lost. Absent if it never has. */
   readonly #isReachable = new Map<PeerId, boolean>();
   #pending: Pending | undefined;
   #sequence = 0;
 
-  constructor(
-    peerId: PeerId,
-    epoch: number,
-    core: () => ChangeCore,
-    peers: KnownPeers,
-    electionTick: number,
-  ) {
-    this.#electionTick = electionTick;
-    this.#peerId = peerId;
-    this.#epoch = epoch;
-    this.#core = core;
-    this.#peers = peers;
+  constructor(deps: PeerContext) {
+    this.#deps = deps;
   }
 
   /** Whether a caller waits for a change. */
@@ -170,7 +132,7 @@ export class MemberChanges {
   advance(effects: PeerEffects): void {
     if (this.#queued.size === 0) return;
     for (const queued of this.#queued) {
-      const outcome = this.#advance(queued, this.#core().status(), effects);
+      const outcome = this.#advance(queued, this.#deps.core.status(), effects);
       if (outcome === "wait") continue;
       this.#queued.delete(queued);
       if (outcome !== undefined) reject(queued.request, outcome, effects);
@@ -178,6 +140,7 @@ export class MemberChanges {
   }
 
   #advance(queued: Queued, status: Status, effects: PeerEffects): Outcome {
+    const { peer, nodeOf } = this.#deps;
     const { request, request: { change } } = queued;
     const { id, softState: { leader, role }, confState, hardState, leadTransferee } = status;
     if (change.precondition?.() === false) {
@@ -197,27 +160,27 @@ export class MemberChanges {
         return new MembershipError("CANNOT_LEAD", text, true);
       }
     }
-    if (role !== "leader") return new NotLeaderError(leader, this.#peers.nodeOf(leader));
+    if (role !== "leader") return new NotLeaderError(leader, nodeOf(leader));
     if (change.kind === "transfer") {
       return this.#rejectTarget(change.peerId, status) ??
         this.#transfer(queued, change.peerId, status, effects);
     }
     const pending = this.#pending?.request.change.kind;
     const isBusy = BACKGROUND_CHANGES.includes(pending) || leadTransferee !== NO_PEER;
-    if (isBusy || !this.#peers.isEstablished()) return "wait";
+    if (isBusy || !peer.hasAppliedTerm) return "wait";
     // A member that joined earlier could not tell that the region is new.
-    if (change.kind !== "upgrade" && this.#peers.awaitsVersion()) return "wait";
+    if (change.kind !== "upgrade" && peer.awaitsVersion) return "wait";
     const obstacle = this.#rejection(queued, change, status);
     if (obstacle !== undefined) return obstacle;
     const removed = change.kind === "swap"
       ? change.removed
       : change.kind === "remove" && change.peerId;
-    const successor = queued.successor ??= removed === id ? this.#peers.successor() : NO_PEER;
+    const successor = queued.successor ??= removed === id ? peer.successor : NO_PEER;
     // If no voter takes over, the leader removes itself.
     if (!queued.hasTransferred && confState.voters.includes(successor)) {
       if (this.#transfer(queued, successor, status, effects) === "wait") return "wait";
       // Try another voter if this one has just failed.
-      queued.successor = this.#peers.successor();
+      queued.successor = peer.successor;
       if (queued.successor !== successor && queued.successor !== NO_PEER) return "wait";
     }
     return this.#propose(request, change, status);
@@ -227,13 +190,13 @@ export class MemberChanges {
   #isRecorded({ member }: { member: MemberRecord }, confState: ConfState): boolean {
     const { peerId, replaces } = member;
     if (replaces === undefined || !this.#isSameMember(member)) return false;
-    const { records, removed } = this.#peers.list();
-    if (confState.voters.includes(peerId)) return removed.includes(replaces);
-    return records.some((record) => record.peerId === peerId && record.replaces === replaces);
+    const { peer } = this.#deps;
+    if (confState.voters.includes(peerId)) return peer.isRemoved(replaces);
+    return peer.recordOf(peerId)?.replaces === replaces;
   }
 
   #isSameMember({ peerId, nodeId, address }: MemberRecord): boolean {
-    const record = this.#peers.list().records.find((record) => record.peerId === peerId);
+    const record = this.#deps.peer.recordOf(peerId);
     return record?.nodeId === nodeId && (address === undefined || address === record.address);
   }
 
@@ -254,14 +217,14 @@ export class MemberChanges {
     const { index, ticks, hasResponded } = catchUpOf(queued, to, status);
     if (hasResponded && state === "replicate" && matchIndex >= index) {
       if (leadTransferee !== NO_PEER && leadTransferee !== to) return "wait";
-      this.#core().transferLeader(to);
+      this.#deps.core.transferLeader(to);
       queued.hasTransferred = true;
       return "wait";
     }
     // A follower that was silent gets a short wait, because it may just have restarted.
     const isSilent = !hasResponded &&
-      (this.#isReachable.get(to) === false || !this.#peers.isAlive(to));
-    if (ticks < (isSilent ? SILENT_TICKS : this.#electionTick)) return "wait";
+      (this.#isReachable.get(to) === false || !this.#deps.peer.isAlive(to));
+    if (ticks < (isSilent ? SILENT_TICKS : this.#deps.electionTick)) return "wait";
     return cannotLead(
       to,
       hasResponded ? `is ${commitIndex - matchIndex} entries behind` : "does not respond",
@@ -273,13 +236,13 @@ export class MemberChanges {
     if (repairs instanceof MembershipError) return repairs;
     const sequence = ++this.#sequence;
     const context = encodeChangeContext({
-      id: [this.#peerId, this.#epoch, sequence],
+      id: [this.#deps.id, this.#deps.epoch, sequence],
       members: request.members(),
       repairs,
       ...(change.kind === "upgrade" && { versions: change.versions, isFinal: change.isFinal }),
     });
     try {
-      this.#core().proposeConfChange(encode(change, status, this.#peers.list(), context));
+      this.#deps.core.proposeConfChange(encode(change, status, this.#deps.peer.members, context));
     } catch (error) {
       if (!(error instanceof ProposalDroppedError || error instanceof ConfChangeError)) throw error;
       return new MembershipError("NOT_ACCEPTED", error.message, false);
@@ -289,11 +252,11 @@ export class MemberChanges {
   }
 
   #repairs(request: RepairRequest, { id, confState, progress, firstIndex, lastIndex }: Status) {
-    return afterRequest(this.#peers.list(), request, {
+    return afterRequest(this.#deps.peer.members, request, {
       ...confState,
       index: lastIndex + 1,
       leader: id,
-      isAlive: (peerId) => peerId === id || this.#peers.isAlive(peerId),
+      isAlive: (peerId) => peerId === id || this.#deps.peer.isAlive(peerId),
       needsSnapshot: (peerId) => {
         const { state, nextIndex } = progress!.get(peerId)!;
         return state === "snapshot" || nextIndex < firstIndex;
@@ -329,7 +292,7 @@ export class MemberChanges {
     }
     if (entry !== undefined) pending.applied = true;
     if (!pending.applied) return;
-    const { confState } = this.#core().status();
+    const { confState } = this.#deps.core.status();
     // A joint consensus change completes only when the joint configuration ends.
     if (confState.votersOutgoing.length > 0) return;
     this.#pending = undefined;
@@ -345,7 +308,8 @@ export class MemberChanges {
       effects,
     );
     for (const { catchUp } of this.#queued) if (catchUp !== undefined) catchUp.ticks++;
-    const { id: from, leadTransferee: to, hardState, lastIndex, progress } = this.#core().status();
+    const { id: from, leadTransferee: to, hardState, lastIndex, progress } = this.#deps.core
+      .status();
     if (progress?.get(to)?.matchIndex !== lastIndex) return;
     // The message may have been lost, or ignored because of an unapplied configuration change.
     const term = hardState.currentTerm;
@@ -388,7 +352,7 @@ export class MemberChanges {
     if (entry.type === "normal") return false;
     const { context } = decodeConfChange(entry.type, entry.command);
     const id = decodeChangeContext(context)?.id;
-    return id !== undefined && id[0] === this.#peerId && id[1] === this.#epoch &&
+    return id !== undefined && id[0] === this.#deps.id && id[1] === this.#deps.epoch &&
       id[2] === this.#pending?.sequence;
   }
 
@@ -401,7 +365,7 @@ export class MemberChanges {
         false,
       );
     }
-    const { records } = this.#peers.list();
+    const { records } = this.#deps.peer.members;
     const listed = records.length > 0 ? records : queued.request.known;
     switch (change.kind) {
       case "add-learner":
@@ -413,7 +377,7 @@ export class MemberChanges {
           : unknownPeer(change.member.peerId);
       case "upgrade":
         // A member that was added or has published other versions since has not confirmed these.
-        return change.confStateIndex === this.#peers.confStateIndex()
+        return change.confStateIndex === this.#deps.peer.confStateIndex
           ? undefined
           : new MembershipError("DROPPED", "the members changed during the upgrade", false);
       case "repair":
@@ -441,21 +405,22 @@ export class MemberChanges {
     ) {
       return rejectReplacing(replaces, confState);
     }
-    if (this.#peers.list().removed.includes(peerId)) {
+    if (this.#deps.peer.isRemoved(peerId)) {
       const text = `peer ${peerId} was removed, and its ID cannot be reused`;
       return new MembershipError("PEER_ID_USED", text, false);
     }
     const members = [...confState.voters, ...confState.learners];
-    if (isMember(peerId, confState)) {
+    if (members.includes(peerId)) {
       return new MembershipError("ALREADY_MEMBER", `peer ${peerId} is already a member`, false);
     }
-    const other = members.find((id) => this.#peers.nodeOf(id) === nodeId);
+    const other = members.find((id) => this.#deps.nodeOf(id) === nodeId);
     if (other === undefined) return rejectReplacing(replaces, confState);
     const text = `node ${nodeId} already hosts peer ${other} of this region`;
     return new MembershipError("ALREADY_MEMBER", text, false);
   }
 
   #rejectPromotion(queued: Queued, peerId: PeerId, status: Status): Outcome {
+    const { peer, electionTick } = this.#deps;
     const { confState, progress, hardState } = status;
     if (!confState.learners.includes(peerId)) {
       return confState.voters.includes(peerId)
@@ -467,21 +432,20 @@ export class MemberChanges {
     let problem = `is ${lag} committed entries behind: retry when it has caught up`;
     if (!this.#isReachable.has(peerId)) {
       problem = "has not responded: start it, and check its address";
-    } else if (!this.#peers.isAlive(peerId)) {
+    } else if (!peer.isAlive(peerId)) {
       problem = "has stopped responding: check that it is running and reachable";
     } else if (state !== "snapshot") {
       const { index, ticks } = catchUpOf(queued, peerId, status);
       const isCaughtUp = lag <= PROMOTION_LAG_MAX || matchIndex >= index;
-      const list = this.#peers.list();
-      const { versions = NO_VERSIONS } = list.records.find((each) => each.peerId === peerId) ?? {};
+      const { versions = NO_VERSIONS } = peer.recordOf(peerId) ?? {};
       // A learner acknowledges entries before it finds that it is too old to apply them.
-      if (!supports(versions, agreedVersions(list))) {
+      if (!supports(versions, peer.agreedVersions)) {
         problem = "is not known to support the cluster's version: upgrade it";
       } else if (isCaughtUp) {
         if (state === "replicate") return undefined;
         problem = "does not accept the latest entries: check its log and its connection";
       }
-      if (ticks < this.#electionTick) return "wait";
+      if (ticks < electionTick) return "wait";
     }
     const text = `peer ${peerId} cannot be promoted because it ${problem}`;
     return new MembershipError("NOT_CAUGHT_UP", text, false);
@@ -489,13 +453,13 @@ export class MemberChanges {
 
   /** A further voter raises the quorum, so all present voters must be alive to fill it. */
   #rejectGrowth({ catchUp }: Queued, { id, confState, progress }: Status): Outcome {
+    const { peer, electionTick } = this.#deps;
     // A voter counts as active for a while after it stops, so it must also have the latest commit.
     const silent = confState.voters.find((voter) =>
-      voter !== id &&
-      !(this.#peers.isAlive(voter) && progress!.get(voter)!.matchIndex >= catchUp!.index)
+      voter !== id && !(peer.isAlive(voter) && progress!.get(voter)!.matchIndex >= catchUp!.index)
     );
     if (silent === undefined) return undefined;
-    if (this.#peers.isAlive(silent) && catchUp!.ticks < this.#electionTick) return "wait";
+    if (peer.isAlive(silent) && catchUp!.ticks < electionTick) return "wait";
     const text = `peer ${catchUp!.peerId} cannot be promoted while the voter ${silent} does not ` +
       "respond: start, remove or replace that voter";
     return new MembershipError("QUORUM_AT_RISK", text, false);
@@ -513,7 +477,7 @@ export class MemberChanges {
     if (left.length === 0) {
       return new MembershipError("LAST_VOTER", `peer ${peerId} is the last voter`, false);
     }
-    const alive = left.filter((voter) => voter === id || this.#peers.isAlive(voter));
+    const alive = left.filter((voter) => voter === id || this.#deps.peer.isAlive(voter));
     const quorum = Math.floor(left.length / 2) + 1;
     if (force || alive.length >= quorum) return undefined;
     return new MembershipError(

@@ -10,8 +10,6 @@
  */
 
 import {
-  type Logger,
-  type LogStorage,
   type MemberList,
   type MemberRecord,
   type Message,
@@ -32,6 +30,7 @@ import { AppendQueue } from "./append_queue.ts";
 import { ApplyQueue } from "./apply_queue.ts";
 import { coreStorage, createCore, describeSnapshot, ELECTION_TICK_DEFAULT } from "./core.ts";
 import { CommitNotifier } from "./commit_notifier.ts";
+import type { PeerContext } from "./context.ts";
 import { CoreInput } from "./core_input.ts";
 import { CoreOutput } from "./core_output.ts";
 import { DiskWatchdog, mostAdvancedVoter } from "./disk_watchdog.ts";
@@ -86,15 +85,11 @@ export class Peer {
    */
   readonly counters: Readonly<PeerCounters>;
 
-  readonly #counters: PeerCounters = new PeerCounters();
+  readonly #context: PeerContext;
   readonly #core: RawNode;
   readonly #disk: DiskWatchdog;
-  readonly #storage: LogStorage;
-  readonly #nodeOf: (peerId: PeerId) => number;
-  readonly #logger: Logger;
   readonly #proposals: ProposalQueue;
   readonly #reads: ReadQueue;
-  readonly #appends: AppendQueue;
   readonly #applies: ApplyQueue;
   readonly #commitNotifier: CommitNotifier;
   readonly #pacing: FollowerPacing;
@@ -121,8 +116,6 @@ export class Peer {
   #appliedTerm = 0;
   /** The highest term among entries that were skipped for lack of state. */
   #skippedTerm = 0;
-  readonly #electionTick: number;
-  readonly #heartbeatTick: number;
   #leaderlessTicks = 0;
   readonly #versions: Versions;
   /** False once the region is known not to be new. */
@@ -142,116 +135,61 @@ export class Peer {
    * @internal
    */
   constructor(options: PeerOptions) {
-    this.id = options.id;
+    const { id, epoch, storage, electionTick = ELECTION_TICK_DEFAULT, heartbeatTick = 1 } = options;
+    const { logger = SILENT_LOGGER, nodeOf = () => 0, wallMs = () => 0 } = options;
+    const { isWatched = () => false, isSnapshotFailing = () => false } = options;
+    this.id = id;
     this.nodeId = options.nodeId;
     this.regionId = options.regionId;
-    this.counters = this.#counters;
-    this.#logger = options.logger ?? SILENT_LOGGER;
-    const electionTick = options.electionTick ?? ELECTION_TICK_DEFAULT;
-    this.#electionTick = electionTick;
-    this.#disk = new DiskWatchdog(electionTick, this.#logger, this.#name);
-    this.#heartbeatTick = options.heartbeatTick ?? 1;
-    this.#activity = new FollowerActivity(electionTick);
-    this.#nodeOf = options.nodeOf ?? (() => 0);
+    const counters = this.counters = new PeerCounters();
     const limits = checkLimits(options.limits);
-    const counters = this.#counters;
-    this.#proposals = new ProposalQueue({
-      peerId: options.id,
-      epoch: options.epoch,
-      limits,
-      counters,
-    });
-    const base = options.storage.firstIndex() - 1;
+    const base = storage.firstIndex() - 1;
     const lastApplied = Math.max(options.lastApplied, base);
     const versions = this.#versions = options.versions ?? NO_VERSIONS;
-    const describe = () => this.snapshotMetadata(this.lastApplied);
-    const storage = coreStorage(options.storage, lastApplied, describe);
-    this.#storage = storage;
-    this.#changes = new MemberChanges(options.id, options.epoch, () => this.#core, {
-      nodeOf: this.#nodeOf,
-      isAlive: (peerId) => this.isAlive(peerId),
-      list: () => this.members,
-      confStateIndex: () => this.confStateIndex,
-      successor: () => this.successor,
-      isEstablished: () => this.#appliedTerm === this.term || this.#skippedTerm === this.term,
-      awaitsVersion: () => this.awaitsVersion,
-    }, electionTick);
-    this.#appends = new AppendQueue(storage.initialState().hardState, counters);
-    const members = options.storage.members();
-    const state = this.#state = new ReplicaState(options.id, options.lastApplied < base, members);
+    const log = coreStorage(storage, lastApplied, () => this.snapshotMetadata(this.lastApplied));
+    const appends = new AppendQueue(log.initialState().hardState, counters);
+    const members = storage.members();
+    const state = this.#state = new ReplicaState(id, options.lastApplied < base, members);
     const applied = {
       lastApplied,
       limit: () => state.applyLimit,
-      confStateIndex: options.storage.confStateIndex(),
+      confStateIndex: storage.confStateIndex(),
       members,
       servesSessions: options.servesSessions ?? false,
       versions,
     };
-    this.#applies = new ApplyQueue(applied, counters);
-    this.#core = createCore({ ...options, lastApplied }, storage, limits);
-    const history = new CommittedHistory(this.#core, storage);
-    this.#reads = new ReadQueue(options.epoch, limits, counters, () => history.readIndexMin());
+    const applies = this.#applies = new ApplyQueue(applied, counters);
+    const core = this.#core = createCore({ ...options, lastApplied }, log, limits);
+    const name = `region ${this.regionId} peer ${id}:`;
+    const settings = { id, epoch, electionTick, heartbeatTick, limits, nodeOf, logger, name };
+    const context = this.#context = { peer: this, core, storage, appends, counters, ...settings };
+    this.#logProblem();
+    const history = new CommittedHistory(context);
+    const disk = this.#disk = new DiskWatchdog(context);
+    const reads = this.#reads = new ReadQueue(context, history);
+    const changes = this.#changes = new MemberChanges(context);
+    const lostLog = this.#lostLog = new LogLossDetector(context);
+    const commitNotifier = this.#commitNotifier = new CommitNotifier(() =>
+      this.#proposals.count > 0 || reads.count > 0 || isWatched()
+    );
+    const shared = { lostLog, commitNotifier, ...context };
+    const input = this.#input = new CoreInput({ history, wallMs, ...shared });
+    this.#output = new CoreOutput({ applies, state, reads, changes, disk, input, ...shared });
+    this.#proposals = new ProposalQueue(context);
+    this.#activity = new FollowerActivity(electionTick);
+    const voters = () => core.status().confState.voters;
+    this.#pacing = new FollowerPacing(voters, limits.appendBytesMax, counters);
+    const isAlive = (peerId: PeerId) => this.isAlive(peerId);
     this.#snapshotRequests = new SnapshotRequests({
-      id: options.id,
-      core: this.#core,
-      electionTick,
       state,
-      isSnapshotFailing: options.isSnapshotFailing ?? (() => false),
-      isAlive: (peerId) => this.isAlive(peerId),
+      isSnapshotFailing,
+      isAlive,
       missesRebuildEnd: (peerId) =>
         (this.progress?.get(peerId)?.matchIndex ?? 0) < this.confStateIndex &&
         !!this.members.repairs?.rebuilds.some((it) => it.peerId === peerId && !it.isRunning),
+      ...context,
     });
-    this.#logProblem();
-    this.#lostLog = new LogLossDetector(
-      this.#logger,
-      this.#name,
-      options.storage,
-      (term) => this.#appends.saveLostTerm(term),
-    );
-    const { isWatched = () => false } = options;
-    this.#commitNotifier = new CommitNotifier(() =>
-      this.#proposals.count > 0 || this.#reads.count > 0 || isWatched()
-    );
-    this.#pacing = new FollowerPacing(
-      () => this.#core.status().confState.voters,
-      limits.appendBytesMax,
-      counters,
-    );
-    this.#input = new CoreInput({
-      id: options.id,
-      core: this.#core,
-      storage: options.storage,
-      members: () => this.members,
-      counters,
-      lostLog: this.#lostLog,
-      history,
-      commitNotifier: this.#commitNotifier,
-      wallMs: options.wallMs ?? (() => 0),
-    });
-    this.#output = new CoreOutput({
-      id: options.id,
-      core: this.#core,
-      appends: this.#appends,
-      applies: this.#applies,
-      state,
-      commitNotifier: this.#commitNotifier,
-      reads: this.#reads,
-      changes: this.#changes,
-      lostLog: this.#lostLog,
-      isSilent: () => this.#isSilent(),
-      logBase: () => storage.firstIndex() - 1,
-      step: (message, effects) => this.#input.step(message, effects),
-    });
-    this.#quiescence = options.liveness && new Quiescence({
-      core: this.#core,
-      liveness: options.liveness,
-      nodeOf: this.#nodeOf,
-      electionTick,
-      heartbeatTick: options.heartbeatTick ?? 1,
-      isUnused: () => !this.hasCallers && !this.lacksState,
-      isSettled: () => this.isSettled,
-    });
+    this.#quiescence = options.liveness && new Quiescence(context, options.liveness);
     this.#refresh();
   }
 
@@ -267,6 +205,14 @@ export class Peer {
   get establishedTerm(): number {
     const isEstablished = this.state === "leader" && this.#appliedTerm === this.term;
     return isEstablished && !this.lacksState && !this.isRemoved(this.id) ? this.term : 0;
+  }
+
+  /**
+   * Whether an entry of the current term was applied or skipped, and so all earlier entries.
+   * @internal
+   */
+  get hasAppliedTerm(): boolean {
+    return this.#appliedTerm === this.term || this.#skippedTerm === this.term;
   }
 
   /** The current term. */
@@ -319,7 +265,7 @@ export class Peer {
 
   /** The leader, or 0 if it has been silent for an election timeout. A learner never forgets it. */
   get activeLeader(): PeerId {
-    return this.#leaderlessTicks < this.#electionTick ? this.leader : NO_PEER;
+    return this.#leaderlessTicks < this.#context.electionTick ? this.leader : NO_PEER;
   }
 
   /** Whether a local proposal, read or membership change is pending. */
@@ -329,7 +275,7 @@ export class Peer {
 
   /** Whether the commit index is durable and applied, and no write is in flight. */
   get isSettled(): boolean {
-    return this.#appends.isIdle && this.lastApplied === this.commitIndex;
+    return this.#context.appends.isIdle && this.lastApplied === this.commitIndex;
   }
 
   /** Whether ticks no longer reach the Raft core. Once `isSettled` too, they can be omitted. */
@@ -396,14 +342,15 @@ export class Peer {
     });
     this.#reads.settleApplied(this.lastApplied, effects);
     this.#pacing.pace(effects, now);
-    this.#counters.messagesSent += effects.messages.length + effects.snapshots.length;
+    this.#context.counters.messagesSent += effects.messages.length + effects.snapshots.length;
     effects.leaderState = this.#leaderStateChange();
   }
 
   #logProblem(): void {
     const { problem, phase } = this.#state;
+    const { logger, name } = this.#context;
     const level = phase === "rebuilding" ? "info" : "error";
-    if (problem && problem !== this.#loggedProblem) this.#logger[level](`${this.#name} ${problem}`);
+    if (problem && problem !== this.#loggedProblem) logger[level](`${name} ${problem}`);
     this.#loggedProblem = problem;
   }
 
@@ -433,12 +380,12 @@ export class Peer {
     this.#proposals.rejectUnsupported(this.agreedVersions.version, effects);
     const { leader } = this;
     const isTransferring = this.#basic.leadTransferee !== NO_PEER;
-    if (leader === NO_PEER || isTransferring || this.#isSilent()) return;
+    if (leader === NO_PEER || isTransferring || this.#disk.isSilent) return;
     try {
       this.#proposals.submit(this.term, (entries) => this.#input.propose(entries));
     } catch (error) {
       if (!(error instanceof ProposalDroppedError)) throw error;
-      this.#logger.debug(`${this.#name} proposals are delayed: ${error.reason}`);
+      this.#context.logger.debug(`${this.#context.name} proposals are delayed: ${error.reason}`);
     }
   }
 
@@ -462,7 +409,8 @@ export class Peer {
     if (index === 0 || this.phase !== "serving" || index < this.#applies.confStateIndex) {
       return undefined;
     }
-    return describeSnapshot(this.#storage, index, this.#core.status().confState, this.members);
+    const { confState } = this.#core.status();
+    return describeSnapshot(this.#context.storage, index, confState, this.members);
   }
 
   /** See `RawNode.logEntries`. */
@@ -505,7 +453,7 @@ export class Peer {
   /** Whether the region has neither a version nor a command yet. */
   get #isNew(): boolean {
     return this.#mayBeNew &&= this.members.upgrades === undefined &&
-      isNewLog(this.#storage, this.#core);
+      isNewLog(this.#context.storage, this.#core);
   }
 
   /**
@@ -551,9 +499,8 @@ export class Peer {
    * @internal
    */
   isSilent(peerId: PeerId, isSuperseded: boolean): boolean {
-    const ticks = isSuperseded
-      ? Math.max(this.#electionTick / 2, 2 * this.#heartbeatTick)
-      : this.#electionTick;
+    const { electionTick, heartbeatTick } = this.#context;
+    const ticks = isSuperseded ? Math.max(electionTick / 2, 2 * heartbeatTick) : electionTick;
     return peerId !== this.id && this.#activity.silentTicks(peerId) > ticks;
   }
 
@@ -584,7 +531,7 @@ export class Peer {
   /** Returns the current status and counters. */
   status(): PeerStatus {
     const { version, machineVersion, build } = this.agreedVersions;
-    const core = describeCore(this.#core.status(), this.#nodeOf);
+    const core = describeCore(this.#core.status(), this.#context.nodeOf);
     // The leader does not wait for a replica of a new region, nor for one that is still joining.
     const isAsked = !this.#isNew && [...core.voters, ...core.learners].includes(this.id);
     const limit = isAsked ? this.members.announced ?? this.agreedVersions : this.#versions;
@@ -601,11 +548,11 @@ export class Peer {
       pendingProposals: this.#proposals.count,
       pendingProposalBytes: this.#proposals.bytes,
       pendingReads: this.#reads.count,
-      pendingAppends: this.#appends.count,
+      pendingAppends: this.#context.appends.count,
       isDiskStalled: this.#disk.isStalled,
       isQuiesced: this.isQuiesced,
       problem: this.#lostLog.problem ?? this.#state.problem,
-      counters: { ...this.#counters },
+      counters: { ...this.#context.counters },
     };
   }
 
@@ -697,9 +644,9 @@ export class Peer {
       waiting.expire(now, effects);
     }
     this.#reads.tick();
-    const write = this.#appends.tick();
+    const write = this.#context.appends.tick();
     if (write !== undefined) effects.appends.push(write);
-    this.#watchDisk();
+    this.#disk.check();
     if (!this.#disk.isStalled) this.#quiescence?.tick(effects.messages);
     if (this.isQuiesced) return;
     this.#leaderlessTicks++;
@@ -717,21 +664,15 @@ export class Peer {
     return voters.length === 1 && voters[0] === this.id;
   }
 
-  #watchDisk(): void {
-    if (this.#disk.observe(this.#appends.oldestTicks) !== "stalled") return;
-    this.#counters.diskStalls++;
-    const { successor } = this;
-    if (successor !== NO_PEER) this.#core.transferLeader(successor);
-  }
-
   /**
    * Returns whether to restore a snapshot that the core has ignored, because the state is lost and
    * the log continues from the snapshot. If so, `state-restored` or `state-lost` must follow.
    */
   beginRestore({ index, term }: SnapshotMetadata): boolean {
+    const { storage } = this.#context;
     const isUsable = this.lacksState && !this.#stopped && !this.#state.isReplacing &&
-      index >= this.#storage.firstIndex() - 1 && index <= this.#applies.skippedIndex &&
-      this.#storage.term(index) === term;
+      index >= storage.firstIndex() - 1 && index <= this.#applies.skippedIndex &&
+      storage.term(index) === term;
     if (!isUsable) return false;
     this.#state.replacing();
     this.#core.withdrawSnapshotRequest();
@@ -740,7 +681,7 @@ export class Peer {
 
   #replayAfter(index: number): void {
     const end = this.#applies.skippedIndex + 1;
-    const skipped = index + 1 < end ? this.#storage.entries(index + 1, end, Infinity) : [];
+    const skipped = index + 1 < end ? this.#context.storage.entries(index + 1, end, Infinity) : [];
     this.#applies.replay(index, skipped);
   }
 
@@ -753,10 +694,6 @@ export class Peer {
   /** Returns an error if this replica must not accept an offered snapshot. */
   rejectionOf(message: Message): RaftError | undefined {
     return this.#input.rejectionOf(message);
-  }
-
-  #isSilent(): boolean {
-    return this.#disk.isStalled && this.#core.basicStatus().softState.role === "leader";
   }
 
   /** Proposes a session clock advance. If the proposal is dropped, that time is not counted. */
@@ -773,7 +710,7 @@ export class Peer {
 
   #appended(id: number, effects: PeerEffects): void {
     this.#output.appended(id, (index) => this.#restored(index), effects);
-    if (this.#disk.isStalled) this.#watchDisk();
+    if (this.#disk.isStalled) this.#disk.check();
   }
 
   #applied(commandResults: readonly unknown[], effects: PeerEffects): void {
@@ -811,17 +748,14 @@ export class Peer {
 
   /** Stops the peer after a fatal error. */
   #fail(error: unknown, rest: readonly PeerEvent[], effects: PeerEffects): void {
+    const { logger, name } = this.#context;
     const failure = error instanceof RaftError
       ? error
-      : new InternalError(`unexpected error in ${this.#name} ${error}`, { cause: error });
-    this.#logger.error(`${this.#name} failed: ${failure.message}`);
+      : new InternalError(`unexpected error in ${name} ${error}`, { cause: error });
+    logger.error(`${name} failed: ${failure.message}`);
     turnIntoFailure(effects, failure);
     this.#stop(failure, effects);
     for (const event of rest) this.#rejectLate(event, effects);
-  }
-
-  get #name(): string {
-    return `region ${this.regionId} peer ${this.id}:`;
   }
 }
 

@@ -11,7 +11,7 @@
  */
 
 import { ChurnMap } from "../../base/churn_map.ts";
-import type { PeerId, RaftLogEntry } from "../../raft/mod.ts";
+import type { RaftLogEntry } from "../../raft/mod.ts";
 import {
   asCheck,
   CHECK_COMMAND,
@@ -29,23 +29,14 @@ import {
 } from "../contract/errors.ts";
 import type { AppliedProposal, PeerEffects, ProposalRequest } from "../contract/events.ts";
 import type { CheckedLimits } from "../contract/limits.ts";
-import type { PeerCounters } from "../contract/status.ts";
-
-/** Options for a `ProposalQueue`. */
-export interface ProposalQueueOptions {
-  readonly peerId: PeerId;
-  /** This incarnation of the peer; see `../common/envelope.ts`. */
-  readonly epoch: number;
-  readonly limits: CheckedLimits;
-  readonly counters: PeerCounters;
-}
+import type { PeerContext } from "./context.ts";
 
 /** Submits the entries of one proposal message. Throws if they are dropped. */
 export type Propose = (entries: { command: Uint8Array; context: Uint8Array }[]) => void;
 
 /** The pending proposals of a replica. */
 export class ProposalQueue {
-  readonly #options: ProposalQueueOptions;
+  readonly #deps: PeerContext;
   /** Proposals waiting to be submitted, in order, keyed by sequence number. */
   readonly #waiting = new ChurnMap<number, ProposalRequest>();
   /** Submitted proposals with unknown outcome, keyed by sequence number. */
@@ -59,8 +50,8 @@ export class ProposalQueue {
   /** Upper bound on the versions that waiting proposals require. */
   #requiresMax = 0;
 
-  constructor(options: ProposalQueueOptions) {
-    this.#options = options;
+  constructor(deps: PeerContext) {
+    this.#deps = deps;
   }
 
   /** Number of pending proposals. */
@@ -80,7 +71,7 @@ export class ProposalQueue {
 
   /** Queues a proposal, or rejects it if a limit is exceeded. */
   add(proposal: ProposalRequest, effects: PeerEffects): void {
-    const { limits, counters } = this.#options;
+    const { limits, counters } = this.#deps;
     const error = this.#limitError(proposal, limits);
     if (error !== undefined) {
       effects.rejected.push({ request: proposal, error });
@@ -117,7 +108,7 @@ export class ProposalQueue {
    * `propose` throws, the batch was not appended and stays queued.
    */
   submit(term: number, propose: Propose): void {
-    const { counters } = this.#options;
+    const { counters } = this.#deps;
     while (this.#waiting.size > 0 && !this.#isPaused) {
       const batch = this.#nextBatch();
       propose(batch.map((proposal) => ({
@@ -165,19 +156,19 @@ export class ProposalQueue {
 
   /** Returns the submitted local proposal with this ID, if it is still pending. */
   #findSubmitted(id: ProposalId | undefined): ProposalRequest | undefined {
-    if (id === undefined || id.origin !== this.#options.peerId) return undefined;
-    if (id.epoch !== this.#options.epoch) return undefined;
+    if (id === undefined || id.origin !== this.#deps.id) return undefined;
+    if (id.epoch !== this.#deps.epoch) return undefined;
     return this.#submitted.get(id.sequence);
   }
 
   #contextOf({ command, session, sequence }: ProposalRequest, term: number): Uint8Array {
-    const { peerId, epoch } = this.#options;
-    const context = encodeProposalId(peerId, epoch, sequence, term, session);
+    const { id, epoch } = this.#deps;
+    const context = encodeProposalId(id, epoch, sequence, term, session);
     return command === CHECK_COMMAND ? asCheck(context) : context;
   }
 
   #nextBatch(): ProposalRequest[] {
-    const { proposalEntriesMax, proposalBytesMax } = this.#options.limits;
+    const { proposalEntriesMax, proposalBytesMax } = this.#deps.limits;
     const batch: ProposalRequest[] = [];
     let bytes = 0;
     for (const proposal of this.#waiting.values()) {
@@ -205,7 +196,7 @@ export class ProposalQueue {
       if (proposal.term >= appliedTerm) continue;
       this.#submitted.delete(proposal.sequence);
       proposal.term = 0;
-      this.#options.counters.proposalsRetried++;
+      this.#deps.counters.proposalsRetried++;
       this.#waiting.set(proposal.sequence, proposal);
     }
   }

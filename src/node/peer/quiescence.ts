@@ -8,31 +8,12 @@
  * @module
  */
 
-import {
-  createMessage,
-  type Message,
-  NO_PEER,
-  type PeerId,
-  type RawNode,
-  type Status,
-} from "../../raft/mod.ts";
+import { createMessage, type Message, NO_PEER, type PeerId, type Status } from "../../raft/mod.ts";
 import type { NodeLiveness, NodeState } from "../contract/peer_options.ts";
+import type { PeerContext } from "./context.ts";
 
 /** Idle ticks beyond a heartbeat interval before a leader quiesces or a follower wakes it. */
 const GRACE_TICKS = 2;
-
-/** Dependencies of `Quiescence`. */
-export interface QuiescenceDeps {
-  readonly core: RawNode;
-  readonly liveness: NodeLiveness;
-  readonly nodeOf: (peerId: PeerId) => number;
-  readonly electionTick: number;
-  readonly heartbeatTick: number;
-  /** Returns whether the state machine is intact and no request is pending. */
-  readonly isUnused: () => boolean;
-  /** Returns whether all writes are durable and all committed entries applied. */
-  readonly isSettled: () => boolean;
-}
 
 /** Creates a message that wakes a quiesced replica. */
 export function wakeUp(from: PeerId, to: PeerId): Message {
@@ -41,7 +22,8 @@ export function wakeUp(from: PeerId, to: PeerId): Message {
 
 /** The quiescence state of one replica. */
 export class Quiescence {
-  readonly #deps: QuiescenceDeps;
+  readonly #deps: PeerContext;
+  readonly #liveness: NodeLiveness;
   #isQuiesced = false;
   /** On a leader: ticks since the last activity. */
   #idleTicks = 0;
@@ -54,8 +36,9 @@ export class Quiescence {
   /** The leader whose latest message was a quiesce message, or 0. */
   #quiescedLeader = NO_PEER;
 
-  constructor(deps: QuiescenceDeps) {
+  constructor(deps: PeerContext, liveness: NodeLiveness) {
     this.#deps = deps;
+    this.#liveness = liveness;
   }
 
   get isQuiesced(): boolean {
@@ -106,13 +89,13 @@ export class Quiescence {
   /** Called after the core has processed a leader's message. Quiesces on a quiesce message. */
   received({ type, from, term, index, commit }: Message): void {
     if (type !== "heartbeat" && type !== "append") return;
-    const { core, liveness, nodeOf, isUnused } = this.#deps;
+    const { core, nodeOf } = this.#deps;
     const { softState, hardState, lastIndex } = core.basicStatus();
     if (softState.leader !== from || hardState.currentTerm !== term) return;
     this.#silentTicks = 0;
     this.#quiescedLeader = type === "heartbeat" && index !== 0 ? from : NO_PEER;
-    this.#isQuiesced = this.#quiescedLeader !== NO_PEER && commit === lastIndex && isUnused() &&
-      index === liveness.incarnationOf(nodeOf(from));
+    this.#isQuiesced = this.#quiescedLeader !== NO_PEER && commit === lastIndex && this.#isUnused &&
+      index === this.#liveness.incarnationOf(nodeOf(from));
   }
 
   /**
@@ -158,9 +141,8 @@ export class Quiescence {
   }
 
   #mayQuiesce({ id, hardState, lastIndex, leadTransferee, progress }: Status): boolean {
-    const { isUnused, isSettled } = this.#deps;
     if (hardState.commitIndex < lastIndex || leadTransferee !== NO_PEER) return false;
-    if (!isUnused() || !isSettled()) return false;
+    if (!this.#isUnused || !this.#deps.peer.isSettled) return false;
     for (const [peerId, { state, matchIndex }] of progress!) {
       if (peerId === id || this.isDown(peerId)) continue;
       const isCaughtUp = state === "replicate" && matchIndex === lastIndex;
@@ -169,6 +151,11 @@ export class Quiescence {
     // A deposed leader must stay awake until it learns of the new term.
     const confirms = (peerId: PeerId) => this.#confirmedBy.includes(peerId) && !this.isDown(peerId);
     return this.#isQuorum((peerId) => peerId === id || confirms(peerId));
+  }
+
+  /** Whether the state machine is intact and no request is pending. */
+  get #isUnused(): boolean {
+    return !this.#deps.peer.hasCallers && !this.#deps.peer.lacksState;
   }
 
   #isQuorum(includes: (peerId: PeerId) => boolean): boolean {
@@ -185,7 +172,7 @@ export class Quiescence {
     this.#isQuiesced = true;
     this.#unresponsive = [...progress!.keys()]
       .filter((peerId) => peerId !== from && !this.#confirmedBy.includes(peerId));
-    const [term, index] = [hardState.currentTerm, this.#deps.liveness.incarnation];
+    const [term, index] = [hardState.currentTerm, this.#liveness.incarnation];
     for (const [to, { matchIndex }] of progress!) {
       if (to === from || matchIndex < commit) continue;
       messages.push(createMessage({ type: "heartbeat", from, to, term, commit, index }));
@@ -193,7 +180,6 @@ export class Quiescence {
   }
 
   #stateOf(peerId: PeerId): NodeState {
-    const { core, liveness, nodeOf } = this.#deps;
-    return peerId === core.id ? "up" : liveness.stateOf(nodeOf(peerId));
+    return peerId === this.#deps.id ? "up" : this.#liveness.stateOf(this.#deps.nodeOf(peerId));
   }
 }

@@ -24,8 +24,8 @@ import {
   TimedOutError,
 } from "../contract/errors.ts";
 import type { PeerEffects, ReadRequest } from "../contract/events.ts";
-import type { CheckedLimits } from "../contract/limits.ts";
-import type { PeerCounters } from "../contract/status.ts";
+import type { PeerContext } from "./context.ts";
+import type { CommittedHistory } from "./history.ts";
 
 /** Ticks without a response before a ReadIndex round is retried. */
 export const ROUND_TICKS = 3;
@@ -63,10 +63,8 @@ interface ConfirmedRound {
 
 /** The pending linearizable reads of a replica. */
 export class ReadQueue {
-  readonly #epoch: number;
-  readonly #limits: CheckedLimits;
-  readonly #counters: PeerCounters;
-  readonly #indexMin: () => number;
+  readonly #deps: PeerContext;
+  readonly #history: CommittedHistory;
   #waiting: ReadRequest[] = [];
   #unconfirmed: ReadBatch[] = [];
   #confirmed: ConfirmedRound[] = [];
@@ -76,16 +74,9 @@ export class ReadQueue {
   #count = 0;
   #earliestDeadline = Infinity;
 
-  constructor(
-    epoch: number,
-    limits: CheckedLimits,
-    counters: PeerCounters,
-    indexMin: () => number,
-  ) {
-    this.#epoch = epoch;
-    this.#limits = limits;
-    this.#counters = counters;
-    this.#indexMin = indexMin;
+  constructor(deps: PeerContext, history: CommittedHistory) {
+    this.#deps = deps;
+    this.#history = history;
   }
 
   /** Number of pending reads. */
@@ -95,14 +86,14 @@ export class ReadQueue {
 
   /** Queues a read, or rejects it if too many are pending. */
   add(read: ReadRequest, effects: PeerEffects): void {
-    const countMax = this.#limits.pendingReadsMax * (read.waitForApply ? 1 : 2);
+    const countMax = this.#deps.limits.pendingReadsMax * (read.waitForApply ? 1 : 2);
     if (this.#count >= countMax) {
       const error = new OverloadedError("reads", countMax, this.#count);
       read.settled = true;
       effects.rejected.push({ request: read, error });
       return;
     }
-    this.#counters.reads++;
+    this.#deps.counters.reads++;
     this.#count++;
     this.#earliestDeadline = Math.min(this.#earliestDeadline, read.deadline);
     this.#waiting.push(read);
@@ -127,23 +118,24 @@ export class ReadQueue {
   beginRound(leader: PeerId, term: number, now: number): Uint8Array | undefined {
     if (this.#waiting.length === 0 && this.#unconfirmed.length === 0) return undefined;
     if (this.#roundsInFlight > 0) {
-      if (appearsLost(this.#latest, leader, term)) this.#counters.readRoundsRetried++;
-      else if (now >= this.nextRoundAt) this.#counters.readRoundsPipelined++;
+      if (appearsLost(this.#latest, leader, term)) this.#deps.counters.readRoundsRetried++;
+      else if (now >= this.nextRoundAt) this.#deps.counters.readRoundsPipelined++;
       else return undefined;
     }
-    this.#counters.readRounds++;
+    this.#deps.counters.readRounds++;
     const number = this.#latest.number + 1;
     this.#latest = { number, leader, term, startedAt: now, ticks: 0 };
     if (this.#waiting.length > 0) {
-      this.#unconfirmed.push({ round: number, indexMin: this.#indexMin(), reads: this.#waiting });
+      const indexMin = this.#history.readIndexMin();
+      this.#unconfirmed.push({ round: number, indexMin, reads: this.#waiting });
     }
     this.#waiting = [];
-    return encodeReadRound(this.#epoch, number);
+    return encodeReadRound(this.#deps.epoch, number);
   }
 
   /** Records the read index that the core confirmed for a round. */
   confirm({ index, context }: ReadState): void {
-    const number = decodeReadRound(context, this.#epoch);
+    const number = decodeReadRound(context, this.#deps.epoch);
     if (number <= this.#confirmedNumber || number > this.#latest.number) return;
     if (this.#unconfirmed.some(({ round, indexMin }) => round <= number && index < indexMin)) {
       return;

@@ -91,7 +91,7 @@ export const AVAILABILITY_MUTANTS: readonly Mutant[] = [
     ],
     [
       "a leader removes itself without handing over",
-      "removed === id ? this.#peers.successor() : NO_PEER",
+      "removed === id ? peer.successor : NO_PEER",
       "NO_PEER",
     ],
   ]),

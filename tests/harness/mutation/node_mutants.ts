@@ -139,7 +139,7 @@ export const NODE_MUTANTS: readonly Mutant[] = [
     ],
     [
       "answers proposals of an earlier incarnation",
-      "if (id.epoch !== this.#options.epoch) return undefined;",
+      "if (id.epoch !== this.#deps.epoch) return undefined;",
       "",
     ],
   ]),
@@ -151,7 +151,7 @@ export const NODE_MUTANTS: readonly Mutant[] = [
     ],
     [
       "takes any response for that of the latest read round",
-      "const number = decodeReadRound(context, this.#epoch);",
+      "const number = decodeReadRound(context, this.#deps.epoch);",
       "const number = this.#latest.number;",
     ],
     [
@@ -204,7 +204,7 @@ export const NODE_MUTANTS: readonly Mutant[] = [
   ...mutantsOf("node/peer/peer.ts", [
     [
       "loses used member IDs on restart",
-      "const members = options.storage.members();",
+      "const members = storage.members();",
       "const members = { records: [], removed: [] };",
     ],
   ]),
