@@ -1,18 +1,15 @@
 /**
  * Schedules log compaction for one replica. At most one compaction runs at a time.
  *
+ * The log retains entries that active followers still need, up to a hard limit; followers further
+ * behind get a snapshot. Compaction never passes the state machine's durable index.
+ *
  * @module
  */
 
-import type { Logger, LogStorage, RaftLogEntry } from "../../raft/mod.ts";
+import { entriesSize, type Logger, type LogStorage } from "../../raft/mod.ts";
 import type { LogWrite } from "../../storage/contract.ts";
-import {
-  type CheckedCompaction,
-  compactionTarget,
-  isCompactionDue,
-  LogMeter,
-  neededByFollowers,
-} from "./policy.ts";
+import { type CheckedCompaction, LogMeter } from "./policy.ts";
 import type { DurableStateMachine } from "../contract/state_machine.ts";
 import type { Peer } from "../peer/peer.ts";
 
@@ -34,9 +31,6 @@ const FLUSH_TICKS = 20;
 /** Idle ticks after which a blocked compaction is no longer retried until the next write. */
 const PATIENCE_TICKS = 5 * FLUSH_TICKS;
 
-/** The subset of `Peer` that log compaction needs. */
-export type LogOwner = Pick<Peer, "id" | "regionId" | "lastApplied" | "isAlive" | "progress">;
-
 /** Persisted application state: a durable state machine, or an in-memory one's snapshots. */
 export interface DurableState extends Pick<DurableStateMachine, "durableIndex"> {
   /**
@@ -47,13 +41,10 @@ export interface DurableState extends Pick<DurableStateMachine, "durableIndex"> 
   flush?(logBytes: number): void;
 }
 
-/** Read access to the log being compacted. */
-export type CompactedLog = Pick<LogStorage, "firstIndex" | "lastIndex" | "entries">;
-
 /** Decides when to compact one log, and up to which index. */
 export class Compactor {
-  readonly #peer: LogOwner;
-  readonly #storage: CompactedLog;
+  readonly #peer: Peer;
+  readonly #storage: LogStorage;
   readonly #state: DurableState;
   readonly #options: CheckedCompaction;
   readonly #logger: Logger;
@@ -64,8 +55,8 @@ export class Compactor {
 
   /** Samples the existing log to estimate its size. */
   constructor(
-    peer: LogOwner,
-    storage: CompactedLog,
+    peer: Peer,
+    storage: LogStorage,
     state: DurableState,
     options: CheckedCompaction,
     logger: Logger,
@@ -81,9 +72,7 @@ export class Compactor {
 
   /** Whether further ticks may compact the log, even if nothing else happens. */
   get needsTicks(): boolean {
-    if (this.#ticksSinceWrite >= PATIENCE_TICKS) return false;
-    const [firstIndex, { lastApplied }] = [this.#storage.firstIndex(), this.#peer];
-    return isCompactionDue({ firstIndex, lastApplied, meter: this.#meter }, this.#options);
+    return this.#ticksSinceWrite < PATIENCE_TICKS && this.#isDue;
   }
 
   /** Updates the log size estimate for a write issued to the storage. */
@@ -102,18 +91,10 @@ export class Compactor {
   tick(outgoingIndex: number): number | undefined {
     this.#ticksSinceWrite++;
     if (this.#flushTicks > 0) this.#flushTicks--;
-    if (this.#busy) return undefined;
+    if (this.#busy || !this.#isDue) return undefined;
     const firstIndex = this.#storage.firstIndex();
     const { lastApplied } = this.#peer;
-    const due = { firstIndex, lastApplied, meter: this.#meter };
-    if (!isCompactionDue(due, this.#options)) return undefined;
-    const needed = neededByFollowers(
-      (id) => this.#peer.isAlive(id, ALIVE_TIMEOUTS),
-      this.#peer.id,
-      this.#peer.progress,
-    );
-    const neededIndex = Math.min(needed, outgoingIndex);
-    const target = compactionTarget({ ...due, neededIndex }, this.#options);
+    const target = this.#target(outgoingIndex);
     if (this.#state.durableIndex() < target && outgoingIndex === Infinity) {
       this.#flush(lastApplied);
     }
@@ -139,6 +120,30 @@ export class Compactor {
     this.#busy = false;
   }
 
+  /** Whether the log is long enough to be compacted. */
+  get #isDue(): boolean {
+    const base = this.#storage.firstIndex() - 1;
+    const { lastApplied } = this.#peer;
+    return lastApplied - base > this.#options.entriesMax ||
+      this.#meter.bytes(base, lastApplied) > this.#options.bytesMax;
+  }
+
+  /** Returns the index to compact up to. The caller must cap it at the durable index. */
+  #target(outgoingIndex: number): number {
+    const { id: self, lastApplied, progress } = this.#peer;
+    // The lowest index still needed by an active follower or an outgoing snapshot.
+    let needed = outgoingIndex;
+    for (const [id, { state, pendingSnapshot, matchIndex }] of progress ?? []) {
+      if (id === self || !this.#peer.isAlive(id, ALIVE_TIMEOUTS)) continue;
+      needed = Math.min(needed, state === "snapshot" ? pendingSnapshot : matchIndex);
+    }
+    const behind = (entries: number, bytes: number): number =>
+      Math.max(lastApplied - entries, this.#meter.lowestWithin(bytes, lastApplied));
+    const wanted = behind(this.#options.keepEntries, this.#options.keepBytes);
+    const hard = behind(this.#options.laggingEntriesMax, this.#options.laggingBytesMax);
+    return Math.min(wanted, Math.max(needed, hard));
+  }
+
   /** Requests a state machine flush, because entries are kept until their effects are durable. */
   #flush(lastApplied: number): void {
     if (this.#flushTicks > 0 || this.#state.flush === undefined) return;
@@ -147,10 +152,8 @@ export class Compactor {
   }
 }
 
-function averageBytes(storage: CompactedLog, first: number, last: number): number {
+function averageBytes(storage: LogStorage, first: number, last: number): number {
   if (last < first) return 0;
-  const sample: readonly RaftLogEntry[] = storage.entries(first, last + 1, SAMPLE_BYTES);
-  const meter = new LogMeter(first, first - 1, 0);
-  meter.append(sample);
-  return meter.bytes(first - 1, first - 1 + sample.length) / sample.length;
+  const sample = storage.entries(first, last + 1, SAMPLE_BYTES);
+  return entriesSize(sample) / sample.length;
 }

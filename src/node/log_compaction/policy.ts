@@ -1,17 +1,10 @@
 /**
- * Log compaction policy. The log retains entries that active followers still need, up to a hard
- * limit; followers further behind get a snapshot. Compaction never passes the state machine's
- * durable index.
+ * The options of log compaction, and the estimate of the log's size that they are compared with.
  *
  * @module
  */
 
-import {
-  entrySize,
-  type PeerId,
-  type RaftLogEntry,
-  type ReplicationStatus,
-} from "../../raft/mod.ts";
+import { entrySize, type RaftLogEntry } from "../../raft/mod.ts";
 import { checkIntegers } from "../contract/limits.ts";
 
 /** Log compaction thresholds and retention. */
@@ -176,48 +169,4 @@ export class LogMeter {
     const share = Math.min(1, (index - before.index) / (after.index - before.index));
     return before.total + share * (after.total - before.total);
   }
-}
-
-/** Inputs to the compaction policy. */
-export interface CompactionInput {
-  readonly firstIndex: number;
-  readonly lastApplied: number;
-  readonly meter: LogMeter;
-  /** The lowest index still needed by a follower or an outgoing snapshot. */
-  readonly neededIndex: number;
-}
-
-/** Whether the log is long enough to be compacted. */
-export function isCompactionDue(
-  input: Pick<CompactionInput, "firstIndex" | "lastApplied" | "meter">,
-  options: CheckedCompaction,
-): boolean {
-  const { firstIndex, lastApplied, meter } = input;
-  return lastApplied - firstIndex + 1 > options.entriesMax ||
-    meter.bytes(firstIndex - 1, lastApplied) > options.bytesMax;
-}
-
-/** Returns the index to compact up to. The caller must cap it at the durable index. */
-export function compactionTarget(input: CompactionInput, options: CheckedCompaction): number {
-  const { lastApplied, meter, neededIndex } = input;
-  const behind = (entries: number, bytes: number): number =>
-    Math.max(lastApplied - entries, meter.lowestWithin(bytes, lastApplied));
-  const wanted = behind(options.keepEntries, options.keepBytes);
-  const hard = behind(options.laggingEntriesMax, options.laggingBytesMax);
-  return Math.min(wanted, Math.max(neededIndex, hard));
-}
-
-/** Returns the lowest index that an active follower needs, or `Infinity` if there is none. */
-export function neededByFollowers(
-  isAlive: (id: PeerId) => boolean,
-  self: PeerId,
-  progress: ReadonlyMap<PeerId, ReplicationStatus> | undefined,
-): number {
-  let needed = Infinity;
-  for (const [id, replica] of progress ?? []) {
-    if (id === self || !isAlive(id)) continue;
-    const index = replica.state === "snapshot" ? replica.pendingSnapshot : replica.matchIndex;
-    needed = Math.min(needed, index);
-  }
-  return needed;
 }
