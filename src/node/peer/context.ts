@@ -11,10 +11,11 @@ import type { PeerCounters } from "../contract/status.ts";
 import type { AppendQueue } from "./append_queue.ts";
 import type { Peer } from "./peer.ts";
 
-type Shared = "id" | "epoch" | "storage" | "electionTick" | "heartbeatTick" | "nodeOf" | "logger";
+type Identity = "id" | "epoch" | "storage" | "nodeOf";
+type Settings = "electionTick" | "heartbeatTick" | "wallMs" | "logger";
 
 /** Shared dependencies. A component declares only the other components that it also needs. */
-export interface PeerContext extends Required<Pick<PeerOptions, Shared>> {
+export interface PeerContext extends Required<Pick<PeerOptions, Identity | Settings>> {
   readonly peer: Peer;
   /** Prefix for log lines. */
   readonly name: string;

@@ -6,14 +6,10 @@
  */
 
 import {
-  CompactedError,
-  type ConfState,
   type LogStorage,
-  type MemberList,
   RawNode,
   type SnapshotMetadata,
   SnapshotTemporarilyUnavailableError,
-  UnavailableError,
 } from "../../raft/mod.ts";
 import type { CheckedLimits } from "../contract/limits.ts";
 import type { PeerOptions } from "../contract/peer_options.ts";
@@ -23,17 +19,14 @@ export const ELECTION_TICK_DEFAULT = 10;
 
 const NO_BYTES = new Uint8Array(0);
 
+/** Returns the metadata of a snapshot taken now, or undefined if unavailable. */
+type Describe = () => SnapshotMetadata | undefined;
+
 /**
  * Wraps the log for the Raft core. Raises the stored commit index to `lastApplied`, because commit
  * index updates are written lazily and may have been lost.
- *
- * @param describe Returns the metadata of a snapshot taken now, or undefined if unavailable.
  */
-export function coreStorage(
-  storage: LogStorage,
-  lastApplied: number,
-  describe: () => SnapshotMetadata | undefined,
-): LogStorage {
+function coreStorage({ storage, lastApplied }: PeerOptions, describe: Describe): LogStorage {
   const { hardState, confState } = storage.initialState();
   const commitIndex = Math.max(hardState.commitIndex, lastApplied);
   return {
@@ -50,36 +43,20 @@ export function coreStorage(
   };
 }
 
-/** Returns the metadata of a snapshot at `index`, or undefined if the log lacks that index. */
-export function describeSnapshot(
-  storage: LogStorage,
-  index: number,
-  confState: ConfState,
-  members: MemberList,
-): SnapshotMetadata | undefined {
-  try {
-    return { index, term: storage.term(index), confState, members };
-  } catch (error) {
-    if (error instanceof CompactedError || error instanceof UnavailableError) return undefined;
-    throw error;
-  }
-}
-
 /**
  * Creates a Raft core with asynchronous storage writes.
  *
- * @param storage The result of `coreStorage`.
  * @throws ConfigError if an option is invalid.
  * @throws RaftInvariantError if the storage is inconsistent.
  */
 export function createCore(
   options: PeerOptions,
-  storage: LogStorage,
   limits: CheckedLimits,
+  describe: Describe,
 ): RawNode {
   return new RawNode({
     id: options.id,
-    storage,
+    storage: coreStorage(options, describe),
     random: options.random,
     electionTick: options.electionTick ?? ELECTION_TICK_DEFAULT,
     heartbeatTick: options.heartbeatTick ?? 1,

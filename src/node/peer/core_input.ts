@@ -56,7 +56,6 @@ interface CoreInputDeps extends PeerContext {
   readonly lostLog: LogLossDetector;
   readonly history: CommittedHistory;
   readonly commitNotifier: CommitNotifier;
-  readonly wallMs: () => number;
 }
 
 /** Validates incoming messages and passes them to the Raft core. */
@@ -86,19 +85,12 @@ export class CoreInput {
     counters.messagesReceived++;
     if (!lostLog.admits(message)) return;
     const rejection = this.rejectionOf(message) ?? this.#rejectionOfForged(message);
-    if (rejection !== undefined) return this.reject(rejection, effects);
+    if (rejection !== undefined) return this.#reject(rejection, effects);
     if (message.type === "propose") return this.#receiveProposals(message, effects);
     commitNotifier.handleResponse(message, effects.messages);
     // A replica without a log must not count toward a ReadIndex quorum.
     const isSilenced = !this.#hasLog && message.type === "heartbeat";
     this.step(isSilenced ? createMessage({ ...message, context: undefined }) : message, effects);
-  }
-
-  /** Timestamps and proposes local commands. Throws if the core drops them. */
-  propose(entries: { command: Uint8Array; context: Uint8Array }[]): void {
-    const timeMs = this.#deps.wallMs();
-    for (const { context } of entries) setTime(context, timeMs);
-    this.#deps.core.proposeBatch(entries);
   }
 
   /** Handles a snapshot message once its data has fully arrived. */
@@ -140,7 +132,7 @@ export class CoreInput {
       return;
     }
     if (message.type !== "heartbeat" || message.commit <= storage.lastIndex()) {
-      return this.reject(error, effects);
+      return this.#reject(error, effects);
     }
     // A heartbeat's commit index never exceeds what the follower acknowledged, so this log has lost
     // entries.
@@ -151,7 +143,7 @@ export class CoreInput {
   }
 
   /** Counts and reports a rejected message. */
-  reject(error: RaftError, effects: PeerEffects): void {
+  #reject(error: RaftError, effects: PeerEffects): void {
     this.#deps.counters.messagesRejected++;
     effects.messageErrors.push(error);
   }
@@ -176,18 +168,18 @@ export class CoreInput {
     const { softState, hardState } = this.#deps.core.basicStatus();
     if (softState.role !== "leader") {
       const text = "a proposal was forwarded to a member that is not the leader";
-      return this.reject(new PeerMessageError("NOT_LEADING", text), effects);
+      return this.#reject(new PeerMessageError("NOT_LEADING", text), effects);
     }
     const { members } = this.#deps.peer;
     const reused = message.entries.map((entry) => reusedBy(entry, members)).find(Boolean);
     if (reused !== undefined) {
       const text = `the membership change reuses ID ${reused} of a removed member`;
-      return this.reject(new PeerMessageError("PEER_ID_USED", text), effects);
+      return this.#reject(new PeerMessageError("PEER_ID_USED", text), effects);
     }
     const fresh = this.#forwarded.filter(message, hardState.currentTerm);
     if (fresh !== message) {
       const text = "a forwarded proposal is a duplicate or belongs to another term";
-      this.reject(new PeerMessageError("STALE_PROPOSAL", text), effects);
+      this.#reject(new PeerMessageError("STALE_PROPOSAL", text), effects);
     }
     if (fresh === undefined) return;
     const isTransferring = this.#deps.core.basicStatus().leadTransferee !== NO_PEER;

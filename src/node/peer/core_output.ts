@@ -13,7 +13,6 @@ import type { CoreInput } from "./core_input.ts";
 import type { DiskWatchdog } from "./disk_watchdog.ts";
 import type { PeerEffects } from "../contract/events.ts";
 import type { LogLossDetector } from "./log_loss.ts";
-import type { MemberChanges } from "./member_changes.ts";
 import type { ReadQueue } from "./reads.ts";
 import type { ReplicaState } from "./replica_state.ts";
 
@@ -23,7 +22,6 @@ interface CoreOutputDeps extends PeerContext {
   readonly state: ReplicaState;
   readonly commitNotifier: CommitNotifier;
   readonly reads: ReadQueue;
-  readonly changes: MemberChanges;
   readonly lostLog: LogLossDetector;
   readonly disk: DiskWatchdog;
   readonly input: CoreInput;
@@ -94,8 +92,7 @@ export class CoreOutput {
   }
 
   #append(message: Message, effects: PeerEffects): readonly Message[] {
-    const { changes, appends, applies, state } = this.#deps;
-    changes.appended(message.entries);
+    const { appends, applies, state } = this.#deps;
     const responses = appends.push(message, effects.appends);
     if (message.snapshot !== undefined) {
       const work = effects.appends[effects.appends.length - 1];

@@ -84,9 +84,8 @@ export function operationOf({ kind }: MemberChange): string {
 
 interface Pending {
   readonly request: MemberChangeRequest;
-  readonly sequence: number;
-  /** Log index of the change. 0 until the entry appears in a log write. */
-  index: number;
+  /** Log index of the change, or 0 if the core replaced it with an empty entry. */
+  readonly index: number;
   applied: boolean;
 }
 
@@ -97,6 +96,7 @@ export class MemberChanges {
   /** Whether a follower has responded since messages to it were lost. Absent if it never has. */
   readonly #isReachable = new Map<PeerId, boolean>();
   #pending: Pending | undefined;
+  /** Sequence number of the latest proposed change. */
   #sequence = 0;
 
   constructor(deps: PeerContext) {
@@ -234,20 +234,21 @@ export class MemberChanges {
   #propose(request: MemberChangeRequest, change: LoggedChange, status: Status): Outcome {
     const repairs = change.kind === "repair" ? this.#repairs(change.request, status) : undefined;
     if (repairs instanceof MembershipError) return repairs;
-    const sequence = ++this.#sequence;
+    const { id, epoch, core, peer } = this.#deps;
     const context = encodeChangeContext({
-      id: [this.#deps.id, this.#deps.epoch, sequence],
+      id: [id, epoch, ++this.#sequence],
       members: request.members(),
       repairs,
       ...(change.kind === "upgrade" && { versions: change.versions, isFinal: change.isFinal }),
     });
     try {
-      this.#deps.core.proposeConfChange(encode(change, status, this.#deps.peer.members, context));
+      core.proposeConfChange(encode(change, status, peer.members, context));
     } catch (error) {
       if (!(error instanceof ProposalDroppedError || error instanceof ConfChangeError)) throw error;
       return new MembershipError("NOT_ACCEPTED", error.message, false);
     }
-    this.#pending = { request, sequence, index: 0, applied: false };
+    const [entry] = core.logEntries(status.lastIndex + 1, 0);
+    this.#pending = { request, index: this.#isPending(entry) ? entry.index : 0, applied: false };
     return undefined;
   }
 
@@ -264,14 +265,7 @@ export class MemberChanges {
     });
   }
 
-  /** Records the log index of the pending change if it is among the entries being written. */
-  appended(entries: readonly RaftLogEntry[]): void {
-    const pending = this.#pending;
-    if (pending === undefined || pending.index !== 0) return;
-    pending.index = entries.find((entry) => this.#isPending(entry))?.index ?? 0;
-  }
-
-  /** Rejects the pending change if the core did not append it. Call after processing `Ready`. */
+  /** Rejects the pending change if the core did not append it. */
   settleRejected(effects: PeerEffects): void {
     const pending = this.#pending;
     if (pending === undefined || pending.index !== 0) return;
@@ -300,7 +294,7 @@ export class MemberChanges {
   }
 
   /** Counts a tick, and rejects the requests whose deadline has passed. */
-  expire(now: number, effects: PeerEffects): void {
+  tick(now: number, effects: PeerEffects): void {
     if (!this.isPending) return;
     this.#end(
       ({ deadline }) => deadline <= now,
@@ -353,7 +347,7 @@ export class MemberChanges {
     const { context } = decodeConfChange(entry.type, entry.command);
     const id = decodeChangeContext(context)?.id;
     return id !== undefined && id[0] === this.#deps.id && id[1] === this.#deps.epoch &&
-      id[2] === this.#pending?.sequence;
+      id[2] === this.#sequence;
   }
 
   #rejection(queued: Queued, change: LoggedChange, status: Status): Outcome {

@@ -10,6 +10,7 @@
  */
 
 import {
+  CompactedError,
   type MemberList,
   type MemberRecord,
   type Message,
@@ -22,13 +23,14 @@ import {
   type Role,
   SILENT_LOGGER,
   type SnapshotMetadata,
+  UnavailableError,
   type Versions,
 } from "../../raft/mod.ts";
 import { FollowerActivity } from "./follower_activity.ts";
 import { FollowerPacing } from "./follower_pacing.ts";
 import { AppendQueue } from "./append_queue.ts";
 import { ApplyQueue } from "./apply_queue.ts";
-import { coreStorage, createCore, describeSnapshot, ELECTION_TICK_DEFAULT } from "./core.ts";
+import { createCore, ELECTION_TICK_DEFAULT } from "./core.ts";
 import { CommitNotifier } from "./commit_notifier.ts";
 import type { PeerContext } from "./context.ts";
 import { CoreInput } from "./core_input.ts";
@@ -79,6 +81,8 @@ export class Peer {
   readonly nodeId: number;
   /** ID of the replica's region. */
   readonly regionId: number;
+  /** The versions that this replica supports. */
+  readonly versions: Versions;
   /**
    * Replica counters since startup.
    * @internal
@@ -117,7 +121,6 @@ export class Peer {
   /** The highest term among entries that were skipped for lack of state. */
   #skippedTerm = 0;
   #leaderlessTicks = 0;
-  readonly #versions: Versions;
   /** False once the region is known not to be new. */
   #mayBeNew = true;
   /** The last term whose leader was found to record no first version. */
@@ -145,9 +148,8 @@ export class Peer {
     const limits = checkLimits(options.limits);
     const base = storage.firstIndex() - 1;
     const lastApplied = Math.max(options.lastApplied, base);
-    const versions = this.#versions = options.versions ?? NO_VERSIONS;
-    const log = coreStorage(storage, lastApplied, () => this.snapshotMetadata(this.lastApplied));
-    const appends = new AppendQueue(log.initialState().hardState, counters);
+    const versions = this.versions = options.versions ?? NO_VERSIONS;
+    const appends = new AppendQueue(storage.initialState().hardState, counters);
     const members = storage.members();
     const state = this.#state = new ReplicaState(id, options.lastApplied < base, members);
     const applied = {
@@ -159,22 +161,24 @@ export class Peer {
       versions,
     };
     const applies = this.#applies = new ApplyQueue(applied, counters);
-    const core = this.#core = createCore({ ...options, lastApplied }, log, limits);
+    const describe = () => this.snapshotMetadata(this.lastApplied);
+    const core = this.#core = createCore({ ...options, lastApplied }, limits, describe);
     const name = `region ${this.regionId} peer ${id}:`;
-    const settings = { id, epoch, electionTick, heartbeatTick, limits, nodeOf, logger, name };
-    const context = this.#context = { peer: this, core, storage, appends, counters, ...settings };
+    const settings = { id, epoch, electionTick, heartbeatTick, limits, nodeOf, wallMs, logger };
+    const context = { peer: this, name, core, storage, appends, counters, ...settings };
+    this.#context = context;
     this.#logProblem();
     const history = new CommittedHistory(context);
     const disk = this.#disk = new DiskWatchdog(context);
     const reads = this.#reads = new ReadQueue(context, history);
-    const changes = this.#changes = new MemberChanges(context);
+    this.#changes = new MemberChanges(context);
     const lostLog = this.#lostLog = new LogLossDetector(context);
     const commitNotifier = this.#commitNotifier = new CommitNotifier(() =>
       this.#proposals.count > 0 || reads.count > 0 || isWatched()
     );
     const shared = { lostLog, commitNotifier, ...context };
-    const input = this.#input = new CoreInput({ history, wallMs, ...shared });
-    this.#output = new CoreOutput({ applies, state, reads, changes, disk, input, ...shared });
+    const input = this.#input = new CoreInput({ history, ...shared });
+    this.#output = new CoreOutput({ applies, state, reads, disk, input, ...shared });
     this.#proposals = new ProposalQueue(context);
     this.#activity = new FollowerActivity(electionTick);
     const voters = () => core.status().confState.voters;
@@ -382,7 +386,7 @@ export class Peer {
     const isTransferring = this.#basic.leadTransferee !== NO_PEER;
     if (leader === NO_PEER || isTransferring || this.#disk.isSilent) return;
     try {
-      this.#proposals.submit(this.term, (entries) => this.#input.propose(entries));
+      this.#proposals.submit(this.term);
     } catch (error) {
       if (!(error instanceof ProposalDroppedError)) throw error;
       this.#context.logger.debug(`${this.#context.name} proposals are delayed: ${error.reason}`);
@@ -403,14 +407,19 @@ export class Peer {
   /**
    * Returns the metadata of a snapshot at `index`, which must already have been passed to the state
    * machine. Returns undefined if nothing is applied, a later configuration change is being
-   * applied, or a snapshot is being installed.
+   * applied, a snapshot is being installed, or the log lacks that index.
    */
   snapshotMetadata(index: number): SnapshotMetadata | undefined {
     if (index === 0 || this.phase !== "serving" || index < this.#applies.confStateIndex) {
       return undefined;
     }
     const { confState } = this.#core.status();
-    return describeSnapshot(this.#context.storage, index, confState, this.members);
+    try {
+      return { index, term: this.#context.storage.term(index), confState, members: this.members };
+    } catch (error) {
+      if (error instanceof CompactedError || error instanceof UnavailableError) return undefined;
+      throw error;
+    }
   }
 
   /** See `RawNode.logEntries`. */
@@ -423,11 +432,6 @@ export class Peer {
     return this.#applies.members;
   }
 
-  /** The versions that this replica supports. */
-  get versions(): Versions {
-    return this.#versions;
-  }
-
   /** The region's agreed versions, as of `confStateIndex`. */
   get agreedVersions(): Versions {
     return agreedVersions(this.members);
@@ -438,7 +442,7 @@ export class Peer {
    * version. A command thus precedes it only if some member sets no version.
    */
   get awaitsVersion(): boolean {
-    return this.#mayBeNew && !isUnversioned(this.#versions) &&
+    return this.#mayBeNew && !isUnversioned(this.versions) &&
       this.#unversionedTerm !== this.term && this.#isNew;
   }
 
@@ -534,14 +538,14 @@ export class Peer {
     const core = describeCore(this.#core.status(), this.#context.nodeOf);
     // The leader does not wait for a replica of a new region, nor for one that is still joining.
     const isAsked = !this.#isNew && [...core.voters, ...core.learners].includes(this.id);
-    const limit = isAsked ? this.members.announced ?? this.agreedVersions : this.#versions;
+    const limit = isAsked ? this.members.announced ?? this.agreedVersions : this.versions;
     return {
       regionId: this.regionId,
       peerId: this.id,
       nodeId: this.nodeId,
       ...core,
       lastApplied: this.lastApplied,
-      version: this.#versions.version,
+      version: this.versions.version,
       clusterVersion: version,
       machineRelease: { version: machineVersion, build },
       rollbackLimit: { version: limit.version, machineVersion: limit.machineVersion },
@@ -640,10 +644,7 @@ export class Peer {
   }
 
   #tick(now: number, effects: PeerEffects): void {
-    for (const waiting of [this.#proposals, this.#reads, this.#changes]) {
-      waiting.expire(now, effects);
-    }
-    this.#reads.tick();
+    for (const waiting of [this.#proposals, this.#reads, this.#changes]) waiting.tick(now, effects);
     const write = this.#context.appends.tick();
     if (write !== undefined) effects.appends.push(write);
     this.#disk.check();

@@ -18,6 +18,7 @@ import {
   decodeProposalId,
   encodeProposalId,
   type ProposalId,
+  setTime,
 } from "../common/envelope.ts";
 import {
   CancelledError,
@@ -30,9 +31,6 @@ import {
 import type { AppliedProposal, PeerEffects, ProposalRequest } from "../contract/events.ts";
 import type { CheckedLimits } from "../contract/limits.ts";
 import type { PeerContext } from "./context.ts";
-
-/** Submits the entries of one proposal message. Throws if they are dropped. */
-export type Propose = (entries: { command: Uint8Array; context: Uint8Array }[]) => void;
 
 /** The pending proposals of a replica. */
 export class ProposalQueue {
@@ -105,15 +103,16 @@ export class ProposalQueue {
 
   /**
    * Submits all queued proposals to the leader of `term` in as few messages as the limits allow. If
-   * `propose` throws, the batch was not appended and stays queued.
+   * the core throws, the batch was not appended and stays queued.
    */
-  submit(term: number, propose: Propose): void {
-    const { counters } = this.#deps;
+  submit(term: number): void {
+    const { core, counters, wallMs } = this.#deps;
     while (this.#waiting.size > 0 && !this.#isPaused) {
       const batch = this.#nextBatch();
-      propose(batch.map((proposal) => ({
+      const timeMs = wallMs();
+      core.proposeBatch(batch.map((proposal) => ({
         command: proposal.command,
-        context: this.#contextOf(proposal, term),
+        context: this.#contextOf(proposal, term, timeMs),
       })));
       counters.proposalMessages++;
       counters.proposalEntries += batch.length;
@@ -161,9 +160,10 @@ export class ProposalQueue {
     return this.#submitted.get(id.sequence);
   }
 
-  #contextOf({ command, session, sequence }: ProposalRequest, term: number): Uint8Array {
+  #contextOf({ command, session, sequence }: ProposalRequest, term: number, timeMs: number) {
     const { id, epoch } = this.#deps;
     const context = encodeProposalId(id, epoch, sequence, term, session);
+    setTime(context, timeMs);
     return command === CHECK_COMMAND ? asCheck(context) : context;
   }
 
@@ -209,8 +209,8 @@ export class ProposalQueue {
     for (const proposal of this.#submitted.values()) proposal.term = Number.MAX_SAFE_INTEGER;
   }
 
-  /** Rejects proposals whose deadline has passed, and resumes submission. Called every tick. */
-  expire(now: number, effects: PeerEffects): void {
+  /** Rejects proposals whose deadline has passed, and resumes submission. */
+  tick(now: number, effects: PeerEffects): void {
     this.#isPaused = false;
     if (now < this.#earliestDeadline) return;
     let earliest = Infinity;

@@ -99,11 +99,6 @@ export class ReadQueue {
     this.#waiting.push(read);
   }
 
-  /** Advances the retry timer of the latest round. */
-  tick(): void {
-    this.#latest.ticks++;
-  }
-
   /** Time at which queued reads are due for a pipelined round, or `Infinity` if none is planned. */
   get nextRoundAt(): number {
     if (this.#waiting.length === 0 || this.#roundsInFlight >= PIPELINE_DEPTH) return Infinity;
@@ -172,8 +167,9 @@ export class ReadQueue {
     }
   }
 
-  /** Rejects reads whose deadline has passed. */
-  expire(now: number, effects: PeerEffects): void {
+  /** Advances the retry timer of the latest round, and rejects reads whose deadline has passed. */
+  tick(now: number, effects: PeerEffects): void {
+    this.#latest.ticks++;
     if (now < this.#earliestDeadline) return;
     this.#earliestDeadline = Infinity;
     for (const read of this.#open()) {
