@@ -44,7 +44,7 @@ export class CommitNotifier {
       messages.push(createMessage({ ...message, context: NO_WAITERS }));
       return;
     }
-    const follower = this.#followerOf(message.to, message.term);
+    const follower = message.term === this.#term ? this.#followers.get(message.to) : undefined;
     if (follower !== undefined) {
       if (message.type === "append" && message.entries.length === 0 && follower.deferralsLeft > 0) {
         follower.deferralsLeft--;
@@ -78,10 +78,6 @@ export class CommitNotifier {
   /** Sends all withheld notifications, before a membership change can disconnect a follower. */
   flushAll(messages: Message[]): void {
     for (const follower of this.#followers.values()) this.#flush(follower, messages);
-  }
-
-  #followerOf(id: PeerId, term: number): Follower | undefined {
-    return term === this.#term ? this.#followers.get(id) : undefined;
   }
 
   #flush(follower: Follower, messages: Message[]): void {

@@ -10,6 +10,7 @@
 
 import { createMessage, type Message, NO_PEER, type PeerId, type Status } from "../../raft/mod.ts";
 import type { NodeLiveness, NodeState } from "../contract/peer_options.ts";
+import { isMajority } from "../divergence/verdict.ts";
 import type { PeerContext } from "./context.ts";
 
 /** Idle ticks beyond a heartbeat interval before a leader quiesces or a follower wakes it. */
@@ -54,7 +55,9 @@ export class Quiescence {
 
   /** Whether the voters on nodes that are not down form a quorum. */
   get hasQuorum(): boolean {
-    return this.#isQuorum((id) => !this.isDown(id));
+    const { confState } = this.#deps.core.status();
+    const voters = [...confState.voters, ...confState.votersOutgoing];
+    return voters.length === 0 || isMajority(confState, voters.filter((id) => !this.isDown(id)));
   }
 
   /** Returns whether a peer's node has been silent for an election timeout. */
@@ -140,7 +143,7 @@ export class Quiescence {
     }
   }
 
-  #mayQuiesce({ id, hardState, lastIndex, leadTransferee, progress }: Status): boolean {
+  #mayQuiesce({ id, hardState, lastIndex, leadTransferee, progress, confState }: Status): boolean {
     if (hardState.commitIndex < lastIndex || leadTransferee !== NO_PEER) return false;
     if (!this.#isUnused || !this.#deps.peer.isSettled) return false;
     for (const [peerId, { state, matchIndex }] of progress!) {
@@ -149,20 +152,12 @@ export class Quiescence {
       if (!isCaughtUp || this.#stateOf(peerId) !== "up") return false;
     }
     // A deposed leader must stay awake until it learns of the new term.
-    const confirms = (peerId: PeerId) => this.#confirmedBy.includes(peerId) && !this.isDown(peerId);
-    return this.#isQuorum((peerId) => peerId === id || confirms(peerId));
+    return isMajority(confState, [id, ...this.#confirmedBy.filter((it) => !this.isDown(it))]);
   }
 
   /** Whether the state machine is intact and no request is pending. */
   get #isUnused(): boolean {
     return !this.#deps.peer.hasCallers && !this.#deps.peer.lacksState;
-  }
-
-  #isQuorum(includes: (peerId: PeerId) => boolean): boolean {
-    const { voters, votersOutgoing } = this.#deps.core.status().confState;
-    return [voters, votersOutgoing].every((ids) =>
-      ids.length === 0 || 2 * ids.filter(includes).length > ids.length
-    );
   }
 
   #quiesce(

@@ -41,8 +41,8 @@ export const REGION_MUTANTS: readonly Mutant[] = [
     ],
     [
       "quiescence: the leader does not confirm its leadership",
-      "this.#confirmedBy.includes(peerId) && ",
-      "",
+      "...this.#confirmedBy.filter(",
+      "...[...progress!.keys()].filter(",
     ],
   ]),
   ...mutantsOf("node/scheduling/liveness.ts", [
