@@ -5,14 +5,10 @@
  * @module
  */
 
+import type { InitialState } from "../../proto/generated/raft.ts";
 import { RaftError } from "../../raft/mod.ts";
 import { OverloadedError, StoppedError } from "../contract/errors.ts";
-import {
-  Bootstrap,
-  type BootstrapRecord,
-  type BootstrapReport,
-  type InitialState,
-} from "./protocol.ts";
+import { Bootstrap, type BootstrapRecord, type BootstrapReport } from "./protocol.ts";
 import {
   decodeBootstrapRecord,
   decodeBootstrapResponse,

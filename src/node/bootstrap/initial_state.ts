@@ -8,11 +8,11 @@
 import { createHash } from "node:crypto";
 import { isAbsolute, relative, resolve, sep } from "node:path";
 import { errorMessage } from "../../base/error_message.ts";
+import type { InitialState } from "../../proto/generated/raft.ts";
 import type { NodeStorage } from "../../storage/contract.ts";
 import { BootstrapError, StateMachineError } from "../contract/errors.ts";
 import type { DurableStateMachine, MachineDescriptor } from "../contract/state_machine.ts";
 import type { CheckedRegion } from "../resolved_options.ts";
-import type { InitialState } from "./protocol.ts";
 
 /** Returns the name of a state machine's data format. */
 export function formatOf(machine: DurableStateMachine): string {

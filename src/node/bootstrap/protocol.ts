@@ -27,18 +27,11 @@
  * @module
  */
 
+import type { InitialState } from "../../proto/generated/raft.ts";
 import { BootstrapError } from "../contract/errors.ts";
 
 /** Disk IDs of the initial members, sorted by node ID. */
 export type BootstrapDisks = readonly (readonly [nodeId: number, disk: string])[];
-
-/** Hash of a region's state machine at bootstrap. */
-export interface InitialState {
-  /** ID of the region. */
-  readonly regionId: number;
-  /** Hash of the state machine's content. */
-  readonly digest: string;
-}
 
 /** The durable bootstrap state of a node. */
 export interface BootstrapRecord {
@@ -52,23 +45,18 @@ export interface BootstrapRecord {
   readonly isBootstrapped: boolean;
 }
 
-/** The state that a node sends in bootstrap requests and responses. */
-export interface BootstrapReport {
-  /** The sender's disk ID. Changes on every restart until a record is saved. */
-  readonly disk: string;
-  /** Identifies the backup that the sender was restored from, or "" if none. */
-  readonly origin: string;
+/**
+ * The state that a node sends in bootstrap requests and responses. Its disk ID changes on every
+ * restart until a record is saved.
+ */
+export interface BootstrapReport extends BootstrapRecord {
   /** The sender's configured initial node IDs, ascending. Empty if it is joining. */
   readonly initialNodes: readonly number[];
-  /** Disk IDs that the sender has recorded, if any. */
-  readonly disks: BootstrapDisks;
   /**
    * Hashes of the sender's initial state machines. They must match for regions that both nodes
    * host.
    */
   readonly states?: readonly InitialState[];
-  /** Whether the sender has completed bootstrap. */
-  readonly isBootstrapped: boolean;
   /** In a response, whether the caller was removed from the cluster. */
   readonly isCallerRemoved?: boolean;
 }

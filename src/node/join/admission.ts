@@ -188,7 +188,9 @@ export class Admission {
       return { kind: "update", member: { ...record, name, address, joinToken } };
     }
     const former = learner ?? voter;
-    if (former !== undefined && !isGone(peer, former, join)) {
+    // A learner may be starting, so it gets no shorter wait.
+    const isSuperseded = learner === undefined && sharesEndpoint(address, voter?.address);
+    if (former !== undefined && !peer.isSilent(former.peerId, isSuperseded)) {
       return {
         refusal: `node ${former.nodeId} has the name "${name}" and still responds: ` +
           "stop it, or give this replica another name",
@@ -233,14 +235,4 @@ function refuseAutomatic(
     : `"${join.name}" was removed from the cluster. To let it in again, run ` +
       `\`flaredb member add ${join.address}\` or call addLearner`;
   return { refusal };
-}
-
-/** Returns whether a member has been silent for long enough to be succeeded by a replica. */
-function isGone(
-  leader: Peer,
-  { peerId, address, voter }: MemberStatus,
-  join: JoinRequest,
-): boolean {
-  // A learner may be starting, so it gets no shorter wait.
-  return leader.isSilent(peerId, voter && sharesEndpoint(join.address, address));
 }

@@ -270,15 +270,13 @@ function promotionOf({ peer }: Region, round: number): MemberChange | undefined 
 }
 
 function describe(change: MemberChange): string {
-  const id = (peerId: PeerId): string => `peer ${peerId}`;
   switch (change.kind) {
     case "promote":
-      return `${id(change.peerId)} has caught up and was promoted to voter`;
+      return `peer ${change.peerId} has caught up and was promoted to voter`;
     case "swap":
-      return `${id(change.promoted)} has caught up and replaced ` +
-        `${id(change.removed)}`;
+      return `peer ${change.promoted} has caught up and replaced peer ${change.removed}`;
     case "remove":
-      return `removed ${id(change.peerId)}, which is silent while the voter of its name responds`;
+      return `removed peer ${change.peerId}, which is silent while the voter of its name responds`;
     case "upgrade":
       return `the cluster is at version ${change.versions.version} ` +
         `and schema version ${change.versions.machineVersion}`;

@@ -59,11 +59,9 @@ export class UnknownPeers {
 
   /** Returns whether to accept a message of an unknown peer. If not, asks the known members. */
   admits(region: Region, type: MessageType, peerId: PeerId, nodeId: number): boolean {
-    if (!PROVISIONAL_TYPES.has(type) || !isProvisional(region, peerId, nodeId, this.#deps)) {
-      this.#inquire(region, peerId, nodeId);
-      return false;
-    }
-    return true;
+    if (PROVISIONAL_TYPES.has(type) && this.#isProvisional(region, peerId, nodeId)) return true;
+    this.#inquire(region, peerId, nodeId);
+    return false;
   }
 
   /**
@@ -81,6 +79,12 @@ export class UnknownPeers {
     this.#addresses.set(nodeId, address);
     if (this.#addresses.size > SENDERS_MAX) this.#addresses.delete(first(this.#addresses.keys()));
     return true;
+  }
+
+  /** Returns whether a peer is admitted. A replica with an active leader listens to no other. */
+  #isProvisional({ regionId, peer }: Region, peerId: PeerId, nodeId: number): boolean {
+    return this.#deps.directory.provisional(regionId).get(peerId) === nodeId &&
+      (peer.activeLeader === NO_PEER || peer.activeLeader === peerId);
   }
 
   #isStranded({ peer }: Region): boolean {
@@ -137,7 +141,7 @@ export class UnknownPeers {
       const { regionId } = region;
       for (const [peerId, nodeId] of directory.provisional(regionId)) {
         const isNeeded = !region.isStopped && directory.nodeOf(regionId, peerId) === 0 &&
-          isProvisional(region, peerId, nodeId, this.#deps);
+          this.#isProvisional(region, peerId, nodeId);
         if (isNeeded) nodes.add(nodeId);
         else directory.revoke(regionId, peerId);
       }
@@ -154,18 +158,6 @@ export class UnknownPeers {
       if (address !== undefined) transport.addNode(nodeId, address);
     }
   }
-}
-
-/** Returns whether a peer is admitted. A replica with an active leader listens to no other. */
-function isProvisional(
-  { regionId, peer }: Region,
-  peerId: PeerId,
-  nodeId: number,
-  { directory }: UnknownPeersDeps,
-): boolean {
-  const { activeLeader } = peer;
-  return directory.provisional(regionId).get(peerId) === nodeId &&
-    (activeLeader === NO_PEER || activeLeader === peerId);
 }
 
 /** Returns whether a known member's answer shows that the region does not need the unknown peer. */

@@ -48,17 +48,17 @@ export const REGION_MUTANTS: readonly Mutant[] = [
   ...mutantsOf("node/scheduling/liveness.ts", [
     [
       "quiescence: the loss of a node wakes nothing",
-      'if (state !== "up") listener.lost(nodeId);',
+      'if (state !== "up") this.#scheduler.lost(nodeId);',
       "",
     ],
     [
       "quiescence: the restart of a node wakes no follower",
-      "if (hasRestarted) this.#listener.lost(nodeId);",
+      "if (hasRestarted) this.#scheduler.lost(nodeId);",
       "",
     ],
     [
       "quiescence: the return of a node wakes no leader",
-      "if (!isDown) listener.recovered(nodeId);",
+      "if (!isDown) this.#scheduler.recovered(nodeId);",
       "",
     ],
     [
