@@ -67,7 +67,7 @@ function toMessage(report: BootstrapReport): pb.BootstrapReport {
  * @throws NodeRequestError if it is invalid.
  */
 export function readBootstrapReport(message: pb.BootstrapReport): BootstrapReport {
-  const { diskId, origin, initialNodes, complete, states } = message;
+  const { diskId, origin, initialNodes, complete, states, isCallerRemoved } = message;
   const disks = message.disks.map(({ nodeId, diskId }) => [nodeId, diskId] as const);
   if (!isDisk(diskId) || !isDisks(disks) || !initialNodes.every(isId)) {
     throw new NodeRequestError(
@@ -75,7 +75,6 @@ export function readBootstrapReport(message: pb.BootstrapReport): BootstrapRepor
     );
   }
   const report = { disk: diskId, origin, initialNodes, disks, isBootstrapped: complete };
-  const { isCallerRemoved } = message;
   return {
     ...report,
     ...(states.length > 0 && { states }),

@@ -159,7 +159,7 @@ export class BootstrapCoordinator {
 
   /** Starts polling the other nodes. The transport must be running. */
   start(): void {
-    if (!this.#isComplete) this.#proceed();
+    this.#proceed();
   }
 
   /** Times out queued requests and starts a polling round when one is due. */

@@ -10,6 +10,7 @@ import type { PeerOptions } from "../contract/peer_options.ts";
 import type { PeerCounters } from "../contract/status.ts";
 import type { AppendQueue } from "./append_queue.ts";
 import type { Peer } from "./peer.ts";
+import type { ReplicaState } from "./replica_state.ts";
 
 type Identity = "id" | "epoch" | "storage" | "nodeOf";
 type Settings = "electionTick" | "heartbeatTick" | "wallMs" | "logger";
@@ -20,6 +21,7 @@ export interface PeerContext extends Required<Pick<PeerOptions, Identity | Setti
   /** Prefix for log lines. */
   readonly name: string;
   readonly core: RawNode;
+  readonly state: ReplicaState;
   readonly appends: AppendQueue;
   readonly limits: CheckedLimits;
   readonly counters: PeerCounters;

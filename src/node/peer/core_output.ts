@@ -5,7 +5,7 @@
  * @module
  */
 
-import { createMessage, type Message, type Snapshot } from "../../raft/mod.ts";
+import { createMessage, type Message } from "../../raft/mod.ts";
 import type { ApplyQueue } from "./apply_queue.ts";
 import type { CommitNotifier } from "./commit_notifier.ts";
 import type { PeerContext } from "./context.ts";
@@ -14,12 +14,10 @@ import type { DiskWatchdog } from "./disk_watchdog.ts";
 import type { PeerEffects } from "../contract/events.ts";
 import type { LogLossDetector } from "./log_loss.ts";
 import type { ReadQueue } from "./reads.ts";
-import type { ReplicaState } from "./replica_state.ts";
 
 /** Dependencies of a `CoreOutput`. */
 interface CoreOutputDeps extends PeerContext {
   readonly applies: ApplyQueue;
-  readonly state: ReplicaState;
   readonly commitNotifier: CommitNotifier;
   readonly reads: ReadQueue;
   readonly lostLog: LogLossDetector;
@@ -30,8 +28,8 @@ interface CoreOutputDeps extends PeerContext {
 /** Converts the Raft core's output to effects. */
 export class CoreOutput {
   readonly #deps: CoreOutputDeps;
-  /** The snapshot being installed, and the ID of its write. */
-  #snapshot: { readonly appendId: number; readonly snapshot: Snapshot } | undefined;
+  /** The index of the snapshot being installed, and the ID of its write. */
+  #snapshot: { readonly appendId: number; readonly index: number } | undefined;
 
   constructor(deps: CoreOutputDeps) {
     this.#deps = deps;
@@ -82,7 +80,7 @@ export class CoreOutput {
     const responses = appends.complete(id);
     let superseded: readonly Message[] = [];
     if (this.#snapshot?.appendId === id) {
-      const { index } = this.#snapshot.snapshot.metadata;
+      const { index } = this.#snapshot;
       superseded = applies.restored(index);
       restored(index);
       this.#snapshot = undefined;
@@ -96,7 +94,7 @@ export class CoreOutput {
     const responses = appends.push(message, effects.appends);
     if (message.snapshot !== undefined) {
       const work = effects.appends[effects.appends.length - 1];
-      this.#snapshot = { appendId: work.id, snapshot: message.snapshot };
+      this.#snapshot = { appendId: work.id, index: message.snapshot.metadata.index };
       applies.supersede(message.snapshot.metadata);
       state.replacing();
     }

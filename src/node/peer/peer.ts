@@ -165,7 +165,7 @@ export class Peer {
     const core = this.#core = createCore({ ...options, lastApplied }, limits, describe);
     const name = `region ${this.regionId} peer ${id}:`;
     const settings = { id, epoch, electionTick, heartbeatTick, limits, nodeOf, wallMs, logger };
-    const context = { peer: this, name, core, storage, appends, counters, ...settings };
+    const context = { peer: this, name, core, state, storage, appends, counters, ...settings };
     this.#context = context;
     this.#logProblem();
     const history = new CommittedHistory(context);
@@ -178,14 +178,13 @@ export class Peer {
     );
     const shared = { lostLog, commitNotifier, ...context };
     const input = this.#input = new CoreInput({ history, ...shared });
-    this.#output = new CoreOutput({ applies, state, reads, disk, input, ...shared });
+    this.#output = new CoreOutput({ applies, reads, disk, input, ...shared });
     this.#proposals = new ProposalQueue(context);
     this.#activity = new FollowerActivity(electionTick);
     const voters = () => core.status().confState.voters;
     this.#pacing = new FollowerPacing(voters, limits.appendBytesMax, counters);
     const isAlive = (peerId: PeerId) => this.isAlive(peerId);
     this.#snapshotRequests = new SnapshotRequests({
-      state,
       isSnapshotFailing,
       isAlive,
       missesRebuildEnd: (peerId) =>
