@@ -4,20 +4,34 @@
  * @module
  */
 
-import type { RawNode } from "../../raft/mod.ts";
+import type { MemberList, MemberRecord, PeerId, RawNode, Versions } from "../../raft/mod.ts";
 import type { CheckedLimits } from "../contract/limits.ts";
 import type { PeerOptions } from "../contract/peer_options.ts";
 import type { PeerCounters } from "../contract/status.ts";
 import type { AppendQueue } from "./append_queue.ts";
-import type { Peer } from "./peer.ts";
 import type { ReplicaState } from "./replica_state.ts";
+
+/** What components read from their `Peer`, which documents each member. */
+interface PeerView {
+  readonly members: MemberList;
+  readonly confStateIndex: number;
+  readonly agreedVersions: Versions;
+  readonly awaitsVersion: boolean;
+  readonly hasAppliedTerm: boolean;
+  readonly hasCallers: boolean;
+  readonly isSettled: boolean;
+  readonly successor: PeerId;
+  recordOf(peerId: PeerId): MemberRecord | undefined;
+  isRemoved(peerId: PeerId): boolean;
+  isAlive(peerId: PeerId): boolean;
+}
 
 type Identity = "id" | "epoch" | "storage" | "nodeOf";
 type Settings = "electionTick" | "heartbeatTick" | "wallMs" | "logger";
 
 /** Shared dependencies. A component declares only the other components that it also needs. */
 export interface PeerContext extends Required<Pick<PeerOptions, Identity | Settings>> {
-  readonly peer: Peer;
+  readonly peer: PeerView;
   /** Prefix for log lines. */
   readonly name: string;
   readonly core: RawNode;

@@ -157,7 +157,7 @@ export class Quiescence {
 
   /** Whether the state machine is intact and no request is pending. */
   get #isUnused(): boolean {
-    return !this.#deps.peer.hasCallers && !this.#deps.peer.lacksState;
+    return !this.#deps.peer.hasCallers && this.#deps.state.serves;
   }
 
   #quiesce(

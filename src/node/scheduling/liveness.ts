@@ -9,10 +9,17 @@ import type { Message } from "../../raft/mod.ts";
 import { nodeHeartbeat } from "../../transport/contract.ts";
 import type { NodeLiveness, NodeState } from "../contract/peer_options.ts";
 import type { NodeContext } from "../node_context.ts";
-import type { Scheduler } from "./scheduler.ts";
 
 /** Handshake feature of a node that sends node heartbeats and understands quiescence. */
 export const QUIESCENCE_FEATURE = "quiescence";
+
+/** Receives changes in the liveness of other nodes. */
+export interface LivenessListener {
+  /** The node went down or restarted, so its quiesced leaders may be gone. */
+  lost(nodeId: number): void;
+  /** Contact with the node was interrupted, so it may have missed entries or voted for others. */
+  recovered(nodeId: number): void;
+}
 
 class RemoteNode {
   state: NodeState = "unsupported";
@@ -30,13 +37,13 @@ export class Liveness implements NodeLiveness {
   /** Positive, and different on each start. */
   readonly incarnation: number;
   readonly #deps: NodeContext;
-  readonly #scheduler: Scheduler;
+  readonly #listener: LivenessListener;
   readonly #nodes = new Map<number, RemoteNode>();
   #ticks = 0;
 
-  constructor(deps: NodeContext, scheduler: Scheduler) {
+  constructor(deps: NodeContext, listener: LivenessListener) {
     this.#deps = deps;
-    this.#scheduler = scheduler;
+    this.#listener = listener;
     this.incarnation = 1 + deps.entropy();
   }
 
@@ -64,8 +71,8 @@ export class Liveness implements NodeLiveness {
     if (!hasRestarted && !hasMissedUs) return;
     node.incarnation = incarnation;
     node.outagesReported = outages;
-    if (hasRestarted) this.#scheduler.lost(nodeId);
-    this.#scheduler.recovered(nodeId);
+    if (hasRestarted) this.#listener.lost(nodeId);
+    this.#listener.recovered(nodeId);
   }
 
   /** Updates each node's state, and sends heartbeats when they are due. */
@@ -87,13 +94,14 @@ export class Liveness implements NodeLiveness {
 
   /** `isSupported` is undefined until a handshake with the node has succeeded. */
   #update(nodeId: number, node: RemoteNode, isSupported: boolean | undefined): void {
+    const listener = this.#listener;
     const isDown = ++node.silentTicks > this.#deps.electionTick && isSupported !== false;
     const state = isDown ? "down" : isSupported ? "up" : "unsupported";
     if (state === node.state) return;
     node.state = state;
     if (isDown) node.outagesSeen++;
-    if (state !== "up") this.#scheduler.lost(nodeId);
-    if (!isDown) this.#scheduler.recovered(nodeId);
+    if (state !== "up") listener.lost(nodeId);
+    if (!isDown) listener.recovered(nodeId);
   }
 
   #sendHeartbeat(to: number, { outagesSeen: outages }: RemoteNode): void {

@@ -17,7 +17,7 @@ import { wakeUp } from "../peer/quiescence.ts";
 import type { NodeContext } from "../node_context.ts";
 import type { Region } from "../region/region.ts";
 import type { SnapshotSender } from "../snapshots/sender.ts";
-import { Liveness } from "./liveness.ts";
+import { Liveness, type LivenessListener } from "./liveness.ts";
 
 /** Election timeouts after which a region without a leader gives its slot to a queued one. */
 const SLOT_TIMEOUTS = 3;
@@ -51,7 +51,7 @@ interface RepeatedWakeUp {
 }
 
 /** Ticks the regions of a node that need it, and paces their elections. */
-export class Scheduler {
+export class Scheduler implements LivenessListener {
   /** Undefined if regions never quiesce. */
   readonly liveness: Liveness | undefined;
   readonly #deps: SchedulerDeps;
@@ -117,7 +117,6 @@ export class Scheduler {
     this.#wakeUps.push({ nodeId, regionId, message: wakeUp(peerId, to), lastTick });
   }
 
-  /** Handles a node that went down or restarted, whose quiesced leaders may be gone. */
   lost(nodeId: number): void {
     const { regions, directory } = this.#deps;
     for (const region of regions.values()) {
@@ -132,7 +131,6 @@ export class Scheduler {
     }
   }
 
-  /** Handles a node that was out of contact, and so may have missed entries or voted for others. */
   recovered(nodeId: number): void {
     if (this.liveness === undefined) return;
     const { regions, directory } = this.#deps;

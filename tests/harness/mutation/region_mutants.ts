@@ -48,17 +48,17 @@ export const REGION_MUTANTS: readonly Mutant[] = [
   ...mutantsOf("node/scheduling/liveness.ts", [
     [
       "quiescence: the loss of a node wakes nothing",
-      'if (state !== "up") this.#scheduler.lost(nodeId);',
+      'if (state !== "up") listener.lost(nodeId);',
       "",
     ],
     [
       "quiescence: the restart of a node wakes no follower",
-      "if (hasRestarted) this.#scheduler.lost(nodeId);",
+      "if (hasRestarted) this.#listener.lost(nodeId);",
       "",
     ],
     [
       "quiescence: the return of a node wakes no leader",
-      "if (!isDown) this.#scheduler.recovered(nodeId);",
+      "if (!isDown) listener.recovered(nodeId);",
       "",
     ],
     [
