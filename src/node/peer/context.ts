@@ -11,7 +11,7 @@ import type { PeerCounters } from "../contract/status.ts";
 import type { AppendQueue } from "./append_queue.ts";
 import type { ReplicaState } from "./replica_state.ts";
 
-/** What components read from their `Peer`, which documents each member. */
+/** The part of `Peer` that its components read. Each member is documented there. */
 interface PeerView {
   readonly members: MemberList;
   readonly confStateIndex: number;
