@@ -33,8 +33,10 @@ test(
     );
     replica.sql("INSERT INTO k VALUES (1, 'z'), (2, 'a')");
     assert.deepEqual([...replica.machine.digestChunks()].slice(1), [
-      '"k"\ni1,t7A\ni2,t61\n',
-      '"t"\ni1,\ni2,t\ni3,b\ni4,i9007199254740993\ni5,1\ni6,0.1\ni7,t31\ni8,tFF0041\n',
+      { table: "k" },
+      "\ni1,t7A\ni2,t61\n",
+      { table: "t" },
+      "\ni1,\ni2,t\ni3,b\ni4,i9007199254740993\ni5,1\ni6,0.1\ni7,t31\ni8,tFF0041\n",
     ]);
   }),
 );
