@@ -12,6 +12,7 @@ import type { PeerContext } from "./context.ts";
 import type { CoreInput } from "./core_input.ts";
 import type { DiskWatchdog } from "./disk_watchdog.ts";
 import type { PeerEffects } from "../contract/events.ts";
+import type { CommittedHistory } from "./history.ts";
 import type { LogLossDetector } from "./log_loss.ts";
 import type { ReadQueue } from "./reads.ts";
 
@@ -21,6 +22,7 @@ interface CoreOutputDeps extends PeerContext {
   readonly commitNotifier: CommitNotifier;
   readonly reads: ReadQueue;
   readonly lostLog: LogLossDetector;
+  readonly history: CommittedHistory;
   readonly disk: DiskWatchdog;
   readonly input: CoreInput;
 }
@@ -102,11 +104,12 @@ export class CoreOutput {
   }
 
   #send(message: Message, effects: PeerEffects): void {
-    const { lostLog, commitNotifier, storage } = this.#deps;
+    const { lostLog, history, commitNotifier, storage } = this.#deps;
     if (!lostLog.maySend(message)) return;
     if (message.type === "snapshot") effects.snapshots.push(message);
-    else if (message.requestSnapshot === 0) commitNotifier.send(message, effects.messages);
-    else {
+    else if (message.requestSnapshot === 0) {
+      commitNotifier.send(history.withChecksum(message), effects.messages);
+    } else {
       // The core asks for its last index, but any snapshot that the log continues is enough.
       const requestSnapshot = Math.max(1, storage.firstIndex() - 1);
       commitNotifier.send(createMessage({ ...message, requestSnapshot }), effects.messages);

@@ -6,12 +6,15 @@
  *
  * A leader's first append to a follower includes an entry of the leader's own term, so the conflict
  * shows before the follower acknowledges anything. Terms alone are not enough, because a restored
- * majority can use a term twice.
+ * majority can use a term twice. An append that follows an entry of an earlier term therefore has
+ * that entry's checksum as its context.
  *
  * @module
  */
 
-import type { Message, RaftLogEntry } from "../../raft/mod.ts";
+import { Buffer } from "node:buffer";
+import { crc32 } from "node:zlib";
+import { createMessage, type Message, type RaftLogEntry } from "../../raft/mod.ts";
 import { BootstrapError } from "../contract/errors.ts";
 import type { PeerContext } from "./context.ts";
 
@@ -38,12 +41,24 @@ export class CommittedHistory {
     return term < currentTerm ? commitIndex + 1 : commitIndex;
   }
 
+  /** Adds the checksum of the preceding entry to an append, if that entry is of an earlier term. */
+  withChecksum(message: Message): Message {
+    const isNeeded = message.type === "append" && message.logTerm < message.term;
+    const previous = isNeeded ? this.#entryAt(message.index) : undefined;
+    if (previous?.term !== message.logTerm) return message;
+    return createMessage({ ...message, context: checksumOf(previous) });
+  }
+
   /** Returns a fatal error if a leader's append or snapshot contradicts a committed entry. */
   conflictWith(message: Message): BootstrapError | undefined {
-    const { type, snapshot, index, entries } = message;
+    const { type, snapshot, index, entries, context } = message;
     if (type !== "append" && type !== "snapshot") return undefined;
     const { currentTerm, commitIndex } = this.#deps.core.basicStatus().hardState;
     if (message.term < currentTerm) return undefined;
+    const previous = type === "append" && context?.length ? this.#entryAt(index) : undefined;
+    if (previous?.term === message.logTerm && !checksumOf(previous).equals(context!)) {
+      return conflictError(message.from, previous, previous);
+    }
     // The core compares the entries after its commit index.
     if (type === "append" && index >= commitIndex) return undefined;
     // By the Log Matching Property, the last entry that both have stands for the earlier ones.
@@ -56,14 +71,7 @@ export class CommittedHistory {
     const conflicts = theirs.index <= at && theirs.term > term ||
       theirs.index >= at && theirs.term < term ||
       entry !== undefined && differ(entry, this.#entryAt(entry.index));
-    if (!conflicts) return undefined;
-    return new BootstrapError(
-      "HISTORY_CONFLICT",
-      `entry ${theirs.index} of term ${theirs.term} from leader ${message.from} contradicts this ` +
-        `replica's committed entry ${at} of term ${term}: the members' disks were restored to ` +
-        "different points in time. This member's data is unchanged and may hold writes that the " +
-        "leader lacks. Copy it, then replace the members that have the unwanted history",
-    );
+    return conflicts ? conflictError(message.from, theirs, { index: at, term }) : undefined;
   }
 
   #entryAt(index: number): RaftLogEntry | undefined {
@@ -78,11 +86,25 @@ export class CommittedHistory {
   }
 }
 
-function differ(theirs: RaftLogEntry, ours: RaftLogEntry | undefined): boolean {
-  if (ours === undefined) return false;
-  return !areEqual(theirs.command, ours.command) || !areEqual(theirs.context, ours.context);
+type Position = Pick<RaftLogEntry, "index" | "term">;
+
+function conflictError(leader: number, theirs: Position, ours: Position): BootstrapError {
+  return new BootstrapError(
+    "HISTORY_CONFLICT",
+    `entry ${theirs.index} of term ${theirs.term} from leader ${leader} contradicts this ` +
+      `replica's entry ${ours.index} of term ${ours.term}: the members' disks were restored to ` +
+      "different points in time. This member's data is unchanged and may hold writes that the " +
+      "leader lacks. Copy it, then replace the members that have the unwanted history",
+  );
 }
 
-function areEqual(a: Uint8Array = new Uint8Array(0), b: Uint8Array = new Uint8Array(0)): boolean {
-  return a.length === b.length && a.every((byte, position) => byte === b[position]);
+function differ(theirs: RaftLogEntry, ours: RaftLogEntry | undefined): boolean {
+  return ours !== undefined && !checksumOf(theirs).equals(checksumOf(ours));
+}
+
+function checksumOf({ command, context }: RaftLogEntry): Buffer {
+  const checksum = Buffer.alloc(4);
+  const parts = [command, context];
+  checksum.writeUInt32BE(parts.reduce((sum, part) => part?.length ? crc32(part, sum) : sum, 0));
+  return checksum;
 }

@@ -178,7 +178,7 @@ export class Peer {
     );
     const shared = { lostLog, commitNotifier, ...context };
     const input = this.#input = new CoreInput({ history, ...shared });
-    this.#output = new CoreOutput({ applies, reads, disk, input, ...shared });
+    this.#output = new CoreOutput({ applies, reads, history, disk, input, ...shared });
     this.#proposals = new ProposalQueue(context);
     this.#activity = new FollowerActivity(electionTick);
     const voters = () => core.status().confState.voters;

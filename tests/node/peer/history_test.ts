@@ -159,3 +159,35 @@ test("the member with the newest of three restored disks stops, also after a res
   }
   await write("later", [1, 2]);
 });
+
+test("a member stops if a restored majority has used its last term again, and moved on", async () => {
+  await using cluster = await TestCluster.open({ volatile: true });
+  const elect = (nodeId: number) => cluster.complete(cluster.node(nodeId).transferLeader(nodeId));
+  const write = async (text: string, count: number) => {
+    while (count-- > 0) await cluster.complete(cluster.node(1).propose(command(text)));
+    await cluster.ticks(2);
+  };
+  await cluster.leader();
+  await elect(1);
+  await write("first", 1);
+  const older = [1, 2].map((nodeId) => {
+    const { regions } = cluster.disk(nodeId);
+    const region = regions.get(1)!;
+    return { regions, region: { ...region, log: region.log.clone() } };
+  });
+  await elect(2);
+  await write("lost", 3);
+  const { term } = cluster.node(3).status();
+  for (const nodeId of [1, 2, 3]) await cluster.crash(nodeId);
+  for (const { regions, region } of older) regions.set(1, region);
+  for (const nodeId of [1, 2]) await cluster.start(nodeId);
+  const leader = await cluster.leader([1, 2]);
+  await write("new", 5);
+  assert.equal(cluster.node(1).status().term, term);
+  await elect(3 - leader);
+
+  const node = await cluster.start(3);
+  const read = assert.rejects(node.read(), { code: "STOPPED" });
+  assert.equal((await cluster.complete(node.stopped))?.code, "HISTORY_CONFLICT");
+  await read;
+});
