@@ -181,7 +181,8 @@ export class HostSnapshots extends MemorySnapshotStore {
       return this.#open(file);
     };
     const keep = async (name: string): Promise<string> => {
-      const chunks = await Array.fromAsync((await writer.seal()).read());
+      const chunks: Uint8Array[] = [];
+      for await (const chunk of (await writer.seal()).read()) chunks.push(chunk);
       const kept = this.#faults.keeping(regionId);
       // A backup ends with its length and its checksum.
       await this.#write(() => kept.set(name, parseSnapshot(chunks.at(-3)!).isCorrupt));
