@@ -197,7 +197,8 @@ export class MemberChanges {
 
   #isSameMember({ peerId, nodeId, address }: MemberRecord): boolean {
     const record = this.#deps.peer.recordOf(peerId);
-    return record?.nodeId === nodeId && (address === undefined || address === record.address);
+    if (record?.nodeId !== nodeId) return false;
+    return address === undefined || record.address === undefined || address === record.address;
   }
 
   #rejectTarget(peerId: PeerId, { confState }: Status): RequestError | undefined {

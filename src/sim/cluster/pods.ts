@@ -217,11 +217,15 @@ export class Pods implements PodHandler {
       const { name } = host.pod!;
       const own = members.filter((member) => nameOf(member) === name);
       const others = this.#named(name).filter((other) => other !== host);
+      // A learner that was added by its address does not admit a removed name at another.
+      const isElsewhere = !host.isUp &&
+        own.every((member) => !member.name && member.address !== host.pod!.address);
       const isSpare = own.length === 0
         ? !host.isUp && (this.roles.isBarred(name) || !isReachable)
-        : others.some((other) =>
-          other.isUp && other.id === own.at(awaited.includes(name) ? -1 : 0)!.peerId
-        );
+        : isElsewhere ||
+          others.some((other) =>
+            other.isUp && other.id === own.at(awaited.includes(name) ? -1 : 0)!.peerId
+          );
       if (!isSpare || voters.includes(host.id)) continue;
       // A pod that still waits for an ID has nothing to lose.
       if ((!host.holdsMember && !isMember(host)) || canLose(host)) this.#cluster.lose(host);

@@ -107,6 +107,16 @@ test("replace() can be repeated after a timeout, an abort and its success", () =
     }
   }));
 
+test("a learner that was added without an address can replace a voter", () =>
+  withVoters(async (cluster, leader, follower, { nodeId: old }) => {
+    await cluster.complete(leader.addLearner({ peerId: 4 }));
+    const replaced = follower.replace(old, member(4), LONG);
+    await cluster.ticks(1);
+    await join(cluster, member(4), "unaddressed/4");
+    const { voters } = await cluster.complete(replaced);
+    assert.deepEqual(voters, [leader.nodeId, follower.nodeId, 4].sort());
+  }));
+
 test("a second replacement of a voter supersedes the first", () =>
   withVoters(async (cluster, leader, follower, { nodeId: old }) => {
     const first = assert.rejects(leader.replace(old, member(4), LONG), { code: "DROPPED" });
