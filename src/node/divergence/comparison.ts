@@ -170,7 +170,12 @@ export class Comparison {
   report(query: ComparisonQuery): Partial<ComparisonReport> {
     const { peer, provenance: { sources }, digestFormat } = this.#deps;
     const { regionId, id: peerId, confStateIndex } = peer;
-    if (peer.lacksState) return { regionId, peerId, confStateIndex };
+    if (peer.lacksState) {
+      // A stopped replica applies nothing, so a later state is from a snapshot.
+      const { isStopped, recordedAt = 0 } = findingOf(peer.members, peerId) ?? {};
+      const isReplaced = isStopped && this.#outcomes.lastIndex >= recordedAt;
+      return { regionId, peerId, confStateIndex, isReplaced };
+    }
     const open = this.#digests.find((digest) => digest.isRunning || this.#isUnjudged(digest));
     const comparedIndex = Math.min(this.#nextIndex, open?.index ?? Infinity) - 1;
     const digest = this.#digestAt(query.digestIndex);

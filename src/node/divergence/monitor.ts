@@ -202,6 +202,7 @@ export class DivergenceMonitor {
     const { calls } = this.#deps;
     const { source = 0 } = options;
     const deadline = calls.deadline(options);
+    if (source !== 0) await this.#checkSource(calls.region(options.regionId), source);
     const request = { start: { peerId, source } };
     const { index } = await calls.changeMembers({ kind: "repair", request }, options);
     try {
@@ -220,6 +221,18 @@ export class DivergenceMonitor {
     } catch (error) {
       throw error instanceof RequestError ? inDoubt("rebuild", error) : error;
     }
+  }
+
+  /** Rejects a stopped source that no longer has the state for which the operator would choose it. */
+  async #checkSource(region: Region, source: PeerId): Promise<void> {
+    const query = statusQuery(region);
+    const report = source === region.peerId
+      ? region.comparison.report(query)
+      : (await this.#ask([{ region, query, peerIds: [source] }]))[0].get(source);
+    if (!report?.isReplaced) return;
+    const text = `peer ${source} cannot be the source: the quorum needed it, so it has taken the ` +
+      "leader's state. To use its former state, restore the backup in its `replaced` directory";
+    throw new MembershipError("CANNOT_REBUILD", text, false);
   }
 
   /** Does this replica's part in a rebuild: as its target, as its source, or as the leader. */

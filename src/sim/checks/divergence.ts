@@ -163,7 +163,7 @@ async function repair(drill: Drill, oracle: DivergenceOracle): Promise<void> {
     const hasEnded = () => outcome.isSettled || !cluster.isLive(through);
     await drill.until("a repair does not return", hasEnded);
     problem = outcome.isSettled ? outcome.error?.message ?? "" : `${through.name} was removed`;
-    if (problem.includes("too far behind")) unusable.add(source);
+    if (/too far behind|cannot be the source/.test(problem)) unusable.add(source);
     if (problem !== "") await drill.ticks(2 * drill.electionTick);
     else if (!target && oracle.repairs.findings.length === 0 && isIdle()) return;
   }

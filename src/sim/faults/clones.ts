@@ -27,6 +27,8 @@ export function startClone(
   random: RandomStream,
 ): () => void {
   if (!original.hasBootstrapped || !original.holdsMember || original.isCorrupted) return () => {};
+  // The replica is stored a moment after bootstrap.
+  if (![...original.replicas.values()].some(({ isCreated }) => isCreated)) return () => {};
   const clone = new Clone(cluster, original, random);
   cluster.world.coverage.add("disks cloned");
   cluster.world.watch(() => clone.observe(), Infinity, () => {});

@@ -234,6 +234,13 @@ fullTest(
       const { node, data } = cluster.member(wrong);
       assert.equal(readdirSync(join(data, "replaced")).length, 1);
       await assert.rejects(node.read(PATIENT), { code: "DIVERGED" });
+
+      // It would now copy the majority's state, which the operator means to replace.
+      const refusal = { code: "CANNOT_REBUILD", message: /cannot be the source.*`replaced`/ };
+      await assert.rejects(node.rebuild(leader.id, { source: wrong }), refusal);
+      await cluster.restart(wrong);
+      await until("a write commits", () => leader.node.propose({}).then(() => true, () => false));
+      await assert.rejects(leader.node.rebuild(leader.id, { source: wrong }), refusal);
     }),
 );
 
