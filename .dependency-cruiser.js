@@ -181,7 +181,6 @@ const ENTRY_POINTS = [
   "transport/contract.ts",
   "transport/processes.ts",
   "transport/grpc/mod.ts",
-  "transport/processes.ts",
   "node/contract/clock.ts",
   "node/contract/errors.ts",
   "node/contract/option_names.ts",

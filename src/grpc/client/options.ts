@@ -12,7 +12,7 @@ import {
 } from "@grpc/grpc-js";
 import type { Socket } from "node:net";
 import { connect, type ConnectionOptions, type TLSSocket } from "node:tls";
-import { certificateProblem } from "../../tls/mod.ts";
+import { certificateProblem } from "../../tls/node_name.ts";
 
 /**
  * Options for a direct, unshared connection without retries. Proxy environment variables and
