@@ -182,8 +182,10 @@ function noteEntries(replica: Replica, entries: readonly RaftLogEntry[], leads: 
  */
 function checkChangesApplied(replica: Replica, end: number, action: string): void {
   const { written, peer } = replica;
-  // A replica without state applies only configuration changes.
-  const applied = peer!.lacksState ? peer!.confStateIndex : peer!.lastApplied;
+  // A replica without state applies only configuration changes, and does not repeat them afterwards.
+  const applied = peer!.lacksState
+    ? peer!.confStateIndex
+    : Math.max(peer!.lastApplied, replica.durable.state.confStateIndex);
   for (let index = applied + 1; index < end; index++) {
     const entry = written.entries[index - written.truncatedIndex - 1];
     if (entry === undefined || entry.type === "normal") continue;
