@@ -113,8 +113,6 @@ class InMemory extends MemoryMachine {
   readonly #state: MachineOptions["replica"]["state"];
   /** Bytes of the most recently restored snapshot. */
   readonly #restored: { bytes: Uint8Array };
-  /** The batch that was last passed to the base class. */
-  #started: ApplyBatch | undefined;
 
   constructor(options: MachineOptions) {
     const { state } = options.replica;
@@ -139,13 +137,11 @@ class InMemory extends MemoryMachine {
   }
 
   override async apply(batch: ApplyBatch): Promise<unknown[]> {
-    // A batch that was paused for a snapshot resumes through this method, and is checked only once.
-    if (batch === this.#started) return await super.apply(batch);
     const { replica, idle } = this.#options;
     await idle();
     const { commands, lastApplied, sessionChanges } = batch;
     return await replica.apply(batch, async () => {
-      this.#started = {
+      const results = await super.apply({
         commands,
         lastApplied,
         sessionChanges: sessionChanges && ((results) => {
@@ -153,8 +149,7 @@ class InMemory extends MemoryMachine {
           replica.state.updateRows(changes);
           return changes;
         }),
-      };
-      const results = await super.apply(this.#started);
+      });
       replica.state.apply({ commands: [], lastApplied });
       return results;
     });

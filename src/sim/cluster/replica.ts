@@ -75,6 +75,8 @@ export class Replica {
   confBefore: ConfState;
   /** Index of the last configuration change applied since startup, or 0. */
   confIndex = 0;
+  /** The results into which a failure was last injected. */
+  #injected: unknown[] | undefined;
   /** Last observed peer state since startup, for monotonicity checks. */
   seenTerm = 0;
   seenCommit = 0;
@@ -216,6 +218,8 @@ export class Replica {
     this.oracle.checkBatch(batch, Math.max(this.state.lastApplied(), INITIAL_INDEX));
     const { state } = this;
     const results = await apply();
+    // A batch that was paused for a snapshot resumes through a nested call, which has checked it.
+    if (results === this.#injected) return results;
     this.world.trace.add(this.oracle.checkState(batch, results, this.state.digest()));
     const { divergence } = this.oracle;
     if (!divergence?.faulty.has(this)) return results;
@@ -225,7 +229,7 @@ export class Replica {
     state.isCorrupt = true;
     if (divergence.kind === "state") return results;
     divergence.differs(this, divergence.index);
-    return results.with(at, new ApplyError("injected failure"));
+    return this.#injected = results.with(at, new ApplyError("injected failure"));
   }
 
   /** Yields the state's digest as of the first chunk, for the node to compare. */
