@@ -40,6 +40,10 @@ export class ChangeReader {
   async #follow(changes: AsyncIterable<Change>): Promise<void> {
     try {
       for await (const change of changes) {
+        // An in-memory machine publishes a command before its batch has returned.
+        const isKnown = change.type === "reload" ||
+          this.#replica.oracle.nextChange(change.index - 1, change.index) !== undefined;
+        if (!isKnown) await this.#replica.applying;
         if (!this.#isActive) return;
         this.#check(change);
         this.#index = change.index;

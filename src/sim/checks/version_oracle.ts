@@ -48,6 +48,11 @@ export class VersionOracle {
     violated("version", `entry ${entry.index} lowers version ${before} or requires a higher one`);
   }
 
+  /** The version that preceded all commands, or 0. It is recorded without an announcement. */
+  get first(): number {
+    return this.#byIndex[this.#firstIndex + 1] ?? this.committed;
+  }
+
   /** Returns whether no command or upgrade was committed before `index`. */
   isFirst(index: number): boolean {
     return index === this.#firstIndex;

@@ -606,7 +606,8 @@ export class Host {
     const replicas = [...this.replicas.values()];
     const version = Math.max(...replicas.map(({ oracle }) => oracle.versions.written));
     const mayStop = replicas.some(({ oracle, allowedRelease }) =>
-      oracle.versions.written > this.#version && allowedRelease !== this.release
+      oracle.versions.written > this.#version &&
+      (allowedRelease !== this.release || oracle.versions.first > this.#version)
     );
     if (!mayStop) {
       const text = `node ${this.id} stopped as too old at version ${this.#version}`;

@@ -227,8 +227,13 @@ export class Pods implements PodHandler {
             other.isUp && other.id === own.at(awaited.includes(name) ? -1 : 0)!.peerId
           );
       if (!isSpare || voters.includes(host.id)) continue;
-      // A pod that still waits for an ID has nothing to lose.
-      if ((!host.holdsMember && !isMember(host)) || canLose(host)) this.#cluster.lose(host);
+      // A pod that still waits for an ID has nothing to lose, and a twin is never promoted.
+      const isTwin = own.some((it) => it.peerId === host.id && it.isSelfAdded && it.replaces);
+      if (
+        (!host.holdsMember && !isMember(host)) || canLose(host) || (isTwin && voters.length < 3)
+      ) {
+        this.#cluster.lose(host);
+      }
     }
   }
 

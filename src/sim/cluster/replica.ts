@@ -75,6 +75,8 @@ export class Replica {
   confBefore: ConfState;
   /** Index of the last configuration change applied since startup, or 0. */
   confIndex = 0;
+  /** The latest batch. The oracle knows its results as soon as it resolves. */
+  applying: unknown[] | Promise<unknown[]> = [];
   /** The results into which a failure was last injected. */
   #injected: unknown[] | undefined;
   /** Last observed peer state since startup, for monotonicity checks. */
@@ -217,7 +219,7 @@ export class Replica {
   ): Promise<unknown[]> {
     this.oracle.checkBatch(batch, Math.max(this.state.lastApplied(), INITIAL_INDEX));
     const { state } = this;
-    const results = await apply();
+    const results = await (this.applying = apply());
     // A batch that was paused for a snapshot resumes through a nested call, which has checked it.
     if (results === this.#injected) return results;
     this.world.trace.add(this.oracle.checkState(batch, results, this.state.digest()));
