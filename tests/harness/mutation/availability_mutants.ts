@@ -71,8 +71,8 @@ export const AVAILABILITY_MUTANTS: readonly Mutant[] = [
   ...mutantsOf("node/peer/member_changes.ts", [
     [
       "a repeated replacement does not resume",
-      "return record?.nodeId === nodeId &&",
-      "return false &&",
+      "if (record?.nodeId !== nodeId) return false;",
+      "return false;",
     ],
     [
       "uncommitted entries keep a learner from being promoted",
