@@ -100,6 +100,8 @@ export class SnapshotRequests {
     }
     this.#declined.clear();
     if (state.serves) {
+      // A rebuild can end without a snapshot, and a replica that requests one stores no entries.
+      core.withdrawSnapshotRequest();
       if (isSnapshotFailing()) this.#resumeAppends();
       core.tick();
     } else if (core.basicStatus().softState.role === "leader") this.#lead();

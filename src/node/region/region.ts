@@ -31,7 +31,6 @@ import type { ChangeFeed } from "./change_feed.ts";
 import { Comparison, type ComparisonDeps } from "../divergence/comparison.ts";
 import { NEWER_RELEASE, Provenance } from "../divergence/provenance.ts";
 import { Replacement, type ReplacementDeps, snapshotContext } from "../divergence/replacement.ts";
-import { runningRebuild } from "../common/repairs.ts";
 import { agreedVersions, supports } from "../common/versions.ts";
 import { Inbox } from "./inbox.ts";
 import type { Peer } from "../peer/peer.ts";
@@ -250,11 +249,11 @@ export class Region implements ReceivingRegion, SendingRegion {
     const replica = this.peer.progress?.get(peerId);
     if (stored === undefined || replica === undefined) return undefined;
     const base = this.#deps.storage.firstIndex() - 1;
-    const rebuild = runningRebuild(this.peer.members);
-    const rebuildIndex = rebuild?.peerId === peerId ? rebuild.index : 0;
+    // The receiver learns of the latest findings and rebuilds from the snapshot's member list.
+    const repairIndex = this.peer.members.repairs === undefined ? 0 : this.peer.confStateIndex;
     const indexMin = Math.max(
       base,
-      rebuildIndex,
+      repairIndex,
       replica.pendingRequestSnapshot || replica.matchIndex,
     );
     return stored.index >= indexMin ? stored : undefined;
