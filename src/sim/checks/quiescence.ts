@@ -163,6 +163,8 @@ const DRILLS: Drills = {
   async "a paused follower misses a write"(drill) {
     const { leader } = drill;
     drill.pauseAndIsolate(4 * drill.electionTick);
+    // The follower must stay silent, because a slow apply can outlast the pause.
+    drill.sever([drill.follower], [leader]);
     const isCommitted = drill.write();
     await drill.until(
       "a dead follower keeps the leader awake",
