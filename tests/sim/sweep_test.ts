@@ -82,6 +82,9 @@ const REGRESSIONS: readonly (readonly [
     regions: 1,
     autoJoin: true,
   }],
+  // Bugs of the node.
+  [14487, "a member kept requesting a snapshot after its rebuild had failed"],
+  [16062, "a member refused a stored snapshot in which its rebuild was still running"],
 ];
 
 for (const [seed, what, options] of REGRESSIONS) {
