@@ -166,7 +166,10 @@ test("a failed request names the fault of a certificate, and the listener logs i
     assert.match(warning, /^Rejected peer traffic from 127\.0\.0\.1: its certificate/);
   }
   const callees: [Issued, RegExp][] = [
-    [issue({ only: "client" }), /unsuitable certificate purpose|key usage serverAuth/],
+    [
+      issue({ only: "client" }),
+      /(unsuitable|unsupported) certificate purpose|key usage serverAuth/,
+    ],
     [expired, /certificate has expired/],
     [early, /certificate is not yet valid/],
     [foreign, /issuer certificate|not from a trusted CA/],
