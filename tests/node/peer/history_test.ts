@@ -11,7 +11,7 @@ import {
   type RaftLogEntry,
 } from "../../../src/raft/mod.ts";
 import { MemoryStorage } from "../../../src/storage/memory.ts";
-import { TestCluster } from "../support/cluster.ts";
+import { TestCluster, withResource } from "../support/cluster.ts";
 import { command } from "../support/machines.ts";
 
 const confState = createConfState({ voters: [1, 2, 3] });
@@ -129,65 +129,67 @@ test("no read is served at an index that contradicts the follower's committed en
 });
 
 test("the member with the newest of three restored disks stops, also after a restart", async () => {
-  await using cluster = await TestCluster.open({ volatile: true });
-  const write = async (text: string, nodeIds: number[]) =>
-    await cluster.complete(cluster.node(await cluster.leader(nodeIds)).propose(command(text)));
-  await write("first", [1, 2, 3]);
-  await cluster.ticks(2);
-  const older = [1, 2].map((nodeId) => {
-    const { regions } = cluster.disk(nodeId);
-    const region = regions.get(1)!;
-    return { regions, region: { ...region, log: region.log.clone() } };
-  });
-  for (let count = 0; count < 5; count++) await write("lost", [1, 2, 3]);
-  await cluster.ticks(2);
-  for (const nodeId of [1, 2, 3]) await cluster.crash(nodeId);
-  for (const { regions, region } of older) regions.set(1, region);
-  for (const nodeId of [1, 2]) await cluster.start(nodeId);
-  await write("new", [1, 2]);
+  await withResource(await TestCluster.open({ volatile: true }), async (cluster) => {
+    const write = async (text: string, nodeIds: number[]) =>
+      await cluster.complete(cluster.node(await cluster.leader(nodeIds)).propose(command(text)));
+    await write("first", [1, 2, 3]);
+    await cluster.ticks(2);
+    const older = [1, 2].map((nodeId) => {
+      const { regions } = cluster.disk(nodeId);
+      const region = regions.get(1)!;
+      return { regions, region: { ...region, log: region.log.clone() } };
+    });
+    for (let count = 0; count < 5; count++) await write("lost", [1, 2, 3]);
+    await cluster.ticks(2);
+    for (const nodeId of [1, 2, 3]) await cluster.crash(nodeId);
+    for (const { regions, region } of older) regions.set(1, region);
+    for (const nodeId of [1, 2]) await cluster.start(nodeId);
+    await write("new", [1, 2]);
 
-  const { log } = cluster.disk(3).regions.get(1)!;
-  const kept = [...log.entries];
-  for (let start = 0; start < 2; start++) {
-    await cluster.start(3);
-    const node = cluster.node(3);
-    const read = assert.rejects(node.read(), { code: "STOPPED" });
-    assert.equal((await cluster.complete(node.stopped))?.code, "HISTORY_CONFLICT");
-    await read;
-    await cluster.crash(3);
-    assert.deepEqual(log.entries, kept);
-  }
-  await write("later", [1, 2]);
+    const { log } = cluster.disk(3).regions.get(1)!;
+    const kept = [...log.entries];
+    for (let start = 0; start < 2; start++) {
+      await cluster.start(3);
+      const node = cluster.node(3);
+      const read = assert.rejects(node.read(), { code: "STOPPED" });
+      assert.equal((await cluster.complete(node.stopped))?.code, "HISTORY_CONFLICT");
+      await read;
+      await cluster.crash(3);
+      assert.deepEqual(log.entries, kept);
+    }
+    await write("later", [1, 2]);
+  });
 });
 
 test("a member stops if a restored majority has used its last term again, and moved on", async () => {
-  await using cluster = await TestCluster.open({ volatile: true });
-  const elect = (nodeId: number) => cluster.complete(cluster.node(nodeId).transferLeader(nodeId));
-  const write = async (text: string, count: number) => {
-    while (count-- > 0) await cluster.complete(cluster.node(1).propose(command(text)));
-    await cluster.ticks(2);
-  };
-  await cluster.leader();
-  await elect(1);
-  await write("first", 1);
-  const older = [1, 2].map((nodeId) => {
-    const { regions } = cluster.disk(nodeId);
-    const region = regions.get(1)!;
-    return { regions, region: { ...region, log: region.log.clone() } };
-  });
-  await elect(2);
-  await write("lost", 3);
-  const { term } = cluster.node(3).status();
-  for (const nodeId of [1, 2, 3]) await cluster.crash(nodeId);
-  for (const { regions, region } of older) regions.set(1, region);
-  for (const nodeId of [1, 2]) await cluster.start(nodeId);
-  const leader = await cluster.leader([1, 2]);
-  await write("new", 5);
-  assert.equal(cluster.node(1).status().term, term);
-  await elect(3 - leader);
+  await withResource(await TestCluster.open({ volatile: true }), async (cluster) => {
+    const elect = (nodeId: number) => cluster.complete(cluster.node(nodeId).transferLeader(nodeId));
+    const write = async (text: string, count: number) => {
+      while (count-- > 0) await cluster.complete(cluster.node(1).propose(command(text)));
+      await cluster.ticks(2);
+    };
+    await cluster.leader();
+    await elect(1);
+    await write("first", 1);
+    const older = [1, 2].map((nodeId) => {
+      const { regions } = cluster.disk(nodeId);
+      const region = regions.get(1)!;
+      return { regions, region: { ...region, log: region.log.clone() } };
+    });
+    await elect(2);
+    await write("lost", 3);
+    const { term } = cluster.node(3).status();
+    for (const nodeId of [1, 2, 3]) await cluster.crash(nodeId);
+    for (const { regions, region } of older) regions.set(1, region);
+    for (const nodeId of [1, 2]) await cluster.start(nodeId);
+    const leader = await cluster.leader([1, 2]);
+    await write("new", 5);
+    assert.equal(cluster.node(1).status().term, term);
+    await elect(3 - leader);
 
-  const node = await cluster.start(3);
-  const read = assert.rejects(node.read(), { code: "STOPPED" });
-  assert.equal((await cluster.complete(node.stopped))?.code, "HISTORY_CONFLICT");
-  await read;
+    const node = await cluster.start(3);
+    const read = assert.rejects(node.read(), { code: "STOPPED" });
+    assert.equal((await cluster.complete(node.stopped))?.code, "HISTORY_CONFLICT");
+    await read;
+  });
 });
