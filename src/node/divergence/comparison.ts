@@ -21,9 +21,9 @@ import {
   compareOutcomes,
   type Difference,
   type Electorate,
-  isMajority,
   votesOf,
 } from "./verdict.ts";
+import { isMajority } from "../common/quorum.ts";
 
 /** Digests kept for members that finish theirs later. */
 const DIGESTS_KEPT = 8;

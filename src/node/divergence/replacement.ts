@@ -19,7 +19,7 @@ import type { SnapshotFailures } from "../snapshots/failures.ts";
 import type { SnapshotRetention } from "../snapshots/retention.ts";
 import type { SnapshotStore } from "../snapshots/store.ts";
 import type { Provenance } from "./provenance.ts";
-import { isMajority } from "./verdict.ts";
+import { isMajority } from "../common/quorum.ts";
 
 const DISPUTED = "the leader's state is disputed: this replica keeps its own until the members " +
   "that differ are rebuilt, or the quorum needs it";

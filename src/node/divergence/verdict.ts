@@ -6,12 +6,10 @@
  * @module
  */
 
-import type { ConfState, Finding, PeerId } from "../../raft/mod.ts";
+import type { Finding, PeerId } from "../../raft/mod.ts";
+import { isMajority, type Voters } from "../common/quorum.ts";
 import type { Outcomes } from "./outcome_log.ts";
 import { NEWER_RELEASE } from "./provenance.ts";
-
-/** The voters of a region. */
-export type Voters = Pick<ConfState, "voters" | "votersOutgoing">;
 
 /** The known facts about the members that are compared. */
 export interface Electorate extends Voters {
@@ -27,17 +25,6 @@ export interface Difference {
   readonly peerIds: readonly PeerId[];
   /** The side that has a majority, if either has. */
   readonly majority: "own" | "other" | "none";
-}
-
-/** Returns whether `ids` include a majority of the voters, in both halves of a joint configuration. */
-export function isMajority(
-  { voters, votersOutgoing }: Voters,
-  ids: readonly PeerId[],
-  count = (ids: readonly PeerId[]) => ids.length,
-): boolean {
-  const holds = (set: readonly PeerId[]) =>
-    2 * count(set.filter((id) => ids.includes(id))) > set.length;
-  return holds(voters) && (votersOutgoing.length === 0 || holds(votersOutgoing));
 }
 
 /** Counts the votes of members. Those whose states have a common source share one. */

@@ -38,8 +38,8 @@ interface MemberMonitorDeps extends NodeContext {
 
 class MonitorState {
   ticks = 0;
-  /** Consecutive ticks with no known leader or no applied entries. */
-  leaderlessTicks = 0;
+  /** True until the replica has a leader and applied entries. */
+  isStarting = true;
   /** Ticks since the removal of this replica. */
   removedTicks = 0;
   removalReported = false;
@@ -94,23 +94,19 @@ export class MemberMonitor {
       if (isDue && !monitored.removalReported) pollRole(1);
       return;
     }
-    const { leader, state, lastApplied, awaitsVersion, members } = region.peer;
+    const { leader, state, lastApplied, awaitsVersion, members, leaderlessTicks } = region.peer;
+    const intervalTicks = LEADERLESS_TIMEOUTS * electionTick;
     // A learner never campaigns, so it keeps a leader that has removed it and gone silent.
-    const isAbandoned = !region.peer.isQuiesced &&
-      region.peer.leaderlessTicks > LEADERLESS_TIMEOUTS * electionTick;
-    monitored.leaderlessTicks = leader === 0 || isAbandoned || lastApplied === 0
-      ? monitored.leaderlessTicks + 1
-      : 0;
-    if (monitored.leaderlessTicks > 0) {
-      const isStarting = monitored.leaderlessTicks === monitored.ticks;
-      if (isStarting && monitored.ticks % electionTick === electionTick >> 1) {
+    // A joining replica may not know the leader's address, so it queries immediately.
+    const isStranded = leaderlessTicks >= intervalTicks || lastApplied === 0;
+    if (leader === 0 || isStranded) {
+      if (monitored.isStarting && monitored.ticks % electionTick === electionTick >> 1) {
         this.#announce(region);
       }
-      const intervalTicks = LEADERLESS_TIMEOUTS * electionTick;
-      // A joining replica may not know the leader's address, so it queries immediately.
-      if (lastApplied === 0 || monitored.leaderlessTicks >= intervalTicks) pollRole(intervalTicks);
+      if (isStranded) pollRole(intervalTicks);
       return;
     }
+    monitored.isStarting = false;
     if (monitored.busy) return;
     if (awaitsVersion || (state === "leader" && mayUpgrade(region.peer))) {
       const topic = `region ${region.regionId}: upgrade after ${region.peer.confStateIndex}`;

@@ -6,6 +6,7 @@
 
 import type { PeerId, Versions } from "../../raft/mod.ts";
 import { commonVersions, isSame, nextVersions, NO_VERSIONS, supports } from "../common/versions.ts";
+import { quorumOf } from "../common/quorum.ts";
 import { NoResponseError } from "../../transport/contract.ts";
 import type { UpgradeBlocker } from "../contract/status.ts";
 import type { Peer } from "../peer/peer.ts";
@@ -43,7 +44,7 @@ export function firstUpgrade(peer: Peer, reports: Reports, regions: Iterable<Reg
   if (silent.some((id) => peer.isAlive(id) && progress?.get(id)?.matchIndex === 0)) {
     return undefined;
   }
-  if (voters.filter((id) => reports.get(id)).length <= voters.length / 2) return undefined;
+  if (voters.filter((id) => reports.get(id)).length < quorumOf(voters)) return undefined;
   const all = [...reports.values()].flatMap((report) => report?.versions ?? []);
   const common = commonVersions(all);
   // A silent member may be older, and a held one may be rolled back: stay with the other regions.

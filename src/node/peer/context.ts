@@ -9,6 +9,7 @@ import type { CheckedLimits } from "../contract/limits.ts";
 import type { PeerOptions } from "../contract/peer_options.ts";
 import type { PeerCounters } from "../contract/status.ts";
 import type { AppendQueue } from "./append_queue.ts";
+import type { Followers } from "./followers.ts";
 import type { ReplicaState } from "./replica_state.ts";
 
 /** The part of `Peer` that its components read. Each member is documented there. */
@@ -20,6 +21,7 @@ interface PeerView {
   readonly hasAppliedTerm: boolean;
   readonly hasCallers: boolean;
   readonly isSettled: boolean;
+  readonly leaderlessTicks: number;
   readonly successor: PeerId;
   recordOf(peerId: PeerId): MemberRecord | undefined;
   isRemoved(peerId: PeerId): boolean;
@@ -37,6 +39,7 @@ export interface PeerContext extends Required<Pick<PeerOptions, Identity | Setti
   readonly core: RawNode;
   readonly state: ReplicaState;
   readonly appends: AppendQueue;
+  readonly followers: Followers;
   readonly limits: CheckedLimits;
   readonly counters: PeerCounters;
 }

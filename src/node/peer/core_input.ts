@@ -27,7 +27,6 @@ import {
   toConfChangeV2,
 } from "../../raft/mod.ts";
 import { PeerMessageError } from "../contract/errors.ts";
-import type { CommitNotifier } from "./commit_notifier.ts";
 import type { PeerEffects } from "../contract/events.ts";
 import { ForwardedProposals } from "./forwarded_proposals.ts";
 import type { CommittedHistory } from "./history.ts";
@@ -55,7 +54,6 @@ const SELF_ADDRESSED: ReadonlySet<MessageType> = new Set<MessageType>([
 interface CoreInputDeps extends PeerContext {
   readonly lostLog: LogLossDetector;
   readonly history: CommittedHistory;
-  readonly commitNotifier: CommitNotifier;
 }
 
 /** Validates incoming messages and passes them to the Raft core. */
@@ -81,13 +79,12 @@ export class CoreInput {
 
   /** Handles a message from another peer. */
   receive(message: Message, effects: PeerEffects): void {
-    const { counters, lostLog, commitNotifier } = this.#deps;
+    const { counters, lostLog } = this.#deps;
     counters.messagesReceived++;
     if (!lostLog.admits(message)) return;
     const rejection = this.rejectionOf(message) ?? this.#rejectionOfForged(message);
     if (rejection !== undefined) return this.#reject(rejection, effects);
     if (message.type === "propose") return this.#receiveProposals(message, effects);
-    commitNotifier.handleResponse(message, effects.messages);
     // A replica without a log must not count toward a ReadIndex quorum.
     const isSilenced = !this.#hasLog && message.type === "heartbeat";
     this.step(isSilenced ? createMessage({ ...message, context: undefined }) : message, effects);

@@ -7,7 +7,6 @@
 
 import { createMessage, type Message } from "../../raft/mod.ts";
 import type { ApplyQueue } from "./apply_queue.ts";
-import type { CommitNotifier } from "./commit_notifier.ts";
 import type { PeerContext } from "./context.ts";
 import type { CoreInput } from "./core_input.ts";
 import type { DiskWatchdog } from "./disk_watchdog.ts";
@@ -19,7 +18,6 @@ import type { ReadQueue } from "./reads.ts";
 /** Dependencies of a `CoreOutput`. */
 interface CoreOutputDeps extends PeerContext {
   readonly applies: ApplyQueue;
-  readonly commitNotifier: CommitNotifier;
   readonly reads: ReadQueue;
   readonly lostLog: LogLossDetector;
   readonly history: CommittedHistory;
@@ -104,15 +102,14 @@ export class CoreOutput {
   }
 
   #send(message: Message, effects: PeerEffects): void {
-    const { lostLog, history, commitNotifier, storage } = this.#deps;
+    const { lostLog, history, storage } = this.#deps;
     if (!lostLog.maySend(message)) return;
     if (message.type === "snapshot") effects.snapshots.push(message);
-    else if (message.requestSnapshot === 0) {
-      commitNotifier.send(history.withChecksum(message), effects.messages);
-    } else {
+    else if (message.requestSnapshot === 0) effects.messages.push(history.withChecksum(message));
+    else {
       // The core asks for its last index, but any snapshot that the log continues is enough.
       const requestSnapshot = Math.max(1, storage.firstIndex() - 1);
-      commitNotifier.send(createMessage({ ...message, requestSnapshot }), effects.messages);
+      effects.messages.push(createMessage({ ...message, requestSnapshot }));
     }
   }
 }

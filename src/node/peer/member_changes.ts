@@ -37,6 +37,7 @@ import {
 } from "../contract/errors.ts";
 import type { MemberChange, MemberChangeRequest, PeerEffects } from "../contract/events.ts";
 import { decodeChangeContext, encodeChangeContext, isSameReplica } from "../common/member_list.ts";
+import { quorumOf } from "../common/quorum.ts";
 import { afterRequest, type RepairRequest } from "../common/repairs.ts";
 import { NO_VERSIONS, supports } from "../common/versions.ts";
 import type { PeerContext } from "./context.ts";
@@ -93,8 +94,6 @@ interface Pending {
 export class MemberChanges {
   readonly #deps: PeerContext;
   readonly #queued = new Set<Queued>();
-  /** Whether a follower has responded since messages to it were lost. Absent if it never has. */
-  readonly #isReachable = new Map<PeerId, boolean>();
   #pending: Pending | undefined;
   /** Sequence number of the latest proposed change. */
   #sequence = 0;
@@ -116,16 +115,10 @@ export class MemberChanges {
   /** Notes a message that this replica received as the leader. */
   received({ type, from }: Message): void {
     if (type !== "append-response" && type !== "heartbeat-response") return;
-    this.#isReachable.set(from, true);
     if (this.#queued.size === 0) return;
     for (const { catchUp } of this.#queued) {
       if (catchUp?.peerId === from) catchUp.hasResponded = true;
     }
-  }
-
-  /** Notes that messages to a peer were lost. */
-  unreachable(peerId: PeerId): void {
-    if (this.#isReachable.has(peerId)) this.#isReachable.set(peerId, false);
   }
 
   /** Starts, completes or rejects the queued requests that need not wait any longer. */
@@ -223,8 +216,7 @@ export class MemberChanges {
       return "wait";
     }
     // A follower that was silent gets a short wait, because it may just have restarted.
-    const isSilent = !hasResponded &&
-      (this.#isReachable.get(to) === false || !this.#deps.peer.isAlive(to));
+    const isSilent = !hasResponded && !this.#deps.peer.isAlive(to);
     if (ticks < (isSilent ? SILENT_TICKS : this.#deps.electionTick)) return "wait";
     return cannotLead(
       to,
@@ -425,7 +417,7 @@ export class MemberChanges {
     const { state, matchIndex } = progress!.get(peerId)!;
     const lag = hardState.commitIndex - matchIndex;
     let problem = `is ${lag} committed entries behind: retry when it has caught up`;
-    if (!this.#isReachable.has(peerId)) {
+    if (!this.#deps.followers.get(peerId)?.hasResponded) {
       problem = "has not responded: start it, and check its address";
     } else if (!peer.isAlive(peerId)) {
       problem = "has stopped responding: check that it is running and reachable";
@@ -473,7 +465,7 @@ export class MemberChanges {
       return new MembershipError("LAST_VOTER", `peer ${peerId} is the last voter`, false);
     }
     const alive = left.filter((voter) => voter === id || this.#deps.peer.isAlive(voter));
-    const quorum = Math.floor(left.length / 2) + 1;
+    const quorum = quorumOf(left);
     if (force || alive.length >= quorum) return undefined;
     return new MembershipError(
       "QUORUM_AT_RISK",

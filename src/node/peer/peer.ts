@@ -26,12 +26,11 @@ import {
   UnavailableError,
   type Versions,
 } from "../../raft/mod.ts";
-import { FollowerActivity } from "./follower_activity.ts";
-import { FollowerPacing } from "./follower_pacing.ts";
+import { Followers } from "./followers.ts";
+import { SendPolicy } from "./send_policy.ts";
 import { AppendQueue } from "./append_queue.ts";
 import { ApplyQueue } from "./apply_queue.ts";
 import { createCore, ELECTION_TICK_DEFAULT } from "./core.ts";
-import { CommitNotifier } from "./commit_notifier.ts";
 import type { PeerContext } from "./context.ts";
 import { CoreInput } from "./core_input.ts";
 import { CoreOutput } from "./core_output.ts";
@@ -95,12 +94,11 @@ export class Peer {
   readonly #proposals: ProposalQueue;
   readonly #reads: ReadQueue;
   readonly #applies: ApplyQueue;
-  readonly #commitNotifier: CommitNotifier;
-  readonly #pacing: FollowerPacing;
+  readonly #sendPolicy: SendPolicy;
   readonly #output: CoreOutput;
   readonly #input: CoreInput;
   readonly #lostLog: LogLossDetector;
-  readonly #activity: FollowerActivity;
+  readonly #followers = new Followers();
   readonly #snapshotRequests: SnapshotRequests;
   readonly #changes: MemberChanges;
   readonly #quiescence: Quiescence | undefined;
@@ -121,6 +119,8 @@ export class Peer {
   /** The highest term among entries that were skipped for lack of state. */
   #skippedTerm = 0;
   #leaderlessTicks = 0;
+  /** The last leader, unless it has sent anything within `#leaderlessTicks`. */
+  #lastLeader = NO_PEER;
   /** False once the region is known not to be new. */
   #mayBeNew = true;
   /** The last term whose leader was found to record no first version. */
@@ -165,7 +165,8 @@ export class Peer {
     const core = this.#core = createCore({ ...options, lastApplied }, limits, describe);
     const name = `region ${this.regionId} peer ${id}:`;
     const settings = { id, epoch, electionTick, heartbeatTick, limits, nodeOf, wallMs, logger };
-    const context = { peer: this, name, core, state, storage, appends, counters, ...settings };
+    const parts = { core, state, storage, appends, followers: this.#followers };
+    const context = { peer: this, name, counters, ...parts, ...settings };
     this.#context = context;
     this.#logProblem();
     const history = new CommittedHistory(context);
@@ -173,16 +174,16 @@ export class Peer {
     const reads = this.#reads = new ReadQueue(context, history);
     this.#changes = new MemberChanges(context);
     const lostLog = this.#lostLog = new LogLossDetector(context);
-    const commitNotifier = this.#commitNotifier = new CommitNotifier(() =>
-      this.#proposals.count > 0 || reads.count > 0 || isWatched()
-    );
-    const shared = { lostLog, commitNotifier, ...context };
+    const shared = { lostLog, ...context };
     const input = this.#input = new CoreInput({ history, ...shared });
     this.#output = new CoreOutput({ applies, reads, history, disk, input, ...shared });
     this.#proposals = new ProposalQueue(context);
-    this.#activity = new FollowerActivity(electionTick);
-    const voters = () => core.status().confState.voters;
-    this.#pacing = new FollowerPacing(voters, limits.appendBytesMax, counters);
+    this.#sendPolicy = new SendPolicy({
+      ...context,
+      appendBytesMax: limits.appendBytesMax,
+      voters: () => core.status().confState.voters,
+      hasWaiters: () => this.#proposals.count > 0 || reads.count > 0 || isWatched(),
+    });
     const isAlive = (peerId: PeerId) => this.isAlive(peerId);
     this.#snapshotRequests = new SnapshotRequests({
       isSnapshotFailing,
@@ -339,12 +340,9 @@ export class Peer {
     this.#refresh();
     this.#beginReads(now, effects);
     this.#changes.settleRejected(effects);
-    effects.apply = this.#applies.next((change) => {
-      this.#commitNotifier.flushAll(effects.messages);
-      return this.#core.applyConfChange(change);
-    });
+    effects.apply = this.#applies.next((change) => this.#core.applyConfChange(change));
     this.#reads.settleApplied(this.lastApplied, effects);
-    this.#pacing.pace(effects, now);
+    this.#sendPolicy.pace(effects, now);
     this.#context.counters.messagesSent += effects.messages.length + effects.snapshots.length;
     effects.leaderState = this.#leaderStateChange();
   }
@@ -488,11 +486,14 @@ export class Peer {
     return this.members.records.find((record) => record.peerId === peerId);
   }
 
-  /** Returns whether a follower was active within the last `timeouts` election timeouts. */
+  /**
+   * Returns whether a follower was heard from within the last `timeouts` election timeouts. For one
+   * timeout, it must also have missed no message since its last response, and its node must be up.
+   */
   isAlive(peerId: PeerId, timeouts = 1): boolean {
-    // A quiesced leader does not observe that a follower has gone silent.
-    if (timeouts === 1 && this.#quiescence?.isUnresponsive(peerId)) return false;
-    return this.#activity.isAlive(peerId, timeouts);
+    const follower = this.#followers.get(peerId);
+    if (timeouts === 1 && (follower?.isSuspect || this.#quiescence?.isDown(peerId))) return false;
+    return (follower?.silentTicks ?? 0) <= timeouts * this.#context.electionTick;
   }
 
   /**
@@ -504,7 +505,7 @@ export class Peer {
   isSilent(peerId: PeerId, isSuperseded: boolean): boolean {
     const { electionTick, heartbeatTick } = this.#context;
     const ticks = isSuperseded ? Math.max(electionTick / 2, 2 * heartbeatTick) : electionTick;
-    return peerId !== this.id && this.#activity.silentTicks(peerId) > ticks;
+    return (this.#followers.get(peerId)?.silentTicks ?? 0) > ticks;
   }
 
   /** The best target for a leadership transfer. 0 if there is none or this peer is not leader. */
@@ -562,12 +563,22 @@ export class Peer {
   #refresh(): void {
     const { softState, hardState, leadTransferee } = this.#core.basicStatus();
     const basic = this.#basic;
-    if (softState.role === "leader") this.#leaderlessTicks = 0;
+    if (hardState.currentTerm !== basic.term) this.#followers.clear();
+    if (softState.role === "leader") {
+      const former = this.#lastLeader;
+      if (former !== NO_PEER) this.#followers.of(former).silentTicks = this.#leaderlessTicks;
+      this.#heardLeader(NO_PEER);
+    }
     basic.role = softState.role;
     basic.leader = softState.leader;
     basic.term = hardState.currentTerm;
     basic.commitIndex = hardState.commitIndex;
     basic.leadTransferee = leadTransferee;
+  }
+
+  #heardLeader(leader: PeerId): void {
+    this.#lastLeader = leader;
+    this.#leaderlessTicks = 0;
   }
 
   #handleEvent(event: PeerEvent, now: number, effects: PeerEffects): void {
@@ -602,14 +613,14 @@ export class Peer {
       case "messages":
         for (const message of event.messages) {
           if (this.#quiescence?.admits(message) === false) continue;
-          const isLeader = isFromLeader(message) && message.term >= this.term;
-          if (isLeader) this.#leaderlessTicks = 0;
-          this.#activity.heard(message.from, isLeader);
+          if (isFromLeader(message) && message.term >= this.term) this.#heardLeader(message.from);
+          else if (message.from === this.#lastLeader) this.#lastLeader = NO_PEER;
           if (this.#snapshotRequests.admits(message)) this.#input.receive(message, effects);
           this.#quiescence?.received(message);
-          if (this.state !== "leader") continue;
+          if (this.state !== "leader" || message.from === this.id) continue;
+          this.#followers.received(message);
           this.#changes.received(message);
-          this.#pacing.received(message, this.term);
+          this.#sendPolicy.received(message, this.term);
         }
         return;
       case "appended":
@@ -627,7 +638,7 @@ export class Peer {
       case "configuration-saved":
         return this.#applies.configurationSaved();
       case "unreachable":
-        this.#changes.unreachable(event.peerId);
+        this.#followers.unreachable(event.peerId);
         return this.#core.reportUnreachable(event.peerId);
       case "snapshot-sent":
         return this.#core.reportSnapshot(event.peerId, event.ok ? "finish" : "failure");
@@ -647,14 +658,16 @@ export class Peer {
     const write = this.#context.appends.tick();
     if (write !== undefined) effects.appends.push(write);
     this.#disk.check();
+    if (!this.isQuiesced) {
+      this.#leaderlessTicks++;
+      this.#followers.tick(this.id, this.progress);
+    }
     if (!this.#disk.isStalled) this.#quiescence?.tick(effects.messages);
     if (this.isQuiesced) return;
-    this.#leaderlessTicks++;
-    this.#activity.tick(this.progress);
     if (this.#disk.isStalled) return;
     for (const message of this.#lostLog.tick()) this.#input.step(message, effects);
     if (this.#succeedsRemovedLeader()) this.#core.campaign();
-    this.#snapshotRequests.tick();
+    this.#snapshotRequests.tick(this.#leaderlessTicks);
   }
 
   /** Whether this follower replaced the only voter, which had no one to hand over to. */

@@ -10,7 +10,7 @@
 
 import { createMessage, type Message, NO_PEER, type PeerId, type Status } from "../../raft/mod.ts";
 import type { NodeLiveness, NodeState } from "../contract/peer_options.ts";
-import { isMajority } from "../divergence/verdict.ts";
+import { isMajority } from "../common/quorum.ts";
 import type { PeerContext } from "./context.ts";
 
 /** Idle ticks beyond a heartbeat interval before a leader quiesces or a follower wakes it. */
@@ -28,12 +28,6 @@ export class Quiescence {
   #isQuiesced = false;
   /** On a leader: ticks since the last activity. */
   #idleTicks = 0;
-  /** On a leader: the followers that answered a heartbeat since it was last active. */
-  #confirmedBy: PeerId[] = [];
-  /** The followers that had not answered when this replica last quiesced as leader, nor since. */
-  #unresponsive: PeerId[] = [];
-  /** On a follower: ticks since the last message from a leader. */
-  #silentTicks = 0;
   /** The leader whose latest message was a quiesce message, or 0. */
   #quiescedLeader = NO_PEER;
 
@@ -65,26 +59,15 @@ export class Quiescence {
     return this.#stateOf(peerId) === "down";
   }
 
-  /** Returns whether a follower is down, or its replica did not answer before the last sleep. */
-  isUnresponsive(peerId: PeerId): boolean {
-    return this.isDown(peerId) || this.#unresponsive.includes(peerId);
-  }
-
   wake(): void {
     this.#isQuiesced = false;
     this.#idleTicks = 0;
   }
 
   /** Wakes the replica for a message, if needed. Returns whether the core must process it. */
-  admits({ type, from, reject }: Message): boolean {
-    if (this.#unresponsive.length > 0) {
-      this.#unresponsive = this.#unresponsive.filter((peerId) => peerId !== from);
-    }
+  admits({ type, reject }: Message): boolean {
     // Responses to the last heartbeats arrive after the leader has quiesced.
-    if (type === "heartbeat-response" && !reject) {
-      if (!this.#confirmedBy.includes(from)) this.#confirmedBy.push(from);
-      return true;
-    }
+    if (type === "heartbeat-response" && !reject) return true;
     this.wake();
     return type !== "heartbeat-response";
   }
@@ -95,7 +78,6 @@ export class Quiescence {
     const { core, nodeOf } = this.#deps;
     const { softState, hardState, lastIndex } = core.basicStatus();
     if (softState.leader !== from || hardState.currentTerm !== term) return;
-    this.#silentTicks = 0;
     this.#quiescedLeader = type === "heartbeat" && index !== 0 ? from : NO_PEER;
     this.#isQuiesced = this.#quiescedLeader !== NO_PEER && commit === lastIndex && this.#isUnused &&
       index === this.#liveness.incarnationOf(nodeOf(from));
@@ -117,15 +99,14 @@ export class Quiescence {
     const { role, leader } = core.basicStatus().softState;
     if (role === "follower") this.#tickFollower(leader, messages);
     if (role !== "leader") return;
-    if (this.#idleTicks++ === 0) this.#confirmedBy = [];
-    if (this.#idleTicks < heartbeatTick + GRACE_TICKS) return;
+    if (++this.#idleTicks < heartbeatTick + GRACE_TICKS) return;
     const status = core.status();
     if (this.#mayQuiesce(status)) this.#quiesce(status, messages);
   }
 
   #tickFollower(leader: PeerId, messages: Message[]): void {
-    const { core, heartbeatTick, electionTick } = this.#deps;
-    const ticks = this.#silentTicks++;
+    const { core, peer, heartbeatTick, electionTick } = this.#deps;
+    const ticks = peer.leaderlessTicks - 1;
     let targets: readonly PeerId[] = [];
     if (leader !== NO_PEER) {
       // Wake the leader before the shortest election timeout, but never within a heartbeat
@@ -152,7 +133,15 @@ export class Quiescence {
       if (!isCaughtUp || this.#stateOf(peerId) !== "up") return false;
     }
     // A deposed leader must stay awake until it learns of the new term.
-    return isMajority(confState, [id, ...this.#confirmedBy.filter((it) => !this.isDown(it))]);
+    const confirming = [...progress!.keys()].filter((it) => this.#hasConfirmed(it));
+    return isMajority(confState, [id, ...confirming.filter((it) => !this.isDown(it))]);
+  }
+
+  /** Returns whether a follower has answered a heartbeat since this leader was last active. */
+  #hasConfirmed(peerId: PeerId): boolean {
+    const follower = this.#deps.followers.get(peerId);
+    return follower !== undefined && follower.hasResponded &&
+      follower.silentTicks < this.#idleTicks;
   }
 
   /** Whether the state machine is intact and no request is pending. */
@@ -165,8 +154,10 @@ export class Quiescence {
     messages: Message[],
   ): void {
     this.#isQuiesced = true;
-    this.#unresponsive = [...progress!.keys()]
-      .filter((peerId) => peerId !== from && !this.#confirmedBy.includes(peerId));
+    // A quiesced leader counts no silence, and a node may be up without its replica.
+    for (const [id, follower] of this.#deps.followers) {
+      follower.isSuspect ||= !this.#hasConfirmed(id);
+    }
     const [term, index] = [hardState.currentTerm, this.#liveness.incarnation];
     for (const [to, { matchIndex }] of progress!) {
       if (to === from || matchIndex < commit) continue;

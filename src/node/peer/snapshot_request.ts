@@ -47,8 +47,8 @@ export interface SnapshotRequestsDeps {
 /** Requests a snapshot for a replica without state, and declines requests that it cannot serve. */
 export class SnapshotRequests {
   readonly #deps: SnapshotRequestsDeps;
-  /** Ticks since the leader's last message. */
-  #silentTicks = 0;
+  /** Whether this replica was the last leader that it knows of. */
+  #hasLed = false;
   /** Ticks during which the request may have blocked a commit. */
   #blockingTicks = 0;
   /** The last index of the leader's latest append, and the ticks since it arrived. */
@@ -71,7 +71,7 @@ export class SnapshotRequests {
     const { type, from, requestSnapshot } = message;
     const { core, state, isSnapshotFailing, missesRebuildEnd } = this.#deps;
     if (!state.serves) {
-      if (type === "append" || type === "heartbeat" || type === "snapshot") this.#silentTicks = 0;
+      if (type === "append" || type === "heartbeat") this.#hasLed = false;
       if (type === "append") {
         this.#offered = { index: message.index + message.entries.length, ticks: 0 };
       }
@@ -93,7 +93,7 @@ export class SnapshotRequests {
   }
 
   /** Ticks the core, unless that would let a replica without state campaign too early. */
-  tick(): void {
+  tick(leaderlessTicks: number): void {
     const { id, core, state, isSnapshotFailing } = this.#deps;
     for (const [from, term] of this.#declined) {
       core.step(createMessage({ type: "heartbeat-response", from, to: id, term }));
@@ -105,7 +105,7 @@ export class SnapshotRequests {
       if (isSnapshotFailing()) this.#resumeAppends();
       core.tick();
     } else if (core.basicStatus().softState.role === "leader") this.#lead();
-    else this.#follow();
+    else this.#follow(leaderlessTicks);
   }
 
   get #isResigning(): boolean {
@@ -123,8 +123,7 @@ export class SnapshotRequests {
   /** Transfers leadership to each voter that may have state in turn. */
   #lead(): void {
     const { id, core, electionTick, isAlive } = this.#deps;
-    // After this term, another replica without state campaigns first: its log may begin earlier.
-    this.#silentTicks = -CAMPAIGN_DELAY_TIMEOUTS * electionTick;
+    this.#hasLed = true;
     core.tick();
     const { progress, firstIndex } = core.status();
     if (progress === undefined || core.basicStatus().leadTransferee !== NO_PEER) return;
@@ -144,14 +143,16 @@ export class SnapshotRequests {
   }
 
   /** Repeats the snapshot request, and forgets a silent leader so that this replica can vote. */
-  #follow(): void {
+  #follow(leaderlessTicks: number): void {
     const { core, electionTick, state, isSnapshotFailing } = this.#deps;
     this.#stuckTicks = 0;
     this.#stateless.clear();
     this.#tried.clear();
     this.#offered.ticks++;
-    if (++this.#silentTicks > electionTick) core.forgetLeader();
-    if (this.#silentTicks > CAMPAIGN_DELAY_TIMEOUTS * electionTick) core.tick();
+    if (leaderlessTicks > electionTick) core.forgetLeader();
+    // After its own term, another replica without state campaigns first: its log may begin earlier.
+    const delayTicks = (this.#hasLed ? 2 : 1) * CAMPAIGN_DELAY_TIMEOUTS * electionTick;
+    if (leaderlessTicks > delayTicks) core.tick();
     const isWanted = state.wantsSnapshotFrom(core.basicStatus().softState.leader);
     if (!isWanted || isSnapshotFailing() || this.#mayBlockCommit()) {
       return core.withdrawSnapshotRequest();

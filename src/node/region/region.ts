@@ -219,8 +219,8 @@ export class Region implements ReceivingRegion, SendingRegion {
     return this.peer.progress?.has(peerId) ?? false;
   }
 
-  isActive(peerId: PeerId): boolean {
-    return this.peer.progress?.get(peerId)?.recentActive ?? false;
+  isAlive(peerId: PeerId): boolean {
+    return this.hasPeer(peerId) && this.peer.isAlive(peerId);
   }
 
   hasAcknowledged(peerId: PeerId, index: number): boolean {

@@ -21,8 +21,8 @@ export interface SendingRegion {
   leadsIn(term: number): boolean;
   /** Returns whether the peer is in the region's configuration. */
   hasPeer(peerId: PeerId): boolean;
-  /** Returns whether the peer was recently active. */
-  isActive(peerId: PeerId): boolean;
+  /** See `Peer.isAlive`. */
+  isAlive(peerId: PeerId): boolean;
   /** Returns whether the peer's log is known to reach `index`. */
   hasAcknowledged(peerId: PeerId, index: number): boolean;
   /** Describes the stored snapshot, if it is recent enough for the peer and the log continues it. */
@@ -206,7 +206,7 @@ export class SnapshotSender {
       return false;
     }
     // The recipient may have died while the snapshot was queued.
-    if (!region.isActive(message.to)) return false;
+    if (!region.isAlive(message.to)) return false;
     const current = message.snapshot!.metadata;
     const stored = region.storedSnapshotFor(message.to);
     // A voter that lost its data refuses a snapshot only if the snapshot lists it as a voter.
@@ -270,7 +270,7 @@ export class SnapshotSender {
   /** Delivers a delayed report if it is due, and returns whether it did. */
   #reportIfDue(report: DelayedReport): boolean {
     const { region, peerId, ok } = report;
-    report.silentTicks = region.isActive(peerId) ? 0 : report.silentTicks + 1;
+    report.silentTicks = region.isAlive(peerId) ? 0 : report.silentTicks + 1;
     const isSilent = ok && report.silentTicks >= SILENT_TICKS;
     if (--report.ticks > 0 && !isSilent) return false;
     region.sent(peerId, ok);

@@ -14,8 +14,8 @@ export const AVAILABILITY_MUTANTS: readonly Mutant[] = [
   ...mutantsOf("node/peer/peer.ts", [
     [
       "a replica displaces a member that responds",
-      "silentTicks(peerId) > ticks",
-      "silentTicks(peerId) >= 0",
+      "?.silentTicks ?? 0) > ticks",
+      "?.silentTicks ?? 0) >= 0",
     ],
   ]),
   ...mutantsOf("node/snapshots/sender.ts", [
@@ -45,7 +45,7 @@ export const AVAILABILITY_MUTANTS: readonly Mutant[] = [
   ...mutantsOf("node/peer/snapshot_request.ts", [
     [
       "a replica without state never campaigns",
-      "if (this.#silentTicks > CAMPAIGN_DELAY_TIMEOUTS * electionTick) core.tick();",
+      "if (leaderlessTicks > delayTicks) core.tick();",
       "",
     ],
   ]),

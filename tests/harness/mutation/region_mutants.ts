@@ -41,7 +41,7 @@ export const REGION_MUTANTS: readonly Mutant[] = [
     ],
     [
       "quiescence: the leader does not confirm its leadership",
-      "...this.#confirmedBy.filter(",
+      "...confirming.filter(",
       "...[...progress!.keys()].filter(",
     ],
   ]),

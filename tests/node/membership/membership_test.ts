@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { PACE_MS } from "../../../src/node/peer/send_policy.ts";
 import { MembershipError } from "../../../src/node/mod.ts";
 import { settle, TestCluster, withResource } from "../support/cluster.ts";
 import { command, ListMachine } from "../support/machines.ts";
@@ -238,7 +239,8 @@ test("a voter being replaced stays a member until joint consensus ends, across r
     });
     await cluster.complete(cluster.node(leader).promote(4));
     await cluster.crash(dead);
-
+    // A follower that was spare until now gets no append within the pacing interval.
+    cluster.clock.advance(PACE_MS);
     cluster.node(leader).replace(4, joined[1]).catch(() => {});
     await settle();
     cluster.clock.advance(100);

@@ -31,13 +31,13 @@ const REQUEST = createMessage({
 });
 
 /** Sends peer 2 a snapshot of `bytes` over a transport that completes immediately. */
-function sendTo(isActive: () => boolean, bytes: number) {
+function sendTo(isAlive: () => boolean, bytes: number) {
   const reports: boolean[] = [];
   const region: SendingRegion = {
     regionId: 1,
     leadsIn: () => true,
     hasPeer: () => true,
-    isActive,
+    isAlive,
     hasAcknowledged: () => false,
     storedSnapshotFor: () => undefined,
     snapshotContextFor: () => new Uint8Array(),
@@ -82,9 +82,9 @@ test("a snapshot report is delayed by at most 600 ticks", async () => {
 });
 
 test("a large snapshot is reported once the peer becomes inactive", async () => {
-  let isActive = true;
-  const { sender, reports } = sendTo(() => isActive, 64 * MIB);
-  isActive = false;
+  let isAlive = true;
+  const { sender, reports } = sendTo(() => isAlive, 64 * MIB);
+  isAlive = false;
   await Promise.resolve();
   for (let tick = 0; tick < 4; tick++) sender.tick();
   assert.deepEqual(reports, []);
@@ -138,10 +138,10 @@ test("stalled transfers to one node do not delay transfers to another", () => {
 
 test("a snapshot for an inactive peer waits and does not hold the log", () => {
   const { sender, offers, region } = stalledSender();
-  let isActive = false;
-  sender.request({ ...region, isActive: () => isActive }, REQUEST);
+  let isAlive = false;
+  sender.request({ ...region, isAlive: () => isAlive }, REQUEST);
   assert.deepEqual([offers.length, sender.lowestIndex(1)], [0, Infinity]);
-  isActive = true;
+  isAlive = true;
   sender.tick();
   assert.deepEqual([offers.length, sender.lowestIndex(1)], [1, METADATA.index]);
 });

@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createPeerEffects, type PeerEffects } from "../../../src/node/contract/events.ts";
 import { PeerCounters } from "../../../src/node/contract/status.ts";
-import { FollowerPacing, PACE_MS } from "../../../src/node/peer/follower_pacing.ts";
+import { Followers } from "../../../src/node/peer/followers.ts";
+import { PACE_MS, SendPolicy } from "../../../src/node/peer/send_policy.ts";
 import {
   createConfState,
   createEntry,
@@ -26,11 +27,17 @@ function heartbeat(to: number): Message {
 
 /** The pacing of leader 1, whose followers acknowledged entry 1 in ascending order at time 0. */
 class Leader {
-  readonly #pacing: FollowerPacing;
+  readonly #pacing: SendPolicy;
   wakeAt = Infinity;
 
   constructor(voters = [1, 2, 3]) {
-    this.#pacing = new FollowerPacing(() => voters, APPEND_BYTES_MAX, new PeerCounters());
+    this.#pacing = new SendPolicy({
+      followers: new Followers(),
+      counters: new PeerCounters(),
+      appendBytesMax: APPEND_BYTES_MAX,
+      voters: () => voters,
+      hasWaiters: () => false,
+    });
     for (const id of voters.slice(1)) this.acknowledged(id, 1);
     this.send(0, voters.slice(1).map((id) => heartbeat(id)));
   }
@@ -65,10 +72,34 @@ test("appends to a spare follower are merged, and sent when the interval ends", 
 test("a commit notification and the appends that follow it leave as one message", () => {
   const notification = { ...append(2, 2), entries: [] };
   const entries = [2, 3].flatMap((index) => append(2, index).entries);
+  const leader = new Leader();
+  leader.receive({ type: "propose", from: 2 });
   assert.deepEqual(
-    new Leader().send(1, [notification, append(2, 2), append(2, 3)]),
+    leader.send(1, [notification, append(2, 2), append(2, 3)]),
     [{ ...append(2, 2), entries, commit: 2 }],
   );
+});
+
+/** Returns a leader that has deferred two commit notifications to follower 2. */
+function deferTwoCommits(): Leader {
+  const leader = new Leader();
+  for (const commit of [1, 2]) assert.deepEqual(leader.send(1, [notification(commit)]), []);
+  assert.equal(leader.wakeAt, Infinity);
+  return leader;
+}
+
+function notification(commit: number): Message {
+  return createMessage({ type: "append", to: 2, term: TERM, commit });
+}
+
+test("an unresponsive follower is notified of the third commit", () => {
+  assert.deepEqual(deferTwoCommits().send(1, [notification(3)]), [notification(3)]);
+});
+
+test("a follower that gains a waiter is notified of the latest commit", () => {
+  const leader = deferTwoCommits();
+  leader.receive({ type: "append-response", from: 2 });
+  assert.deepEqual(leader.send(1), [notification(2)]);
 });
 
 test("a spare follower that got no message for an interval gets the next at once", () => {

@@ -4,9 +4,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { CommitNotifier } from "../../../src/node/peer/commit_notifier.ts";
-import { PACE_MS } from "../../../src/node/peer/follower_pacing.ts";
-import { createMessage, type Message } from "../../../src/raft/mod.ts";
+import { PACE_MS } from "../../../src/node/peer/send_policy.ts";
 import type { RegionMessage } from "../../../src/transport/mod.ts";
 import { settle, TestCluster, withResource } from "../support/cluster.ts";
 import { command, ListMachine, type ListState } from "../support/machines.ts";
@@ -62,31 +60,6 @@ test("a write takes four messages when no follower has waiters", async () => {
       "a heartbeat carries the last commit",
     );
   });
-});
-
-const EMPTY_APPEND = { type: "append", to: 2, term: 1 } as const;
-const RESPONSE = { type: "append-response", from: 2, term: 1 } as const;
-
-/** Returns a notifier that has deferred two commit notifications, and its output. */
-function holdTwoCommits(): { notifier: CommitNotifier; sent: Message[] } {
-  const notifier = new CommitNotifier(() => false);
-  const sent: Message[] = [];
-  notifier.handleResponse(createMessage({ ...RESPONSE, context: Uint8Array.of(1) }), sent);
-  for (const commit of [1, 2]) notifier.send(createMessage({ ...EMPTY_APPEND, commit }), sent);
-  assert.deepEqual(sent, []);
-  return { notifier, sent };
-}
-
-test("an unresponsive follower is notified of the third commit", () => {
-  const { notifier, sent } = holdTwoCommits();
-  notifier.send(createMessage({ ...EMPTY_APPEND, commit: 3 }), sent);
-  assert.deepEqual(sent.map(({ commit }) => commit), [3]);
-});
-
-test("a follower that gains a waiter is notified of the latest commit", () => {
-  const { notifier, sent } = holdTwoCommits();
-  notifier.handleResponse(createMessage(RESPONSE), sent);
-  assert.deepEqual(sent.map(({ commit }) => commit), [2]);
 });
 
 test("a follower with watchers applies without waiting for a tick", async () => {

@@ -1,0 +1,65 @@
+/**
+ * The leader's one record per follower, beside the core's replication progress. It lasts for a
+ * term. `Peer.isAlive` derives liveness from it; the core's `recentActive` flag cannot, because
+ * CheckQuorum resets it every election timeout.
+ *
+ * @module
+ */
+
+import type { Message, PeerId } from "../../raft/mod.ts";
+
+/** What the leader knows of one follower. */
+export class Follower {
+  /** Ticks since its last message, or else since the wait for one began. */
+  silentTicks = 0;
+  /** Whether it has answered an append or a heartbeat. */
+  hasResponded = false;
+  /** Whether it has missed messages since its last response. */
+  isSuspect = false;
+
+  // The remaining fields belong to `send_policy.ts`.
+
+  /** Highest acknowledged log index. */
+  index = 0;
+  /** Whether a quorum did not need its latest acknowledgement. */
+  isLate = false;
+  /** Whether requests or watchers on the follower wait for commits. */
+  hasWaiters = true;
+  /** Number of empty appends since its last append response. */
+  notifications = 0;
+  sentAt = -Infinity;
+  heldAppend: Message | undefined;
+  heldBytes = 0;
+}
+
+/** The followers by peer ID. Empty unless this replica leads. */
+export class Followers extends Map<PeerId, Follower> {
+  /** Returns a follower's record, which is created if there is none. */
+  of(id: PeerId): Follower {
+    let follower = this.get(id);
+    if (follower === undefined) this.set(id, follower = new Follower());
+    return follower;
+  }
+
+  /** Counts a tick. `members` are those of the region if this replica leads it. */
+  tick(self: PeerId, members: ReadonlyMap<PeerId, unknown> | undefined): void {
+    for (const id of this.keys()) if (!members?.has(id)) this.delete(id);
+    for (const id of members?.keys() ?? []) if (id !== self) this.of(id).silentTicks++;
+  }
+
+  /** Records a message to the leader. */
+  received({ type, from }: Message): void {
+    const follower = this.of(from);
+    follower.silentTicks = 0;
+    if (type === "append-response" || type === "heartbeat-response") {
+      follower.hasResponded = true;
+      follower.isSuspect = false;
+    } else if (type === "pre-vote") follower.isSuspect = true;
+  }
+
+  /** Records that messages were lost. A follower that has never responded may still be starting. */
+  unreachable(id: PeerId): void {
+    const follower = this.get(id);
+    if (follower?.hasResponded) follower.isSuspect = true;
+  }
+}
