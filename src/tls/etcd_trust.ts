@@ -4,7 +4,6 @@
  * @module
  */
 
-import { lookup, lookupService, reverse } from "node:dns/promises";
 import {
   certificateCommonName,
   certificateDnsNames,
@@ -41,22 +40,10 @@ export function allowListRejection(
     `it is for ${certificateNames(certificate)}`;
 }
 
-/** Forward and reverse DNS lookups. They may reject if there is no record. */
-export interface Resolver {
-  addressesOf(name: string): Promise<string[]>;
-  namesOf(address: string): Promise<string[]>;
+/** DNS lookups of one kind. Each yields the answers that may be used, and throws if there is none. */
+interface Lookups {
+  answers(key: string): AsyncIterable<readonly string[]>;
 }
-
-/** Resolves names through the hosts file and DNS. */
-export const SYSTEM_RESOLVER: Resolver = {
-  addressesOf: async (name) => (await lookup(name, { all: true })).map(({ address }) => address),
-  async namesOf(address) {
-    // Node's `reverse` omits the first name in the hosts file, and `lookupService` all other names.
-    const first = lookupService(address, 0).then(({ hostname }) => [hostname]);
-    return (await Promise.all([first, reverse(address)].map((names) => names.catch(() => []))))
-      .flat();
-  },
-};
 
 /**
  * Returns the reason to reject a certificate presented from `remoteAddress`, if any. The address
@@ -66,7 +53,7 @@ export const SYSTEM_RESOLVER: Resolver = {
 export async function sourceRejection(
   certificate: Uint8Array,
   remoteAddress: string,
-  resolver: Resolver = SYSTEM_RESOLVER,
+  resolver: { readonly addresses: Lookups; readonly names: Lookups },
 ): Promise<string | undefined> {
   const address = remoteAddress.replace(/^::ffff:(?=[\d.]+$)|%.*$/gi, "");
   if (certificateIsForHost(certificate, address)) return undefined;
@@ -74,15 +61,29 @@ export async function sourceRejection(
   const all = certificateNames(certificate);
   if (names.length === 0 && !all.includes("IP Address:")) return undefined;
   const forward = names.filter((name) => name !== "" && !name.startsWith("*.")).map(
-    async (name) => (await resolver.addressesOf(name)).includes(address),
+    (name) => hasRecord(resolver.addresses.answers(name), (found) => found === address),
   );
   if (await anyTrue(forward)) return undefined;
-  const hosts = names.length === 0 ? [] : await resolver.namesOf(address).catch(() => []);
   // Unlike in host name verification, etcd lets this wildcard match several labels.
   const matches = (host: string) =>
     names.some((name) => name.startsWith("*.") ? host.endsWith(name.slice(1)) : host === name);
-  if (hosts.some((host) => matches(host.replace(/\.$/, "")))) return undefined;
+  const isNamed = names.length > 0 &&
+    await hasRecord(resolver.names.answers(address), (host) => matches(host.replace(/\.$/, "")));
+  if (isNamed) return undefined;
   return `certificate must be for its source address ${address}: it is for ${all}`;
+}
+
+/** Resolves as soon as an answer has a matching record, or with false if the lookup fails. */
+async function hasRecord(
+  answers: AsyncIterable<readonly string[]>,
+  matches: (record: string) => boolean,
+): Promise<boolean> {
+  try {
+    for await (const records of answers) if (records.some(matches)) return true;
+  } catch {
+    // A name without records matches nothing.
+  }
+  return false;
 }
 
 /** Resolves as soon as one check succeeds, so that a slow lookup does not delay it. */

@@ -2,15 +2,14 @@
 
 import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
-import { lookupService } from "node:dns/promises";
 import { Buffer } from "node:buffer";
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { SILENT_LOGGER } from "../../src/raft/mod.ts";
-import { SYSTEM_RESOLVER } from "../../src/tls/etcd_trust.ts";
 import { RevocationFile } from "../../src/tls/crl.ts";
 import { certificateIsForHost, protocolOptions, sourceRejection } from "../../src/tls/mod.ts";
+import { LookupCache } from "../../src/transport/grpc/resolver.ts";
 import { fullTest } from "../harness/tiers.ts";
 import { ForeignCa, pem } from "./foreign_pki.ts";
 import { withDirectory } from "./support.ts";
@@ -33,12 +32,14 @@ test("certificateIsForHost() ignores case and matches a wildcard to exactly one 
 
 test("sourceRejection() accepts an IP SAN, a forward or a reverse DNS match, or no SANs", async () => {
   const resolver = {
-    addressesOf: (name: string) =>
-      name === "db1.example" ? Promise.resolve(["10.0.0.1"]) : Promise.reject(new Error("none")),
-    namesOf: (address: string) =>
+    addresses: new LookupCache((name) =>
+      name === "db1.example" ? Promise.resolve(["10.0.0.1"]) : Promise.reject(new Error("none"))
+    ),
+    names: new LookupCache((address) =>
       address === "10.0.0.2"
         ? Promise.resolve(["a.b.etcd.svc."])
-        : Promise.reject(new Error("none")),
+        : Promise.reject(new Error("none"))
+    ),
   };
   const cases: [string[], string, boolean][] = [
     [[], "10.0.0.9", true],
@@ -57,9 +58,32 @@ test("sourceRejection() accepts an IP SAN, a forward or a reverse DNS match, or 
   }
 });
 
-test("a reverse lookup includes the first name in the hosts file", async () => {
-  const { hostname } = await lookupService("127.0.0.1", 0);
-  assert.ok((await SYSTEM_RESOLVER.namesOf("127.0.0.1")).includes(hostname));
+test("sourceRejection() uses the last good answer while lookups fail or hang", async () => {
+  for (
+    const [host, before, after] of [["db1.example", "10.0.0.1", "10.0.0.2"], [
+      "*.svc",
+      "a.svc",
+      "a.other",
+    ]]
+  ) {
+    let answer = (): Promise<string[]> => Promise.resolve([before]);
+    const resolver = {
+      addresses: new LookupCache(() => answer()),
+      names: new LookupCache(() => answer()),
+    };
+    const certificate = certificateFor(host);
+    const isAccepted = async () =>
+      await sourceRejection(certificate, "10.0.0.1", resolver) === undefined;
+    assert.ok(await isAccepted());
+    answer = () => Promise.reject(new Error("SERVFAIL"));
+    assert.ok(await isAccepted());
+    answer = () => Promise.resolve([after]);
+    assert.ok(!await isAccepted());
+    answer = () => Promise.resolve([before]);
+    assert.ok(await isAccepted());
+    answer = () => new Promise(() => {});
+    assert.ok(await isAccepted());
+  }
 });
 
 test("RevocationFile follows its file, and keeps the old list if the new one is invalid", () =>

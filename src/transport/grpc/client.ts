@@ -5,6 +5,7 @@
  */
 
 import { Client, type ClientDuplexStream, connectivityState, status } from "@grpc/grpc-js";
+import { isIP } from "node:net";
 import type { ConnectionOptions } from "node:tls";
 import { CHANNEL_OPTIONS, channelTarget, ClosableCredentials } from "../../grpc/client/options.ts";
 import type { StatusError } from "../../grpc/status.ts";
@@ -16,7 +17,9 @@ import {
 } from "../../tls/mod.ts";
 import { ASK_BYTES_MAX } from "../../wire/mod.ts";
 import { endpointsOf } from "../address.ts";
+import { ANY_NODE } from "./context.ts";
 import { type CheckedOptions, FRAME_OVERHEAD_BYTES } from "./options.ts";
+import { resolvedChannel, SYSTEM_RESOLVER } from "./resolver.ts";
 import { CONNECTION_REJECTED, RAFT_SERVICE, type RaftMethod } from "./service.ts";
 
 /** The client side of `Deliver` or `SendSnapshot`. */
@@ -59,8 +62,14 @@ export class PeerClient extends Client {
     const tls: ConnectionOptions | undefined = options.tls?.dialOptions(nodeId, endpoint) ??
       (endpoint.isSecure ? { host: endpoint.host } : undefined);
     const credentials = new ClosableCredentials(tls, () => this.#handshake = "tcp");
-    super(channelTarget(endpoint.address), credentials, {
-      ...(endpoint.port === undefined && { "grpc.default_authority": "localhost" }),
+    const { host, port } = endpoint;
+    // Discovery accepts any node, so it must not dial an address that the name may have lost.
+    const named = port === undefined || isIP(host) !== 0
+      ? undefined
+      : resolvedChannel(host, port, SYSTEM_RESOLVER.addresses.answers(host, nodeId !== ANY_NODE));
+    super(named?.target ?? channelTarget(endpoint.address), credentials, {
+      ...named?.options,
+      ...(port === undefined && { "grpc.default_authority": "localhost" }),
       ...CHANNEL_OPTIONS,
       "grpc.keepalive_time_ms": options.keepaliveMs,
       "grpc.keepalive_timeout_ms": options.keepaliveTimeoutMs,

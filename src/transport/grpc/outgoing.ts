@@ -17,6 +17,7 @@ import {
   messageWireSize,
   type Welcome,
 } from "../../wire/mod.ts";
+import { endpointsOf } from "../address.ts";
 import type { RegionMessage } from "../contract.ts";
 import type { TransportCounters } from "../counters.ts";
 import { NO_PROCESS, SECOND_PROCESS, SECOND_PROCESS_DIALED } from "../processes.ts";
@@ -25,6 +26,7 @@ import { Backoff } from "./backoff.ts";
 import { type ClientStream, PeerClient } from "./client.ts";
 import type { Context } from "./context.ts";
 import { PROTOCOL_VERSION } from "./options.ts";
+import { SYSTEM_RESOLVER } from "./resolver.ts";
 import { RAFT_SERVICE } from "./service.ts";
 
 /**
@@ -101,6 +103,7 @@ export class OutgoingLink {
     const isReplaced = !this.#context.processes.isAccepted(this.#nodeId, this.#process);
     if (this.#state === "connected" && isReplaced) this.#fail("a new process has replaced it");
     this.#backoff.reset();
+    for (const { host } of endpointsOf(this.#address)) SYSTEM_RESOLVER.addresses.expedite(host);
     const isStale = this.#state === "connecting" && !this.#hasRestartedAttempt &&
       this.#context.options.nowMs() - this.#sinceMs >= STALE_ATTEMPT_MS;
     if (isStale) {

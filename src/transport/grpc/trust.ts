@@ -31,6 +31,7 @@ import {
   type TlsProtocol,
 } from "../../tls/mod.ts";
 import type { Endpoint } from "../address.ts";
+import { SYSTEM_RESOLVER } from "./resolver.ts";
 
 /** Options for TLS between nodes. */
 export interface TlsOptions {
@@ -213,7 +214,7 @@ export class PeerTrust {
     if (rejection !== undefined || skipAddressCheck || remoteAddress === UNIX_ADDRESS) {
       return rejection;
     }
-    return await sourceRejection(certificate, remoteAddress);
+    return await sourceRejection(certificate, remoteAddress, SYSTEM_RESOLVER);
   }
 
   /** Returns the TLS options for dialing a node, or undefined for plaintext. */
