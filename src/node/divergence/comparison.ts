@@ -116,9 +116,13 @@ export class Comparison {
     return this.#nextIndex <= this.#outcomes.lastIndex || this.#unjudged !== undefined;
   }
 
-  /** The newest complete digest, if it has yet to be compared. */
+  /**
+   * The newest complete digest that has yet to be compared. A comparison takes several rounds, so
+   * one that has begun goes first: otherwise frequent checks would keep any from finishing.
+   */
   get #unjudged(): Digest | undefined {
-    return this.#digests.findLast((digest) => this.#isUnjudged(digest));
+    const open = this.#digests.filter((digest) => this.#isUnjudged(digest));
+    return open.find(({ rounds }) => rounds > 0 && rounds <= PATIENCE_ROUNDS) ?? open.at(-1);
   }
 
   #isUnjudged({ index, value }: Digest): boolean {
@@ -235,8 +239,10 @@ export class Comparison {
   #judgeDigest(round: Round): RepairRequest["report"] {
     const { query: { digestIndex: index }, electorate, reports, votes } = round;
     const { peer, digestFormat } = this.#deps;
-    const own = this.#digestAt(index)?.value;
-    if (!own) return undefined;
+    const digest = this.#digestAt(index);
+    if (!digest?.value) return undefined;
+    digest.rounds++;
+    const own = digest.value;
     const comparable = idsOf(votes, (it) => it.digest !== "" && it.digestFormat === digestFormat);
     const digests = new Map(comparable.map((id) => [id, votes.get(id)!.digest]));
     const equal = idsOf(reports, (it) => it.digest === own && it.digestFormat === digestFormat);

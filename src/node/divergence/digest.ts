@@ -30,6 +30,8 @@ export class Digest {
   readonly tables: TableDigest[] = [];
   /** Time for which the event loop was occupied, in milliseconds. */
   busyMs = 0;
+  /** Rounds in which the hash was compared with the other members'. */
+  rounds = 0;
   readonly #clock: Clock;
   readonly #ended: (error?: unknown) => void;
   readonly #hash = createHash("sha256");

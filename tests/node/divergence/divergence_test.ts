@@ -98,11 +98,40 @@ fullTest(
 fullTest(
   "a periodic check finds a member whose state differs",
   () =>
-    withSums({ checkIntervalMs: 50 }, async (cluster) => {
-      await cluster.member(1).node.propose({ driftsOn: [2] });
+    withSums({ checkIntervalMs: 50, electionTick: 100 }, async (cluster) => {
+      await cluster.member(1).node.propose({ driftsOn: [2] }, PATIENT);
       await reported(cluster.members, 1);
+      // The difference is only a dispute until both other members have responded.
+      await until("it stops", () => cluster.member(2).node.status().divergences[0].isStopped);
       await assert.rejects(cluster.member(2).node.read(), { code: "DIVERGED" });
       assert.equal(cluster.member(2).machine.sum, 3);
+    }),
+);
+
+fullTest(
+  "a leader finds that it differs even if a new check starts before each round",
+  () =>
+    withSums({ checkIntervalMs: 1, electionTick: 100 }, async (cluster) => {
+      const { id, node } = await cluster.leader();
+      const { report } = Comparison.prototype;
+      const asked = new Map<Comparison, number>();
+      // A member has a digest only when it is asked for the second time, as if it lagged.
+      function lagging(this: Comparison, query: Parameters<typeof report>[0]) {
+        const isFirst = (asked.get(this) ?? 0) < query.digestIndex;
+        if (isFirst) asked.set(this, query.digestIndex);
+        return { ...report.call(this, query), ...isFirst && { digest: "", hashing: true } };
+      }
+      const restores = [
+        override(Comparison.prototype, "digestMs", 0),
+        override(Comparison.prototype, "report", lagging),
+      ];
+      try {
+        await node.propose({ driftsOn: [id] }, PATIENT);
+        await reported(cluster.members, 1);
+        assert.equal(node.status().divergences[0].peerId, id);
+      } finally {
+        for (const restore of restores) restore();
+      }
     }),
 );
 
