@@ -89,7 +89,7 @@ function withFixture(action: (f: Fixture) => Promise<void>, options?: Partial<Et
   return withServer(async (served) => {
     const fixture = new Fixture(served);
     await action(fixture).finally(() =>
-      fixture.clients.forEach(({ session }) => session.destroy())
+      Promise.all(fixture.clients.map((client) => client.destroy()))
     );
     await until("the release of all memory", async () =>
       await fixture.unreadBytes() === 0 &&

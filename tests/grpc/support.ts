@@ -10,6 +10,7 @@ import {
   type Settings,
 } from "node:http2";
 import { connect as connectSocket } from "node:net";
+import { setImmediate } from "node:timers/promises";
 import {
   GrpcServer,
   type GrpcServerLimits,
@@ -79,6 +80,12 @@ export class BareClient {
     });
     this.session.on("error", () => {});
     this.closed = new Promise((resolve) => this.session.once("close", resolve));
+  }
+
+  /** Drops the connection, outside the session's callbacks as Node 22 requires. */
+  async destroy(): Promise<void> {
+    await setImmediate();
+    this.session.destroy();
   }
 
   /** Starts a call without sending a message. */
@@ -174,7 +181,7 @@ export async function withMethods<T>(
       close,
     });
   } finally {
-    for (const client of clients) client.session.destroy();
+    await Promise.all(clients.map((client) => client.destroy()));
     await server.close(100);
   }
 }

@@ -137,6 +137,7 @@ export class Connection {
   #heldBytes = 0;
   /** Memory of the socket's write buffer beyond the charges of the calls. */
   #socketBytes = 0;
+  #isDestroyed = false;
   #isReleased = false;
   #resets = 0;
 
@@ -207,7 +208,7 @@ export class Connection {
 
   /** Whether the connection can no longer carry a response. */
   get isClosed(): boolean {
-    return this.#isReleased || this.#socket.destroyed;
+    return this.#isReleased || this.#isDestroyed || this.#socket.destroyed;
   }
 
   /** Acquires call slots, or returns false if too few are available. */
@@ -434,10 +435,16 @@ export class Connection {
     for (const call of this.calls.values()) call.reject(status);
   }
 
-  /** Closes the connection immediately. */
+  /** Closes the connection without waiting for its calls. */
   destroy(): void {
-    this.#session?.destroy();
-    this.#socket.destroy();
+    const session = this.#session;
+    if (session === undefined) return void this.#socket.destroy();
+    this.#isDestroyed = true;
+    // On Node 22, a session must not be destroyed while it is processing received data.
+    setImmediate(() => {
+      session.destroy();
+      this.#socket.destroy();
+    });
   }
 
   /** Ends the calls of the closed connection and releases all of its charges. */

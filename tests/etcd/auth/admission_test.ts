@@ -15,7 +15,7 @@ async function send(address: string, path: string, body: string | Buffer, header
   const client = new BareClient(address);
   const type = typeof body === "string" ? { "content-type": "application/json" } : {};
   const outcome = await client.call(path, Buffer.from(body), { ...type, ...headers });
-  client.session.destroy();
+  await client.destroy();
   return outcome.message ?? `${outcome.headers[":status"]} ${outcome.body}`;
 }
 

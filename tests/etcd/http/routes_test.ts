@@ -219,7 +219,7 @@ test("the gRPC health service knows only the empty service name", () =>
     watch.end(framed(Buffer.alloc(0)));
     const first = await new Promise((resolve) => watch.once("data", resolve));
     assert.deepEqual(first, serving);
-    client.session.destroy();
+    await client.destroy();
   }));
 
 test("any alarm fails /health, and CORRUPT also fails /readyz", () =>

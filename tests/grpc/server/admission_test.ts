@@ -128,7 +128,7 @@ test("a cancelled call keeps its slot until its admission ends, also after a dis
     async (served) => {
       served.client.open("/test/Slow");
       await until("the slot", () => used(served, "calls") === SLOT_BYTES);
-      served.client.session.destroy();
+      await served.client.destroy();
       await until("the disconnect", () => used(served, "connections") === 0);
       assert.equal(used(served, "calls"), SLOT_BYTES);
       admission.resolve(Infinity);

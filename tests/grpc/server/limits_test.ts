@@ -188,7 +188,7 @@ test("the server keeps serving after a client disconnects with deferred reads", 
         gone.open("/test/Read").end(framed(new Uint8Array(0)));
       }
       await gone.call("/test/Echo", framed(new Uint8Array(0)));
-      gone.session.destroy();
+      await gone.destroy();
       const { status } = await connect().call("/test/Read", framed(new Uint8Array(0)));
       assert.equal(status, "0");
     }

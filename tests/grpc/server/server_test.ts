@@ -186,7 +186,7 @@ test("send() signals backpressure while the client is stalled and resumes afterw
       const { status, body } = await outcome;
       assert.deepEqual([status, body.length], ["0", 100 * 100_005]);
     } finally {
-      client.session.destroy();
+      await client.destroy();
       await proxy.close();
     }
   });
@@ -216,7 +216,7 @@ test("an unread stream applies backpressure without blocking its connection", ()
     unread.resume();
     const { status, body } = await outcome;
     assert.deepEqual([status, body.length], ["0", 100 * 100_005]);
-    client.session.destroy();
+    await client.destroy();
   });
 });
 
@@ -249,7 +249,7 @@ test("sendChunks() generates a message lazily and aborts the call if the source 
     const { status, body } = await outcome;
     assert.deepEqual([status, body.length, body.readUInt32BE(1)], ["0", 10_000_005, 10_000_000]);
     assert.equal(body.at(-1), 99);
-    client.session.destroy();
+    await client.destroy();
   });
 });
 

@@ -6,6 +6,7 @@ import { connect, type Socket } from "node:net";
 import { test } from "node:test";
 import { PIECE_BYTES } from "../../../src/grpc/server/budget.ts";
 import { setTimeout } from "node:timers";
+import { setImmediate } from "node:timers/promises";
 import { ConnectionSlots } from "../../../src/transport/grpc/connections.ts";
 import {
   FIRST_MESSAGE_BYTES_MAX,
@@ -156,6 +157,7 @@ test("a peer request is subject to a size limit and a timeout", () =>
       assert.equal(await sendPrefix([0, 0, 16, 0, 0]), "8", "RESOURCE_EXHAUSTED");
       assert.equal(await sendPrefix([0, 0, 0, 0, 16]), "4", "DEADLINE_EXCEEDED");
     } finally {
+      await setImmediate();
       session.destroy();
     }
   }));
@@ -193,6 +195,7 @@ for (
         assert.equal(await statusOf(startCall(session, method, Buffer.concat(parts))), status);
         assert.deepEqual(rejections(transport), { [counter]: 1 });
       } finally {
+        await setImmediate();
         session.destroy();
       }
     }));
@@ -220,6 +223,7 @@ test("the flow-control window widens only after the handshake", () =>
       stream.write(frameOf(encodeFrame([proposal(windowBytes - 1000)])));
       await until("the frame", () => transport.counters().messagesReceived === 1);
     } finally {
+      await setImmediate();
       session.destroy();
       await proxy.close();
     }
@@ -284,6 +288,7 @@ test("unfinished handshakes share one budget, and a short hello still passes", (
       await client.open();
     } finally {
       client.close();
+      await setImmediate();
       for (const session of sessions) session.destroy();
     }
   }));
@@ -296,6 +301,7 @@ test("a call with large headers is rejected", () =>
       const headers = { padding: "x".repeat(PEER_HEADER_BYTES_MAX) };
       assert.equal(await statusOf(startCall(session, "Deliver", Uint8Array.of(0), headers)), "8");
     } finally {
+      await setImmediate();
       session.destroy();
     }
   }));
