@@ -12,7 +12,6 @@ import process from "node:process";
 import { fileURLToPath } from "node:url";
 import { buildGo } from "../../../tests/harness/compat/clients/programs.ts";
 import { reservePorts } from "../../../tests/harness/reserved_ports.ts";
-import { until } from "../../../tests/harness/wait.ts";
 import { subset } from "../../options.ts";
 import { findBuilds, temporaryDirectory } from "../cluster/systems.ts";
 import {
@@ -26,8 +25,8 @@ import {
   tables,
 } from "../comparison.ts";
 import { JsonProcess } from "../json_process.ts";
+import { leaderOf, memberCommand } from "./members.ts";
 
-const MEMBER = fileURLToPath(new URL("member.ts", import.meta.url));
 const GO_MODULE = fileURLToPath(new URL("go", import.meta.url));
 
 /** Loads by name. The last number of a title is the number of calls in flight. */
@@ -57,20 +56,15 @@ async function measure(command: readonly string[], hasReads = true): Promise<Rou
     new JsonProcess([...command, id, join(directory, id), ...addresses])
   );
   const pids = members.map(({ pid }) => pid);
-  const leader = () =>
-    until("a leader", async () => {
-      const isLeader = await Promise.all(members.map((member) => member.call<boolean>(null)));
-      return members[isLeader.indexOf(true)];
-    });
   const supported = (names: readonly LoadName[]) =>
     names.map((name) => LOADS[name]).filter(({ operation }) => hasReads || operation === "write");
   try {
     for (const load of supported(WARMUP)) {
-      await (await leader()).call({ ...load, ms: options.warmupSeconds * 1000 });
+      await (await leaderOf(members)).call({ ...load, ms: options.warmupSeconds * 1000 });
     }
     const round: Record<string, Figures> = {};
     for (const load of supported(options.only)) {
-      round[load.title] = await measureLoad(await leader(), pids, load, options.seconds);
+      round[load.title] = await measureLoad(await leaderOf(members), pids, load, options.seconds);
     }
     return round;
   } finally {
@@ -91,12 +85,11 @@ function buildPeers(): string {
 }
 
 const builds = findBuilds(options.runtime, options.baseline);
-const contenders: Contender[] = builds.map(({ runtime: { name, path, title }, checkout }) => {
-  // Deno resolves a checkout's dependencies through its configuration file.
-  const run = name === "deno" ? ["run", "-A", "--config", join(checkout, "deno.json")] : [];
-  const command = [path, ...run, ...options.runtimeFlags, MEMBER, checkout];
-  return { name: title, isReference: false, measure: () => measure(command) };
-});
+const contenders: Contender[] = builds.map((build) => ({
+  name: build.runtime.title,
+  isReference: false,
+  measure: () => measure(memberCommand(build, options.runtimeFlags)),
+}));
 if (options.go) {
   const program = buildPeers();
   contenders.push(

@@ -1,6 +1,7 @@
 /**
  * One member of the library benchmark: `member.ts CHECKOUT ID DIRECTORY ADDRESS...`. It runs each
- * load that it reads from standard input, and answers the request `null` with whether it leads.
+ * load that it reads from standard input. It answers the request `null` with whether it leads, and
+ * `"write"` once a write has succeeded.
  *
  * @module
  */
@@ -12,6 +13,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
 import type * as library from "../../../mod.ts";
 import type { Load, LoadResponse } from "../comparison.ts";
+import { firstWrite, WRITE_TIMEOUT_MS } from "../failover/outage.ts";
 
 const [checkout, id, data, ...addresses] = process.argv.slice(2);
 const { open }: typeof library = await import(pathToFileURL(join(checkout, "mod.ts")).href);
@@ -45,8 +47,14 @@ async function run(
   return { calls, failures, p99Ms: Float64Array.from(latencies).sort()[Math.floor(calls * 0.99)] };
 }
 
+async function respond(request: Load & { ms: number } | "write" | null): Promise<unknown> {
+  if (request === null) return node.status().role === "leader";
+  if (request !== "write") return await run(request);
+  await firstWrite(() => node.propose(new Uint8Array(1), { timeoutMs: WRITE_TIMEOUT_MS }));
+  return true;
+}
+
 for await (const line of createInterface(process.stdin)) {
-  const load = JSON.parse(line);
-  console.log(JSON.stringify(load === null ? node.status().role === "leader" : await run(load)));
+  console.log(JSON.stringify(await respond(JSON.parse(line))));
 }
 process.exit();
