@@ -189,6 +189,11 @@ export class Router implements TransportHandler {
     }
   }
 
+  /** Starts the failover of the regions that a node led. */
+  gone(nodeId: number): void {
+    this.#deps.scheduler.gone(nodeId);
+  }
+
   /** If the node may not send this message, counts and logs it and returns the reason. */
   #rejectionOf(region: Region, message: Message, fromNodeId: number): string | undefined {
     const reason = this.#reason(region, message, fromNodeId);

@@ -28,6 +28,11 @@ export interface TransportHandler {
   /** Reports a lost connection or a full send queue for `nodeId`, at most once per incident. */
   unreachable(nodeId: number): void;
   /**
+   * Reports that a node's process has probably ended: its connections have closed, and a new one has
+   * failed. Its followers then elect a leader at once. A wrong or missing report is safe.
+   */
+  gone?(nodeId: number): void;
+  /**
    * Reports that a `propose` message was certainly not sent, so the proposal had no effect. Called
    * at most once per message.
    */

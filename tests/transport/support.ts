@@ -9,6 +9,7 @@ export class Recorder implements TransportHandler {
   readonly features = ["tests"];
   readonly batches: { from: number; batch: readonly RegionMessage[] }[] = [];
   readonly unreachableNodes: number[] = [];
+  readonly goneNodes: number[] = [];
   readonly unsent: RegionMessage[] = [];
   /** Optional request handler. */
   respond?: (from: number, request: Uint8Array) => Promise<Uint8Array>;
@@ -23,6 +24,10 @@ export class Recorder implements TransportHandler {
   unreachable(nodeId: number): void {
     this.before();
     this.unreachableNodes.push(nodeId);
+  }
+
+  gone(nodeId: number): void {
+    this.goneNodes.push(nodeId);
   }
 
   proposalUnsent(_nodeId: number, item: RegionMessage): void {

@@ -236,8 +236,16 @@ export type PeerEvent =
   | { readonly type: "session-clock"; readonly term: number; readonly session: Uint8Array }
   /** Makes a quiesced replica tick its core again. */
   | { readonly type: "unquiesce" }
-  /** The node of `Peer.quiescedLeader` went down or restarted. */
-  | { readonly type: "leader-lost" }
+  /** The node of the leader is gone, or that of `Peer.quiescedLeader` went down or restarted. */
+  | {
+    readonly type: "leader-lost";
+    /** The term of that leader. */
+    readonly term: number;
+    /** Milliseconds between the campaigns of two voters. */
+    readonly turnMs: number;
+    /** Whether the replica waits for a `campaign` event, unless it has callers. */
+    readonly isQueued: boolean;
+  }
   /** Starts an election immediately. */
   | { readonly type: "campaign" }
   /** Stops the peer. Pending requests are rejected and later events are ignored. */

@@ -14,6 +14,7 @@ import type { ReplicaState } from "./replica_state.ts";
 
 /** The part of `Peer` that its components read. Each member is documented there. */
 interface PeerView {
+  readonly regionId: number;
   readonly members: MemberList;
   readonly confStateIndex: number;
   readonly agreedVersions: Versions;

@@ -26,6 +26,7 @@ import {
   UnavailableError,
   type Versions,
 } from "../../raft/mod.ts";
+import { Failover } from "./failover.ts";
 import { Followers } from "./followers.ts";
 import { SendPolicy } from "./send_policy.ts";
 import { AppendQueue } from "./append_queue.ts";
@@ -101,6 +102,7 @@ export class Peer {
   readonly #followers = new Followers();
   readonly #snapshotRequests: SnapshotRequests;
   readonly #changes: MemberChanges;
+  readonly #failover: Failover;
   readonly #quiescence: Quiescence | undefined;
   /**
    * The core's status after the last batch. Updated in place: with thousands of idle peers, V8 would
@@ -173,6 +175,7 @@ export class Peer {
     const disk = this.#disk = new DiskWatchdog(context);
     const reads = this.#reads = new ReadQueue(context, history);
     this.#changes = new MemberChanges(context);
+    this.#failover = new Failover(context);
     const lostLog = this.#lostLog = new LogLossDetector(context);
     const shared = { lostLog, ...context };
     const input = this.#input = new CoreInput({ history, ...shared });
@@ -322,6 +325,8 @@ export class Peer {
   /** Submits queued proposals and reads, and collects the core's output as effects. */
   #advance(now: number, effects: PeerEffects): void {
     this.#input.releaseProposals(effects);
+    if (this.#failover.forgetLeader(now)) this.#quiescence?.wake();
+    if (!this.#disk.isStalled) this.#failover.advance(now, effects);
     this.#refresh();
     if (this.#state.follow(this.members)) this.#replayAfter(this.#applies.lastApplied);
     this.#logProblem();
@@ -609,10 +614,11 @@ export class Peer {
       case "unquiesce":
         return;
       case "leader-lost":
-        return this.#quiescence?.leaderLost();
+        return this.#failover.leaderLost(event);
       case "messages":
         for (const message of event.messages) {
           if (this.#quiescence?.admits(message) === false) continue;
+          if (!this.#failover.admits(message)) continue;
           if (isFromLeader(message) && message.term >= this.term) this.#heardLeader(message.from);
           else if (message.from === this.#lastLeader) this.#lastLeader = NO_PEER;
           if (this.#snapshotRequests.admits(message)) this.#input.receive(message, effects);
@@ -647,6 +653,7 @@ export class Peer {
       case "session-clock":
         return this.#appendSessionClock(event.term, event.session);
       case "campaign":
+        this.#failover.end();
         return this.lacksState ? undefined : this.#core.campaign();
       case "stop":
         return this.#stop(event.cause, effects);

@@ -41,8 +41,8 @@ export class ProposalQueue {
   readonly #submitted = new ChurnMap<number, ProposalRequest>();
   #nextSequence = 1;
   #bytes = 0;
-  /** Set when the leader is unreachable, to pause submission until the next tick. */
-  #isPaused = false;
+  /** The term of a leader that is unreachable, and gets no proposals until the next tick. */
+  #pausedTerm = 0;
   /** Lower bound on the deadlines of all pending proposals. */
   #earliestDeadline = Infinity;
   /** Upper bound on the versions that waiting proposals require. */
@@ -107,7 +107,7 @@ export class ProposalQueue {
    */
   submit(term: number): void {
     const { core, counters, wallMs } = this.#deps;
-    while (this.#waiting.size > 0 && !this.#isPaused) {
+    while (this.#waiting.size > 0 && term !== this.#pausedTerm) {
       const batch = this.#nextBatch();
       const timeMs = wallMs();
       core.proposeBatch(batch.map((proposal) => ({
@@ -149,7 +149,7 @@ export class ProposalQueue {
       if (proposal === undefined || proposal.term !== id!.term) continue;
       this.#submitted.delete(proposal.sequence);
       this.#waiting.set(proposal.sequence, proposal);
-      this.#isPaused = true;
+      this.#pausedTerm = proposal.term;
     }
   }
 
@@ -211,7 +211,7 @@ export class ProposalQueue {
 
   /** Rejects proposals whose deadline has passed, and resumes submission. */
   tick(now: number, effects: PeerEffects): void {
-    this.#isPaused = false;
+    this.#pausedTerm = 0;
     if (now < this.#earliestDeadline) return;
     let earliest = Infinity;
     for (const map of [this.#waiting, this.#submitted]) {

@@ -83,15 +83,6 @@ export class Quiescence {
       index === this.#liveness.incarnationOf(nodeOf(from));
   }
 
-  /**
-   * Makes a follower forget a quiesced leader whose node is gone, so that it can vote immediately.
-   */
-  leaderLost(): void {
-    if (this.quiescedLeader === NO_PEER) return;
-    this.wake();
-    this.#deps.core.forgetLeader();
-  }
-
   /** Counts a tick, and adds any quiesce or wake-up messages to `messages`. */
   tick(messages: Message[]): void {
     if (this.#isQuiesced) return;

@@ -25,6 +25,9 @@ const SLOT_TIMEOUTS = 3;
 /** Ticks between losing a leader and campaigning, so that the other followers notice the loss too. */
 const DETECTION_SKEW_TICKS = 2;
 
+/** Campaigns per tick after a leader is lost. A turn should cover a round trip and a sync. */
+const TURNS_PER_TICK = 5;
+
 /** Election timeouts for which an unacknowledged wake-up is repeated. */
 const REPEAT_TIMEOUTS = 4;
 
@@ -125,10 +128,27 @@ export class Scheduler implements LivenessListener {
         // Not rate-limited: leader tasks must end soon, and stepping down needs no election.
         if (peer.isQuiesced && !peer.hasLiveQuorum) inbox.push({ type: "unquiesce" });
       } else if (directory.nodeOf(regionId, peer.quiescedLeader) === nodeId) {
-        inbox.push({ type: "leader-lost" });
-        this.#enqueue(region);
+        this.#leaderLost(region, true);
       }
     }
+  }
+
+  /** Starts the elections of the regions that a node led, as far as slots are free. */
+  gone(nodeId: number): void {
+    const { regions, directory, electionsMax } = this.#deps;
+    for (const region of regions.values()) {
+      if (directory.nodeOf(region.regionId, region.peer.leader) !== nodeId) continue;
+      const needsSlot = this.liveness !== undefined && !region.peer.hasCallers;
+      const isQueued = needsSlot && this.#electing.size >= electionsMax;
+      if (needsSlot && !isQueued) this.#electing.set(region, this.#ticks);
+      this.#leaderLost(region, isQueued);
+    }
+  }
+
+  #leaderLost(region: Region, isQueued: boolean): void {
+    const turnMs = this.#deps.tickMs / TURNS_PER_TICK;
+    region.inbox.push({ type: "leader-lost", term: region.peer.term, turnMs, isQueued });
+    if (isQueued) this.#enqueue(region);
   }
 
   recovered(nodeId: number): void {

@@ -126,6 +126,28 @@ const STORED_SNAPSHOT_DRILLS: Drills = {
 
 /** Drills for any cluster. */
 const MEMBER_DRILLS: Drills = {
+  async "the leader's process is killed"(drill) {
+    const { cluster, leader, follower, followers, term } = drill;
+    if (drill.random.hits(500)) drill.filter([leader], [follower], (it) => !hasEntries(it));
+    await write(drill);
+    if (leader.peer!.term > term) return;
+    cluster.kill(cluster.hostOf(leader));
+    await drill.ticks(drill.electionTick - 2);
+    if (followers.every(({ peer }) => peer!.term === term)) drill.fail("no election begins");
+    await drill.newLeader();
+  },
+  async "a firewall rejects a minority, and a proxy resets the other connections"(drill) {
+    const { cluster, leader, followers, region: { oracle }, term } = drill;
+    const { voters } = oracle.configuration;
+    const rejected = followers.filter(({ peerId }) => voters.includes(peerId))
+      .slice(0, (voters.length - 1) >> 1);
+    drill.sever([leader], rejected);
+    drill.sever(rejected, [leader]);
+    for (const { nodeId } of followers) cluster.network.reset(leader.nodeId, nodeId);
+    drill.refuse(rejected);
+    await drill.ticks(3 * drill.electionTick);
+    if ([leader, ...followers].some(({ peer }) => peer!.term > term)) drill.fail("the term ends");
+  },
   async "the majority consists of a stale voter and members that it does not know"(drill) {
     const { cluster, region, follower } = drill;
     const { voters } = region.oracle.configuration;

@@ -81,6 +81,11 @@ export class Drill {
     this.cluster.network.sever(linksOf(from, to));
   }
 
+  /** Makes replicas find the leader's node gone, although it is running. */
+  refuse(replicas: readonly Replica[]): void {
+    this.cluster.network.refuse(linksOf(replicas, [this.leader]));
+  }
+
   /** Cuts `follower` off while it is paused, so that it does not notice the partition. */
   pauseAndIsolate(ticks: number): void {
     const { follower, leader, followers, cluster } = this;

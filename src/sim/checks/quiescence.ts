@@ -74,6 +74,16 @@ const DRILLS: Drills = {
     await drill.newLeader();
     host.start();
   },
+  async "the leader's process is killed"(drill) {
+    const host = drill.cluster.hostOf(drill.leader);
+    drill.cluster.kill(host);
+    await drill.newLeader();
+    host.start();
+  },
+  async "a follower wrongly finds the leader's node gone"(drill) {
+    drill.refuse([drill.follower]);
+    await drill.ticks(drill.electionTick);
+  },
   async "all nodes restart, and the other region has no quorum"(drill) {
     const { cluster, region } = drill;
     const members = membersOf(region);

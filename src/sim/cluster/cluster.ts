@@ -12,7 +12,7 @@ import { Clients } from "../workload/clients.ts";
 import { Host, type HostHandler } from "./host.ts";
 import { LogImage } from "../../storage/log_image.ts";
 import type { SimStateMachine, Workload } from "../workload/machine.ts";
-import { Network, type NetworkHandler } from "./network.ts";
+import { cutLinks, Network, type NetworkHandler } from "./network.ts";
 import type { Packet } from "./packet.ts";
 import { Pods } from "./pods.ts";
 import { ProbeRead } from "../workload/calls.ts";
@@ -304,6 +304,18 @@ export class Cluster implements HostHandler, NetworkHandler {
 
   unreachable(from: number, to: number): void {
     this.hosts.get(from)?.transport?.deliver((handler) => handler.unreachable(to));
+  }
+
+  gone(from: number, to: number): void {
+    this.hosts.get(from)?.transport?.deliver((handler) => handler.gone?.(to));
+  }
+
+  /** Ends a process while its OS stays up, so that the other nodes find it gone. */
+  kill(host: Host): void {
+    if (!host.isRunning) return;
+    host.crash(true);
+    const links = cutLinks([...this.hosts.keys()].filter((id) => id !== host.id), [host.id], "out");
+    this.network.refuse(links.filter(([from, to]) => this.network.link(to, from).cuts === 0));
   }
 
   proposalsUnsent({ from, to, batch }: Packet): void {

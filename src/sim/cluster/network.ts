@@ -16,6 +16,8 @@ export interface NetworkHandler {
   deliver(packet: Packet): void;
   /** Notifies the sender that packets to a node were lost. */
   unreachable(from: number, to: number): void;
+  /** Notifies a node that another has closed its connections and refuses new ones. */
+  gone(from: number, to: number): void;
   /** Notifies the sender that a packet of proposals was never sent. */
   proposalsUnsent(packet: Packet): void;
 }
@@ -137,6 +139,15 @@ export class Network {
     for (const stream of [...this.#streams]) {
       const { from, to } = stream;
       if ((from === a && to === b) || (from === b && to === a)) this.cut(stream);
+    }
+  }
+
+  /** Makes the first node of each link find the second gone, whether or not it is. */
+  refuse(links: Links): void {
+    for (const [from, to] of links) {
+      this.#world.coverage.add("connections refused");
+      const delayUs = this.#arrival(this.link(to, from)) - this.#world.now;
+      this.#world.schedule(delayUs, () => this.#handler.gone(from, to));
     }
   }
 

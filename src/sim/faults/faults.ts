@@ -72,10 +72,10 @@ export class Faults {
     "isolate-leader": ({ ids, region, host, random }) => {
       const id = this.#cluster.leaderOf(region)?.nodeId ?? host.id;
       const others = ids.filter((other) => other !== id);
-      this.#cut(cutLinks([id], others, "both"), randomDuration(random));
+      this.#firewall(cutLinks([id], others, "both"), random);
     },
     "partial-partition": ({ host, others, random }) =>
-      this.#cut(cutLinks([host.id], [random.pick(others)], "both"), randomDuration(random)),
+      this.#firewall(cutLinks([host.id], [random.pick(others)], "both"), random),
     "asymmetric-partition": ({ host, others, random }) => {
       const targets = random.hits(500) ? others : [random.pick(others)];
       this.#cut(
@@ -91,8 +91,12 @@ export class Faults {
     "loss-burst": (target) =>
       this.#impair(target, "lossPerMille", target.random.between(100, 600), 0),
     "replay": ({ random }) => this.#cluster.network.replay(random.between(1, 20)),
-    "reset": ({ host, others, random }) =>
-      this.#cluster.network.reset(host.id, random.pick(others)),
+    "reset": ({ host, others, random }) => {
+      const peers = random.hits(700) ? [random.pick(others)] : others;
+      for (const id of peers) this.#cluster.network.reset(host.id, id);
+      // A proxy may reset the next connection attempt too.
+      if (random.hits(500)) this.#cluster.network.refuse(cutLinks([host.id], peers, "both"));
+    },
     "cut-snapshots": () => this.#cluster.network.cutSnapshots(),
     "slow-snapshots": ({ host, random }) =>
       void (host.snapshotFaults.slowUntil = this.#world.now + randomDuration(random)),
@@ -388,7 +392,8 @@ export class Faults {
   }
 
   #crash(host: Host, writesSurvive: boolean, downUs: number): void {
-    host.crash(writesSurvive);
+    if (writesSurvive) this.#cluster.kill(host);
+    else host.crash(false);
     this.#restartLater(host, downUs);
   }
 
@@ -422,6 +427,12 @@ export class Faults {
 
   #cut(links: Links, durationUs: number): void {
     this.#later(durationUs, this.#cluster.network.sever(links));
+  }
+
+  /** Cuts links with a firewall that either drops or rejects packets. */
+  #firewall(links: Links, random: RandomStream): void {
+    this.#cut(links, randomDuration(random));
+    if (random.hits(500)) this.#cluster.network.refuse(links);
   }
 
   #flap(links: Links, times: number, periodUs: number): void {

@@ -89,6 +89,7 @@ export const RARE_EVENTS = [
   "packets dropped by a partition",
   "packets replayed",
   "links reset",
+  "connections refused",
   "proposals never sent",
   "pauses longer than an election timeout",
   "clock jumps",

@@ -19,9 +19,11 @@ export class Backoff {
     this.#delayMs = delayMsMin;
   }
 
-  /** Records a lost connection. Resets the backoff if it lasted at least the maximum delay. */
-  lost(lastedMs: number): void {
-    if (lastedMs >= this.#delayMsMax) this.reset();
+  /** Records a lost connection. If it lasted at least the maximum delay, resets and returns true. */
+  lost(lastedMs: number): boolean {
+    const wasStable = lastedMs >= this.#delayMsMax;
+    if (wasStable) this.reset();
+    return wasStable;
   }
 
   /** Resets the delay to its minimum. */

@@ -131,6 +131,11 @@ export class Context {
     this.#report((handler) => handler.unreachable(nodeId));
   }
 
+  /** Asynchronously notifies the handler that a node is gone. */
+  reportGone(nodeId: number): void {
+    this.#report((handler) => handler.gone?.(nodeId));
+  }
+
   /** Asynchronously notifies the handler of the proposals among unsent messages. */
   reportUnsent(nodeId: number, items: readonly RegionMessage[]): void {
     for (const item of items) {

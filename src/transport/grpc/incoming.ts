@@ -26,6 +26,7 @@ import { failStream, peerCertificate, type ServerStream } from "./server.ts";
 export class IncomingStreams {
   readonly #context: Context;
   readonly #onAccepted: (nodeId: number) => void;
+  readonly #onEnded: (nodeId: number) => void;
   /** Active stream by node ID. A new stream of the accepted process replaces the previous one. */
   readonly #streams = new Map<number, IncomingStream>();
   /** Handshakes deferred until this node has a cluster identity. */
@@ -33,10 +34,23 @@ export class IncomingStreams {
   /** Node IDs by remote address. */
   readonly #nodeOfPeer = new Map<string, number>();
 
-  /** @param onAccepted Called with the peer's node ID after each successful handshake. */
-  constructor(context: Context, onAccepted: (nodeId: number) => void) {
+  /**
+   * @param onAccepted Called with the peer's node ID after each successful handshake.
+   * @param onEnded Called when such a stream has ended.
+   */
+  constructor(
+    context: Context,
+    onAccepted: (nodeId: number) => void,
+    onEnded: (nodeId: number) => void,
+  ) {
     this.#context = context;
     this.#onAccepted = onAccepted;
+    this.#onEnded = onEnded;
+  }
+
+  /** Returns whether a node has a stream open. */
+  has(nodeId: number): boolean {
+    return this.#streams.has(nodeId);
   }
 
   /** Serves one call of `RaftService.Deliver`. */
@@ -84,6 +98,7 @@ export class IncomingStreams {
     if (nodeId === undefined) return;
     if (this.#streams.get(nodeId) === stream) this.#streams.delete(nodeId);
     this.#nodeOfPeer.delete(peer);
+    this.#onEnded(nodeId);
   }
 }
 

@@ -101,7 +101,7 @@ export interface GrpcTransportOptions {
   readonly backoffMs?: number;
   /**
    * Maximum reconnection delay in milliseconds. A connection that lasts this long resets the
-   * backoff.
+   * backoff, and is redialed at once.
    *
    * @default 2000
    */

@@ -70,8 +70,13 @@ export class OutgoingLink {
   #downReported = false;
   #fullReported = false;
   #onDrained: (() => void) | undefined;
+  /** Whether the latest completed connection attempt failed. */
+  isRefused = false;
+  readonly #onRefused: () => void;
 
-  constructor(context: Context, nodeId: number, address: string) {
+  /** @param onRefused Called when `isRefused` becomes true. */
+  constructor(context: Context, nodeId: number, address: string, onRefused: () => void) {
+    this.#onRefused = onRefused;
     this.#context = context;
     this.#nodeId = nodeId;
     this.#address = address;
@@ -242,6 +247,7 @@ export class OutgoingLink {
     this.#sinceMs = options.nowMs();
     this.#hasRestartedAttempt = false;
     this.#downReported = false;
+    this.isRefused = false;
     counters.connectionsOpened++;
     log.resolve(
       `down:${this.#nodeId}`,
@@ -303,19 +309,24 @@ export class OutgoingLink {
     if (lost) counters.connectionsLost++;
     else counters.connectionsFailed++;
     if (lost) this.#context.countTraffic(this.#nodeId, "disconnects", 1);
-    if (lost) this.#backoff.lost(options.nowMs() - this.#sinceMs);
+    const wasStable = lost && this.#backoff.lost(options.nowMs() - this.#sinceMs);
     this.#state = "backoff";
     this.#release();
     this.#dropQueued();
     if (!this.#downReported) this.#context.reportUnreachable(this.#nodeId);
     this.#downReported = true;
+    if (!lost && !this.isRefused) {
+      this.isRefused = true;
+      this.#onRefused();
+    }
     log.warn(
       // An earlier outage must not suppress a rejection that only the operator can resolve.
       `${reason === SECOND_PROCESS ? "rejected" : "down"}:${this.#nodeId}`,
       `Node ${this.#nodeId} at ${this.#address} ` +
         `${lost ? "is no longer reachable" : "cannot be reached"}: ${reason}`,
     );
-    this.#timer = setTimeout(() => this.#connect(), this.#backoff.next());
+    // Failover waits for the outcome of the next attempt.
+    this.#timer = setTimeout(() => this.#connect(), wasStable ? 0 : this.#backoff.next());
   }
 
   /** Closes the current connection and resets flow control. */

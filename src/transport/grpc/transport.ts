@@ -65,7 +65,7 @@ export class GrpcTransport implements Transport {
     });
     const isKnown = (nodeId: number): boolean => this.#links.has(nodeId);
     this.#context = new Context(checkOptions(options), isKnown, processes);
-    this.#incoming = new IncomingStreams(this.#context, wake);
+    this.#incoming = new IncomingStreams(this.#context, wake, (id) => this.#reportIfGone(id));
     this.#snapshots = new IncomingSnapshots(this.#context);
     this.#requestClient = new RequestClient(this.#context);
   }
@@ -128,7 +128,8 @@ export class GrpcTransport implements Transport {
     if (this.#closing !== undefined || known?.address === address) return;
     known?.link.close();
     if (known === undefined) this.#context.traffic.set(nodeId, new NodeTraffic());
-    this.#links.set(nodeId, { address, link: new OutgoingLink(this.#context, nodeId, address) });
+    const link = new OutgoingLink(this.#context, nodeId, address, () => this.#reportIfGone(nodeId));
+    this.#links.set(nodeId, { address, link });
     this.#connect();
   }
 
@@ -143,6 +144,12 @@ export class GrpcTransport implements Transport {
   #connect(): void {
     if (this.#bound === undefined || this.#context.identity === "") return;
     for (const { link } of this.#links.values()) link.open();
+  }
+
+  /** A closed connection alone proves nothing: a proxy may have reset it. */
+  #reportIfGone(nodeId: number): void {
+    const isRefused = this.#links.get(nodeId)?.link.isRefused;
+    if (isRefused && !this.#incoming.has(nodeId)) this.#context.reportGone(nodeId);
   }
 
   #probe(nodeId: number, skipsAddress: boolean): Promise<string>[] {

@@ -13,9 +13,28 @@ export const AVAILABILITY_MUTANTS: readonly Mutant[] = [
   ]),
   ...mutantsOf("node/peer/peer.ts", [
     [
+      "failover: a follower forgets its leader when another has",
+      "if (!this.#failover.admits(message)) continue;",
+      'if (message.type === "pre-vote") this.#core.forgetLeader();',
+    ],
+    [
       "a replica displaces a member that responds",
       "?.silentTicks ?? 0) > ticks",
       "?.silentTicks ?? 0) >= 0",
+    ],
+  ]),
+  ...mutantsOf("node/peer/failover.ts", [
+    ["failover: a follower keeps a leader that is gone", "core.forgetLeader();", ""],
+    ["failover: no voter campaigns", "core.campaign();", ""],
+    [
+      "failover: only the first voter campaigns",
+      "if (now >= election.dueAt) {",
+      "if (now >= election.dueAt && election.earlier.length === 0) {",
+    ],
+    [
+      "failover: a voter yields to a shorter log",
+      "lead > 0 || (lead === 0 && isFirst)",
+      "lead > 0 || isFirst",
     ],
   ]),
   ...mutantsOf("node/snapshots/sender.ts", [

@@ -32,7 +32,6 @@ export const REGION_MUTANTS: readonly Mutant[] = [
       "targets = [...voters, ...votersOutgoing];",
       "",
     ],
-    ["quiescence: a follower does not forget a lost leader", "this.#deps.core.forgetLeader();", ""],
     ["quiescence: the leader ignores lagging followers", "!isCaughtUp || ", ""],
     [
       "quiescence: a dead follower keeps the leader awake",
@@ -68,6 +67,11 @@ export const REGION_MUTANTS: readonly Mutant[] = [
     ],
   ]),
   ...mutantsOf("node/scheduling/scheduler.ts", [
+    [
+      "quiescence: a follower does not forget a lost leader",
+      "this.#leaderLost(region, true);",
+      "this.#enqueue(region);",
+    ],
     [
       "quiescence: a leader without a quorum does not wake",
       "peer.isQuiesced && !peer.hasLiveQuorum",

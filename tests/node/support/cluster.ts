@@ -143,6 +143,7 @@ export class TestCluster implements AsyncDisposable {
   /** Running nodes by ID. */
   readonly nodes = new Map<number, Node>();
   readonly #options: ClusterOptions;
+  readonly #handlers = new Map<number, TransportHandler>();
   readonly #disks = new Map<number, MemoryDisk>();
   readonly #states = new Map<string, ListState>();
   readonly #machines = new Map<string, ListMachine>();
@@ -218,6 +219,11 @@ export class TestCluster implements AsyncDisposable {
       [nodeId],
       this.members.map(({ peerId }) => peerId).filter((id) => id !== nodeId),
     );
+  }
+
+  /** Makes the transports of the nodes `to` report a node as gone. */
+  reportGone(nodeId: number, to: readonly number[]): void {
+    for (const id of to) this.#handlers.get(id)!.gone!(nodeId);
   }
 
   /** Returns a running node. */
@@ -297,6 +303,11 @@ export class TestCluster implements AsyncDisposable {
 
   #transport(nodeId: number): Transport {
     const transport = this.network.transport(nodeId);
+    const start = transport.start.bind(transport);
+    transport.start = (handler) => {
+      this.#handlers.set(nodeId, handler);
+      return start(handler);
+    };
     const send = transport.send.bind(transport);
     transport.send = (to, batch) => {
       this.batches.push({ from: nodeId, to, batch });
