@@ -62,13 +62,13 @@ export async function initCluster(address: string, options: InitOptions = {}): P
   });
   const deadline = performance.now() + timeoutMs;
   try {
-    // After a dry run has found no cluster, one that exists is the result of this call.
+    // After a dry run has found no cluster, one that the replica bootstrapped is this call's result.
     for (let isDryRun = true;;) {
       if (signal?.aborted) {
         throw new CancelledError("cluster initialization", !isDryRun, { cause: signal.reason });
       }
-      const { refusal, refusalCode } = await requestInit(transport, address, isDryRun);
-      if (refusalCode === "CLUSTER_EXISTS" && !isDryRun) return;
+      const { refusal, refusalCode, isInitial } = await requestInit(transport, address, isDryRun);
+      if (refusalCode === "CLUSTER_EXISTS" && !isDryRun && isInitial) return;
       if (refusalCode === "CLUSTER_EXISTS" || refusalCode === "INIT_REFUSED") {
         throw new BootstrapError(refusalCode, `cannot create a cluster at ${address}: ${refusal}`);
       }

@@ -12,6 +12,8 @@ import { PeerRequest } from "../../src/proto/generated/raft.ts";
 import { GrpcTransport, type TlsOptions } from "../../src/transport/grpc/mod.ts";
 import { FakeTerminal } from "../cli/fake_terminal.ts";
 import { reservePorts } from "../harness/reserved_ports.ts";
+import { encodeDiscoveryResponse } from "../../src/node/join/codec.ts";
+import { withTransports } from "../transport/grpc/support.ts";
 import { fullTest } from "../harness/tiers.ts";
 import { until } from "../harness/wait.ts";
 import { withDirectory } from "../tls/support.ts";
@@ -294,6 +296,27 @@ fullTest(
       void replicas.start("a");
       await replicas.logged(/^a: .*the cluster exists.*flaredb recover/);
       await assert.rejects(initCluster(address), { code: "CLUSTER_EXISTS" });
+    }),
+);
+
+fullTest(
+  "init fails if its replica joins an existing cluster after the dry run",
+  () =>
+    withReplicas("a", async (replicas) => {
+      await replicas.bootstrap();
+      await replicas.start("b");
+      await withTransports(async (start) => {
+        // Stands for a replica that is empty at the first request, and is "b" from then on.
+        const { transport, recorder } = await start(1);
+        let requests = 0;
+        const describe = (request: Uint8Array) =>
+          requests++ === 0
+            ? Promise.resolve(encodeDiscoveryResponse({}))
+            : transport.discover(replicas.address("b"), request, LONG.timeoutMs);
+        Object.assign(recorder, { describe });
+        await assert.rejects(initCluster(transport.address()), { code: "CLUSTER_EXISTS" });
+        assert.ok(requests > 1);
+      });
     }),
 );
 

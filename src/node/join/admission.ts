@@ -63,7 +63,7 @@ export class Admission {
     const { calls, members, bootstrap, options: { autoJoin, storage } } = this.#deps;
     const { cluster } = storage.identity;
     const { join, init } = decodeDiscoveryRequest(bytes, [autoJoin?.cluster ?? cluster, cluster]);
-    const { isBootstrapped, origin, initialNodes } = bootstrap.report;
+    const { isBootstrapped, origin, initialNodes, disks } = bootstrap.report;
     const exists = isBootstrapped || origin !== "" || initialNodes.length === 0;
     const name = members.ownName(calls.region(undefined).peer) ?? "";
     const receiver = { autoJoin, transport: this.#transport, name, knowsCluster: exists };
@@ -71,8 +71,16 @@ export class Admission {
       ? await this.#join(join, mayClaim(join.name))
       : init && await respondToInit(init, mayClaim, receiver);
     const fingerprint = fingerprintOf(bootstrap.report);
+    const initial = isBootstrapped ? disks.map(([id]) => id) : initialNodes;
+    const isInitial = origin === "" && initial.includes(storage.identity.id);
     // Only `init` needs the name, and only while there is no cluster.
-    return encodeDiscoveryResponse({ ...outcome, exists, fingerprint, name: exists ? "" : name });
+    return encodeDiscoveryResponse({
+      ...outcome,
+      exists,
+      fingerprint,
+      isInitial,
+      name: exists ? "" : name,
+    });
   }
 
   /** Handles a join request that another member has forwarded. */

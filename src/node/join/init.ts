@@ -37,9 +37,13 @@ export function requestInit(
   transport: DiscoveryTransport,
   address: string,
   isDryRun: boolean,
-): Promise<Pick<DiscoveryResponse, "refusal" | "refusalCode">> {
+): Promise<Pick<DiscoveryResponse, "refusal" | "refusalCode" | "isInitial">> {
   return discover(transport, address, { init: { isDryRun } }, REQUEST_MS)
-    .catch((error) => ({ refusal: `${address}: ${failureOf(error)}`, refusalCode: "" }));
+    .catch((error) => ({
+      refusal: `${address}: ${failureOf(error)}`,
+      refusalCode: "",
+      isInitial: false,
+    }));
 }
 
 /** Returns whether a caller may create the cluster: it holds an initial member's credentials. */

@@ -32,7 +32,7 @@ const codec = /* @__PURE__ */ bundle(() => ({
   "flaredb.raft.v1.DiscoveryRequest": {"fields":{"cluster":{"id":1,"type":"string"},"join":{"id":2,"type":".flaredb.raft.v1.JoinRequest"},"init":{"id":3,"type":".flaredb.raft.v1.InitRequest"},"permit":{"id":4,"type":"string"}},"oneofs":{"request":{"oneof":["join","init","permit"]}}},
   "flaredb.raft.v1.JoinRequest": {"fields":{"name":{"id":1,"type":"string"},"address":{"id":2,"type":"string"},"token":{"id":3,"type":"string"},"version":{"id":4,"type":"uint64"},"disk":{"id":5,"type":"string"},"isAutomatic":{"id":6,"type":"bool","options":{"protoName":"is_automatic"}}}},
   "flaredb.raft.v1.InitRequest": {"fields":{"isDryRun":{"id":1,"type":"bool","options":{"protoName":"is_dry_run"}}}},
-  "flaredb.raft.v1.DiscoveryResponse": {"fields":{"exists":{"id":1,"type":"bool"},"name":{"id":2,"type":"string"},"token":{"id":3,"type":"string"},"refusal":{"id":4,"type":"string"},"refusalCode":{"id":5,"type":"string","options":{"protoName":"refusal_code"}},"version":{"id":6,"type":"uint64"},"listsDisk":{"id":7,"type":"bool","options":{"protoName":"lists_disk"}},"assignedId":{"id":8,"type":"uint64","options":{"protoName":"assigned_id"}},"cluster":{"id":9,"type":"string"},"members":{"id":10,"type":".eraftpb.Member","rule":"repeated"},"fingerprint":{"id":11,"type":"string"}}},
+  "flaredb.raft.v1.DiscoveryResponse": {"fields":{"exists":{"id":1,"type":"bool"},"name":{"id":2,"type":"string"},"token":{"id":3,"type":"string"},"refusal":{"id":4,"type":"string"},"refusalCode":{"id":5,"type":"string","options":{"protoName":"refusal_code"}},"version":{"id":6,"type":"uint64"},"listsDisk":{"id":7,"type":"bool","options":{"protoName":"lists_disk"}},"assignedId":{"id":8,"type":"uint64","options":{"protoName":"assigned_id"}},"cluster":{"id":9,"type":"string"},"members":{"id":10,"type":".eraftpb.Member","rule":"repeated"},"fingerprint":{"id":11,"type":"string"},"isInitial":{"id":12,"type":"bool","options":{"protoName":"is_initial"}}}},
   "flaredb.raft.v1.BootstrapReport": {"fields":{"diskId":{"id":1,"type":"string","options":{"protoName":"disk_id"}},"origin":{"id":2,"type":"string"},"initialNodes":{"id":3,"type":"uint64","rule":"repeated","options":{"protoName":"initial_nodes"}},"disks":{"id":4,"type":".flaredb.raft.v1.BootstrapDisk","rule":"repeated"},"complete":{"id":5,"type":"bool"},"states":{"id":6,"type":".flaredb.raft.v1.InitialState","rule":"repeated"},"isCallerRemoved":{"id":7,"type":"bool","options":{"protoName":"is_caller_removed"}}}},
   "flaredb.raft.v1.InitialState": {"fields":{"regionId":{"id":1,"type":"uint64","options":{"protoName":"region_id"}},"digest":{"id":2,"type":"string"}}},
   "flaredb.raft.v1.BootstrapDisk": {"fields":{"nodeId":{"id":1,"type":"uint64","options":{"protoName":"node_id"}},"diskId":{"id":2,"type":"string","options":{"protoName":"disk_id"}}}},
@@ -431,6 +431,8 @@ export interface DiscoveryResponse {
   readonly members: readonly Member[];
   /** A hash of the responder's cluster identity, if it has one. Differs after a restore or recovery. */
   readonly fingerprint: string;
+  /** Whether the responder took part in bootstrapping a new cluster, as opposed to joining one. */
+  readonly isInitial: boolean;
 }
 /** @ignore */
 export const DiscoveryResponse: Codec<DiscoveryResponse> = /* @__PURE__ */ codec(".flaredb.raft.v1.DiscoveryResponse");
