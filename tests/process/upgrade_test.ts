@@ -56,6 +56,7 @@ fullTest(
       assert.equal(await versions(), "1,1");
       const { stdout } = await sandbox.run(["status", "--endpoints", configs[0].client]);
       assert.match(stdout, /APP VERSION[^]* 2 \(cluster 1\)/);
+      assert.match(stdout, /ROLLBACK LIMIT +UPGRADE BLOCKERS[^]*\(cluster 1\) +1 .* 3 is \w+/);
 
       await deploy(3, 2);
       for (const id of [1, 2, 3]) await prints(id, "migrated 1");

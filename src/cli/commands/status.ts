@@ -67,6 +67,11 @@ async function fetchStatus(endpoint: string, client: EtcdClient) {
       version: status.version,
       appVersion: status.appVersion,
       clusterAppVersion: status.clusterAppVersion,
+      rollbackLimit: {
+        version: status.rollbackAppVersion,
+        machineVersion: status.rollbackMachineVersion,
+      },
+      upgradeBlockers: status.upgradeBlockers,
       dbSizeBytes: status.dbSizeBytes,
       revision: header.revision,
       raftTerm: status.raftTerm,
@@ -85,15 +90,33 @@ async function fetchStatus(endpoint: string, client: EtcdClient) {
 
 function rows(reports: readonly EndpointReport[]): string[][] {
   const heading = "ENDPOINT,NODE,MEMBER,ROLE,VERSION,DB SIZE,REVISION,TERM,INDEX,APPLIED,ERRORS";
-  const all = [heading.split(","), ...reports.map(row)];
-  const versions = reports.map((report) =>
-    "error" in report || report.appVersion === 0
-      ? "-"
-      : `${report.appVersion} (cluster ${report.clusterAppVersion})`
-  );
   // Only embedded nodes have an application version.
-  if (versions.every((text) => text === "-")) return all;
-  return all.map((cells, at) => cells.toSpliced(5, 0, versions[at - 1] ?? "APP VERSION"));
+  const optional = [
+    column(
+      "APP VERSION",
+      reports,
+      ({ appVersion, clusterAppVersion }) =>
+        appVersion === 0 ? "" : `${appVersion} (cluster ${clusterAppVersion})`,
+    ),
+    column(
+      "ROLLBACK LIMIT",
+      reports,
+      ({ rollbackLimit: { version, machineVersion } }) =>
+        machineVersion === 0 ? `${version || ""}` : `${version} (machine ${machineVersion})`,
+    ),
+    column("UPGRADE BLOCKERS", reports, ({ upgradeBlockers }) => upgradeBlockers.join(", ")),
+  ].filter((cells) => cells.slice(1).some((text) => text !== "-"));
+  return [heading.split(","), ...reports.map(row)]
+    .map((cells, at) => cells.toSpliced(5, 0, ...optional.map((column) => column[at])));
+}
+
+/** Returns the heading and the cells of a column. An empty cell is a dash. */
+function column(
+  heading: string,
+  reports: readonly EndpointReport[],
+  cellOf: (status: Exclude<EndpointReport, { error: Error }>) => string,
+): string[] {
+  return [heading, ...reports.map((report) => "error" in report ? "-" : cellOf(report) || "-")];
 }
 
 function row(report: EndpointReport): string[] {

@@ -73,6 +73,10 @@ export class MemberHandlers {
       leaderNodeId: status.leaderNodeId,
       appVersion: status.version ?? 0,
       clusterAppVersion: status.clusterVersion ?? 0,
+      rollbackAppVersion: status.rollbackLimit?.version ?? 0,
+      rollbackMachineVersion: status.rollbackLimit?.machineVersion ?? 0,
+      upgradeBlockers: (status.upgradeBlockers ?? [])
+        .map(({ peerId, name, reason }) => `${name ?? peerId} is ${reason}`),
       ...(regions && { regions: countsOf(regions.summary()) }),
     };
   }

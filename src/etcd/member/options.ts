@@ -10,7 +10,13 @@ import type { Histogram } from "../../base/histogram.ts";
 import { memoryBudget } from "../../base/memory.ts";
 import type { GrpcServerLimits, HttpHandler, ServerTls } from "../../grpc/mod.ts";
 import { IGNORE_VALUE_BYTES_DEFAULT, type KvOutcome, type KvStore } from "../../kv/mod.ts";
-import type { Divergence, NodeSummary, ReplicaCheck, SessionPosition } from "../../node/mod.ts";
+import type {
+  Divergence,
+  NodeSummary,
+  ReplicaCheck,
+  SessionPosition,
+  UpgradeBlocker,
+} from "../../node/mod.ts";
 import {
   checkInteger,
   type Logger,
@@ -45,6 +51,10 @@ export interface ReplicatedNodeStatus {
   readonly version?: number;
   /** Agreed application version. */
   readonly clusterVersion?: number;
+  /** The lowest versions to which the member can be rolled back. */
+  readonly rollbackLimit?: { readonly version: number; readonly machineVersion: number };
+  /** The members that hold back an upgrade. */
+  readonly upgradeBlockers?: readonly UpgradeBlocker[];
   /** Current Raft term. */
   readonly term: number;
   /** Highest log index known to be committed. */

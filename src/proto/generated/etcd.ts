@@ -105,7 +105,7 @@ const codec = /* @__PURE__ */ bundle(() => ({
   "etcdserverpb.AlarmMember": {"fields":{"memberId":{"id":1,"type":"uint64","options":{"protoName":"memberID","jstype":"JS_STRING"}},"type":{"id":2,"type":".etcdserverpb.AlarmType","options":{"protoName":"alarm"}}}},
   "etcdserverpb.AlarmResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}},"alarms":{"id":2,"type":".etcdserverpb.AlarmMember","rule":"repeated"}}},
   "etcdserverpb.StatusRequest": {"fields":{}},
-  "etcdserverpb.StatusResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}},"version":{"id":2,"type":"string"},"dbSizeBytes":{"id":3,"type":"int64","options":{"protoName":"dbSize"}},"leader":{"id":4,"type":"uint64","options":{"jstype":"JS_STRING"}},"raftIndex":{"id":5,"type":"uint64"},"raftTerm":{"id":6,"type":"uint64"},"raftAppliedIndex":{"id":7,"type":"uint64"},"errors":{"id":8,"type":"string","rule":"repeated"},"dbSizeInUseBytes":{"id":9,"type":"int64","options":{"protoName":"dbSizeInUse"}},"isLearner":{"id":10,"type":"bool"},"storageVersion":{"id":11,"type":"string"},"dbSizeQuotaBytes":{"id":12,"type":"int64","options":{"protoName":"dbSizeQuota"}},"downgradeInfo":{"id":13,"type":".etcdserverpb.DowngradeInfo"},"nodeId":{"id":1001,"type":"uint64","options":{"protoName":"nodeID"}},"leaderNodeId":{"id":1002,"type":"uint64","options":{"protoName":"leaderNodeID"}},"appVersion":{"id":1010,"type":"uint64"},"clusterAppVersion":{"id":1011,"type":"uint64"},"regions":{"id":1020,"type":".etcdserverpb.RegionCounts"}}},
+  "etcdserverpb.StatusResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}},"version":{"id":2,"type":"string"},"dbSizeBytes":{"id":3,"type":"int64","options":{"protoName":"dbSize"}},"leader":{"id":4,"type":"uint64","options":{"jstype":"JS_STRING"}},"raftIndex":{"id":5,"type":"uint64"},"raftTerm":{"id":6,"type":"uint64"},"raftAppliedIndex":{"id":7,"type":"uint64"},"errors":{"id":8,"type":"string","rule":"repeated"},"dbSizeInUseBytes":{"id":9,"type":"int64","options":{"protoName":"dbSizeInUse"}},"isLearner":{"id":10,"type":"bool"},"storageVersion":{"id":11,"type":"string"},"dbSizeQuotaBytes":{"id":12,"type":"int64","options":{"protoName":"dbSizeQuota"}},"downgradeInfo":{"id":13,"type":".etcdserverpb.DowngradeInfo"},"nodeId":{"id":1001,"type":"uint64","options":{"protoName":"nodeID"}},"leaderNodeId":{"id":1002,"type":"uint64","options":{"protoName":"leaderNodeID"}},"appVersion":{"id":1010,"type":"uint64"},"clusterAppVersion":{"id":1011,"type":"uint64"},"rollbackAppVersion":{"id":1012,"type":"uint64"},"rollbackMachineVersion":{"id":1013,"type":"uint64"},"upgradeBlockers":{"id":1014,"type":"string","rule":"repeated"},"regions":{"id":1020,"type":".etcdserverpb.RegionCounts"}}},
   "etcdserverpb.RegionCounts": {"fields":{"open":{"id":1,"type":"uint64"},"led":{"id":2,"type":"uint64"},"quiesced":{"id":3,"type":"uint64"},"leaderless":{"id":4,"type":"uint64"},"failed":{"id":5,"type":"uint64"}}},
   "etcdserverpb.DowngradeInfo": {"fields":{"enabled":{"id":1,"type":"bool"},"targetVersion":{"id":2,"type":"string"}}},
   "etcdserverpb.DefragmentRequest": {"fields":{}},
@@ -1367,6 +1367,12 @@ export interface StatusResponse {
   readonly appVersion: number;
   /** FlareDB extension: agreed application version. */
   readonly clusterAppVersion: number;
+  /** FlareDB extension: lowest application version to roll back to. */
+  readonly rollbackAppVersion: number;
+  /** FlareDB extension: the same for the state machine's release. */
+  readonly rollbackMachineVersion: number;
+  /** FlareDB extension: members that hold back an upgrade, and why. */
+  readonly upgradeBlockers: readonly string[];
   /** FlareDB extension: set only by a multi-region node. */
   readonly regions?: RegionCounts;
 }
