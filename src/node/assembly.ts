@@ -7,6 +7,8 @@
 import { NO_PEER, type PeerId, type RaftError } from "../raft/mod.ts";
 import { Calls } from "./requests/calls.ts";
 import type { CheckedNodeOptions } from "./resolved_options.ts";
+import { inRootContext } from "./common/async_context.ts";
+import { ClusterClock, frozenTimeProblem } from "./common/cluster_clock.ts";
 import { PeerDirectory } from "./common/peer_directory.ts";
 import { NodeRequestError, StoppedError } from "./contract/errors.ts";
 import { readBootstrapReport } from "./bootstrap/codec.ts";
@@ -68,6 +70,7 @@ export function createComponents(
     regions,
     members,
     directory,
+    clusterClock: new ClusterClock(nodeId, clock, logger),
     transport,
     transfers: new Waiters(true),
     notifier: new Notifier(nodeId, logger, options.observer ?? {}, counters),
@@ -164,7 +167,10 @@ export async function startTicking(components: NodeComponents): Promise<() => vo
     const isAlone = voters.length === 1 && voters[0] === peerId;
     if (isAlone && bootstrap.isComplete) region.inbox.push({ type: "campaign" });
   }
-  return clock.every(tickMs, () => {
+  const { clusterClock, directory, electionTick } = components;
+  const leads = () => [...regions.values()].some(({ peer }) => peer.state === "leader");
+  let ticks = 0;
+  const tick = (): void => {
     if (!bootstrap.isComplete) return bootstrap.tick();
     const now = clock.now();
     status.tick();
@@ -175,7 +181,9 @@ export async function startTicking(components: NodeComponents): Promise<() => vo
     unknownPeers.updateAdmissions();
     sessions.tick();
     components.divergence.tick(now);
-  });
+    if (++ticks % electionTick === 0) clusterClock.check((id) => directory.hosts(id), leads);
+  };
+  return clock.every(tickMs, () => inRootContext(tick));
 }
 
 /**
@@ -212,7 +220,7 @@ export function statusOf(components: NodeComponents, region: Region): NodeStatus
     ...sessions,
     counters: { ...peer.counters, ...sessions.counters },
     problem: peer.problem ?? (dispute && disputeProblem(dispute.index, dispute.cause)) ??
-      region.snapshotProblem,
+      region.snapshotProblem ?? clockProblem(components, region),
     divergences: findings,
     rebuilds,
     upgradeBlockers: upgradeBlockers(region.peer, components.members),
@@ -222,6 +230,12 @@ export function statusOf(components: NodeComponents, region: Region): NodeStatus
     waitsFor: bootstrap.waitsFor,
     nodeCounters: { ...counters },
   };
+}
+
+function clockProblem({ clusterClock }: NodeComponents, region: Region): string | undefined {
+  if (region.peer.establishedTerm === 0) return undefined;
+  return clusterClock.problem ??
+    frozenTimeProblem(region.stateMachine.lastTimeMs?.() ?? 0, region.peer.wallMs());
 }
 
 /** Counts the regions of a node by state. */

@@ -8,6 +8,7 @@
 
 import { type Message, NO_PEER } from "../raft/mod.ts";
 import type { RegionMessage } from "../transport/contract.ts";
+import { inRootContext } from "./common/async_context.ts";
 import { InternalError, RequestError } from "./contract/errors.ts";
 import type { PeerEffects, WaitingCaller } from "./contract/events.ts";
 import type { LeaderTasks } from "./requests/leader_tasks.ts";
@@ -49,16 +50,18 @@ export class EventLoop {
     this.#pending.push(region);
     if (this.#scheduled) return;
     this.#scheduled = true;
-    this.#deps.clock.after(0, () => {
-      this.#scheduled = false;
-      try {
-        this.#work();
-      } catch (cause) {
-        this.#deps.fail(
-          new InternalError(`unexpected error in the node's event loop: ${cause}`, { cause }),
-        );
-      }
-    });
+    this.#deps.clock.after(0, () => inRootContext(this.#run));
+  };
+
+  readonly #run = (): void => {
+    this.#scheduled = false;
+    try {
+      this.#work();
+    } catch (cause) {
+      this.#deps.fail(
+        new InternalError(`unexpected error in the node's event loop: ${cause}`, { cause }),
+      );
+    }
   };
 
   /** Processes queued events and any synchronous completions they cause. */
@@ -75,6 +78,7 @@ export class EventLoop {
     const regions = this.#pending;
     this.#pending = [];
     const handled: { region: Region; effects: PeerEffects }[] = [];
+    const wallMs = this.#deps.clusterClock.localMs();
     for (const region of regions) {
       if (region.isStopped) {
         rejectEnded(region.destroy(now));
@@ -83,7 +87,7 @@ export class EventLoop {
       const effects = region.handle(now);
       this.#deps.scheduler.handled(region, effects);
       handled.push({ region, effects });
-      for (const message of effects.messages) this.#post(region, message);
+      for (const message of effects.messages) this.#post(region, message, wallMs);
     }
     const failure = handled.find(({ effects }) => effects.failure !== undefined)?.effects.failure;
     if (failure === undefined) {
@@ -107,14 +111,14 @@ export class EventLoop {
   }
 
   /** Queues an outgoing message, or drops it if the recipient's node is unknown. */
-  #post(region: Region, message: Message): void {
+  #post(region: Region, message: Message, wallMs: number): void {
     const { nodeId, directory, counters, notifier } = this.#deps;
     const { regionId } = region;
     const to = directory.routeTo(regionId, message.to);
     if (to !== 0 && to !== nodeId) {
       const batch = this.#outbox.get(to);
-      if (batch === undefined) this.#outbox.set(to, [{ regionId, message }]);
-      else batch.push({ regionId, message });
+      if (batch === undefined) this.#outbox.set(to, [{ regionId, message, wallMs }]);
+      else batch.push({ regionId, message, wallMs });
       return;
     }
     counters.messagesUndeliverable++;

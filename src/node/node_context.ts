@@ -6,6 +6,7 @@
 
 import type { PeerId, RaftError } from "../raft/mod.ts";
 import type { Transport } from "../transport/contract.ts";
+import type { ClusterClock } from "./common/cluster_clock.ts";
 import type { PeerDirectory } from "./common/peer_directory.ts";
 import type { Notifier } from "./common/notifier.ts";
 import type { TimedCall, Waiters } from "./common/waiters.ts";
@@ -31,6 +32,7 @@ export interface NodeContext extends Omit<CheckedNodeOptions, "regions"> {
   readonly regions: Map<number, Region>;
   readonly members: NodeMembers;
   readonly directory: PeerDirectory;
+  readonly clusterClock: ClusterClock;
   readonly transport: Transport;
   readonly transfers: Waiters<Transfer>;
   readonly notifier: Notifier;

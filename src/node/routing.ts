@@ -20,6 +20,7 @@ import {
   type TransportHandler,
 } from "../transport/contract.ts";
 import type { BootstrapCoordinator } from "./bootstrap/coordinator.ts";
+import { inRootContext } from "./common/async_context.ts";
 import { decodePayload } from "./common/payloads.ts";
 import { NodeRequestError } from "./contract/errors.ts";
 import type { Admission } from "./join/admission.ts";
@@ -78,10 +79,16 @@ export class Router implements TransportHandler {
 
   /** Delivers a batch of messages to the inboxes of their regions. */
   receive(fromNodeId: number, batch: readonly RegionMessage[]): void {
+    inRootContext(() => this.#receive(fromNodeId, batch));
+  }
+
+  #receive(fromNodeId: number, batch: readonly RegionMessage[]): void {
     if (this.#deps.shutdown.hasBegun || !this.#deps.bootstrap.isComplete) return;
     const { regions, notifier, counters, scheduler: { liveness }, options } = this.#deps;
     liveness?.heard(fromNodeId);
     this.#deps.status.heard(fromNodeId);
+    const wallMs = batch.at(-1)?.wallMs;
+    if (wallMs !== undefined) this.#deps.clusterClock.observe(fromNodeId, wallMs);
     for (const { regionId, message } of batch) {
       if (regionId === NODE_REGION_ID) {
         liveness?.receive(fromNodeId, message);
@@ -112,6 +119,10 @@ export class Router implements TransportHandler {
 
   /** Returns a sink for an offered snapshot, or the reason for rejecting it. */
   receiveSnapshot(fromNodeId: number, snapshot: IncomingSnapshot): SnapshotSink | string {
+    return inRootContext(() => this.#receiveSnapshot(fromNodeId, snapshot));
+  }
+
+  #receiveSnapshot(fromNodeId: number, snapshot: IncomingSnapshot): SnapshotSink | string {
     const { nodeId, regions, directory, receiver, notifier, counters } = this.#deps;
     const { regionId, message } = snapshot;
     if (this.#deps.shutdown.hasBegun) return "the node is stopping";

@@ -13,3 +13,4 @@ export { encodeRows, takeRows } from "./sessions/rows.ts";
 export { MemorySnapshotStore } from "./snapshots/memory_store.ts";
 export type { SnapshotWriter, StoredSnapshot, StoredSnapshots } from "./snapshots/store.ts";
 export { decodeChangeContext } from "./common/member_list.ts";
+export { timeOf } from "./common/envelope.ts";

@@ -45,6 +45,8 @@ export type Invariant =
   | "equal-state"
   /** The application version depends on the log alone, and rises only with all members. */
   | "version"
+  /** One wrong clock does not move the time of commands forward. */
+  | "command-time"
   /** A command is applied at most once, and never if it was reported as dropped. */
   | "exactly-once"
   /** Reads and writes take effect at one moment between call and response. */

@@ -57,7 +57,8 @@ export class SendQueue {
     let entries = 0;
     let end = start;
     while (end < limit) {
-      const size = frameItemSize(this.#items[end]!.regionId, this.#messageBytes[end]!);
+      const { regionId, wallMs } = this.#items[end]!;
+      const size = frameItemSize(regionId, this.#messageBytes[end]!, wallMs);
       entries += this.#items[end]!.message.entries.length;
       if (end > start && (bytes + size > frameBytesMax || entries > ENTRIES_PER_MESSAGE_MAX)) break;
       bytes += size;

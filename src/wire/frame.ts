@@ -57,16 +57,20 @@ export interface FrameLimits {
   readonly messageBytesMax?: number;
 }
 
+/** Encoded size of `RegionMessage.wallMs`: a tag and a double. */
+const WALL_MS_BYTES = 9;
+
 /**
  * Returns a message's size within a frame, given its `messageWireSize`. For a message with a
  * signal (`signals.ts`), it is an upper bound.
  *
  * @throws WireError `WIRE_INTEGER_RANGE` if the region ID is not an integer from 1 to 2^53-1.
  */
-export function frameItemSize(regionId: number, messageBytes: number): number {
+export function frameItemSize(regionId: number, messageBytes: number, wallMs?: number): number {
   if (regionId === 0) throw invalidRegion("encode", 0);
   return lengthFieldSize(
-    uintFieldSize("RegionMessage.regionId", regionId) + lengthFieldSize(messageBytes),
+    uintFieldSize("RegionMessage.regionId", regionId) + lengthFieldSize(messageBytes) +
+      (wallMs ? WALL_MS_BYTES : 0),
   );
 }
 
@@ -122,14 +126,19 @@ export function decodeFrame(bytes: Uint8Array, limits: FrameLimits = {}): Decode
 
 function decodeRegionMessage(bytes: Uint8Array, messageBytesMax: number): RegionMessage {
   const item = REGION_MESSAGE.decode(bytes);
-  if (item.nodeHeartbeat !== undefined) return nodeHeartbeat(item.nodeHeartbeat);
+  const wallMs = item.wallMs !== 0 && Number.isFinite(item.wallMs) ? item.wallMs : undefined;
+  if (item.nodeHeartbeat !== undefined) return withClock(nodeHeartbeat(item.nodeHeartbeat), wallMs);
   const { regionId, message } = item;
   if (regionId === 0 || regionId === NODE_REGION_ID) throw invalidRegion("decode", regionId);
   if (message === undefined) {
     throw new WireError("WIRE_MALFORMED", "Cannot decode a RegionMessage without a message");
   }
   checkMessageBytes(message.length, messageBytesMax);
-  return { regionId, message: decodeWithSignal(message, item) };
+  return withClock({ regionId, message: decodeWithSignal(message, item) }, wallMs);
+}
+
+function withClock(item: RegionMessage, wallMs: number | undefined): RegionMessage {
+  return wallMs === undefined ? item : { regionId: item.regionId, message: item.message, wallMs };
 }
 
 function checkMessageBytes(length: number, messageBytesMax: number): void {

@@ -24,6 +24,8 @@ export interface RegionMessage {
   readonly regionId: number;
   /** The Raft message. Must not have a local-only or storage type. */
   readonly message: Message;
+  /** The sender's wall clock in Unix milliseconds, if it sends one. */
+  readonly wallMs?: number;
 }
 
 /** The reserved region ID of node heartbeats. */
@@ -36,10 +38,12 @@ export const NO_WAITERS: Uint8Array = Uint8Array.of(1);
 type Writable<Fields> = { -readonly [Name in keyof Fields]: Fields[Name] };
 
 /** Converts a message for encoding, and moves any signal to its named field. */
-export function withNamedSignal({ regionId, message }: RegionMessage): Init<pb.RegionMessage> {
+export function withNamedSignal(
+  { regionId, message, wallMs }: RegionMessage,
+): Init<pb.RegionMessage> {
   const { type, index, commit } = message;
   if (regionId === NODE_REGION_ID) {
-    return { nodeHeartbeat: { incarnation: index, outages: commit } };
+    return { nodeHeartbeat: { incarnation: index, outages: commit }, wallMs };
   }
   const proto: Writable<Init<pb.Message>> = messageToProto(message);
   const noWaiters = type === "append-response" && (message.context?.length ?? 0) > 0;
@@ -48,7 +52,7 @@ export function withNamedSignal({ regionId, message }: RegionMessage): Init<pb.R
   if (noWaiters) proto.context = undefined;
   if (wakeUp) proto.reject = false;
   if (quiesceIncarnation !== 0) proto.index = 0;
-  return { regionId, message: proto, noWaiters, wakeUp, quiesceIncarnation };
+  return { regionId, message: proto, wallMs, noWaiters, wakeUp, quiesceIncarnation };
 }
 
 /** Decodes a Raft message with the signals of `named`. It cannot carry a signal by itself. */

@@ -16,7 +16,8 @@ export interface LogCommand {
   /** Term of the command's log entry. */
   readonly term: number;
   /**
-   * The leader's clock when it appended the command, in milliseconds since the Unix epoch. Equal on
+   * The time at which the leader appended the command, in milliseconds since the Unix epoch: its
+   * own clock, or the median of the voters' clocks if that differs by more than 2 s. Equal on
    * all members and on every replay, and never less than the previous command's. A durable state
    * machine must implement `lastTimeMs` for the latter.
    */

@@ -152,7 +152,10 @@ export interface PeerStatus {
   readonly isDiskStalled: boolean;
   /** Whether the replica is idle and has stopped its Raft timers. See `NodeOptions.quiesce`. */
   readonly isQuiesced: boolean;
-  /** Describes a fault that needs attention: lost entries or state, divergence, failing snapshots. */
+  /**
+   * Describes a fault that needs attention: lost entries or state, divergence, failing snapshots
+   * or, on the leader, a wrong clock.
+   */
   readonly problem: string | undefined;
   /** Replica counters since startup. */
   readonly counters: Readonly<PeerCounters>;

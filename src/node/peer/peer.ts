@@ -518,6 +518,14 @@ export class Peer {
     return mostAdvancedVoter(this.id, this.progress, (id) => this.isAlive(id));
   }
 
+  /**
+   * Returns the time that this peer, as leader, records in commands.
+   * @internal
+   */
+  wallMs(): number {
+    return this.#context.wallMs();
+  }
+
   /** Whether an id belonged to a member that was removed. */
   isRemoved(peerId: PeerId): boolean {
     return this.members.removed.includes(peerId);

@@ -47,7 +47,7 @@ const OPEN_BATCH = 500;
 
 /** Dependencies of `RegionLifecycle`. */
 export interface LifecycleDeps
-  extends Pick<NodeContext, "nodeId" | "transfers" | "notifier" | "logger">, HostRegionOptions {
+  extends Pick<NodeContext, "nodeId" | "transfers" | "logger">, HostRegionOptions {
   readonly regions: Map<number, Region>;
   readonly members: NodeMembers;
   readonly bootstrap: BootstrapCoordinator;

@@ -7,6 +7,8 @@
 
 import type { Logger, RaftError } from "../../raft/mod.ts";
 import type { CheckedNodeOptions, CheckedRegion } from "../resolved_options.ts";
+import { type ClusterClock, frozenTimeProblem } from "../common/cluster_clock.ts";
+import type { Notifier } from "../common/notifier.ts";
 import type { PeerDirectory } from "../common/peer_directory.ts";
 import { EPOCH_BOUND } from "../common/integers.ts";
 import type { NodeOptions } from "../contract/options.ts";
@@ -38,6 +40,8 @@ export interface HostRegionOptions {
   readonly options: NodeOptions;
   readonly checked: CheckedNodeOptions;
   readonly directory: PeerDirectory;
+  readonly clusterClock: ClusterClock;
+  readonly notifier: Notifier;
   readonly snapshots: SnapshotStore;
   readonly regions: ReadonlyMap<number, Region>;
   readonly bootstrap: { readonly report: BootstrapRecord };
@@ -94,6 +98,17 @@ export async function hostRegion(
   if (stateMachine.lastApplied() !== appliedBefore) feed.restored();
   if (stateMachine instanceof MemoryMachine) stateMachine.feed = feed;
   const random = new Random((checked.seed + regionId) % Number.MAX_SAFE_INTEGER);
+  const voterNodes = (): number[] => {
+    const { voters, votersOutgoing } = peer.status();
+    return [...voters, ...votersOutgoing].map((id) => directory.routeTo(regionId, id));
+  };
+  const wallMs = (): number => {
+    const timeMs = deps.clusterClock.timeMs(voterNodes);
+    const problem = peer.establishedTerm !== 0 &&
+      frozenTimeProblem(stateMachine.lastTimeMs?.() ?? 0, timeMs);
+    if (problem) deps.notifier.warnOnce(`time ${regionId}`, `region ${regionId}: ${problem}`);
+    return timeMs;
+  };
   const peer = checked.createPeer({
     id: peerId,
     nodeId: checked.nodeId,
@@ -108,7 +123,7 @@ export async function hostRegion(
     servesSessions: sessions !== undefined,
     isWatched: () => feed.hasReaders || (stateMachine.isWatched?.() ?? false),
     isSnapshotFailing: () => failures.isBackingOff || receiveFailures.isBackingOff,
-    wallMs: () => checked.clock.wallMs?.() ?? checked.clock.now(),
+    wallMs,
     limits: options.limits,
     nodeOf: (peer) => directory.routeTo(regionId, peer),
     liveness: deps.scheduler.liveness,

@@ -8,6 +8,7 @@ import process from "node:process";
 import { errorMessage } from "../../base/error_message.ts";
 import { LONGEST_TIMER_MS } from "../../base/timers.ts";
 import { checkInteger, ConfigError, type Logger } from "../../raft/mod.ts";
+import { inRootContext } from "../common/async_context.ts";
 import type { Clock } from "../contract/clock.ts";
 import { CancelledError, StoppedError, UnknownRegionError } from "../contract/errors.ts";
 import type { Leadership, LeaderTask, LeaderTaskOptions } from "../contract/leader_task.ts";
@@ -132,7 +133,7 @@ class Runner {
     this.#term = term;
     this.#isDue = term !== 0;
     this.#cancelRetry?.();
-    this.#controller?.abort();
+    inRootContext(() => this.#controller?.abort());
     this.#startIfDue();
   }
 
@@ -144,8 +145,8 @@ class Runner {
   #startIfDue(): void {
     if (!this.#isDue || this.running !== undefined) return;
     this.#isDue = false;
-    this.#controller = new AbortController();
-    this.running = this.#run(this.#controller, this.#term).finally(() => {
+    const controller = this.#controller = new AbortController();
+    this.running = inRootContext(() => this.#run(controller, this.#term)).finally(() => {
       this.running = undefined;
       this.#startIfDue();
     });

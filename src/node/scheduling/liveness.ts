@@ -105,9 +105,10 @@ export class Liveness implements NodeLiveness {
   }
 
   #sendHeartbeat(to: number, { outagesSeen: outages }: RemoteNode): void {
-    const { transport, counters } = this.#deps;
+    const { transport, counters, clusterClock } = this.#deps;
     counters.transportBatches++;
     counters.messagesSent++;
-    transport.send(to, [nodeHeartbeat({ incarnation: this.incarnation, outages })]);
+    const heartbeat = nodeHeartbeat({ incarnation: this.incarnation, outages });
+    transport.send(to, [{ ...heartbeat, wallMs: clusterClock.localMs() }]);
   }
 }

@@ -6,6 +6,7 @@
  */
 
 import { type ApplyWork, INITIAL_INDEX, type Peer, type PeerEffects } from "../../node/mod.ts";
+import { timeOf } from "../../node/simulation.ts";
 import type { ConfState, Message, PeerId, RaftLogEntry } from "../../raft/mod.ts";
 import type { LogWrite } from "../../storage/contract.ts";
 import type { RareEvent } from "../world/coverage.ts";
@@ -132,6 +133,18 @@ function inspectMessage(replica: Replica, message: Message): void {
   }
 }
 
+/** Bound on what jumps and drift of the monotonic clocks can add to a command's time. */
+const TIME_ERROR_MS_MAX = 600_000;
+
+/** Checks the time that a leader has recorded. A sole voter has no other clock to compare with. */
+function checkTime({ name, peer, world }: Replica, { term, context }: RaftLogEntry): void {
+  const aheadMs = timeOf(context) - world.now / 1_000;
+  if (aheadMs <= TIME_ERROR_MS_MAX || term !== peer!.term) return;
+  const { voters, votersOutgoing } = peer!.status();
+  if (voters.length === 1 || votersOutgoing.length === 1) return;
+  violated("command-time", `leader ${name} recorded a time that is ${aheadMs} ms ahead`);
+}
+
 function inspectWrite(replica: Replica, write: LogWrite, leads: boolean): void {
   const { oracle, written, peer } = replica;
   const { entries, snapshot } = write;
@@ -157,6 +170,7 @@ function inspectWrite(replica: Replica, write: LogWrite, leads: boolean): void {
       );
     }
   }
+  if (leads) { for (const entry of entries ?? []) checkTime(replica, entry); }
   const replacedBefore = written.entriesReplaced;
   written.append(write);
   if (written.entriesReplaced > replacedBefore) {

@@ -414,7 +414,7 @@ export class Host {
     const world = this.#world;
     return {
       now: () => this.clock.nowMs,
-      wallMs: () => world.now / 1000,
+      wallMs: () => world.now / 1000 + this.clock.wallErrorMs,
       every: (intervalMs, run) => {
         let isCanceled = false;
         const wait = (delayUs: number): void =>

@@ -10,6 +10,8 @@ import type { World } from "../world/world.ts";
 export class HostClock {
   /** Size of each clock jump so far, in milliseconds. */
   readonly jumps: number[] = [];
+  /** Error of the wall clock, in milliseconds. It survives restarts. */
+  wallErrorMs = 0;
   readonly #world: World;
   #rate = 1;
   #baseUs = 0;

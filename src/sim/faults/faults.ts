@@ -50,6 +50,7 @@ const CRASH_POINTS: readonly CrashPoint[] = [
   "after-writing",
 ];
 const REPAIR_INTERVAL_US = 40_000;
+const DAY_MS = 86_400_000;
 
 /** Schedules and injects a run's faults. */
 export class Faults {
@@ -219,6 +220,9 @@ export class Faults {
     "clock-jump": ({ host, random }) => {
       this.#world.coverage.add("clock jumps");
       host.clock.jump(random.between(100, 5_000));
+      // Only one wall clock is ever wrong: two could outvote the third.
+      const wrong = this.#cluster.hosts.get(1 + this.#seed % 3);
+      if (wrong !== undefined) wrong.clock.wallErrorMs = random.pick([DAY_MS, DAY_MS, -DAY_MS, 0]);
     },
     "transfer": (target) => {
       const [to, through] = [this.#randomReplica(target), this.#randomReplica(target)];

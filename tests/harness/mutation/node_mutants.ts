@@ -194,6 +194,14 @@ export const NODE_MUTANTS: readonly Mutant[] = [
       "",
     ],
   ]),
+  ...mutantsOf("node/common/cluster_clock.ts", [
+    [
+      "records the leader's clock although the voters disagree",
+      "agree(agreedMs, wallMs) ? wallMs : agreedMs",
+      "Math.max(agreedMs, wallMs)",
+    ],
+    ["prefers the later of two clocks", "(samples.length - 1) >> 1", "samples.length >> 1"],
+  ]),
   ...mutantsOf("node/common/member_list.ts", [
     [
       "reuses the ID of a removed member",

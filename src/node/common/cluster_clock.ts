@@ -1,0 +1,149 @@
+/**
+ * Chooses the time that a leader records in commands. Timestamps never decrease, so one reading
+ * that is a day ahead would freeze them for a day.
+ *
+ * Every message carries its sender's wall clock. The leader uses its own unless it is far from the
+ * median of the voters' clocks, which includes at least those that elected it. A sole voter can
+ * compare only with its monotonic clock, and ignores a step until it has lasted.
+ *
+ * @module
+ */
+
+import type { Logger } from "../../raft/mod.ts";
+import type { Clock } from "../contract/clock.ts";
+
+/** Largest difference between two clocks that agree. */
+const SKEW_MS_MAX = 2_000;
+
+/** Time for which a step of the local wall clock must last before a sole voter follows it. */
+const STEP_CONFIRMATION_MS = 60_000;
+
+/** The wall clock of a node. */
+interface Sample {
+  /** The wall clock minus the local monotonic clock. Message delay only lowers it. */
+  offsetMs: number;
+  /** Whether the sample was taken since the last check. */
+  isFresh: boolean;
+  /** Consecutive checks that found the clock skewed. */
+  skewedChecks: number;
+}
+
+/** The wall clocks of this node and of the nodes that it hears from. */
+export class ClusterClock {
+  readonly #nodeId: number;
+  readonly #clock: Clock;
+  readonly #logger: Logger;
+  /** By node ID, including this node's. */
+  readonly #samples = new Map<number, Sample>();
+  /** The local offset before any unconfirmed step. */
+  #steadyOffsetMs: number;
+  /** Monotonic time of the unconfirmed step, if any. */
+  #steppedAt: number | undefined;
+  #problem: string | undefined;
+
+  constructor(nodeId: number, clock: Clock, logger: Logger) {
+    this.#nodeId = nodeId;
+    this.#clock = clock;
+    this.#logger = logger;
+    this.#steadyOffsetMs = this.localMs() - clock.now();
+  }
+
+  /** Names the nodes whose clocks are wrong. Set only on a node that leads. */
+  get problem(): string | undefined {
+    return this.#problem;
+  }
+
+  /** Returns the local wall clock in Unix milliseconds. */
+  localMs(): number {
+    return this.#clock.wallMs?.() ?? this.#clock.now();
+  }
+
+  /** Records a node's wall clock. */
+  observe(nodeId: number, wallMs: number, now = this.#clock.now()): void {
+    const skewedChecks = this.#samples.get(nodeId)?.skewedChecks ?? 0;
+    this.#samples.set(nodeId, { offsetMs: wallMs - now, isFresh: true, skewedChecks });
+  }
+
+  /**
+   * Returns the time for new commands in Unix milliseconds.
+   *
+   * @param voterNodes Returns the nodes of the region's voters. Called only if clocks disagree.
+   */
+  timeMs(voterNodes: () => readonly number[]): number {
+    const { now, wallMs } = this.#readLocal();
+    const isNear = ({ offsetMs }: Sample) => agree(now + offsetMs, wallMs);
+    if (this.#steppedAt === undefined && [...this.#samples.values()].every(isNear)) return wallMs;
+    const samples = [...new Set([this.#nodeId, ...voterNodes()])]
+      .flatMap((nodeId) => this.#samples.get(nodeId) ?? []);
+    const agreedMs = now + (samples.length > 1 ? medianOffset(samples) : this.#steadyOffsetMs);
+    return agree(agreedMs, wallMs) ? wallMs : agreedMs;
+  }
+
+  /**
+   * Reports skewed clocks and retires old samples. Called once per election timeout.
+   *
+   * @param isKnown Returns whether a node still shares a region with this one.
+   * @param leads Returns whether this node leads. A follower hears too few clocks to judge them.
+   */
+  check(isKnown: (nodeId: number) => boolean, leads: () => boolean): void {
+    this.#readLocal();
+    for (const nodeId of this.#samples.keys()) {
+      if (nodeId !== this.#nodeId && !isKnown(nodeId)) this.#samples.delete(nodeId);
+    }
+    const medianMs = medianOffset([...this.#samples.values()]);
+    const problems: string[] = [];
+    for (const [nodeId, sample] of this.#samples) {
+      // A silent node may have been corrected since, so it must not help to move time forward.
+      if (!sample.isFresh) sample.offsetMs = Math.min(sample.offsetMs, medianMs);
+      const isSkewed = sample.isFresh && !agree(sample.offsetMs, medianMs);
+      sample.isFresh = false;
+      sample.skewedChecks = isSkewed && leads() ? sample.skewedChecks + 1 : 0;
+      // A single finding may come from a delayed message.
+      if (sample.skewedChecks < 2) continue;
+      const problem = `the clock of node ${nodeId} is ${describe(sample.offsetMs - medianMs)} ` +
+        "the cluster's time: synchronize the clocks";
+      if (sample.skewedChecks === 2) this.#logger.warn(`node ${this.#nodeId}: ${problem}`);
+      problems.push(problem);
+    }
+    this.#problem = problems.join("; ") || undefined;
+  }
+
+  /** Reads both local clocks, and tracks steps of the wall clock. */
+  #readLocal(): { now: number; wallMs: number } {
+    const [now, wallMs] = [this.#clock.now(), this.localMs()];
+    this.observe(this.#nodeId, wallMs, now);
+    const steadyMs = now + this.#steadyOffsetMs;
+    if (agree(wallMs, steadyMs) || now - (this.#steppedAt ?? now) >= STEP_CONFIRMATION_MS) {
+      this.#steadyOffsetMs = wallMs - now;
+      this.#steppedAt = undefined;
+    } else if (this.#steppedAt === undefined) {
+      this.#steppedAt = now;
+      this.#logger.warn(
+        `node ${this.#nodeId}: the clock has jumped to ${describe(wallMs - steadyMs)} ` +
+          "the expected time",
+      );
+    }
+    return { now, wallMs };
+  }
+}
+
+/** Describes a last timestamp that is in the future, as after all clocks were wrong. */
+export function frozenTimeProblem(lastTimeMs: number, timeMs: number): string | undefined {
+  // The previous leader and this one may be skewed in opposite directions.
+  if (lastTimeMs - timeMs <= 2 * SKEW_MS_MAX) return undefined;
+  return `timeMs is ${describe(lastTimeMs - timeMs)} the cluster's time, and does not advance ` +
+    "until the clocks catch up: check the clocks of all members";
+}
+
+function agree(aMs: number, bMs: number): boolean {
+  return Math.abs(aMs - bMs) <= SKEW_MS_MAX;
+}
+
+/** Returns the lower median: time that is behind can catch up, but time that is ahead is final. */
+function medianOffset(samples: readonly Sample[]): number {
+  return samples.map(({ offsetMs }) => offsetMs).sort((a, b) => a - b)[(samples.length - 1) >> 1];
+}
+
+function describe(aheadMs: number): string {
+  return `${Math.round(Math.abs(aheadMs) / 1_000)} s ${aheadMs > 0 ? "ahead of" : "behind"}`;
+}
