@@ -29,7 +29,7 @@ interface Lookup {
   readonly start: () => void;
 }
 
-/** What is known about one name. */
+/** Lookup state of one name. */
 interface Entry {
   lastGood?: readonly string[];
   /** How the latest lookup failed, if it did. */
