@@ -12,9 +12,12 @@ import type { Message, PeerId } from "../../raft/mod.ts";
 export class Follower {
   /** Ticks since its last message, or else since the wait for one began. */
   silentTicks = 0;
-  /** Whether it has answered an append or a heartbeat. */
-  hasResponded = false;
-  /** Whether it has missed messages since its last response. */
+  /**
+   * `interrupted` if the transport has lost messages to it since its last response. That does not
+   * affect its liveness: it may just have restarted.
+   */
+  contact: "none" | "responding" | "interrupted" = "none";
+  /** Whether it has campaigned, or missed the last heartbeats before quiescence, since then. */
   isSuspect = false;
 
   // The remaining fields belong to `send_policy.ts`.
@@ -52,14 +55,14 @@ export class Followers extends Map<PeerId, Follower> {
     const follower = this.of(from);
     follower.silentTicks = 0;
     if (type === "append-response" || type === "heartbeat-response") {
-      follower.hasResponded = true;
+      follower.contact = "responding";
       follower.isSuspect = false;
     } else if (type === "pre-vote") follower.isSuspect = true;
   }
 
-  /** Records that messages were lost. A follower that has never responded may still be starting. */
+  /** Records that messages were lost. */
   unreachable(id: PeerId): void {
     const follower = this.get(id);
-    if (follower?.hasResponded) follower.isSuspect = true;
+    if (follower?.contact === "responding") follower.contact = "interrupted";
   }
 }

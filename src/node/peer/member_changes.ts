@@ -216,7 +216,9 @@ export class MemberChanges {
       return "wait";
     }
     // A follower that was silent gets a short wait, because it may just have restarted.
-    const isSilent = !hasResponded && !this.#deps.peer.isAlive(to);
+    const { peer, followers } = this.#deps;
+    const isSilent = !hasResponded &&
+      (followers.of(to).contact === "interrupted" || !peer.isAlive(to));
     if (ticks < (isSilent ? SILENT_TICKS : this.#deps.electionTick)) return "wait";
     return cannotLead(
       to,
@@ -417,7 +419,7 @@ export class MemberChanges {
     const { state, matchIndex } = progress!.get(peerId)!;
     const lag = hardState.commitIndex - matchIndex;
     let problem = `is ${lag} committed entries behind: retry when it has caught up`;
-    if (!this.#deps.followers.get(peerId)?.hasResponded) {
+    if (this.#deps.followers.of(peerId).contact === "none") {
       problem = "has not responded: start it, and check its address";
     } else if (!peer.isAlive(peerId)) {
       problem = "has stopped responding: check that it is running and reachable";

@@ -493,7 +493,7 @@ export class Peer {
 
   /**
    * Returns whether a follower was heard from within the last `timeouts` election timeouts. For one
-   * timeout, it must also have missed no message since its last response, and its node must be up.
+   * timeout, it must also not be `isSuspect`, and its node must not be down.
    */
   isAlive(peerId: PeerId, timeouts = 1): boolean {
     const follower = this.#followers.get(peerId);

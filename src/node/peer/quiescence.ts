@@ -131,8 +131,7 @@ export class Quiescence {
   /** Returns whether a follower has answered a heartbeat since this leader was last active. */
   #hasConfirmed(peerId: PeerId): boolean {
     const follower = this.#deps.followers.get(peerId);
-    return follower !== undefined && follower.hasResponded &&
-      follower.silentTicks < this.#idleTicks;
+    return follower?.contact === "responding" && follower.silentTicks < this.#idleTicks;
   }
 
   /** Whether the state machine is intact and no request is pending. */
