@@ -146,7 +146,9 @@ export class Network {
   refuse(links: Links): void {
     for (const [from, to] of links) {
       this.#world.coverage.add("connections refused");
-      const delayUs = this.#arrival(this.link(to, from)) - this.#world.now;
+      // The report follows the packets in flight, unless they are unusually slow.
+      const { now, environment: { delayMaxUs } } = this.#world;
+      const delayUs = delayMaxUs + this.#arrival(this.link(to, from)) - now;
       this.#world.schedule(delayUs, () => this.#handler.gone(from, to));
     }
   }

@@ -28,8 +28,8 @@ export const AVAILABILITY_MUTANTS: readonly Mutant[] = [
     ["failover: no voter campaigns", "core.campaign();", ""],
     [
       "failover: only the first voter campaigns",
-      "if (now >= election.dueAt) {",
-      "if (now >= election.dueAt && election.earlier.length === 0) {",
+      "earlier.length * report.turnMs",
+      "earlier.length * 1e6",
     ],
     [
       "failover: a voter yields to a shorter log",
