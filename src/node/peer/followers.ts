@@ -8,7 +8,7 @@
 
 import type { Message, PeerId } from "../../raft/mod.ts";
 
-/** What the leader knows of one follower. */
+/** The leader's record of one follower. */
 export class Follower {
   /** Ticks since its last message, or else since the wait for one began. */
   silentTicks = 0;

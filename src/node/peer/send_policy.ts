@@ -48,7 +48,7 @@ export interface SendPolicyDeps {
   readonly hasWaiters: () => boolean;
 }
 
-/** Merges appends, and holds back those that nobody waits for. */
+/** Merges appends, and holds back those that no commit or caller waits for. */
 export class SendPolicy {
   readonly #deps: SendPolicyDeps;
   /** The voters as of `#term`. */

@@ -122,7 +122,7 @@ export class SnapshotRequests {
 
   /** Transfers leadership to each voter that may have state in turn. */
   #lead(): void {
-    const { id, core, electionTick, isAlive } = this.#deps;
+    const { id, core, isAlive } = this.#deps;
     this.#hasLed = true;
     core.tick();
     const { progress, firstIndex } = core.status();
