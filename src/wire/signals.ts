@@ -7,6 +7,7 @@
  * | --- | --- |
  * | `no_waiters` | An `append-response` with a `context` |
  * | `wake_up` | A `heartbeat-response` with `reject` |
+ * | `write_ticks` | The `index` of a `heartbeat-response` |
  * | `quiesce_incarnation` | The `index` of a `heartbeat` |
  * | `node_heartbeat` | The `index` and `commit` of a `heartbeat` in `NODE_REGION_ID` |
  *
@@ -49,10 +50,11 @@ export function withNamedSignal(
   const noWaiters = type === "append-response" && (message.context?.length ?? 0) > 0;
   const wakeUp = type === "heartbeat-response" && message.reject;
   const quiesceIncarnation = type === "heartbeat" ? index : 0;
+  const writeTicks = type === "heartbeat-response" ? index : 0;
   if (noWaiters) proto.context = undefined;
   if (wakeUp) proto.reject = false;
-  if (quiesceIncarnation !== 0) proto.index = 0;
-  return { regionId, message: proto, wallMs, noWaiters, wakeUp, quiesceIncarnation };
+  if (quiesceIncarnation !== 0 || writeTicks !== 0) proto.index = 0;
+  return { regionId, message: proto, wallMs, noWaiters, wakeUp, quiesceIncarnation, writeTicks };
 }
 
 /** Decodes a Raft message with the signals of `named`. It cannot carry a signal by itself. */
@@ -60,8 +62,10 @@ export function decodeWithSignal(bytes: Uint8Array, named: pb.RegionMessage): Me
   const message: Writable<Message> = decodeMessage(bytes);
   const { type } = message;
   if (type === "append-response") message.context = named.noWaiters ? NO_WAITERS : undefined;
-  else if (type === "heartbeat-response") message.reject = named.wakeUp;
-  else if (type === "heartbeat") message.index = named.quiesceIncarnation;
+  else if (type === "heartbeat-response") {
+    message.reject = named.wakeUp;
+    message.index = named.writeTicks;
+  } else if (type === "heartbeat") message.index = named.quiesceIncarnation;
   return message;
 }
 

@@ -54,7 +54,7 @@ test("decodeMessage() reads messages encoded by protobufjs", async () => {
 /** Clears the field that would be a signal in a message of this type. */
 function withoutSignal(value: Message): Message {
   if (value.type === "append-response") return { ...value, context: undefined };
-  if (value.type === "heartbeat-response") return { ...value, reject: false };
+  if (value.type === "heartbeat-response") return { ...value, reject: false, index: 0 };
   return value.type === "heartbeat" ? { ...value, index: 0 } : value;
 }
 
@@ -63,6 +63,7 @@ test("signals travel in named fields, and are never read from the Raft message",
   const signals = [
     [{ type: "append-response", context: NO_WAITERS }, { noWaiters: true }],
     [{ type: "heartbeat-response", reject: true }, { wakeUp: true }],
+    [{ type: "heartbeat-response", index: 13 }, { writeTicks: 13 }],
     [{ type: "heartbeat", index: 77 }, { quiesceIncarnation: 77 }],
   ] as const;
   for (const [fields, named] of signals) {
@@ -81,6 +82,17 @@ test("signals travel in named fields, and are never read from the Raft message",
   assert.deepEqual(decodeFrame(encodeFrame([heartbeat])).messages, [heartbeat]);
   const reserved = encode({ regionId: NODE_REGION_ID, message: messageFields(heartbeat.message) });
   assert.equal(decodeFrame(reserved).rejected[0]?.code, "WIRE_INTEGER_RANGE");
+});
+
+test("the sender's clock travels with any message, unless it is not a finite number", () => {
+  const item = { regionId: 5, message: createMessage({ type: "vote-response", from: 1, to: 2 }) };
+  for (const plain of [item, nodeHeartbeat({ incarnation: 77, outages: 2 })]) {
+    const timed = { ...plain, wallMs: 1_700_000_000_000 };
+    assert.deepEqual(decodeFrame(encodeFrame([timed])).messages, [timed]);
+    assert.deepEqual(decodeFrame(encodeFrame([{ ...plain, wallMs: Infinity }])).messages, [plain]);
+  }
+  const size = frameItemSize(5, messageWireSize(item.message), 1);
+  assert.equal(encodeFrame([{ ...item, wallMs: 1 }]).length, size);
 });
 
 test("a multi-region frame preserves message order and matches the schema", async () => {

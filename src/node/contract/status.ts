@@ -80,7 +80,7 @@ export class PeerCounters {
   messagesSent = 0;
   /** Incoming messages rejected. The first of each kind is logged. */
   messagesRejected = 0;
-  /** Times the leader stepped down because of a disk stall. */
+  /** Times a log write was in flight for an election timeout. */
   diskStalls = 0;
 }
 

@@ -28,6 +28,9 @@ interface PendingAppend {
   responses: readonly Message[];
 }
 
+/** Factor by which the memory of a slow write fades per tick. It halves in about 70 ticks. */
+const SLOWEST_DECAY = 0.99;
+
 const NO_RESPONSES: readonly Message[] = Object.freeze([]);
 
 /** The in-flight log writes of a replica. */
@@ -36,6 +39,7 @@ export class AppendQueue {
   #pending: PendingAppend[] = [];
   #nextId = 1;
   #ticks = 0;
+  #slowestTicks = 0;
   /** The latest `HardState` issued to the storage. */
   #issued: HardState;
   /** An unwritten `HardState` that changes only the commit index. */
@@ -65,9 +69,15 @@ export class AppendQueue {
     return oldest === undefined || oldest.installs ? 0 : this.#ticks - oldest.startTick;
   }
 
+  /** Duration in ticks of the slowest recent write, including one that is still in flight. */
+  get slowestTicks(): number {
+    return Math.floor(this.#slowestTicks);
+  }
+
   /** Counts a tick; returns the deferred hard state as a write when the disk is idle. */
   tick(): AppendWork | undefined {
     this.#ticks++;
+    this.#slowestTicks = Math.max(this.oldestTicks, this.#slowestTicks * SLOWEST_DECAY);
     if (this.#deferred === undefined || this.#pending.length > 0) return undefined;
     return this.#start({ hardState: this.#takeHardState(undefined) }, NO_RESPONSES);
   }

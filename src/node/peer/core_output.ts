@@ -40,22 +40,16 @@ export class CoreOutput {
     const { core, applies, reads, disk } = this.#deps;
     while (core.hasReady()) {
       const ready = core.ready();
-      const silent = disk.isSilent;
-      const suppressed: Message[] = [];
       let responses: readonly Message[] = [];
       for (const message of waitForTerm(ready.messages)) {
         if (message.type === "storage-append") {
           responses = this.#append(message, effects);
         } else if (message.type === "storage-apply") {
           applies.push(message);
-        } else if (!silent || message.type === "timeout-now") {
+        } else if (message.type !== "heartbeat" || !disk.isHandingOver) {
           this.#send(message, effects);
-        } else if (message.type === "snapshot") {
-          suppressed.push(message);
         }
       }
-      // Suppressed snapshots never reach the sender, so report their failure here.
-      for (const { to } of suppressed) core.reportSnapshot(to, "failure");
       for (const state of ready.readStates) reads.confirm(state);
       if (responses.length === 0) return;
       this.deliver(responses, effects);
@@ -102,10 +96,12 @@ export class CoreOutput {
   }
 
   #send(message: Message, effects: PeerEffects): void {
-    const { lostLog, history, storage } = this.#deps;
+    const { lostLog, history, storage, appends } = this.#deps;
     if (!lostLog.maySend(message)) return;
     if (message.type === "snapshot") effects.snapshots.push(message);
-    else if (message.requestSnapshot === 0) effects.messages.push(history.withChecksum(message));
+    else if (message.type === "heartbeat-response" && appends.slowestTicks > 0) {
+      effects.messages.push(createMessage({ ...message, index: appends.slowestTicks }));
+    } else if (message.requestSnapshot === 0) effects.messages.push(history.withChecksum(message));
     else {
       // The core asks for its last index, but any snapshot that the log continues is enough.
       const requestSnapshot = Math.max(1, storage.firstIndex() - 1);

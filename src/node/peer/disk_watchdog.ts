@@ -1,46 +1,101 @@
 /**
- * Disk stall detection. When a leader's oldest write has been in flight for an election timeout, it
- * transfers leadership to the most up-to-date voter and stops sending heartbeats and appends, so
- * that the others elect a new leader. The core does not tick during the stall and therefore cannot
- * campaign. Normal operation resumes when the write completes.
+ * Keeps slow disks from causing elections. Heartbeats never wait for a write, so a leader with a
+ * slow disk stays in office unless a quorum of its followers is much faster. It then transfers
+ * leadership and stops its heartbeats, so that they elect a new leader even if the transfer fails.
+ *
+ * Votes do wait for writes. The election timer therefore pauses for the replica's own write, and
+ * runs more slowly after each term without a leader, until it allows for the voters' writes.
  *
  * @module
  */
 
 import { NO_PEER, type PeerId, type ReplicationStatus } from "../../raft/mod.ts";
+import { isMajority } from "../common/quorum.ts";
 import type { PeerContext } from "./context.ts";
 
-/** Detects disk stalls from the age of the oldest in-flight write. */
+/**
+ * How many times faster a follower must write to replace the leader. Among equal disks, a write
+ * that queues behind another sync already takes twice as long as one that does not.
+ */
+const SPEEDUP_MIN = 4;
+
+/** Detects disk stalls from the age of the oldest in-flight write, and paces the core's timers. */
 export class DiskWatchdog {
   readonly #deps: PeerContext;
   #isStalled = false;
+  #isHandingOver = false;
+  /** The term at the last tick. */
+  #term: number;
+  /** Number of terms that this replica has entered since it last knew a leader. */
+  #leaderlessTerms = 0;
+  #ticks = 0;
 
   constructor(deps: PeerContext) {
     this.#deps = deps;
+    this.#term = deps.core.basicStatus().hardState.currentTerm;
   }
 
-  /** Whether the disk is currently stalled. */
+  /** Whether a write has been in flight for an election timeout. */
   get isStalled(): boolean {
     return this.#isStalled;
   }
 
-  /** Whether a stall suppresses all messages except `timeout-now`. */
-  get isSilent(): boolean {
-    return this.#isStalled && this.#deps.core.basicStatus().softState.role === "leader";
+  /** Whether this leader is giving way to a faster follower, and must send no heartbeats. */
+  get isHandingOver(): boolean {
+    return this.#isHandingOver;
   }
 
-  /** Updates the stall state, and transfers leadership when a stall begins. */
+  /** Counts a tick, and returns whether it may reach the core. */
+  admitsTick(): boolean {
+    const { core, appends } = this.#deps;
+    const { softState: { role, leader }, hardState: { currentTerm } } = core.basicStatus();
+    if (leader !== NO_PEER) this.#leaderlessTerms = 0;
+    else if (currentTerm !== this.#term) this.#leaderlessTerms++;
+    this.#term = currentTerm;
+    if (role === "leader") return !this.#isHandingOver;
+    if (leader !== NO_PEER) return !this.#isStalled;
+    return appends.oldestTicks === 0 && ++this.#ticks % Math.max(1, this.#leaderlessTerms) === 0;
+  }
+
+  /** Updates the stall state, and transfers leadership during a stall if that helps. */
   check(): void {
-    const { peer, core, appends, electionTick, counters, logger, name } = this.#deps;
-    const { oldestTicks } = appends;
-    const isStalled = oldestTicks >= electionTick;
-    if (isStalled === this.#isStalled) return;
-    this.#isStalled = isStalled;
-    if (!isStalled) return logger.info(`${name} the disk has recovered from a stall`);
-    logger.warn(`${name} disk stall: a write has been in flight for ${oldestTicks} ticks`);
-    counters.diskStalls++;
-    const { successor } = peer;
-    if (successor !== NO_PEER) core.transferLeader(successor);
+    const { core, appends: { oldestTicks }, electionTick, counters, logger, name } = this.#deps;
+    const wasStalled = this.#isStalled;
+    this.#isStalled = oldestTicks >= electionTick;
+    if (!this.#isStalled) {
+      if (wasStalled) logger.info(`${name} the disk has recovered from a stall`);
+      this.#isHandingOver = false;
+      return;
+    }
+    if (!wasStalled) {
+      logger.warn(`${name} disk stall: a write has been in flight for ${oldestTicks} ticks`);
+      counters.diskStalls++;
+    }
+    if (core.basicStatus().leadTransferee !== NO_PEER) return;
+    const successor = this.#fasterVoter();
+    this.#isHandingOver = successor !== NO_PEER;
+    if (this.#isHandingOver) core.transferLeader(successor);
+  }
+
+  /** Returns the best successor if faster followers can form a quorum on their own. Otherwise 0. */
+  #fasterVoter(): PeerId {
+    const { id, core, peer, appends, followers } = this.#deps;
+    const { progress, confState } = core.status();
+    if (progress === undefined) return NO_PEER;
+    const faster = [...followers]
+      .filter(([peerId, { contact, writeTicks }]) =>
+        contact === "responding" && peer.isAlive(peerId) &&
+        SPEEDUP_MIN * writeTicks <= appends.oldestTicks
+      )
+      .map(([peerId]) => peerId);
+    if (!isMajority(confState, faster)) return NO_PEER;
+    // An idle disk reports no slow writes either, so the successor must have overtaken this one.
+    const durableIndex = progress.get(id)?.matchIndex ?? 0;
+    return mostAdvancedVoter(
+      id,
+      progress,
+      (peerId) => faster.includes(peerId) && progress.get(peerId)!.matchIndex > durableIndex,
+    );
   }
 }
 

@@ -19,6 +19,8 @@ export class Follower {
   contact: "none" | "responding" | "interrupted" = "none";
   /** Whether it has campaigned, or missed the last heartbeats before quiescence, since then. */
   isSuspect = false;
+  /** Its `AppendQueue.slowestTicks`, from its last heartbeat response. */
+  writeTicks = 0;
 
   // The remaining fields belong to `send_policy.ts`.
 
@@ -51,9 +53,10 @@ export class Followers extends Map<PeerId, Follower> {
   }
 
   /** Records a message to the leader. */
-  received({ type, from }: Message): void {
+  received({ type, from, index }: Message): void {
     const follower = this.of(from);
     follower.silentTicks = 0;
+    if (type === "heartbeat-response") follower.writeTicks = index;
     if (type === "append-response" || type === "heartbeat-response") {
       follower.contact = "responding";
       follower.isSuspect = false;

@@ -386,7 +386,7 @@ export class Peer {
     this.#proposals.rejectUnsupported(this.agreedVersions.version, effects);
     const { leader } = this;
     const isTransferring = this.#basic.leadTransferee !== NO_PEER;
-    if (leader === NO_PEER || isTransferring || this.#disk.isSilent) return;
+    if (leader === NO_PEER || isTransferring) return;
     try {
       this.#proposals.submit(this.term);
     } catch (error) {
@@ -678,8 +678,7 @@ export class Peer {
       this.#followers.tick(this.id, this.progress);
     }
     if (!this.#disk.isStalled) this.#quiescence?.tick(effects.messages);
-    if (this.isQuiesced) return;
-    if (this.#disk.isStalled) return;
+    if (!this.#disk.admitsTick() || this.isQuiesced) return;
     for (const message of this.#lostLog.tick()) this.#input.step(message, effects);
     if (this.#succeedsRemovedLeader()) this.#core.campaign();
     this.#snapshotRequests.tick(this.#leaderlessTicks);

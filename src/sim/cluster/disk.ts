@@ -32,6 +32,8 @@ export class Disk {
   #failNext = false;
   /** Disk latency multiplier. */
   slowness = 1;
+  /** Time added to every transaction, in microseconds. */
+  throttleUs = 0;
   #latencyUsMax = Infinity;
   /** Generation of the completion timer. Only the latest timer takes effect. */
   #waits = 0;
@@ -108,7 +110,7 @@ export class Disk {
     const { diskMinUs, diskMaxUs } = this.#world.environment;
     const stall = Math.max(0, this.#stalledUntil - this.#world.now);
     const slowest = Math.min(diskMaxUs, this.#latencyUsMax);
-    const latency = this.#random.between(diskMinUs, slowest) * this.slowness;
+    const latency = this.#random.between(diskMinUs, slowest) * this.slowness + this.throttleUs;
     const generation = this.#generation;
     const wait = ++this.#waits;
     this.#world.schedule(stall + latency, () => {

@@ -96,7 +96,7 @@ export const RARE_EVENTS = [
   "partitions along the two majorities of a joint configuration",
   "leaders re-elected with a shorter log",
   "disk stalls between a new leader's term and entry writes",
-  "snapshots needed from a leader with a stalled disk",
+  "slow disks on all members",
   "reads issued on a deposed leader",
   "reads pending across a leader's re-election",
   "wiped voters needed for a majority",

@@ -29,7 +29,7 @@ export const PROFILES: readonly Profile[] = [
   },
   { weights: { "truncate-leader-log": 10, "crash": 1 }, settings: {} },
   { weights: { "stall-disk-at-new-term": 10, "replay": 1 }, settings: {} },
-  { weights: { "withhold-snapshot": 10, "reset": 1 }, settings: EAGER_COMPACTION },
+  { weights: { "slow-disks": 10 }, settings: { transactionWritesMax: Infinity } },
   {
     weights: { "crash-during-install": 10, "reset": 1 },
     settings: { ...EAGER_COMPACTION, inMemory: false },

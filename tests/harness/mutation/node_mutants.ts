@@ -187,11 +187,21 @@ export const NODE_MUTANTS: readonly Mutant[] = [
       "false",
     ],
   ]),
-  ...mutantsOf("node/peer/core_output.ts", [
+  ...mutantsOf("node/peer/disk_watchdog.ts", [
     [
-      "drops snapshots deferred during a disk stall",
-      'for (const { to } of suppressed) core.reportSnapshot(to, "failure");',
-      "",
+      "hands over to a follower whose disk is just as slow",
+      "SPEEDUP_MIN * writeTicks <= appends.oldestTicks",
+      "SPEEDUP_MIN * writeTicks >= 0",
+    ],
+    [
+      "keeps leading with a hung disk",
+      "this.#isHandingOver = successor !== NO_PEER;",
+      "this.#isHandingOver = successor < NO_PEER;",
+    ],
+    [
+      "times out every election whose votes are slow to sync",
+      "Math.max(1, this.#leaderlessTerms)",
+      "Math.min(1, this.#leaderlessTerms + 1)",
     ],
   ]),
   ...mutantsOf("node/common/cluster_clock.ts", [

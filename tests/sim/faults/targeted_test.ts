@@ -11,7 +11,7 @@ const REACHES: Readonly<Record<TargetedKind, RareEvent>> = {
   "split-majorities": "partitions along the two majorities of a joint configuration",
   "truncate-leader-log": "leaders re-elected with a shorter log",
   "stall-disk-at-new-term": "disk stalls between a new leader's term and entry writes",
-  "withhold-snapshot": "snapshots needed from a leader with a stalled disk",
+  "slow-disks": "slow disks on all members",
   "delay-heartbeat-responses": "reads issued on a deposed leader",
   "reelect-during-read": "reads pending across a leader's re-election",
   "wipe-voter": "wiped voters needed for a majority",

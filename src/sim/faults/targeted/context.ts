@@ -172,6 +172,21 @@ export class FaultContext {
     return this.#undoable(() => disk.resume());
   }
 
+  /** Adds `latencyUs` to every transaction of every node, until the script ends. */
+  throttleDisks(latencyUs: number): void {
+    for (const { disk } of this.#cluster.hosts.values()) {
+      disk.throttleUs = latencyUs;
+      this.#undoable(() => disk.throttleUs = 0);
+    }
+  }
+
+  /** Whether only one kind of fault acts on a single region, so that a script sees its own effects. */
+  get isUndisturbed(): boolean {
+    const { faultWeights, lossPerMille } = this.#cluster.world.environment;
+    return faultWeights.filter((weight) => weight > 0).length === 1 && lossPerMille <= 5 &&
+      !this.#cluster.isMultiRegion;
+  }
+
   /** Crashes a replica's node and restarts it after `downUs`. */
   crash(replica: Replica, downUs: number): void {
     const host = this.hostOf(replica);

@@ -1,12 +1,13 @@
 /**
- * Targeted disk faults: stalls between a new term's hard state and entry writes, stalls while a
- * follower awaits a snapshot, and crashes during snapshot installation.
+ * Targeted disk faults: stalls between a new term's hard state and entry writes, slow disks on
+ * all members, and crashes during snapshot installation.
  *
  * @module
  */
 
 import { INITIAL_INDEX } from "../../../node/mod.ts";
 import type { Replica } from "../../cluster/replica.ts";
+import { violated } from "../../errors.ts";
 import { delay, type FaultContext, hasEntries, type Script, until } from "./context.ts";
 
 /**
@@ -53,34 +54,31 @@ export function* hangAtNewTerm(context: FaultContext, leader: Replica): Script {
 }
 
 /**
- * Makes a follower need a snapshot, and delays its responses until the leader's disk is stalled, so
- * the leader withholds the snapshot. Prevents other elections until the disk resumes.
+ * Makes every sync of every node take longer than an election timeout. The leader must stay, and if
+ * it crashes, an election must still succeed. A leader whose disk then hangs must hand over.
  */
-export function* withholdSnapshot(context: FaultContext, leader: Replica): Script {
-  const [follower, ...rest] = context.otherVoters(leader);
-  if (rest.length < 1) return;
-  const releaseResponses = context.hold([follower], [leader]);
-  const unblockAppends = context.filterMessages(
-    [leader],
-    [follower],
-    (message) => !hasEntries(message),
-  );
-  context.unreachable(leader, follower);
-  const isBehind = (): boolean =>
-    context.leads(leader) && leader.written.truncatedIndex > follower.written.lastIndex;
-  if (!(yield until(isBehind, 80_000))) return;
-  context.unreachable(leader, follower);
-  const resumeDisk = context.stall(leader, 20 * context.electionTimeoutUs);
-  for (const replica of rest) context.sever([replica], context.allExcept(replica));
-  const { diskStalls } = leader.peer!.counters;
-  const hangs = (): boolean =>
-    context.leads(leader) && leader.peer!.counters.diskStalls > diskStalls;
-  if (!(yield until(hangs, 3 * context.electionTimeoutUs))) return;
-  releaseResponses();
-  yield delay(2 * context.tickUs);
-  unblockAppends();
-  if (context.leads(leader)) context.reached("snapshots needed from a leader with a stalled disk");
-  resumeDisk();
+export function* slowDisks(context: FaultContext, leader: Replica): Script {
+  const { electionTimeoutUs, random } = context;
+  const expect = (holds: boolean, problem: string): void => {
+    if (!holds && context.isUndisturbed) violated("availability", problem);
+  };
+  const { term } = leader.peer!;
+  const followers = context.otherVoters(leader);
+  const isSettled = followers.every(({ peer }) => peer!.leader === leader.peerId);
+  if (followers.length < 2 || !isSettled || leader.peer!.establishedTerm === 0) return;
+  const isReplaced = (): boolean => context.laterLeader(term) !== undefined;
+  if (random.hits(300)) {
+    context.stall(leader, 100 * electionTimeoutUs);
+    const isOvertaken = (): boolean => leader.peer!.commitIndex > leader.durable.lastIndex;
+    if (!(yield until(() => context.leads(leader) && isOvertaken(), electionTimeoutUs))) return;
+    return expect(yield until(isReplaced, 20 * electionTimeoutUs), "a hung leader stayed");
+  }
+  context.throttleDisks(random.between(electionTimeoutUs, 3 * electionTimeoutUs));
+  expect(!(yield until(isReplaced, 8 * electionTimeoutUs)), "slow disks caused an election");
+  context.reached("slow disks on all members");
+  if (!context.leads(leader) || random.hits(500)) return;
+  context.crash(leader, electionTimeoutUs);
+  expect(yield until(isReplaced, 80 * electionTimeoutUs), "slow disks prevented an election");
 }
 
 /**

@@ -9,7 +9,7 @@ export const TARGETED_KINDS = [
   "split-majorities",
   "truncate-leader-log",
   "stall-disk-at-new-term",
-  "withhold-snapshot",
+  "slow-disks",
   "delay-heartbeat-responses",
   "reelect-during-read",
   "wipe-voter",

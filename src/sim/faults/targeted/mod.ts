@@ -5,7 +5,7 @@
  * @module
  */
 
-import { crashInstalling, hangAtNewTerm, withholdSnapshot } from "./disks.ts";
+import { crashInstalling, hangAtNewTerm, slowDisks } from "./disks.ts";
 import { shortenTail, splitMajorities, wipeVoter } from "./elections.ts";
 import { delayHeartbeatResponses, reelectDuringRead } from "./reads.ts";
 import type { TargetedKind } from "./kinds.ts";
@@ -20,7 +20,7 @@ export const SCRIPTS: Readonly<Record<TargetedKind, ScriptFactory>> = {
   "split-majorities": splitMajorities,
   "truncate-leader-log": withLeader(shortenTail),
   "stall-disk-at-new-term": withLeader(hangAtNewTerm),
-  "withhold-snapshot": withLeader(withholdSnapshot),
+  "slow-disks": withLeader(slowDisks),
   "delay-heartbeat-responses": withLeader(delayHeartbeatResponses),
   "reelect-during-read": withLeader(reelectDuringRead),
   "wipe-voter": withLeader(wipeVoter),

@@ -1,0 +1,71 @@
+/** Slow disks mean slow writes. Leadership moves only to members that are faster. */
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { TestCluster, withResource } from "./support/cluster.ts";
+import { Gate, gated } from "./support/gated_storage.ts";
+import { command } from "./support/machines.ts";
+
+const PATIENT = { timeoutMs: 60_000 };
+
+/** Runs a test in which the first, second and third sync time apply to the leader and its followers. */
+function withSyncTimes(
+  syncMs: readonly number[],
+  body: (cluster: TestCluster, leader: number, term: number) => Promise<void>,
+): () => Promise<void> {
+  return async () => {
+    const gates = [1, 2, 3].map(() => new Gate());
+    const cluster = await TestCluster.open({
+      storage: (storage, nodeId) => gated(storage, gates[nodeId - 1]),
+    });
+    await withResource(cluster, async () => {
+      const leader = await cluster.leader();
+      await cluster.ticks(3);
+      for (const [at, nodeId] of [leader, ...cluster.others(leader)].entries()) {
+        if (syncMs[at] === 0) continue;
+        // Writes complete in order, each after the sync time.
+        gates[nodeId - 1].pass = () => new Promise((done) => cluster.clock.after(syncMs[at], done));
+      }
+      try {
+        await body(cluster, leader, cluster.node(leader).status().term);
+      } finally {
+        await cluster.complete(cluster[Symbol.asyncDispose]());
+      }
+    });
+  };
+}
+
+for (const syncMs of [[1_300, 1_300, 1_300], [2_600, 1_300, 1_300], [3_000, 0, 3_000]]) {
+  test(
+    `syncs of ${syncMs.join(", ")} ms cause no election`,
+    withSyncTimes(syncMs, async (cluster, leader, term) => {
+      for (const node of cluster.nodes.values()) {
+        await cluster.complete(node.propose(command("a"), PATIENT));
+      }
+      assert.ok(cluster.node(leader).status().counters.diskStalls > 0);
+      for (const node of cluster.nodes.values()) assert.equal(node.status().term, term);
+    }),
+  );
+}
+
+test(
+  "a leader hands over to slow followers once its own write has taken much longer",
+  withSyncTimes([15_000, 1_300, 1_300], async (cluster, leader) => {
+    cluster.node(leader).propose(command("a"), PATIENT).catch(() => {});
+    await cluster.ticks(40);
+    assert.equal(cluster.node(leader).status().role, "leader");
+    await cluster.ticks(60);
+    assert.ok(cluster.others(leader).some((id) => cluster.node(id).status().role === "leader"));
+  }),
+);
+
+for (const syncMs of [[0, 3_000, 3_000], [0, 0, 3_000]]) {
+  test(
+    `an election succeeds with syncs of ${syncMs[1]} and ${syncMs[2]} ms`,
+    withSyncTimes(syncMs, async (cluster, leader, term) => {
+      await cluster.crash(leader);
+      const terms = cluster.node(await cluster.leader()).status().term - term;
+      assert.ok(terms <= 4, `the election took ${terms} terms`);
+    }),
+  );
+}
