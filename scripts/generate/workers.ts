@@ -12,12 +12,12 @@ import { PROJECT_ROOT, readSource } from "../project_files.ts";
 
 const WORKERS = [
   {
-    file: "src/base/checkpoint_script.ts",
-    constant: "CHECKPOINT_SCRIPT",
-    description: "checkpoint thread",
+    file: "src/base/disk_script.ts",
+    constant: "DISK_SCRIPT",
+    description: "disk thread",
     entry: `
       import { parentPort, workerData } from "node:worker_threads";
-      import { serve } from "./src/base/checkpoint_thread.ts";
+      import { serve } from "./src/base/disk_worker.ts";
       serve(parentPort, workerData);`,
   },
   {

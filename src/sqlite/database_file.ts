@@ -33,7 +33,7 @@ import {
 } from "../base/sqlite.ts";
 import { type SnapshotChunks, StateMachineError } from "../node/mod.ts";
 import { errorMessage } from "../base/error_message.ts";
-import { Checkpointer } from "../base/checkpointer.ts";
+import { DiskThread } from "../base/disk_thread.ts";
 
 const MAGIC = 0x53514c31;
 const HEADER_BYTES = 20;
@@ -74,7 +74,7 @@ export class DatabaseFile {
   readonly #closers: (() => void)[] = [];
   #snapshots = 0;
   #isPinned = false;
-  #checkpointer: Checkpointer | undefined;
+  #thread: DiskThread | undefined;
   #catchUp: CatchUp | undefined;
   /** The error of a background checkpoint. */
   #failure: unknown;
@@ -246,12 +246,12 @@ export class DatabaseFile {
     try {
       this.#checkFiles();
       this.run(THREAD_BUSY_SQL);
-      this.#checkpointer ??= new Checkpointer(this.#path, [THREAD_BUSY_SQL, ...SETTINGS]);
+      this.#thread ??= new DiskThread(this.#path, [THREAD_BUSY_SQL, ...SETTINGS]);
       for (let position = 0, frames = Infinity; frames * WAL_FRAME_BYTES > WAL_BYTES_MAX;) {
         // Before SQLite 3.51.3, a checkpoint that races with a WAL reset can corrupt the database.
         // A reader excludes one or the other.
         this.#pin.exec(BEGIN_READ_SQL);
-        const copied = await this.#checkpointer.checkpoint() - position;
+        const copied = await this.#thread.checkpoint() - position;
         if (this.#closers.length === 0) return;
         this.#pin.exec("COMMIT");
         // The disk does not keep up with the writes.
@@ -262,6 +262,7 @@ export class DatabaseFile {
       this.#catchUp = undefined;
       catchUp.hasPinned = this.#snapshots > 0 && this.#pinFiles();
     } catch (error) {
+      if (this.#closers.length === 0) return;
       this.#failure = new StateMachineError(errorMessage(error), { cause: error });
     } finally {
       this.#catchUp = undefined;
@@ -271,8 +272,8 @@ export class DatabaseFile {
 
   /** Closes the database. Open snapshots fail at their next chunk. Idempotent. */
   close(): void {
-    this.#checkpointer?.close();
-    this.#keepsWal ||= this.#failure !== undefined || this.#checkpointer?.hasFailed === true;
+    this.#thread?.close();
+    this.#keepsWal ||= this.#failure !== undefined || this.#thread?.hasFailed === true;
     while (this.#closers.length > 0) this.#closers.pop()!();
   }
 

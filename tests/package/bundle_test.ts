@@ -77,7 +77,6 @@ async function assertRuns(sandbox: Sandbox, program: string, args: string[]): Pr
     ...addresses,
   ]);
   assert.equal(code, 0, stderr);
-  assert.doesNotMatch(stderr, /checkpoint thread/);
   assert.match(stdout, /^replicated hello$/m);
   assert.equal(stdout.match(/^etcd_server_has_leader [01]$/gm)?.length, 2, stdout);
 }

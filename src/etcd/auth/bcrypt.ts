@@ -6,7 +6,7 @@
  */
 
 import { clearTimeout, setTimeout } from "node:timers";
-import { Worker } from "node:worker_threads";
+import { startWorker } from "../../base/worker.ts";
 import { BCRYPT_SCRIPT } from "./bcrypt_script.ts";
 
 /** Time after which an unused thread exits, in milliseconds. */
@@ -26,9 +26,7 @@ export async function bcrypt(password: string, salt: string): Promise<string> {
 
 /** A thread that computes one hash at a time. It keeps the process alive only while it is busy. */
 class HashThread {
-  readonly #worker = new Worker(
-    new URL(`data:text/javascript,${encodeURIComponent(BCRYPT_SCRIPT)}`),
-  );
+  readonly #worker = startWorker(BCRYPT_SCRIPT);
   #pending: PromiseWithResolvers<string> | undefined;
   #timer: NodeJS.Timeout | undefined;
 

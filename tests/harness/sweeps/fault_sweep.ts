@@ -54,7 +54,7 @@ export function faultSweep(options: FaultSweepOptions): Promise<SweepReport> {
     await writeSnapshots(large, SNAPSHOTS, true);
     const scenarios = [
       logScenario(states),
-      // In the scenario above, the event loop's n-th call precedes the checkpoint thread's.
+      // In the scenario above, the event loop's n-th call precedes the disk thread's.
       {
         ...logScenario(states),
         name: "log's checkpoints",

@@ -1,8 +1,7 @@
 /**
- * Writes to the log database. Transactions run on the event loop and only reach the page cache. The
- * runtime's thread pool syncs them and a worker thread runs the checkpoints, so a slow disk does not
- * block the event loop. The thread pool cannot sync the database file: on Deno 2.9.3, that releases
- * SQLite's locks.
+ * Writes to the log database. Transactions run on the event loop and only reach the page cache. A
+ * {@linkcode DiskThread} syncs them and runs the checkpoints, so a slow disk does not block the event
+ * loop. One thread suffices, because no transaction runs during a checkpoint.
  *
  * After a checkpoint, the next transaction resets the WAL. SQLite would block to sync the new header
  * before it overwrites old frames, because recovery would replay the old header with a prefix of its
@@ -12,9 +11,9 @@
  * @module
  */
 
-import { closeSync, fdatasync, fstatSync, openSync, readSync } from "node:fs";
+import { closeSync, fstatSync, openSync, readSync } from "node:fs";
 import process from "node:process";
-import { Checkpointer } from "../../../base/checkpointer.ts";
+import { DiskThread } from "../../../base/disk_thread.ts";
 import { databaseFilesCheck } from "../../../base/files.ts";
 import { type Connection, LOG_BYTES_KEPT, type Statement } from "../../../base/sqlite.ts";
 import { SETTINGS } from "../files.ts";
@@ -36,12 +35,11 @@ export class LogWriter {
   readonly #database: Connection;
   readonly #transaction: Transaction;
   readonly #space: readonly Statement[];
-  readonly #path: string;
   /** Safe to open and close, because SQLite does not lock that file. */
   readonly #walFile: number;
   /** If it fails, the checkpoint on close saves the frames of a deleted WAL. */
   readonly #checkFiles: () => void;
-  #checkpointer: Checkpointer | undefined;
+  readonly #thread: DiskThread;
   /** The page that a reset transaction writes. */
   readonly #resetPage: number;
   /** Whether a reset transaction has been synced since open. */
@@ -63,9 +61,9 @@ export class LogWriter {
     this.#resetPage = database
       .prepare("SELECT rootpage FROM sqlite_schema WHERE name = 'node_identity'")
       .first()?.[0] as number;
-    this.#walFile = openSync(`${path}-wal`, "r+");
+    this.#walFile = openSync(`${path}-wal`, "r");
     this.#checkFiles = databaseFilesCheck(path);
-    this.#path = path;
+    this.#thread = new DiskThread(path, SETTINGS);
   }
 
   /** Executes the operations in order in one transaction, which is durable on completion. */
@@ -78,8 +76,7 @@ export class LogWriter {
   async checkpoint(): Promise<void> {
     this.#checkFiles();
     try {
-      if (this.#wasReset) this.#checkpointer ??= new Checkpointer(this.#path, SETTINGS);
-      const isCopied = this.#checkpointer && await this.#checkpointer.checkpoint() > 0;
+      const isCopied = this.#wasReset && await this.#thread.checkpoint() > 0;
       if (!isCopied) this.#database.run("PRAGMA wal_checkpoint(PASSIVE)");
     } catch (error) {
       this.#database.keepLog();
@@ -105,7 +102,7 @@ export class LogWriter {
 
   /** Closes the connection, which checkpoints and deletes the WAL. */
   close(): void {
-    this.#checkpointer?.close();
+    this.#thread.close();
     closeSync(this.#walFile);
     this.#database.close();
   }
@@ -121,13 +118,12 @@ export class LogWriter {
   }
 
   async #sync(): Promise<void> {
-    await new Promise<void>((resolve, reject) =>
-      fdatasync(this.#walFile, (error) => {
-        if (!error) return resolve();
-        this.#database.keepLog();
-        reject(error);
-      })
-    );
+    try {
+      await this.#thread.sync();
+    } catch (error) {
+      this.#database.keepLog();
+      throw error;
+    }
     this.#checkFiles();
   }
 }

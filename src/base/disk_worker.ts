@@ -1,0 +1,89 @@
+/**
+ * Body of a `DiskThread`. The thread runs the compiled copy in `disk_script.ts`: after a change, run
+ * `deno task generate workers`.
+ *
+ * Requests arrive through shared memory, which costs a third to a half less CPU time per sync than a
+ * message. Replies are messages, because they must wake the event loop.
+ *
+ * @module
+ */
+
+import { closeSync, fdatasyncSync, fsyncSync, openSync } from "node:fs";
+import { DatabaseSync } from "node:sqlite";
+import type { MessagePort } from "node:worker_threads";
+
+/** What the thread should do next. It resets the request to `none` when it begins. */
+export const REQUEST = { none: 0, sync: 1, checkpoint: 2, close: 3 } as const;
+
+/** What the thread is doing. `failed` is `closed` after an error. */
+export const STATE = { starting: 0, idle: 1, busy: 2, closed: 3, failed: 4 } as const;
+
+/** Startup options of the thread. */
+export interface DiskWorkerOptions {
+  readonly path: string;
+  /** Pragmas that configure the connection. */
+  readonly settings: readonly string[];
+  /** One shared {@linkcode REQUEST}. */
+  readonly request: Int32Array;
+  /** One shared {@linkcode STATE}. */
+  readonly state: Int32Array;
+}
+
+/** The result of a request, or the fields of its error, which a cloned `Error` would lose. */
+export type Reply = number | { message: string; code?: string; errcode?: number };
+
+/** Serves requests until `close`. Sends one {@linkcode Reply} to each of the others. */
+export function serve(port: MessagePort, options: DiskWorkerOptions): void {
+  const { path, settings, request, state } = options;
+  if (Atomics.compareExchange(state, 0, STATE.starting, STATE.idle) !== STATE.starting) return;
+  let connection: DatabaseSync | undefined;
+  /** Open until the database closes, because closing it releases the process's POSIX locks. */
+  let file: number | undefined;
+  let walFile: number | undefined;
+  let hasFailed = false;
+
+  function sync(): number {
+    fdatasyncSync(walFile ??= openSync(`${path}-wal`, "r+"));
+    return 0;
+  }
+
+  function checkpoint(): number {
+    if (connection === undefined) {
+      connection = new DatabaseSync(path);
+      for (const sql of settings) connection.exec(sql);
+    }
+    file ??= openSync(path, "r+");
+    const [{ checkpointed }] = connection.prepare("PRAGMA wal_checkpoint(PASSIVE)").all();
+    // SQLite leaves the sync to the checkpoint that reaches the end of the WAL.
+    fsyncSync(file);
+    return Number(checkpointed);
+  }
+
+  function replyOf(work: () => number): Reply {
+    try {
+      return work();
+    } catch (error) {
+      hasFailed = true;
+      const { message, code, errcode } = error as Exclude<Reply, number>;
+      return { message, code, errcode };
+    }
+  }
+
+  try {
+    for (;;) {
+      // A late notification can belong to a request that has been served.
+      while (Atomics.load(request, 0) === REQUEST.none) Atomics.wait(request, 0, REQUEST.none);
+      Atomics.store(state, 0, STATE.busy);
+      const next = Atomics.exchange(request, 0, REQUEST.none);
+      if (next === REQUEST.close) break;
+      const reply = replyOf(next === REQUEST.sync ? sync : checkpoint);
+      Atomics.store(state, 0, STATE.idle);
+      port.postMessage(reply);
+    }
+    connection?.close();
+    for (const open of [file, walFile]) if (open !== undefined) closeSync(open);
+  } finally {
+    Atomics.store(state, 0, hasFailed ? STATE.failed : STATE.closed);
+    Atomics.notify(state, 0);
+  }
+}
