@@ -17,15 +17,21 @@ const FULL_BYTES = 2048 * MIB;
 const AVAILABLE_BYTES_MIN = 128 * MIB;
 
 /** Upper bound of V8's young generation, which the heap limit includes but which retains no data. */
-const YOUNG_GENERATION_BYTES = 192 * MIB;
+let youngGenerationBytes = 192 * MIB;
 
 let detectedBytes: number | undefined;
+
+/** Records the `--max-semi-space-size` of this process. Must precede the first budget. */
+export function declareSemiSpace(mebibytes: number): void {
+  // Two semi-spaces, and as much again as one for large objects.
+  youngGenerationBytes = 3 * mebibytes * MIB;
+}
 
 /** Returns the smaller of the JavaScript heap limit and half of the cgroup memory limit. */
 function availableMemory(): number {
   // Bun has no heap limit: the value that it reports follows the current heap size.
   const heap = process.versions.bun === undefined
-    ? getHeapStatistics().heap_size_limit - YOUNG_GENERATION_BYTES
+    ? getHeapStatistics().heap_size_limit - youngGenerationBytes
     : Infinity;
   try {
     // The other half is left for the runtime and for garbage that has not been collected yet.

@@ -13,6 +13,8 @@ import process from "node:process";
 const { dirname } = import.meta;
 if (dirname) module.enableCompileCache?.(`${dirname}/../../node_modules/.cache/flaredb`);
 
+if (process.argv[2] === "start") (await import("./start/runtime_size.ts")).sizeRuntime();
+
 // Static imports would be loaded before the cache is enabled.
 const { runCommandLine } = await import("./command_line.ts");
 const { flushOutput, processTerminal } = await import("./common/terminal.ts");

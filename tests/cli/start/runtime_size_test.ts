@@ -1,0 +1,74 @@
+/** Tests the restart that sizes the runtime, by running `runtime_size_process.ts`. */
+
+import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+import { closeSync, openSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import process from "node:process";
+import { commandOf } from "../../harness/sweeps/sweep.ts";
+import { fullTest } from "../../harness/tiers.ts";
+import { withDirectory } from "../../storage/temporary_directory.ts";
+
+const IS_DENO = process.versions.deno !== undefined;
+const OPTIONS = {
+  timeout: 120_000,
+  skip: (process.platform !== "linux" || "bun" in process.versions) && "needs V8 on Linux",
+};
+const ARGS = ["start", "", "é b"];
+
+const v8Flag = (flag: string): string => IS_DENO ? `--v8-flags=${flag}` : flag;
+
+/** Runs the process, which reads from descriptor `fd`. Checks what must never change. */
+function run(directory: string, flags: string[], variables = {}, fd: 0 | 3 = 0) {
+  const [program, ...args] = commandOf("../../cli/start/runtime_size_process.ts", []);
+  writeFileSync(join(directory, "input"), "input");
+  const input = openSync(join(directory, "input"), "r");
+  const { MALLOC_ARENA_MAX: _, ...env } = process.env;
+  const { pid, status, stdout, stderr } = spawnSync(
+    program,
+    [...args.slice(0, -1), ...flags, ...args.slice(-1), ...ARGS],
+    {
+      encoding: "utf8",
+      env: { ...env, ...variables, INPUT_FD: String(fd) },
+      ...(fd === 0 ? { input: "input" } : { stdio: ["ignore", "pipe", "pipe", input] }),
+    },
+  );
+  closeSync(input);
+  assert.equal(status, 7, stderr);
+  const report = JSON.parse(stdout);
+  assert.deepEqual([report.args, report.input], [ARGS, "input"]);
+  // Deno's spawnSync does not report the process ID.
+  if (!IS_DENO) assert.equal(report.pid, pid);
+  return report as { isSmall: boolean; arenas?: string; budget: number };
+}
+
+fullTest(
+  "the server gets a small young generation and one arena",
+  OPTIONS,
+  () =>
+    withDirectory((directory) => {
+      const { isSmall, arenas } = run(directory, []);
+      assert.deepEqual({ isSmall, arenas }, { isSmall: true, arenas: "1" });
+    }),
+);
+
+fullTest("the user's settings take precedence", OPTIONS, () =>
+  withDirectory((directory) => {
+    assert.equal(run(directory, [v8Flag("--max-semi-space-size=16")]).isSmall, false);
+    const flags = [v8Flag("--max-old-space-size=256")];
+    const { isSmall, arenas, budget } = run(directory, flags, { MALLOC_ARENA_MAX: "3" });
+    assert.deepEqual({ isSmall, arenas, budget }, { isSmall: true, arenas: "3", budget: 256 });
+  }));
+
+fullTest("a preload runs once", OPTIONS, () =>
+  withDirectory((directory) => {
+    const [preload, runs] = [join(directory, "preload.cjs"), join(directory, "runs")];
+    writeFileSync(preload, `require("node:fs").appendFileSync(${JSON.stringify(runs)}, "x");`);
+    run(directory, [`--import=${preload}`]);
+    assert.equal(readFileSync(runs, "utf8"), "x");
+  }));
+
+fullTest("an inherited descriptor stays open", {
+  ...OPTIONS,
+  skip: OPTIONS.skip || IS_DENO && "only Node marks it close-on-exec",
+}, () => withDirectory((directory) => void run(directory, [], {}, 3)));
