@@ -1,5 +1,5 @@
 /**
- * Syncs and checkpoints a database in a thread of its own. On the event loop they would delay
+ * Syncs files and checkpoints databases in a dedicated thread. On the event loop they would delay
  * heartbeats, and in the runtime's thread pool they would queue behind the application's work.
  *
  * @module
@@ -11,29 +11,33 @@ import { type DiskWorkerOptions, type Reply, REQUEST, STATE } from "./disk_worke
 import { errorMessage } from "./error_message.ts";
 import { startWorker } from "./worker.ts";
 
+const NAME_BYTES_MAX = 255;
+
 /** Time after which `close` gives up on an idle thread, whose exit it blocks from being reported. */
 const CLOSE_TIMEOUT_MS = 5_000;
 
 /**
- * A thread with its own connection to a database. It keeps the process alive only while busy. Calls
- * must not overlap. If the thread cannot start or has exited, they reject.
+ * A thread that serves one database, with its own connection, or one directory. It keeps the process
+ * alive only while busy. Calls must not overlap. They reject if the thread cannot start or has exited.
  */
 export class DiskThread {
   readonly #path: string;
   readonly #request = new Int32Array(new SharedArrayBuffer(4));
   readonly #state = new Int32Array(new SharedArrayBuffer(4));
+  readonly #name = new Uint8Array(new SharedArrayBuffer(NAME_BYTES_MAX + 1));
   /** The thread, or the reason why there is none. */
   #worker: Worker | Error;
   #pending: PromiseWithResolvers<number> | undefined;
 
   /** @param settings Pragmas that configure the thread's connection. */
-  constructor(path: string, settings: readonly string[]) {
+  constructor(path: string, settings: readonly string[] = []) {
     this.#path = path;
     const options: DiskWorkerOptions = {
       path,
       settings,
       request: this.#request,
       state: this.#state,
+      name: this.#name,
     };
     try {
       this.#worker = startWorker(DISK_SCRIPT, options)
@@ -46,8 +50,14 @@ export class DiskThread {
   }
 
   /** Makes everything that was written to the WAL before the call durable. */
-  sync(): Promise<unknown> {
-    return this.#call(REQUEST.sync);
+  syncWal(): Promise<unknown> {
+    return this.#call(REQUEST.syncWal);
+  }
+
+  /** Syncs the data of a file in the directory. */
+  syncFile(name: string): Promise<unknown> {
+    this.#name.fill(0).set(new TextEncoder().encode(name));
+    return this.#call(REQUEST.syncFile);
   }
 
   /**
@@ -77,7 +87,7 @@ export class DiskThread {
       if (isLate && state === STATE.idle) break;
     }
     void worker.terminate();
-    this.#stopped("the database was closed");
+    this.#stopped("it was closed");
   }
 
   #call(request: number): Promise<number> {

@@ -9,11 +9,12 @@
  */
 
 import { closeSync, fdatasyncSync, fsyncSync, openSync } from "node:fs";
+import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import type { MessagePort } from "node:worker_threads";
 
 /** What the thread should do next. It resets the request to `none` when it begins. */
-export const REQUEST = { none: 0, sync: 1, checkpoint: 2, close: 3 } as const;
+export const REQUEST = { none: 0, syncWal: 1, syncFile: 2, checkpoint: 3, close: 4 } as const;
 
 /** What the thread is doing. `failed` is `closed` after an error. */
 export const STATE = { starting: 0, idle: 1, busy: 2, closed: 3, failed: 4 } as const;
@@ -27,6 +28,8 @@ export interface DiskWorkerOptions {
   readonly request: Int32Array;
   /** One shared {@linkcode STATE}. */
   readonly state: Int32Array;
+  /** Shared name of the file for `syncFile`, in UTF-8 and padded with zeros. */
+  readonly name: Uint8Array;
 }
 
 /** The result of a request, or the fields of its error, which a cloned `Error` would lose. */
@@ -34,7 +37,7 @@ export type Reply = number | { message: string; code?: string; errcode?: number 
 
 /** Serves requests until `close`. Sends one {@linkcode Reply} to each of the others. */
 export function serve(port: MessagePort, options: DiskWorkerOptions): void {
-  const { path, settings, request, state } = options;
+  const { path, settings, request, state, name } = options;
   if (Atomics.compareExchange(state, 0, STATE.starting, STATE.idle) !== STATE.starting) return;
   let connection: DatabaseSync | undefined;
   /** Open until the database closes, because closing it releases the process's POSIX locks. */
@@ -42,8 +45,19 @@ export function serve(port: MessagePort, options: DiskWorkerOptions): void {
   let walFile: number | undefined;
   let hasFailed = false;
 
-  function sync(): number {
+  function syncWal(): number {
     fdatasyncSync(walFile ??= openSync(`${path}-wal`, "r+"));
+    return 0;
+  }
+
+  function syncFile(): number {
+    const text = new TextDecoder().decode(name.slice(0, name.indexOf(0)));
+    const opened = openSync(join(path, text), "r+");
+    try {
+      fdatasyncSync(opened);
+    } finally {
+      closeSync(opened);
+    }
     return 0;
   }
 
@@ -69,6 +83,11 @@ export function serve(port: MessagePort, options: DiskWorkerOptions): void {
     }
   }
 
+  const handlers: Record<number, () => number> = {
+    [REQUEST.syncWal]: syncWal,
+    [REQUEST.syncFile]: syncFile,
+    [REQUEST.checkpoint]: checkpoint,
+  };
   try {
     for (;;) {
       // A late notification can belong to a request that has been served.
@@ -76,7 +95,7 @@ export function serve(port: MessagePort, options: DiskWorkerOptions): void {
       Atomics.store(state, 0, STATE.busy);
       const next = Atomics.exchange(request, 0, REQUEST.none);
       if (next === REQUEST.close) break;
-      const reply = replyOf(next === REQUEST.sync ? sync : checkpoint);
+      const reply = replyOf(handlers[next]);
       Atomics.store(state, 0, STATE.idle);
       port.postMessage(reply);
     }

@@ -53,7 +53,8 @@ export function rewriteFile(path: string): void {
   }
 }
 
-const PRIVATE_FILE_MODE = 0o600;
+/** Read and write access for the owner only. */
+export const PRIVATE_FILE_MODE = 0o600;
 
 /** Permission bits for users other than the owner and group. */
 const MODE_OF_OTHERS = 0o007;

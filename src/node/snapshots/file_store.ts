@@ -1,15 +1,31 @@
 /**
  * File-based snapshot store. See `snapshot_file.ts` for the file format.
  *
+ * An in-memory state machine applies nothing while its snapshot is written, so `create` and `write`
+ * must not wait for the runtime's thread pool. Like the log, they write to the page cache on the event
+ * loop, and sync in a {@linkcode DiskThread}.
+ *
  * @module
  */
 
-import { existsSync, readdirSync, statSync } from "node:fs";
+import {
+  closeSync,
+  existsSync,
+  fsync,
+  openSync,
+  readdirSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
 import { type FileHandle, open, readdir, rename, rm } from "node:fs/promises";
-import { dirname, join } from "node:path";
+import { basename, dirname, join } from "node:path";
+import { setImmediate } from "node:timers/promises";
+import { promisify } from "node:util";
 import { crc32 } from "node:zlib";
 import type { SnapshotMetadata } from "../../raft/mod.ts";
-import { createPrivateFile, makePrivateDirectory, syncDirectory } from "../../base/files.ts";
+import { DiskThread } from "../../base/disk_thread.ts";
+import { makePrivateDirectory, PRIVATE_FILE_MODE, syncDirectory } from "../../base/files.ts";
 import { SnapshotStoreError } from "../contract/errors.ts";
 import type { SnapshotChunks } from "../../transport/contract.ts";
 import { createSpaceGuard, type DiskSpace, diskSpaceOf } from "./space_guard.ts";
@@ -48,10 +64,23 @@ const SYNC_BYTES = 1024 * 1024;
 class DirectoryChanges {
   readonly #pending = new Set<Promise<unknown>>();
   #closed = false;
+  /** Started by the first large snapshot. */
+  #thread: DiskThread | undefined;
+  #lastSync: Promise<unknown> = Promise.resolve();
 
   track<Result>(change: Promise<Result>): Promise<Result> {
     this.#pending.add(change);
     return change.finally(() => this.#pending.delete(change));
+  }
+
+  /** Syncs the data of a file, after the syncs that were requested earlier. */
+  sync(path: string): Promise<unknown> {
+    const synced = this.#lastSync.then(() =>
+      (this.#thread ??= new DiskThread(dirname(path))).syncFile(basename(path))
+    );
+    // The thread may have exited, so the next sync starts another.
+    this.#lastSync = synced.catch(() => this.#closeThread());
+    return synced;
   }
 
   /** Deletes a file unless the store is closed. Leftover files are deleted at the next start. */
@@ -62,6 +91,12 @@ class DirectoryChanges {
   async close(): Promise<void> {
     while (this.#pending.size > 0) await Promise.allSettled(this.#pending);
     this.#closed = true;
+    this.#closeThread();
+  }
+
+  #closeThread(): void {
+    this.#thread?.close();
+    this.#thread = undefined;
   }
 }
 
@@ -92,17 +127,22 @@ export class FileSnapshotStore implements SnapshotStore {
       .sort((a, b) => statSync(a).mtimeMs - statSync(b).mtimeMs);
   }
 
-  async create(regionId: number, metadata: SnapshotMetadata): Promise<SnapshotWriter> {
+  create(regionId: number, metadata: SnapshotMetadata): Promise<SnapshotWriter> {
     const { index } = metadata;
     // Names must be unique, because a superseded snapshot may still be writing.
     const path = join(this.#directory, `region-${regionId}-${index}-${++this.#serial}`);
     const operation = `store the snapshot of index ${index} of region ${regionId}`;
     try {
       this.#makeDirectory();
-      const handle = await this.#changes.track(createPrivateFile(path + ARRIVING));
-      return new FileWriter(handle, path, { regionId, metadata }, this.#changes, this.guardSpace());
+      const checkSpace = this.guardSpace();
+      // An existing file could be a symlink or belong to another user.
+      rmSync(path + ARRIVING, { force: true });
+      const file = openSync(path + ARRIVING, "wx", PRIVATE_FILE_MODE);
+      return Promise.resolve(
+        new FileWriter(file, path, { regionId, metadata }, this.#changes, checkSpace),
+      );
     } catch (cause) {
-      throw fileError(operation, cause);
+      return Promise.reject(fileError(operation, cause));
     }
   }
 
@@ -172,7 +212,10 @@ export class FileSnapshotStore implements SnapshotStore {
 }
 
 class FileWriter implements SnapshotWriter {
-  readonly #handle: FileHandle;
+  /** The descriptor, until it is closed. Its number may then belong to another file. */
+  #file: number | undefined;
+  /** The final sync, during which the descriptor must stay open. */
+  #finalSync: Promise<void> | undefined;
   readonly #path: string;
   readonly #identity: Pick<Footer, "regionId" | "metadata">;
   readonly #changes: DirectoryChanges;
@@ -180,19 +223,18 @@ class FileWriter implements SnapshotWriter {
   #bytes = 0;
   #unsyncedBytes = 0;
   #checksum = 0;
-  #open = true;
   #sealed = false;
 
   /** `path` excludes the file extension. */
   constructor(
-    handle: FileHandle,
+    file: number,
     path: string,
     identity: Pick<Footer, "regionId" | "metadata">,
     changes: DirectoryChanges,
     checkSpace: SpaceGuard,
   ) {
     this.#checkSpace = checkSpace;
-    this.#handle = handle;
+    this.#file = file;
     this.#path = path;
     this.#identity = identity;
     this.#changes = changes;
@@ -201,20 +243,20 @@ class FileWriter implements SnapshotWriter {
   async write(bytes: Uint8Array): Promise<void> {
     await this.#guard(async () => {
       this.#checkSpace(bytes.length);
-      await this.#handle.writeFile(bytes);
+      writeFileSync(this.#openFile(), bytes);
       this.#checksum = crc32(bytes, this.#checksum);
       this.#bytes += bytes.length;
       this.#unsyncedBytes += bytes.length;
-      if (this.#unsyncedBytes < SYNC_BYTES) return;
+      if (this.#unsyncedBytes < SYNC_BYTES) return await setImmediate();
       this.#unsyncedBytes = 0;
-      await this.#handle.datasync();
+      await this.#changes.sync(this.#path + ARRIVING);
     });
   }
 
   async seal(): Promise<StoredSnapshot> {
     const footer = { ...this.#identity, bytes: this.#bytes, checksum: this.#checksum };
     await this.#guard(async () => {
-      await this.#handle.writeFile(encodeFooter(footer));
+      writeFileSync(this.#openFile(), encodeFooter(footer));
       await this.#moveTo(this.#path + SEALED);
     });
     this.#sealed = true;
@@ -236,11 +278,21 @@ class FileWriter implements SnapshotWriter {
   }
 
   async #moveTo(path: string): Promise<void> {
-    await this.#handle.sync();
-    this.#open = false;
-    await this.#handle.close();
+    await (this.#finalSync = promisify(fsync)(this.#openFile()));
+    this.#close();
     await rename(this.#path + ARRIVING, path);
     syncDirectory(dirname(path));
+  }
+
+  #openFile(): number {
+    if (this.#file === undefined) throw new Error("the file is closed");
+    return this.#file;
+  }
+
+  #close(): void {
+    const file = this.#openFile();
+    this.#file = undefined;
+    closeSync(file);
   }
 
   discard(): Promise<void> {
@@ -248,12 +300,12 @@ class FileWriter implements SnapshotWriter {
   }
 
   async #discard(): Promise<void> {
+    await this.#finalSync?.catch(() => {});
     try {
-      if (this.#open) await this.#handle.close();
+      if (this.#file !== undefined) this.#close();
     } catch {
       // The file is deleted even if closing fails.
     }
-    this.#open = false;
     await this.#changes.remove(this.#path + ARRIVING);
     // `seal` may have failed after the rename. A successfully sealed file belongs to the caller.
     if (!this.#sealed) await this.#changes.remove(this.#path + SEALED);

@@ -119,7 +119,7 @@ export class LogWriter {
 
   async #sync(): Promise<void> {
     try {
-      await this.#thread.sync();
+      await this.#thread.syncWal();
     } catch (error) {
       this.#database.keepLog();
       throw error;
