@@ -70,6 +70,11 @@ export class DiskThread {
     return this.#call(REQUEST.checkpoint);
   }
 
+  /** False once the thread has exited or failed to start. */
+  get isRunning(): boolean {
+    return !(this.#worker instanceof Error);
+  }
+
   /** Whether a call failed, possibly unreported. Known after `close`. */
   get hasFailed(): boolean {
     return Atomics.load(this.#state, 0) === STATE.failed;

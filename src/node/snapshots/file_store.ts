@@ -75,11 +75,11 @@ class DirectoryChanges {
 
   /** Syncs the data of a file, after the syncs that were requested earlier. */
   sync(path: string): Promise<unknown> {
-    const synced = this.#lastSync.then(() =>
-      (this.#thread ??= new DiskThread(dirname(path))).syncFile(basename(path))
-    );
-    // The thread may have exited, so the next sync starts another.
-    this.#lastSync = synced.catch(() => this.#closeThread());
+    const synced = this.#lastSync.then(() => {
+      if (!this.#thread?.isRunning) this.#thread = new DiskThread(dirname(path));
+      return this.#thread.syncFile(basename(path));
+    });
+    this.#lastSync = synced.catch(() => {});
     return synced;
   }
 
@@ -91,12 +91,7 @@ class DirectoryChanges {
   async close(): Promise<void> {
     while (this.#pending.size > 0) await Promise.allSettled(this.#pending);
     this.#closed = true;
-    this.#closeThread();
-  }
-
-  #closeThread(): void {
     this.#thread?.close();
-    this.#thread = undefined;
   }
 }
 
