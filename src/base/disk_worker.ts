@@ -13,10 +13,10 @@ import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import type { MessagePort } from "node:worker_threads";
 
-/** What the thread should do next. It resets the request to `none` when it begins. */
+/** Requests. The thread resets a request to `none` when it begins. */
 export const REQUEST = { none: 0, syncWal: 1, syncFile: 2, checkpoint: 3, close: 4 } as const;
 
-/** What the thread is doing. `failed` is `closed` after an error. */
+/** States of the thread. `failed` is `closed` after an error. */
 export const STATE = { starting: 0, idle: 1, busy: 2, closed: 3, failed: 4 } as const;
 
 /** Startup options of the thread. */
