@@ -22,7 +22,7 @@ const report = {
   isSmall: young.space_size <= 8 * 2 ** 20,
   arenas: process.env.MALLOC_ARENA_MAX,
   budget: memoryBudget(2048),
-  input: readFileSync(Number(process.env.INPUT_FD), "utf8"),
+  input: readFileSync(`/dev/fd/${process.env.INPUT_FD}`, "utf8"),
 };
 writeSync(1, JSON.stringify(report));
 process.exit(7);

@@ -2,43 +2,43 @@
 
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { closeSync, openSync, readFileSync, writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
+import { findRuntime, RUNTIMES } from "../../../scripts/npm/runtimes.ts";
 import { commandOf } from "../../harness/sweeps/sweep.ts";
 import { fullTest } from "../../harness/tiers.ts";
 import { withDirectory } from "../../storage/temporary_directory.ts";
 
 const IS_DENO = process.versions.deno !== undefined;
-const OPTIONS = {
-  timeout: 120_000,
-  skip: (process.platform !== "linux" || "bun" in process.versions) && "needs V8 on Linux",
-};
+const OPTIONS = { timeout: 120_000, skip: process.platform !== "linux" && "needs Linux" };
 const ARGS = ["start", "", "é b"];
 
 const v8Flag = (flag: string): string => IS_DENO ? `--v8-flags=${flag}` : flag;
 
-/** Runs the process, which reads from descriptor `fd`. Checks what must never change. */
-function run(directory: string, flags: string[], variables = {}, fd: 0 | 3 = 0) {
-  const [program, ...args] = commandOf("../../cli/start/runtime_size_process.ts", []);
-  writeFileSync(join(directory, "input"), "input");
-  const input = openSync(join(directory, "input"), "r");
+/** Returns the current runtime's executable, or Node's in place of Bun, which has no V8. */
+function runtime(): string {
+  if (process.versions.bun === undefined) return process.execPath;
+  const node = findRuntime(RUNTIMES.node24);
+  if ("missing" in node) throw new Error(node.missing);
+  return node.path;
+}
+
+/** Runs the process, which reads a file from descriptor `fd`. Checks what must never change. */
+function run(directory: string, flags: string[], variables = {}, fd = 0) {
+  const [, ...args] = commandOf("../../cli/start/runtime_size_process.ts", []);
+  const command = [runtime(), ...args.slice(0, -1), ...flags, ...args.slice(-1), ...ARGS];
+  const input = join(directory, "input");
+  writeFileSync(input, "input");
   const { MALLOC_ARENA_MAX: _, ...env } = process.env;
-  const { pid, status, stdout, stderr } = spawnSync(
-    program,
-    [...args.slice(0, -1), ...flags, ...args.slice(-1), ...ARGS],
-    {
-      encoding: "utf8",
-      env: { ...env, ...variables, INPUT_FD: String(fd) },
-      ...(fd === 0 ? { input: "input" } : { stdio: ["ignore", "pipe", "pipe", input] }),
-    },
+  const { status, stdout, stderr } = spawnSync(
+    "sh",
+    ["-c", `echo $$; exec "$@" ${fd}<"$0"`, input, ...command],
+    { encoding: "utf8", env: { ...env, ...variables, INPUT_FD: String(fd) } },
   );
-  closeSync(input);
   assert.equal(status, 7, stderr);
-  const report = JSON.parse(stdout);
-  assert.deepEqual([report.args, report.input], [ARGS, "input"]);
-  // Deno's spawnSync does not report the process ID.
-  if (!IS_DENO) assert.equal(report.pid, pid);
+  const [pid, report] = stdout.split("\n").map((line) => JSON.parse(line));
+  assert.deepEqual([report.pid, report.args, report.input], [pid, ARGS, "input"]);
   return report as { isSmall: boolean; arenas?: string; budget: number };
 }
 
@@ -68,7 +68,8 @@ fullTest("a preload runs once", OPTIONS, () =>
     assert.equal(readFileSync(runs, "utf8"), "x");
   }));
 
-fullTest("an inherited descriptor stays open", {
-  ...OPTIONS,
-  skip: OPTIONS.skip || IS_DENO && "only Node marks it close-on-exec",
-}, () => withDirectory((directory) => void run(directory, [], {}, 3)));
+fullTest(
+  "an inherited descriptor stays open",
+  OPTIONS,
+  () => withDirectory((directory) => void run(directory, [], {}, 3)),
+);
