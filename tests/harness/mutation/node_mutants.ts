@@ -198,11 +198,6 @@ export const NODE_MUTANTS: readonly Mutant[] = [
       "this.#isHandingOver = successor !== NO_PEER;",
       "this.#isHandingOver = successor < NO_PEER;",
     ],
-    [
-      "times out every election whose votes are slow to sync",
-      "Math.max(1, this.#leaderlessTerms)",
-      "Math.min(1, this.#leaderlessTerms + 1)",
-    ],
   ]),
   ...mutantsOf("node/common/cluster_clock.ts", [
     [

@@ -172,10 +172,10 @@ export class FaultContext {
     return this.#undoable(() => disk.resume());
   }
 
-  /** Adds `latencyUs` to every transaction of every node, until the script ends. */
+  /** Slows each disk by `latencyUs` and up to 30% more per transaction, until the script ends. */
   throttleDisks(latencyUs: number): void {
     for (const { disk } of this.#cluster.hosts.values()) {
-      disk.throttleUs = latencyUs;
+      disk.throttleUs = this.random.between(latencyUs, Math.floor(1.3 * latencyUs));
       this.#undoable(() => disk.throttleUs = 0);
     }
   }

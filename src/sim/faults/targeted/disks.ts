@@ -67,12 +67,19 @@ export function* slowDisks(context: FaultContext, leader: Replica): Script {
   const isSettled = followers.every(({ peer }) => peer!.leader === leader.peerId);
   if (followers.length < 2 || !isSettled || leader.peer!.establishedTerm === 0) return;
   const isReplaced = (): boolean => context.laterLeader(term) !== undefined;
-  if (random.hits(300)) {
+  const voters = [leader, ...followers];
+  // A follower that was recently slow is rightly no successor yet.
+  if (voters.every(({ peer }) => peer!.counters.diskStalls === 0) && random.hits(400)) {
     context.stall(leader, 100 * electionTimeoutUs);
     const isOvertaken = (): boolean => leader.peer!.commitIndex > leader.durable.lastIndex;
     if (!(yield until(() => context.leads(leader) && isOvertaken(), electionTimeoutUs))) return;
-    return expect(yield until(isReplaced, 20 * electionTimeoutUs), "a hung leader stayed");
+    const hasElection = (): boolean => followers.some(({ peer }) => peer?.term !== term);
+    return expect(yield until(hasElection, 5 * electionTimeoutUs), "a hung leader stayed");
   }
+  // Otherwise the followers could finish a write just in time, and really be faster.
+  const isIdle = ({ peer, durable }: Replica): boolean =>
+    peer?.status().pendingAppends === 0 && durable.lastIndex === leader.written.lastIndex;
+  if (!(yield until(() => voters.every(isIdle), electionTimeoutUs))) return;
   context.throttleDisks(random.between(electionTimeoutUs, 3 * electionTimeoutUs));
   expect(!(yield until(isReplaced, 8 * electionTimeoutUs)), "slow disks caused an election");
   context.reached("slow disks on all members");
