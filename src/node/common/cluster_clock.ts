@@ -59,7 +59,7 @@ export class ClusterClock {
   }
 
   /** Records a node's wall clock. */
-  observe(nodeId: number, wallMs: number, now = this.#clock.now()): void {
+  observe(nodeId: number, wallMs: number, now: number = this.#clock.now()): void {
     const skewedChecks = this.#samples.get(nodeId)?.skewedChecks ?? 0;
     this.#samples.set(nodeId, { offsetMs: wallMs - now, isFresh: true, skewedChecks });
   }

@@ -64,27 +64,29 @@ export function* slowDisks(context: FaultContext, leader: Replica): Script {
   };
   const { term } = leader.peer!;
   const followers = context.otherVoters(leader);
-  const isSettled = followers.every(({ peer }) => peer!.leader === leader.peerId);
+  const isSettled = followers.every(({ peer }) =>
+    peer!.leader === leader.peerId && peer!.term === term
+  );
   if (followers.length < 2 || !isSettled || leader.peer!.establishedTerm === 0) return;
-  const isReplaced = (): boolean => context.laterLeader(term) !== undefined;
+  const hasElection = (): boolean => followers.some(({ peer }) => (peer?.term ?? 0) > term);
   const voters = [leader, ...followers];
   // A follower that was recently slow is rightly no successor yet.
   if (voters.every(({ peer }) => peer!.counters.diskStalls === 0) && random.hits(400)) {
     context.stall(leader, 100 * electionTimeoutUs);
     const isOvertaken = (): boolean => leader.peer!.commitIndex > leader.durable.lastIndex;
     if (!(yield until(() => context.leads(leader) && isOvertaken(), electionTimeoutUs))) return;
-    const hasElection = (): boolean => followers.some(({ peer }) => peer?.term !== term);
     return expect(yield until(hasElection, 5 * electionTimeoutUs), "a hung leader stayed");
   }
   // Otherwise the followers could finish a write just in time, and really be faster.
   const isIdle = ({ peer, durable }: Replica): boolean =>
     peer?.status().pendingAppends === 0 && durable.lastIndex === leader.written.lastIndex;
-  if (!(yield until(() => voters.every(isIdle), electionTimeoutUs))) return;
+  if (!(yield until(() => voters.every(isIdle), electionTimeoutUs)) || hasElection()) return;
   context.throttleDisks(random.between(electionTimeoutUs, 3 * electionTimeoutUs));
-  expect(!(yield until(isReplaced, 8 * electionTimeoutUs)), "slow disks caused an election");
+  expect(!(yield until(hasElection, 8 * electionTimeoutUs)), "slow disks caused an election");
   context.reached("slow disks on all members");
   if (!context.leads(leader) || random.hits(500)) return;
   context.crash(leader, electionTimeoutUs);
+  const isReplaced = (): boolean => context.laterLeader(term) !== undefined;
   expect(yield until(isReplaced, 80 * electionTimeoutUs), "slow disks prevented an election");
 }
 
