@@ -19,7 +19,7 @@ const young = getHeapSpaceStatistics().find(({ space_name }) => space_name === "
 const report = {
   pid: process.pid,
   args: process.argv.slice(2),
-  isSmall: young.space_size <= 8 * 2 ** 20,
+  isSmall: young.space_size <= 16 * 2 ** 20,
   arenas: process.env.MALLOC_ARENA_MAX,
   budget: memoryBudget(2048),
   input: readFileSync(`/dev/fd/${process.env.INPUT_FD}`, "utf8"),

@@ -54,7 +54,7 @@ fullTest(
 
 fullTest("the user's settings take precedence", OPTIONS, () =>
   withDirectory((directory) => {
-    assert.equal(run(directory, [v8Flag("--max-semi-space-size=16")]).isSmall, false);
+    assert.equal(run(directory, [v8Flag("--max-semi-space-size=64")]).isSmall, false);
     const flags = [v8Flag("--max-old-space-size=256")];
     const { isSmall, arenas, budget } = run(directory, flags, { MALLOC_ARENA_MAX: "3" });
     assert.deepEqual({ isSmall, arenas, budget }, { isSmall: true, arenas: "3", budget: 256 });
