@@ -13,9 +13,13 @@ import { declareSemiSpace } from "../../base/memory.ts";
 
 /**
  * By default, the young generation grows to 128 MiB under load, and the old one to four times its
- * live data. Smaller values than these save 10 MiB more, but cost 7% more CPU time per put.
+ * live data. A semi-space of 4 MiB instead of 8 saves about 10 MiB for a few percent of CPU time,
+ * which is worthwhile on Deno, whose other memory is larger.
  */
-const V8_FLAGS = ["--max-semi-space-size=8", "--heap-growing-percent=50"];
+const V8_FLAGS = [
+  `--max-semi-space-size=${process.versions.deno === undefined ? 8 : 4}`,
+  "--heap-growing-percent=50",
+];
 
 /** By default, each thread has its own arena, which keeps the memory that was freed in it. */
 const MALLOC_VARIABLES = { MALLOC_ARENA_MAX: "1" };
