@@ -13,13 +13,12 @@ import { declareSemiSpace } from "../../base/memory.ts";
 
 /**
  * By default, the young generation grows to 128 MiB under load, and the old one to four times its
- * live data. A semi-space of 4 MiB instead of 8 saves about 10 MiB for a few percent of CPU time,
- * which is worthwhile on Deno, whose other memory is larger.
+ * live data. Deno needs more memory outside the heap, so it gets tighter values. On Node, those save
+ * 10 MiB for 7% more CPU time per put.
  */
-const V8_FLAGS = [
-  `--max-semi-space-size=${process.versions.deno === undefined ? 8 : 4}`,
-  "--heap-growing-percent=50",
-];
+const V8_FLAGS = process.versions.deno === undefined
+  ? ["--max-semi-space-size=8", "--heap-growing-percent=50"]
+  : ["--max-semi-space-size=4", "--heap-growing-percent=30"];
 
 /** By default, each thread has its own arena, which keeps the memory that was freed in it. */
 const MALLOC_VARIABLES = { MALLOC_ARENA_MAX: "1" };
