@@ -19,7 +19,7 @@
  * @module
  */
 
-export { initCluster, open, openMultiRegion } from "./src/embed/mod.ts";
+export { initCluster, open, openMultiRegion } from "./src/embed/open/mod.ts";
 export {
   ApplyError,
   BootstrapError,
@@ -38,7 +38,7 @@ export {
   VersionError,
 } from "./src/node/mod.ts";
 export { ConfigError, RaftError } from "./src/raft/mod.ts";
-export { CertificateFiles } from "./src/tls/mod.ts";
+export { CertificateFiles } from "./src/transport/tls/mod.ts";
 
 export type {
   AdminPort,
@@ -46,8 +46,8 @@ export type {
   OpenMultiRegionOptions,
   OpenNodeOptions,
   OpenOptions,
-} from "./src/embed/mod.ts";
-export type { MetricsRegistry } from "./src/monitor/mod.ts";
+} from "./src/embed/open/mod.ts";
+export type { MetricsRegistry } from "./src/embed/monitor/mod.ts";
 export type {
   ApplyBatch,
   BackupOptions,
@@ -128,7 +128,7 @@ export type {
   Certificates,
   CertificateSource,
   NamedMember,
-} from "./src/tls/mod.ts";
+} from "./src/transport/tls/mod.ts";
 export type { TlsOptions } from "./src/transport/grpc/mod.ts";
 export type {
   IncomingSnapshot,
@@ -142,4 +142,4 @@ export type {
   TransportCounters,
   TransportHandler,
 } from "./src/transport/mod.ts";
-export type { RegionMessage } from "./src/wire/mod.ts";
+export type { RegionMessage } from "./src/transport/wire/mod.ts";

@@ -20,5 +20,5 @@ COPY --from=build /flaredb /flaredb
 COPY --from=build --chown=65532:65532 /data /data
 VOLUME /data
 EXPOSE 2379 2380
-ENTRYPOINT ["node", "/flaredb/src/cli/main.js"]
+ENTRYPOINT ["node", "/flaredb/src/server/cli/main.js"]
 CMD ["--help"]

@@ -12,7 +12,7 @@
 # The pods then wait. Create the cluster once, and never from a Job or hook that could run again:
 #
 #   kubectl wait --for=jsonpath='{.status.phase}'=Running pod/flaredb-0
-#   kubectl exec flaredb-0 -- node /flaredb/src/cli/main.js init https://127.0.0.1:2380 \
+#   kubectl exec flaredb-0 -- node /flaredb/src/server/cli/main.js init https://127.0.0.1:2380 \
 #     --cacert=/certs/ca.pem --cert=/certs/node.pem --key=/certs/node.key
 #
 # Any client that can reach the flaredb-client service has full access until authentication is

@@ -9,7 +9,7 @@
 # The pods then wait. Create the cluster once, and never from a Job or hook that could run again:
 #
 #   kubectl wait --for=jsonpath='{.status.phase}'=Running pod/users-0
-#   kubectl exec users-0 -- node /flaredb/src/cli/main.js init https://127.0.0.1:7001 \
+#   kubectl exec users-0 -- node /flaredb/src/server/cli/main.js init https://127.0.0.1:7001 \
 #     --cacert=/certs/ca.pem --cert=/certs/node.pem --key=/certs/node.key
 #
 # The HTTP API has no authentication. See docs/operations/deployment.md for scaling.

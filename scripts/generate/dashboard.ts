@@ -1,5 +1,5 @@
 /**
- * Bundles `src/ui` into `src/server/dashboard/dashboard_bundle.js`. The bundle is committed, so
+ * Bundles `src/server/dashboard/ui` into `src/server/dashboard/dashboard_bundle.js`. The bundle is committed, so
  * that a node runs without a build step.
  *
  * @module
@@ -19,8 +19,8 @@ const ICON = "<svg xmlns='http://www.w3.org/2000/svg' viewBox='0 0 24 24'><path 
 
 /** Builds the dashboard as a single HTML document, with its Content Security Policy. */
 export function buildPage(): { page: string; policy: string } {
-  const script = bundle("src/ui/main.tsx").replaceAll("</script", "<\\/script");
-  const style = bundle("src/ui/style.css");
+  const script = bundle("src/server/dashboard/ui/main.tsx").replaceAll("</script", "<\\/script");
+  const style = bundle("src/server/dashboard/ui/style.css");
   const licences = LIBRARIES.map((name) =>
     `${name}: ${readFileSync(join(PROJECT_ROOT, "node_modules", name, "LICENSE"), "utf8").trim()}`
   );
@@ -73,7 +73,7 @@ function hashOf(text: string): string {
 /** Returns the source of the generated dashboard module. */
 export function pageModule(): string {
   const { page, policy } = buildPage();
-  return `// Made by \`deno task generate dashboard\` from src/ui.\nexport const PAGE = ${
+  return `// Made by \`deno task generate dashboard\` from src/server/dashboard/ui.\nexport const PAGE = ${
     JSON.stringify(page)
   };\n` +
     `export const POLICY = ${JSON.stringify(policy)};\n`;

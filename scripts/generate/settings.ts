@@ -8,7 +8,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { markdownTable } from "markdown-table";
-import { SECTIONS, type Setting, UNSUPPORTED } from "../../src/cli/start/settings.ts";
+import { SECTIONS, type Setting, UNSUPPORTED } from "../../src/server/cli/start/settings.ts";
 import { PROJECT_ROOT, readSource } from "../project_files.ts";
 
 /** Path of the page that contains the tables. */

@@ -21,7 +21,7 @@ const WORKERS = [
       serve(parentPort, workerData);`,
   },
   {
-    file: "src/etcd/auth/bcrypt_script.ts",
+    file: "src/server/etcd/auth/bcrypt_script.ts",
     constant: "BCRYPT_SCRIPT",
     description: "password hashing thread",
     license: "node_modules/bcryptjs/LICENSE",

@@ -11,7 +11,7 @@ import { buildSync } from "esbuild";
 import { PROJECT_ROOT } from "../project_files.ts";
 
 /** Directory of the CLI, both in the sources and in the package. */
-export const COMMAND_DIRECTORY = "src/cli";
+export const COMMAND_DIRECTORY = "src/server/cli";
 
 /** Writes the bundle into a package directory and returns its sorted relative paths. */
 export function bundleCommand(directory: string, checkout = PROJECT_ROOT): string[] {

@@ -29,7 +29,7 @@ export {
   restoreBackup,
   saveBackup,
   verifyDataDirectory,
-} from "../backup/mod.ts";
+} from "../embed/backup/mod.ts";
 export { BackupError } from "../node/mod.ts";
 
 export type {
@@ -45,9 +45,9 @@ export type {
   RestoreOptions,
   SavedBackup,
   Survivor,
-} from "../backup/mod.ts";
+} from "../embed/backup/mod.ts";
 export type { BackupOptions, MachineDescriptor, RequestOptions } from "../node/mod.ts";
-export type { AlarmMember } from "../proto/generated/etcd.ts";
+export type { AlarmMember } from "../server/proto/generated/etcd.ts";
 export type { MemberRecord, PeerId, RaftError, Versions } from "../raft/mod.ts";
 export type { NodeIdentity } from "../storage/mod.ts";
 export type { StorageReport } from "../storage/sqlite/mod.ts";

@@ -137,4 +137,4 @@ export type {
   TransportCounters,
   TransportHandler,
 } from "../transport/mod.ts";
-export type { RegionMessage } from "../wire/mod.ts";
+export type { RegionMessage } from "../transport/wire/mod.ts";

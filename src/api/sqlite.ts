@@ -5,7 +5,7 @@
  * @module
  */
 
-export { SqlError, SqliteMachine } from "../sqlite/mod.ts";
+export { SqlError, SqliteMachine } from "../embed/sqlite_machine/mod.ts";
 
 export type {
   ApplyBatch,
@@ -24,5 +24,5 @@ export type {
   SqlReader,
   SqlRow,
   SqlWriter,
-} from "../sqlite/mod.ts";
+} from "../embed/sqlite_machine/mod.ts";
 export type { SnapshotChunks } from "../transport/mod.ts";

@@ -4,10 +4,10 @@
  * @module
  */
 
-export { TestCluster } from "../testing/mod.ts";
+export { TestCluster } from "../embed/testing/mod.ts";
 
-export type { AdminPort, OpenNodeOptions } from "../embed/mod.ts";
-export type { MetricsRegistry } from "../monitor/mod.ts";
+export type { AdminPort, OpenNodeOptions } from "../embed/open/mod.ts";
+export type { MetricsRegistry } from "../embed/monitor/mod.ts";
 export type {
   ApplyBatch,
   BackupOptions,
@@ -84,8 +84,8 @@ export type {
   RegionInit,
   ReplicaFacts,
 } from "../storage/mod.ts";
-export type { MemberContext, TestClusterOptions, TestMember } from "../testing/mod.ts";
-export type { Certificates, CertificateSource, NamedMember } from "../tls/mod.ts";
+export type { MemberContext, TestClusterOptions, TestMember } from "../embed/testing/mod.ts";
+export type { Certificates, CertificateSource, NamedMember } from "../transport/tls/mod.ts";
 export type { TlsOptions } from "../transport/grpc/mod.ts";
 export type {
   IncomingSnapshot,
@@ -101,4 +101,4 @@ export type {
   TransportCounters,
   TransportHandler,
 } from "../transport/mod.ts";
-export type { RegionMessage } from "../wire/mod.ts";
+export type { RegionMessage } from "../transport/wire/mod.ts";

@@ -37,4 +37,4 @@ export type {
   Transport,
   TransportHandler,
 } from "../transport/mod.ts";
-export type { RegionMessage } from "../wire/mod.ts";
+export type { RegionMessage } from "../transport/wire/mod.ts";

@@ -18,7 +18,7 @@
  * @module
  */
 
-export { CertificateFiles } from "../tls/mod.ts";
+export { CertificateFiles } from "../transport/tls/mod.ts";
 export { GrpcTransport } from "../transport/grpc/mod.ts";
 
 export type {
@@ -39,7 +39,7 @@ export type {
   Certificates,
   CertificateSource,
   NamedMember,
-} from "../tls/mod.ts";
+} from "../transport/tls/mod.ts";
 export type { GrpcTransportOptions, TlsOptions } from "../transport/grpc/mod.ts";
 export type {
   IncomingSnapshot,
@@ -53,4 +53,4 @@ export type {
   TransportCounters,
   TransportHandler,
 } from "../transport/mod.ts";
-export type { RegionMessage } from "../wire/mod.ts";
+export type { RegionMessage } from "../transport/wire/mod.ts";

@@ -22,7 +22,7 @@
  */
 
 export { WireError } from "../proto/mod.ts";
-export { decodeMessage, encodeMessage } from "../wire/mod.ts";
+export { decodeMessage, encodeMessage } from "../transport/wire/mod.ts";
 
 export type {
   ConfState,

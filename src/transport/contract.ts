@@ -6,10 +6,10 @@
  */
 
 import type { Message } from "../raft/mod.ts";
-import type { RegionMessage } from "../wire/mod.ts";
+import type { RegionMessage } from "./wire/mod.ts";
 import type { TransportCounters } from "./counters.ts";
 
-export { NO_WAITERS, NODE_REGION_ID, nodeHeartbeat, type RegionMessage } from "../wire/mod.ts";
+export { NO_WAITERS, NODE_REGION_ID, nodeHeartbeat, type RegionMessage } from "./wire/mod.ts";
 export { NoResponseError } from "./errors.ts";
 
 /**

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { decodeFrame, encodeFrame, WireError } from "../wire/mod.ts";
+import { decodeFrame, encodeFrame, WireError } from "./wire/mod.ts";
 import type {
   IncomingSnapshot,
   OutgoingSnapshot,

@@ -5,7 +5,7 @@
  */
 
 import { clearTimeout, setTimeout } from "node:timers";
-import { ASK_BYTES_MAX } from "../wire/mod.ts";
+import { ASK_BYTES_MAX } from "./wire/mod.ts";
 import { NoResponseError } from "./errors.ts";
 
 /**

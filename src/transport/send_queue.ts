@@ -4,8 +4,8 @@
  * @module
  */
 
-import type { RegionMessage } from "../wire/mod.ts";
-import { ENTRIES_PER_MESSAGE_MAX, frameItemSize, MESSAGES_PER_FRAME_MAX } from "../wire/mod.ts";
+import type { RegionMessage } from "./wire/mod.ts";
+import { ENTRIES_PER_MESSAGE_MAX, frameItemSize, MESSAGES_PER_FRAME_MAX } from "./wire/mod.ts";
 
 /** A batch of messages to send as one frame. */
 export interface OutgoingFrame {

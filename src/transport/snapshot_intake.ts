@@ -9,7 +9,7 @@ import { createHash, type Hash } from "node:crypto";
 import { crc32 } from "node:zlib";
 import { freeBytes } from "../base/free_bytes.ts";
 import { errorMessage } from "../base/error_message.ts";
-import type { SnapshotChunk, SnapshotEnd } from "../wire/mod.ts";
+import type { SnapshotChunk, SnapshotEnd } from "./wire/mod.ts";
 import type { SnapshotSink } from "./contract.ts";
 
 /** Result of validating a snapshot chunk. */

@@ -8,7 +8,7 @@
 import { createHash, type Hash } from "node:crypto";
 import { crc32 } from "node:zlib";
 import { freeBytes } from "../base/free_bytes.ts";
-import { encodeSnapshotFrame, type SnapshotEnd } from "../wire/mod.ts";
+import { encodeSnapshotFrame, type SnapshotEnd } from "./wire/mod.ts";
 import type { SnapshotChunks } from "./contract.ts";
 import type { SnapshotThrottle } from "./snapshot_throttle.ts";
 

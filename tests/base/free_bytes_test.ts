@@ -1,6 +1,6 @@
 import { test } from "node:test";
 import assert from "node:assert/strict";
-import { decodeSnapshotFrame, encodeSnapshotFrame } from "../../src/wire/mod.ts";
+import { decodeSnapshotFrame, encodeSnapshotFrame } from "../../src/transport/wire/mod.ts";
 import { freeBytes, freeWritten } from "../../src/base/free_bytes.ts";
 
 test("freeBytes() detaches large buffers, but not shared or small buffers", () => {

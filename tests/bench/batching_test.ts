@@ -6,10 +6,10 @@ import process from "node:process";
 import { flaredbSystem, startCluster } from "../../scripts/bench/cluster/cluster.ts";
 import { currentRuntime } from "../../scripts/npm/runtimes.ts";
 import { PROJECT_ROOT } from "../../scripts/project_files.ts";
-import { EtcdClient } from "../../src/etcd/mod.ts";
+import { EtcdClient } from "../../src/server/etcd/mod.ts";
 import { fullTest } from "../harness/tiers.ts";
 
-const MAIN = join(PROJECT_ROOT, "src/cli/main.ts");
+const MAIN = join(PROJECT_ROOT, "src/server/cli/main.ts");
 const CALLERS = 64;
 const CALLS_PER_CALLER = 30;
 

@@ -9,7 +9,7 @@ import { flaredbSystem, type System } from "../../scripts/bench/cluster/cluster.
 import { findPrograms } from "../../scripts/bench/cluster/systems.ts";
 import { goProgram } from "../../scripts/bench/go_program.ts";
 import { PROJECT_ROOT } from "../../scripts/project_files.ts";
-import { withServer } from "../etcd/support.ts";
+import { withServer } from "../server/etcd/support.ts";
 import { TestProcess } from "../harness/process.ts";
 import { fullTest } from "../harness/tiers.ts";
 import { until } from "../harness/wait.ts";
@@ -52,7 +52,7 @@ fullTest(
   () =>
     withDirectory(async (directory) => {
       const [runtime] = findPrograms(["deno", "node", "bun"]);
-      const flaredb = flaredbSystem(runtime, join(PROJECT_ROOT, "src/cli/main.ts"));
+      const flaredb = flaredbSystem(runtime, join(PROJECT_ROOT, "src/server/cli/main.ts"));
       const [pids, program] = ["pids", "program"].map((name) => join(directory, name));
       const system: System = {
         ...flaredb,

@@ -11,8 +11,8 @@ import {
 } from "../../scripts/bench/noisy_clients/report.ts";
 import { BULK_PREFIX, enableAuth, fill, ROOT } from "../../scripts/bench/noisy_clients/setup.ts";
 import { readSource } from "../../scripts/project_files.ts";
-import { EtcdError } from "../../src/etcd/mod.ts";
-import { withServer } from "../etcd/support.ts";
+import { EtcdError } from "../../src/server/etcd/mod.ts";
+import { withServer } from "../server/etcd/support.ts";
 import { withClient } from "../harness/process_cluster.ts";
 import { fullTest } from "../harness/tiers.ts";
 import { until } from "../harness/wait.ts";

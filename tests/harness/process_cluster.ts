@@ -6,8 +6,8 @@
 
 import { rmSync } from "node:fs";
 import { join } from "node:path";
-import { EtcdClient, type EtcdClientOptions } from "../../src/etcd/mod.ts";
-import { resolveInitialCluster } from "../../src/server/initial_cluster.ts";
+import { EtcdClient, type EtcdClientOptions } from "../../src/server/etcd/mod.ts";
+import { resolveInitialCluster } from "../../src/server/assembly/initial_cluster.ts";
 import type { TestProcess } from "./process.ts";
 import { reservePorts } from "./reserved_ports.ts";
 import { until } from "./wait.ts";

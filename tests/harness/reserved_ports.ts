@@ -8,7 +8,7 @@
 
 import { readFileSync } from "node:fs";
 import { createServer, type Server } from "node:net";
-import { isPortFree } from "../../src/cli/common/addresses.ts";
+import { isPortFree } from "../../src/server/cli/common/addresses.ts";
 
 const HOST = "127.0.0.1";
 

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { createServer, type Server } from "node:net";
 import { test } from "node:test";
 import { reservePorts, systemFirstPort } from "./reserved_ports.ts";
-import { isPortFree } from "../../src/cli/common/addresses.ts";
+import { isPortFree } from "../../src/server/cli/common/addresses.ts";
 
 async function listenAnywhere(): Promise<Server> {
   const server = createServer();

@@ -12,9 +12,9 @@ import {
   QUEUE_BYTES_MAX,
   QUEUE_ENTRIES_MAX,
 } from "../../src/node/region/change_feed.ts";
-import { SqliteMachine } from "../../src/sqlite/mod.ts";
+import { SqliteMachine } from "../../src/embed/sqlite_machine/mod.ts";
 import { MemoryNodeStorage } from "../../src/storage/memory.ts";
-import { TestCluster } from "../../src/testing/mod.ts";
+import { TestCluster } from "../../src/embed/testing/mod.ts";
 import { MemoryNetwork } from "../../src/transport/mod.ts";
 import { fullTest } from "../harness/tiers.ts";
 import { settle, TestCluster as ManualCluster, withResource } from "./support/cluster.ts";

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { test } from "node:test";
-import { NODE_REGION_ID } from "../../src/wire/mod.ts";
+import { NODE_REGION_ID } from "../../src/transport/wire/mod.ts";
 import { settle, TestCluster, withResource } from "./support/cluster.ts";
 import { command } from "./support/machines.ts";
 

@@ -34,7 +34,7 @@ fullTest("the package builds, with documents, the command and every exported mod
 fullTest("every copy of bcryptjs in the package carries its license notice", () => {
   const license = readFileSync(join(PROJECT_ROOT, "node_modules/bcryptjs/LICENSE"), "utf8");
   const copies = files.filter((path) => read(path).includes("bcrypt.setRandomFallback"));
-  assert.ok(copies.some((path) => path.startsWith("src/cli/")), "the command has no copy");
+  assert.ok(copies.some((path) => path.startsWith("src/server/cli/")), "the command has no copy");
   for (const path of copies) {
     // Each compiler escapes the string constant in its own way.
     const source = read(path).replaceAll("\\", "");
@@ -79,7 +79,7 @@ fullTest(
   "client commands load no server code and only the packages they need",
   () => {
     for (const command of ["get", "put", "del", "status", "member", "load"]) {
-      const file = files.find((path) => path.startsWith(`src/cli/${command}-`));
+      const file = files.find((path) => path.startsWith(`src/server/cli/${command}-`));
       const graph = moduleGraph(directory, file!);
       assert.deepEqual(graph.external.filter((item) => !item.startsWith("node:")), [
         "@commander-js/extra-typings",

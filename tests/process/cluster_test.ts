@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { existsSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { EtcdClient } from "../../src/etcd/mod.ts";
+import { EtcdClient } from "../../src/server/etcd/mod.ts";
 import { fullTest } from "../harness/tiers.ts";
 import { type DevNode, withSandbox } from "./support.ts";
 import { killPid } from "../harness/process.ts";

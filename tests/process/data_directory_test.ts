@@ -4,8 +4,8 @@ import { closeSync, existsSync, openSync, readFileSync, writeSync } from "node:f
 import { join } from "node:path";
 import { test } from "node:test";
 import { reservePorts } from "../harness/reserved_ports.ts";
-import { EtcdClient } from "../../src/etcd/mod.ts";
-import { serve } from "../../src/server/serve.ts";
+import { EtcdClient } from "../../src/server/etcd/mod.ts";
+import { serve } from "../../src/server/assembly/serve.ts";
 import { readStoredNode } from "../../src/storage/sqlite/mod.ts";
 import { fullTest } from "../harness/tiers.ts";
 import { type Sandbox, withSandbox } from "./support.ts";

@@ -1,7 +1,7 @@
 /** Unmodified etcdctl works against each member while one of three is down. */
 import assert from "node:assert/strict";
 import process from "node:process";
-import { formatMemberId, memberIdOf } from "../../src/etcd/mod.ts";
+import { formatMemberId, memberIdOf } from "../../src/server/etcd/mod.ts";
 import { fullTest } from "../harness/tiers.ts";
 import { type DevNode, hasProgram, type Outcome, withSandbox } from "./support.ts";
 import { clusterIdOf, withClient } from "../harness/process_cluster.ts";

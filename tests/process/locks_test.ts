@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import process from "node:process";
-import { EtcdClient } from "../../src/etcd/mod.ts";
+import { EtcdClient } from "../../src/server/etcd/mod.ts";
 import { fullTest } from "../harness/tiers.ts";
 import { withSandbox } from "./support.ts";
 import { killPid } from "../harness/process.ts";

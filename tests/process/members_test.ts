@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import { cpSync, mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { EtcdError, formatMemberId, memberIdOf } from "../../src/etcd/mod.ts";
+import { EtcdError, formatMemberId, memberIdOf } from "../../src/server/etcd/mod.ts";
 import { fullTest } from "../harness/tiers.ts";
 import { assertHolds, CLUSTER, HOST, Nodes, Writer } from "./nodes.ts";
 import { hasProgram, withSandbox } from "./support.ts";

@@ -6,7 +6,7 @@ import { Buffer } from "node:buffer";
 import { join } from "node:path";
 import { PROJECT_ROOT } from "../../scripts/project_files.ts";
 import { findRuntime, runArguments, type Runtime, RUNTIMES } from "../../scripts/npm/runtimes.ts";
-import type { EtcdClient } from "../../src/etcd/mod.ts";
+import type { EtcdClient } from "../../src/server/etcd/mod.ts";
 import { fullTest } from "../harness/tiers.ts";
 import { withSandbox } from "./support.ts";
 import {
@@ -21,7 +21,7 @@ const LONG = { timeout: 300_000 };
 const CLIENT = { timeoutMs: 30_000 };
 const WRITES = 20;
 const MIX: readonly Runtime[] = [RUNTIMES.deno, RUNTIMES.node24, RUNTIMES.bun];
-const MAIN = join(PROJECT_ROOT, "src/cli/main.ts");
+const MAIN = join(PROJECT_ROOT, "src/server/cli/main.ts");
 
 /** Returns the runtime executables in node ID order, or the reason to skip the test. */
 function findPrograms(): { programs: string[] } | { why: string } {

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { type EtcdClient, EtcdError, type Member } from "../../src/etcd/mod.ts";
+import { type EtcdClient, EtcdError, type Member } from "../../src/server/etcd/mod.ts";
 import type { Sandbox } from "./support.ts";
 import { until } from "../harness/wait.ts";
 import {

@@ -2,8 +2,8 @@
 import process from "node:process";
 import { createInterface } from "node:readline";
 import { open } from "../../mod.ts";
-import { saveBackup } from "../../src/backup/mod.ts";
-import { SqliteMachine } from "../../src/sqlite/mod.ts";
+import { saveBackup } from "../../src/embed/backup/mod.ts";
+import { SqliteMachine } from "../../src/embed/sqlite_machine/mod.ts";
 
 const { id, data, members } = JSON.parse(process.argv[2]);
 const WAIT = { timeoutMs: Infinity };

@@ -1,6 +1,6 @@
 /** Client sessions deduplicate retried writes across real processes. */
 import assert from "node:assert/strict";
-import { EtcdClient, EtcdSession } from "../../src/etcd/mod.ts";
+import { EtcdClient, EtcdSession } from "../../src/server/etcd/mod.ts";
 import { withSandbox } from "./support.ts";
 import { fullTest } from "../harness/tiers.ts";
 

@@ -5,12 +5,12 @@ import { Buffer } from "node:buffer";
 import { join } from "node:path";
 import process from "node:process";
 import { PROJECT_ROOT } from "../../scripts/project_files.ts";
-import { EtcdClient } from "../../src/etcd/mod.ts";
-import { putRequest, rangeRequest } from "../../src/kv/mod.ts";
+import { EtcdClient } from "../../src/server/etcd/mod.ts";
+import { putRequest, rangeRequest } from "../../src/server/kv/mod.ts";
 import { TestProcess } from "../harness/process.ts";
 import { allocateMembers, flaredbArguments, ProcessCluster } from "../harness/process_cluster.ts";
 import { fullTest } from "../harness/tiers.ts";
-import { withDirectory } from "../kv/support.ts";
+import { withDirectory } from "../server/kv/support.ts";
 
 const KEYS = 300_000;
 const KEYS_PER_TXN = 125;
@@ -30,7 +30,7 @@ function withSmallMember(
 ): Promise<void> {
   return withDirectory(async (directory) => {
     const members = await allocateMembers(directory, 1);
-    const main = [...RUNTIME_FLAGS, join(PROJECT_ROOT, "src/cli/main.ts")];
+    const main = [...RUNTIME_FLAGS, join(PROJECT_ROOT, "src/server/cli/main.ts")];
     const cluster = new ProcessCluster(members, (member) =>
       new TestProcess(process.execPath, [
         ...main,

@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
 import process from "node:process";
 import { reservePorts } from "../harness/reserved_ports.ts";
-import { selfCommand } from "../../src/cli/common/self_command.ts";
+import { selfCommand } from "../../src/server/cli/common/self_command.ts";
 import { until } from "../harness/wait.ts";
 import { killPid, TestProcess } from "../harness/process.ts";
 

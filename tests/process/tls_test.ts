@@ -2,12 +2,12 @@
 import assert from "node:assert/strict";
 import { readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { runCommandLine } from "../../src/cli/mod.ts";
-import { selfCommand } from "../../src/cli/common/self_command.ts";
-import { CertificateAuthority } from "../../src/tls/ca.ts";
+import { runCommandLine } from "../../src/server/cli/mod.ts";
+import { selfCommand } from "../../src/server/cli/common/self_command.ts";
+import { CertificateAuthority } from "../../src/server/pki/ca.ts";
 import { GrpcTransport, type GrpcTransportOptions } from "../../src/transport/grpc/mod.ts";
-import { FakeTerminal } from "../cli/fake_terminal.ts";
-import { createTestCa, issue, trusting, yesterday } from "../tls/support.ts";
+import { FakeTerminal } from "../server/cli/fake_terminal.ts";
+import { createTestCa, issue, trusting, yesterday } from "../transport/tls/support.ts";
 import { heartbeat, Recorder } from "../transport/support.ts";
 import { fullTest } from "../harness/tiers.ts";
 import { hasProgram, type Outcome, type Sandbox, withSandbox } from "./support.ts";

@@ -10,7 +10,7 @@ import { GET, type KeyInput } from "../harness/torture/model.ts";
 import { perform, readVersion } from "../harness/torture/operation.ts";
 import { Recorder } from "../harness/torture/recorder.ts";
 import { torture } from "../harness/torture/run.ts";
-import { EtcdClient } from "../../src/etcd/mod.ts";
+import { EtcdClient } from "../../src/server/etcd/mod.ts";
 import { fullTest } from "../harness/tiers.ts";
 import { withSandbox } from "./support.ts";
 import { TIMEOUT_MS, until } from "../harness/wait.ts";

@@ -7,8 +7,8 @@ import process from "node:process";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { open, RequestError } from "../../mod.ts";
-import { adminPort } from "../../src/admin/mod.ts";
-import { SqliteMachine } from "../../src/sqlite/mod.ts";
+import { adminPort } from "../../src/server/admin/mod.ts";
+import { SqliteMachine } from "../../src/embed/sqlite_machine/mod.ts";
 
 const { id, data, client, members, version } = JSON.parse(process.argv[2]);
 const machine = new SqliteMachine({

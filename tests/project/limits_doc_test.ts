@@ -1,16 +1,16 @@
 /** Checks that `docs/limits.md` lists every limit in the sources. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { RESPONSE_BYTES_DEFAULT } from "../../src/etcd/member/options.ts";
+import { RESPONSE_BYTES_DEFAULT } from "../../src/server/etcd/options.ts";
 import {
   CONNECTION_BYTES,
   REFUSAL_BYTES,
   REFUSED_CALLS_MAX,
   SLOT_BYTES,
-} from "../../src/grpc/server/admission.ts";
-import { RESERVE_FRACTION } from "../../src/grpc/server/response_budget.ts";
-import { LONG_READS_MAX } from "../../src/etcd/member/read_scheduler.ts";
-import { GRPC_SERVER_LIMITS } from "../../src/grpc/mod.ts";
+} from "../../src/server/client_port/admission.ts";
+import { RESERVE_FRACTION } from "../../src/server/client_port/response_budget.ts";
+import { LONG_READS_MAX } from "../../src/server/etcd/reads/read_scheduler.ts";
+import { GRPC_SERVER_LIMITS } from "../../src/server/client_port/mod.ts";
 import { readSource, sourceFiles } from "../../scripts/project_files.ts";
 
 /** The simulator's limits do not affect production and are not documented. */

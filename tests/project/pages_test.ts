@@ -7,7 +7,7 @@ import { existsSync, readdirSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { PROJECT_ROOT, readSource } from "../../scripts/project_files.ts";
-import { helpOf, subcommandsIn } from "../cli/help.ts";
+import { helpOf, subcommandsIn } from "../server/cli/help.ts";
 
 const PAGES = new Map(
   [

@@ -7,7 +7,7 @@ import { dirname, join } from "node:path";
 import process from "node:process";
 import { loadAll } from "js-yaml";
 import { PROJECT_ROOT, readSource } from "../../scripts/project_files.ts";
-import { selfCommand } from "../../src/cli/common/self_command.ts";
+import { selfCommand } from "../../src/server/cli/common/self_command.ts";
 import type { Json } from "../harness/compat/kubernetes/api_server.ts";
 import type { TestProcess } from "../harness/process.ts";
 import { reservePorts } from "../harness/reserved_ports.ts";

@@ -6,7 +6,7 @@ import { test } from "node:test";
 import type { DurableStateMachine } from "../../src/node/mod.ts";
 import { RARE_EVENTS, type RareEvent, simulate, simulatedDurable } from "../../src/sim/mod.ts";
 import { fullTest } from "../harness/tiers.ts";
-import { FileNames, MemoryNames, sqliteNames } from "../testing/machines.ts";
+import { FileNames, MemoryNames, sqliteNames } from "../embed/testing/machines.ts";
 
 type Open = (replica: { readonly data: string }) => DurableStateMachine<unknown, string>;
 

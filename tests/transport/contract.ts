@@ -1,7 +1,7 @@
 /** Contract tests that every `Transport` implementation must pass. */
 
 import { test } from "node:test";
-import { nodeHeartbeat } from "../../src/wire/mod.ts";
+import { nodeHeartbeat } from "../../src/transport/wire/mod.ts";
 import assert from "node:assert/strict";
 import { createMessage } from "../../src/raft/mod.ts";
 import { NoResponseError, type Transport } from "../../src/transport/mod.ts";

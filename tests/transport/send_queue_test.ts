@@ -6,8 +6,8 @@ import {
   encodeFrame,
   MESSAGES_PER_FRAME_MAX,
   messageWireSize,
-} from "../../src/wire/mod.ts";
-import type { RegionMessage } from "../../src/wire/mod.ts";
+} from "../../src/transport/wire/mod.ts";
+import type { RegionMessage } from "../../src/transport/wire/mod.ts";
 import { SendQueue } from "../../src/transport/send_queue.ts";
 import { heartbeat, proposal } from "./support.ts";
 

@@ -8,7 +8,7 @@
 import { execFile } from "node:child_process";
 import { setTimeout } from "node:timers/promises";
 import { promisify } from "node:util";
-import { EtcdClient } from "../../../src/etcd/client/mod.ts";
+import { EtcdClient } from "../../../src/server/etcd/client/mod.ts";
 import { type Cluster, startCluster, type System } from "../cluster/cluster.ts";
 import { residentMib } from "../cluster/measurements.ts";
 import { goProgram } from "../go_program.ts";

@@ -5,7 +5,7 @@
  */
 
 import { setTimeout } from "node:timers/promises";
-import { EtcdClient } from "../../../src/etcd/client/mod.ts";
+import { EtcdClient } from "../../../src/server/etcd/client/mod.ts";
 import { type Cluster, startCluster, type System } from "../cluster/cluster.ts";
 import { percentile } from "../cluster/measurements.ts";
 import { count, fixed } from "../../markdown_table.ts";

@@ -12,7 +12,7 @@ import { createInterface } from "node:readline";
 import { open } from "../../../mod.ts";
 import { Comparison } from "../../../src/node/divergence/comparison.ts";
 import { DivergenceMonitor } from "../../../src/node/divergence/monitor.ts";
-import { SqliteMachine } from "../../../src/sqlite/mod.ts";
+import { SqliteMachine } from "../../../src/embed/sqlite_machine/mod.ts";
 import { describe, LoopProbe, quantile } from "./probe.ts";
 
 const CLIENTS = 64;

@@ -9,7 +9,7 @@ import { mkdtempSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import process from "node:process";
-import { encodeCommand, KvStore, putRequest } from "../../../src/kv/mod.ts";
+import { encodeCommand, KvStore, putRequest } from "../../../src/server/kv/mod.ts";
 import { Node } from "../../../src/node/mod.ts";
 import { SqliteNodeStorage } from "../../../src/storage/sqlite/mod.ts";
 import { MemoryNetwork, type Transport } from "../../../src/transport/mod.ts";

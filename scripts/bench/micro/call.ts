@@ -46,7 +46,7 @@ async function startServer(kind: ServerKind): Promise<{ call: Cost; stop: () => 
 /** Runs the gRPC call benchmark. */
 export async function benchCall(): Promise<Comparison[]> {
   const measured: Comparison[] = [];
-  const own = await startServer("src/grpc");
+  const own = await startServer("src/server/client_port");
   for (const baseline of ["node:http2", "grpc-js"] as const) {
     const other = await startServer(baseline);
     measured.push(await compare("call: unary no-op", own.call, baseline, other.call));

@@ -10,7 +10,7 @@ import { createServer } from "node:http2";
 import type { AddressInfo } from "node:net";
 import process from "node:process";
 import * as grpc from "@grpc/grpc-js";
-import { GrpcServer, type UnaryMethod } from "../../../src/grpc/mod.ts";
+import { GrpcServer, type UnaryMethod } from "../../../src/server/client_port/mod.ts";
 
 /** gRPC path of the no-op method. */
 export const PATH = "/bench.Bench/Call";
@@ -78,7 +78,11 @@ function serveBare(): Promise<number> {
   });
 }
 
-const SERVERS = { "src/grpc": serveOurs, "grpc-js": serveGrpcJs, "node:http2": serveBare };
+const SERVERS = {
+  "src/server/client_port": serveOurs,
+  "grpc-js": serveGrpcJs,
+  "node:http2": serveBare,
+};
 
 /** Server implementation to benchmark. */
 export type ServerKind = keyof typeof SERVERS;

@@ -1,6 +1,6 @@
 /**
  * Cost of encoding and decoding peer messages. The baseline is protobufjs without the limits,
- * range checks and conversions of `src/proto` and `src/wire`.
+ * range checks and conversions of `src/proto` and `src/transport/wire`.
  *
  * @module
  */
@@ -8,7 +8,7 @@
 import { fileURLToPath } from "node:url";
 import protobuf from "protobufjs";
 import { createEntry, createMessage, type Message } from "../../../src/raft/mod.ts";
-import { decodeMessage, encodeMessage } from "../../../src/wire/mod.ts";
+import { decodeMessage, encodeMessage } from "../../../src/transport/wire/mod.ts";
 import { compare, type Comparison, type Cost, cpuTime } from "./measure.ts";
 
 const COMMAND_BYTES = 256;

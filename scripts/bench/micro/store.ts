@@ -6,8 +6,8 @@
 
 import { join } from "node:path";
 import { connect, writeSettings } from "../../../src/base/sqlite.ts";
-import { encodeCommand, KvStore, MEMBER, putRequest } from "../../../src/kv/mod.ts";
-import { rangeRequest } from "../../../src/kv/model/requests.ts";
+import { encodeCommand, KvStore, MEMBER, putRequest } from "../../../src/server/kv/mod.ts";
+import { rangeRequest } from "../../../src/server/kv/model/requests.ts";
 import { withDirectory } from "../../../tests/harness/sweeps/sweep.ts";
 import { compare, type Comparison, cpuTime } from "./measure.ts";
 

@@ -9,7 +9,7 @@
 import { tmpdir } from "node:os";
 import process from "node:process";
 import { Option } from "commander";
-import { EtcdClient } from "../../../src/etcd/mod.ts";
+import { EtcdClient } from "../../../src/server/etcd/mod.ts";
 import { withClient } from "../../../tests/harness/process_cluster.ts";
 import { integer, subset, task } from "../../options.ts";
 import { readSource } from "../../project_files.ts";

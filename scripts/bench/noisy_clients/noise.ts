@@ -14,9 +14,9 @@ import { createInterface } from "node:readline";
 import { buffer } from "node:stream/consumers";
 import { setTimeout } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { encodeWatchCreate } from "../../../src/etcd/api/watch_codec.ts";
-import { EtcdClient, EtcdError } from "../../../src/etcd/mod.ts";
-import * as pb from "../../../src/proto/generated/etcd.ts";
+import { encodeWatchCreate } from "../../../src/server/etcd/protocol/watch_codec.ts";
+import { EtcdClient, EtcdError } from "../../../src/server/etcd/mod.ts";
+import * as pb from "../../../src/server/proto/generated/etcd.ts";
 import {
   CompareResult,
   CompareTarget,
@@ -27,7 +27,7 @@ import {
   SortTarget,
   type TxnOperation,
   type TxnRequest,
-} from "../../../src/kv/mod.ts";
+} from "../../../src/server/kv/mod.ts";
 import { currentRuntime, runArguments } from "../../npm/runtimes.ts";
 import { outcomeOf, type RawCall, startCall, withConnection } from "./raw_calls.ts";
 import { BULK_PREFIX, fill, ROOT } from "./setup.ts";

@@ -6,7 +6,7 @@
  */
 
 import { setTimeout } from "node:timers/promises";
-import type { EtcdClient } from "../../../src/etcd/mod.ts";
+import type { EtcdClient } from "../../../src/server/etcd/mod.ts";
 import { percentile } from "../cluster/measurements.ts";
 
 const REQUESTS_PER_SECOND = 30;

@@ -7,7 +7,7 @@
 import { Buffer } from "node:buffer";
 import { type ClientHttp2Session, type ClientHttp2Stream, connect } from "node:http2";
 import { gzipSync } from "node:zlib";
-import { GrpcStatus } from "../../../src/grpc/status.ts";
+import { GrpcStatus } from "../../../src/transport/net/status.ts";
 
 /** A call with one request message. */
 export interface RawCall {

@@ -5,8 +5,8 @@
  */
 
 import { Buffer } from "node:buffer";
-import type { Credentials, EtcdClient } from "../../../src/etcd/mod.ts";
-import { putRequest, type TxnOperation } from "../../../src/kv/mod.ts";
+import type { Credentials, EtcdClient } from "../../../src/server/etcd/mod.ts";
+import { putRequest, type TxnOperation } from "../../../src/server/kv/mod.ts";
 
 const PUTS_PER_TXN = 128;
 const TXNS_IN_FLIGHT = 8;

@@ -5,7 +5,7 @@
  */
 
 import type { RegionMessage } from "../../transport/contract.ts";
-import { decodeFrame, encodeFrame } from "../../wire/mod.ts";
+import { decodeFrame, encodeFrame } from "../../transport/wire/mod.ts";
 import { violated } from "../errors.ts";
 
 /** A process that receives traffic. Compared by reference. */

@@ -4,8 +4,8 @@
  * @module
  */
 
-import { GrpcStatus } from "../../grpc/status.ts";
-import { encodeReply, type Hello } from "../../wire/mod.ts";
+import { GrpcStatus } from "../net/status.ts";
+import { encodeReply, type Hello } from "../wire/mod.ts";
 import type { TransportCounters } from "../counters.ts";
 import { NO_ID, SECOND_PROCESS } from "../processes.ts";
 import { ANY_NODE, type Context } from "./context.ts";

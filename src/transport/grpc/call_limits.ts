@@ -13,9 +13,9 @@ import { ServerInterceptingCall, type ServerInterceptor, status } from "@grpc/gr
 import { Buffer } from "node:buffer";
 import type { Http2Session, ServerHttp2Stream } from "node:http2";
 import { clearTimeout, setTimeout } from "node:timers";
-import { Budget, PIECE_BYTES, Share } from "../../grpc/server/budget.ts";
-import type { StatusError } from "../../grpc/status.ts";
-import { ASK_BYTES_MAX } from "../../wire/mod.ts";
+import { Budget, PIECE_BYTES, Share } from "../net/budget.ts";
+import type { StatusError } from "../net/status.ts";
+import { ASK_BYTES_MAX } from "../wire/mod.ts";
 import type { Context } from "./context.ts";
 import { receiveBytesMax } from "./options.ts";
 

@@ -7,15 +7,15 @@
 import { Client, type ClientDuplexStream, connectivityState, status } from "@grpc/grpc-js";
 import { isIP } from "node:net";
 import type { ConnectionOptions } from "node:tls";
-import { CHANNEL_OPTIONS, channelTarget, ClosableCredentials } from "../../grpc/client/options.ts";
-import type { StatusError } from "../../grpc/status.ts";
+import { CHANNEL_OPTIONS, channelTarget, ClosableCredentials } from "../net/channel_options.ts";
+import type { StatusError } from "../net/status.ts";
 import {
   certificateProblem,
   certificateSource,
   closeWhenRevoked,
   tlsErrorMessage,
-} from "../../tls/mod.ts";
-import { ASK_BYTES_MAX } from "../../wire/mod.ts";
+} from "../tls/mod.ts";
+import { ASK_BYTES_MAX } from "../wire/mod.ts";
 import { endpointsOf } from "../address.ts";
 import { ANY_NODE } from "./context.ts";
 import { type CheckedOptions, FRAME_OVERHEAD_BYTES } from "./options.ts";

@@ -11,7 +11,7 @@ import type { RegionMessage, TransportHandler } from "../contract.ts";
 import { TransportCounters } from "../counters.ts";
 import { NO_PROCESS, type Processes } from "../processes.ts";
 import { ThrottledLog } from "../throttled_log.ts";
-import type { Hello, Welcome } from "../../wire/mod.ts";
+import type { Hello, Welcome } from "../wire/mod.ts";
 import { ConnectionSlots } from "./connections.ts";
 import { type CheckedOptions, PROTOCOL_VERSION } from "./options.ts";
 

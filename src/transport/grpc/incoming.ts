@@ -6,8 +6,8 @@
  */
 
 import { clearTimeout, setTimeout } from "node:timers";
-import { GrpcStatus, type StatusError } from "../../grpc/status.ts";
-import { decodeFrame, decodeHello, encodeReply, type Hello, WireError } from "../../wire/mod.ts";
+import { GrpcStatus, type StatusError } from "../net/status.ts";
+import { decodeFrame, decodeHello, encodeReply, type Hello, WireError } from "../wire/mod.ts";
 import { rejectionCounter } from "../counters.ts";
 import { NO_PROCESS } from "../processes.ts";
 import {

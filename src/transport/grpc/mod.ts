@@ -18,4 +18,4 @@ export {
   type CertificateSource,
   nodeCertificateName,
   type TlsProtocol,
-} from "../../tls/mod.ts";
+} from "../tls/mod.ts";

@@ -16,7 +16,7 @@ import {
   frameItemSize,
   messageWireSize,
   type Welcome,
-} from "../../wire/mod.ts";
+} from "../wire/mod.ts";
 import { endpointsOf } from "../address.ts";
 import type { RegionMessage } from "../contract.ts";
 import type { TransportCounters } from "../counters.ts";

@@ -7,7 +7,7 @@
 
 import type { sendUnaryData, ServerUnaryCall } from "@grpc/grpc-js";
 import { clearTimeout, setTimeout } from "node:timers";
-import { CallRejection, GrpcStatus, type StatusError } from "../../grpc/status.ts";
+import { CallRejection, GrpcStatus, type StatusError } from "../net/status.ts";
 import {
   type AskRequest,
   type AskResponse,
@@ -16,7 +16,7 @@ import {
   encodeAskRequest,
   encodeAskResponse,
   type Hello,
-} from "../../wire/mod.ts";
+} from "../wire/mod.ts";
 import { NoResponseError } from "../errors.ts";
 import { NO_PROCESS, SECOND_PROCESS_DIALED } from "../processes.ts";
 import {

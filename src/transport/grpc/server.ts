@@ -14,8 +14,8 @@ import {
 import { createServer } from "node:http2";
 import type { Socket } from "node:net";
 import { errorMessage } from "../../base/error_message.ts";
-import { Listener } from "../../grpc/server/listener.ts";
-import { GrpcStatus, type StatusError } from "../../grpc/status.ts";
+import { Listener } from "../net/listener.ts";
+import { GrpcStatus, type StatusError } from "../net/status.ts";
 import { withPort } from "../address.ts";
 import { TransportError } from "../errors.ts";
 import { callLimits, FIRST_MESSAGE_BYTES_MAX, type LimitListener } from "./call_limits.ts";

@@ -15,9 +15,9 @@ import {
   type SnapshotChunk,
   type SnapshotEnd,
   WireError,
-} from "../../wire/mod.ts";
+} from "../wire/mod.ts";
 import type { SnapshotSink } from "../contract.ts";
-import { GrpcStatus } from "../../grpc/status.ts";
+import { GrpcStatus } from "../net/status.ts";
 import { NO_PROCESS } from "../processes.ts";
 import { SnapshotIntake } from "../snapshot_intake.ts";
 import { acceptStream, checkProcess, nameOf, rejectionOf, rejectStream } from "./admission.ts";

@@ -15,7 +15,7 @@ import {
   encodeSnapshotFrame,
   type SnapshotFrame,
   TRANSFER_ID_BYTES,
-} from "../../wire/mod.ts";
+} from "../wire/mod.ts";
 import type {
   OutgoingSnapshot,
   SnapshotOutcome,
@@ -26,7 +26,7 @@ import { SECOND_PROCESS_DIALED } from "../processes.ts";
 import { SnapshotThrottle } from "../snapshot_throttle.ts";
 import { SnapshotWindow } from "../snapshot_window.ts";
 import { Backoff } from "./backoff.ts";
-import { GrpcStatus } from "../../grpc/status.ts";
+import { GrpcStatus } from "../net/status.ts";
 import { type ClientStream, PeerClient } from "./client.ts";
 import type { Context } from "./context.ts";
 import { PROTOCOL_VERSION } from "./options.ts";

@@ -6,7 +6,7 @@
 
 import { isIP, type Socket } from "node:net";
 import type { ConnectionOptions, TLSSocket } from "node:tls";
-import { type ServerTls, UNIX_ADDRESS } from "../../grpc/server/listener.ts";
+import { type ServerTls, UNIX_ADDRESS } from "../net/listener.ts";
 import { ConfigError } from "../../raft/mod.ts";
 import {
   type AllowedNames,
@@ -29,7 +29,7 @@ import {
   protocolOptions,
   sourceRejection,
   type TlsProtocol,
-} from "../../tls/mod.ts";
+} from "../tls/mod.ts";
 import type { Endpoint } from "../address.ts";
 import { SYSTEM_RESOLVER } from "./resolver.ts";
 

@@ -284,7 +284,7 @@ export const NODE_MUTANTS: readonly Mutant[] = [
       "return undefined;",
     ],
   ]),
-  ...mutantsOf("wire/message.ts", [
+  ...mutantsOf("transport/wire/message.ts", [
     [
       "truncates the commit index in messages",
       "commit: message.commit,\n    vote: 0,",
@@ -296,7 +296,7 @@ export const NODE_MUTANTS: readonly Mutant[] = [
       "(snapshot),\n    reject: message.reject && message.index < 5,",
     ],
   ]),
-  ...mutantsOf("wire/entry.ts", [
+  ...mutantsOf("transport/wire/entry.ts", [
     [
       "loses the contexts of entries",
       "context: context.length === 0 ? undefined : context,",

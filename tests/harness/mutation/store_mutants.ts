@@ -8,7 +8,7 @@ import { type Mutant, mutantsOf } from "./mutant.ts";
 
 /** Mutants of the key-value store and the etcd server. */
 export const STORE_MUTANTS: readonly Mutant[] = [
-  ...mutantsOf("kv/watch/dispatcher.ts", [
+  ...mutantsOf("server/kv/watch/dispatcher.ts", [
     [
       "ignores watcher backpressure",
       "if (watcher.accepts(watcher.pendingBytes)) watcher.sink.take(",
@@ -65,7 +65,7 @@ export const STORE_MUTANTS: readonly Mutant[] = [
       "const next = meta.revision + 1;",
     ],
   ]),
-  ...mutantsOf("kv/watch/watcher.ts", [
+  ...mutantsOf("server/kv/watch/watcher.ts", [
     [
       "delivers events before the start revision",
       "if (pair.modRevision < this.revision) return false;",
@@ -77,14 +77,14 @@ export const STORE_MUTANTS: readonly Mutant[] = [
       "return pair.version > 0 ? !this.request.noPut : true;",
     ],
   ]),
-  ...mutantsOf("kv/watch/watcher_index.ts", [
+  ...mutantsOf("server/kv/watch/watcher_index.ts", [
     [
       "misses range watchers that start at the changed key",
       "if (interval.high !== name) watchers",
       "if (interval.high !== name && interval.low !== name) watchers",
     ],
   ]),
-  ...mutantsOf("kv/mvcc/event_reader.ts", [
+  ...mutantsOf("server/kv/mvcc/event_reader.ts", [
     [
       "treats an earlier write of the same revision as the previous value",
       "const last = index.rowAt(modRevision - 1);",
@@ -101,7 +101,7 @@ export const STORE_MUTANTS: readonly Mutant[] = [
       "versions.revision(id) > revision;",
     ],
   ]),
-  ...mutantsOf("kv/store/executor.ts", [
+  ...mutantsOf("server/kv/store/executor.ts", [
     [
       "applies lease expiry from a former leader",
       "if (term !== entryTerm) return this.#done();",
@@ -128,7 +128,7 @@ export const STORE_MUTANTS: readonly Mutant[] = [
       "if (revision > newest + 2) {",
     ],
   ]),
-  ...mutantsOf("kv/store/kv_store.ts", [
+  ...mutantsOf("server/kv/store/kv_store.ts", [
     ["yields without committing earlier batches", "this.#tables.commitPolicy.commitEarly();", ""],
     ["delivers events of a partly applied batch", "this.#watchers.hold();", ""],
     [
@@ -137,7 +137,7 @@ export const STORE_MUTANTS: readonly Mutant[] = [
       "",
     ],
   ]),
-  ...mutantsOf("etcd/member/lease_expiry.ts", [
+  ...mutantsOf("server/etcd/lease/lease_expiry.ts", [
     [
       "does not extend leases on becoming leader",
       "if (leaderTerm !== 0) this.#resetDeadlines(GRACE_MS);",
@@ -175,7 +175,7 @@ export const STORE_MUTANTS: readonly Mutant[] = [
       "",
     ],
   ]),
-  ...mutantsOf("etcd/member/lease_leader.ts", [
+  ...mutantsOf("server/etcd/lease/lease_leader.ts", [
     [
       "confirms lease renewals without a quorum",
       "await this.#node.read({ timeoutMs, waitForApply: false });",
@@ -193,7 +193,7 @@ export const STORE_MUTANTS: readonly Mutant[] = [
       "this.#scanLog(term) >= 0",
     ],
   ]),
-  ...mutantsOf("etcd/member/lessor.ts", [
+  ...mutantsOf("server/etcd/lease/lessor.ts", [
     ["confirms a lease renewal that the leader declined", " || report.isExpiring", ""],
     [
       "decides a pending lease change from a stale store",
@@ -201,14 +201,14 @@ export const STORE_MUTANTS: readonly Mutant[] = [
       "renew",
     ],
   ]),
-  ...mutantsOf("kv/model/command_codec.ts", [
+  ...mutantsOf("server/kv/model/command_codec.ts", [
     [
       "overlooks a former leader's unapplied lease expiry",
       "leaseRevoke ?? leaseExpiry",
       "leaseRevoke",
     ],
   ]),
-  ...mutantsOf("etcd/member/auto_compaction.ts", [
+  ...mutantsOf("server/etcd/capacity/auto_compaction.ts", [
     [
       "compacts all but the newest revision",
       "return store.revision - (autoCompaction?.retentionRevisions ?? Infinity);",

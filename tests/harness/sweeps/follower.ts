@@ -10,7 +10,7 @@ import { Buffer } from "node:buffer";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setImmediate } from "node:timers";
-import { KvStore, type KvStoreOptions } from "../../../src/kv/mod.ts";
+import { KvStore, type KvStoreOptions } from "../../../src/server/kv/mod.ts";
 import { Node, SnapshotStoreError, SYSTEM_CLOCK } from "../../../src/node/mod.ts";
 import { encodeBootstrapRecord } from "../../../src/node/bootstrap/codec.ts";
 import { createMessage, type Message, type RaftError } from "../../../src/raft/mod.ts";

@@ -8,7 +8,7 @@
 
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { type KvStore, MEMBER, rangeRequest, verifyStore } from "../../../src/kv/mod.ts";
+import { type KvStore, MEMBER, rangeRequest, verifyStore } from "../../../src/server/kv/mod.ts";
 import { checkStoredSnapshot } from "../../../src/node/mod.ts";
 import type { RaftStorage } from "../../../src/storage/mod.ts";
 import {

@@ -13,7 +13,7 @@ import {
   encodeConfChange,
   type RaftLogEntry,
 } from "../../../src/raft/mod.ts";
-import { deleteRangeRequest, encodeCommand, putRequest } from "../../../src/kv/mod.ts";
+import { deleteRangeRequest, encodeCommand, putRequest } from "../../../src/server/kv/mod.ts";
 
 /** One step of the script. */
 export type Step =

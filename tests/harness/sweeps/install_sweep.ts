@@ -16,8 +16,8 @@ import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
 import { crc32 } from "node:zlib";
-import { encodeCommand, KvStore, putRequest, verifyStore } from "../../../src/kv/mod.ts";
-import { decodeRecords } from "../../../src/kv/sqlite/history_table.ts";
+import { encodeCommand, KvStore, putRequest, verifyStore } from "../../../src/server/kv/mod.ts";
+import { decodeRecords } from "../../../src/server/kv/database/history_table.ts";
 import { checkStoredSnapshot, Node } from "../../../src/node/mod.ts";
 import type { HardState } from "../../../src/raft/mod.ts";
 import {

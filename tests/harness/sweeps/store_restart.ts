@@ -8,7 +8,7 @@
 
 import { copyFileSync, existsSync, mkdirSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { KvStore } from "../../../src/kv/mod.ts";
+import { KvStore } from "../../../src/server/kv/mod.ts";
 import { type FileEvent, partlySynced } from "./disk_model.ts";
 import { responsesOf, runStep } from "./store_workload.ts";
 

@@ -14,7 +14,12 @@
 
 import { copyFileSync, existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { KvCorruptError, KvStorageError, KvStore, verifyStore } from "../../../src/kv/mod.ts";
+import {
+  KvCorruptError,
+  KvStorageError,
+  KvStore,
+  verifyStore,
+} from "../../../src/server/kv/mod.ts";
 import { withReadOnlyPath } from "../../../src/storage/sqlite/mod.ts";
 import { corruptedCopy, type Target, targetsOf } from "./corrupt.ts";
 import { responsesOf, runStep } from "./store_workload.ts";

@@ -13,7 +13,7 @@ import {
   MEMBER,
   putRequest,
   rangeRequest,
-} from "../../../src/kv/mod.ts";
+} from "../../../src/server/kv/mod.ts";
 
 const KEYS = 40;
 const utf8 = new TextEncoder();

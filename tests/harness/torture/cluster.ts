@@ -8,8 +8,8 @@
 
 import { appendFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { type Address, formatAddress } from "../../../src/cli/common/addresses.ts";
-import { type Credentials, memberIdOf } from "../../../src/etcd/mod.ts";
+import { type Address, formatAddress } from "../../../src/server/cli/common/addresses.ts";
+import { type Credentials, memberIdOf } from "../../../src/server/etcd/mod.ts";
 import { TortureNetwork } from "./network.ts";
 import {
   allocateMembers,
@@ -20,7 +20,7 @@ import {
   ProcessCluster,
 } from "../process_cluster.ts";
 import { TestProcess } from "../process.ts";
-import { selfCommand } from "../../../src/cli/common/self_command.ts";
+import { selfCommand } from "../../../src/server/cli/common/self_command.ts";
 
 const HOST = "127.0.0.1";
 const TICK_MS = 50;

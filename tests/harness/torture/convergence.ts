@@ -9,8 +9,8 @@ import { Buffer } from "node:buffer";
 import { execFile } from "node:child_process";
 import { createHash } from "node:crypto";
 import { promisify } from "node:util";
-import { selfCommand } from "../../../src/cli/common/self_command.ts";
-import { type Credentials, EtcdClient, EtcdError } from "../../../src/etcd/mod.ts";
+import { selfCommand } from "../../../src/server/cli/common/self_command.ts";
+import { type Credentials, EtcdClient, EtcdError } from "../../../src/server/etcd/mod.ts";
 
 const CALL_TIMEOUT_MS = 2_000;
 const PAUSE_MS = 50;

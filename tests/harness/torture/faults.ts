@@ -4,7 +4,7 @@
  * @module
  */
 
-import { EtcdClient, EtcdError } from "../../../src/etcd/mod.ts";
+import { EtcdClient, EtcdError } from "../../../src/server/etcd/mod.ts";
 import type { RandomStream } from "../../../src/sim/mod.ts";
 import { ELECTION_TIMEOUT_MS, type TortureCluster } from "./cluster.ts";
 import { removeAndAdd, replaceLost } from "./membership.ts";

@@ -7,7 +7,7 @@
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { EtcdClient, EtcdError } from "../../../src/etcd/mod.ts";
+import { EtcdClient, EtcdError } from "../../../src/server/etcd/mod.ts";
 import { RandomStream } from "../../../src/sim/mod.ts";
 
 const CLIENTS = 6;

@@ -5,8 +5,12 @@
  * @module
  */
 
-import { formatAddress } from "../../../src/cli/common/addresses.ts";
-import { EtcdClient, EtcdError, type Member as ListedMember } from "../../../src/etcd/mod.ts";
+import { formatAddress } from "../../../src/server/cli/common/addresses.ts";
+import {
+  EtcdClient,
+  EtcdError,
+  type Member as ListedMember,
+} from "../../../src/server/etcd/mod.ts";
 import type { Member, TortureCluster } from "./cluster.ts";
 import { untilDone, type Wait } from "./convergence.ts";
 import { until } from "../wait.ts";

@@ -5,7 +5,7 @@
  */
 
 import { Buffer } from "node:buffer";
-import type { EtcdClient, ResponseOperation, TxnResponse } from "../../../src/etcd/mod.ts";
+import type { EtcdClient, ResponseOperation, TxnResponse } from "../../../src/server/etcd/mod.ts";
 import {
   type Compare,
   CompareResult,
@@ -16,7 +16,7 @@ import {
   putRequest,
   rangeRequest,
   type TxnOperation,
-} from "../../../src/kv/mod.ts";
+} from "../../../src/server/kv/mod.ts";
 import type { KeyAction, KeyCompare, KeyInput, KeyOutput } from "./model.ts";
 import type { SeenVersion } from "./revisions.ts";
 

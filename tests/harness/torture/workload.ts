@@ -6,7 +6,7 @@
  * @module
  */
 
-import { EtcdClient, EtcdError, EtcdSession } from "../../../src/etcd/mod.ts";
+import { EtcdClient, EtcdError, EtcdSession } from "../../../src/server/etcd/mod.ts";
 import { RandomStream } from "../../../src/sim/mod.ts";
 import { GET, type KeyAction, type KeyCompare, type KeyInput } from "./model.ts";
 import { perform, readVersion } from "./operation.ts";

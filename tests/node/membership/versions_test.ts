@@ -8,13 +8,13 @@ import {
   recoverCluster,
   restoreBackup,
   saveBackup,
-} from "../../../src/backup/mod.ts";
-import { openWith } from "../../../src/embed/mod.ts";
+} from "../../../src/embed/backup/mod.ts";
+import { openWith } from "../../../src/embed/open/mod.ts";
 import { json, type LogCommand } from "../../../src/node/mod.ts";
 import { decodeChangeContext } from "../../../src/node/common/member_list.ts";
 import { decodeConfChange, type RaftLogEntry } from "../../../src/raft/mod.ts";
-import { SqliteMachine } from "../../../src/sqlite/mod.ts";
-import { TestCluster, type TestClusterOptions } from "../../../src/testing/mod.ts";
+import { SqliteMachine } from "../../../src/embed/sqlite_machine/mod.ts";
+import { TestCluster, type TestClusterOptions } from "../../../src/embed/testing/mod.ts";
 import { MemoryNetwork } from "../../../src/transport/mod.ts";
 import { fullTest } from "../../harness/tiers.ts";
 import { until } from "../../harness/wait.ts";

@@ -10,7 +10,7 @@ import { createConfState } from "../../../src/raft/mod.ts";
 import { type NodeStorage, StorageError } from "../../../src/storage/mod.ts";
 import type { TransportHandler } from "../../../src/transport/mod.ts";
 import { fullTest } from "../../harness/tiers.ts";
-import { withDirectory } from "../../tls/support.ts";
+import { withDirectory } from "../../transport/tls/support.ts";
 import { settle, TestCluster, withResource } from "../support/cluster.ts";
 import { Gate, gated } from "../support/gated_storage.ts";
 import { command, emptyState, ListMachine, type ListState } from "../support/machines.ts";

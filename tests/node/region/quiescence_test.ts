@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { NODE_REGION_ID } from "../../../src/wire/mod.ts";
+import { NODE_REGION_ID } from "../../../src/transport/wire/mod.ts";
 import { ELECTIONS_MAX } from "../../../src/node/resolved_options.ts";
 import { fullTest } from "../../harness/tiers.ts";
 import { settle, TestCluster, withResource } from "../support/cluster.ts";

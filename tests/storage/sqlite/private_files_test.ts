@@ -8,8 +8,8 @@ import { test } from "node:test";
 import { FileSnapshotStore } from "../../../src/node/snapshots/file_store.ts";
 import { createPrivateFile, isOpenToOthers } from "../../../src/base/files.ts";
 import { SqliteNodeStorage } from "../../../src/storage/sqlite/mod.ts";
-import { KvStore } from "../../../src/kv/mod.ts";
-import { put, withDirectory } from "../../kv/support.ts";
+import { KvStore } from "../../../src/server/kv/mod.ts";
+import { put, withDirectory } from "../../server/kv/support.ts";
 
 const skip = process.platform === "win32" && "Windows has no POSIX permissions";
 

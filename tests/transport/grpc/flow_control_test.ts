@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { type AddressInfo, createServer, type Socket } from "node:net";
 import { setImmediate } from "node:timers/promises";
 import { createMessage } from "../../../src/raft/mod.ts";
-import { decodeFrame, messageWireSize } from "../../../src/wire/mod.ts";
+import { decodeFrame, messageWireSize } from "../../../src/transport/wire/mod.ts";
 import { PeerClient } from "../../../src/transport/grpc/client.ts";
 import { GrpcTransport } from "../../../src/transport/grpc/mod.ts";
 import { checkOptions } from "../../../src/transport/grpc/options.ts";

@@ -4,7 +4,7 @@ import { once } from "node:events";
 import http2 from "node:http2";
 import { connect, type Socket } from "node:net";
 import { test } from "node:test";
-import { PIECE_BYTES } from "../../../src/grpc/server/budget.ts";
+import { PIECE_BYTES } from "../../../src/transport/net/budget.ts";
 import { setTimeout } from "node:timers";
 import { setImmediate } from "node:timers/promises";
 import { ConnectionSlots } from "../../../src/transport/grpc/connections.ts";
@@ -16,8 +16,8 @@ import {
   MessageMeter,
   PEER_HEADER_BYTES_MAX,
 } from "../../../src/transport/grpc/call_limits.ts";
-import { frameOf } from "../../../src/grpc/server/frame.ts";
-import { encodeFrame, encodeHello } from "../../../src/wire/mod.ts";
+import { frameOf } from "../../../src/server/client_port/frame.ts";
+import { encodeFrame, encodeHello } from "../../../src/transport/wire/mod.ts";
 import { HELLO, RawClient, rejections, withTransports } from "./support.ts";
 import { LoopbackProxy } from "../loopback_proxy.ts";
 import { proposal } from "../support.ts";

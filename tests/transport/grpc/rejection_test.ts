@@ -4,7 +4,12 @@ import * as grpc from "@grpc/grpc-js";
 import protobuf from "protobufjs/minimal.js";
 import { createMessage } from "../../../src/raft/mod.ts";
 import { NO_ID } from "../../../src/transport/processes.ts";
-import { encodeFrame, encodeHello, encodeMessage, type Hello } from "../../../src/wire/mod.ts";
+import {
+  encodeFrame,
+  encodeHello,
+  encodeMessage,
+  type Hello,
+} from "../../../src/transport/wire/mod.ts";
 import { HELLO, RawClient, RawServer, rejections, welcome, withTransports } from "./support.ts";
 import { heartbeat, Lines, proposal } from "../support.ts";
 import { until } from "../../harness/wait.ts";

@@ -4,7 +4,12 @@ import * as grpc from "@grpc/grpc-js";
 import { Buffer } from "node:buffer";
 import type { TransportCounters } from "../../../src/transport/mod.ts";
 import { GrpcTransport, type GrpcTransportOptions } from "../../../src/transport/grpc/mod.ts";
-import { encodeHello, encodeReply, type Hello, type Welcome } from "../../../src/wire/mod.ts";
+import {
+  encodeHello,
+  encodeReply,
+  type Hello,
+  type Welcome,
+} from "../../../src/transport/wire/mod.ts";
 import { Recorder } from "../support.ts";
 import { until } from "../../harness/wait.ts";
 

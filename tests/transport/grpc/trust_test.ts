@@ -5,14 +5,14 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { SILENT_LOGGER } from "../../../src/raft/mod.ts";
-import { CertificateFiles, certificateSource } from "../../../src/tls/mod.ts";
+import { CertificateFiles, certificateSource } from "../../../src/transport/tls/mod.ts";
 import { endpointsOf } from "../../../src/transport/address.ts";
 import { GrpcTransport, type TlsOptions } from "../../../src/transport/grpc/mod.ts";
 import { peerCertificate } from "../../../src/transport/grpc/server.ts";
 import { PeerTrust } from "../../../src/transport/grpc/trust.ts";
 import { TIMEOUT_MS, until } from "../../harness/wait.ts";
-import { ForeignCa, type Issued, type Profile } from "../../tls/foreign_pki.ts";
-import { withDirectory } from "../../tls/support.ts";
+import { ForeignCa, type Issued, type Profile } from "../tls/foreign_pki.ts";
+import { withDirectory } from "../tls/support.ts";
 import { withTransports } from "./support.ts";
 
 const ca = new ForeignCa("cfssl");

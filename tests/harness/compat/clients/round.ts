@@ -12,7 +12,7 @@ import process from "node:process";
 import { createInterface } from "node:readline";
 import { clearTimeout, setTimeout } from "node:timers";
 import { setTimeout as pause } from "node:timers/promises";
-import { type Credentials, EtcdClient } from "../../../../src/etcd/mod.ts";
+import { type Credentials, EtcdClient } from "../../../../src/server/etcd/mod.ts";
 import { type Change, findProblems, type Journal } from "./history.ts";
 import type { Program } from "./programs.ts";
 import type { Target } from "./targets.ts";

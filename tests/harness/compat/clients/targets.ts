@@ -8,7 +8,7 @@
 import { appendFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import type { Credentials } from "../../../../src/etcd/mod.ts";
+import type { Credentials } from "../../../../src/server/etcd/mod.ts";
 import { TortureCluster } from "../../torture/cluster.ts";
 import { untilAllServe, type Wait } from "../../torture/convergence.ts";
 import { settleMembers } from "../../torture/membership.ts";

@@ -6,8 +6,8 @@
  */
 
 import { setTimeout as pause } from "node:timers/promises";
-import { EtcdClient, EtcdError } from "../../../../src/etcd/mod.ts";
-import { PermissionType } from "../../../../src/kv/mod.ts";
+import { EtcdClient, EtcdError } from "../../../../src/server/etcd/mod.ts";
+import { PermissionType } from "../../../../src/server/kv/mod.ts";
 import type { Target } from "./targets.ts";
 
 /** Credentials of the root user. */

@@ -13,8 +13,8 @@ import { join } from "node:path";
 import process from "node:process";
 import { setTimeout } from "node:timers/promises";
 import { integer, task } from "../../../../scripts/options.ts";
-import { type Plain, ReferenceClient, type Stream } from "../../../etcd/reference_client.ts";
-import { withServer } from "../../../etcd/support.ts";
+import { type Plain, ReferenceClient, type Stream } from "../../../server/etcd/reference_client.ts";
+import { withServer } from "../../../server/etcd/support.ts";
 import { randomRequest } from "./requests.ts";
 import { Users, WITNESS } from "./users.ts";
 

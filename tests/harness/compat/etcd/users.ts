@@ -4,7 +4,7 @@
  * @module
  */
 
-import { type Plain, ReferenceClient } from "../../../etcd/reference_client.ts";
+import { type Plain, ReferenceClient } from "../../../server/etcd/reference_client.ts";
 import { KEYS, randomNumbers, type RandomRequest, RANGE_ENDS } from "./requests.ts";
 
 /** Users that send requests and are modified by them. The empty name is anonymous. */

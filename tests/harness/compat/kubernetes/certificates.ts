@@ -7,8 +7,8 @@
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { CertificateAuthority } from "../../../../src/tls/ca.ts";
-import { clientCertificateName, nodeCertificateName } from "../../../../src/tls/mod.ts";
+import { CertificateAuthority } from "../../../../src/server/pki/ca.ts";
+import { clientCertificateName, nodeCertificateName } from "../../../../src/transport/tls/mod.ts";
 
 /** Cluster ID embedded in the member certificates. */
 export const CLUSTER_ID = "kubernetes";

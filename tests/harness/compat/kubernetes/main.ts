@@ -181,7 +181,7 @@ async function main(): Promise<void> {
   if (keep) console.log(`data and logs: ${directory}`);
   try {
     if (etcdBin === undefined) return await killMembers(options, store, directory);
-    const cli = runArguments(runtime.name, join(PROJECT_ROOT, "src/cli/main.ts"));
+    const cli = runArguments(runtime.name, join(PROJECT_ROOT, "src/server/cli/main.ts"));
     await migrate({ etcdBin, flaredb: [store.path, ...cli], apiServer, directory, log });
   } finally {
     if (!keep) rmSync(directory, { recursive: true, force: true });

@@ -7,7 +7,7 @@
 
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { EtcdClient } from "../../../../src/etcd/mod.ts";
+import { EtcdClient } from "../../../../src/server/etcd/mod.ts";
 import { runArguments, type Runtime } from "../../../../scripts/npm/runtimes.ts";
 import { PROJECT_ROOT } from "../../../../scripts/project_files.ts";
 import type { Certificates } from "./certificates.ts";
@@ -57,7 +57,7 @@ export async function startMembers(
   const errors: string[] = [];
   const cluster = new ProcessCluster(configs, (member) => {
     const args = runtime === "etcd" ? etcdCommandLine(member, configs, certificates) : [
-      ...runArguments(runtime, join(PROJECT_ROOT, "src/cli/main.ts")),
+      ...runArguments(runtime, join(PROJECT_ROOT, "src/server/cli/main.ts")),
       ...flaredbArguments(member, configs, "https"),
       "--tls-trust=flaredb",
       ...SHORT_LOG,

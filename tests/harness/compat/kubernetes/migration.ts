@@ -11,7 +11,7 @@ import { execFile } from "node:child_process";
 import { renameSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { EtcdClient } from "../../../../src/etcd/mod.ts";
+import { EtcdClient } from "../../../../src/server/etcd/mod.ts";
 import { TestProcess } from "../../process.ts";
 import { allocateMembers, ProcessCluster, restoreArguments } from "../../process_cluster.ts";
 import { ApiServer, type Json } from "./api_server.ts";

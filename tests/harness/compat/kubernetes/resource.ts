@@ -6,7 +6,7 @@
  */
 
 import { setTimeout } from "node:timers/promises";
-import type { EtcdClient } from "../../../../src/etcd/mod.ts";
+import type { EtcdClient } from "../../../../src/server/etcd/mod.ts";
 import type { ApiResponse, ApiServer, Json } from "./api_server.ts";
 import { checkLists, checkWatch, History, type List, type Write } from "./history.ts";
 

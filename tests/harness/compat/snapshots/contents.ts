@@ -6,8 +6,8 @@
 
 import { Buffer } from "node:buffer";
 import { createHash } from "node:crypto";
-import { type EtcdClient, EtcdError } from "../../../../src/etcd/mod.ts";
-import { putRequest } from "../../../../src/kv/model/mod.ts";
+import { type EtcdClient, EtcdError } from "../../../../src/server/etcd/mod.ts";
+import { putRequest } from "../../../../src/server/kv/model/mod.ts";
 import { withClient } from "../../process_cluster.ts";
 
 /** Passwords by user. They include multibyte characters and the maximum length. */

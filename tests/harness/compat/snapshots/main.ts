@@ -15,8 +15,8 @@ import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { task } from "../../../../scripts/options.ts";
 import { PROJECT_ROOT } from "../../../../scripts/project_files.ts";
-import { exportEtcdSnapshot, restoreBackup } from "../../../../src/backup/mod.ts";
-import { withSingleServer } from "../../../server/single_server.ts";
+import { exportEtcdSnapshot, restoreBackup } from "../../../../src/embed/backup/mod.ts";
+import { withSingleServer } from "../../../server/assembly/single_server.ts";
 import { TestProcess } from "../../process.ts";
 import {
   allocateMembers,
@@ -29,7 +29,11 @@ import { asRoot, describeStore, populate, putMany, writeMore } from "./contents.
 
 const { bin, saveFixture } = task("compat snapshots")
   .requiredOption("--bin <directory>", "directory with etcd, etcdctl and (since 3.5) etcdutl")
-  .option("--save-fixture", "save etcd's snapshot in tests/backup/etcd/testdata", false)
+  .option(
+    "--save-fixture",
+    "save etcd's snapshot in tests/server/backup/etcd_snapshot/testdata",
+    false,
+  )
   .parse().opts<{ bin: string; saveFixture: boolean }>();
 
 const directory = mkdtempSync(join(tmpdir(), "flaredb-snapshots-"));
@@ -98,7 +102,7 @@ async function main(): Promise<void> {
     const lines = await checkImport(etcd, file);
     console.log(`etcd ${version}: the import has the same contents`);
     if (!saveFixture) return;
-    const testdata = join(PROJECT_ROOT, "tests/backup/etcd/testdata");
+    const testdata = join(PROJECT_ROOT, "tests/server/backup/etcd_snapshot/testdata");
     writeFileSync(join(testdata, `etcd-${version}.db.gz`), gzipSync(readFileSync(file)));
     writeFileSync(join(testdata, "contents.txt"), `${lines.join("\n")}\n`);
   });

@@ -5,15 +5,15 @@
  * @module
  */
 
-import { AutoCompaction } from "../../../../src/etcd/member/auto_compaction.ts";
-import { Lessor } from "../../../../src/etcd/member/lessor.ts";
-import type { ReplicatedNode, ReplicatedNodeStatus } from "../../../../src/etcd/member/options.ts";
+import { AutoCompaction } from "../../../../src/server/etcd/capacity/auto_compaction.ts";
+import { Lessor } from "../../../../src/server/etcd/lease/lessor.ts";
+import type { ReplicatedNode, ReplicatedNodeStatus } from "../../../../src/server/etcd/options.ts";
 import {
   decodeCommand,
   type KvCommand,
   type KvOutcome,
   type KvStore,
-} from "../../../../src/kv/mod.ts";
+} from "../../../../src/server/kv/mod.ts";
 import { type RaftLogEntry, SILENT_LOGGER } from "../../../../src/raft/mod.ts";
 import type { Host } from "../../../../src/sim/cluster/host.ts";
 import type { Network } from "../../../../src/sim/cluster/network.ts";

@@ -21,7 +21,7 @@ import {
   type RangeRequest,
   type RangeResult,
   type TxnOperation,
-} from "../../../../src/kv/mod.ts";
+} from "../../../../src/server/kv/mod.ts";
 
 const decoder = new TextDecoder();
 

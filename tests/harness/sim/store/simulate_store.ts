@@ -8,8 +8,13 @@
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { AutoCompactionOptions } from "../../../../src/etcd/member/options.ts";
-import { encodeCommand, MEMBER, putRequest, type WatchLimits } from "../../../../src/kv/mod.ts";
+import type { AutoCompactionOptions } from "../../../../src/server/etcd/options.ts";
+import {
+  encodeCommand,
+  MEMBER,
+  putRequest,
+  type WatchLimits,
+} from "../../../../src/server/kv/mod.ts";
 import { RandomStream } from "../../../../src/sim/world/random.ts";
 import { STREAMS } from "../../../../src/sim/cluster/cluster.ts";
 import { checkBareMajority } from "../../../../src/sim/checks/majority.ts";

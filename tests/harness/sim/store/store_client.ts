@@ -18,8 +18,8 @@ import {
   type RangeRequest,
   rangeRequest,
   type TxnOperation,
-} from "../../../../src/kv/mod.ts";
-import { KvReadError } from "../../../../src/kv/model/errors.ts";
+} from "../../../../src/server/kv/mod.ts";
+import { KvReadError } from "../../../../src/server/kv/model/errors.ts";
 import { RequestError } from "../../../../src/node/mod.ts";
 import type { RandomStream } from "../../../../src/sim/world/random.ts";
 import { violated } from "../../../../src/sim/errors.ts";

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { WatchLimits } from "../../../../src/kv/mod.ts";
+import type { WatchLimits } from "../../../../src/server/kv/mod.ts";
 import { Cluster, type ClusterOptions } from "../../../../src/sim/cluster/cluster.ts";
 import type { Host } from "../../../../src/sim/cluster/host.ts";
 import type { Replica } from "../../../../src/sim/cluster/replica.ts";

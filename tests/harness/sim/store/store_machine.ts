@@ -14,7 +14,7 @@ import {
   MEMBER,
   rangeRequest,
   type WatchLimits,
-} from "../../../../src/kv/mod.ts";
+} from "../../../../src/server/kv/mod.ts";
 import type { ApplyBatch, Clock } from "../../../../src/node/mod.ts";
 import { violated } from "../../../../src/sim/errors.ts";
 import type { SimStateMachine } from "../../../../src/sim/workload/machine.ts";

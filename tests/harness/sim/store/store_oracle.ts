@@ -11,7 +11,7 @@ import {
   type KvCommand,
   type KvOutcome,
   type KvResult,
-} from "../../../../src/kv/mod.ts";
+} from "../../../../src/server/kv/mod.ts";
 import type { LogCommand } from "../../../../src/node/mod.ts";
 import { violated } from "../../../../src/sim/errors.ts";
 import type { LeaseTimes } from "./lease_times.ts";

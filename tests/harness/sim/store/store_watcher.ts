@@ -6,14 +6,14 @@
  */
 
 import { isDeepStrictEqual } from "node:util";
-import type { KvEvent, Watch, WatchRequest } from "../../../../src/kv/mod.ts";
+import type { KvEvent, Watch, WatchRequest } from "../../../../src/server/kv/mod.ts";
 import type { RandomStream } from "../../../../src/sim/world/random.ts";
 import { violated } from "../../../../src/sim/errors.ts";
 import type { Member } from "./member.ts";
 import { type Change, isInRange, nameOf } from "./reference.ts";
 import { randomRange, randomRevision } from "./store_client.ts";
 import type { StoreWorld } from "./store_world.ts";
-import { MEMBER } from "../../../../src/kv/mod.ts";
+import { MEMBER } from "../../../../src/server/kv/mod.ts";
 
 /** A client that watches a random key range. */
 export class StoreWatcher {

@@ -21,7 +21,7 @@ import {
   MEMBER,
   putRequest,
   rangeRequest,
-} from "../../../../src/kv/mod.ts";
+} from "../../../../src/server/kv/mod.ts";
 import { Node } from "../../../../src/node/mod.ts";
 import { SqliteNodeStorage } from "../../../../src/storage/sqlite/mod.ts";
 import { MemoryNetwork } from "../../../../src/transport/mod.ts";

@@ -10,7 +10,7 @@
 import { writeSync } from "node:fs";
 import process from "node:process";
 import { setInterval } from "node:timers";
-import { KvStore } from "../../../../src/kv/mod.ts";
+import { KvStore } from "../../../../src/server/kv/mod.ts";
 import { Node } from "../../../../src/node/mod.ts";
 import { SqliteNodeStorage } from "../../../../src/storage/sqlite/mod.ts";
 import { GrpcTransport } from "../../../../src/transport/grpc/mod.ts";

@@ -5,9 +5,9 @@
  */
 
 import { join } from "node:path";
-import { formatAddress } from "../../../../src/cli/common/addresses.ts";
-import { ChildNode } from "../../../../src/cli/dev/child_node.ts";
-import { EtcdClient } from "../../../../src/etcd/mod.ts";
+import { formatAddress } from "../../../../src/server/cli/common/addresses.ts";
+import { ChildNode } from "../../../../src/server/cli/dev/child_node.ts";
+import { EtcdClient } from "../../../../src/server/etcd/mod.ts";
 import { reservePorts } from "../../reserved_ports.ts";
 
 const KEYS = 10_000;

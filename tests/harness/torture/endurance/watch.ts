@@ -5,7 +5,7 @@
  */
 
 import { setTimeout } from "node:timers/promises";
-import { EtcdClient, EtcdError, type EtcdWatch } from "../../../../src/etcd/mod.ts";
+import { EtcdClient, EtcdError, type EtcdWatch } from "../../../../src/server/etcd/mod.ts";
 import { TortureCluster } from "../cluster.ts";
 import { untilAllServe } from "../convergence.ts";
 

@@ -14,10 +14,10 @@ import {
   MEMBER,
   putRequest,
   rangeRequest,
-} from "../../../../src/kv/mod.ts";
+} from "../../../../src/server/kv/mod.ts";
 import { type Member, Node } from "../../../../src/node/mod.ts";
 import type { Logger } from "../../../../src/raft/mod.ts";
-import { SqliteMachine } from "../../../../src/sqlite/mod.ts";
+import { SqliteMachine } from "../../../../src/embed/sqlite_machine/mod.ts";
 import { SqliteNodeStorage } from "../../../../src/storage/sqlite/mod.ts";
 import { GrpcTransport } from "../../../../src/transport/grpc/mod.ts";
 

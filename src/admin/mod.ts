@@ -1,9 +1,0 @@
-/**
- * The admin port of an embedded node, for the `flaredb` CLI, health checks and metrics.
- *
- * @module
- */
-
-export type { AdminPort, AdminTarget } from "../embed/mod.ts";
-export type { MetricsRegistry } from "../monitor/mod.ts";
-export { adminPort, type AdminPortOptions } from "./admin_port.ts";

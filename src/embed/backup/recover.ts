@@ -1,0 +1,155 @@
+/**
+ * Disaster recovery after permanent loss of quorum.
+ *
+ * The source is chosen by Raft's election restriction (§5.4.1): the log with the highest last term,
+ * then the highest last index, contains every committed entry that any survivor has. Its entire log
+ * is kept, because entries beyond the known commit index may have been acknowledged.
+ *
+ * @module
+ */
+
+import { checkOptionNames, type OptionNames } from "../../base/option_names.ts";
+import {
+  ConfigError,
+  type ConfState,
+  JointQuorum,
+  MajorityQuorum,
+  type PeerId,
+} from "../../raft/mod.ts";
+import type { NodeIdentity } from "../../storage/mod.ts";
+import type { RegionReport } from "../../storage/sqlite/mod.ts";
+import { BackupError } from "../../node/backup/errors.ts";
+import { bumpCommand, type BumpOptions } from "../../server/backup/revision_bump.ts";
+import { copyAsSingleMember } from "./single_member.ts";
+import { type DataDirectoryReport, verifyDataDirectory } from "./verify.ts";
+
+/** Verified state of a surviving member, from {@linkcode inspectSurvivor}. */
+export interface Survivor {
+  /** Data directory of the member. */
+  readonly directory: string;
+  /** Cluster ID and node ID. */
+  readonly identity: NodeIdentity;
+  /** Raft state and log bounds. */
+  readonly region: RegionReport;
+  /** Format of the state machine: `"kv"` for the key-value store. */
+  readonly format: string;
+  /** Caveats from verification, such as state outside the directory. */
+  readonly notes: readonly string[];
+}
+
+/**
+ * Verifies the data directory of a stopped member and reads its Raft state.
+ *
+ * @param scratchDirectory Directory for temporary database copies.
+ * @throws BackupError `SURVIVOR_UNUSABLE` if the directory is locked, corrupted, empty or
+ * that of a multi-region node.
+ * @throws StorageError if the directory contains no node data.
+ */
+export function inspectSurvivor(directory: string, scratchDirectory?: string): Survivor {
+  const { identity, regions, machine, notes } = verifySurvivor(directory, scratchDirectory);
+  if (machine?.format === "multi-region" || regions.length > 1) {
+    throw new BackupError(
+      "SURVIVOR_UNUSABLE",
+      `${directory} belongs to a multi-region node: name the lost nodes with ` +
+        "`flaredb recover --lost-nodes`, or call recoverRegions()",
+    );
+  }
+  const region = regions.at(0);
+  if (identity === undefined || region === undefined || region.lastIndex === 0) {
+    throw new BackupError(
+      "SURVIVOR_UNUSABLE",
+      `${directory} has an empty Raft log: use the directory of another member`,
+    );
+  }
+  return { directory, identity, region, format: machine?.format ?? "kv", notes };
+}
+
+/** Verifies a data directory, and throws `SURVIVOR_UNUSABLE` if it is locked or corrupted. */
+export function verifySurvivor(directory: string, scratchDirectory?: string): DataDirectoryReport {
+  const report = verifyDataDirectory(directory, { scratchDirectory });
+  if (report.valid) return report;
+  const [problem] = report.problems;
+  throw new BackupError(
+    "SURVIVOR_UNUSABLE",
+    report.locked
+      ? problem
+      : `${directory} failed verification: ${problem}. If it is corrupted, use the ` +
+        "directory of another member or restore a backup",
+  );
+}
+
+/** Returns whether the given peers can elect a leader. */
+export function hasQuorum(
+  { voters, votersOutgoing }: ConfState,
+  peers: readonly PeerId[],
+): boolean {
+  const quorum = new JointQuorum(new MajorityQuorum(voters), new MajorityQuorum(votersOutgoing));
+  return voters.length > 0 && quorum.voteResult(new Map(peers.map((id) => [id, true]))) === "won";
+}
+
+/**
+ * Checks that recovery is necessary and that the first survivor is the best source.
+ *
+ * @throws BackupError `QUORUM_INTACT`, `SURVIVOR_OUTDATED` or `SURVIVOR_UNUSABLE`.
+ * @throws ConfigError if `survivors` is empty.
+ */
+export function checkRecovery(survivors: readonly Survivor[]): void {
+  if (survivors.length === 0) throw new ConfigError("survivors must list at least one member");
+  requireLostQuorum(survivors);
+  requireMostUpToDate(survivors);
+}
+
+const OPTION_NAMES: OptionNames<BumpOptions> = { bumpRevision: true };
+
+/**
+ * Creates a single-member cluster in the new directory `data` from the first survivor, whose own
+ * directory is not modified. **Acknowledged writes that it never received are lost.** Old members
+ * must never be restarted with their old data. The whole directory is copied, including the files
+ * of a durable state machine.
+ *
+ * @throws BackupError `DATA_EXISTS`, or any error of {@linkcode checkRecovery}.
+ * @throws ConfigError if `bumpRevision` is invalid.
+ */
+export async function recoverCluster(
+  survivors: readonly Survivor[],
+  data: string,
+  options: BumpOptions = {},
+): Promise<void> {
+  checkOptionNames(options, OPTION_NAMES);
+  checkRecovery(survivors);
+  const [{ directory, identity, region, format }] = survivors;
+  const command = bumpCommand(options, format);
+  await copyAsSingleMember(directory, data, identity, region.regionId, command);
+}
+
+/** Rejects recovery if the survivors form a quorum and can therefore restart without data loss. */
+function requireLostQuorum(survivors: readonly Survivor[]): void {
+  const peerIds = survivors.map(({ region }) => region.peerId);
+  for (const { region: { confState } } of survivors) {
+    if (!hasQuorum(confState, peerIds)) continue;
+    throw new BackupError(
+      "QUORUM_INTACT",
+      "the survivors form a quorum. Start them normally: they will elect a leader without " +
+        "losing any acknowledged write",
+    );
+  }
+}
+
+/** Requires that all survivors belong to one cluster and the first has the most up-to-date log. */
+function requireMostUpToDate([chosen, ...others]: readonly Survivor[]): void {
+  for (const { directory, identity, region } of others) {
+    if (identity.cluster !== chosen.identity.cluster) {
+      throw new BackupError(
+        "SURVIVOR_UNUSABLE",
+        `${directory} and ${chosen.directory} belong to different clusters`,
+      );
+    }
+    const { lastTerm, lastIndex } = chosen.region;
+    if ((region.lastTerm - lastTerm || region.lastIndex - lastIndex) <= 0) continue;
+    throw new BackupError(
+      "SURVIVOR_OUTDATED",
+      `${directory} has a more up-to-date log than ${chosen.directory} (by last term, then ` +
+        "last index). List that directory first",
+    );
+  }
+}

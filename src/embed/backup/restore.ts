@@ -1,0 +1,179 @@
+/**
+ * Restores a backup or an etcd snapshot into the data directory of a member.
+ *
+ * @module
+ */
+
+import { checkOptionNames, type OptionNames } from "../../base/option_names.ts";
+import { type Alarm, KV_FILE } from "../../server/kv/mod.ts";
+import { openBackup } from "../../node/backup/format.ts";
+import { type Seed, seedStorage } from "../../node/backup/seed.ts";
+import { INITIAL_INDEX, isName } from "../../node/mod.ts";
+import { ConfigError, type MemberRecord } from "../../raft/mod.ts";
+import { SqliteNodeStorage } from "../../storage/sqlite/mod.ts";
+import {
+  type ImportOptions,
+  importSnapshot,
+  isEtcdSnapshot,
+} from "../../server/backup/etcd_snapshot/import.ts";
+import { originOf, readReplay } from "./replay.ts";
+import { bumpCommand, type BumpOptions } from "../../server/backup/revision_bump.ts";
+import { createDataDirectory } from "./staging.ts";
+
+/**
+ * Log index assigned to an imported store. It is above the index of an empty cluster, so that
+ * members added later receive a snapshot.
+ */
+const IMPORT_INDEX = INITIAL_INDEX + 1;
+
+/** Options for {@linkcode restoreBackup}. */
+export interface RestoreOptions extends BumpOptions, ImportOptions {
+  /** A backup from `saveBackup` or `Node.backup`, or a snapshot of etcd 3.4 to 3.7. */
+  readonly file: string;
+  /** Data directory to create. Must not contain node data. */
+  readonly data: string;
+  /** Name or node ID of the member that will use the directory: the `id` of `open`. */
+  readonly id: number | string;
+  /**
+   * Cluster name. Required for an etcd snapshot.
+   *
+   * @default the name in the backup
+   */
+  readonly cluster?: string | undefined;
+  /**
+   * Names or node IDs of all members that are restored, including `id`. With `autoJoin`, restore
+   * only one.
+   */
+  readonly voters: readonly (number | string)[];
+  /**
+   * Addresses and names of numbered voters to store, ascending by ID and equal on all members.
+   *
+   * @default none; supply the addresses when the nodes start
+   */
+  readonly members?: readonly MemberRecord[];
+  /**
+   * Data directory of a stopped member of the backup's cluster. Its committed commands after the
+   * backup are replayed with their indexes, terms, times and versions. It is not modified.
+   *
+   * @default no replay
+   */
+  readonly replayFrom?: string | undefined;
+  /**
+   * Last log index to replay.
+   *
+   * @default the whole log, if all of its commands are known to be committed
+   */
+  readonly toIndex?: number | undefined;
+  /** Replays the commands up to and including this time, in Unix milliseconds, instead. */
+  readonly toTimeMs?: number | undefined;
+}
+
+/** Result of {@linkcode restoreBackup}. */
+export interface RestoredBackup {
+  /** Name of the cluster. */
+  readonly clusterId: string;
+  /** Last index of the restored Raft log. */
+  readonly index: number;
+  /** Format of the state machine: `"kv"` for the key-value store. */
+  readonly format: string;
+  /** Alarms imported from an etcd snapshot. They block writes until they are disarmed. */
+  readonly alarms: readonly Alarm[];
+}
+
+const OPTION_NAMES: OptionNames<RestoreOptions> = {
+  file: true,
+  data: true,
+  id: true,
+  cluster: true,
+  voters: true,
+  members: true,
+  replayFrom: true,
+  toIndex: true,
+  toTimeMs: true,
+  bumpRevision: true,
+  skipHashCheck: true,
+  onProgress: true,
+  signal: true,
+};
+
+/**
+ * Creates the data directory of one member. Call it for every voter with the same file, voters,
+ * replay target and revision bump. The cluster keeps its name, but gets a new identity, so old
+ * members cannot connect to it. Membership is reset, removed names stay barred, and client sessions
+ * expire. A failed restore leaves nothing behind.
+ *
+ * A backup is loaded into its state machine when the node first starts. An etcd snapshot is
+ * converted immediately, in constant memory apart from its leases, users and roles. It keeps its
+ * revisions, history, compacted revision, leases, alarms, users, roles and passwords.
+ *
+ * @throws ConfigError if `voters`, `cluster`, the replay target or `bumpRevision` is invalid.
+ * @throws BackupError `DATA_EXISTS` if the directory already contains data.
+ * @throws BackupError `BACKUP` if the file is truncated or corrupted.
+ * @throws BackupError `LOG_UNUSABLE` if the log does not lead from the backup to the target.
+ * @throws StorageError if `replayFrom` has no readable storage, or its node is running.
+ */
+export async function restoreBackup(options: RestoreOptions): Promise<RestoredBackup> {
+  checkOptionNames(options, OPTION_NAMES);
+  const { file, bumpRevision, signal } = options;
+  signal?.throwIfAborted();
+  const { nodeId, voters, members } = membershipOf(options);
+  const backup = await isEtcdSnapshot(file) ? undefined : await openBackup(file, signal);
+  const clusterId = options.cluster ?? backup?.clusterId;
+  if (clusterId === undefined) throw new ConfigError("cluster is required for an etcd snapshot");
+  const replay = readReplay(backup, options);
+  const format = backup?.format ?? "kv";
+  const command = bumpCommand(options, format);
+  return await createDataDirectory(options.data, async (directory) => {
+    const { sha256, alarms } = backup === undefined
+      ? await importSnapshot(file, directory, IMPORT_INDEX, options)
+      : { sha256: backup.sha256, alarms: [] };
+    // Members that were restored differently, or with different quorums, reject each other.
+    const origin = originOf({ sha256 }) + (replay?.origin ?? "") +
+      (command ? ` with revision bump ${bumpRevision}` : "") +
+      ` for ${voters.map((id, at) => isName(options.id) ? members![at].name : id).join(", ")}`;
+    const seed: Seed = {
+      ...backup ?? { regionId: 1, index: IMPORT_INDEX, hasSessions: false },
+      ...replay,
+      machine: backup === undefined ? { format, path: KV_FILE } : { format },
+      origin,
+      voters,
+      members,
+      command,
+    };
+    const identity = { cluster: clusterId, id: nodeId };
+    const storage = await SqliteNodeStorage.open({
+      data: directory,
+      ...identity,
+    });
+    try {
+      const index = await seedStorage(storage, seed);
+      signal?.throwIfAborted();
+      return { clusterId, index, format, alarms };
+    } finally {
+      await storage.close();
+    }
+  });
+}
+
+/** Returns the node IDs of the voters. As in `open`, names are numbered in their order. */
+function membershipOf(
+  { id, voters, members }: RestoreOptions,
+): Pick<Seed, "voters" | "members"> & { readonly nodeId: number } {
+  const isNamed = voters.every((name) => isName(name) && /\D/.test(name));
+  const isNumbered = voters.every((id) => Number.isSafeInteger(id) && Number(id) > 0);
+  if (!(isNamed || isNumbered) || new Set(voters).size < voters.length || !voters.includes(id)) {
+    throw new ConfigError(
+      `voters must be distinct names or positive integers including id ${id}: got [${voters}]`,
+    );
+  }
+  if (isNumbered) {
+    return { nodeId: Number(id), voters: voters.map(Number).sort((a, b) => a - b), members };
+  }
+  if (members !== undefined) throw new ConfigError("members needs node IDs in id and voters");
+  const names = voters.map(String).sort();
+  return {
+    nodeId: names.indexOf(String(id)) + 1,
+    voters: names.map((_, at) => at + 1),
+    members: names.map((name, at) => ({ peerId: at + 1, nodeId: at + 1, name })),
+  };
+}

@@ -1,0 +1,65 @@
+/**
+ * Creates a data directory through a staging area, so that no node starts from a partial one.
+ *
+ * @module
+ */
+
+import { existsSync, readdirSync, renameSync, rmdirSync, rmSync } from "node:fs";
+import { dirname, join, resolve } from "node:path";
+import { makePrivateDirectory, syncDirectory } from "../../base/files.ts";
+import { ETCD_PATHS, LOG_FILE, STAGING } from "../../node/backup/data_directory.ts";
+import { BackupError } from "../../node/backup/errors.ts";
+
+/** The storage's lock file, which holds no data. */
+export const LOCK_FILE = "lock.db";
+
+/**
+ * Runs `build` on a staging directory and moves its files into `path`. On failure, removes the
+ * directories that it created.
+ *
+ * @throws BackupError `DATA_EXISTS` if `path` contains node data, or a file would be overwritten.
+ */
+export async function createDataDirectory<Result>(
+  path: string,
+  build: (staging: string) => Promise<Result>,
+): Promise<Result> {
+  const directory = resolve(path);
+  requireAbsent(directory, [LOG_FILE, `${LOG_FILE}-wal`, "kv.db", "snapshots", ...ETCD_PATHS]);
+  const staging = join(directory, STAGING);
+  rmSync(staging, { recursive: true, force: true });
+  const created = missingDirectories(directory);
+  try {
+    makePrivateDirectory(staging);
+    const result = await build(staging);
+    const others = readdirSync(staging).filter((name) => name !== LOG_FILE && name !== LOCK_FILE);
+    requireAbsent(directory, [...others, LOG_FILE]);
+    // The log is moved last, because it marks the directory as usable.
+    for (const names of [others, [LOG_FILE]]) {
+      for (const name of names) renameSync(join(staging, name), join(directory, name));
+      syncDirectory(directory);
+    }
+    syncDirectory(dirname(directory));
+    return result;
+  } finally {
+    rmSync(staging, { recursive: true, force: true });
+    for (const path of created) {
+      if (existsSync(path) && readdirSync(path).length === 0) rmdirSync(path);
+    }
+  }
+}
+
+/** Returns the missing directories on a path, innermost first. */
+function missingDirectories(path: string): string[] {
+  return existsSync(path) || dirname(path) === path
+    ? []
+    : [path, ...missingDirectories(dirname(path))];
+}
+
+function requireAbsent(directory: string, names: readonly string[]): void {
+  const found = names.find((name) => existsSync(join(directory, name)));
+  if (found === undefined) return;
+  throw new BackupError(
+    "DATA_EXISTS",
+    `${directory} already contains data (${found}): choose another directory`,
+  );
+}

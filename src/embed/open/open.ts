@@ -1,0 +1,455 @@
+/**
+ * Opens a replicated state machine with SQLite log storage and the gRPC transport. To use another
+ * storage or transport, call `Node.open` directly.
+ *
+ * @module
+ */
+
+import { checkOptionNames, type OptionNames, pickOptions } from "../../base/option_names.ts";
+import type { MetricsRegistry } from "../monitor/mod.ts";
+import { requireRestored } from "../../node/backup/data_directory.ts";
+import { SHARED_OPTIONS } from "../../node/contract/option_names.ts";
+import {
+  type Codec,
+  type DurableStateMachine,
+  type Member,
+  namedMembers,
+  Node,
+  type NodeOptions,
+  type Placement,
+  type RegionOptions,
+  type ReplicaId,
+  type StateMachine,
+} from "../../node/mod.ts";
+import { checkInteger, ConfigError, type Logger } from "../../raft/mod.ts";
+import { SqliteNodeStorage } from "../../storage/sqlite/mod.ts";
+import { isLocal } from "../../transport/address.ts";
+import type { Transport } from "../../transport/contract.ts";
+import { GrpcTransport, type TlsOptions } from "../../transport/grpc/mod.ts";
+import { namedReplica, placeByName } from "./names.ts";
+import { type AdminPort, Monitoring } from "./monitoring.ts";
+
+/**
+ * Upper bound on `commandBytesMax`. Larger commands can delay heartbeats, and an entry above the
+ * peer message limit cannot be replicated, which deposes the leader.
+ */
+const COMMAND_BYTES_BOUND = 16 * 1024 * 1024;
+
+/**
+ * Options for `open`, apart from the state machine. Includes the tuning options of `NodeOptions`.
+ */
+export interface OpenNodeOptions extends
+  Omit<
+    NodeOptions,
+    | "id"
+    | "cluster"
+    | "localOnly"
+    | "autoJoin"
+    | "storage"
+    | "transport"
+    | "regions"
+    | "replicas"
+    | "nodes"
+  > {
+  /**
+   * Member name of up to 253 characters, not all digits, such as a pod's. Node IDs are then assigned internally.
+   * Or a node ID: a positive integer that no other node of the cluster has ever used.
+   */
+  readonly id: number | string;
+  /** Cluster name, 1 to 128 characters. Must be the same on all nodes. */
+  readonly cluster: string;
+  /** Data directory, on a local file system. Created if missing. */
+  readonly data: string;
+  /**
+   * Peer addresses (`host:port`) of the initial members, by name or ID. Must be the same on all nodes. A
+   * node that is not listed waits until a member adds it with `Node.addLearner`.
+   */
+  readonly members: Readonly<Record<number | string, string>>;
+  /**
+   * Automatic membership: a node without data waits in `open` until it can join the cluster or
+   * replace its former self. Only `initCluster` creates the cluster. Requires names, and either
+   * `tls` with the `"flaredb"` trust model or `insecure`. Must be set on all nodes. See
+   * `docs/operations/membership.md`.
+   * @default false
+   */
+  readonly autoJoin?: boolean | undefined;
+  /** Interrupts `open` while a named node without data waits for its ID. */
+  readonly signal?: AbortSignal | undefined;
+  /**
+   * Peer address (`host:port`) to advertise to other nodes.
+   * @default this node's entry in `members`
+   */
+  readonly address?: string | undefined;
+  /**
+   * Address to bind, such as `0.0.0.0:7001` in a container.
+   * @default `address`
+   */
+  readonly listen?: string | undefined;
+  /**
+   * Mutual TLS between nodes. Required for non-loopback addresses unless `insecure` is set.
+   * @default no TLS
+   */
+  readonly tls?: TlsOptions | undefined;
+  /**
+   * Allows non-loopback peer traffic without TLS, and `autoJoin` without certificates that are bound
+   * to names. Any caller that the peer port accepts can then read and modify all data.
+   * @default false
+   */
+  readonly insecure?: boolean;
+  /**
+   * prom-client registry that exports the node's metrics until it stops, with the labels
+   * `raft_cluster` and `raft_node`.
+   * @default no metrics
+   */
+  readonly metrics?: MetricsRegistry | undefined;
+  /**
+   * Port for the `flaredb` CLI, health checks and metrics. See `@flaredb/raft/admin`.
+   * @default no admin port
+   */
+  readonly admin?: AdminPort | undefined;
+}
+
+/**
+ * Options for `open` with an in-memory state machine.
+ *
+ * @typeParam Command Command type: bytes, or the value type of the `commands` codec.
+ * @typeParam Result Return type of `apply`.
+ */
+export interface OpenOptions<Command = Uint8Array, Result = unknown> extends OpenNodeOptions {
+  /** The state machine to replicate. */
+  readonly machine: StateMachine<Command, Result>;
+  /**
+   * Command codec, such as `json()`.
+   * @default commands are raw bytes
+   */
+  readonly commands?: Codec<Command> | undefined;
+  /**
+   * Codec for results cached by client sessions.
+   * @default client sessions are disabled
+   */
+  readonly results?: Codec<Result> | undefined;
+}
+
+/** Options for `open` with a state machine that persists its own state. */
+export interface OpenDurableOptions<Result = unknown, Command = Uint8Array>
+  extends OpenNodeOptions {
+  /** The state machine to replicate. */
+  readonly machine: DurableStateMachine<Result, Command>;
+}
+
+/** The option names of `open`. */
+export const OPEN_OPTIONS: OptionNames<OpenOptions> = {
+  ...SHARED_OPTIONS,
+  data: true,
+  members: true,
+  autoJoin: true,
+  signal: true,
+  address: true,
+  listen: true,
+  tls: true,
+  insecure: true,
+  metrics: true,
+  admin: true,
+  machine: true,
+  commands: true,
+  results: true,
+};
+
+const {
+  initialNodes: _initialNodes,
+  autoJoin: _autoJoin,
+  signal: _signal,
+  ...COMMON_OPTIONS
+} = OPEN_OPTIONS;
+const MULTI_REGION_OPTIONS: OptionNames<OpenMultiRegionOptions> = {
+  ...COMMON_OPTIONS,
+  destroy: true,
+};
+
+/**
+ * Opens one node of a cluster that replicates a state machine.
+ *
+ * The node accepts proposals immediately. They wait until a quorum is running or, in a new cluster,
+ * until all initial members are. If the node was removed or has lost its data, `Node.stopped`
+ * reports a `BootstrapError`. A named node without data first waits for its ID, unless it is an
+ * initial member and `autoJoin` is off.
+ *
+ * The node owns the state machine and closes it when it stops or fails to open.
+ *
+ * Warnings about the runtime, file permissions, disk space and certificate expiry go to `logger`
+ * or, without one, to `process.emitWarning`.
+ *
+ * @throws ConfigError if an option is invalid. Errors from `SqliteNodeStorage.open` and `Node.open`
+ * are passed on.
+ * @throws BackupError `RESTORE_REQUIRED` if `data` holds an unfinished restore or recovery.
+ * @throws VersionError if `version` is too old to join the cluster, or the reason of `signal`.
+ * @throws ListenError if the admin port cannot be bound.
+ *
+ * @example A single-node cluster
+ * ```ts
+ * import { mkdtempSync } from "node:fs";
+ * import { tmpdir } from "node:os";
+ * import { open } from "@flaredb/raft";
+ *
+ * let sum = 0;
+ * const node = await open({
+ *   id: 1,
+ *   cluster: "sum",
+ *   data: mkdtempSync(`${tmpdir()}/raft-`),
+ *   members: { 1: "127.0.0.1:17391" },
+ *   machine: {
+ *     apply: (command) => sum += command[0],
+ *     snapshot: () => Uint8Array.of(sum),
+ *     restore: (state) => void (sum = state[0]),
+ *   },
+ * });
+ * const { result } = await node.propose(Uint8Array.of(5));
+ * if (result !== 5) throw new Error(`found ${result}`);
+ * await node.stop();
+ * ```
+ */
+export function open<Command = Uint8Array, Result = unknown>(
+  options: OpenOptions<Command, Result>,
+): Promise<Node<Command, Result>>;
+/** Opens one node of a cluster whose state machine persists its own state. */
+export function open<Result, Command = Uint8Array>(
+  options: OpenDurableOptions<Result, Command>,
+): Promise<Node<Command, Result>>;
+export function open(options: AnyOpenOptions): Promise<Node> {
+  return openWith(createGrpcTransport, options);
+}
+
+/** The options of either overload of `open`. */
+type AnyOpenOptions = OpenNodeOptions & Pick<RegionOptions, "commands" | "results"> & {
+  readonly machine: RegionOptions["machine"];
+};
+
+type TransportFactory = (options: ConstructorParameters<typeof GrpcTransport>[0]) => Transport;
+
+const createGrpcTransport: TransportFactory = (options) => new GrpcTransport(options);
+
+/** Implements `open` on the given transport. */
+export async function openWith(
+  createTransport: TransportFactory,
+  options: AnyOpenOptions,
+): Promise<Node> {
+  const { machine, commands, results } = options;
+  const prepared = await prepare(createTransport, options, OPEN_OPTIONS, (members, join) => ({
+    regions: [{ machine, commands, results, members, join }],
+  })).catch(async (error) => {
+    // Close the state machine as `Node.open` would, without masking the error.
+    await Promise.allSettled([Promise.resolve().then(() => machine.close?.())]);
+    throw error;
+  });
+  return await start(prepared);
+}
+
+/**
+ * Options for `openMultiRegion`. `members` lists the initial nodes of the cluster. An unlisted node
+ * joins through them. The others learn its address from `Node.addNode` or from a region's member
+ * list.
+ */
+export interface OpenMultiRegionOptions<
+  Command = Uint8Array,
+  Result = unknown,
+  Machine = StateMachine<Command, Result>,
+> extends Omit<OpenNodeOptions, "initialNodes" | "id" | "autoJoin" | "signal"> {
+  /** Node ID: a positive integer that no other node of the cluster has ever used. */
+  readonly id: number;
+  /**
+   * Opens a replica's state machine, for `Node.createRegion` and again at each start. It must be
+   * empty the first time. If it throws at a start, the other regions run; see `Node.summary`.
+   */
+  readonly machine: (replica: ReplicaId) => Machine | Promise<Machine>;
+  /**
+   * Command codec of in-memory state machines.
+   * @default commands are raw bytes
+   */
+  readonly commands?: Codec<Command> | undefined;
+  /**
+   * Result codec of in-memory state machines.
+   * @default client sessions are disabled
+   */
+  readonly results?: Codec<Result> | undefined;
+  /**
+   * Deletes a destroyed replica's data, for state machines that persist their own state. Called
+   * again at each start, so it must be idempotent.
+   */
+  readonly destroy?: ((replica: ReplicaId) => void | Promise<void>) | undefined;
+}
+
+/**
+ * Opens a node that hosts many regions (Raft groups), at first none. Add them with
+ * `Node.createRegion`, and pass `regionId` with each request. Idle regions send no messages. See
+ * `docs/guides/regions.md`, and `open` for errors and warnings.
+ *
+ * @example
+ * ```ts
+ * import { mkdtempSync } from "node:fs";
+ * import { tmpdir } from "node:os";
+ * import { openMultiRegion } from "@flaredb/raft";
+ *
+ * await using node = await openMultiRegion({
+ *   id: 1,
+ *   cluster: "tenants",
+ *   data: mkdtempSync(`${tmpdir()}/raft-`),
+ *   members: { 1: "127.0.0.1:17391" },
+ *   machine: ({ regionId }) => ({
+ *     apply: () => regionId,
+ *     snapshot: () => new Uint8Array(),
+ *     restore() {},
+ *   }),
+ * });
+ * await node.createRegion({ regionId: 7, members: [{ peerId: 1 }] });
+ * const { result } = await node.propose(Uint8Array.of(5), { regionId: 7 });
+ * if (result !== 7) throw new Error(`found ${result}`);
+ * ```
+ */
+export function openMultiRegion<Command = Uint8Array, Result = unknown>(
+  options: OpenMultiRegionOptions<Command, Result>,
+): Promise<Node<Command, Result>>;
+/** Opens a node that hosts many regions whose state machines persist their own state. */
+export function openMultiRegion<Result, Command = Uint8Array>(
+  options: OpenMultiRegionOptions<never, never, DurableStateMachine<Result, Command>>,
+): Promise<Node<Command, Result>>;
+export async function openMultiRegion(
+  options:
+    & Omit<
+      OpenMultiRegionOptions<never, never, RegionOptions["machine"]>,
+      "commands" | "results"
+    >
+    & Pick<RegionOptions, "commands" | "results">,
+): Promise<Node> {
+  const { machine, commands, results, destroy } = options;
+  if (typeof machine !== "function") {
+    throw new ConfigError("machine must be a function that returns a replica's state machine");
+  }
+  checkInteger("id", options.id, 1);
+  const open = async (replica: ReplicaId) => ({
+    machine: await machine(replica),
+    commands,
+    results,
+  });
+  const prepared = await prepare(createGrpcTransport, options, MULTI_REGION_OPTIONS, (members) => ({
+    regions: [],
+    replicas: { open, destroy },
+    nodes: Object.fromEntries(members.map(({ peerId, address }) => [peerId, address!])),
+    initialNodes: Object.keys(options.members).map(Number),
+  }));
+  return await start(prepared);
+}
+
+/** Opens the node and starts its monitoring. */
+async function start(
+  { monitoring, nodeOptions, opened }: Awaited<ReturnType<typeof prepare>>,
+): Promise<Node> {
+  const { storage, transport, replicas } = nodeOptions;
+  const node = await Node.open(nodeOptions);
+  opened.node = node;
+  try {
+    await monitoring.start({ node, storage, transport, isMultiRegion: replicas !== undefined });
+  } catch (error) {
+    await node.stop();
+    throw error;
+  }
+  return node;
+}
+
+/**
+ * Validates the options, creates the transport and opens the storage.
+ *
+ * @param names The accepted option names.
+ * @param hosted Returns the options for the node's regions.
+ */
+async function prepare(
+  createTransport: TransportFactory,
+  options: OpenNodeOptions,
+  names: object,
+  hosted: (
+    members: readonly Member[],
+    join: boolean,
+  ) => Pick<NodeOptions, "regions" | "replicas" | "nodes" | "initialNodes">,
+) {
+  checkOptionNames(options, names);
+  const { cluster, data, tls, insecure, listen, logger, admin } = options;
+  const { commandBytesMax = COMMAND_BYTES_BOUND } = options.limits ?? {};
+  checkInteger("limits.commandBytesMax", commandBytesMax, 1, COMMAND_BYTES_BOUND);
+  const localOnly = tls === undefined && !insecure;
+  if (localOnly && listen !== undefined && !isLocal(listen)) {
+    throw new ConfigError(
+      "listen must be a loopback address without TLS: current value is " +
+        `${listen}; set tls, or set insecure to allow plaintext`,
+    );
+  }
+  const replica = typeof options.id === "string" && /\D/.test(options.id)
+    ? namedReplica(options.id, options, localOnly)
+    : undefined;
+  const numbered = replica ? undefined : placeById(options);
+  const bindsNames = tls !== undefined && (tls.trust ?? "flaredb") === "flaredb";
+  if (options.autoJoin && !bindsNames && !insecure) {
+    throw new ConfigError(
+      "autoJoin would admit any caller of the peer port as a member: set tls with the " +
+        '"flaredb" trust model, which binds certificates to names, or set insecure',
+    );
+  }
+  // The storage rejects an invalid `data`.
+  if (typeof data === "string") requireRestored(data);
+  else if (replica) throw new ConfigError(`data must be a path: current value is ${String(data)}`);
+  const monitoring = new Monitoring(options);
+  const opened: { node?: Node } = {};
+  const transportOf = ({ nodeId: id, members }: Placement, logger?: Logger) => {
+    const names = replica && {
+      cluster,
+      members: namedMembers(members, () => opened.node),
+      isBarred: (name: string, nodeId: number) => opened.node?.isBarred(name, nodeId) ?? false,
+    };
+    return createTransport({
+      id,
+      cluster,
+      listen: listen ?? members.find(({ nodeId }) => nodeId === id)!.address!,
+      tls: tls && names ? { names, ...tls } : tls,
+      insecure: tls === undefined,
+      logger,
+    });
+  };
+  const placement = numbered ??
+    await placeByName(replica!, { ...options, hasTls: tls !== undefined }, transportOf);
+  const { nodeId: id, join } = placement;
+  const members = placement.members.map((member) =>
+    admin && member.nodeId === id ? { ...member, clientAddress: admin.address } : member
+  );
+  const transport = transportOf(placement, logger);
+  const storage = await SqliteNodeStorage.open({ id, cluster, data });
+  const nodeOptions = {
+    ...pickOptions(options, SHARED_OPTIONS),
+    id,
+    autoJoin: options.autoJoin ? replica : undefined,
+    localOnly,
+    storage,
+    transport,
+    ...hosted(members, join),
+    onStop: async () => {
+      await monitoring.stop();
+      await options.onStop?.();
+    },
+  } satisfies NodeOptions;
+  return { monitoring, nodeOptions, opened };
+}
+
+/** Returns the placement of a node whose options contain node IDs. */
+function placeById({ id, cluster, members, address, autoJoin }: OpenNodeOptions): Placement {
+  const nodeId = id as number;
+  checkInteger("id", nodeId, 1);
+  if (autoJoin) {
+    throw new ConfigError(
+      `autoJoin assigns node IDs, so id must be a name: current value is ${id}`,
+    );
+  }
+  const addresses = address === undefined ? members : { ...members, [id]: address };
+  if (addresses[id] === undefined) {
+    throw new ConfigError(`address is required because node ${id} is not an initial member`);
+  }
+  const list = Object.entries(addresses)
+    .map(([key, address]) => ({ peerId: Number(key), nodeId: Number(key), address }));
+  return { cluster, nodeId, members: list, join: !(id in members) };
+}

@@ -1,0 +1,381 @@
+/**
+ * The database file: connections, checkpoints and snapshots.
+ *
+ * A snapshot is streamed from the live files, because the driver's `backup` blocks the event loop
+ * on Deno and Bun and needs space for a copy. A read transaction that starts after a complete
+ * checkpoint blocks all others, so the main file is immutable and the WAL append-only until it ends.
+ * A snapshot that starts while another is open also includes the WAL frames committed so far.
+ *
+ * A WAL that has grown large meanwhile is checkpointed by a worker thread while writes continue.
+ *
+ * Format: `SQL1`, the sizes of the main file and the WAL (8 bytes each, big-endian), then both.
+ *
+ * @module
+ */
+
+import { closeSync, existsSync, fstatSync, fsyncSync, openSync, readSync, rmSync } from "node:fs";
+import type { FileHandle } from "node:fs/promises";
+import { dirname } from "node:path";
+import { DatabaseSync } from "node:sqlite";
+import {
+  createPrivateDatabase,
+  createPrivateFile,
+  databaseFilesCheck,
+  rewriteFile,
+  syncDirectory,
+} from "../../base/files.ts";
+import {
+  checkJournal,
+  closeBeforeReader,
+  journalSql,
+  PAGE_BYTES,
+  writeSettings,
+} from "../../base/sqlite.ts";
+import { type SnapshotChunks, StateMachineError } from "../../node/mod.ts";
+import { errorMessage } from "../../base/error_message.ts";
+import { DiskThread } from "../../base/disk_thread.ts";
+
+const MAGIC = 0x53514c31;
+const HEADER_BYTES = 20;
+const CHUNK_BYTES = 256 * 1024;
+const CACHE_BYTES = 16 * 1024 * 1024;
+/** WAL size that triggers a checkpoint. */
+const WAL_BYTES_MAX = 8 * 1024 * 1024;
+const WAL_HEADER_BYTES = 32;
+const WAL_FRAME_BYTES = 24 + PAGE_BYTES;
+/** Bytes of a received snapshot between syncs. One large sync would stall the Raft log's. */
+const SYNC_BYTES = 16 * 1024 * 1024;
+const SETTINGS = writeSettings({ synchronous: "normal", cacheBytes: CACHE_BYTES });
+const BEGIN_READ_SQL = "BEGIN; SELECT count(*) FROM sqlite_schema";
+/** A checkpoint in another thread may hold the write lock for an instant, to read the WAL index. */
+const THREAD_BUSY_SQL = "PRAGMA busy_timeout = 5000";
+
+/** A background checkpoint, which lasts until little of the WAL is left to copy. */
+interface CatchUp {
+  /** Never rejects. */
+  readonly ended: Promise<void>;
+  /** Whether writes must wait for the end. */
+  blocksWrites: boolean;
+  /** Set at the end: whether the files were pinned for the snapshots that started meanwhile. */
+  hasPinned?: boolean;
+}
+
+/** An open database in WAL mode. The caller must be its only writer. */
+export class DatabaseFile {
+  readonly writer: DatabaseSync;
+  readonly reader: DatabaseSync;
+  readonly #path: string;
+  /** Holds the read transaction while snapshots are open. */
+  readonly #pin: DatabaseSync;
+  /** Closed last, because closing a descriptor releases the process's POSIX locks on the file. */
+  readonly #main: number;
+  readonly #wal: number;
+  readonly #checkFiles: () => void;
+  readonly #closers: (() => void)[] = [];
+  #snapshots = 0;
+  #isPinned = false;
+  #thread: DiskThread | undefined;
+  #catchUp: CatchUp | undefined;
+  /** The error of a background checkpoint. */
+  #failure: unknown;
+  /** Size of the WAL when it was last synced during the open snapshots. */
+  #syncedWalBytes = 0;
+  #keepsWal = false;
+
+  /** Opens or creates the database, and makes its content durable. */
+  constructor(path: string) {
+    this.#path = path;
+    createPrivateDatabase(path);
+    if (existsSync(`${path}-wal`)) rewriteFile(`${path}-wal`);
+    try {
+      this.#main = this.#openDescriptor(path, "r");
+      const writer = this.writer = new DatabaseSync(path);
+      this.#closers.push(() => this.#keepsWal ? closeBeforeReader(writer, path) : writer.close());
+      this.run("PRAGMA busy_timeout = 0");
+      this.run(`PRAGMA page_size = ${PAGE_BYTES}`);
+      checkJournal(this.run(journalSql("wal")).map(Object.values), "wal");
+      for (const sql of SETTINGS) this.run(sql);
+      this.run(`PRAGMA journal_size_limit = ${WAL_BYTES_MAX}`);
+      this.run("SELECT count(*) FROM sqlite_schema");
+      // Windows can sync only through a writable descriptor.
+      this.#wal = this.#openDescriptor(`${path}-wal`, "r+");
+      this.#checkFiles = databaseFilesCheck(path);
+      this.reader = this.#openReader();
+      this.#pin = this.#openReader();
+      syncDirectory(dirname(path));
+    } catch (error) {
+      this.abandon();
+      throw error;
+    }
+  }
+
+  get isCheckpointDue(): boolean {
+    return fstatSync(this.#wal).size > WAL_BYTES_MAX;
+  }
+
+  /** Resolves when the background checkpoint has ended, if one is running. */
+  get caughtUp(): Promise<void> | undefined {
+    return this.#catchUp?.ended;
+  }
+
+  /** Returns a promise if the next write must wait for it. Throws if a checkpoint has failed. */
+  backpressure(): Promise<void> | undefined {
+    if (this.#failure !== undefined) throw this.#failure;
+    return this.#catchUp?.blocksWrites ? this.#catchUp.ended : undefined;
+  }
+
+  /** Runs a statement on the writable connection. */
+  run(sql: string): Record<string, unknown>[] {
+    return this.writer.prepare(sql).all();
+  }
+
+  /** Returns true if all commits are now durable in the main file. A reader can prevent that. */
+  checkpoint(mode: "PASSIVE" | "TRUNCATE"): boolean {
+    if (this.#failure !== undefined) throw this.#failure;
+    if (this.#catchUp !== undefined) return false;
+    this.#checkFiles();
+    // The WAL grows during a snapshot. Syncing or truncating all of it at once would block the
+    // event loop for long enough to cause an election, so both happen in steps.
+    const { size } = fstatSync(this.#wal);
+    if (this.#isPinned) {
+      if (size - this.#syncedWalBytes > WAL_BYTES_MAX) {
+        fsyncSync(this.#wal);
+        this.#syncedWalBytes = size;
+      }
+      return false;
+    }
+    this.#syncedWalBytes = 0;
+    this.run(`PRAGMA journal_size_limit = ${Math.max(WAL_BYTES_MAX, size - WAL_BYTES_MAX)}`);
+    const [{ busy, log, checkpointed }] = this.run(`PRAGMA wal_checkpoint(${mode})`);
+    return busy === 0 && log === checkpointed;
+  }
+
+  /** Streams the committed state. Returns undefined if another program's reader prevents it. */
+  snapshot(): SnapshotChunks | undefined {
+    let frames = 0;
+    if (this.#isPinned) {
+      const [{ busy, log, checkpointed }] = this.run("PRAGMA wal_checkpoint");
+      if (busy !== 0) return undefined;
+      // The next write may overwrite a WAL that is completely checkpointed.
+      if (log !== checkpointed) frames = Number(log);
+    } else if (!this.#pinFiles()) return undefined;
+    this.#snapshots++;
+    let isOpen = true;
+    const release = (): void => {
+      if (isOpen) this.#release();
+      isOpen = false;
+    };
+    const spare: Uint8Array[] = [];
+    const chunks = this.#read(
+      frames && WAL_HEADER_BYTES + frames * WAL_FRAME_BYTES,
+      spare,
+      release,
+      this.#catchUp,
+    );
+    return {
+      [Symbol.asyncIterator]: () => ({
+        next: () => chunks.next(),
+        return: () => {
+          // A generator that was never started does not run its `finally` block.
+          release();
+          return chunks.return();
+        },
+      }),
+      recycle: (chunk) => void (chunk.length === CHUNK_BYTES && spare.push(chunk)),
+    };
+  }
+
+  /**
+   * Runs `read` on a connection that sees the state as of the first chunk. It counts as a snapshot,
+   * so that others can start meanwhile. Chunks are empty until a background checkpoint has ended,
+   * which needs turns of the event loop.
+   *
+   * @throws StateMachineError if the database is closed, or another program's reader prevents it.
+   */
+  *view<Chunk>(read: (connection: DatabaseSync) => Iterable<Chunk>): Generator<Chunk | string> {
+    if (!this.#isPinned && !this.#pinFiles()) throw this.#pinError();
+    const catchUp = this.#catchUp;
+    this.#snapshots++;
+    let connection: DatabaseSync | undefined;
+    try {
+      if (catchUp === undefined) {
+        connection = new DatabaseSync(this.#path, { readOnly: true });
+        connection.exec(BEGIN_READ_SQL);
+      } else {
+        while (catchUp.hasPinned === undefined) yield "";
+        this.#checkOpen();
+        if (!catchUp.hasPinned) throw this.#pinError();
+      }
+      for (const chunk of read(connection ?? this.#pin)) {
+        yield chunk;
+        this.#checkOpen();
+      }
+    } finally {
+      connection?.close();
+      this.#release();
+    }
+  }
+
+  /**
+   * Blocks checkpoints, or else writes until the background checkpoint has ended and does so.
+   * Returns false if a reader prevents it.
+   */
+  #pinFiles(): boolean {
+    if (this.#catchUp !== undefined) return this.#catchUp.blocksWrites = true;
+    if (!this.checkpoint("PASSIVE")) return false;
+    this.#pin.exec(BEGIN_READ_SQL);
+    return this.#isPinned = true;
+  }
+
+  #pinError(): unknown {
+    return this.#failure ?? new StateMachineError(`another connection is reading ${this.#path}`);
+  }
+
+  #release(): void {
+    if (--this.#snapshots > 0 || !this.#isPinned || this.#closers.length === 0) return;
+    this.#pin.exec("COMMIT");
+    this.#isPinned = false;
+    if (fstatSync(this.#wal).size <= 2 * WAL_BYTES_MAX) return;
+    const { promise: ended, resolve } = Promise.withResolvers<void>();
+    const catchUp = this.#catchUp = { ended, blocksWrites: false };
+    void this.#runCatchUp(catchUp).then(resolve);
+  }
+
+  /** Repeats a background checkpoint until one is short, so that few frames were added during it. */
+  async #runCatchUp(catchUp: CatchUp): Promise<void> {
+    try {
+      this.#checkFiles();
+      this.run(THREAD_BUSY_SQL);
+      this.#thread ??= new DiskThread(this.#path, [THREAD_BUSY_SQL, ...SETTINGS]);
+      for (let position = 0, frames = Infinity; frames * WAL_FRAME_BYTES > WAL_BYTES_MAX;) {
+        // Before SQLite 3.51.3, a checkpoint that races with a WAL reset can corrupt the database.
+        // A reader excludes one or the other.
+        this.#pin.exec(BEGIN_READ_SQL);
+        const copied = await this.#thread.checkpoint() - position;
+        if (this.#closers.length === 0) return;
+        this.#pin.exec("COMMIT");
+        // The disk does not keep up with the writes.
+        if (copied > frames * 3 / 4) catchUp.blocksWrites = true;
+        [position, frames] = [position + copied, copied];
+      }
+      this.run("PRAGMA busy_timeout = 0");
+      this.#catchUp = undefined;
+      catchUp.hasPinned = this.#snapshots > 0 && this.#pinFiles();
+    } catch (error) {
+      if (this.#closers.length === 0) return;
+      this.#failure = new StateMachineError(errorMessage(error), { cause: error });
+    } finally {
+      this.#catchUp = undefined;
+      catchUp.hasPinned ??= false;
+    }
+  }
+
+  /** Closes the database. Open snapshots fail at their next chunk. Idempotent. */
+  close(): void {
+    this.#thread?.close();
+    this.#keepsWal ||= this.#failure !== undefined || this.#thread?.hasFailed === true;
+    while (this.#closers.length > 0) this.#closers.pop()!();
+  }
+
+  /** Closes the database after a failure, without a checkpoint. See `Connection.keepLog`. */
+  abandon(): void {
+    this.#keepsWal = true;
+    this.close();
+  }
+
+  async *#read(
+    walBytes: number,
+    spare: Uint8Array[],
+    release: () => void,
+    catchUp: CatchUp | undefined,
+  ): AsyncGenerator<Uint8Array, void> {
+    try {
+      if (catchUp !== undefined) await catchUp.ended;
+      this.#checkOpen();
+      if (catchUp?.hasPinned === false) throw this.#pinError();
+      const mainBytes = fstatSync(this.#main).size;
+      const header = new DataView(new ArrayBuffer(HEADER_BYTES));
+      header.setUint32(0, MAGIC);
+      header.setBigUint64(4, BigInt(mainBytes));
+      header.setBigUint64(12, BigInt(walBytes));
+      yield new Uint8Array(header.buffer);
+      for (const [file, size] of [[this.#main, mainBytes], [this.#wal, walBytes]]) {
+        for (let offset = 0; offset < size;) {
+          this.#checkOpen();
+          const chunk = spare.pop() ?? new Uint8Array(CHUNK_BYTES);
+          const read = readSync(file, chunk, 0, Math.min(CHUNK_BYTES, size - offset), offset);
+          if (read === 0) throw new StateMachineError(`${this.#path} shrank during a snapshot`);
+          offset += read;
+          yield chunk.subarray(0, read);
+        }
+      }
+    } finally {
+      release();
+    }
+  }
+
+  #checkOpen(): void {
+    if (this.#closers.length > 0) return;
+    throw new StateMachineError(`${this.#path} was closed or replaced during a snapshot`);
+  }
+
+  #openDescriptor(path: string, flags: "r" | "r+"): number {
+    const file = openSync(path, flags);
+    this.#closers.push(() => closeSync(file));
+    return file;
+  }
+
+  #openReader(): DatabaseSync {
+    const reader = new DatabaseSync(this.#path, { readOnly: true });
+    this.#closers.push(() => reader.close());
+    return reader;
+  }
+}
+
+/** Deletes a database with its WAL and shared memory file. */
+export function removeDatabase(path: string): void {
+  for (const suffix of ["-wal", "-shm", ""]) rmSync(path + suffix, { force: true });
+}
+
+/**
+ * Writes a snapshot to a new database and syncs it.
+ *
+ * @throws StateMachineError if the snapshot has the wrong format or length.
+ */
+export async function writeSnapshot(path: string, chunks: SnapshotChunks): Promise<void> {
+  const header = new Uint8Array(HEADER_BYTES);
+  const view = new DataView(header.buffer);
+  const files: FileHandle[] = [];
+  let [offset, synced, mainEnd, end] = [0, 0, Infinity, Infinity];
+  try {
+    for (const suffix of ["", "-wal"]) files.push(await createPrivateFile(path + suffix));
+    for await (const chunk of chunks) {
+      let at = 0;
+      while (offset < HEADER_BYTES && at < chunk.length) header[offset++] = chunk[at++];
+      if (offset === HEADER_BYTES) {
+        if (view.getUint32(0) !== MAGIC) {
+          throw new StateMachineError("the snapshot was not created by a SqliteMachine");
+        }
+        mainEnd = HEADER_BYTES + Number(view.getBigUint64(4));
+        end = mainEnd + Number(view.getBigUint64(12));
+      }
+      while (at < chunk.length) {
+        const isMain = offset < mainEnd;
+        const length = Math.min(chunk.length - at, isMain ? mainEnd - offset : Infinity);
+        const { bytesWritten } = await files[isMain ? 0 : 1].write(chunk, at, length);
+        at += bytesWritten;
+        offset += bytesWritten;
+      }
+      chunks.recycle?.(chunk);
+      if (offset - synced < SYNC_BYTES) continue;
+      await files[0].sync();
+      synced = offset;
+    }
+    if (offset !== end) {
+      throw new StateMachineError(`the snapshot has the wrong length: found ${offset} bytes`);
+    }
+    for (const file of files) await file.sync();
+  } finally {
+    for (const file of files) await file.close();
+  }
+}

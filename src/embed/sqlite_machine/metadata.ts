@@ -1,0 +1,61 @@
+/**
+ * Internal tables of `SqliteMachine`, which commit together with the application's tables.
+ *
+ * @module
+ */
+
+import type { DatabaseSync, StatementSync } from "node:sqlite";
+import { EMPTY_BLOB } from "../../base/sqlite.ts";
+import { type SessionRowChanges, StateMachineError } from "../../node/mod.ts";
+
+/** Replicated metadata of a `SqliteMachine`. */
+export interface Metadata {
+  lastApplied: number;
+  timeMs: number;
+  /** The cluster's SQLite build. Set by the first entry and by each migration. */
+  build?: string;
+  /** The SQLite build that computed the keys of this file's indexes. Not replicated. */
+  indexBuild?: string;
+  /** Fingerprints of the initial schema and of each applied migration. */
+  scripts: readonly string[];
+}
+
+/** Statements that create the internal tables. */
+export const METADATA_SCHEMA: readonly string[] = [
+  "CREATE TABLE _flaredb_state (format INTEGER PRIMARY KEY, json TEXT NOT NULL) WITHOUT ROWID",
+  "CREATE TABLE _flaredb_sessions (key TEXT PRIMARY KEY, value BLOB NOT NULL) WITHOUT ROWID",
+];
+
+/** Reads and writes the internal tables. */
+export class MetadataTables {
+  readonly #connection: DatabaseSync;
+  readonly #save: StatementSync;
+  readonly #putSession: StatementSync;
+  readonly #deleteSession: StatementSync;
+
+  constructor(connection: DatabaseSync) {
+    this.#connection = connection;
+    this.#save = connection.prepare("REPLACE INTO _flaredb_state VALUES (1, ?)");
+    this.#putSession = connection.prepare("REPLACE INTO _flaredb_sessions VALUES (?, ?)");
+    this.#deleteSession = connection.prepare("DELETE FROM _flaredb_sessions WHERE key = ?");
+  }
+
+  load(): Metadata {
+    const [row] = this.#connection.prepare("SELECT * FROM _flaredb_state").all();
+    if (row?.format === 1) return JSON.parse(String(row.json));
+    throw new StateMachineError(`unsupported database format ${row?.format}: upgrade this node`);
+  }
+
+  save(metadata: Metadata, sessions: SessionRowChanges = []): void {
+    this.#save.all(JSON.stringify(metadata));
+    for (const [key, value] of sessions) {
+      if (value === undefined) this.#deleteSession.all(key);
+      else this.#putSession.all(key, value.length === 0 ? EMPTY_BLOB : value);
+    }
+  }
+
+  sessionRows(): Map<string, Uint8Array> {
+    const rows = this.#connection.prepare("SELECT * FROM _flaredb_sessions").all();
+    return new Map(rows.map(({ key, value }) => [key as string, value as Uint8Array]));
+  }
+}

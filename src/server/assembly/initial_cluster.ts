@@ -1,0 +1,197 @@
+/**
+ * Derives the cluster ID and the node IDs of a new cluster from etcd's `--initial-*` settings.
+ *
+ * The IDs are derived only to create a data directory. Later starts read them from that directory,
+ * so a restore may keep the backup's cluster ID.
+ *
+ * @module
+ */
+
+import { createHash } from "node:crypto";
+import { isIP } from "node:net";
+import { ConfigError, type MemberRecord } from "../../raft/mod.ts";
+import {
+  type Endpoint,
+  endpointsOf,
+  isWildcard,
+  parseEndpoint,
+  socketOf,
+} from "../../transport/address.ts";
+import { advertised } from "./advertised.ts";
+
+/** etcd's settings that describe a new cluster. */
+export interface InitialClusterOptions {
+  /**
+   * Name of this member.
+   *
+   * @default {"default"}
+   */
+  readonly name?: string;
+  /**
+   * Initial members as `NAME=PEER-URL,…`, in any order.
+   *
+   * @default this member alone, at `initialAdvertisePeerUrls`
+   */
+  readonly initialCluster?: string;
+  /**
+   * Distinguishes clusters that have the same peer URLs.
+   *
+   * @default {"etcd-cluster"}
+   */
+  readonly initialClusterToken?: string;
+  /**
+   * Peer URLs of this member.
+   *
+   * @default those in `initialCluster`, or `http://localhost:2380`
+   */
+  readonly initialAdvertisePeerUrls?: readonly string[];
+}
+
+/** A member listed in `initialCluster`. */
+export interface InitialMember {
+  /** Position in the order of peer addresses, starting at 1. */
+  readonly nodeId: number;
+  /** Member name. */
+  readonly name: string;
+  /** Peer URLs, sorted. */
+  readonly peerUrls: readonly string[];
+  /** The peer URLs as a member address: separated by commas. */
+  readonly peer: string;
+}
+
+/** IDs and members of a new cluster. */
+export interface InitialCluster {
+  /** `etcd-` and 16 hexadecimal digits. */
+  readonly clusterId: string;
+  /** Node ID of this member. */
+  readonly nodeId: number;
+  /** All members by ascending node ID. */
+  readonly members: readonly InitialMember[];
+}
+
+/** Default member name, as in etcd. */
+export const DEFAULT_NAME = "default";
+
+/** Maximum number of members in `initialCluster`. */
+export const MEMBERS_MAX = 31;
+
+/** Default peer URL, as in etcd. */
+const DEFAULT_PEER_URL = "http://localhost:2380";
+
+/**
+ * Derives the IDs of a new cluster. As in etcd, they depend only on the peer URLs and the token.
+ * Members whose lists differ get different cluster IDs and reject each other, so two members can
+ * never disagree about a node ID.
+ *
+ * @throws ConfigError if the list is malformed, or does not match this member's name or URLs.
+ */
+export function resolveInitialCluster(options: InitialClusterOptions): InitialCluster {
+  const { name = DEFAULT_NAME, initialAdvertisePeerUrls: ownUrls } = options;
+  const list = options.initialCluster ??
+    (ownUrls ?? [DEFAULT_PEER_URL]).map((url) => `${name}=${url}`).join(",");
+  const members = parseInitialCluster(list);
+  const clusterId = clusterIdOf(members, options);
+  const self = members.find((member) => member.name === name);
+  if (self === undefined) {
+    throw new ConfigError(
+      `--name "${name}" is not listed in --initial-cluster: use one of ` +
+        members.map(({ name }) => name).join(", "),
+    );
+  }
+  const unlisted = ownUrls?.find((url) => {
+    const endpoint = parseUrl("--initial-advertise-peer-urls", url);
+    return !endpointsOf(self.peer).some((listed) => mayBeEqual(endpoint, listed));
+  });
+  if (unlisted !== undefined) {
+    throw new ConfigError(
+      `--initial-advertise-peer-urls has ${unlisted}, but --initial-cluster lists "${name}" at ` +
+        `${self.peerUrls.join(", ")}: correct --name or the URLs`,
+    );
+  }
+  return { clusterId, nodeId: self.nodeId, members };
+}
+
+/**
+ * Derives the IDs of the members in `initialCluster`, which need not include this one.
+ *
+ * @throws ConfigError if the list is malformed.
+ */
+export function listedCluster(
+  options: InitialClusterOptions & { readonly initialCluster: string },
+): Omit<InitialCluster, "nodeId"> {
+  const members = parseInitialCluster(options.initialCluster);
+  return { clusterId: clusterIdOf(members, options), members };
+}
+
+function clusterIdOf(members: readonly InitialMember[], options: InitialClusterOptions): string {
+  const sockets = members.map(({ peer }) => endpointsOf(peer).map(socketOf));
+  const inputs = [options.initialClusterToken ?? "etcd-cluster", sockets];
+  const hash = createHash("sha256").update(JSON.stringify(inputs)).digest("hex");
+  return `etcd-${hash.slice(0, 16)}`;
+}
+
+/**
+ * Returns the members as records for `RestoreOptions.members`, so that a restored member starts
+ * without `--initial-cluster`, as in etcd.
+ */
+export function memberRecords({ members }: Pick<InitialCluster, "members">): MemberRecord[] {
+  return members.map(({ nodeId, name, peer }) => ({
+    peerId: nodeId,
+    nodeId,
+    address: advertised(peer),
+    name,
+  }));
+}
+
+/**
+ * Parses `NAME=PEER-URL,…`. A member with several URLs repeats its name.
+ *
+ * @throws ConfigError if an entry is malformed or an address is repeated.
+ */
+function parseInitialCluster(list: string): InitialMember[] {
+  const entries = list.split(",").map((entry) => entry.trim()).filter(Boolean).map((entry) => {
+    const [, name, url] = /^([^=]*)=(.+)$/.exec(entry) ?? [];
+    if (name === undefined) {
+      throw new ConfigError(`--initial-cluster must be NAME=PEER-URL,…: got "${entry}"`);
+    }
+    const endpoint = parseUrl("--initial-cluster", url);
+    return { name, endpoint, socket: socketOf(endpoint) };
+  }).sort((a, b) => a.socket < b.socket ? -1 : 1);
+  if (entries.length === 0) throw new ConfigError("--initial-cluster must list a member");
+  const names = [...new Set(entries.map(({ name }) => name))];
+  if (names.length > MEMBERS_MAX) {
+    throw new ConfigError(
+      `--initial-cluster must list at most ${MEMBERS_MAX} members: got ${names.length}`,
+    );
+  }
+  for (const [at, { socket, endpoint: { host, port } }] of entries.entries()) {
+    if (socket === entries[at - 1]?.socket) {
+      throw new ConfigError(`--initial-cluster contains duplicate address ${socket}`);
+    }
+    if (names.length > 1 && (isWildcard(host) || port === 0)) {
+      throw new ConfigError(
+        `--initial-cluster contains ${socket}, which others cannot connect to: specify a ` +
+          "reachable host and port",
+      );
+    }
+  }
+  return names.map((name, position) => {
+    const peerUrls = entries.flatMap((entry) => entry.name === name ? entry.endpoint.text : []);
+    return { nodeId: position + 1, name, peerUrls, peer: peerUrls.join(",") };
+  });
+}
+
+function parseUrl(flag: string, url: string): Endpoint {
+  const endpoint = parseEndpoint(url);
+  if (endpoint?.isSecure !== undefined) return endpoint;
+  throw new ConfigError(
+    `a peer URL in ${flag} must be http://HOST:PORT, https://HOST:PORT or a unix or unixs URL: ` +
+      `got "${url}"`,
+  );
+}
+
+/** Whether two endpoints are equal, or could be if a host name resolves to the other's IP address. */
+function mayBeEqual(a: Endpoint, b: Endpoint): boolean {
+  return socketOf(a) === socketOf(b) ||
+    a.port !== undefined && a.port === b.port && (isIP(a.host) === 0) !== (isIP(b.host) === 0);
+}

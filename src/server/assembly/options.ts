@@ -1,0 +1,254 @@
+/**
+ * Server options, their defaults and validation.
+ *
+ * @module
+ */
+
+import { join } from "node:path";
+import type { EtcdApiOptions } from "../etcd/mod.ts";
+import { type CompactionOptions, NAME_LENGTH_MAX } from "../../node/mod.ts";
+import { checkInteger, ConfigError, SILENT_LOGGER } from "../../raft/mod.ts";
+import { endpointsOf, isLocal } from "../../transport/address.ts";
+import { withBoundPorts, withoutWildcards } from "./advertised.ts";
+import type { DashboardOptions } from "../dashboard/routes.ts";
+import { REQUEST_BYTES_BOUND, SERVER_DEFAULTS } from "./defaults.ts";
+import type { InitialClusterOptions } from "./initial_cluster.ts";
+import { checkSecurity, type ServerTls } from "./security.ts";
+
+/** ID and advertised addresses of a cluster member. */
+export interface ServerMember {
+  /** Node ID, a positive integer. */
+  readonly nodeId: number;
+  /**
+   * Advertised peer address: `host:port`, or up to 8 comma-separated URLs in the forms of
+   * `clientListen`. For the local node, port 0 stands for the bound port. If omitted, the stored
+   * address applies.
+   */
+  readonly peer?: string;
+  /**
+   * Name in the member list, up to 253 characters. Each member publishes its own when it starts.
+   *
+   * @default the stored name, or `node-<nodeId>`
+   */
+  readonly name?: string;
+  /**
+   * Advertised client address, in the same forms as `peer`. For the local node, defaults to the
+   * bound addresses of `clientListen`, without wildcards.
+   */
+  readonly client?: string;
+}
+
+/** Options for {@linkcode startEtcd}. */
+export interface EtcdOptions extends InitialClusterOptions, EtcdApiOptions {
+  /**
+   * Data directory, created if missing. Holds `raft.db`, `kv.db`, `lock.db` and `snapshots/`.
+   *
+   * @default a temporary directory, which `stop()` deletes
+   */
+  readonly data?: string;
+  /**
+   * Interval between corruption checks in milliseconds; 0 disables them. Each check reads the whole
+   * store on every member.
+   *
+   * @default {3600000}
+   */
+  readonly corruptCheckMs?: number;
+  /**
+   * Whether to bootstrap a new cluster, or to join an existing one after `member add`. Ignored if
+   * the member has data.
+   *
+   * @default {"new"}
+   */
+  readonly initialClusterState?: "new" | "existing";
+  /**
+   * Automatic membership: a member without data waits in `startEtcd` until it can join or replace
+   * its former self, regardless of `initialClusterState`. Only `flaredb init` or `initCluster`
+   * creates the cluster. Requires peer TLS with the `"flaredb"` trust model, or `insecureAutoJoin`.
+   * See `docs/operations/membership.md`.
+   *
+   * @default {false}
+   */
+  readonly autoJoin?: boolean;
+  /**
+   * Allows `autoJoin` without certificates that are bound to names. Any caller that the peer port
+   * accepts can then become a member, and read and modify all data.
+   *
+   * @default {false}
+   */
+  readonly insecureAutoJoin?: boolean;
+  /**
+   * Client URLs of this member in the member list.
+   *
+   * @default those of the client listeners
+   */
+  readonly advertiseClientUrls?: readonly string[];
+  /**
+   * TLS configuration. Without it, a non-loopback address must be an `http://` URL.
+   *
+   * @default both ports use plaintext
+   */
+  readonly tls?: ServerTls;
+  /** Interrupts the search for the cluster to join. Has no effect once the server has started. */
+  readonly signal?: AbortSignal;
+  /**
+   * Peer listeners, in the forms of `clientListen`.
+   *
+   * @default this member's peer URLs, or a free port on loopback
+   */
+  readonly peerListen?: string | readonly string[];
+  /**
+   * Client listeners, which share one set of memory and connection limits. Each is one of:
+   *
+   * - `http://host:port` or `https://host:port`. Port 0 selects a free port.
+   * - `unix://path` or, with TLS, `unixs://path`. As in etcd, `unix:///run/a.sock` is absolute, and
+   *   `unix://a.sock`, `unix:a.sock` and `unix://localhost:2379` are in the working directory.
+   * - `host:port`, which uses TLS if it is configured.
+   *
+   * @default `advertiseClientUrls`, or a free port on loopback
+   */
+  readonly clientListen?: string | readonly string[];
+  /**
+   * Client listeners for the JSON gateway, health checks, metrics and the dashboard, in the forms and
+   * with the TLS settings of `clientListen`. They serve no gRPC and are not advertised. If there are
+   * any, `clientListen` serves only gRPC, as with etcd's `--listen-client-http-urls`.
+   *
+   * @default {[]}
+   */
+  readonly clientHttpListen?: readonly string[];
+  /**
+   * URLs of additional listeners that serve only `/metrics`, `/health`, `/livez` and `/readyz`.
+   * `https` and `unixs` use the client TLS settings.
+   *
+   * @default {[]}
+   */
+  readonly metricsListen?: readonly string[];
+  /**
+   * Rejects a membership change with etcd's `unhealthy cluster` unless this member has been
+   * connected for 5 seconds to enough voters for a quorum after the change.
+   *
+   * @default {true}
+   */
+  readonly strictReconfigCheck?: boolean;
+  /**
+   * Raft tick interval in milliseconds.
+   *
+   * @default {100}
+   */
+  readonly tickMs?: number;
+  /**
+   * Election timeout in ticks, randomized up to twice this value.
+   *
+   * @default {10}
+   */
+  readonly electionTick?: number;
+  /**
+   * Heartbeat interval in ticks.
+   *
+   * @default {1}
+   */
+  readonly heartbeatTick?: number;
+  /**
+   * Raft log compaction thresholds.
+   * @default those of `Node`
+   */
+  readonly compaction?: CompactionOptions;
+  /**
+   * Serves the dashboard at `/` on the client port if set, for example to `{}`.
+   *
+   * @default no dashboard
+   */
+  readonly ui?: DashboardOptions;
+}
+
+/** The IDs and members, which `identity.ts` determines from the options and the data directory. */
+export interface Identity {
+  /** ID of this node, which is listed in `members`. */
+  readonly nodeId: number;
+  readonly clusterId: string;
+  /** Members, including this node. After bootstrap, and with `join`, they only supply addresses. */
+  readonly members: readonly ServerMember[];
+  /** Whether a node without data joins an existing cluster. */
+  readonly join?: boolean;
+}
+
+/** The options of a member whose identity and data directory are known. */
+export type ServerOptions = EtcdOptions & Identity & { readonly data: string };
+
+type DefaultedOption = keyof typeof SERVER_DEFAULTS | "tls" | "logger";
+type ListenOption = "peerListen" | "clientListen" | "clientHttpListen" | "metricsListen";
+
+/**
+ * Server options with defaults applied. With auto-TLS, `tls.peer` and `tls.client` name the files
+ * to generate.
+ */
+export type ResolvedOptions =
+  & Omit<ServerOptions, ListenOption>
+  & Required<Pick<ServerOptions, DefaultedOption>>
+  & Record<ListenOption, readonly string[]>
+  & { readonly insecurePeer: boolean };
+
+/**
+ * Applies defaults and validates the addresses. Each component validates its remaining options.
+ *
+ * @throws ConfigError if this node is not listed, or an address is malformed or unprotected.
+ */
+export function resolveOptions(options: ServerOptions): ResolvedOptions {
+  const self = options.members.find(({ nodeId }) => nodeId === options.nodeId);
+  if (self === undefined) {
+    throw new ConfigError(`nodeId ${options.nodeId} is not listed in members`);
+  }
+  if (self.name !== undefined && (self.name === "" || self.name.length > NAME_LENGTH_MAX)) {
+    throw new ConfigError(`name must have 1 to ${NAME_LENGTH_MAX} characters: got "${self.name}"`);
+  }
+  const listeners = (name: ListenOption, fallback: string | readonly string[]) =>
+    endpointsOf(options[name] ?? fallback, name).map(({ text }) => text);
+  const peers = endpointsOf(
+    options.members.flatMap(({ peer }) => peer ?? []),
+    "A peer URL",
+  );
+  endpointsOf(options.members.flatMap(({ client }) => client ?? []), "advertiseClientUrls");
+  const listen = {
+    peerListen: listeners("peerListen", self.peer ?? []),
+    clientListen: listeners("clientListen", self.client ?? "127.0.0.1:2379"),
+    clientHttpListen: listeners("clientHttpListen", []),
+    metricsListen: listeners("metricsListen", []),
+  };
+  checkSecurity({ ...options, ...listen });
+  const { requestBytesMax = SERVER_DEFAULTS.requestBytesMax } = options;
+  checkInteger("requestBytesMax", requestBytesMax, 1, REQUEST_BYTES_BOUND);
+  const { client = withoutWildcards(listen.clientListen) } = self;
+  withBoundPorts(self.peer ?? [], listen.peerListen, listen.peerListen);
+  withBoundPorts(client ?? [], listen.clientListen, listen.clientListen);
+  return {
+    ...options,
+    ...listen,
+    members: options.members
+      .map((member) => member === self ? { ...self, client } : member)
+      .sort((a, b) => a.nodeId - b.nodeId),
+    // Choosing plaintext with an `http` URL also permits it for members that are added later.
+    insecurePeer: [...peers, ...endpointsOf(listen.peerListen)]
+      .some(({ text, isSecure }) => isSecure === false && !isLocal(text)),
+    tls: resolveAutoTls(options),
+    logger: options.logger ?? SILENT_LOGGER,
+    tickMs: options.tickMs ?? SERVER_DEFAULTS.tickMs,
+    electionTick: options.electionTick ?? SERVER_DEFAULTS.electionTick,
+    heartbeatTick: options.heartbeatTick ?? SERVER_DEFAULTS.heartbeatTick,
+    requestBytesMax,
+  };
+}
+
+/** Names the files of auto-TLS. As in etcd, configured files take precedence. */
+function resolveAutoTls({ tls = {}, data, logger }: ServerOptions): ServerTls {
+  const resolved = { ...tls, trust: tls.trust ?? "etcd" };
+  for (const port of ["peer", "client"] as const) {
+    if (!tls[`${port}Auto`]) continue;
+    if (tls[port] !== undefined) {
+      logger?.warn(`ignoring ${port} auto-TLS because a certificate is configured`);
+      resolved[`${port}Auto`] = false;
+      continue;
+    }
+    const path = (name: string) => join(data, "fixtures", port, name);
+    resolved[port] = { certificate: path("cert.pem"), privateKey: path("key.pem") };
+  }
+  return resolved;
+}

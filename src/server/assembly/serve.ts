@@ -1,0 +1,374 @@
+/**
+ * Server assembly: connects the Raft log, key-value store, peer transport and etcd API of one
+ * member.
+ *
+ * @module
+ */
+
+import { join } from "node:path";
+import { errorMessage } from "../../base/error_message.ts";
+import { makePrivateDirectory } from "../../base/files.ts";
+import { type ClusterMember, EtcdServer, RequestLatency, Tracing } from "../etcd/mod.ts";
+import { membershipOf, membersOf } from "../etcd/member/node_membership.ts";
+import { KV_FILE, type KvOutcome, KvStore } from "../kv/mod.ts";
+import { countersOf, DiskSpaceMonitor, warnOfEnvironment } from "../../embed/monitor/mod.ts";
+import { DashboardReport } from "../../proto/generated/raft.ts";
+import { namedMembers, Node } from "../../node/mod.ts";
+import type { Logger, RaftError } from "../../raft/mod.ts";
+import { SqliteNodeStorage } from "../../storage/sqlite/mod.ts";
+import { urlsOf } from "../../transport/address.ts";
+import type { TlsOptions } from "../../transport/grpc/mod.ts";
+import {
+  advertised,
+  ifBound,
+  publish,
+  warnOfSchemeMismatch,
+  warnOfUnreachable,
+  withBoundPorts,
+} from "./advertised.ts";
+import { type OpenCertificates, openCertificates } from "./certificates.ts";
+import { ElectionLog, ReportingTransport, reportOf } from "../dashboard/member_reports.ts";
+import { dashboardRoutes } from "../dashboard/routes.ts";
+import { ServerError } from "./errors.ts";
+import { autoJoinOf } from "./identity.ts";
+import { repeatedBootstrapError, toServerError } from "./membership.ts";
+import { type ResolvedOptions, resolveOptions, type ServerOptions } from "./options.ts";
+import { PeerProbe } from "./peer_probe.ts";
+import { describeListeners, describeTrust, unprotectedListeners } from "./security.ts";
+import { requireRestored } from "../../node/backup/data_directory.ts";
+import { walCorruption } from "../../embed/backup/verify.ts";
+
+/** Maximum bytes added to a client request when it is encoded as a Raft command. */
+const COMMAND_OVERHEAD_BYTES = 4096;
+
+/** Addresses and lifecycle of a running server. */
+export interface RunningServer {
+  /**
+   * Resolves with true once this member has caught up with a quorum and published its name, or with
+   * false if it stops first.
+   */
+  readonly ready: Promise<boolean>;
+  /** URLs of the client listeners with their bound ports, in the order of `clientListen`. */
+  readonly clientUrls: readonly string[];
+  /** URLs of the client HTTP listeners with their bound ports, in the order of `clientHttpListen`. */
+  readonly clientHttpUrls: readonly string[];
+  /** URLs of the peer listeners with their bound ports, in the order of `peerListen`. */
+  readonly peerUrls: readonly string[];
+  /** URLs of the metrics listeners with their bound ports, in the order of `metricsListen`. */
+  readonly metricsUrls: readonly string[];
+  /**
+   * Resolves with the fatal error if the server fails, or undefined after a clean shutdown. After a
+   * failure, call `stop()` to release the ports and files.
+   */
+  readonly stopped: Promise<RaftError | undefined>;
+  /** Stops accepting requests, then closes the node and its storage. Idempotent. */
+  stop(): Promise<void>;
+}
+
+/**
+ * Starts a member whose identity is known. Resolves once it is listening, possibly before a leader
+ * is elected. Throws the errors of `startEtcd`.
+ */
+export async function serve(serverOptions: ServerOptions): Promise<RunningServer> {
+  const options = resolveOptions(serverOptions);
+  const { logger } = options;
+  requireRestored(options.data);
+  makePrivateDirectory(options.data);
+  const { tls } = options;
+  const keys = [tls.peer, tls.peerClient, tls.client].flatMap((files) => files?.privateKey ?? []);
+  warnOfEnvironment([options.data, ...keys], logger);
+  let node: Node | undefined;
+  const certificates = await openCertificates(
+    options,
+    namedMembers(options.members, () => node),
+    (name, nodeId) => node?.isBarred(name, nodeId) ?? false,
+  );
+  const space = new DiskSpaceMonitor(options.data, logger);
+  try {
+    const opened = await openNode(options, certificates.peerTls, logger);
+    node = opened.node;
+    requireAddresses(node);
+    const own: OwnAddresses = {};
+    const etcd = await openApi(options, certificates, opened, space, own);
+    const bound = { peer: opened.transport.addresses(), ...etcd.addresses() };
+    Object.assign(own, boundAddresses(options, bound));
+    const stopping = new AbortController();
+    void node.stopped.then(() => stopping.abort());
+    logListeners(options, bound, certificates.cluster);
+    const { name, peer, client } = options.members.find(({ nodeId }) => nodeId === options.nodeId)!;
+    const stored = node.members().find(({ nodeId }) => nodeId === options.nodeId);
+    warnOfUnreachable({ peer, client: client ?? stored?.clientAddress }, logger);
+    const peerUrls = urlsOf(bound.peer, tls.peer !== undefined);
+    // `members` has the configured address, which the others do not dial until it is replicated.
+    const records = opened.storage.region(node.status().regionId)?.members().records;
+    const dialed = records?.find(({ nodeId }) => nodeId === options.nodeId) ?? stored;
+    if (node.members().length > 1) warnOfSchemeMismatch(dialed?.address, peerUrls, logger);
+    const published = { name, ...own, address: advertised(own.address) };
+    const ready = publish(node, published, stopping.signal);
+    // Tools that launch etcd wait for this log message.
+    void ready.then((isReady) => isReady && logger.info("ready to serve client requests"));
+    void ready.then(() => opened.probe.run(stopping.signal));
+    const stop = async () => {
+      stopping.abort();
+      space.stop();
+      await etcd.close();
+      await opened.node.stop();
+      certificates.close();
+    };
+    let lostData: ServerError | undefined;
+    void opened.foreignMember.then(async (nodeId) => {
+      if (stopping.signal.aborted) return;
+      lostData = repeatedBootstrapError(opened, nodeId, options);
+      // Clients must not mistake the empty store for their data. The owner's `stop()` reports errors.
+      if (lostData !== undefined) await stop().catch(() => {});
+    });
+    return {
+      ready,
+      clientUrls: urlsOf(bound.client, tls.client !== undefined),
+      clientHttpUrls: urlsOf(bound.http, tls.client !== undefined),
+      peerUrls,
+      metricsUrls: urlsOf(bound.metrics, tls.client !== undefined),
+      stopped: Promise.race([
+        opened.node.stopped.then((error) => lostData ?? toServerError(error, options)),
+        opened.store.failed,
+      ]),
+      stop,
+    };
+  } catch (error) {
+    space.stop();
+    await node?.stop();
+    certificates.close();
+    // Prefer the node's own fatal error, such as its removal, over the failure that it caused.
+    throw toServerError(await node?.stopped, options) ?? error;
+  }
+}
+
+/** Listen addresses with their bound ports. */
+type BoundAddresses = Readonly<Record<"peer" | "client" | "http" | "metrics", readonly string[]>>;
+
+/** This node's advertised addresses, where they depend on a bound port. */
+interface OwnAddresses {
+  address?: string;
+  clientAddress?: string;
+}
+
+function boundAddresses(options: ResolvedOptions, bound: BoundAddresses): OwnAddresses {
+  const { peer, client } = options.members.find(({ nodeId }) => nodeId === options.nodeId)!;
+  return {
+    address: withBoundPorts(peer ?? [], options.peerListen, bound.peer),
+    clientAddress: withBoundPorts(client ?? [], options.clientListen, bound.client),
+  };
+}
+
+/** Lists the members, with this node's bound addresses even before they are replicated. */
+function listMembers(node: Node, options: ResolvedOptions, own: OwnAddresses): ClusterMember[] {
+  const { peer, client } = options.tls;
+  return membersOf(node, options).map((member) => {
+    if (member.nodeId !== options.nodeId) return member;
+    // A wildcard peer address is listed, but never stored.
+    const given = options.members.find(({ nodeId }) => nodeId === options.nodeId)!.peer;
+    const address = own.address ?? (member.peerUrls.length === 0 ? given : undefined);
+    return {
+      ...member,
+      ...(address && { peerUrls: urlsOf(address, peer !== undefined) }),
+      ...(own.clientAddress && { clientUrls: urlsOf(own.clientAddress, client !== undefined) }),
+    };
+  });
+}
+
+function logListeners(options: ResolvedOptions, bound: BoundAddresses, cluster = "CLUSTER"): void {
+  const { tls, logger } = options;
+  const listen = {
+    peerListen: bound.peer,
+    clientListen: bound.client,
+    clientHttpListen: bound.http,
+  };
+  const exposed = unprotectedListeners({ ...options, ...listen, metricsListen: bound.metrics });
+  for (const text of exposed) logger.warn(`${text}: anyone who can reach it can connect`);
+  const trust = describeTrust(tls, cluster, bound.peer, [...bound.client, ...bound.http]);
+  if (trust !== undefined) logger.info(`TLS trust model ${trust}`);
+  if (bound.http.length > 0) {
+    logger.info(`serving HTTP clients on ${describeListeners(bound.http, tls, "client")}`);
+  }
+  if (bound.metrics.length > 0) {
+    logger.info(`serving metrics on ${describeListeners(bound.metrics, tls, "client")}`);
+  }
+  logger.info(
+    `serving clients on ${describeListeners(bound.client, tls, "client")}, ` +
+      `peers on ${describeListeners(bound.peer, tls, "peer")}`,
+  );
+}
+
+/** Open Raft node and the components it was assembled from. */
+interface Components {
+  readonly node: Node;
+  readonly store: KvStore;
+  readonly storage: SqliteNodeStorage;
+  readonly transport: ReportingTransport;
+  readonly elections: ElectionLog;
+  readonly probe: PeerProbe;
+  readonly requestLatency: RequestLatency;
+  readonly tracing: Tracing | undefined;
+  /** Resolves with the ID of the first caller from another cluster with the same ID. */
+  readonly foreignMember: Promise<number>;
+}
+
+async function openNode(
+  options: ResolvedOptions,
+  tls: TlsOptions | undefined,
+  logger: Logger,
+): Promise<Components> {
+  const { nodeId, clusterId } = options;
+  const transport = new ReportingTransport({
+    cluster: clusterId,
+    id: nodeId,
+    listen: options.peerListen,
+    ...(tls === undefined ? { insecure: true } : { tls }),
+    logger,
+  });
+  const foreignMember = new Promise<number>((resolve) => transport.onForeignMember(resolve));
+  const { storage, store } = await openData(options, transport, logger);
+  const members = options.members.map(({ nodeId, name, peer, client }) => ({
+    peerId: nodeId,
+    // A replica that loses its data finds its predecessor by name, even before that is published.
+    ...(options.autoJoin && { name }),
+    address: advertised(peer),
+    clientAddress: ifBound(client),
+  }));
+  const elections = new ElectionLog();
+  const tracing = await openTracing(logger);
+  const node = await Node.open({
+    id: nodeId,
+    cluster: clusterId,
+    storage,
+    transport: tracing?.transport(transport) ?? transport,
+    regions: [{ machine: store, members, join: options.join }],
+    autoJoin: options.autoJoin ? autoJoinOf(options) : undefined,
+    tickMs: options.tickMs,
+    electionTick: options.electionTick,
+    heartbeatTick: options.heartbeatTick,
+    compaction: options.compaction,
+    checkIntervalMs: options.corruptCheckMs,
+    limits: { commandBytesMax: options.requestBytesMax + COMMAND_OVERHEAD_BYTES },
+    observer: Object.assign(elections, tracing?.observer),
+    logger,
+  });
+  const requestLatency = new RequestLatency();
+  const components = { node, store, storage, transport, elections, requestLatency, tracing };
+  transport.report = () => reportOf(components);
+  node.serveReports(() => DashboardReport.encode(transport.report()));
+  return { ...components, foreignMember, probe: new PeerProbe(node, transport) };
+}
+
+/**
+ * Enables tracing if an OpenTelemetry SDK is already registered, for example by `node --import`.
+ */
+async function openTracing(logger: Logger): Promise<Tracing | undefined> {
+  if (!(Symbol.for("opentelemetry.js.api.1") in globalThis)) return undefined;
+  try {
+    return new Tracing(await import("@opentelemetry/api"));
+  } catch (error) {
+    logger.warn(`tracing is disabled: ${errorMessage(error)}`);
+  }
+}
+
+/** Opens the Raft log and the store. */
+async function openData(
+  options: ResolvedOptions,
+  transport: ReportingTransport,
+  logger: Logger,
+): Promise<{ storage: SqliteNodeStorage; store: KvStore }> {
+  const { nodeId, clusterId, data } = options;
+  let storage: SqliteNodeStorage | undefined;
+  try {
+    storage = await SqliteNodeStorage.open({
+      data,
+      cluster: clusterId,
+      id: nodeId,
+      checkpointBytes: checkpointLimits(nodeId).checkpointBytes,
+    });
+    return { storage, store: openStore(data, nodeId, logger) };
+  } catch (error) {
+    await storage?.close();
+    await transport.close();
+    throw error;
+  }
+}
+
+/**
+ * Requires the address of at least one other member, from storage or the options. One suffices,
+ * because the remaining addresses can be learned from the cluster.
+ */
+function requireAddresses(node: Node): void {
+  const others = node.members().filter(({ peerId }) => peerId !== node.status().peerId);
+  if (others.length === 0 || others.some(({ address }) => address !== undefined)) return;
+  throw new ServerError(
+    "PEER_ADDRESS_UNKNOWN",
+    `the address of peer ${others[0].peerId} is neither stored nor configured`,
+  );
+}
+
+/**
+ * Returns the WAL checkpoint thresholds of the log and the store: 3, 4 or 5 store commit batches,
+ * depending on the node ID. All members write the same data, so equal thresholds would stall them
+ * simultaneously. Staggering cuts p99 put latency by a sixth with 256 clients.
+ */
+function checkpointLimits(nodeId: number) {
+  const commits = 3 + nodeId % 3;
+  return { checkpointRows: commits * 4096, checkpointBytes: commits * 1024 * 1024 };
+}
+
+/**
+ * Opens the key-value store, with a warning if WAL corruption forces a replay from the Raft log.
+ */
+function openStore(data: string, nodeId: number, logger: Logger): KvStore {
+  const corruption = walCorruption(join(data, KV_FILE));
+  if (corruption !== undefined) {
+    logger.warn(`store: ${corruption}; later writes will be replayed from the Raft log`);
+  }
+  return KvStore.open({ directory: data, ...checkpointLimits(nodeId) });
+}
+
+async function openApi(
+  options: ResolvedOptions,
+  certificates: OpenCertificates,
+  components: Components,
+  space: DiskSpaceMonitor,
+  own: OwnAddresses,
+): Promise<EtcdServer> {
+  const { node, store, transport, requestLatency, tracing } = components;
+  const { hostNames } = options.tls;
+  const etcd = new EtcdServer({
+    ...options,
+    // The store is the node's only state machine, so every proposal yields a KvOutcome.
+    node: node as Node<Uint8Array, KvOutcome>,
+    store,
+    counters: () => countersOf({ ...components, certificates, space }),
+    durations: () => ({
+      etcd_disk_wal_fsync_duration_seconds: components.storage.commitDurations(),
+      etcd_disk_backend_commit_duration_seconds: store.commitDurations,
+    }),
+    peers: () => components.probe.peers(),
+    requestLatency,
+    ...(options.ui && { paths: dashboardRoutes(options.ui, options.clusterId, node, transport) }),
+    members: () => listMembers(node, options, own),
+    membership: membershipOf(node, {
+      ...options,
+      ...(options.strictReconfigCheck !== false && {
+        connectedMs: (nodeId) => transport.connectedMs(nodeId),
+      }),
+    }),
+    listen: options.clientListen,
+    httpListen: options.clientHttpListen,
+    tls: certificates.clientTls,
+    ...(hostNames && { hostNames }),
+    clusterIdentity: () => transport.identity,
+    tracing,
+    // A lease must outlast an election, as in etcd.
+    // As in etcd, a request may outlast an election.
+    requestTimeoutMs: 5_000 + 2 * Math.max(1_000, options.electionTick * options.tickMs),
+    leaseTtlMin: Math.max(2, Math.ceil(1.5 * options.electionTick * options.tickMs / 1000)),
+  });
+  await etcd.start();
+  return etcd;
+}

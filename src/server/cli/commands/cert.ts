@@ -1,0 +1,186 @@
+/**
+ * `flaredb cert`: generates a CA and certificates for clusters without their own PKI.
+ *
+ * @module
+ */
+
+import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { isIP } from "node:net";
+import { join } from "node:path";
+import type { Command } from "@commander-js/extra-typings";
+import type { CertificateAuthority, CertificateRequest, KeyPair } from "../../pki/ca.ts";
+import { clientCertificateName, nodeCertificateName } from "../../../transport/tls/mod.ts";
+import { examples, integer, nonEmpty } from "../common/command.ts";
+import { CommandFailedError, errorMessage, failureOf, UsageError } from "../common/errors.ts";
+import type { Terminal } from "../common/terminal.ts";
+
+const DAY_MS = 86_400_000;
+const DAYS_MAX = 36_500;
+const CA_DAYS_DEFAULT = 3650;
+const DAYS_DEFAULT = 365;
+const HOSTS_DEFAULT = "localhost,127.0.0.1,::1";
+const CLUSTER_HELP = "any name that all certificates of the cluster share, or `cluster` in " +
+  "`open` (required)";
+const KEY_MODE = 0o600;
+const CERTIFICATE_MODE = 0o644;
+
+/** Defines `flaredb cert`. */
+export function defineCert(command: Command, terminal: Terminal): void {
+  const group = command
+    .description(
+      "Generate a CA and TLS certificates. Private keys are readable only by their owner, " +
+        "and existing files are never overwritten. Each node needs ca.pem and its own " +
+        "certificate and key. Store ca.key separately: anyone who has it can join the " +
+        "cluster.",
+    )
+    .option("--dir <dir>", "certificate directory, created if missing", ".")
+    .addHelpText(
+      "after",
+      examples(
+        "flaredb cert ca --dir certs",
+        "flaredb cert node --dir certs --name a --cluster shop --hosts db1.example,10.0.0.1",
+        "flaredb cert client --dir certs --cluster shop --name alice",
+      ),
+    );
+  const print = (files: PairFiles) => terminal.out(`${files.certificate}\n${files.privateKey}\n`);
+  const issue = async (request: NamedRequest) =>
+    print(await makeCertificate(request, group.opts().dir));
+
+  group.command("ca")
+    .description("Generate a CA (ca.pem, ca.key)")
+    .option("--name <name>", "common name", "flaredb CA")
+    .option("--days <days>", "validity period", integer(1, DAYS_MAX), CA_DAYS_DEFAULT)
+    .action(async ({ name, days }) =>
+      print(await createCa(name, expiryAfter(days), group.opts().dir))
+    );
+
+  group.command("node")
+    .description("Issue a node's peer and server certificate (node-NAME.pem, node-NAME.key)")
+    .requiredOption(
+      "--name <name>",
+      "the member's --name, or its `id` in `open` (required)",
+      nonEmpty,
+    )
+    .requiredOption("--cluster <name>", CLUSTER_HELP, nonEmpty)
+    .option("--hosts <list>", "host names and IP addresses that clients connect to", HOSTS_DEFAULT)
+    .option("--days <days>", "validity period", integer(1, DAYS_MAX), DAYS_DEFAULT)
+    .action((flags) => issue(nodeRequest(flags)));
+
+  group.command("client")
+    .description("Issue a client certificate (NAME.pem, NAME.key)")
+    .requiredOption("--cluster <name>", CLUSTER_HELP, nonEmpty)
+    .option("--name <name>", "client name", "client")
+    .option("--days <days>", "validity period", integer(1, DAYS_MAX), DAYS_DEFAULT)
+    .action(({ cluster, name, days }) => {
+      if (name === "ca") throw new UsageError('--name "ca" is reserved for the CA');
+      const dnsNames = [clientCertificateName(cluster, name)];
+      const notAfter = expiryAfter(days);
+      return issue({ fileName: name, commonName: name, dnsNames, clientOnly: true, notAfter });
+    });
+}
+
+/** Certificate request with the base name of its output files. */
+interface NamedRequest extends CertificateRequest {
+  readonly fileName: string;
+}
+
+function nodeRequest(
+  flags: { name: string; cluster: string; hosts: string; days: number },
+): NamedRequest {
+  const name = nodeCertificateName(flags.cluster, flags.name);
+  const hosts = flags.hosts.split(",").map((host) => host.trim())
+    .filter((host) => host !== "");
+  return {
+    fileName: `node-${flags.name}`,
+    commonName: `node-${flags.name}`,
+    dnsNames: [name, ...hosts.filter((host) => isIP(host) === 0)],
+    ipAddresses: hosts.filter((host) => isIP(host) !== 0),
+    notAfter: expiryAfter(flags.days),
+  };
+}
+
+function expiryAfter(days: number): Date {
+  return new Date(Date.now() + days * DAY_MS);
+}
+
+/** Paths of a certificate and its private key. */
+interface PairFiles {
+  readonly certificate: string;
+  readonly privateKey: string;
+}
+
+async function createCa(
+  commonName: string,
+  notAfter: Date,
+  directory: string,
+): Promise<PairFiles> {
+  const files = newFiles(directory, "ca");
+  const { CertificateAuthority } = await import("../../pki/ca.ts");
+  const { keyPair } = await CertificateAuthority.create({ commonName, notAfter });
+  writePair(files, keyPair);
+  return files;
+}
+
+async function makeCertificate(request: NamedRequest, directory: string): Promise<PairFiles> {
+  const ca = await openCa(directory);
+  const files = newFiles(directory, request.fileName);
+  writePair(files, await ca.issue(request));
+  return files;
+}
+
+async function openCa(directory: string): Promise<CertificateAuthority> {
+  const { certificate, privateKey } = filesOf(directory, "ca");
+  let pair: KeyPair;
+  try {
+    pair = {
+      certificate: readFileSync(certificate, "utf8"),
+      privateKey: readFileSync(privateKey, "utf8"),
+    };
+  } catch (error) {
+    throw new CommandFailedError(
+      `cannot read the CA: ${errorMessage(error)}. Create it with \`flaredb cert ca\``,
+      { cause: error },
+    );
+  }
+  const { CertificateAuthority } = await import("../../pki/ca.ts");
+  return await CertificateAuthority.open(pair);
+}
+
+function filesOf(directory: string, name: string): PairFiles {
+  return {
+    certificate: join(directory, `${name}.pem`),
+    privateKey: join(directory, `${name}.key`),
+  };
+}
+
+/**
+ * Returns the paths for a new key pair.
+ *
+ * @throws CommandFailedError if either file exists.
+ */
+function newFiles(directory: string, name: string): PairFiles {
+  const files = filesOf(directory, name);
+  for (const path of [files.privateKey, files.certificate]) {
+    if (existsSync(path)) {
+      throw new CommandFailedError(`${path} already exists: remove it or use another --dir`);
+    }
+  }
+  return files;
+}
+
+/** Writes both the certificate and the key, or neither. Never overwrites a file. */
+function writePair({ certificate, privateKey }: PairFiles, pair: KeyPair): void {
+  const written: string[] = [];
+  const write = (path: string, text: string, mode: number): void => {
+    writeFileSync(path, text, { flag: "wx", mode });
+    written.push(path);
+  };
+  try {
+    mkdirSync(join(privateKey, ".."), { recursive: true, mode: 0o700 });
+    write(privateKey, pair.privateKey, KEY_MODE);
+    write(certificate, pair.certificate, CERTIFICATE_MODE);
+  } catch (error) {
+    for (const path of written) rmSync(path, { force: true });
+    throw failureOf("cannot write the certificate and key", error);
+  }
+}

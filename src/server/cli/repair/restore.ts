@@ -1,0 +1,183 @@
+/**
+ * `flaredb snapshot restore`: creates a data directory from a backup or an etcd snapshot.
+ *
+ * @module
+ */
+
+import { resolve } from "node:path";
+import { type Command, InvalidArgumentError, Option } from "@commander-js/extra-typings";
+import type { ImportProgress, RestoreOptions } from "../../../embed/backup/mod.ts";
+import { AlarmType } from "../../kv/model/mod.ts";
+import { ConfigError } from "../../../raft/mod.ts";
+import {
+  DEFAULT_NAME,
+  type InitialCluster,
+  memberRecords,
+  resolveInitialCluster,
+} from "../../assembly/initial_cluster.ts";
+import { examples, integer, nonEmpty, toInteger } from "../common/command.ts";
+import { failureOf, UsageError } from "../common/errors.ts";
+import { byteSize } from "../common/format.ts";
+import type { Terminal } from "../common/terminal.ts";
+import {
+  type BumpFlags,
+  bumpOf,
+  bumpOption,
+  markCompactedOption,
+  warnWithoutBump,
+} from "./revision_bump.ts";
+
+interface RestoreFlags extends BumpFlags {
+  readonly dataDir?: string;
+  readonly name?: string;
+  readonly initialCluster?: string;
+  readonly initialClusterToken?: string;
+  readonly initialAdvertisePeerUrls?: string;
+  readonly replayFrom?: string;
+  readonly toIndex?: number;
+  readonly toTime?: number;
+  readonly skipHashCheck?: boolean;
+  readonly walDir?: string;
+}
+
+/** Defines `flaredb snapshot restore`, which takes the options of `etcdutl snapshot restore`. */
+export function defineRestore(command: Command, terminal: Terminal): void {
+  command
+    .summary("Create a data directory from a snapshot")
+    .description(
+      "Create the data directory for one member, from a snapshot of FlareDB or of etcd 3.4 to " +
+        "3.7. Run this for every member with the same file, member list, replay target and " +
+        "revision bump. With automatic membership, run it for one member only, without a list. " +
+        "Membership is reset, and old members cannot connect. For a backup of an embedded " +
+        "state machine, the names are the `id` of `open`, and a token replaces its `cluster`.",
+    )
+    .argument("<file>", "snapshot file")
+    .option("--data-dir <dir>", "new data directory (default: NAME.etcd)", nonEmpty)
+    .option("--name <name>", `member name (default: ${DEFAULT_NAME})`, nonEmpty)
+    .option("--initial-cluster <list>", "members as NAME=PEER-URL,… (default: this member)")
+    .option("--initial-cluster-token <token>", "distinguishes clusters (default: etcd-cluster)")
+    .option("--initial-advertise-peer-urls <urls>", "peer URLs of this member")
+    .option(
+      "--replay-from <dir>",
+      "replay the log of this stopped member's data directory",
+      nonEmpty,
+    )
+    .option("--to-index <index>", "last index to replay (default: the whole log)", integer(1))
+    .option("--to-time <time>", "last time to replay, such as 2026-01-31T09:30:00.250Z", timeMs)
+    .option("--skip-hash-check", "accept an etcd snapshot whose SHA-256 is missing or wrong")
+    .addOption(bumpOption())
+    .addOption(markCompactedOption())
+    .addOption(new Option("--wal-dir <dir>").hideHelp())
+    .addOption(new Option("--initial-memory-map-size <bytes>").hideHelp())
+    .addHelpText(
+      "after",
+      examples("flaredb snapshot restore backup.db --name a --replay-from old --to-index 1041"),
+    )
+    .action((file, flags) => restore(flags, resolve(file), terminal));
+  // Scripts for etcdutl often give booleans a value, which commander does not parse.
+  const booleans = { "skip-hash-check": "skipHashCheck", "mark-compacted": "markCompacted" };
+  for (const [flag, name] of Object.entries(booleans)) {
+    for (const value of [true, false]) {
+      command.addOption(new Option(`--${flag}=${value}`).implies({ [name]: value }).hideHelp());
+    }
+  }
+}
+
+/** Parses an ISO 8601 time. It needs a zone, because members may restore in different ones. */
+function timeMs(text: string): number {
+  const value = /^\d{4}-.+T.+(Z|[+-]\d\d:\d\d)$/.test(text) ? Date.parse(text) : NaN;
+  if (value >= 0) return value;
+  throw new InvalidArgumentError("Expected a time with a zone, such as 2026-01-31T09:30:00Z.");
+}
+
+async function restore(flags: RestoreFlags, file: string, terminal: Terminal): Promise<void> {
+  if (flags.walDir) {
+    throw new UsageError("--wal-dir is not supported: remove it; the log is in the data directory");
+  }
+  const cluster = initialClusterOf(flags);
+  const data = resolve(flags.dataDir ?? `${flags.name ?? DEFAULT_NAME}.etcd`);
+  const bumpRevision = bumpOf(flags);
+  // Imported on demand, so that `snapshot save` does not load the storage engine.
+  const { openBackup, restoreBackup } = await import("../../../embed/backup/mod.ts");
+  // `restoreBackup` handles etcd snapshots, and reports unreadable files.
+  const backup = await openBackup(file, terminal.signal).catch(() => undefined);
+  if (backup?.format === "kv" && backup.regionId !== 1) {
+    throw new UsageError(
+      `the backup is of region ${backup.regionId}, but the server has only region 1: restore it ` +
+        "with `restoreBackup` in the application that created it",
+    );
+  }
+  const membership = backup === undefined || backup.format === "kv"
+    ? serverMembership(
+      cluster,
+      backup !== undefined && !flags.initialCluster && !flags.initialClusterToken,
+    )
+    : embeddedMembership(cluster, flags.initialClusterToken);
+  const { clusterId, index, format, alarms } = await restoreBackup({
+    ...membership,
+    file,
+    data,
+    bumpRevision,
+    replayFrom: flags.replayFrom,
+    toIndex: flags.toIndex,
+    toTimeMs: flags.toTime,
+    skipHashCheck: flags.skipHashCheck,
+    onProgress: progressPrinter(terminal),
+    signal: terminal.signal,
+  }).catch((error) => {
+    throw failureOf("cannot restore", error);
+  });
+  terminal.out(
+    `restored node ${membership.id} of cluster ${clusterId} in ${data}: its log ends at ` +
+      `index ${index}\n`,
+  );
+  warnWithoutBump(flags, format, terminal);
+  for (const { type } of alarms) {
+    terminal.error(
+      `warning: the snapshot has a ${type === AlarmType.corrupt ? "CORRUPT" : "NOSPACE"} alarm, ` +
+        "which blocks writes until `flaredb alarm disarm`\n",
+    );
+  }
+}
+
+type Membership = Pick<RestoreOptions, "id" | "cluster" | "voters" | "members">;
+
+function initialClusterOf(flags: RestoreFlags): InitialCluster {
+  try {
+    const initialAdvertisePeerUrls = flags.initialAdvertisePeerUrls?.split(",");
+    return resolveInitialCluster({ ...flags, initialAdvertisePeerUrls });
+  } catch (error) {
+    throw error instanceof ConfigError ? new UsageError(error.message) : error;
+  }
+}
+
+/** @param keepsId Whether the flags describe no cluster, so that the backup's ID stays. */
+function serverMembership(cluster: InitialCluster, keepsId: boolean): Membership {
+  const { clusterId, nodeId, members } = cluster;
+  return {
+    id: nodeId,
+    cluster: keepsId ? undefined : clusterId,
+    voters: members.map(({ nodeId }) => nodeId),
+    members: memberRecords(cluster),
+  };
+}
+
+/** Returns the membership for `open`, whose caller chooses the IDs and supplies the addresses. */
+function embeddedMembership({ nodeId, members }: InitialCluster, token?: string): Membership {
+  const voters = members.map(({ name }) => toInteger(name, 1, Number.MAX_SAFE_INTEGER) ?? name);
+  return { id: voters[nodeId - 1], cluster: token || undefined, voters };
+}
+
+/** Prints the import progress: in place on a TTY, otherwise one line for every 10%. */
+function progressPrinter(terminal: Terminal): (progress: ImportProgress) => void {
+  const step = terminal.errorIsTerminal ? 1 : 10;
+  let previous = "";
+  return ({ phase, bytes, totalBytes }) => {
+    const percent = Math.floor(100 * bytes / totalBytes / step) * step;
+    const verb = phase === "verify" ? "verifying" : "importing";
+    const line = `${verb} ${byteSize(totalBytes)}: ${percent} %`;
+    if (line === previous) return;
+    previous = line;
+    terminal.error(line + (terminal.errorIsTerminal && percent < 100 ? "\r" : "\n"));
+  };
+}

@@ -1,0 +1,93 @@
+/**
+ * `flaredb snapshot`: saves, restores and exports snapshots.
+ *
+ * @module
+ */
+
+import { resolve } from "node:path";
+import type { Command } from "@commander-js/extra-typings";
+import { saveBackup } from "../../../embed/backup/save.ts";
+import { BackupError } from "../../../node/backup/errors.ts";
+import { examples, nonEmpty } from "../common/command.ts";
+import { addCallOptions, type CallFlags, withClient } from "../common/endpoints.ts";
+import { failureOf, UsageError } from "../common/errors.ts";
+import { byteSize } from "../common/format.ts";
+import type { Terminal } from "../common/terminal.ts";
+import { defineRestore } from "./restore.ts";
+
+/** Defines `flaredb snapshot`. */
+export function defineSnapshot(command: Command, terminal: Terminal): void {
+  command
+    .description("Save, restore or export a snapshot.")
+    .addHelpText(
+      "after",
+      examples(
+        "flaredb snapshot save backup.db --endpoints 127.0.0.1:2379",
+        "flaredb snapshot restore backup.db --data-dir /var/lib/flaredb --name a \\",
+        "    --initial-cluster a=https://10.0.0.1:2380,b=https://10.0.0.2:2380,c=https://10.0.0.3:2380",
+        "flaredb snapshot export etcd.db --endpoints 127.0.0.1:2379",
+      ),
+    );
+
+  addCallOptions(command.command("save"))
+    .summary("Save a snapshot of a running member")
+    .description(
+      "Save a snapshot from the first available endpoint. The file appears only once it is " +
+        "complete and durable. `etcdctl snapshot save` produces the same file.",
+    )
+    .argument("<file>", "output file")
+    .option("--region <id>", "region to save, on a multi-region node")
+    .action((file, flags) => save(flags, resolve(file), terminal));
+
+  defineRestore(command.command("restore"), terminal);
+
+  addCallOptions(command.command("export"))
+    .summary("Save a snapshot in etcd's format")
+    .description(
+      "Write a file for `etcdutl snapshot restore` (etcd 3.4 to 3.7), with all revisions, " +
+        "leases, users and roles. Without --from, a snapshot of the first available endpoint is " +
+        "saved next to the file and deleted afterwards.",
+    )
+    .argument("<file>", "output file")
+    .option("--from <snapshot>", "convert this file from `flaredb snapshot save`", nonEmpty)
+    .action((file, flags) => exportForEtcd(flags, resolve(file), terminal));
+}
+
+async function save(
+  flags: CallFlags & { region?: string },
+  file: string,
+  terminal: Terminal,
+): Promise<void> {
+  const regionId = flags.region === undefined ? undefined : Number(flags.region);
+  if (regionId !== undefined && !(Number.isSafeInteger(regionId) && regionId > 0)) {
+    throw new UsageError(`--region must be a positive integer: got "${flags.region}"`);
+  }
+  const { bytes, index } = await withClient(
+    flags,
+    terminal,
+    (etcd) => saveBackup(etcd, file, { regionId }),
+  )
+    .catch(failTo("save"));
+  terminal.out(`saved ${byteSize(bytes)} in ${file}, as of index ${index}\n`);
+}
+
+async function exportForEtcd(
+  flags: CallFlags & { from?: string },
+  file: string,
+  terminal: Terminal,
+): Promise<void> {
+  const { exportEtcdSnapshot } = await import("../../../embed/backup/mod.ts");
+  const options = { signal: terminal.signal };
+  const exporting = flags.from === undefined
+    ? withClient(flags, terminal, (etcd) => exportEtcdSnapshot(etcd, file, options))
+    : exportEtcdSnapshot(resolve(flags.from), file, options);
+  const { bytes, revision } = await exporting.catch(failTo("export"));
+  terminal.out(`exported ${byteSize(bytes)} to ${file}, as of revision ${revision}\n`);
+}
+
+function failTo(action: string): (error: unknown) => never {
+  return (error) => {
+    const isSaved = error instanceof BackupError && error.code === "BACKUP_NOT_DURABLE";
+    throw isSaved ? error : failureOf(`cannot ${action} the snapshot`, error);
+  };
+}

@@ -1,0 +1,149 @@
+/**
+ * `flaredb storage dump`: prints a node's Raft state and log entries as text or JSON.
+ *
+ * @module
+ */
+
+import { Buffer } from "node:buffer";
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { timeOf } from "../../../embed/backup/mod.ts";
+import { decodeCommand, KV_FILE } from "../../kv/mod.ts";
+import { type DumpRecord, dumpStorage, type VerifyOptions } from "../../../storage/sqlite/mod.ts";
+import { EXIT_CODE } from "../common/errors.ts";
+import type { Terminal } from "../common/terminal.ts";
+
+/** Number of characters buffered before output is flushed. */
+const CHUNK_LENGTH = 64 * 1024;
+
+/** Prints the selected records. Verification problems go to stderr and result in exit code 1. */
+export function runDump(
+  data: VerifyOptions,
+  flags: { json?: boolean; region?: number; from?: number; to?: number; limit?: number },
+  terminal: Terminal,
+): number {
+  const write = flags.json ? jsonLine : textLine;
+  const isStore = existsSync(join(data.directory, KV_FILE));
+  let chunk = "";
+  let isValid = true;
+  const flush = (): void => {
+    terminal.out(chunk);
+    chunk = "";
+  };
+  const options = {
+    ...data,
+    regionId: flags.region,
+    from: flags.from,
+    to: flags.to,
+    limit: flags.limit,
+  };
+  try {
+    dumpStorage(options, (record) => {
+      if (record.kind === "problem") {
+        if (isValid) terminal.error(WARNING);
+        isValid = false;
+        terminal.error(problemLine(record) + "\n");
+      }
+      const line = write(
+        record.kind === "entry" ? annotated(withoutHashes(record), isStore) : record,
+      );
+      if (line !== undefined) chunk += line + "\n";
+      if (chunk.length >= CHUNK_LENGTH) flush();
+    });
+  } finally {
+    flush();
+  }
+  return isValid ? EXIT_CODE.ok : EXIT_CODE.failed;
+}
+
+const WARNING = "warning: verification failed, so this dump may be incomplete or " +
+  "out of date:\n";
+
+function problemLine({ problem, omitted }: Extract<DumpRecord, { kind: "problem" }>): string {
+  return `! ${problem}` + (omitted === 0 ? "" : `\n! … and ${omitted} more`);
+}
+
+/** Formats a record as JSON. Binary fields are base64-encoded and named accordingly. */
+function jsonLine(record: Printed): string {
+  if (record.kind === "entry") {
+    const { command, context, ...entry } = record;
+    return JSON.stringify({
+      ...entry,
+      commandBase64: base64(command),
+      contextBase64: context === undefined ? undefined : base64(context),
+    });
+  }
+  return JSON.stringify(
+    record,
+    (_name, value) => value instanceof Uint8Array ? { base64: base64(value) } : value,
+  );
+}
+
+/** Formats a record as text. Returns undefined for problems, which go only to stderr. */
+function textLine(record: Printed): string | undefined {
+  switch (record.kind) {
+    case "problem":
+      return undefined;
+    case "node":
+      return `node ${record.id} of cluster ${JSON.stringify(record.cluster)}, format ` +
+        `${record.formatVersion}`;
+    case "region": {
+      const { hardState, confState, members, truncatedIndex, lastIndex, snapshot } = record.state;
+      return `region ${record.regionId}: peer ${record.peerId}, term ${hardState.currentTerm}, ` +
+        `vote ${hardState.votedFor}, commit ${hardState.commitIndex}, ` +
+        `log ${truncatedIndex + 1}..${lastIndex}, snapshot ${snapshot?.index ?? "none"}, ` +
+        `configuration of index ${record.state.confStateIndex}: ${JSON.stringify(confState)}, ` +
+        `members ${JSON.stringify(members)}`;
+    }
+    case "entry": {
+      const { index, term, type, time, operation, command, context } = record;
+      const labels = [type !== "normal" && type, time, operation].filter(Boolean);
+      const line = `  ${[index, "term", term, ...labels, formatValue(command)].join(" ")}`;
+      return context === undefined || time ? line : `${line}, context ${formatValue(context)}`;
+    }
+    case "corrupt":
+      return `  CORRUPTED row in ${record.table}: ${record.row.map(formatValue).join(" ")}`;
+  }
+}
+
+function formatValue(value: string | number | Uint8Array | null): string {
+  if (!(value instanceof Uint8Array)) return String(value);
+  // Escape backslashes and all bytes outside printable ASCII in hexadecimal.
+  let text = "";
+  for (const byte of value) {
+    const plain = byte >= 0x20 && byte < 0x7f && byte !== 0x5c;
+    text += plain ? String.fromCharCode(byte) : `\\x${byte.toString(16).padStart(2, "0")}`;
+  }
+  return `"${text}" (${value.length} B)`;
+}
+
+type Entry = Extract<DumpRecord, { kind: "entry" }>;
+
+/** A record as it is printed. */
+type Printed =
+  | Exclude<DumpRecord, Entry>
+  | Entry & { readonly time?: string | undefined; readonly operation?: string | undefined };
+
+/** Adds the leader's time and, for the key-value store, the kind of command. */
+function annotated(entry: Entry, isStore: boolean): Printed {
+  const timeMs = timeOf(entry.context);
+  const isDecodable = isStore && entry.type === "normal" && entry.command.length > 0;
+  const kind = isDecodable ? decodeCommand(entry.command).kind : undefined;
+  return {
+    ...entry,
+    time: timeMs === 0 ? undefined : new Date(timeMs).toISOString(),
+    operation: kind === "rejected" ? undefined : kind,
+  };
+}
+
+/** Masks password hashes in a log entry, since they could be brute-forced offline. */
+function withoutHashes(entry: Entry): Entry {
+  const text = Buffer.from(entry.command).toString("latin1");
+  const hidden = text.replace(/(?<=\$2a\$\d\d\$)[./A-Za-z\d]{53}/g, "*".repeat(53));
+  if (hidden === text) return entry;
+  return { ...entry, command: Buffer.from(hidden, "latin1") };
+}
+
+function base64(bytes: Uint8Array): string {
+  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("base64");
+}

@@ -1,0 +1,16 @@
+/**
+ * A gRPC server on `node:http2` for untrusted clients. It enforces per-client resource limits and
+ * serves plain HTTP on the same port. The client's entry point is `client/mod.ts`.
+ *
+ * @module
+ */
+
+export { addressKey } from "./addresses.ts";
+export * from "./http_messages.ts";
+export { GRPC_SERVER_LIMITS, type GrpcServerLimits } from "./limits.ts";
+export { type CallCounts, newCallCounts, type ServerCounts, type Traffic } from "./call_counts.ts";
+export type { ServerTls } from "../../transport/net/listener.ts";
+export * from "./methods.ts";
+export { SMALL_REQUEST_BYTES, tooLargeStatus } from "./request_reader.ts";
+export { GrpcServer, type GrpcServerOptions, type ListenOptions } from "./server.ts";
+export * from "../../transport/net/status.ts";

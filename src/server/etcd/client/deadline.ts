@@ -1,0 +1,76 @@
+/**
+ * Deadline and cancellation helpers.
+ *
+ * @module
+ */
+
+import { clearTimeout, setTimeout } from "node:timers";
+import { setTimeout as sleep } from "node:timers/promises";
+import { abortable } from "../../../base/abortable.ts";
+import { LONGEST_TIMER_MS } from "../../../base/timers.ts";
+import { steadyNow } from "../../channel/mod.ts";
+import { GrpcStatus } from "../../../transport/net/status.ts";
+import { EtcdError } from "../protocol/errors.ts";
+
+/**
+ * Waits for an operation that another call started, possibly with a later deadline.
+ *
+ * @param deadline a time on the `steadyNow()` clock.
+ * @param name the operation, for the error message.
+ * @throws EtcdError `DEADLINE_EXCEEDED` at the deadline. The operation continues.
+ */
+export function awaitShared<Result>(
+  operation: Promise<Result>,
+  deadline: number,
+  name: string,
+): Promise<Result> {
+  return new Promise((resolve, reject) => {
+    const expire = (): void =>
+      reject(
+        new EtcdError({
+          status: GrpcStatus.DEADLINE_EXCEEDED,
+          reason: `timed out waiting for ${name}`,
+          endpoint: "the cluster",
+          mayHaveTakenEffect: false,
+          retryable: true,
+        }),
+      );
+    const timer = setTimeout(
+      expire,
+      Math.max(0, Math.min(deadline - steadyNow(), LONGEST_TIMER_MS)),
+    );
+    operation.finally(() => clearTimeout(timer)).then(resolve, reject);
+  });
+}
+
+/**
+ * Waits for a step that precedes a request and may be shared with other calls, such as a login.
+ *
+ * @throws EtcdError `CANCELLED` as soon as `signal` aborts. The step continues.
+ */
+export function unlessCancelled<Result>(
+  step: Promise<Result>,
+  signal: AbortSignal | undefined,
+): Promise<Result> {
+  return abortable(step, signal, cancelledError);
+}
+
+/** Waits for `ms` milliseconds, or until `signal` aborts. */
+export function pause(ms: number, signal: AbortSignal | undefined): Promise<void> {
+  return sleep(ms, undefined, { signal }).catch(() => {});
+}
+
+/** Throws `EtcdError` `CANCELLED` if `signal` has aborted. For calls with no write in flight. */
+export function throwIfCancelled(signal: AbortSignal | undefined): void {
+  if (signal?.aborted) throw cancelledError();
+}
+
+function cancelledError(): EtcdError {
+  return new EtcdError({
+    status: GrpcStatus.CANCELLED,
+    reason: "the call was cancelled",
+    endpoint: "the cluster",
+    mayHaveTakenEffect: false,
+    retryable: false,
+  });
+}

@@ -1,0 +1,22 @@
+/**
+ * The etcd client without the server, so that client-only programs start faster.
+ *
+ * @module
+ */
+
+export type { ConnectionProblem, ConnectionProblemKind } from "../../channel/mod.ts";
+export * from "../../../transport/net/status.ts";
+export { EtcdAuth } from "./auth.ts";
+export type { ApiMethod, MessageCodec } from "../protocol/methods.ts";
+export { AUTH_STATUS } from "../protocol/auth_statuses.ts";
+export * from "./client.ts";
+export * from "./options.ts";
+export { isEmbedded } from "../protocol/embedded.ts";
+export * from "../protocol/errors.ts";
+export { ETCD_STATUS_TEXTS, EtcdStatus, type EtcdStatusName } from "../protocol/statuses.ts";
+export { EtcdLeadership, EtcdLock, type LockOptions } from "./lock.ts";
+export * from "../protocol/member_id.ts";
+export * from "../protocol/messages.ts";
+export { EtcdSession, type SessionWrite } from "./session.ts";
+export { EtcdWatch } from "./watch.ts";
+export type { WatchEvent } from "../protocol/watch_codec.ts";

@@ -1,0 +1,33 @@
+/**
+ * An etcd v3 server over a replicated key-value store, and a small etcd client.
+ *
+ * @module
+ */
+
+export type { AutoCompactionOptions } from "./options.ts";
+export * from "./client/mod.ts";
+export { RequestLatency } from "./telemetry/request_latency.ts";
+export type { Histogram } from "../../base/histogram.ts";
+export { clusterIdNumber } from "./member/handlers.ts";
+export {
+  type Call,
+  type GrpcServerLimits,
+  type HttpHandler,
+  type HttpRequest,
+  type HttpResponse,
+  type ServerTls,
+} from "../client_port/mod.ts";
+export type { JwtOptions } from "./auth/jwt.ts";
+export { EtcdServer } from "./server.ts";
+export * from "./options.ts";
+export { type OpenTelemetry, type Span, Tracing } from "./telemetry/tracing.ts";
+export {
+  CertificateError,
+  CertificateFiles,
+  type CertificateFilesOptions,
+  type Certificates,
+  type CertificateSource,
+  type ClientCertificates,
+  type ClientCheck,
+  type TlsProtocol,
+} from "../../transport/tls/mod.ts";

@@ -1,0 +1,562 @@
+/**
+ * Options of `EtcdServer`, and the narrow node and store interfaces that it depends on.
+ *
+ * @module
+ */
+
+import { LONGEST_TIMER_MS } from "../../base/timers.ts";
+import { ETCD_VERSION, VERSION } from "../base/version.ts";
+import type { Histogram } from "../../base/histogram.ts";
+import { memoryBudget } from "../base/memory.ts";
+import type { GrpcServerLimits, HttpHandler, ServerTls } from "../client_port/mod.ts";
+import { IGNORE_VALUE_BYTES_DEFAULT, type KvOutcome, type KvStore } from "../kv/mod.ts";
+import type {
+  Divergence,
+  NodeSummary,
+  ReplicaCheck,
+  SessionPosition,
+  UpgradeBlocker,
+} from "../../node/mod.ts";
+import {
+  checkInteger,
+  type Logger,
+  type RaftLogEntry,
+  type Rebuild,
+  SILENT_LOGGER,
+} from "../../raft/mod.ts";
+import { listenEndpoints } from "../../transport/address.ts";
+import type { RequestLatency } from "./telemetry/request_latency.ts";
+import type { Counters, RebuildRequest, RebuiltReplica } from "./protocol/messages.ts";
+import type { JwtOptions } from "./auth/jwt.ts";
+import { SNAPSHOT_LOG_BYTES_DEFAULT } from "./services/snapshot_deadline.ts";
+import type { Tracing } from "./telemetry/tracing.ts";
+
+/** The node status fields that the server uses. */
+export interface ReplicatedNodeStatus {
+  /** Describes the members that bootstrap is waiting for. Undefined after bootstrap. */
+  readonly waitsFor?: string;
+  /** The reason why the node can never catch up with its leader, if there is one. */
+  readonly problem?: string;
+  /** The members known to differ from the others. */
+  readonly divergences?: readonly Divergence[];
+  /** The latest rebuild of each member. */
+  readonly rebuilds?: readonly Rebuild[];
+  /** ID of this node. */
+  readonly nodeId: number;
+  /** Raft peer ID of this node's replica. */
+  readonly peerId: number;
+  /** Node ID of the leader, or 0 if unknown. */
+  readonly leaderNodeId: number;
+  /** Application version that the member supports. */
+  readonly version?: number;
+  /** Agreed application version. */
+  readonly clusterVersion?: number;
+  /** The lowest versions to which the member can be rolled back. */
+  readonly rollbackLimit?: { readonly version: number; readonly machineVersion: number };
+  /** The members that hold back an upgrade. */
+  readonly upgradeBlockers?: readonly UpgradeBlocker[];
+  /** Current Raft term. */
+  readonly term: number;
+  /** Highest log index known to be committed. */
+  readonly commitIndex: number;
+  /** Index of the last entry in the local log. */
+  readonly lastIndex: number;
+  /** Last log index applied to the store. */
+  readonly lastApplied: number;
+  /** Peer IDs of the learners. */
+  readonly learners: readonly number[];
+  /** Number of proposals in flight, if known. */
+  readonly pendingProposals?: number;
+}
+
+/** Options common to all calls on the node. */
+export interface ReplicatedNodeCall {
+  /** Timeout in milliseconds. */
+  readonly timeoutMs?: number;
+}
+
+/** A node that replicates the store's commands. `Node` implements this interface. */
+export interface ReplicatedNode {
+  /** Replicates a command and resolves once the local store has applied it. */
+  propose(
+    command: Uint8Array,
+    options?: ReplicatedNodeCall & { readonly session?: SessionPosition },
+  ): Promise<{ readonly index?: number; readonly term: number; readonly result: KvOutcome }>;
+  /**
+   * Resolves once the local store has applied all writes acknowledged before this call or, if
+   * `waitForApply` is false, once a quorum has confirmed the leader.
+   */
+  read(options?: ReplicatedNodeCall & { readonly waitForApply?: boolean }): Promise<unknown>;
+  /** Returns log entries from `index` on, within `bytesMax` but at least one if any exists. */
+  logEntries(index: number, bytesMax: number): readonly RaftLogEntry[];
+  /** Sends a request to another member's `serveRequests` handler. */
+  request(nodeId: number, request: Uint8Array, timeoutMs: number): Promise<Uint8Array>;
+  /** Sets the handler for the requests of other members. The server calls this when it starts. */
+  serveRequests(handler: (request: Uint8Array) => Promise<Uint8Array>): void;
+  /**
+   * Transfers leadership and resolves once this node sees the target as leader. If absent,
+   * `Maintenance.MoveLeader` returns `UNIMPLEMENTED`.
+   */
+  transferLeader?(nodeId: number, options?: ReplicatedNodeCall): Promise<void>;
+  /** Compares the members. If absent, `Diagnostics.Check` returns `UNIMPLEMENTED`. */
+  checkReplicas?(options?: ReplicatedNodeCall): Promise<ReplicaCheck>;
+  /** Rebuilds a diverged member. If absent, `Diagnostics.Rebuild` returns `UNIMPLEMENTED`. */
+  rebuild?(
+    peerId: number,
+    options?: ReplicatedNodeCall & { readonly source?: number | undefined },
+  ): Promise<Rebuild>;
+  /** Returns the node's current status. */
+  status(): ReplicatedNodeStatus;
+  /** Returns further fields for the description of a backup. If absent, no log can be replayed onto it. */
+  lineage?(): object;
+  /** Opens a client session for `owner`. If absent, the Sessions service is disabled. */
+  openSessionId?(
+    options?: ReplicatedNodeCall & { readonly idleTimeoutMs?: number; readonly owner?: number },
+  ): Promise<string>;
+  /** Closes a client session if it belongs to `owner`. */
+  closeSessionId?(
+    id: string,
+    options?: ReplicatedNodeCall & { readonly owner?: number },
+  ): Promise<void>;
+}
+
+/** The part of `KvStore` that the server uses. Keys are accessible only through `as(caller)`. */
+export type ReadableStore = Pick<
+  KvStore,
+  | "as"
+  | "expectReads"
+  | "recoveryIndex"
+  | "authState"
+  | "revision"
+  | "size"
+  | "counts"
+  | "usage"
+  | "valueBytes"
+  | "isIndexFull"
+  | "logBytes"
+  | "lastApplied"
+  | "compactedRevision"
+  | "compacted"
+  | "alarms"
+  | "leases"
+  | "onLeaseChange"
+  | "onLogin"
+>;
+
+/** A cluster member, as input to `MemberList` responses. */
+export interface ClusterMember {
+  /** The member's node ID. */
+  readonly nodeId: number;
+  /** Human-readable member name. */
+  readonly name: string;
+  /** URLs on which the member accepts peer connections. */
+  readonly peerUrls: readonly string[];
+  /** URLs on which the member accepts client connections. */
+  readonly clientUrls: readonly string[];
+  /**
+   * Whether the member is a non-voting learner.
+   *
+   * @default false
+   */
+  readonly isLearner?: boolean;
+  /** Set during joint consensus if the member votes in only the old or the new configuration. */
+  readonly votesOnlyAmong?: "old" | "new";
+}
+
+/** A member to add to the cluster. */
+export interface NewMember {
+  /** The new member's peer URLs, separated by commas. */
+  readonly peerAddress: string;
+  /** Whether promotion is manual. If false, the member becomes a voter once it has caught up. */
+  readonly isLearner: boolean;
+  /** ID of the node that the new member replaces once it has caught up, if any. */
+  readonly replaces: number | undefined;
+}
+
+/**
+ * Membership changes, callable on any member. Each resolves once the change is in effect, or
+ * rejects with a node error whose code determines the client's gRPC status.
+ */
+export interface ClusterMembership {
+  /** Adds a member and resolves with its node ID, which has never been used before. */
+  add(member: NewMember, call: ReplicatedNodeCall): Promise<number>;
+  /** Promotes a learner to a voter. */
+  promote(nodeId: number, call: ReplicatedNodeCall): Promise<unknown>;
+  /** Removes a member. */
+  remove(nodeId: number, call: ReplicatedNodeCall): Promise<unknown>;
+  /** Changes a member's peer URLs, which are separated by commas. */
+  update(nodeId: number, peerAddress: string, call: ReplicatedNodeCall): Promise<unknown>;
+  /** Validates a peer URL. Returns the reason to reject it, or undefined if it is allowed. */
+  rejectPeer(url: string): string | undefined;
+}
+
+/** TLS settings of the client port. */
+export interface EtcdServerTls extends Omit<ServerTls, "checkClient"> {
+  /**
+   * With `"etcd"`, any client certificate from the CA is accepted, or, with `clientNames`, any that
+   * is valid for one of these host names or IP addresses.
+   *
+   * @default {"flaredb"}
+   */
+  readonly trust?: "flaredb" | "etcd";
+  /**
+   * Cluster name in client certificates.
+   *
+   * @default the cluster ID
+   */
+  readonly cluster?: string;
+  /**
+   * DNS subject alternative names to accept when client certificates are required. Names are
+   * lowercase, and a leading `*.` matches exactly one label. See also `trust`.
+   *
+   * @default `client-<name>.<cluster>.flaredb` for any name
+   */
+  readonly clientNames?: readonly string[];
+  /**
+   * Common names, one of which a required client certificate must also have.
+   *
+   * @default any common name
+   */
+  readonly clientCommonNames?: readonly string[];
+}
+
+/** Names of the duration histograms that a node can export in `/metrics`. */
+export type DurationName =
+  | "etcd_disk_wal_fsync_duration_seconds"
+  | "etcd_disk_backend_commit_duration_seconds";
+
+/** The connection to another member, for `/metrics`. Counts are cumulative. */
+export interface PeerMetrics {
+  /** The other member's node ID. */
+  readonly nodeId: number;
+  /** Whether this member is connected to it. */
+  readonly isActive: boolean;
+  /** Bytes of Raft messages and snapshots sent to it. */
+  readonly sentBytes: number;
+  /** Bytes of Raft messages and snapshots received from it. */
+  readonly receivedBytes: number;
+  /** Messages that could not be sent to it. */
+  readonly sendFailures: number;
+  /** Connections to it that were lost. */
+  readonly disconnects: number;
+  /** Round-trip times in seconds. */
+  readonly roundTrips: Histogram;
+}
+
+/** Retention policy for automatic history compaction. */
+export type AutoCompactionOptions =
+  /** Retains the revisions written in the last `retentionMs` milliseconds. */
+  | { readonly mode: "periodic"; readonly retentionMs: number }
+  /** Retains the latest `retentionRevisions` revisions. */
+  | { readonly mode: "revision"; readonly retentionRevisions: number };
+
+/** Limits and settings of the etcd API. */
+export interface EtcdApiOptions {
+  /**
+   * Maximum size of a write request in bytes, at most 32 MiB, identical on all members.
+   *
+   * @default 1.5 MiB, as in etcd
+   */
+  readonly requestBytesMax?: number;
+  /**
+   * Maximum size of a response that is built in memory: keys, values and 128 bytes per pair. Watch
+   * responses and unfiltered ranges in key order may be larger: they are streamed from the store.
+   *
+   * @default 64 MiB, or less if the process has less than 2 GiB
+   */
+  readonly responseBytesMax?: number;
+  /**
+   * Maximum total size in bytes of the values that one transaction rewrites with `ignoreValue`. The
+   * setting of the member that receives the request applies. Every member then blocks for a
+   * checkpoint of that size, 2 to 5 ms per MiB, which must stay below the election timeout.
+   *
+   * @default 32 MiB
+   */
+  readonly ignoreValueBytesMax?: number;
+  /**
+   * Size in bytes of the store's write-ahead log at which a client's backup is aborted. The log grows
+   * if the history is compacted during the backup. Its checkpoint blocks this member for 2 to 5 ms
+   * per MiB.
+   *
+   * @default 256 MiB
+   */
+  readonly backupWalBytesMax?: number;
+  /**
+   * Database size in bytes at which writes are rejected, like etcd's `--quota-backend-bytes`. 0
+   * means 2 GiB, and a negative value disables the quota.
+   *
+   * @default 0
+   */
+  readonly quotaBackendBytes?: number;
+  /**
+   * Retention policy for automatic history compaction.
+   *
+   * @default no automatic compaction
+   */
+  readonly autoCompaction?: AutoCompactionOptions;
+  /**
+   * Maximum number of operations in a transaction.
+   *
+   * @default 128, as in etcd
+   */
+  readonly txnOperationsMax?: number;
+  /**
+   * Limits on client connections, concurrent calls, memory and time.
+   *
+   * @default see `GrpcServerLimits`
+   */
+  readonly limits?: Omit<GrpcServerLimits, "messageBytesMax">;
+  /**
+   * Interval between progress notifications to idle watches that requested them, in milliseconds,
+   * at most 2^31 - 1.
+   *
+   * @default 600_000, as in etcd
+   */
+  readonly watchProgressMs?: number;
+  /**
+   * Auth token type: `"simple"` for random tokens replicated to all members, or JWT settings.
+   *
+   * @default "simple", as in etcd
+   */
+  readonly authToken?: "simple" | JwtOptions;
+  /**
+   * Idle time after which a simple token expires, in milliseconds.
+   *
+   * @default 300_000, as in etcd
+   */
+  readonly authTokenTtlMs?: number;
+  /**
+   * Destination of log messages.
+   *
+   * @default a silent logger
+   */
+  readonly logger?: Logger;
+}
+
+/** The components that `EtcdServer` serves, and its listeners. */
+export interface EtcdServerOptions extends EtcdApiOptions {
+  /** The Raft node that replicates writes and orders linearizable reads. */
+  readonly node: ReplicatedNode;
+  /** The local store that serves reads. */
+  readonly store: ReadableStore;
+  /** Cluster ID, from which the numeric ID in response headers is derived. */
+  readonly clusterId: string;
+  /** Returns the current cluster members. */
+  readonly members: () => readonly ClusterMember[];
+  /**
+   * Handles the Cluster service's membership calls.
+   *
+   * @default those calls return `UNIMPLEMENTED`
+   */
+  readonly membership?: ClusterMembership;
+  /**
+   * Listen addresses: `host:port`, or `http`, `https`, `unix` or `unixs` URLs. Port 0 selects a
+   * free port. An `http` or `unix` URL serves plaintext regardless of `tls`.
+   */
+  readonly listen: string | readonly string[];
+  /**
+   * Addresses that serve all HTTP routes and no gRPC. If there are any, `listen` serves only gRPC.
+   *
+   * @default {[]}
+   */
+  readonly httpListen?: readonly string[];
+  /**
+   * Addresses that serve only `/metrics`, `/health`, `/livez` and `/readyz`.
+   *
+   * @default {[]}
+   */
+  readonly metricsListen?: readonly string[];
+  /** TLS settings, or `"insecure"` for plaintext. */
+  readonly tls: EtcdServerTls | "insecure";
+  /**
+   * Request timeout in milliseconds, unless the client sets an earlier deadline. Time spent reading
+   * a large response does not count.
+   *
+   * @default 7_000
+   */
+  readonly requestTimeoutMs?: number;
+  /**
+   * Additional `Host` names to accept in plaintext HTTP requests. IP addresses, `localhost`, the
+   * members' client hosts, and this member's name and peer host are always accepted.
+   *
+   * @default []
+   */
+  readonly hostNames?: readonly string[];
+  /**
+   * Time in milliseconds, at most 2^31 - 1, after which a stalled `Maintenance.Snapshot` stream
+   * fails with `ABORTED`. Progress is measured in units of 512 KiB. An open snapshot can keep the
+   * store's write-ahead log and the Raft log from shrinking.
+   *
+   * @default 30_000
+   */
+  readonly snapshotStallMs?: number;
+  /**
+   * Minimum lease TTL in seconds; shorter TTLs are raised to it. Must outlast a leader election.
+   *
+   * @default 2, as in etcd
+   */
+  readonly leaseTtlMin?: number;
+  /**
+   * Returns a value that all members share and that changes with each bootstrap or restore. A JWT
+   * is valid only while it and `clusterId` are unchanged.
+   *
+   * @default only `clusterId` counts
+   */
+  readonly clusterIdentity?: () => string;
+  /**
+   * Time in milliseconds that calls in flight may continue after `close()`.
+   *
+   * @default 500
+   */
+  readonly closeGraceMs?: number;
+  /**
+   * Returns the counters for `Diagnostics.Counters` and `/metrics`.
+   *
+   * @default no counters
+   */
+  readonly counters?: () => Counters;
+  /**
+   * Returns duration histograms by their names in `/metrics`.
+   *
+   * @default no histograms
+   */
+  readonly durations?: () => Partial<Readonly<Record<DurationName, Histogram>>>;
+  /**
+   * Returns the connections to the other members, for `/metrics`.
+   *
+   * @default only the totals from `counters`
+   */
+  readonly peers?: () => readonly PeerMetrics[];
+  /**
+   * OpenTelemetry tracing of client calls.
+   *
+   * @default no tracing
+   */
+  readonly tracing?: Tracing;
+  /**
+   * Handlers for additional HTTP paths. If authentication is enabled, all but `/` require a user.
+   *
+   * @default {}
+   */
+  readonly paths?: Readonly<Record<string, HttpHandler>>;
+  /**
+   * Records the latency of KV requests while it is being polled.
+   *
+   * @default no recording
+   */
+  readonly requestLatency?: RequestLatency;
+  /**
+   * Version that `Maintenance.Status` reports.
+   *
+   * @default {@linkcode SERVER_VERSION}
+   */
+  readonly version?: string;
+}
+
+/**
+ * The implemented etcd version, with FlareDB's version as semver build metadata. Clients use it to
+ * detect features: Kubernetes requires 3.5.13 for watch progress requests. A prerelease such as
+ * `3.7.4-flaredb` would sort below 3.7.4, and etcd's client rejects a leading `v`.
+ */
+export const SERVER_VERSION: string = `${ETCD_VERSION}+flaredb.${VERSION}`;
+
+/** The etcd storage version reported to clients. */
+export const STORAGE_VERSION = "3.7.0";
+
+/** Bytes by which a gRPC message may exceed `requestBytesMax`, as in etcd. */
+export const FRAME_OVERHEAD_BYTES = 512 * 1024;
+
+/** Default of `responseBytesMax` when memory is plentiful. */
+export const RESPONSE_BYTES_DEFAULT = 64 * 1024 * 1024;
+
+/** Validated server options with defaults applied. */
+export type CheckedServerOptions =
+  & Required<
+    Omit<EtcdServerOptions, "membership" | "autoCompaction" | "tracing" | "requestLatency">
+  >
+  & Pick<EtcdServerOptions, "membership" | "autoCompaction" | "tracing" | "requestLatency">;
+
+/** The options of the services that do not depend on the key-value store. */
+export type MemberOptions =
+  & Pick<CheckedServerOptions, "clusterId" | "members" | "membership" | "version" | "logger">
+  & Pick<CheckedServerOptions, "counters" | "durations" | "listen" | "tls">
+  & Pick<CheckedServerOptions, "hostNames" | "requestTimeoutMs" | "snapshotStallMs">
+  & {
+    readonly node: Pick<
+      ReplicatedNode,
+      "read" | "status" | "transferLeader" | "checkReplicas" | "rebuild"
+    >;
+    /** The regions of a multi-region node, which has no leader or log of its own. */
+    readonly regions?: {
+      summary(): NodeSummary;
+      divergences(): Divergence[];
+      problems(): string[];
+      /** Checks every region until `call` is over. Returns the nodes with an unchecked replica. */
+      check(timeoutMs: number, call: { readonly isOver: boolean }): Promise<number[]>;
+      /** Rebuilds a node's replica of a region, or with 0, all its replicas that have stopped. */
+      rebuild(request: RebuildRequest, timeoutMs: number): Promise<RebuiltReplica[]>;
+    };
+  };
+
+/** Default timeouts of the client port and the admin port. */
+export const TIMEOUT_DEFAULTS = {
+  requestTimeoutMs: 7_000,
+  snapshotStallMs: 30_000,
+  closeGraceMs: 500,
+} as const;
+
+/**
+ * Validates server options and applies defaults.
+ *
+ * @throws ConfigError if a limit or the listen address is invalid.
+ */
+export function checkServerOptions(options: EtcdServerOptions): CheckedServerOptions {
+  const checked: CheckedServerOptions = {
+    ...options,
+    node: options.tracing?.node(options.node) ?? options.node,
+    requestBytesMax: options.requestBytesMax ?? 1.5 * 1024 * 1024,
+    responseBytesMax: options.responseBytesMax ?? memoryBudget(RESPONSE_BYTES_DEFAULT),
+    ignoreValueBytesMax: options.ignoreValueBytesMax ?? IGNORE_VALUE_BYTES_DEFAULT,
+    backupWalBytesMax: options.backupWalBytesMax ?? SNAPSHOT_LOG_BYTES_DEFAULT,
+    quotaBackendBytes: options.quotaBackendBytes ?? 0,
+    requestTimeoutMs: options.requestTimeoutMs ?? TIMEOUT_DEFAULTS.requestTimeoutMs,
+    txnOperationsMax: options.txnOperationsMax ?? 128,
+    limits: options.limits ?? {},
+    hostNames: options.hostNames ?? [],
+    httpListen: options.httpListen ?? [],
+    metricsListen: options.metricsListen ?? [],
+    snapshotStallMs: options.snapshotStallMs ?? TIMEOUT_DEFAULTS.snapshotStallMs,
+    watchProgressMs: options.watchProgressMs ?? 600_000,
+    leaseTtlMin: options.leaseTtlMin ?? 2,
+    clusterIdentity: options.clusterIdentity ?? (() => ""),
+    authToken: options.authToken ?? "simple",
+    authTokenTtlMs: options.authTokenTtlMs ?? 300_000,
+    closeGraceMs: options.closeGraceMs ?? TIMEOUT_DEFAULTS.closeGraceMs,
+    counters: options.counters ?? (() => ({})),
+    durations: options.durations ?? (() => ({})),
+    peers: options.peers ?? (() => []),
+    paths: options.paths ?? {},
+    logger: options.logger ?? SILENT_LOGGER,
+    version: options.version ?? SERVER_VERSION,
+  };
+  const limits = [
+    "requestBytesMax",
+    "responseBytesMax",
+    "ignoreValueBytesMax",
+    "backupWalBytesMax",
+    "requestTimeoutMs",
+    "txnOperationsMax",
+    "leaseTtlMin",
+    "authTokenTtlMs",
+    "closeGraceMs",
+  ] as const;
+  for (const name of limits) checkInteger(name, checked[name], 1);
+  checkInteger("snapshotStallMs", checked.snapshotStallMs, 1, LONGEST_TIMER_MS);
+  checkInteger("watchProgressMs", checked.watchProgressMs, 1, LONGEST_TIMER_MS);
+  const hasTls = options.tls !== "insecure";
+  listenEndpoints("listen", checked.listen, hasTls);
+  for (const name of ["httpListen", "metricsListen"] as const) {
+    for (const address of checked[name]) listenEndpoints(name, address, hasTls);
+  }
+  return checked;
+}

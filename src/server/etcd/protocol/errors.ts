@@ -1,0 +1,82 @@
+/**
+ * Errors thrown by the etcd server and client.
+ *
+ * @module
+ */
+
+import { RaftError } from "../../../raft/errors.ts";
+import type { ConnectionProblem } from "../../channel/mod.ts";
+import { GrpcStatus, grpcStatusName } from "../../../transport/net/status.ts";
+
+/**
+ * An endpoint that the client failed to connect to, with the cause.
+ * @ignore
+ */
+export interface UnreachableEndpoint extends ConnectionProblem {
+  /** The endpoint as passed to the client. */
+  readonly endpoint: string;
+}
+
+/** Constructor arguments of {@linkcode EtcdError}. */
+export interface EtcdErrorInit {
+  /** Numeric gRPC status code. */
+  readonly status: number;
+  /** Error message from the server or the connection. */
+  readonly reason: string;
+  /** The endpoint that was called. */
+  readonly endpoint: string;
+  /** Whether the write may have been applied, or may be applied later. */
+  readonly mayHaveTakenEffect: boolean;
+  /** Whether a retry, possibly on another endpoint, is safe and may succeed. */
+  readonly retryable: boolean;
+  /**
+   * Connection failure of each endpoint, if no endpoint was reachable.
+   *
+   * @default []
+   */
+  readonly unreachable?: readonly UnreachableEndpoint[];
+}
+
+/** Thrown when a call fails. `code` is the gRPC status name, such as `"UNAVAILABLE"`. */
+export class EtcdError extends RaftError {
+  /** Numeric gRPC status code. */
+  readonly status: number;
+  /** Error message from the server or the connection, such as `"etcdserver: no leader"`. */
+  readonly reason: string;
+  /** The last endpoint that was called. */
+  readonly endpoint: string;
+  /** Whether the write may have been applied, or may be applied later. False for reads. */
+  readonly mayHaveTakenEffect: boolean;
+  /** Whether a retry, possibly on another endpoint, is safe and may succeed. */
+  readonly retryable: boolean;
+  /** Connection failure of each endpoint if no endpoint was reachable; otherwise empty. */
+  readonly unreachable: readonly UnreachableEndpoint[];
+
+  /**
+   * Creates an error whose message names the endpoint and the reason.
+   * @internal
+   */
+  constructor(init: EtcdErrorInit) {
+    const outcome = init.mayHaveTakenEffect ? " (the write may have taken effect)" : "";
+    super(grpcStatusName(init.status), `${init.endpoint}: ${init.reason}${outcome}`);
+    this.status = init.status;
+    this.reason = init.reason;
+    this.endpoint = init.endpoint;
+    this.mayHaveTakenEffect = init.mayHaveTakenEffect;
+    this.retryable = init.retryable;
+    this.unreachable = init.unreachable ?? [];
+  }
+}
+
+/** Chooses the error to report after a retry: the later error, unless it is only a timeout. */
+export function mostInformativeError(earlier: EtcdError | undefined, later: EtcdError): EtcdError {
+  return later.status === GrpcStatus.DEADLINE_EXCEEDED ? earlier ?? later : later;
+}
+
+/** Thrown when the server cannot listen on its address. `cause` is the underlying error. */
+export class ListenError extends RaftError {
+  /** Creates an error with code `LISTEN`. */
+  constructor(address: string, cause: Error) {
+    super("LISTEN", `Cannot listen on ${address}: ${cause.message}`, { cause });
+  }
+}

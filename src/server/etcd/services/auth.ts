@@ -1,0 +1,154 @@
+/**
+ * The Auth service: users, roles and login. Changes are replicated like any write, with passwords
+ * replaced by their hashes.
+ *
+ * @module
+ */
+
+import { Buffer } from "node:buffer";
+import { type Call, CallRejection, GrpcStatus } from "../../client_port/mod.ts";
+import { type AuthChange, encodeCommand, MEMBER } from "../../kv/mod.ts";
+import type { Logger } from "../../../raft/mod.ts";
+import { AUTH_STATUS } from "../protocol/auth_statuses.ts";
+import { METHODS } from "../protocol/methods.ts";
+import {
+  hashPassword,
+  type LoginCredentials,
+  PASSWORD_BYTES_MAX,
+  verifyPassword,
+} from "../auth/passwords.ts";
+import type { AsyncMethods } from "../rpc/async_methods.ts";
+import { authLimit } from "../capacity/command_limits.ts";
+import type { CheckedServerOptions, ReadableStore } from "../options.ts";
+
+/** Maximum size of a user name, which must fit in an unauthenticated request. */
+export const USER_NAME_BYTES_MAX = 1024;
+
+/** Minimum interval between log lines about failed logins, in milliseconds. */
+const FAILURE_LOG_INTERVAL_MS = 10_000;
+
+/** Registers the methods of the Auth service. */
+export function addAuthMethods(
+  methods: AsyncMethods,
+  { store, logger }: CheckedServerOptions,
+): void {
+  const logFailure = failureLog(logger);
+  for (const [name, method] of Object.entries(METHODS.auth)) {
+    methods.add(method, async (request, call) => {
+      const change = await withoutPassword({ method: name, request } as AuthChange, call);
+      return {
+        header: await methods.propose(encodeCommand("auth", change, { limit: authLimit() }), call),
+      };
+    });
+  }
+  const add: AsyncMethods["add"] = (method, handle) =>
+    methods.add(method, async (message, call) => {
+      await methods.barrier(call);
+      return await handle(message, call);
+    });
+  add(METHODS.authStatus, () => {
+    const { isEnabled, revision } = store.authState;
+    return { header: methods.handlers.header(), enabled: isEnabled, authRevision: revision };
+  });
+  add(METHODS.authenticate, async (request, call) => {
+    const token = await logIn(request, call, methods, store);
+    if (token === undefined) {
+      logFailure(request.name, call.peer);
+      throw new CallRejection(AUTH_STATUS["login-failed"]);
+    }
+    return { header: methods.handlers.header(), token };
+  });
+  add(METHODS.userGet, ({ name }, call) => {
+    const { roles } = methods.storeOf(call).user(name);
+    return { header: methods.handlers.header(), roles };
+  });
+  add(METHODS.userList, (_request, call) => {
+    const users = methods.storeOf(call).userNames();
+    return { header: methods.handlers.header(), users };
+  });
+  add(METHODS.roleGet, ({ role }, call) => {
+    const permissions = methods.storeOf(call).permissionsOf(role);
+    return { header: methods.handlers.header(), permissions };
+  });
+  add(METHODS.roleList, (_request, call) => {
+    const roles = methods.storeOf(call).roleNames();
+    return { header: methods.handlers.header(), roles };
+  });
+}
+
+/** Returns a function that logs failed logins at a bounded rate. */
+function failureLog(logger: Logger): (name: string, peer: string) => void {
+  let [failures, loggedAt] = [0, -Infinity];
+  return (name, peer) => {
+    failures++;
+    if (performance.now() - loggedAt < FAILURE_LOG_INTERVAL_MS) return;
+    loggedAt = performance.now();
+    const user = JSON.stringify(name.slice(0, 64));
+    logger.warn(`authentication failed for user ${user} from ${peer} (${failures} since startup)`);
+  };
+}
+
+function invalid(problem: string): CallRejection {
+  return new CallRejection({ code: GrpcStatus.INVALID_ARGUMENT, details: `flaredb: ${problem}` });
+}
+
+function requireSize(what: string, text: string, bytesMax: number): void {
+  const bytes = Buffer.byteLength(text);
+  if (bytes > bytesMax) throw invalid(`the ${what} has ${bytes} bytes: use at most ${bytesMax}`);
+}
+
+/**
+ * Replaces the password in an auth change with its hash.
+ *
+ * @throws CallRejection if the password is missing, or it or the user name is too long.
+ */
+async function withoutPassword(change: AuthChange, call: Call): Promise<AuthChange> {
+  if (change.method !== "UserAdd" && change.method !== "UserChangePassword") return change;
+  const { name, password } = change.request;
+  if (password === "" && change.request.hashedPassword !== "") {
+    throw invalid("hashedPassword is not supported: send the password instead");
+  }
+  if (password === "" && change.method === "UserChangePassword") {
+    throw invalid("the new password is empty: send a password");
+  }
+  requireSize("name", name, USER_NAME_BYTES_MAX);
+  requireSize("password", password, PASSWORD_BYTES_MAX);
+  const hashedPassword = await hashPassword(password, call);
+  return { ...change, request: { ...change.request, password: "", hashedPassword } } as AuthChange;
+}
+
+/**
+ * Verifies a password and returns a token that is already valid on this member, or undefined if the
+ * credentials are wrong.
+ *
+ * @throws CallRejection if authentication is disabled or the member is overloaded.
+ */
+async function logIn(
+  credentials: LoginCredentials,
+  call: Call,
+  methods: AsyncMethods,
+  store: ReadableStore,
+): Promise<string | undefined> {
+  const { tokens } = methods.handlers.authenticator;
+  const { name } = credentials;
+  for (;;) {
+    const { isEnabled, revision } = store.authState;
+    if (!isEnabled) throw new CallRejection(AUTH_STATUS["auth-not-enabled"]);
+    // A user without a password is treated as unknown, so that the response reveals no names.
+    const storedHash = store.as(MEMBER).passwordOf(name) || undefined;
+    if (!await verifyPassword(credentials, storedHash, call)) return undefined;
+    try {
+      return await tokens.issue(
+        name,
+        revision,
+        // Propose as the member itself, so that a stale token on the call cannot fail the login.
+        (login) => methods.propose(encodeCommand("login", login), call, MEMBER),
+      );
+    } catch (error) {
+      // If the password changed during verification, verify it again.
+      const isStale = error instanceof CallRejection &&
+        error.status === AUTH_STATUS["login-failed"];
+      if (!isStale) throw error;
+    }
+  }
+}

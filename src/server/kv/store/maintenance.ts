@@ -1,0 +1,182 @@
+/**
+ * Background maintenance that runs in short time slices: physical compaction, defragmentation and
+ * state hashing.
+ *
+ * @module
+ */
+
+import { PAGE_BYTES } from "../../../base/sqlite.ts";
+import type { Clock } from "../../../node/contract/clock.ts";
+import type { DigestChunk } from "../../../node/contract/state_machine.ts";
+import type { LiveDatabase } from "./live_database.ts";
+import { checkRevision } from "../mvcc/range.ts";
+import { stateChunks } from "../verify/digest.ts";
+import { hashRecords, hashVersions } from "../verify/state_hash.ts";
+import type { KvHash } from "../model/types.ts";
+
+/** Time spent on maintenance per event loop turn, in milliseconds. */
+const SLICE_MS = 2;
+
+/** Pause between maintenance slices, in milliseconds. */
+const PAUSE_MS = 2;
+
+/** Estimated size of the modified pages at which a slice of compaction ends. */
+const SLICE_BYTES = 1024 * 1024;
+
+/** Pages released per defragmentation step. */
+const RELEASED_PAGES = 128;
+
+/** Schedules and runs a store's maintenance tasks. */
+export class Maintenance {
+  readonly #database: LiveDatabase;
+  readonly #clock: Clock;
+  #purging: Promise<void> | undefined;
+  /** Number of digests being read. The purge waits for them. */
+  #digests = 0;
+  /** Resolves when the most recently queued task finishes. */
+  #last: Promise<void> = Promise.resolve();
+
+  constructor(database: LiveDatabase, clock: Clock) {
+    this.#database = database;
+    this.#clock = clock;
+  }
+
+  /** Starts deleting compacted rows in the background, if any remain. */
+  wake(): void {
+    const tables = this.#database.writable;
+    if (tables === undefined || tables.purge.isDone || this.#purging !== undefined) return;
+    this.#purging = this.#purge().finally(() => this.#purging = undefined);
+  }
+
+  /** Resolves once all compacted rows are deleted, or the store is no longer open. */
+  async compacted(): Promise<void> {
+    for (;;) {
+      this.wake();
+      if (this.#purging === undefined) return;
+      await this.#purging;
+    }
+  }
+
+  /** Returns the currently free pages to the file system. */
+  defragment(): Promise<void> {
+    this.#database.expectAvailable("defragment");
+    return this.#enqueue(async () => {
+      // Fix the page count up front, so that the loop ends even if more pages keep being freed.
+      let left = this.#database.writable?.database.freePages ?? 0;
+      while (left > 0 && this.#database.writable !== undefined) {
+        let released = 0;
+        this.#database.change("defragment", ({ database }) => {
+          released = database.releasePages(RELEASED_PAGES);
+          // Moving a page also modifies the page that points to it.
+          return 2 * released * PAGE_BYTES;
+        });
+        if (released === 0 && !this.#database.isApplying) break;
+        left -= released;
+        await this.#pause();
+      }
+      this.#database.expectAvailable("defragment");
+      this.#database.flush();
+    });
+  }
+
+  /**
+   * Hashes all versions up to `revision` (0 for the latest).
+   *
+   * @throws KvReadError (as a rejection) if the revision is compacted or in the future.
+   */
+  hashVersions(revision: number): Promise<KvHash> {
+    this.#database.expectAvailable("hash");
+    return this.#enqueue(() =>
+      this.#database.withReader("hash", async (reader) => {
+        const { meta, versions } = this.#database.writable!;
+        checkRevision(revision, meta);
+        const { compactedRevision } = meta;
+        const last = revision === 0 ? meta.revision : revision;
+        const row = last === meta.revision ? undefined : versions.rowAt(last, meta.sequence);
+        return {
+          hash: await hashVersions(reader, row, this.#clock),
+          revision: last,
+          compactedRevision,
+        };
+      })
+    );
+  }
+
+  /** Returns the hash that the latest compaction has kept, if it was at `revision`. */
+  async compactionHash(revision: number): Promise<KvHash | undefined> {
+    this.#database.expectAvailable("hash");
+    await this.compacted();
+    this.#database.expectAvailable("hash");
+    const { lastHash } = this.#database.tables.purge;
+    return lastHash?.revision === revision ? lastHash : undefined;
+  }
+
+  /** Hashes all key versions, leases, alarms, users and roles. */
+  hashAll(): Promise<number> {
+    this.#database.expectAvailable("hash");
+    return this.#enqueue(() =>
+      this.#database.withReader("hash", async (reader) => {
+        return hashRecords(reader, await hashVersions(reader, undefined, this.#clock));
+      })
+    );
+  }
+
+  /** See `KvStore.digestChunks`. */
+  *digestChunks(): Generator<DigestChunk> {
+    const database = this.#database;
+    database.expectAvailable("hash");
+    const reader = database.guard("hash", () => database.openReader());
+    this.#digests++;
+    try {
+      const chunks = stateChunks(database.tables, reader);
+      for (;;) {
+        database.expectAvailable("hash");
+        const next = database.guard("hash", () => chunks.next());
+        if (next.done === true) return;
+        yield next.value;
+      }
+    } finally {
+      this.#digests--;
+      database.closeReader(reader);
+    }
+  }
+
+  /** Queues a full-database task. Tasks run one at a time, after any pending compaction. */
+  #enqueue<T>(task: () => Promise<T>): Promise<T> {
+    const result = this.#last.then(async () => {
+      await this.compacted();
+      // A batch in progress may contain a compaction, and so may one applied during any `await`.
+      while (this.#database.isApplying || this.#database.writable?.purge.isDone === false) {
+        await this.#pause();
+        await this.compacted();
+      }
+      return await task();
+    });
+    this.#last = result.then(() => {}, () => {});
+    return result;
+  }
+
+  /** Yields the event loop. Resumes between batches, so that long ones cannot starve maintenance. */
+  async #pause(): Promise<void> {
+    await new Promise<void>((resolve) => void this.#clock.after(PAUSE_MS, resolve));
+    await this.#database.applying;
+  }
+
+  async #purge(): Promise<void> {
+    for (;;) {
+      await this.#pause();
+      const tables = this.#database.writable;
+      if (tables === undefined || tables.purge.isDone) return;
+      if (this.#digests > 0) continue;
+      try {
+        this.#database.change("compact", ({ purge }) => {
+          this.#database.pinReaders();
+          return purge.run(this.#clock, SLICE_MS, SLICE_BYTES);
+        });
+      } catch {
+        // The store has failed and has already reported the error.
+        return;
+      }
+    }
+  }
+}

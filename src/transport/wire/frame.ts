@@ -1,0 +1,165 @@
+/**
+ * Codec for frames: batches of Raft messages from any number of regions (`Frame.messages` in
+ * `proto/raft_service.proto`). An invalid message does not invalidate the rest of its frame.
+ *
+ * Decoded byte arrays are views of the frame, because copying costs 1 µs per entry on V8, against
+ * 40 ns for the rest of decoding. A message that is much smaller than the frame's buffer is copied
+ * once, so that it does not retain the buffer ({@linkcode VIEW_SHARE}).
+ *
+ * @module
+ */
+
+import * as pb from "../../proto/generated/raft.ts";
+import { WireError } from "../../proto/mod.ts";
+import { ENTRIES_PER_MESSAGE_MAX } from "./message.ts";
+import {
+  decodeWithSignal,
+  NODE_REGION_ID,
+  nodeHeartbeat,
+  type RegionMessage,
+  withNamedSignal,
+} from "./signals.ts";
+import { lengthFieldSize, uintFieldSize } from "./sizes.ts";
+
+/** Maximum number of messages in a frame. */
+export const MESSAGES_PER_FRAME_MAX = 65_536;
+
+/** Maximum number of invalid messages in a frame before the whole frame is rejected. */
+export const REJECTED_PER_FRAME_MAX = 64;
+
+/**
+ * Maximum ratio of buffer size to message size for zero-copy decoding. Smaller messages are copied,
+ * which bounds the memory that a decoded message retains.
+ */
+export const VIEW_SHARE = 8;
+
+/** Messages below this size, such as heartbeats, are short-lived and never copied. */
+const COPY_BYTES_MIN = 64;
+
+const FRAME = pb.Frame.with({ strict: true, elementsMax: MESSAGES_PER_FRAME_MAX });
+const REGION_MESSAGE = pb.RegionMessage.with({ strict: true });
+
+/** Result of decoding a frame. */
+export interface DecodedFrame {
+  /** Valid messages, in frame order. */
+  readonly messages: readonly RegionMessage[];
+  /** One error per invalid message. */
+  readonly rejected: readonly WireError[];
+}
+
+/** Limits for decoding a frame. */
+export interface FrameLimits {
+  /**
+   * Maximum encoded size of one `eraftpb.Message`, in bytes.
+   *
+   * @default Infinity
+   */
+  readonly messageBytesMax?: number;
+}
+
+/** Encoded size of `RegionMessage.wallMs`: a tag and a double. */
+const WALL_MS_BYTES = 9;
+
+/**
+ * Returns a message's size within a frame, given its `messageWireSize`. For a message with a
+ * signal (`signals.ts`), it is an upper bound.
+ *
+ * @throws WireError `WIRE_INTEGER_RANGE` if the region ID is not an integer from 1 to 2^53-1.
+ */
+export function frameItemSize(regionId: number, messageBytes: number, wallMs?: number): number {
+  if (regionId === 0) throw invalidRegion("encode", 0);
+  return lengthFieldSize(
+    uintFieldSize("RegionMessage.regionId", regionId) + lengthFieldSize(messageBytes) +
+      (wallMs ? WALL_MS_BYTES : 0),
+  );
+}
+
+/**
+ * Encodes a frame of messages.
+ *
+ * @param allocate Allocates the output buffer.
+ * @throws WireError if a message is invalid or the count exceeds {@linkcode
+ * MESSAGES_PER_FRAME_MAX}.
+ */
+export function encodeFrame<Bytes extends Uint8Array = Uint8Array>(
+  items: readonly RegionMessage[],
+  allocate?: (length: number) => Bytes,
+): Bytes {
+  if (items.length > MESSAGES_PER_FRAME_MAX) throw tooManyMessages(items.length);
+  const messages = items.map((item) => {
+    if (item.regionId === 0) throw invalidRegion("encode", 0);
+    return withNamedSignal(item);
+  });
+  return FRAME.encode({ messages }, allocate) as Bytes;
+}
+
+/**
+ * Decodes a frame of messages. The result holds views of `bytes`, which must not be modified.
+ *
+ * @throws WireError if the frame is malformed, contains a hello, or exceeds {@linkcode
+ * MESSAGES_PER_FRAME_MAX} or {@linkcode REJECTED_PER_FRAME_MAX}, or if its messages together exceed
+ * {@linkcode ENTRIES_PER_MESSAGE_MAX}.
+ */
+export function decodeFrame(bytes: Uint8Array, limits: FrameLimits = {}): DecodedFrame {
+  const messageBytesMax = limits.messageBytesMax ?? Infinity;
+  const messages: RegionMessage[] = [];
+  const rejected: WireError[] = [];
+  const frame = FRAME.decode(bytes);
+  if (frame.hello !== undefined) throw unexpectedHello();
+  let entries = 0;
+  for (const item of frame.messages) {
+    const copy = item.length >= COPY_BYTES_MIN && item.length < item.buffer.byteLength / VIEW_SHARE;
+    try {
+      messages.push(decodeRegionMessage(copy ? item.slice() : item, messageBytesMax));
+      entries += messages[messages.length - 1].message.entries.length;
+    } catch (error) {
+      if (!(error instanceof WireError) || rejected.length >= REJECTED_PER_FRAME_MAX) throw error;
+      rejected.push(error);
+    }
+    if (entries > ENTRIES_PER_MESSAGE_MAX) {
+      const text = `Cannot decode a frame of more than ${ENTRIES_PER_MESSAGE_MAX} entries`;
+      throw new WireError("WIRE_LIMIT", text);
+    }
+  }
+  return { messages, rejected };
+}
+
+function decodeRegionMessage(bytes: Uint8Array, messageBytesMax: number): RegionMessage {
+  const item = REGION_MESSAGE.decode(bytes);
+  const wallMs = item.wallMs !== 0 && Number.isFinite(item.wallMs) ? item.wallMs : undefined;
+  if (item.nodeHeartbeat !== undefined) return withClock(nodeHeartbeat(item.nodeHeartbeat), wallMs);
+  const { regionId, message } = item;
+  if (regionId === 0 || regionId === NODE_REGION_ID) throw invalidRegion("decode", regionId);
+  if (message === undefined) {
+    throw new WireError("WIRE_MALFORMED", "Cannot decode a RegionMessage without a message");
+  }
+  checkMessageBytes(message.length, messageBytesMax);
+  return withClock({ regionId, message: decodeWithSignal(message, item) }, wallMs);
+}
+
+function withClock(item: RegionMessage, wallMs: number | undefined): RegionMessage {
+  return wallMs === undefined ? item : { regionId: item.regionId, message: item.message, wallMs };
+}
+
+function checkMessageBytes(length: number, messageBytesMax: number): void {
+  if (length <= messageBytesMax) return;
+  const text = `Cannot decode a message of more than ${messageBytesMax} bytes: it has ${length}`;
+  throw new WireError("WIRE_LIMIT", text);
+}
+
+function invalidRegion(action: string, regionId: number): WireError {
+  const text =
+    `Cannot ${action} a message of region ${regionId}: regions are numbered from 1 to 2^53-2`;
+  return new WireError("WIRE_INTEGER_RANGE", text);
+}
+
+function unexpectedHello(): WireError {
+  const text = "Cannot decode the frame: a hello is only allowed in a stream's first frame";
+  return new WireError("WIRE_MALFORMED", text);
+}
+
+function tooManyMessages(count: number): WireError {
+  const text = `Cannot encode a frame of more than ${MESSAGES_PER_FRAME_MAX} messages: ` +
+    `found ${count}`;
+  return new WireError("WIRE_LIMIT", text);
+}

@@ -1,0 +1,31 @@
+/**
+ * Protobuf codec of the peer protocol. `proto/eraftpb.proto` defines the Raft messages, which are
+ * wire-compatible with tikv/raft-rs. `proto/raft_service.proto` defines frames and the handshake.
+ *
+ * The public entry point, `src/api/wire.ts`, documents its use.
+ *
+ * @module
+ */
+
+export { WireError, type WireErrorCode } from "../../proto/mod.ts";
+export {
+  decodeMessage,
+  encodeMessage,
+  ENTRIES_PER_MESSAGE_MAX,
+  messageWireSize,
+} from "./message.ts";
+export * from "./frame.ts";
+export {
+  decodeHello,
+  decodeReply,
+  encodeHello,
+  encodeReply,
+  FEATURES_MAX,
+  type Hello,
+  NAME_BYTES_MAX,
+  type Reply,
+  type Welcome,
+} from "./handshake.ts";
+export { NO_WAITERS, NODE_REGION_ID, nodeHeartbeat, type RegionMessage } from "./signals.ts";
+export * from "./ask.ts";
+export * from "./snapshot_stream.ts";

@@ -1,0 +1,243 @@
+/** Point-in-time restore, and the separation of a restored cluster from its old members. */
+
+import assert from "node:assert/strict";
+import { cpSync, existsSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { json, open } from "../../../mod.ts";
+import { restoreBackup, type RestoreOptions, saveBackup } from "../../../src/embed/backup/mod.ts";
+import { until } from "../../harness/wait.ts";
+import { command } from "../../node/support/machines.ts";
+import { withSingleServer } from "../../server/assembly/single_server.ts";
+import {
+  type Application,
+  flaredb,
+  LONG,
+  memory,
+  read,
+  sqlite,
+  stop,
+  withSite,
+  write,
+} from "./support.ts";
+
+const LONG_LOG = { compaction: {} };
+
+/** An in-memory list of the index, term, time and version of each command. */
+const positions: Application = async (options) => {
+  let texts: string[] = [];
+  const node = await open({
+    ...options,
+    results: json<number>(),
+    machine: {
+      apply: (_, { index, term, timeMs, version }) =>
+        texts.push(`${[index, term, timeMs, version]}`),
+      snapshot: () => json().encode(texts),
+      restore: (state) => texts = json<string[]>().decode(state),
+    },
+  });
+  return { node, texts: () => texts };
+};
+
+function filesOf(directory: string): [string, Uint8Array][] {
+  return readdirSync(directory, { recursive: true, encoding: "utf8" }).sort()
+    .filter((name) => statSync(join(directory, name)).isFile())
+    .map((name) => [name, readFileSync(join(directory, name))]);
+}
+
+test("a replay keeps indexes, terms, times and versions, but no members or sessions", () =>
+  withSite(async ({ start, path, address }) => {
+    const first = await start(positions, "shop", 1, [1], { ...LONG_LOG, version: 1 });
+    await write(first, 2);
+    await saveBackup(first.node, path("backup"), LONG);
+    const session = await first.node.openSession(LONG);
+    await session.propose(command("once"), LONG);
+    await stop(first);
+    const second = await start(positions, "shop", 1, [1], { ...LONG_LOG, version: 2 });
+    await until("the upgrade", () => second.node.status().clusterVersion === 2);
+    await second.node.addLearner({ peerId: 4, address: address(4) }, LONG);
+    await write(second, 1);
+    const expected = await read(second);
+    assert.deepEqual(expected.map((text) => text.at(-1)), ["1", "1", "1", "2"]);
+    const toTimeMs = Number(expected[3].split(",")[2]);
+    await until("a later time", () => Date.now() > toTimeMs + 50);
+    await write(second, 1);
+    await stop(second);
+
+    const files = filesOf(path("shop-1"));
+    const common = { file: path("backup"), replayFrom: path("shop-1"), voters: [1, 2], toTimeMs };
+    const restored = await Promise.all([1, 2].map(async (id) => {
+      const data = path(`new-${id}`);
+      await restoreBackup({ ...common, data, id });
+      return await start(positions, "shop", id, [1, 2], { data, version: 2 });
+    }));
+    assert.deepEqual(filesOf(path("shop-1")), files);
+    for (const member of restored) {
+      assert.deepEqual(await read(member), expected);
+      assert.deepEqual(member.node.members().map(({ peerId }) => peerId), [1, 2]);
+    }
+    const retry = { ...LONG, session: { id: session.id, sequence: 1, acknowledged: 0 } };
+    await assert.rejects(restored[0].node.propose(command("once"), retry), {
+      code: "SESSION_EXPIRED",
+    });
+  }));
+
+test("a replay of the key-value store repeats a lease expiry, and stops before a deletion", () =>
+  withSite(async ({ path }) => {
+    const before = await withSingleServer(1, path("old"), async (client) => {
+      await client.put("a", "saved");
+      await saveBackup(client, path("backup"));
+      const { id } = await client.leaseGrant(1);
+      await client.put("leased", "1", { lease: id });
+      await until("the expiry", async () => (await client.get("leased")).kvs.length === 0);
+      await client.put("b", "later");
+      const all = await client.get("", { prefix: true });
+      await client.delete("", { prefix: true });
+      return all;
+    });
+    const { text } = await flaredb("storage", "dump", path("old"));
+    const [, index] = /^ +(\d+) term \d+ \d{4}-\S+Z delete/m.exec(text) ?? assert.fail(text);
+    const flags = [
+      "--data-dir",
+      path("new"),
+      "--replay-from",
+      path("old"),
+      `--to-index=${+index - 1}`,
+    ];
+    const result = await flaredb("snapshot", "restore", path("backup"), ...flags);
+    assert.equal(result.code, 0, result.text);
+    const after = await withSingleServer(
+      1,
+      path("new"),
+      (client) => client.get("", { prefix: true }),
+    );
+    assert.deepEqual([after.kvs, after.header.revision], [before.kvs, before.header.revision]);
+  }));
+
+test("a replay replaces a state machine that is at the backup's index", () =>
+  withSite(async ({ start, path }) => {
+    const indexes = [];
+    for (const cluster of ["other", "shop"]) {
+      const member = await start(sqlite(), cluster, 1, [1], LONG_LOG);
+      await member.node.propose(command(cluster), LONG);
+      indexes.push((await saveBackup(member.node, path("backup"), LONG)).index);
+      if (cluster === "shop") await write(member, 1);
+      await stop(member);
+    }
+    assert.equal(indexes[0], indexes[1]);
+    const data = path("new");
+    await restoreBackup({
+      file: path("backup"),
+      data,
+      id: 1,
+      voters: [1],
+      replayFrom: path("shop-1"),
+    });
+    cpSync(path("other-1", "app.db"), path("new", "app.db"));
+    assert.deepEqual(await read(await start(sqlite(), "shop", 1, [1], { data })), ["shop", "0"]);
+  }));
+
+test("a replay is refused unless the log leads from the backup to the target", () =>
+  withSite(async ({ start, path }) => {
+    const run = async (data: string, writes: number, file: string, options = LONG_LOG) => {
+      const member = await start(memory(), "shop", 1, [1], { data: path(data), ...options });
+      await write(member, writes);
+      const { index } = await saveBackup(member.node, path(file), LONG);
+      await write(member, 2);
+      if (writes > 20) await until("compaction", () => member.node.status().firstIndex > 20);
+      await stop(member);
+      return index;
+    };
+    const options = {
+      file: path("backup"),
+      data: path("new"),
+      id: 1,
+      voters: [1],
+      replayFrom: path("old"),
+    };
+    const refuses = async (changes: Partial<RestoreOptions>, message: RegExp) => {
+      await assert.rejects(restoreBackup({ ...options, ...changes }), { message });
+      assert.equal(existsSync(path("new")), false);
+    };
+    const index = await run("old", 2, "backup");
+    await refuses({ toIndex: index - 1 }, /the backup already includes index/);
+    await refuses({ toIndex: index + 3 }, /committed up to index/);
+    await refuses({ toTimeMs: 1 }, /no committed command up to 1970/);
+    await refuses({ toTimeMs: Date.now() + 60_000 }, /no committed command after/);
+    await refuses({ toIndex: index, replayFrom: undefined }, /needs a log/);
+    await run("namesake", 2, "unused");
+    await refuses({ replayFrom: path("namesake") }, /another cluster or history/);
+
+    // A cluster continues the backup that it was restored from, but not a later one.
+    await restoreBackup({ ...options, data: path("restored"), replayFrom: undefined });
+    await run("restored", 5, "unused");
+    await restoreBackup({ ...options, replayFrom: path("restored") });
+    rmSync(path("new"), { recursive: true });
+    cpSync(path("old"), path("copy"), { recursive: true });
+    await run("old", 2, "later");
+    await refuses(
+      { file: path("later"), replayFrom: path("restored") },
+      /another cluster or history/,
+    );
+    // The copy reaches the same index in another term.
+    await run("old", 1, "later");
+    await run("copy", 9, "unused");
+    await refuses({ file: path("later"), replayFrom: path("copy") }, /another cluster or history/);
+
+    await run("old", 60, "unused", { compaction: { entriesMax: 20, keepEntries: 5 } });
+    await refuses(
+      {},
+      new RegExp(`entries ${index + 1} to \\d+, which follow the backup, were compacted`),
+    );
+    await start(memory(), "shop", 1, [1], { data: path("old") });
+    await refuses({}, /stop it first/);
+  }));
+
+test("a replay neither applies nor silently drops a command that may be uncommitted", () =>
+  withSite(async ({ start, path }) => {
+    const old = await Promise.all([1, 2].map((id) => start(memory(), "shop", id, [1, 2])));
+    await write(old[0], 1);
+    const [leader, follower] = old[0].node.status().leaderNodeId === 1 ? old : old.toReversed();
+    const { index } = await saveBackup(leader.node, path("backup"), LONG);
+    await stop(follower);
+    await assert.rejects(leader.node.propose(command("unknown"), { timeoutMs: 100 }));
+    await stop(leader);
+    const replayFrom = path(`shop-${leader.node.nodeId}`);
+    const options = { file: path("backup"), data: path("new"), id: 1, voters: [1], replayFrom };
+    await assert.rejects(restoreBackup(options), {
+      message: new RegExp(`up to index ${index}, not`),
+    });
+    await restoreBackup({ ...options, toIndex: index });
+  }));
+
+test("restored members wait while an old member runs, and never enter its cluster", () =>
+  withSite(async ({ start, path }) => {
+    const old = await Promise.all([1, 2].map((id) => start(memory(), "shop", id, [1, 2])));
+    await write(old[0], 1);
+    await saveBackup(old[0].node, path("backup"), LONG);
+    await write(old[0], 2);
+    let count = 0;
+    const restore = async (id: number, voters = [1, 2]) => {
+      const data = path(`new-${++count}`);
+      await restoreBackup({ file: path("backup"), data, id, voters });
+      return await start(memory(), "shop", id, [1, 2], { data });
+    };
+    const waits = ({ node }: typeof old[0], reason: RegExp) =>
+      until(
+        () => `${reason}, not ${node.status().waitsFor}`,
+        () => reason.test(node.status().waitsFor!),
+      );
+    // To `open`, a node that is not in `members` is one that joins.
+    await old[0].node.addLearner({ peerId: 3, address: "127.0.0.1:1" }, LONG);
+    await waits(await restore(3, [3]), /`members` to list the restored node/);
+    await stop(old[0]);
+    const first = await restore(1);
+    await waits(first, /without this restored data runs on node 2/);
+    await stop(old[1]);
+    const second = await restore(2);
+    for (const member of [first, second]) assert.deepEqual(await read(member), ["0"]);
+
+    // The same backup, restored a second time.
+    await stop(second);
+    await waits(await restore(2), /without this restored data runs on node 1/);
+  }));

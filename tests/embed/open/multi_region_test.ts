@@ -1,0 +1,160 @@
+/** Tests `openMultiRegion` with SQLite storage, SQLite state machines and gRPC. */
+import assert from "node:assert/strict";
+import { existsSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { DatabaseSync } from "node:sqlite";
+import { test } from "node:test";
+import { Registry } from "prom-client";
+import { type Node, openMultiRegion, type ReplicaId } from "../../../mod.ts";
+import { verifyDataDirectory } from "../../../src/embed/backup/verify.ts";
+import { diagnoseDirectory } from "../../../src/server/cli/repair/doctor_data_directory.ts";
+import { SqliteMachine } from "../../../src/embed/sqlite_machine/mod.ts";
+import { reservePorts } from "../../harness/reserved_ports.ts";
+import { fullTest } from "../../harness/tiers.ts";
+import { until } from "../../harness/wait.ts";
+import { withDirectory } from "../../transport/tls/support.ts";
+
+const options = { regionId: 7, timeoutMs: 60_000 };
+
+/** Returns the options of a node of a cluster whose only initial node is 1. */
+function nodeOptions(directory: string, ports: readonly number[], id: number) {
+  const data = join(directory, String(id));
+  const folderOf = ({ regionId, peerId }: ReplicaId) => join(data, `${regionId}-${peerId}`);
+  return {
+    id,
+    cluster: "tenants",
+    data,
+    members: { 1: `127.0.0.1:${ports[0]}` },
+    address: `127.0.0.1:${ports[id - 1]}`,
+    tickMs: 30,
+    machine: (replica: ReplicaId) =>
+      new SqliteMachine({
+        path: join(folderOf(replica), "app.db"),
+        schema: "CREATE TABLE notes (text TEXT)",
+        apply(db, text: string) {
+          db.run("INSERT INTO notes VALUES (?)", text);
+          return db.get<{ count: number }>("SELECT count(*) AS count FROM notes")!.count;
+        },
+      }),
+    destroy: (replica: ReplicaId) => rmSync(folderOf(replica), { recursive: true, force: true }),
+  };
+}
+
+fullTest("a region moves to a node that joined later, and survives its restart", {
+  timeout: 180_000,
+}, () =>
+  withDirectory(async (directory) => {
+    const ports = await reservePorts(2);
+    const nodes: Node<string, number>[] = [];
+    const start = async (id: number) => {
+      nodes.push(await openMultiRegion(nodeOptions(directory, ports, id)));
+      return nodes.at(-1)!;
+    };
+    try {
+      const [first, second] = [await start(1), await start(2)];
+      first.addNode(2, `127.0.0.1:${ports[1]}`);
+      await first.createRegion({ ...options, members: [{ peerId: 1 }] });
+      await first.propose("a", options);
+      await second.createRegion({ ...options, peerId: 2, members: first.members(7), join: true });
+      await first.replace(1, { peerId: 2, address: `127.0.0.1:${ports[1]}` }, options);
+      await until("the old replica's files are deleted", () =>
+        !existsSync(join(directory, "1", "7-1")));
+      assert.deepEqual(first.regionIds(), []);
+      await second.stop();
+      assert.equal((await (await start(2)).propose("b", options)).result, 2);
+    } finally {
+      await Promise.all(nodes.map((node) =>
+        node.stop({ handoverMs: 0 })
+      ));
+    }
+  }));
+
+test("metrics count the regions by state until the node stops", () =>
+  withDirectory(async (directory) => {
+    const metrics = new Registry();
+    const own = nodeOptions(directory, await reservePorts(1), 1);
+    const node = await openMultiRegion({
+      ...own,
+      metrics,
+      machine: () => ({ apply: () => 1, snapshot: () => new Uint8Array(), restore() {} }),
+    });
+    try {
+      for (const regionId of [1, 2]) {
+        await node.createRegion({ regionId, members: [{ peerId: 1 }] });
+      }
+      await node.createRegion({ regionId: 3, members: [{ peerId: 1 }, { peerId: 2 }] });
+      await until("two regions quiesce", () => node.summary().quiesced === 2);
+      const lines = (await metrics.metrics()).split("\n")
+        .map((line) => line.replace('{raft_cluster="tenants",raft_node="1"}', ""));
+      assert.deepEqual(lines.filter((line) => line.startsWith("flaredb_regions")), [
+        "flaredb_regions 3",
+        "flaredb_regions_led 2",
+        "flaredb_regions_quiesced 2",
+        "flaredb_regions_leaderless 1",
+        "flaredb_regions_failed 0",
+      ]);
+      assert.ok(lines.includes("etcd_server_leader_changes_seen_total 2"));
+    } finally {
+      await node.stop();
+    }
+    assert.deepEqual(metrics.getMetricsAsArray(), []);
+  }));
+
+test("a corrupt tombstone prevents the start", () =>
+  withDirectory(async (directory) => {
+    const own = nodeOptions(directory, await reservePorts(1), 1);
+    const node = await openMultiRegion(own);
+    try {
+      await node.createRegion({ ...options, members: [{ peerId: 5, nodeId: 1 }] });
+      await node.destroyRegion(7);
+    } finally {
+      await node.stop();
+    }
+    const database = new DatabaseSync(join(own.data, "raft.db"));
+    database.exec("UPDATE raft_tombstone SET peer_id = 4");
+    database.close();
+    await assert.rejects(openMultiRegion(own), /region 7 in raft_tombstone fails its checksum/);
+  }));
+
+test("doctor does not judge a multi-region node by its first region", () =>
+  withDirectory(async (directory) => {
+    const own = nodeOptions(directory, await reservePorts(1), 1);
+    const node = await openMultiRegion(own);
+    try {
+      for (const regionId of [6, 7, 8]) {
+        await node.createRegion({ ...options, regionId, members: [{ peerId: 1 }] });
+      }
+      await node.destroyRegion(6);
+    } finally {
+      await node.stop();
+    }
+    const data = verifyDataDirectory(own.data);
+    const findings = (regions: typeof data.regions) =>
+      diagnoseDirectory({
+        data: { ...data, regions },
+        isOpenToOthers: false,
+        syncMs: 1,
+        freeFraction: 1,
+      }).join("\n");
+    const [first, second] = data.regions;
+    const removed = { ...first, members: { records: [], removed: [1] } };
+    assert.deepEqual(data.problems, []);
+    assert.doesNotMatch(findings([removed, second]), /obsolete/);
+    assert.doesNotMatch(findings([]), /not bootstrapped/);
+    assert.match(findings([first, { ...second, hasLostEntries: true }]), /region 8 has lost/);
+  }));
+
+test("openMultiRegion() rejects invalid options before it creates any region", () =>
+  withDirectory(async (directory) => {
+    const own = nodeOptions(directory, await reservePorts(1), 1);
+    const cases: [object, RegExp][] = [
+      [{ machine: {} }, /machine must be a function/],
+      [{ admin: {} }, /admin must be the result of adminPort/],
+      [{ metrics: {} }, /must be a prom-client Registry/],
+      [{ electionTick: 1 }, /electionTick must be/],
+      [{ limits: { pendingReadsMax: 0 } }, /pendingReadsMax must be/],
+    ];
+    for (const [change, error] of cases) {
+      await assert.rejects(openMultiRegion({ ...own, ...change }), error);
+    }
+  }));

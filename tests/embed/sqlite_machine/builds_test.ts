@@ -1,0 +1,132 @@
+/** Behavior that differs between SQLite builds, drivers and processors. */
+import assert from "node:assert/strict";
+import { DatabaseSync } from "node:sqlite";
+import { test } from "node:test";
+import { localBuild } from "../../../src/embed/sqlite_machine/build.ts";
+import { rejected, type Replica, withReplicas } from "./support.ts";
+
+/** Writes as a SQLite build whose `upper` returns its argument unchanged. */
+function writeAsOtherBuild(replica: Replica, sql: string): void {
+  const other = new DatabaseSync(replica.path, { defensive: false } as object);
+  other.function("upper", { deterministic: true }, (text) => text);
+  other.exec(`${sql}; UPDATE _flaredb_state SET json = json_set(json, '$.indexBuild', 'other')`);
+  other.close();
+}
+
+test(
+  "indexes that another build computed are rebuilt on restart and on restore",
+  withReplicas(async (create) => {
+    const schema = `CREATE TABLE t (a, b AS (upper(a)) UNIQUE);
+      CREATE INDEX expression ON t (upper(a)); CREATE INDEX partial ON t (a) WHERE upper(a) = 'X';
+      CREATE TABLE u (a PRIMARY KEY) WITHOUT ROWID; CREATE INDEX "nocase" ON u (upper(a))`;
+    const [source, target] = [create(schema), create(schema)];
+    writeAsOtherBuild(source, "INSERT INTO t VALUES ('x'); INSERT INTO u VALUES ('x')");
+    const problems = ({ machine }: Replica) =>
+      machine.db.raw("SELECT * FROM pragma_integrity_check").rows.flat();
+    assert.equal(problems(source).filter((text) => /missing from index/.test(`${text}`)).length, 4);
+    const digest = source.machine.digest();
+    await target.machine.restore(source.machine.snapshot(), 1);
+    source.restart();
+    for (const replica of [source, target]) {
+      assert.deepEqual([problems(replica), replica.machine.digest()], [["ok"], digest]);
+      assert.throws(() => replica.sql("INSERT INTO t VALUES ('x')"), rejected(/UNIQUE/));
+    }
+  }),
+);
+
+test(
+  "a member does not start if its build finds duplicates in a unique index",
+  withReplicas((create) => {
+    const replica = create("CREATE TABLE t (a); CREATE UNIQUE INDEX i ON t (upper(a))");
+    writeAsOtherBuild(replica, "INSERT INTO t VALUES ('x'), ('X')");
+    const error = { code: "STATE_MACHINE", message: /rebuild the index i .*UNIQUE.*fix the rows/ };
+    assert.throws(() => replica.restart(), error);
+    assert.throws(() => replica.restart(), error);
+  }),
+);
+
+test(
+  "a member does not start if its build finds other tokens in an FTS5 table",
+  withReplicas((create) => {
+    const replica = create(`CREATE VIRTUAL TABLE r USING rtree(id, low, high);
+      CREATE VIRTUAL TABLE f USING fts5(a); INSERT INTO f VALUES (1.5)`);
+    writeAsOtherBuild(replica, "SELECT 1");
+    replica.restart();
+    writeAsOtherBuild(replica, "UPDATE f_content SET c0 = 1.51");
+    assert.throws(() => replica.restart(), /index of f does not match its rows.*AS TEXT/);
+  }),
+);
+
+test("the build depends on the driver's settings", () => {
+  const settings = [{ enableForeignKeyConstraints: false }, {
+    enableDoubleQuotedStringLiterals: true,
+  }];
+  const builds = settings.map((options) => localBuild(new DatabaseSync(":memory:", options)));
+  assert.equal(new Set([localBuild(), ...builds]).size, 3);
+  if (!("enableDefensive" in DatabaseSync.prototype)) return;
+  const [on, off] = [true, false].map((defensive) =>
+    localBuild(new DatabaseSync(":memory:", { defensive } as object))
+  );
+  assert.notEqual(on, off);
+});
+
+test(
+  "shadow tables are read-only, with or without defensive mode",
+  withReplicas(async (create) => {
+    const replica = create(`CREATE TABLE t (f_data); CREATE VIRTUAL TABLE f USING fts5(a);
+      CREATE VIRTUAL TABLE r USING rtree(id, low, high)`);
+    const error = rejected(/is read-only: change its virtual table instead/);
+    for (
+      const sql of [
+        "DELETE FROM f_docsize",
+        "UPDATE OR IGNORE main.'F_DATA' SET block = NULL",
+        "WITH x AS (SELECT 1) REPLACE INTO [r_rowid] VALUES (1, 1)",
+        "DROP TABLE IF EXISTS f_idx",
+        "ALTER TABLE f_content ADD b",
+        "CREATE UNIQUE INDEX i ON f_content (c0)",
+        "CREATE VIRTUAL TABLE g USING fts5(a); DELETE FROM g_data",
+        `CREATE TRIGGER x AFTER INSERT ON t BEGIN DELETE FROM g_data; END;
+          CREATE VIRTUAL TABLE g USING fts5(a)`,
+      ]
+    ) {
+      if (!sql.includes(";")) assert.throws(() => replica.sql(sql), error, sql);
+      replica.restart({ migrations: [sql] });
+      await assert.rejects(replica.migrate(), error, sql);
+    }
+    replica.sql("INSERT INTO t (f_data) SELECT count(*) FROM f_content");
+  }),
+);
+
+test(
+  "functions that depend on the processor or the connection are rejected",
+  withReplicas((create) => {
+    const replica = create("CREATE TABLE log (a DEFAULT (exp(1))); CREATE VIEW v AS SELECT sin(1)");
+    const message = /depends on the member's processor and C library: compute the value before/;
+    for (const from of ["POW(2, 0.5)", "ln(2)", "log(2, 3)", "atan2(1, 2)", "* FROM v"]) {
+      assert.throws(() => replica.sql(`SELECT ${from}`), rejected(message), from);
+    }
+    assert.throws(() => replica.sql("INSERT INTO log DEFAULT VALUES"), rejected(message));
+    replica.sql("INSERT INTO log (a) VALUES (1)");
+    assert.throws(() => create("CREATE TABLE t (a, b AS (cos(a)))"), message);
+    assert.throws(() => replica.sql("SELECT fts5_locale('en', 'a')"), rejected(/text without it/));
+  }),
+);
+
+test(
+  "ALTER TABLE cannot add a CHECK that would read the member's clock",
+  withReplicas(async (create) => {
+    const replica = create("CREATE TABLE t (date); INSERT INTO t VALUES ('2002-01-01')");
+    for (
+      const check of [
+        "CONSTRAINT c CHECK (date <= CURRENT_TIMESTAMP)",
+        'CHECK ("unixepoch"(date) > 0)',
+        "CHECK (random() > 0)",
+      ]
+    ) {
+      replica.restart({ migrations: [`ALTER TABLE t ADD ${check}`] });
+      await assert.rejects(replica.migrate(), rejected(/rebuild the table with the constraint/));
+    }
+    replica.restart({ migrations: ["ALTER TABLE t ADD b CHECK (date > CURRENT_TIMESTAMP)"] });
+    await replica.migrate();
+  }),
+);

@@ -1,0 +1,122 @@
+import assert from "node:assert/strict";
+import { join } from "node:path";
+import { test } from "node:test";
+import { json, type LogCommand, type Node, type RegionOptions } from "../../../src/node/mod.ts";
+import { SqliteMachine } from "../../../src/embed/sqlite_machine/mod.ts";
+import { TestCluster, withResource } from "../../node/support/cluster.ts";
+import { withDirectory } from "../../storage/temporary_directory.ts";
+
+const IDS = [1, 2, 3];
+const node = { compaction: { entriesMax: 20, keepEntries: 5, laggingEntriesMax: 30 } };
+
+function member(cluster: TestCluster, id: number): Node<string, number> {
+  return cluster.node(id) as unknown as Node<string, number>;
+}
+
+/** Writes on member `id` until the running members have compacted all earlier entries. */
+async function compact(cluster: TestCluster, id: number): Promise<void> {
+  const { lastIndex } = cluster.node(id).status();
+  const writes = Array.from({ length: 40 }, (_, at) => member(cluster, id).propose(`${at}`));
+  await cluster.complete(Promise.all(writes));
+  await cluster.until(
+    "the logs are compacted",
+    () => [...cluster.nodes.values()].every((node) => node.status().firstIndex > lastIndex + 1),
+  );
+}
+
+test("rows, migrations and cached results reach a member by snapshot", () =>
+  withDirectory(async (directory) => {
+    const machines: SqliteMachine<string, number>[] = [];
+    const memory = (id: number) => ({
+      machine: machines[id] = new SqliteMachine({
+        path: join(directory, `${id}.db`),
+        schema: "CREATE TABLE users (name UNIQUE)",
+        migrations: ["ALTER TABLE users ADD age DEFAULT 7"],
+        apply: (db, name: string) => db.run("INSERT INTO users (name) VALUES (?)", name),
+      }),
+    });
+    await withResource(await TestCluster.open({ node, memory, directory }), async (cluster) => {
+      await cluster.leader();
+      const id = await cluster.complete(cluster.node(1).openSessionId());
+      const add = (at: number, sequence: number) =>
+        cluster.complete(
+          member(cluster, at).propose("ada", { session: { id, sequence, acknowledged: 0 } }),
+        );
+      await cluster.crash(3);
+      await cluster.leader();
+      const first = await add(1, 1);
+      await assert.rejects(add(2, 2), { code: "APPLY", message: /UNIQUE/ });
+      assert.equal(await cluster.complete(machines[2].migrate(member(cluster, 2))), 1);
+      await compact(cluster, 1);
+      await cluster.start(3);
+      await cluster.complete(cluster.node(3).read({ timeoutMs: 60_000 }));
+      assert.deepEqual(await add(3, 1), first);
+      await assert.rejects(add(3, 2), { code: "APPLY", message: /UNIQUE/ });
+      assert.deepEqual(machines[3].db.get("SELECT * FROM users"), { name: "ada", age: 7 });
+      assert.equal(new Set(IDS.map((id) => machines[id].digest())).size, 1);
+    });
+  }));
+
+type Recorder = (entry: Pick<LogCommand, "index" | "timeMs">) => number;
+type Create = (record: Recorder, path: string) => Omit<RegionOptions, "members">;
+
+const MACHINES: Record<string, Create> = {
+  "in-memory": (record) => ({
+    machine: {
+      apply: (_: unknown, entry: LogCommand) => record(entry),
+      snapshot: () => new Uint8Array(),
+      restore() {},
+    },
+    commands: json(),
+  }),
+  SQLite: (record, path) => ({
+    machine: new SqliteMachine({ path, schema: "", apply: (_db, _, entry) => record(entry) }),
+  }),
+};
+
+for (const [name, create] of Object.entries(MACHINES)) {
+  test(`${name}: timeMs is agreed and never decreases, whatever the clocks do`, () =>
+    withDirectory(async (directory) => {
+      const seen: [index: number, timeMs: number][] = [];
+      const record: Recorder = ({ index, timeMs }) => (seen.push([index, timeMs]), timeMs);
+      const memory = (id: number) => create(record, join(directory, `${id}.db`));
+      const options = { node, memory, directory, started: [] };
+      await withResource(await TestCluster.open(options), async (cluster) => {
+        const wallMs = [0, 5_000, 9_000, 1_000];
+        const start = (id: number) =>
+          cluster.start(id, {
+            clock: {
+              now: () => cluster.clock.now(),
+              every: (ms, run) => cluster.clock.every(ms, run),
+              after: (ms, run) => cluster.clock.after(ms, run),
+              wallMs: () => wallMs[id],
+            },
+          });
+        const lead = async (id: number) => {
+          const leader = await cluster.leader();
+          if (leader !== id) await cluster.complete(cluster.node(leader).transferLeader(id));
+        };
+        const time = async (id: number) =>
+          (await cluster.complete(member(cluster, id).propose(""))).result;
+        for (const id of IDS) await start(id);
+        await lead(1);
+        await cluster.crash(3);
+        assert.equal(await time(2), 5_000, "a follower's clock is ignored");
+        wallMs[1] = wallMs[2] = 2_000;
+        assert.equal(await time(1), 5_000, "after the leader's clock went back");
+        await compact(cluster, 1);
+        await start(3);
+        await cluster.complete(cluster.node(3).read({ timeoutMs: 60_000 }));
+        await lead(3);
+        assert.equal(await time(3), 5_000, "on a new leader that installed a snapshot");
+        for (const id of IDS) await cluster.crash(id);
+        for (const id of IDS) await start(id);
+        await cluster.leader();
+        for (const id of IDS) assert.equal(await time(id), 5_000, "after a restart");
+        wallMs.fill(6_000);
+        assert.equal(await time(2), 6_000);
+        const agreed = new Map(seen);
+        for (const [index, timeMs] of seen) assert.equal(timeMs, agreed.get(index));
+      });
+    }));
+}

@@ -1,0 +1,65 @@
+/** Export of etcd snapshots, compared with the files that etcd wrote. */
+import assert from "node:assert/strict";
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { revisionKey } from "../../../../src/server/backup/etcd_snapshot/snapshot_format.ts";
+import { exportEtcdSnapshot, saveBackup } from "../../../../src/embed/backup/mod.ts";
+import { asRoot } from "../../../harness/compat/snapshots/contents.ts";
+import { withDirectory } from "../../kv/support.ts";
+import { withSingleServer } from "../../assembly/single_server.ts";
+import { memory, withSite } from "../../../embed/backup/support.ts";
+import { fixture, readBucket, restore } from "./support.ts";
+
+/** Imports the fixture as `original`, and exports it from a running member as `exported`. */
+function withExport(
+  bumpRevision: number | undefined,
+  check: (original: string, exported: string) => Promise<void> | void,
+): Promise<void> {
+  return withDirectory(async (directory) => {
+    const [data, exported, original] = ["a", "b", "c"].map((name) => join(directory, name));
+    writeFileSync(original, fixture());
+    await restore(original, data, { bumpRevision });
+    await withSingleServer(
+      1,
+      data,
+      ({ endpoints }) => asRoot(endpoints[0], (client) => exportEtcdSnapshot(client, exported)),
+    );
+    assert.deepEqual(readdirSync(directory).sort(), ["a", "b", "c"]);
+    await check(original, exported);
+  });
+}
+
+test("an export of an import has etcd's own records", () =>
+  withExport(undefined, async (original, exported) => {
+    for (const bucket of ["lease", "auth", "authUsers", "authRoles", "alarm"]) {
+      assert.deepEqual(readBucket(exported, bucket), readBucket(original, bucket), bucket);
+    }
+    const marks = readBucket(original, "meta").filter(([key]) => `${key}`.endsWith("CompactRev"));
+    assert.deepEqual(readBucket(exported, "meta"), marks);
+    // Compaction left gaps in the sub-revisions of older revisions. An export renumbers them.
+    const history = (file: string) =>
+      readBucket(file, "key").map(([key, value]) =>
+        revisionKey(9).compare(key) > 0 ? [key.subarray(0, 8), value] : [key, value]
+      );
+    assert.deepEqual(history(exported), history(original));
+    await restore(exported, `${exported}.data`);
+  }));
+
+test("an export marks a bumped revision as etcdutl does", () =>
+  withExport(1000, (_original, exported) => {
+    const [key, value] = readBucket(exported, "key").at(-1)!;
+    assert.deepEqual([key, value.length], [revisionKey(1014), 0]);
+    assert.deepEqual(readBucket(exported, "meta").map(([, mark]) => mark), [key, key]);
+  }));
+
+test("exporting another state machine fails and keeps the existing file", () =>
+  withSite(async ({ path, start }) => {
+    await saveBackup((await start(memory(), "old", 1, [1])).node, path("backup"));
+    writeFileSync(path("etcd.db"), "previous");
+    await assert.rejects(exportEtcdSnapshot(path("backup"), path("etcd.db")), /format "memory"/);
+    assert.equal(readFileSync(path("etcd.db"), "utf8"), "previous");
+    assert.deepEqual(readdirSync(path()).sort(), ["backup", "etcd.db", "old-1"]);
+    const bumped = restore(path("backup"), path("new"), { bumpRevision: 1 });
+    await assert.rejects(bumped, /only the key-value store has revisions/);
+  }));
