@@ -31,10 +31,11 @@ const run = (...args: string[]): Step => ["run", "-A", ...args];
 export const TASKS: Readonly<Record<string, Task>> = {
   test: { main: run("scripts/test.ts"), subcommands: { coverage: [run("scripts/coverage.ts")] } },
   check: {
-    defaults: ["words", "types", "docs", "exports", "purity", "imports", "audit"],
+    defaults: ["words", "messages", "types", "docs", "exports", "purity", "imports", "audit"],
     subcommands: {
       audit: [run("scripts/check/audit.ts")],
       words: [run("scripts/check/words.ts")],
+      messages: [run("scripts/check/messages.ts")],
       types: [["check", "--quiet", "."]],
       docs: [
         run("scripts/check/docs.ts"),

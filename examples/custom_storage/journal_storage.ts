@@ -125,7 +125,7 @@ export class JournalStorage implements storage.NodeStorage {
       fs.writeFileSync(this.#file, line);
       this.#sync(this.#file);
     } catch (cause) {
-      throw this.#failure = new storage.StorageError("STORAGE_IO", "Cannot write", { cause });
+      throw this.#failure = new storage.StorageError("STORAGE_IO", "cannot write", { cause });
     }
   }
 }

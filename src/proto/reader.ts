@@ -229,7 +229,7 @@ export class CheckedReader extends Reader {
   }
 
   #error(code: WireErrorCode, reason: string): WireError {
-    return new WireError(code, `Cannot decode ${this.#field?.path ?? "a field"} as ${reason}`);
+    return new WireError(code, `cannot decode ${this.#field?.path ?? "a field"} as ${reason}`);
   }
 }
 

@@ -159,7 +159,7 @@ class FieldWriter {
   #outOfRange(range: string, value: Integer): WireError {
     return new WireError(
       "WIRE_INTEGER_RANGE",
-      `Cannot encode ${this.#field.path} as it must be an integer from ${range}: found ${value}`,
+      `cannot encode ${this.#field.path} as it must be an integer from ${range}: found ${value}`,
     );
   }
 }

@@ -65,13 +65,13 @@ export class StorageError extends RaftError {
 
 /** Creates the error for calls to a destroyed region. */
 export function destroyedError(regionId: number): StorageError {
-  return new StorageError("STORAGE_CLOSED", `Cannot use region ${regionId}: it was destroyed`);
+  return new StorageError("STORAGE_CLOSED", `cannot use region ${regionId}: it was destroyed`);
 }
 
 /** Creates the error for calls made after `close`. */
 export function closedError(): StorageError {
   return new StorageError(
     "STORAGE_CLOSED",
-    "The storage is closed: open it again before reading or writing",
+    "the storage is closed: open it again before reading or writing",
   );
 }

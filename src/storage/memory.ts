@@ -207,14 +207,14 @@ export class MemoryNodeStorage implements NodeStorage {
     if (disk.locked) {
       throw new StorageError(
         "STORAGE_LOCKED",
-        "The memory disk is already in use: close the other storage first",
+        "the memory disk is already in use: close the other storage first",
       );
     }
     const owner = disk.identity ?? identity;
     if (owner.cluster !== identity.cluster || owner.id !== identity.id) {
       throw new StorageError(
         "STORAGE_IDENTITY",
-        `Cannot open the memory disk as node ${identity.id} of cluster ` +
+        `cannot open the memory disk as node ${identity.id} of cluster ` +
           `${JSON.stringify(identity.cluster)}: it belongs to node ${owner.id} of cluster ` +
           JSON.stringify(owner.cluster),
       );
@@ -262,7 +262,7 @@ export class MemoryNodeStorage implements NodeStorage {
       if (this.#regions.has(regionId)) {
         throw new StorageError(
           "STORAGE_REGION_EXISTS",
-          `Cannot create region ${regionId}: it already exists`,
+          `cannot create region ${regionId}: it already exists`,
         );
       }
       checkTombstone(init, this.#disk.tombstones);

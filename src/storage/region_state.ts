@@ -97,7 +97,7 @@ function afterInstall(state: RegionState, metadata: SnapshotMetadata): RegionSta
   if (index < state.hardState.commitIndex) {
     fail(
       "STORAGE_COMMITTED",
-      `Cannot install a snapshot of index ${index} as entries up to ` +
+      `cannot install a snapshot of index ${index} as entries up to ` +
         `${state.hardState.commitIndex} are committed: install a newer one`,
     );
   }
@@ -118,7 +118,7 @@ function afterInstall(state: RegionState, metadata: SnapshotMetadata): RegionSta
 function mergeFacts(stored: ReplicaFacts, given: Partial<ReplicaFacts>): ReplicaFacts {
   const { lostTerm = 0, sources = stored.sources, machine = stored.machine } = given;
   checkStorageInteger("lostTerm", lostTerm, 0);
-  for (const source of sources) checkStorageInteger("The ID of a source", source, 0);
+  for (const source of sources) checkStorageInteger("the ID of a source", source, 0);
   const facts = { lostTerm: Math.max(stored.lostTerm, lostTerm), sources: [...sources] };
   return machine === undefined ? facts : { ...facts, machine };
 }
@@ -129,18 +129,18 @@ function afterEntries(
   termAt: TermLookup | undefined,
 ): RegionState {
   const first = entries[0].index;
-  checkStorageInteger("The index of an entry", first, 1);
+  checkStorageInteger("the index of an entry", first, 1);
   if (first > state.lastIndex + 1) {
     fail(
       "STORAGE_GAP",
-      `Cannot append an entry of index ${first} as the log ends at ${state.lastIndex}: ` +
+      `cannot append an entry of index ${first} as the log ends at ${state.lastIndex}: ` +
         `the next index must be ${state.lastIndex + 1} or lower`,
     );
   }
   if (first <= state.hardState.commitIndex) {
     fail(
       "STORAGE_COMMITTED",
-      `Cannot overwrite the log from index ${first}: entries up to ` +
+      `cannot overwrite the log from index ${first}: entries up to ` +
         `${state.hardState.commitIndex} are committed`,
     );
   }
@@ -150,21 +150,21 @@ function afterEntries(
     if (entry.index !== first + i) {
       fail(
         "STORAGE_GAP",
-        `Cannot append entries of index ${first + i - 1} and ${entry.index} in one write: ` +
+        `cannot append entries of index ${first + i - 1} and ${entry.index} in one write: ` +
           "indexes must be consecutive",
       );
     }
     if (!Number.isSafeInteger(entry.term) || entry.term < term) {
       fail(
         "STORAGE_REGRESSION",
-        `Cannot append the entry of index ${entry.index} as its term must be an integer >= ${term}, ` +
+        `cannot append the entry of index ${entry.index} as its term must be an integer >= ${term}, ` +
           `the term of the previous entry: current value is ${entry.term}`,
       );
     }
     term = entry.term;
   }
   const lastIndex = first + entries.length - 1;
-  checkStorageInteger("The index of an entry", lastIndex, 1);
+  checkStorageInteger("the index of an entry", lastIndex, 1);
   // Truncation cannot invalidate a local snapshot: saving a snapshot commits its index, and
   // committed entries are never truncated.
   return { ...state, lastIndex, lastTerm: term };
@@ -179,21 +179,21 @@ function afterHardState(state: RegionState, hardState: HardState): RegionState {
   if (currentTerm < old.currentTerm) {
     fail(
       "STORAGE_REGRESSION",
-      `Cannot save a current term of ${currentTerm} as ${old.currentTerm} is stored: ` +
+      `cannot save a current term of ${currentTerm} as ${old.currentTerm} is stored: ` +
         "the term must not decrease",
     );
   }
   if (currentTerm === old.currentTerm && old.votedFor !== NO_PEER && votedFor !== old.votedFor) {
     fail(
       "STORAGE_REGRESSION",
-      `Cannot save a vote for ${votedFor} as a vote for ${old.votedFor} is stored in term ` +
+      `cannot save a vote for ${votedFor} as a vote for ${old.votedFor} is stored in term ` +
         `${currentTerm}: a vote never changes within a term`,
     );
   }
   if (commitIndex > state.lastIndex) {
     fail(
       "STORAGE_RANGE",
-      `Cannot save a commit index of ${commitIndex} as the log ends at ${state.lastIndex}`,
+      `cannot save a commit index of ${commitIndex} as the log ends at ${state.lastIndex}`,
     );
   }
   return { ...state, hardState: withCommit(hardState, old.commitIndex) };
@@ -210,17 +210,17 @@ export function afterConfState(
   index: number,
   members: MemberList = state.members,
 ): RegionState {
-  checkStorageInteger("The index of a configuration", index, 0);
+  checkStorageInteger("the index of a configuration", index, 0);
   if (index < state.confStateIndex) {
     fail(
       "STORAGE_REGRESSION",
-      `Cannot save a configuration at index ${index}: the stored one has index ${state.confStateIndex}`,
+      `cannot save a configuration at index ${index}: the stored one has index ${state.confStateIndex}`,
     );
   }
   if (index > state.lastIndex) {
     fail(
       "STORAGE_RANGE",
-      `Cannot save the configuration of index ${index} as the log ends at ${state.lastIndex}`,
+      `cannot save the configuration of index ${index} as the log ends at ${state.lastIndex}`,
     );
   }
   const hardState = withCommit(state.hardState, index);
@@ -238,11 +238,11 @@ export function afterCompact(
   snapshot: Snapshot | undefined,
   termAt: TermLookup,
 ): RegionState {
-  checkStorageInteger("The index to compact to", index, 0);
+  checkStorageInteger("the index to compact to", index, 0);
   if (index > state.lastIndex) {
     fail(
       "STORAGE_RANGE",
-      `Cannot compact to index ${index} as the log ends at ${state.lastIndex}`,
+      `cannot compact to index ${index} as the log ends at ${state.lastIndex}`,
     );
   }
   let next = state;
@@ -270,13 +270,13 @@ function afterLocalSnapshot(
   if (index < lowest || index > state.lastIndex) {
     fail(
       "STORAGE_RANGE",
-      `Cannot save a snapshot at index ${index}: it must be between ${lowest} and ${state.lastIndex}`,
+      `cannot save a snapshot at index ${index}: it must be between ${lowest} and ${state.lastIndex}`,
     );
   }
   if (termAt(index) !== term) {
     fail(
       "STORAGE_REGRESSION",
-      `Cannot save a snapshot of index ${index} and term ${term} as the log has term ` +
+      `cannot save a snapshot of index ${index} and term ${term} as the log has term ` +
         `${termAt(index)} at that index`,
     );
   }
@@ -314,7 +314,7 @@ const BOOTSTRAP_LENGTH_MAX = 65_536;
 export function checkBootstrapRecord(record: string): void {
   if (typeof record === "string" && record.length <= BOOTSTRAP_LENGTH_MAX) return;
   const found = typeof record === "string" ? `${record.length} characters` : typeof record;
-  const text = `The bootstrap record must be a string of at most ${BOOTSTRAP_LENGTH_MAX} ` +
+  const text = `the bootstrap record must be a string of at most ${BOOTSTRAP_LENGTH_MAX} ` +
     `characters: got ${found}`;
   fail("STORAGE_OPTION", text);
 }
@@ -335,14 +335,14 @@ export function checkTombstone(
   if (peerId > destroyed) return;
   fail(
     "STORAGE_REGION_DESTROYED",
-    `Cannot create peer ${peerId} of region ${regionId} as peer ${destroyed} was destroyed on ` +
+    `cannot create peer ${peerId} of region ${regionId} as peer ${destroyed} was destroyed on ` +
       `this node: use an unused peer ID above ${destroyed}`,
   );
 }
 
 function checkMetadata(metadata: SnapshotMetadata): void {
-  checkStorageInteger("The index of a snapshot", metadata.index, 0);
-  checkStorageInteger("The term of a snapshot", metadata.term, 0);
+  checkStorageInteger("the index of a snapshot", metadata.index, 0);
+  checkStorageInteger("the term of a snapshot", metadata.term, 0);
 }
 
 function withCommit(hardState: HardState, commitIndex: number): HardState {

@@ -39,7 +39,7 @@ export class NoResponseError extends TransportError {
     mayHaveArrived: boolean,
     options?: { cause?: unknown; isUnimplemented?: boolean },
   ) {
-    super("NO_RESPONSE", `Request to node ${nodeId} failed: ${reason}`, options);
+    super("NO_RESPONSE", `request to node ${nodeId} failed: ${reason}`, options);
     this.mayHaveArrived = mayHaveArrived;
     this.isUnimplemented = options?.isUnimplemented ?? false;
   }

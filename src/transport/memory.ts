@@ -134,7 +134,7 @@ export class MemoryNetwork {
   /** @internal */
   attach(node: MemoryNode): void {
     if (this.#nodes.has(node.nodeId)) {
-      throw new TransportError("LISTEN_FAILED", `Node ${node.nodeId} is already on the network`);
+      throw new TransportError("LISTEN_FAILED", `node ${node.nodeId} is already on the network`);
     }
     this.#nodes.set(node.nodeId, node);
   }

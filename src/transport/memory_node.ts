@@ -95,7 +95,7 @@ export class MemoryNode implements Transport {
   // deno-lint-ignore require-await -- a failure rejects, as it does for every other transport
   async start(handler: TransportHandler): Promise<void> {
     if (this.#closed || this.#handler !== undefined) {
-      throw new TransportError("TRANSPORT_STATE", "The transport is already started or closed");
+      throw new TransportError("TRANSPORT_STATE", "the transport is already started or closed");
     }
     this.#network.attach(this);
     this.#handler = handler;

@@ -75,7 +75,7 @@ test("a restored cluster has the same keys and revisions", LONG, async () => {
       const cut = join(directory, `cut-${length}.db`);
       await writeFile(cut, bytes.subarray(0, length));
       assert.ok(
-        (await restore(3, cut)).errors.includes(`Cannot read ${cut}: the file is truncated`),
+        (await restore(3, cut)).errors.includes(`cannot read ${cut}: the file is truncated`),
       );
     }
     bytes[bytes.length >> 1] ^= 1;

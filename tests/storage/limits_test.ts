@@ -44,7 +44,7 @@ fullTest(
         await last.append({ entries: [createEntry({ index: 1, term: 1 })] });
         await assert.rejects(storage.createRegion({ regionId: SLOT_MAX + 1, peerId: 1 }), {
           code: "STORAGE_LIMIT",
-          message: /Cannot create another region in .*: the limit is 131071/,
+          message: /cannot create another region in .*: the limit is 131071/,
         });
         await last.append({ entries: [createEntry({ index: 2, term: 1 })] });
       } finally {
@@ -74,7 +74,7 @@ test("snapshots and entries (command plus context) are limited to exactly 512 Mi
   assert.equal(checkLimits(state, { snapshot: { metadata, data: bytes(limit) } }), 0);
   const rejected = (name: string) => ({
     code: "STORAGE_LIMIT",
-    message: `Cannot store ${name} of 536870913 bytes: the limit is 536870912`,
+    message: `cannot store ${name} of 536870913 bytes: the limit is 536870912`,
   });
   assert.throws(() => checkLimits(state, entry(bytes(limit + 1))), rejected("an entry"));
   assert.throws(() => checkLimits(state, entry(bytes(limit), bytes(1))), rejected("an entry"));

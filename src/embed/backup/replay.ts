@@ -164,5 +164,5 @@ function indexAt(timeMs: number, log: readonly RaftLogEntry[], directory: string
 }
 
 function unusable(directory: string, problem: string): BackupError {
-  return new BackupError("LOG_UNUSABLE", `Cannot replay the log in ${directory}: ${problem}`);
+  return new BackupError("LOG_UNUSABLE", `cannot replay the log in ${directory}: ${problem}`);
 }

@@ -91,7 +91,7 @@ export function verifyDataDirectory(
 /** Describes the replica's own finding, which a recovery from it would discard. */
 function divergenceNotes({ regionId, peerId, members }: RegionReport): string[] {
   return (members.repairs?.findings ?? []).filter((it) => it.peerId === peerId).map((finding) =>
-    `The state of region ${regionId} ${finding.isStopped ? "has diverged" : "differs"} from that ` +
+    `the state of region ${regionId} ${finding.isStopped ? "has diverged" : "differs"} from that ` +
     `of peers ${finding.differsFrom.join(", ")} at index ${finding.index} (${finding.cause}): ` +
     "recover from this member only if you know that its state is correct"
   );
@@ -156,7 +156,7 @@ class MachineCheck {
         const applied = durableIndex() ?? 0;
         for (const problem of this.#problems) report(problem);
         if (regions?.length !== 0 || applied <= INITIAL_INDEX) return;
-        report(`The state machine has applied index ${applied}, but has no log`);
+        report(`the state machine has applied index ${applied}, but has no log`);
       },
     };
   }
@@ -192,7 +192,7 @@ class MachineCheck {
     }
     // A restored node records its path at its first start.
     if (file === undefined) return 0;
-    const report = (found: string): void => void this.#problems.push(`In ${file}, ${found}`);
+    const report = (found: string): void => void this.#problems.push(`in ${file}, ${found}`);
     const { scratchDirectory } = this.#options;
     try {
       if (format === "sqlite") {

@@ -122,7 +122,7 @@ export async function openBackup(path: string, signal?: AbortSignal): Promise<Op
     signal?.throwIfAborted();
     if (cause instanceof BackupError) throw cause;
     const reason = cause instanceof Error ? cause.message : String(cause);
-    throw new BackupError("BACKUP", `Cannot read ${path}: ${reason}`, { cause });
+    throw new BackupError("BACKUP", `cannot read ${path}: ${reason}`, { cause });
   } finally {
     await handle?.close();
   }
@@ -138,7 +138,7 @@ async function readBackup(
   if (!head.subarray(0, MAGIC.length).equals(MAGIC)) {
     throw new BackupError(
       "BACKUP",
-      `Cannot read ${path}: not a FlareDB snapshot`,
+      `cannot read ${path}: not a FlareDB snapshot`,
     );
   }
   const sha256 = await verifyChecksum(path, handle, size, signal);
@@ -150,7 +150,7 @@ async function readBackup(
   if (description.version !== VERSION) {
     throw new BackupError(
       "BACKUP",
-      `Cannot read ${path} as its version must be ${VERSION}: found ${description.version}`,
+      `cannot read ${path} as its version must be ${VERSION}: found ${description.version}`,
     );
   }
   const length = await readAt(path, handle, size - SHA256_BYTES - LENGTH_BYTES, LENGTH_BYTES);
@@ -173,7 +173,7 @@ async function readBackup(
   for (const [field, isValid] of Object.entries(validity)) {
     if (isValid) continue;
     const found = JSON.stringify(description[field])?.slice(0, 64);
-    throw new BackupError("BACKUP", `Cannot read ${path}: its ${field} is invalid: found ${found}`);
+    throw new BackupError("BACKUP", `cannot read ${path}: its ${field} is invalid: found ${found}`);
   }
   if (index === 0) {
     throw new BackupError(
@@ -205,7 +205,7 @@ async function verifyChecksum(
   signal: AbortSignal | undefined,
 ): Promise<string> {
   if (size % BLOCK_BYTES !== SHA256_BYTES) {
-    throw new BackupError("BACKUP", `Cannot read ${path}: the file is truncated at ${size} bytes`);
+    throw new BackupError("BACKUP", `cannot read ${path}: the file is truncated at ${size} bytes`);
   }
   const hash = createHash("sha256");
   const end = size - SHA256_BYTES;
@@ -237,7 +237,7 @@ async function* readState(
     }
     hash.update(await readAt(path, handle, end, expected.size - SHA256_BYTES - end));
     if (hash.digest("hex") !== expected.sha256) {
-      throw new BackupError("BACKUP", `Cannot read ${path}: the file changed while it was read`);
+      throw new BackupError("BACKUP", `cannot read ${path}: the file changed while it was read`);
     }
   } finally {
     await handle.close();
@@ -254,7 +254,7 @@ async function readAt(
   for (let done = 0; done < length;) {
     const { bytesRead } = await handle.read(bytes, done, length - done, position + done);
     if (bytesRead === 0) {
-      throw new BackupError("BACKUP", `Cannot read ${path}: the file is truncated`);
+      throw new BackupError("BACKUP", `cannot read ${path}: the file is truncated`);
     }
     done += bytesRead;
   }
@@ -264,6 +264,6 @@ async function readAt(
 function corruptionError(path: string): BackupError {
   return new BackupError(
     "BACKUP",
-    `Cannot read ${path}: the file is corrupt (checksum or length mismatch)`,
+    `cannot read ${path}: the file is corrupt (checksum or length mismatch)`,
   );
 }

@@ -54,7 +54,7 @@ export async function discover(
 
 /** Returns the reason why `discover` failed, without the placeholder of the node ID. */
 export function failureOf(error: unknown): string {
-  return errorMessage(error).replace(/^Request to node 0 failed: /, "");
+  return errorMessage(error).replace(/^request to node 0 failed: /, "");
 }
 
 /** @throws NodeRequestError if the response is malformed. */

@@ -138,7 +138,7 @@ export async function finishInstallation(
       return false;
     }
     throw new SnapshotStoreError(
-      `Cannot read ${location} as its footer is corrupt: ${REPLACE_ADVICE}`,
+      `cannot read ${location} as its footer is corrupt: ${REPLACE_ADVICE}`,
     );
   }
   if (stored.metadata.term !== storage.term(index)) return true;

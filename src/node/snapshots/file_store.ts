@@ -362,7 +362,7 @@ class FileSnapshot implements StoredSnapshot {
         position += chunk.length;
         if (position === this.bytes && checksum !== this.#checksum) {
           throw new SnapshotStoreError(
-            `Cannot read ${this.location} as its checksum does not match`,
+            `cannot read ${this.location} as its checksum does not match`,
           );
         }
         yield chunk;
@@ -384,7 +384,7 @@ class FileSnapshot implements StoredSnapshot {
     } catch (cause) {
       throw fileError(`read ${this.location}`, cause);
     }
-    throw new SnapshotStoreError(`Cannot read ${this.location} as it is truncated`);
+    throw new SnapshotStoreError(`cannot read ${this.location} as it is truncated`);
   }
 }
 

@@ -125,5 +125,5 @@ function decodeEnd(end: Uint8Array, bytes: number): Footer | undefined {
 
 /** Wraps a file system error in a `SnapshotStoreError`. */
 export function fileError(attempt: string, cause: unknown): SnapshotStoreError {
-  return new SnapshotStoreError(`Cannot ${attempt}: ${errorMessage(cause)}`, { cause });
+  return new SnapshotStoreError(`cannot ${attempt}: ${errorMessage(cause)}`, { cause });
 }

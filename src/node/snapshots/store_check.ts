@@ -42,10 +42,10 @@ export function checkStoredSnapshot(
     if (reading(path, () => stateChecksum(path, footer.bytes)) === footer.checksum) {
       return true;
     }
-    throw new SnapshotStoreError(`Cannot read ${path} as its checksum does not match`);
+    throw new SnapshotStoreError(`cannot read ${path} as its checksum does not match`);
   }
   if (corruptPath === undefined) return false;
-  throw new SnapshotStoreError(`Cannot read ${corruptPath} as its footer is corrupt`);
+  throw new SnapshotStoreError(`cannot read ${corruptPath} as its footer is corrupt`);
 }
 
 /**
@@ -67,13 +67,13 @@ export function newestStoredSnapshot(
     const path = join(snapshotDirectory, name);
     const footer = reading(path, () => readFooter(path));
     if (footer?.regionId !== regionId) {
-      onCorrupt(`Cannot read ${path} as its footer is corrupt`);
+      onCorrupt(`cannot read ${path} as its footer is corrupt`);
       continue;
     }
     const { index, term } = footer.metadata;
     if (index < log.firstIndex - 1 || index > log.lastIndex || term > log.lastTerm) continue;
     if (reading(path, () => stateChecksum(path, footer.bytes)) === footer.checksum) return index;
-    onCorrupt(`Cannot read ${path} as its checksum does not match`);
+    onCorrupt(`cannot read ${path} as its checksum does not match`);
   }
   return 0;
 }

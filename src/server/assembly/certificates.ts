@@ -128,7 +128,7 @@ function clusterOf(
     .find((parsed) => parsed !== undefined && parsed.name === name);
   if (found !== undefined) return found.cluster;
   throw new CertificateError(
-    `The certificate of the member "${name}" must carry the name node-${name}.CLUSTER.flaredb: ` +
+    `the certificate of the member "${name}" must carry the name node-${name}.CLUSTER.flaredb: ` +
       `it has ${
         certificateNames(certificate)
       }. Issue one with \`flaredb cert node --name ${name}\``,

@@ -204,7 +204,7 @@ export function resolveOptions(options: ServerOptions): ResolvedOptions {
     endpointsOf(options[name] ?? fallback, name).map(({ text }) => text);
   const peers = endpointsOf(
     options.members.flatMap(({ peer }) => peer ?? []),
-    "A peer URL",
+    "a peer URL",
   );
   endpointsOf(options.members.flatMap(({ client }) => client ?? []), "advertiseClientUrls");
   const listen = {

@@ -36,6 +36,6 @@ export function bumpCommand({ bumpRevision }: BumpOptions, format: string): Uint
   checkInteger("bumpRevision", bumpRevision, 1, BUMP_REVISION_MAX);
   if (format === "kv") return encodeCommand("bump-revision", { amount: bumpRevision });
   throw new ConfigError(
-    `Cannot bump the revision of format "${format}": only the key-value store has revisions`,
+    `cannot bump the revision of format "${format}": only the key-value store has revisions`,
   );
 }

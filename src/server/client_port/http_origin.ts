@@ -50,7 +50,7 @@ export function rejectCrossSite(
   if (authority !== "" && !isSecure) {
     const isOurs = host !== undefined && (isIP(host) !== 0 || isLoopback(host) || isKnown(host));
     if (!isOurs) {
-      const text = `Host ${JSON.stringify(authority.slice(0, HOST_LENGTH_SHOWN))} is not a ` +
+      const text = `host ${JSON.stringify(authority.slice(0, HOST_LENGTH_SHOWN))} is not a ` +
         "known name of this server: add it to --host-whitelist";
       hosts.log(`rejected an HTTP request: ${text}`);
       return textResponse(421, `${text}\n`);
@@ -61,9 +61,9 @@ export function rejectCrossSite(
   // A known name may belong to a proxy that terminates TLS.
   const schemes = isSecure ? ["https"] : host && isKnown(host) ? ["http", "https"] : ["http"];
   if (!schemes.some((scheme) => origin === URL.parse(`${scheme}://${authority}`)?.origin)) {
-    return textResponse(403, `Cross-origin requests from ${origin} are not allowed\n`);
+    return textResponse(403, `cross-origin requests from ${origin} are not allowed\n`);
   }
   const isJson = /^application\/json\s*(;|$)/i.test(headers["content-type"] ?? "");
   if (method !== "POST" || isJson) return undefined;
-  return textResponse(415, "A request with an Origin must have Content-Type application/json\n");
+  return textResponse(415, "a request with an Origin must have Content-Type application/json\n");
 }

@@ -147,7 +147,7 @@ export class CertificateAuthority {
       );
     } catch (cause) {
       throw new CertificateError(
-        `The CA must be a certificate and an ECDSA P-256 key in PEM: ${errorMessage(cause)}`,
+        `the CA must be a certificate and an ECDSA P-256 key in PEM: ${errorMessage(cause)}`,
         { cause },
       );
     }
@@ -206,7 +206,7 @@ async function generateKeys(): Promise<Keys> {
 function newCertificate({ commonName, notBefore, notAfter }: CertificateRequest): Certificate {
   if (commonName.length < 1 || commonName.length > 64) {
     throw new ConfigError(
-      `The common name must have 1 to 64 characters: current value is "${commonName}"`,
+      `the common name must have 1 to 64 characters: current value is "${commonName}"`,
     );
   }
   const begin = notBefore ?? new Date(Date.now() - CLOCK_SKEW_MS);
@@ -254,7 +254,7 @@ function checkDnsName(name: string): string {
   const fits = name.length <= 253 &&
     /^(?:\*\.)?[a-z0-9_](?:[a-z0-9_-]{0,62})(?:\.[a-z0-9_][a-z0-9_-]{0,62})*$/i.test(name);
   if (fits) return name;
-  throw new ConfigError(`A name in a certificate must be a DNS name: current value is "${name}"`);
+  throw new ConfigError(`a name in a certificate must be a DNS name: current value is "${name}"`);
 }
 
 function addKeyIdentifiers(cert: Certificate, issuer: Certificate): void {
@@ -305,7 +305,7 @@ function pem(label: string, der: ArrayBuffer): string {
 
 function readCertificate(text: string): Certificate {
   const match = /-----BEGIN CERTIFICATE-----([^-]+)-----END CERTIFICATE-----/.exec(text);
-  if (match === null) throw new CertificateError("No PEM certificate found");
+  if (match === null) throw new CertificateError("no PEM certificate found");
   return Certificate.fromBER(arrayBuffer(Buffer.from(match[1], "base64")));
 }
 
@@ -317,7 +317,7 @@ function arrayBuffer(bytes: Uint8Array): ArrayBuffer {
 function ipAddressBytes(address: string): Uint8Array {
   // ipaddr.js also accepts octal, shortened and zoned forms, which do not belong in a certificate.
   if (isIP(address) === 0 || address.includes("%")) {
-    throw new ConfigError(`An IP address must be IPv4 or IPv6: current value is "${address}"`);
+    throw new ConfigError(`an IP address must be IPv4 or IPv6: current value is "${address}"`);
   }
   // ipaddr.js parses "::1.2.3.4" as "::ffff:1.2.3.4". URL rewrites a dotted suffix in hexadecimal.
   const host = isIP(address) === 4 ? address : new URL(`http://[${address}]`).hostname.slice(1, -1);

@@ -121,7 +121,7 @@ export class Scenario {
   breakDisk(): void {
     if (this.#subject.breakDisk !== undefined) return this.#subject.breakDisk();
     throw new ConformanceError(
-      "The storage under test has no breakDisk method: implement it, or pass " +
+      "the storage under test has no breakDisk method: implement it, or pass " +
         "{ canBreakDisk: false } to skip this case",
     );
   }

@@ -43,7 +43,7 @@ export function toStorageError(error: unknown, action: string): StorageError {
   const number = (error as { errcode?: number }).errcode;
   const found = errorMessage(error) +
     (number === undefined ? "" : ` (SQLite result code ${number})`);
-  return new StorageError(code, `Cannot ${action}: ${found}; ${ADVICE[code]}`, { cause: error });
+  return new StorageError(code, `cannot ${action}: ${found}; ${ADVICE[code]}`, { cause: error });
 }
 
 /** Runs `work` and converts any error with {@linkcode toStorageError}. */

@@ -51,7 +51,7 @@ export function prepareDirectory(directory: string): void {
     if (!statSync(directory).isDirectory()) {
       throw new StorageError(
         "STORAGE_IO",
-        `Cannot open the storage in ${directory}: not a directory`,
+        `cannot open the storage in ${directory}: not a directory`,
       );
     }
   } catch (error) {
@@ -68,7 +68,7 @@ export function openError(error: unknown, directory: string): StorageError {
   if (failure.code !== "STORAGE_IO" || isWritable(directory)) return failure;
   return new StorageError(
     "STORAGE_READ_ONLY",
-    `Cannot open the storage in ${directory}: the directory is read-only for this process; make it ` +
+    `cannot open the storage in ${directory}: the directory is read-only for this process; make it ` +
       "and its files writable",
     { cause: failure },
   );
@@ -216,7 +216,7 @@ export function readIdentity(database: Connection, version: number, path: string
     .first();
   const found = { cluster: String(row?.[0]), id: Number(row?.[1]) };
   if (row === undefined || row[2] !== version || row[3] !== identityChecksum(found, version)) {
-    throw corruptError(`In ${path}, the row of node_identity is missing or fails its checksum`);
+    throw corruptError(`in ${path}, the row of node_identity is missing or fails its checksum`);
   }
   return found;
 }
@@ -231,7 +231,7 @@ export function readBootstrapRecord(database: Connection, path: string): string 
   if (row === undefined) return undefined;
   const record = String(row[0]);
   if (row[1] === bootstrapChecksum(record)) return record;
-  throw corruptError(`In ${path}, the row of node_bootstrap fails its checksum`);
+  throw corruptError(`in ${path}, the row of node_bootstrap fails its checksum`);
 }
 
 function checkOwner(

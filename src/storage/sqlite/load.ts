@@ -62,7 +62,7 @@ export function loadRegions(
   path: string,
 ): LoadedRegion[] {
   return checkRegions(database, cacheBytesMax, (found) => {
-    throw corruptError(`In ${path}, ${found}`);
+    throw corruptError(`in ${path}, ${found}`);
   });
 }
 
@@ -109,7 +109,7 @@ export function loadTombstones(database: Connection, path: string): Map<number, 
       return [regionId, peerId] as [number, PeerId];
     }
     throw corruptError(
-      `In ${path}, the row of region ${regionId} in raft_tombstone fails its checksum`,
+      `in ${path}, the row of region ${regionId} in raft_tombstone fails its checksum`,
     );
   }));
 }

@@ -72,8 +72,8 @@ function lockedError(directory: string, mode: LockMode): StorageError {
   return new StorageError(
     "STORAGE_LOCKED",
     mode === "shared"
-      ? `A node has the storage in ${directory} open: stop it first`
-      : `Cannot open the storage in ${directory} as it is open already, in this process or ` +
+      ? `a node has the storage in ${directory} open: stop it first`
+      : `cannot open the storage in ${directory} as it is open already, in this process or ` +
         "another: stop that node first, or use another directory",
   );
 }
@@ -82,7 +82,7 @@ function lockedError(directory: string, mode: LockMode): StorageError {
 function corruptedLock(directory: string, cause: unknown): StorageError {
   return new StorageError(
     "STORAGE_CORRUPT",
-    `Cannot lock ${join(directory, LOCK_FILE)} as it is corrupt: it holds no data; remove it ` +
+    `cannot lock ${join(directory, LOCK_FILE)} as it is corrupt: it holds no data; remove it ` +
       "while the node is stopped, then restart the node",
     { cause },
   );

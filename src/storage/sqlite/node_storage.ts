@@ -244,12 +244,12 @@ export class SqliteNodeStorage implements NodeStorage {
     if (this.#regions.has(regionId) || this.#reserved.has(regionId)) {
       throw new StorageError(
         "STORAGE_REGION_EXISTS",
-        `Cannot create region ${regionId} in ${this.directory}: it already exists`,
+        `cannot create region ${regionId} in ${this.directory}: it already exists`,
       );
     }
     checkTombstone(init, this.#tombstones);
     if (initial !== undefined) {
-      checkStorageInteger("The index of a snapshot", initial.index, 0, INDEX_MAX);
+      checkStorageInteger("the index of a snapshot", initial.index, 0, INDEX_MAX);
     }
     const slot = this.#takeSlot();
     this.#reserved.add(regionId);
@@ -311,7 +311,7 @@ export class SqliteNodeStorage implements NodeStorage {
     }
     throw new StorageError(
       "STORAGE_LIMIT",
-      `Cannot create another region in ${this.directory}: the limit is ${SLOT_MAX}`,
+      `cannot create another region in ${this.directory}: the limit is ${SLOT_MAX}`,
     );
   }
 

@@ -119,7 +119,7 @@ export class LogReader {
   }
 
   #corrupt(found: string): never {
-    throw corruptError(`In ${this.#path}, ${found}`);
+    throw corruptError(`in ${this.#path}, ${found}`);
   }
 
   #read<T>(work: () => T): T {

@@ -388,7 +388,7 @@ export function checkLimits(next: RegionState, { entries, snapshot }: LogWrite):
   if (next.lastIndex > INDEX_MAX) {
     throw new StorageError(
       "STORAGE_LIMIT",
-      `Cannot store an entry of index ${next.lastIndex}: the largest index is ${INDEX_MAX}`,
+      `cannot store an entry of index ${next.lastIndex}: the largest index is ${INDEX_MAX}`,
     );
   }
   if (snapshot !== undefined) checkValue("a snapshot", snapshot.data.length);
@@ -407,6 +407,6 @@ function checkValue(name: string, length: number): void {
   if (length <= VALUE_BYTES_MAX) return;
   throw new StorageError(
     "STORAGE_LIMIT",
-    `Cannot store ${name} of ${length} bytes: the limit is ${VALUE_BYTES_MAX}`,
+    `cannot store ${name} of ${length} bytes: the limit is ${VALUE_BYTES_MAX}`,
   );
 }

@@ -162,7 +162,7 @@ class WalReader {
     // This cannot be a torn write. A new file's header is synced before the first frame is written,
     // and a reset replaces it within one sector (see `writer/writer.ts`).
     throw corruptError(
-      `The header of the write-ahead log ${this.#path} is corrupt (offset 0) and ` +
+      `the header of the write-ahead log ${this.#path} is corrupt (offset 0) and ` +
         `${this.#size - HEADER_BYTES} bytes follow it: SQLite would drop every transaction in it`,
     );
   }
@@ -238,7 +238,7 @@ class WalReader {
       if (bytes === 0) {
         throw new StorageError(
           "STORAGE_IO",
-          `Cannot read ${this.#path}: it ends at ${offset + done} but had ${this.#size} bytes`,
+          `cannot read ${this.#path}: it ends at ${offset + done} but had ${this.#size} bytes`,
         );
       }
       done += bytes;
@@ -247,7 +247,7 @@ class WalReader {
 
   #throwCorrupt(corrupt: Frame, intact: Frame): never {
     throw corruptError(
-      `Frame ${corrupt.number} of the write-ahead log ${this.#path} is corrupt (offset ` +
+      `frame ${corrupt.number} of the write-ahead log ${this.#path} is corrupt (offset ` +
         `${corrupt.offset}, page ${corrupt.page}), but frame ${intact.number} of a later ` +
         "transaction is intact: SQLite would drop committed transactions",
     );

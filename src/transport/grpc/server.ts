@@ -109,7 +109,7 @@ export class PeerServer {
       try {
         bound.push(withPort(text, await this.#listeners[at].listen(address)));
       } catch (cause) {
-        const message = `Cannot listen on ${text}: ${errorMessage(cause)}`;
+        const message = `cannot listen on ${text}: ${errorMessage(cause)}`;
         throw new TransportError("LISTEN_FAILED", message, { cause });
       }
     }

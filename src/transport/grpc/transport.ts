@@ -77,7 +77,7 @@ export class GrpcTransport implements Transport {
    */
   async start(handler: TransportHandler): Promise<void> {
     if (this.#server !== undefined || this.#closing !== undefined) {
-      throw new TransportError("TRANSPORT_STATE", "The transport is already started or closed");
+      throw new TransportError("TRANSPORT_STATE", "the transport is already started or closed");
     }
     this.#server = new PeerServer(this.#context, {
       deliver: (call) => this.#incoming.serve(call),
@@ -108,7 +108,7 @@ export class GrpcTransport implements Transport {
     if (this.#bound === undefined) {
       throw new TransportError(
         "TRANSPORT_STATE",
-        "The transport has no address yet: call start() first",
+        "the transport has no address yet: call start() first",
       );
     }
     return this.#bound;

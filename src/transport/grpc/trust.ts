@@ -138,17 +138,17 @@ export class PeerTrust {
     this.#hasPlaintextListener = plaintext !== undefined;
     const hasAllowList = Boolean(allowed.commonNames?.length || allowed.hostNames?.length);
     if (hasAllowList && trust !== "etcd") {
-      throw new ConfigError(`Allowed peer names require the etcd trust model: it is ${trust}`);
+      throw new ConfigError(`allowed peer names require the etcd trust model: it is ${trust}`);
     }
     const verifies = trust !== "none" && this.#source.current().ca !== undefined;
     if (!verifies && (this.#peerName !== undefined || hasAllowList)) {
-      throw new CertificateError("A CA certificate is required to verify peer certificates");
+      throw new CertificateError("a CA certificate is required to verify peer certificates");
     }
     for (const source of new Set([this.#source, this.#dialSource])) {
       checkCertificates(source.current());
       const rejection = this.nameRejection(nodeId, pemBytes(source.current().certificate));
       if (rejection !== undefined) {
-        throw new CertificateError(`The certificate of node ${nodeId} ${rejection}`);
+        throw new CertificateError(`the certificate of node ${nodeId} ${rejection}`);
       }
     }
     protocolOptions(protocol);

@@ -91,10 +91,10 @@ export function checkCertificates({ ca, certificate, privateKey }: Certificates)
   try {
     key = createPrivateKey(pemBytes(privateKey));
   } catch (cause) {
-    throw new CertificateError(`The private key cannot be read: ${errorMessage(cause)}`, { cause });
+    throw new CertificateError(`the private key cannot be read: ${errorMessage(cause)}`, { cause });
   }
   if (!own.checkPrivateKey(key)) {
-    throw new CertificateError("The private key does not match the certificate");
+    throw new CertificateError("the private key does not match the certificate");
   }
 }
 
@@ -111,7 +111,7 @@ export function serverContext(
   protocol?: TlsProtocol,
 ): SecureContextOptions {
   if (clients === "required" && certificates.ca === undefined) {
-    throw new CertificateError("A CA certificate is required to verify client certificates");
+    throw new CertificateError("a CA certificate is required to verify client certificates");
   }
   checkCertificates(certificates);
   return {
@@ -155,7 +155,7 @@ export function readCertificates(what: string, pem: string | Uint8Array): X509Ce
   const begun = text.split("-----BEGIN CERTIFICATE-----").length - 1;
   if (blocks.length === 0 || blocks.length !== begun) {
     throw new CertificateError(
-      `${what[0].toUpperCase()}${what.slice(1)} must be one or more complete PEM blocks: ` +
+      `${what} must be one or more complete PEM blocks: ` +
         `found ${begun}, of which ${blocks.length} are complete`,
     );
   }
@@ -163,9 +163,7 @@ export function readCertificates(what: string, pem: string | Uint8Array): X509Ce
     try {
       return new X509Certificate(block);
     } catch (cause) {
-      const text = `${what[0].toUpperCase()}${what.slice(1)} cannot be read: ${
-        errorMessage(cause)
-      }`;
+      const text = `${what} cannot be read: ${errorMessage(cause)}`;
       throw new CertificateError(text, { cause });
     }
   });

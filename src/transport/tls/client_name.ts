@@ -19,7 +19,7 @@ const ALLOWED = /^(?:\*\.)?[a-z0-9_-]{1,63}(?:\.[a-z0-9_-]{1,63})*$/;
 export function clientCertificateName(clusterId: string, name: string): string {
   if (!CLIENT.test(name)) {
     throw new ConfigError(
-      "A client's name must be 1 to 56 lower-case letters, digits, _ and -, as it is part of the " +
+      "a client's name must be 1 to 56 lower-case letters, digits, _ and -, as it is part of the " +
         `name in its certificate: current value is "${name}"`,
     );
   }
@@ -41,7 +41,7 @@ export function clientCheck(clusterId: string, allowed?: readonly string[]): Cli
   for (const name of allowed ?? []) {
     if (!ALLOWED.test(name)) {
       throw new ConfigError(
-        "An allowed client name must be a lowercase DNS name, optionally starting with *.: " +
+        "an allowed client name must be a lowercase DNS name, optionally starting with *.: " +
           `current value is "${name}"`,
       );
     }

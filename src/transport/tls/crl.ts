@@ -80,7 +80,7 @@ function readSerialNumbers(path: string): Set<bigint> {
       .map(([, text]) => Buffer.from(text, "base64"));
     return new Set((blocks.length === 0 ? [bytes] : blocks).flatMap(serialNumbersOf));
   } catch (cause) {
-    const text = `Cannot read the revocation list ${path}: ${errorMessage(cause)}`;
+    const text = `cannot read the revocation list ${path}: ${errorMessage(cause)}`;
     throw new CertificateError(text, { cause });
   }
 }

@@ -64,7 +64,7 @@ export class ExpiryMonitor {
     this.#warnedMs = now;
     this.#warnedExpired = isExpired;
     const end = new Date(this.#expiryMs).toISOString();
-    const what = `The certificate ${this.#name} or its CA`;
+    const what = `the certificate ${this.#name} or its CA`;
     this.#logger.warn(
       isExpired
         ? `${what} expired at ${end}: new connections fail until it is renewed`

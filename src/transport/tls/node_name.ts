@@ -37,7 +37,7 @@ const CONTEXT_SPECIFIC = 3;
 export function nodeCertificateName(clusterId: string, node: number | string): string {
   if (!LABEL.test(`node-${node}`)) {
     throw new ConfigError(
-      "A member name in a certificate must be 1 to 58 lower-case letters, digits, _ and -: " +
+      "a member name in a certificate must be 1 to 58 lower-case letters, digits, _ and -: " +
         `got "${node}"`,
     );
   }
@@ -60,7 +60,7 @@ export function nameInCluster(label: string, clusterId: string): string {
   const name = `${label}.${clusterId}.flaredb`;
   if (name.length > NAME_LENGTH_MAX || !clusterId.split(".").every((part) => LABEL.test(part))) {
     throw new ConfigError(
-      "With TLS the cluster ID must be lower-case letters, digits, _, - and single dots, at most " +
+      "with TLS the cluster ID must be lower-case letters, digits, _, - and single dots, at most " +
         "63 characters per label, because it is part of certificate names: current value is " +
         `"${clusterId}"`,
     );

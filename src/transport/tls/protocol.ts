@@ -63,20 +63,20 @@ export function protocolOptions(
   const [minVersion, maxVersion] = [min, max].map((name) => {
     const version = VERSIONS.get(name);
     if (version !== undefined) return version;
-    throw new ConfigError(`A TLS version must be TLS1.2 or TLS1.3: current value is "${name}"`);
+    throw new ConfigError(`a TLS version must be TLS1.2 or TLS1.3: current value is "${name}"`);
   });
   if (min > max) {
-    throw new ConfigError(`The minimum TLS version ${min} is above the maximum version ${max}`);
+    throw new ConfigError(`the minimum TLS version ${min} is above the maximum version ${max}`);
   }
   if (cipherSuites.length === 0) return { minVersion, maxVersion };
   if (min === "TLS1.3") {
-    throw new ConfigError("Cipher suites cannot be configured with TLS1.3 only: remove the list");
+    throw new ConfigError("cipher suites cannot be configured with TLS1.3 only: remove the list");
   }
   const names = cipherSuites.filter((suite) => !IGNORED_SUITE.test(suite)).map(opensslName);
   const available = names.filter((name) => getCiphers().includes(name.toLowerCase()));
   if (available.length === 0) {
     throw new ConfigError(
-      `No TLS1.2 cipher suite in the list is available: ${cipherSuites.join(",")}. ` +
+      `no TLS1.2 cipher suite in the list is available: ${cipherSuites.join(",")}. ` +
         "Add one, or set the minimum TLS version to TLS1.3 instead",
     );
   }
@@ -98,7 +98,7 @@ function opensslName(suite: string): string {
   const match = AES_SUITE.exec(suite);
   if (match === null) {
     throw new ConfigError(
-      `Unknown cipher suite "${suite}": use an IANA name such as ${MODERN_SUITES[0][0]}`,
+      `unknown cipher suite "${suite}": use an IANA name such as ${MODERN_SUITES[0][0]}`,
     );
   }
   const [, key, bits, mode] = match;

@@ -38,13 +38,13 @@ export async function readCertificateFileAsync(path: string): Promise<Buffer> {
 
 function unreadable(path: string, cause: unknown): CertificateError {
   if (cause instanceof CertificateError) return cause;
-  return new CertificateError(`Cannot read ${path}: ${errorMessage(cause)}`, { cause });
+  return new CertificateError(`cannot read ${path}: ${errorMessage(cause)}`, { cause });
 }
 
 function checkSize(path: string, bytes: Buffer): Buffer {
   if (bytes.length <= CERTIFICATE_FILE_BYTES_MAX) return bytes;
   throw new CertificateError(
-    `A certificate file must have at most ${CERTIFICATE_FILE_BYTES_MAX} bytes: ` +
+    `a certificate file must have at most ${CERTIFICATE_FILE_BYTES_MAX} bytes: ` +
       `${path} has ${bytes.length}`,
   );
 }

@@ -49,7 +49,7 @@ export function encodeAskRequest({ hello, body, probe }: AskRequest): Uint8Array
 export function decodeAskRequest(bytes: Uint8Array): AskRequest {
   const { hello, body, probe } = ASK_REQUEST.decode(bytes);
   if (hello !== undefined) return { hello: checkNames(hello), body: checkLength(body), probe };
-  throw new WireError("WIRE_MALFORMED", "Cannot decode a peer request without a hello");
+  throw new WireError("WIRE_MALFORMED", "cannot decode a peer request without a hello");
 }
 
 /**
@@ -74,7 +74,7 @@ export function decodeAskResponse(bytes: Uint8Array): AskResponse {
 
 function checkLength(body: Uint8Array): Uint8Array {
   if (body.length <= ASK_BYTES_MAX) return body;
-  const text = `A peer request or response must have at most ${ASK_BYTES_MAX} bytes: ` +
+  const text = `a peer request or response must have at most ${ASK_BYTES_MAX} bytes: ` +
     `found ${body.length}`;
   throw new WireError("WIRE_LIMIT", text);
 }

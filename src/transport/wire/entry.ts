@@ -48,13 +48,13 @@ function numberOf(type: EntryType): number {
   const number = TYPES.indexOf(type);
   if (number >= 0) return number;
   const known = TYPES.join(", ");
-  const text = `Cannot encode entry type ${type}: expected one of ${known}`;
+  const text = `cannot encode entry type ${type}: expected one of ${known}`;
   throw new WireError("WIRE_UNKNOWN_TYPE", text);
 }
 
 function entryType(number: number): EntryType {
   const type = TYPES[number];
   if (type !== undefined) return type;
-  const text = `Cannot decode entry type ${number}: expected 0, 1 or 2`;
+  const text = `cannot decode entry type ${number}: expected 0, 1 or 2`;
   throw new WireError("WIRE_UNKNOWN_TYPE", text);
 }

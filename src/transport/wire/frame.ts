@@ -117,7 +117,7 @@ export function decodeFrame(bytes: Uint8Array, limits: FrameLimits = {}): Decode
       rejected.push(error);
     }
     if (entries > ENTRIES_PER_MESSAGE_MAX) {
-      const text = `Cannot decode a frame of more than ${ENTRIES_PER_MESSAGE_MAX} entries`;
+      const text = `cannot decode a frame of more than ${ENTRIES_PER_MESSAGE_MAX} entries`;
       throw new WireError("WIRE_LIMIT", text);
     }
   }
@@ -131,7 +131,7 @@ function decodeRegionMessage(bytes: Uint8Array, messageBytesMax: number): Region
   const { regionId, message } = item;
   if (regionId === 0 || regionId === NODE_REGION_ID) throw invalidRegion("decode", regionId);
   if (message === undefined) {
-    throw new WireError("WIRE_MALFORMED", "Cannot decode a RegionMessage without a message");
+    throw new WireError("WIRE_MALFORMED", "cannot decode a RegionMessage without a message");
   }
   checkMessageBytes(message.length, messageBytesMax);
   return withClock({ regionId, message: decodeWithSignal(message, item) }, wallMs);
@@ -143,23 +143,23 @@ function withClock(item: RegionMessage, wallMs: number | undefined): RegionMessa
 
 function checkMessageBytes(length: number, messageBytesMax: number): void {
   if (length <= messageBytesMax) return;
-  const text = `Cannot decode a message of more than ${messageBytesMax} bytes: it has ${length}`;
+  const text = `cannot decode a message of more than ${messageBytesMax} bytes: it has ${length}`;
   throw new WireError("WIRE_LIMIT", text);
 }
 
 function invalidRegion(action: string, regionId: number): WireError {
   const text =
-    `Cannot ${action} a message of region ${regionId}: regions are numbered from 1 to 2^53-2`;
+    `cannot ${action} a message of region ${regionId}: regions are numbered from 1 to 2^53-2`;
   return new WireError("WIRE_INTEGER_RANGE", text);
 }
 
 function unexpectedHello(): WireError {
-  const text = "Cannot decode the frame: a hello is only allowed in a stream's first frame";
+  const text = "cannot decode the frame: a hello is only allowed in a stream's first frame";
   return new WireError("WIRE_MALFORMED", text);
 }
 
 function tooManyMessages(count: number): WireError {
-  const text = `Cannot encode a frame of more than ${MESSAGES_PER_FRAME_MAX} messages: ` +
+  const text = `cannot encode a frame of more than ${MESSAGES_PER_FRAME_MAX} messages: ` +
     `found ${count}`;
   return new WireError("WIRE_LIMIT", text);
 }

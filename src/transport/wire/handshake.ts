@@ -78,7 +78,7 @@ export function encodeHello(hello: Hello): Uint8Array {
 export function decodeHello(bytes: Uint8Array): Hello {
   const { hello, messages } = HELLO_FRAME.decode(bytes);
   if (hello !== undefined && messages.length === 0) return checkNames(hello);
-  const text = "Cannot decode the handshake: a stream's first frame must contain only a hello";
+  const text = "cannot decode the handshake: a stream's first frame must contain only a hello";
   throw new WireError("WIRE_MALFORMED", text);
 }
 
@@ -113,12 +113,12 @@ export function checkNames<
 >(names: Names): Names {
   const { features, clusterId = "", identity = "", process } = names;
   if (features.length > FEATURES_MAX) {
-    throw new WireError("WIRE_LIMIT", `A handshake must list at most ${FEATURES_MAX} features`);
+    throw new WireError("WIRE_LIMIT", `a handshake must list at most ${FEATURES_MAX} features`);
   }
   for (const name of [clusterId, identity, process, ...features]) {
     const { length } = new TextEncoder().encode(name);
     if (length <= NAME_BYTES_MAX) continue;
-    const text = `A name in a handshake must have at most ${NAME_BYTES_MAX} bytes: found ${length}`;
+    const text = `a name in a handshake must have at most ${NAME_BYTES_MAX} bytes: found ${length}`;
     throw new WireError("WIRE_LIMIT", text);
   }
   return names;

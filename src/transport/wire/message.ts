@@ -147,17 +147,17 @@ export function decodeMessage(bytes: Uint8Array): Message {
 function checkEncodable(message: Message): void {
   const { type } = message;
   if (!NUMBERS.has(type)) {
-    const text = `Cannot encode a message of type ${String(type)}: the type is local-only`;
+    const text = `cannot encode a message of type ${String(type)}: the type is local-only`;
     throw new WireError("WIRE_LOCAL_TYPE", text);
   }
   if (message.vote !== 0 || message.responses !== undefined) {
     throw new WireError(
       "WIRE_NOT_ENCODABLE",
-      `Cannot encode a message of type ${type}: only storage messages may set vote or responses`,
+      `cannot encode a message of type ${type}: only storage messages may set vote or responses`,
     );
   }
   if (message.entries.length > ENTRIES_PER_MESSAGE_MAX) {
-    const text = `Cannot encode a message of more than ${ENTRIES_PER_MESSAGE_MAX} entries`;
+    const text = `cannot encode a message of more than ${ENTRIES_PER_MESSAGE_MAX} entries`;
     throw new WireError("WIRE_LIMIT", text);
   }
 }
@@ -177,6 +177,6 @@ function messageType(number: number): MessageType {
   const isLocal = number >= 0 && number < TYPES.length;
   throw new WireError(
     isLocal ? "WIRE_LOCAL_TYPE" : "WIRE_UNKNOWN_TYPE",
-    `Cannot decode a message of type ${number}: the type is ${isLocal ? "local-only" : "unknown"}`,
+    `cannot decode a message of type ${number}: the type is ${isLocal ? "local-only" : "unknown"}`,
   );
 }

@@ -30,6 +30,6 @@ export function bytesFieldSize(bytes: Uint8Array | undefined): number {
 
 /** Creates the error for an integer that its field cannot hold. */
 export function outOfRange(field: string, range: string, value: number): WireError {
-  const text = `Cannot encode ${field} as it must be an integer from ${range}: found ${value}`;
+  const text = `cannot encode ${field} as it must be an integer from ${range}: found ${value}`;
   return new WireError("WIRE_INTEGER_RANGE", text);
 }

@@ -136,5 +136,5 @@ export function decodeSnapshotReply(bytes: Uint8Array): SnapshotReply {
 }
 
 function malformed(rule: string): WireError {
-  return new WireError("WIRE_MALFORMED", `Cannot decode the snapshot frame: ${rule}`);
+  return new WireError("WIRE_MALFORMED", `cannot decode the snapshot frame: ${rule}`);
 }

@@ -269,7 +269,7 @@ test("sqlite: verification detects a missing or corrupt database, and follows a 
     await stop(await start(sqlite("moved.db"), "new", 1, [1]));
     assert.deepEqual([verify().problems, verify().notes], [[], []]);
     flipByte(moved, readFileSync(moved).length - PAGE_BYTES);
-    assert.match(verify().problems.join(), /^In .*moved\.db, /);
+    assert.match(verify().problems.join(), /^in .*moved\.db, /);
   }));
 
 test("an empty backup is not saved, and a file that changes after verification is not read", () =>

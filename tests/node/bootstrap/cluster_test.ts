@@ -15,7 +15,7 @@ function wipe(disk: MemoryDisk): void {
 test("an initial member waits for all others and reports why each is missing", async () => {
   await withResource(await TestCluster.open({ started: [1, 2] }), async (cluster) => {
     const waits = "waiting for all initial members to respond: node 3. " +
-      "Request to node 3 failed: node 3 is not on the network";
+      "request to node 3 failed: node 3 is not on the network";
     assert.equal(cluster.node(1).status().waitsFor, waits);
     const cancel = new AbortController();
     const cancelled = cluster.node(2).propose(command("never"), { signal: cancel.signal });

@@ -123,8 +123,8 @@ test("protocolOptions() rejects unknown names and contradictions", () => {
     [{ minVersion: "TLS1.1" as "TLS1.2" }, /must be TLS1.2 or TLS1.3/],
     [{ minVersion: "TLS1.3", maxVersion: "TLS1.2" }, /is above the maximum/],
     [{ minVersion: "TLS1.3", cipherSuites: [suite] }, /cannot be configured with TLS1.3 only/],
-    [{ cipherSuites: [suite, "AES128-SHA"] }, /Unknown cipher suite "AES128-SHA"/],
-    [{ cipherSuites: ["TLS_AES_128_GCM_SHA256"] }, /No TLS1.2 cipher suite/],
+    [{ cipherSuites: [suite, "AES128-SHA"] }, /unknown cipher suite "AES128-SHA"/],
+    [{ cipherSuites: ["TLS_AES_128_GCM_SHA256"] }, /no TLS1.2 cipher suite/],
   ] as const;
   for (const [protocol, message] of cases) assert.throws(() => protocolOptions(protocol), message);
 });

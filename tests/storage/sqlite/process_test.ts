@@ -166,7 +166,7 @@ test(
       writeFileSync(path, wal);
       await assert.rejects(SqliteNodeStorage.open({ data: directory, ...identity }), {
         code: "STORAGE_CORRUPT",
-        message: new RegExp(`^Frame ${number} of the write-ahead log .*raft.db-wal is corrupt`),
+        message: new RegExp(`^frame ${number} of the write-ahead log .*raft.db-wal is corrupt`),
       });
       assert.deepEqual(readFileSync(path), wal, "nothing was altered");
       wal[offset + 24 + 1000] ^= 0x10;

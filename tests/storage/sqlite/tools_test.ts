@@ -114,7 +114,7 @@ test("verify and dump read the WAL after a crash without modifying it", () =>
     writeFileSync(join(crashed, "raft.db-wal"), wal);
     const corrupted = verifyStorage({ directory: crashed });
     assert.ok(!corrupted.valid);
-    assert.match(corrupted.problems.join(), /Frame 1 of the write-ahead log/);
+    assert.match(corrupted.problems.join(), /frame 1 of the write-ahead log/);
     const [first] = dump({ directory: crashed });
     assert.deepEqual(first, { kind: "problem", problem: corrupted.problems[0], omitted: 0 });
   }));

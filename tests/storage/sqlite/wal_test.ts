@@ -99,7 +99,7 @@ test(
           const scanWithFlip = () => scanCorrupted(path, wal, offset + at, 1 << (number % 7));
           const rejected = {
             code: "STORAGE_CORRUPT",
-            message: new RegExp(`^Frame ${number} of the write-ahead log`),
+            message: new RegExp(`^frame ${number} of the write-ahead log`),
           };
           if (number <= lastButOne) {
             assert.throws(scanWithFlip, rejected, `frame ${number}, byte ${at}`);
@@ -125,7 +125,7 @@ test("scanWal() detects a zeroed commit mark", () =>
     writeFileSync(path, wal);
     assert.throws(() => scanWal(path, SOME_PAGES), {
       code: "STORAGE_CORRUPT",
-      message: new RegExp(`^Frame ${number} `),
+      message: new RegExp(`^frame ${number} `),
     });
   }));
 
@@ -139,7 +139,7 @@ test("scanWal() detects a fully zeroed commit frame", () =>
     writeFileSync(path, wal);
     assert.throws(() => scanWal(path, SOME_PAGES), {
       code: "STORAGE_CORRUPT",
-      message: new RegExp(`^Frame ${number} `),
+      message: new RegExp(`^frame ${number} `),
     });
   }));
 

@@ -165,7 +165,7 @@ test(
         for (const write of writes) {
           await assert.rejects(write, {
             code: "STORAGE_CORRUPT",
-            message: /The row of region 8 in raft_state is missing; restore/,
+            message: /the row of region 8 in raft_state is missing; restore/,
           });
         }
         assert.deepEqual(other.prepare("SELECT count(*) FROM raft_log").first(), [0]);

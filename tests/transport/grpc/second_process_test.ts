@@ -73,7 +73,7 @@ test("a second process can send no message, request or snapshot, and logs why", 
     const copy = await start(2, addresses);
     copy.transport.send(1, [heartbeat(666)]);
     await assert.rejects(copy.transport.request(1, Uint8Array.of(1), 60_000), {
-      message: `Request to node 1 failed: ${SECOND_PROCESS}`,
+      message: `request to node 1 failed: ${SECOND_PROCESS}`,
       mayHaveArrived: false,
     });
     assert.deepEqual(await sendSnapshot(copy.transport, 1), { ok: false, reason: SECOND_PROCESS });
@@ -103,7 +103,7 @@ test("a second process at the member's address gets no message or snapshot, and 
     observer.transport.addNode(2, copy.transport.address());
     observer.transport.send(2, [heartbeat(666)]);
     await assert.rejects(observer.transport.request(2, Uint8Array.of(1), 60_000), {
-      message: `Request to node 2 failed: ${SECOND_PROCESS_DIALED}`,
+      message: `request to node 2 failed: ${SECOND_PROCESS_DIALED}`,
     });
     const outcome = await sendSnapshot(observer.transport, 2);
     assert.deepEqual(outcome, { ok: false, reason: SECOND_PROCESS_DIALED });

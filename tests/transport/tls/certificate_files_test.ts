@@ -96,7 +96,7 @@ test("a missing file keeps the old certificates in use", () =>
   withFiles(async ({ files, log, paths, changes, write }, first, second) => {
     rmSync(paths.ca);
     await until("the warning", () => log.warnings.length === 1);
-    assert.match(log.warnings[0], /Cannot read .*ca\.pem/);
+    assert.match(log.warnings[0], /cannot read .*ca\.pem/);
     assert.equal(text(files.current().certificate), first.certificate);
     write({ ...second, ca: second.certificate });
     await until("the change", () => changes() === 1);
@@ -114,7 +114,7 @@ test("invalid files at startup are rejected with their paths", () =>
     write({ certificate: first.certificate + "#".repeat(1024 * 1024 - first.certificate.length) });
     new CertificateFiles(paths).close();
     rmSync(paths.privateKey);
-    assert.throws(() => new CertificateFiles(paths), { message: /Cannot read .*node\.key/ });
+    assert.throws(() => new CertificateFiles(paths), { message: /cannot read .*node\.key/ });
     assert.throws(() => new CertificateFiles({ ...paths, pollMs: 9 }), { code: "INVALID_CONFIG" });
     await Promise.resolve();
   }));

@@ -99,13 +99,13 @@ export class BoltReader {
   /** Creates the error for corruption in this file. */
   corrupt(problem: string, cause?: unknown): BackupError {
     const message =
-      `Cannot read ${this.path}: the file is corrupt (${problem}); use another snapshot`;
+      `cannot read ${this.path}: the file is corrupt (${problem}); use another snapshot`;
     return new BackupError("BACKUP", message, { cause });
   }
 
   #truncated(size: number): BackupError {
     const message =
-      `Cannot read ${this.path}: the file is truncated at ${size} bytes; copy it again`;
+      `cannot read ${this.path}: the file is truncated at ${size} bytes; copy it again`;
     return new BackupError("BACKUP", message);
   }
 

@@ -54,7 +54,7 @@ export async function exportEtcdSnapshot(
       if (backup.format !== "kv") {
         throw new BackupError(
           "BACKUP",
-          `Cannot export a backup of format "${backup.format}": etcd reads only the key-value store`,
+          `cannot export a backup of format "${backup.format}": etcd reads only the key-value store`,
         );
       }
       const output = await open(partial, "wx+", 0o600);
@@ -90,7 +90,7 @@ async function writeSnapshot(
       if (key.length > KEY_BYTES_MAX) {
         throw new BackupError(
           "BACKUP",
-          `Cannot export a role name of ${key.length} bytes: etcd allows ${KEY_BYTES_MAX}; ` +
+          `cannot export a role name of ${key.length} bytes: etcd allows ${KEY_BYTES_MAX}; ` +
             "delete the role",
         );
       }

@@ -104,7 +104,7 @@ async function checkHash(file: FileHandle, path: string, at: number, hash: Buffe
     : "its SHA-256 does not match, so it is corrupt or was modified after it was saved";
   throw new BackupError(
     "BACKUP",
-    `Cannot read ${path}: ${problem}; use another snapshot, or skip the hash check ` +
+    `cannot read ${path}: ${problem}; use another snapshot, or skip the hash check ` +
       "(--skip-hash-check) if the file is known to be intact",
   );
 }
@@ -116,7 +116,7 @@ function checkVersion(bolt: BoltReader, path: string): void {
     : !/^3\.[4-7]\./.test(version)
     ? `it has storage version ${JSON.stringify(version)}; use a snapshot of etcd 3.4 to 3.7`
     : undefined;
-  if (problem !== undefined) throw new BackupError("BACKUP", `Cannot read ${path}: ${problem}`);
+  if (problem !== undefined) throw new BackupError("BACKUP", `cannot read ${path}: ${problem}`);
 }
 
 /** Reads everything except the key history. */
@@ -192,7 +192,7 @@ function integerOf(bolt: BoltReader, bytes: Buffer): number {
   if (revision <= REVISION_MAX) return revision;
   throw new BackupError(
     "BACKUP",
-    `Cannot read ${bolt.path}: revision ${bytes.readBigUInt64BE()} exceeds the maximum of ` +
+    `cannot read ${bolt.path}: revision ${bytes.readBigUInt64BE()} exceeds the maximum of ` +
       `${REVISION_MAX}; copy the keys with \`etcdctl make-mirror\` instead`,
   );
 }

@@ -52,6 +52,6 @@ async function readAll(terminal: Terminal): Promise<Uint8Array> {
   const chunks: Uint8Array[] = [];
   for await (const chunk of terminal.input()) chunks.push(chunk);
   // An interrupt ends stdin early, so the value may be truncated.
-  if (terminal.signal.aborted) throw new CommandFailedError("interrupted. Nothing was written.");
+  if (terminal.signal.aborted) throw new CommandFailedError("interrupted: nothing was written");
   return Buffer.concat(chunks);
 }

@@ -110,7 +110,7 @@ export class JwtTokens implements Tokens {
   async issue(user: string, revision: number): Promise<string> {
     if (this.#keys.signing === undefined) {
       throw new ConfigError(
-        "Cannot issue a token: this member has no signing key. Log in at a member with the private key",
+        "cannot issue a token: this member has no signing key. Log in at a member with the private key",
       );
     }
     const { SignJWT } = await import("jose/jwt/sign");
@@ -120,7 +120,7 @@ export class JwtTokens implements Tokens {
       .sign(this.#keys.signing);
     if (token.length > TOKEN_LENGTH_MAX) {
       throw new ConfigError(
-        `Cannot issue a token of more than ${TOKEN_LENGTH_MAX} characters: this one has ` +
+        `cannot issue a token of more than ${TOKEN_LENGTH_MAX} characters: this one has ` +
           `${token.length}. Use a shorter user name`,
       );
     }
@@ -163,7 +163,7 @@ function isCanonical(token: string): boolean {
 
 function parseKeys({ signMethod, privateKey, publicKey }: JwtOptions): Keys {
   const reject = (reason: string): never => {
-    throw new ConfigError(`Cannot sign tokens with ${signMethod}: ${reason}`);
+    throw new ConfigError(`cannot sign tokens with ${signMethod}: ${reason}`);
   };
   const kind = KEY_KINDS.get(signMethod) ??
     reject("the algorithm must be HS, RS, PS or ES with 256, 384 or 512, or EdDSA");

@@ -571,7 +571,7 @@ function keyRange(
     return rangeEnd === undefined ? { key: bytes } : { key: bytes, rangeEnd: toBytes(rangeEnd) };
   }
   if (rangeEnd !== undefined) {
-    throw new ConfigError("Cannot use both prefix and rangeEnd: specify only one");
+    throw new ConfigError("cannot use both prefix and rangeEnd: specify only one");
   }
   return {
     key: bytes.length === 0 ? Uint8Array.of(0) : bytes,

@@ -108,7 +108,7 @@ export function openEndpoint(name: string, tls: EtcdClientTls | undefined): Endp
   const endpoint = parseEndpoint(name.replace(/(?<=:\d+)\/$/, ""));
   if (endpoint === undefined) {
     throw new ConfigError(
-      `An endpoint must be host:port, optionally with http:// or https://, ` +
+      `an endpoint must be host:port, optionally with http:// or https://, ` +
         `or a unix:// or unixs:// path: found ${JSON.stringify(name)}`,
     );
   }

@@ -77,6 +77,6 @@ export function mostInformativeError(earlier: EtcdError | undefined, later: Etcd
 export class ListenError extends RaftError {
   /** Creates an error with code `LISTEN`. */
   constructor(address: string, cause: Error) {
-    super("LISTEN", `Cannot listen on ${address}: ${cause.message}`, { cause });
+    super("LISTEN", `cannot listen on ${address}: ${cause.message}`, { cause });
   }
 }

@@ -98,7 +98,7 @@ export class Database {
       if (!isCorruption(cause)) connection?.keepLog();
       connection?.close();
       if (isCorruption(cause)) throw new KvCorruptError(this.path, reasonOf(cause));
-      throw new KvStorageError(`Cannot open ${path}: ${reasonOf(cause)}`, { cause });
+      throw new KvStorageError(`cannot open ${path}: ${reasonOf(cause)}`, { cause });
     }
     this.#connection = connection;
   }
@@ -278,7 +278,7 @@ export function databaseError(action: string, path: string, cause: unknown): Raf
   if (cause instanceof RaftError) return cause;
   const reason = reasonOf(cause);
   if (isCorruption(cause)) return new KvCorruptError(path, `a read failed: ${reason}`);
-  return new KvStorageError(`Cannot ${action} in ${path}: ${reason}`, { cause });
+  return new KvStorageError(`cannot ${action} in ${path}: ${reason}`, { cause });
 }
 
 /** Runs `work` and converts any error with {@linkcode databaseError}. */

@@ -81,7 +81,7 @@ export function prepareSchema(database: Database): void {
   } catch (cause) {
     database.rollback();
     throw new KvStorageError(
-      `Cannot create the tables of ${database.path}: ${reasonOf(cause)}`,
+      `cannot create the tables of ${database.path}: ${reasonOf(cause)}`,
       { cause },
     );
   }
@@ -96,7 +96,7 @@ export function isEmpty(database: Database): boolean {
   const [found] = database.query("PRAGMA user_version", ["integer"]).first()!;
   if (found === 0 || found === SCHEMA_VERSION) return found === 0;
   throw new KvStorageError(
-    `Cannot open ${database.path}: expected schema version ${SCHEMA_VERSION}, found ${found}; ` +
+    `cannot open ${database.path}: expected schema version ${SCHEMA_VERSION}, found ${found}; ` +
       "run the release that wrote it",
   );
 }

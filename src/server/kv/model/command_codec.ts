@@ -152,7 +152,7 @@ function decodeEnvelope(bytes: Uint8Array): CommandWithCaller | CommandRejection
     return {
       kind: "rejected",
       reason: "unknown-command",
-      message: "Cannot apply command: its request type is missing or unknown to this version",
+      message: "cannot apply command: its request type is missing or unknown to this version",
     };
   }
   const command = fromEnvelope(envelope, field, bytes);
@@ -180,6 +180,6 @@ function unknownVersion(version: number): CommandRejection {
   return {
     kind: "rejected",
     reason: "unknown-command-version",
-    message: `Cannot apply command: expected version ${COMMAND_VERSION}, found ${version}`,
+    message: `cannot apply command: expected version ${COMMAND_VERSION}, found ${version}`,
   };
 }

@@ -43,7 +43,7 @@ export class KvCorruptError extends RaftError {
   constructor(path: string, found: string) {
     super(
       "KV_CORRUPT",
-      `In ${path}, ${found}; restore the directory from a backup, or remove the node from the ` +
+      `in ${path}, ${found}; restore the directory from a backup, or remove the node from the ` +
         "cluster and add it again with an empty directory",
     );
     this.found = found;
@@ -64,7 +64,7 @@ export class KvAccessError extends RaftError {
   readonly reason: AuthFailureReason;
   /** Creates an error with the given reason. */
   constructor(reason: AuthFailureReason) {
-    super("KV_ACCESS", `Access denied: ${reason}`);
+    super("KV_ACCESS", `access denied: ${reason}`);
     this.reason = reason;
   }
 }
@@ -88,12 +88,12 @@ export class KvReadError extends RaftError {
 function readFailure(code: KvReadErrorCode, found: number, limit: number): string {
   switch (code) {
     case "KV_COMPACTED":
-      return `Cannot read at revision ${found}: revisions before ${limit} have been compacted`;
+      return `cannot read at revision ${found}: revisions before ${limit} have been compacted`;
     case "KV_FUTURE_REVISION":
-      return `Cannot read at revision ${found} as the store is at revision ${limit}`;
+      return `cannot read at revision ${found} as the store is at revision ${limit}`;
     case "KV_RESPONSE_TOO_LARGE":
-      return `The response exceeds ${limit} bytes: set a limit on the range request`;
+      return `the response exceeds ${limit} bytes: set a limit on the range request`;
     case "KV_READ_INTERRUPTED":
-      return "The request was interrupted by a snapshot restore or compaction: retry it";
+      return "the request was interrupted by a snapshot restore or compaction: retry it";
   }
 }

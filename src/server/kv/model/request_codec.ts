@@ -36,7 +36,7 @@ export function txnFromProto(txn: pb.TxnRequest, depth = 1): TxnRequest {
   if (depth > TXN_DEPTH_MAX) {
     throw new WireError(
       "WIRE_LIMIT",
-      `Cannot decode transaction: nested deeper than ${TXN_DEPTH_MAX}`,
+      `cannot decode transaction: nested deeper than ${TXN_DEPTH_MAX}`,
     );
   }
   return {
@@ -70,7 +70,7 @@ function compareToProto({ result, target, key, rangeEnd, operand }: Compare): pb
   if (typeof operand !== typeof defaultOperand(target)) {
     throw new WireError(
       "WIRE_NOT_ENCODABLE",
-      `Cannot encode a comparison: target ${target} does not take a ${typeof operand}`,
+      `cannot encode a comparison: target ${target} does not take a ${typeof operand}`,
     );
   }
   const field = OPERAND_FIELDS[target];

@@ -34,11 +34,11 @@ function fromProto({ put, deleteRange, range, txn, none, failure, done }: pb.Out
   if (none) return { kind: "none" };
   if (failure) return { kind: "failure", ...failure, reason: failure.reason as KvFailureReason };
   if (done) return { kind: "done", ...done };
-  throw new WireError("WIRE_UNKNOWN_TYPE", "Cannot decode outcome: unknown kind");
+  throw new WireError("WIRE_UNKNOWN_TYPE", "cannot decode outcome: unknown kind");
 }
 
 function nestedFromProto(message: pb.Outcome): OutcomeSuccess {
   const outcome = fromProto(message);
   if (outcome.kind !== "failure" && outcome.kind !== "done") return outcome;
-  throw new WireError("WIRE_MALFORMED", `Cannot decode outcome: ${outcome.kind} in a transaction`);
+  throw new WireError("WIRE_MALFORMED", `cannot decode outcome: ${outcome.kind} in a transaction`);
 }

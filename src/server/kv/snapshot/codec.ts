@@ -131,7 +131,7 @@ export async function* decodeSnapshot(
   const input = new SnapshotInput(chunks);
   try {
     const magic = await input.take(MAGIC.length);
-    if (!equalBytes(magic, MAGIC)) throw new KvSnapshotError("Cannot restore: not a snapshot");
+    if (!equalBytes(magic, MAGIC)) throw new KvSnapshotError("cannot restore: not a snapshot");
     let checksum = extend(0, magic);
     for (let count = 0;; count++) {
       const length = new Uint8Array(await input.take(LENGTH_BYTES));
@@ -148,7 +148,7 @@ export async function* decodeSnapshot(
     }
   } catch (cause) {
     if (!(cause instanceof WireError)) throw cause;
-    throw new KvSnapshotError(`Cannot restore: a record is corrupt (${cause.message})`, { cause });
+    throw new KvSnapshotError(`cannot restore: a record is corrupt (${cause.message})`, { cause });
   } finally {
     await input.close();
   }
@@ -156,20 +156,20 @@ export async function* decodeSnapshot(
 
 function checkHeader({ header }: SnapshotRecord, isFirst: boolean): void {
   if ((header !== undefined) !== isFirst) {
-    throw new KvSnapshotError("Cannot restore: a header must come first, and only once");
+    throw new KvSnapshotError("cannot restore: a header must come first, and only once");
   }
   if (header === undefined || header.version === SNAPSHOT_VERSION) return;
   throw new KvSnapshotError(
-    `Cannot restore: the snapshot must be of version ${SNAPSHOT_VERSION}, found ${header.version}`,
+    `cannot restore: the snapshot must be of version ${SNAPSHOT_VERSION}, found ${header.version}`,
   );
 }
 
 function checkEnd(end: pb.SnapshotEnd, count: number, checksum: number): void {
   if (end.records !== count) {
-    throw new KvSnapshotError(`Cannot restore: expected ${end.records} records, found ${count}`);
+    throw new KvSnapshotError(`cannot restore: expected ${end.records} records, found ${count}`);
   }
   if (end.crc32 !== checksum) {
-    throw new KvSnapshotError("Cannot restore: the checksum of the snapshot does not match");
+    throw new KvSnapshotError("cannot restore: the checksum of the snapshot does not match");
   }
 }
 
@@ -177,7 +177,7 @@ function recordLength(bytes: Uint8Array): number {
   const length = new DataView(bytes.buffer, bytes.byteOffset, LENGTH_BYTES).getUint32(0);
   if (length <= SNAPSHOT_RECORD_BYTES_MAX) return length;
   throw new KvSnapshotError(
-    `Cannot restore: a record must have at most ${SNAPSHOT_RECORD_BYTES_MAX} bytes, found ${length}`,
+    `cannot restore: a record must have at most ${SNAPSHOT_RECORD_BYTES_MAX} bytes, found ${length}`,
   );
 }
 
@@ -187,7 +187,7 @@ function equalBytes(a: Uint8Array, b: Uint8Array): boolean {
 
 function streamFailed(cause: unknown): never {
   if (cause instanceof RaftError) throw cause;
-  throw new KvSnapshotError(`Cannot restore: the stream failed: ${reasonOf(cause)}`, { cause });
+  throw new KvSnapshotError(`cannot restore: the stream failed: ${reasonOf(cause)}`, { cause });
 }
 
 /** Reads exact byte counts from a stream of arbitrarily sized chunks. */
@@ -217,7 +217,7 @@ class SnapshotInput {
     }
     for (let filled = 0; filled < length;) {
       if (this.#position === this.#chunk.length && !(await this.#next())) {
-        throw new KvSnapshotError("Cannot restore: the snapshot is truncated");
+        throw new KvSnapshotError("cannot restore: the snapshot is truncated");
       }
       const part = this.#chunk.subarray(this.#position, this.#position + length - filled);
       // Grow with the bytes received, because a corrupt stream can announce any length.
@@ -238,7 +238,7 @@ class SnapshotInput {
     while (this.#position === this.#chunk.length) {
       if (!(await this.#next())) return;
     }
-    throw new KvSnapshotError("Cannot restore: bytes follow the end of the snapshot");
+    throw new KvSnapshotError("cannot restore: bytes follow the end of the snapshot");
   }
 
   async close(): Promise<void> {

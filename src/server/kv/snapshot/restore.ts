@@ -121,7 +121,7 @@ export function installRestoreFile(path: string): void {
   const log = `${path}-wal`;
   // SQLite would replay a leftover WAL into the restored database.
   if (existsSync(log) && statSync(log).size > 0) {
-    throw new KvStorageError(`Cannot restore ${path} as another process has it open`);
+    throw new KvStorageError(`cannot restore ${path} as another process has it open`);
   }
   rmSync(log, { force: true });
   syncDirectory(dirname(path));
@@ -235,5 +235,5 @@ class RecordWriter {
 }
 
 function invalid(problem: string): KvSnapshotError {
-  return new KvSnapshotError(`Cannot restore: ${problem}`);
+  return new KvSnapshotError(`cannot restore: ${problem}`);
 }

@@ -87,7 +87,7 @@ export function snapshotChunks(
           if (isInterrupted) return Promise.reject(new KvReadError("KV_READ_INTERRUPTED"));
           if (cause instanceof KvCorruptError) onCorruption(cause);
           if (cause instanceof KvSnapshotError) return Promise.reject(cause);
-          const message = `Cannot stream the snapshot: ${reasonOf(cause)}`;
+          const message = `cannot stream the snapshot: ${reasonOf(cause)}`;
           return Promise.reject(new KvSnapshotError(message, { cause }));
         }
       },

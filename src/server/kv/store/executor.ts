@@ -48,8 +48,8 @@ export const IGNORE_VALUE_BYTES_DEFAULT: number = 32 * 1024 * 1024;
 
 /** Failure messages for commands blocked by an alarm. */
 const ALARM_MESSAGES = {
-  "corrupt": "Cannot write: the CORRUPT alarm is active because members hold different data",
-  "no-space": "Cannot write: the NOSPACE alarm is active; free some space, then disarm the alarm",
+  "corrupt": "cannot write: the CORRUPT alarm is active because members hold different data",
+  "no-space": "cannot write: the NOSPACE alarm is active; free some space, then disarm the alarm",
 };
 
 /** A command in progress. Each `next()` runs one step, and the last call returns the outcome. */
@@ -143,13 +143,13 @@ export class Executor {
         return yield* this.#expireLease(command.request, entry.term);
       case "alarm":
         if (command.request.action === AlarmAction.activate && this.#alarms.all.length >= limit) {
-          return this.#failure("too-many-alarms", `Cannot raise more than ${limit} alarms`);
+          return this.#failure("too-many-alarms", `cannot raise more than ${limit} alarms`);
         }
         this.#alarms.change(command.request);
         return this.#done();
       case "auth":
         if (!this.#access.hasRoomFor(command.request, limit)) {
-          return this.#failure("auth-full", `Cannot exceed ${limit} bytes of users and roles`);
+          return this.#failure("auth-full", `cannot exceed ${limit} bytes of users and roles`);
         }
         return this.#authOutcome(this.#access.change(command.request));
       case "login":
@@ -159,7 +159,7 @@ export class Executor {
 
   #authOutcome(reason: AuthFailureReason | undefined): KvOutcome {
     if (reason === undefined) return this.#done();
-    return this.#failure(reason, `Cannot change users or roles: ${reason}`);
+    return this.#failure(reason, `cannot change users or roles: ${reason}`);
   }
 
   #done(): KvOutcome {
@@ -169,12 +169,12 @@ export class Executor {
   #compact(revision: number): KvOutcome {
     const { revision: newest, compactedRevision } = this.#meta;
     if (revision <= compactedRevision) {
-      return this.#failure("compacted", `Revision ${revision} has been compacted`);
+      return this.#failure("compacted", `revision ${revision} has been compacted`);
     }
     if (revision > newest) {
       return this.#failure(
         "future-revision",
-        `Cannot compact to ${revision}: the store is at revision ${newest}`,
+        `cannot compact to ${revision}: the store is at revision ${newest}`,
       );
     }
     this.#meta.compactedRevision = revision;
@@ -188,17 +188,17 @@ export class Executor {
     leasesMax: number,
   ): KvOutcome {
     if (this.#leases.all.has(id)) {
-      return this.#failure("lease-exists", `Cannot grant lease ${id}: it already exists`);
+      return this.#failure("lease-exists", `cannot grant lease ${id}: it already exists`);
     }
     if (this.#leases.all.size >= leasesMax) {
-      return this.#failure("too-many-leases", `Cannot grant more than ${leasesMax} leases`);
+      return this.#failure("too-many-leases", `cannot grant more than ${leasesMax} leases`);
     }
     // Leases cannot be evicted, so a user must leave as many free as it holds, beyond a sixteenth
     // of the limit that is reserved for root.
     const owner = this.#access.hasFullAccess(caller) ? "" : caller.user;
     const free = Math.ceil(leasesMax * 15 / 16) - this.#leases.all.size;
     if (owner !== "" && this.#leases.countOf(owner) >= free) {
-      return this.#failure("too-many-leases", "Cannot grant more leases: the user's share is used");
+      return this.#failure("too-many-leases", "cannot grant more leases: the user's share is used");
     }
     this.#counts.leasesGranted++;
     this.#leases.write(id, { ttl, grantedIndex, owner });
@@ -223,7 +223,7 @@ export class Executor {
   }
 
   #noLease(id: bigint): KvFailure {
-    return this.#failure("lease-not-found", `Lease ${id} not found`);
+    return this.#failure("lease-not-found", `lease ${id} not found`);
   }
 
   #failure(reason: KvFailureReason, message: string): KvFailure {
@@ -232,7 +232,7 @@ export class Executor {
 
   #checkKey(key: Uint8Array): KvFailure | undefined {
     if (key.length > 0) return undefined;
-    return this.#failure("key-not-provided", "Cannot apply command as its key is empty");
+    return this.#failure("key-not-provided", "cannot apply command as its key is empty");
   }
 
   #checkPut(request: PutRequest): KvFailure | undefined {
@@ -245,7 +245,7 @@ export class Executor {
     if (this.#versions.find(request.key, Infinity, false) !== undefined) return undefined;
     return this.#failure(
       "key-not-found",
-      "Cannot use ignoreValue or ignoreLease: the key does not exist",
+      "cannot use ignoreValue or ignoreLease: the key does not exist",
     );
   }
 
@@ -348,7 +348,7 @@ export class Executor {
     const compared = { bytesLeft: comparedBytesMax };
     yield* this.#compareAll(request, path, compared);
     if (compared.bytesLeft < 0) {
-      const message = `Cannot compare more than ${comparedBytesMax} bytes in one transaction`;
+      const message = `cannot compare more than ${comparedBytesMax} bytes in one transaction`;
       return this.#failure("too-much-compared", message);
     }
     const failure = yield* this.#checkBranch(request, path.values(), { bytesLeft: keptBytesMax });
@@ -395,7 +395,7 @@ export class Executor {
     if (kept.bytesLeft >= 0) return undefined;
     return this.#failure(
       "too-much-kept",
-      "Cannot rewrite more than ignoreValueBytesMax bytes with ignoreValue: split the transaction",
+      "cannot rewrite more than ignoreValueBytesMax bytes with ignoreValue: split the transaction",
     );
   }
 

@@ -501,7 +501,7 @@ export class KvStore implements DurableStateMachine<KvOutcome> {
       (last === undefined || last.index <= batch.lastApplied)
     ) return;
     throw new KvUsageError(
-      `Cannot apply commands ${first?.index ?? "none"} to ${last?.index ?? "none"} as of index ` +
+      `cannot apply commands ${first?.index ?? "none"} to ${last?.index ?? "none"} as of index ` +
         `${batch.lastApplied}: the store has applied everything up to ${lastApplied}`,
     );
   }
@@ -509,6 +509,6 @@ export class KvStore implements DurableStateMachine<KvOutcome> {
   #expectIdle(operation: string): void {
     this.#database.expectOpen(operation);
     if (!this.#database.isApplying) return;
-    throw new KvUsageError(`Cannot ${operation} as a batch is being applied`);
+    throw new KvUsageError(`cannot ${operation} as a batch is being applied`);
   }
 }

@@ -202,10 +202,10 @@ export class LiveDatabase {
   /** Creates the error for an operation on a store that is restoring, failed or closed. */
   unusable(operation: string): RaftError {
     if (this.status === "restoring") {
-      return new KvUsageError(`Cannot ${operation} as the store is restoring a snapshot`);
+      return new KvUsageError(`cannot ${operation} as the store is restoring a snapshot`);
     }
     const state = this.status === "failed" ? "unusable after a database failure" : "closed";
-    return new KvClosedError(`Cannot ${operation} as the store is ${state}`);
+    return new KvClosedError(`cannot ${operation} as the store is ${state}`);
   }
 
   /**

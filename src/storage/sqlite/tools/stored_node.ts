@@ -81,7 +81,7 @@ function read(path: string): StoredNode | undefined {
         const region = decodeRegion(row);
         if (region !== undefined) return region;
         throw corruptError(
-          `In ${path}, the row of region ${row[1]} in raft_state fails its checksum`,
+          `in ${path}, the row of region ${row[1]} in raft_state fails its checksum`,
         );
       },
     );

@@ -197,7 +197,7 @@ export function checkPresence(directory: string, path: string): void {
   if (existsSync(path) || existsSync(`${path}-wal`)) return;
   throw new StorageError(
     "STORAGE_FORMAT",
-    `There is no storage in ${directory}: it has no ${DATABASE_FILE}`,
+    `there is no storage in ${directory}: it has no ${DATABASE_FILE}`,
   );
 }
 
@@ -256,7 +256,7 @@ function inspect(
   const regions = attempt(
     report,
     path,
-    () => checkRegions(database, 0, (found) => report(`In ${path}, ${found}`)),
+    () => checkRegions(database, 0, (found) => report(`in ${path}, ${found}`)),
   );
   return regions
     ?.map((region) => {
@@ -284,7 +284,7 @@ function checkPages(
   for (const [found] of database.prepare(`PRAGMA integrity_check(${PAGE_PROBLEMS_MAX})`).all()) {
     if (found !== "ok") {
       report(
-        `In ${path}, SQLite's integrity check reports: ${String(found).replaceAll("\n", " ")}`,
+        `in ${path}, SQLite's integrity check reports: ${String(found).replaceAll("\n", " ")}`,
       );
     }
   }
@@ -300,7 +300,7 @@ function regionReport(
   const { truncatedIndex, lastIndex, lastTerm } = state;
   if (appliedIndex !== undefined && appliedIndex > lastIndex) {
     report(
-      `The state machine of region ${regionId} has applied index ${appliedIndex}, but its log ` +
+      `the state machine of region ${regionId} has applied index ${appliedIndex}, but its log ` +
         `ends at ${lastIndex}`,
     );
   }
@@ -308,7 +308,7 @@ function regionReport(
   const behind = appliedIndex !== undefined && appliedIndex < truncatedIndex && truncatedIndex > 1;
   if (behind && !hasReceivedSnapshot()) {
     report(
-      `The state machine of region ${regionId} has applied index ${appliedIndex}, but its log ` +
+      `the state machine of region ${regionId} has applied index ${appliedIndex}, but its log ` +
         `begins at ${truncatedIndex + 1}: the entries in between are missing`,
     );
   }

@@ -101,14 +101,14 @@ export class Transaction {
       case "save-region": {
         const { slot, regionId, peerId, state } = operation;
         const values = encodeRegion(slot, regionId, peerId, state).slice(FIXED_COLUMNS);
-        const row = `The row of region ${regionId} in raft_state`;
+        const row = `the row of region ${regionId} in raft_state`;
         return void this.#saveRegion.runOne(row, ...values, slot);
       }
       case "destroy-region": {
         const { slot, regionId, peerId } = operation;
         this.#delete.run(slot, 0, slot, INDEX_MAX);
         this.#deleteSnapshot.run(slot);
-        this.#deleteRegion.runOne(`The row of region ${regionId} in raft_state`, slot);
+        this.#deleteRegion.runOne(`the row of region ${regionId} in raft_state`, slot);
         return void this.#saveTombstone.run(regionId, peerId, tombstoneChecksum(regionId, peerId));
       }
       case "save-snapshot": {

@@ -109,7 +109,7 @@ test("cert reports missing and invalid input", () =>
     await fails(2, /required option '--cluster/, "node", "--name", "1");
     await fails(2, /unknown option '--hosts'/, "client", ...CLIENT, "--hosts", "a");
     await fails(2, /--days .* an integer from 1 to 36500/, "client", "--days", "0");
-    await fails(1, /A client's name must be/, "client", ...CLIENT, "--name", "../x");
+    await fails(1, /a client's name must be/, "client", ...CLIENT, "--name", "../x");
     await fails(2, /"ca" is reserved/, "client", ...CLIENT, "--name", "ca");
     await fails(2, /required option '--cluster/, "client");
     await fails(1, /must be lower-case/, "node", "--name", "1", "--cluster", "Shop");

@@ -267,7 +267,7 @@ test("doctor inspects a real directory and exits with 1 on problems", async () =
     return [code, terminal.output + terminal.errors];
   };
   try {
-    assert.match((await doctor())[1], /There is no storage in /);
+    assert.match((await doctor())[1], /there is no storage in /);
     const identity = { cluster: "tests", id: 1 };
     const storage = await SqliteNodeStorage.open({ data: directory, ...identity });
     await storage.createRegion({

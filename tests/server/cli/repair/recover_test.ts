@@ -165,7 +165,7 @@ test("a learner that lost log entries can still lead the recovered cluster", () 
 
 test("recover rejects a locked, corrupted or missing data directory", () =>
   withDirectory(async (root) => {
-    assert.match((await recover(root)).output, /There is no storage in /);
+    assert.match((await recover(root)).output, /there is no storage in /);
     const data = await makeNode(join(root, "1"), 1, [put(2, 2, "a"), put(3, 2, "b")]);
     const identity = { cluster: CLUSTER, id: 1 };
     const storage = await SqliteNodeStorage.open({ data, ...identity });

@@ -172,7 +172,7 @@ test("storage verify detects a store without a Raft log", async () => {
     store.close();
     const { code, output } = await run("verify", data);
     assert.equal(code, 1);
-    assert.match(output, /^! The state machine has applied index 7, but has no log$/m);
+    assert.match(output, /^! the state machine has applied index 7, but has no log$/m);
     assert.match(await startOf(data), /has applied index 7, but the log ends at 1/);
   } finally {
     rmSync(data, { recursive: true, force: true });
@@ -190,7 +190,7 @@ test("storage verify and dump check the key-value store", () =>
     database.close();
     const { code, output } = await run("verify", data);
     assert.equal(code, 1);
-    assert.match(output, /^! In .*kv\.db, the row of meta is missing or fails its checksum$/m);
+    assert.match(output, /^! in .*kv\.db, the row of meta is missing or fails its checksum$/m);
     const dumped = await run("dump", data);
     assert.equal(dumped.code, 1);
     assert.match(dumped.errors, /row of meta is missing/);
@@ -233,16 +233,16 @@ test("storage dump reports a corrupted WAL frame and exits with 1", () =>
     const { code, output, errors } = await run("dump", crashed);
     assert.equal(code, 1);
     assert.match(errors, /^warning: verification failed/);
-    assert.match(errors, /^! Frame 1 of the write-ahead log .* is corrupt .*frame \d+ of a later/m);
+    assert.match(errors, /^! frame 1 of the write-ahead log .* is corrupt .*frame \d+ of a later/m);
     // SQLite discards the corrupted WAL, so the dump shows the last checkpoint.
     assert.match(output, /log 1\.\.2,/);
     const json = await run("dump", crashed, "--json");
     assert.equal(json.code, 1);
     const [problem, node] = json.output.split("\n").map((line) => line && JSON.parse(line));
     assert.equal(problem.kind, "problem");
-    assert.match(problem.problem, /^Frame 1 of the write-ahead log/);
+    assert.match(problem.problem, /^frame 1 of the write-ahead log/);
     assert.equal(node.kind, "node");
-    assert.match(json.errors, /^! Frame 1 /m);
+    assert.match(json.errors, /^! frame 1 /m);
   }));
 
 test("storage dump prints state and entries as text and JSON", () =>
@@ -268,5 +268,5 @@ test("storage rejects invalid arguments and a directory without data", () =>
     assert.equal((await run("verify")).code, 2);
     const { code, errors } = await run("verify", join(data, "nothing"));
     assert.equal(code, 1);
-    assert.match(errors, /There is no storage in /);
+    assert.match(errors, /there is no storage in /);
   }));

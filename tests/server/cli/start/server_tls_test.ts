@@ -52,7 +52,7 @@ test("every documented TLS start command is valid and requires client certificat
       const terminal = new FakeTerminal();
       // The flags are valid, so the command fails only on the missing certificate files.
       assert.equal(await runCommandLine(args, terminal), 1, `${line}: ${terminal.errors}`);
-      assert.match(terminal.errors, /Cannot read .*\.pem/);
+      assert.match(terminal.errors, /cannot read .*\.pem/);
       assert.match(line, /--client-cert-auth/);
     }
   }));
@@ -72,5 +72,5 @@ test("client commands require --cert with --key, and readable files", async () =
   assert.equal(await runCommandLine(["get", "a", "--cert", "/nowhere"], terminal), 2);
   assert.match(terminal.errors, /--cert and --key must be given together/);
   assert.equal(await runCommandLine(["get", "a", "--cacert", "/nowhere"], terminal), 1);
-  assert.match(terminal.errors, /Cannot read \/nowhere/);
+  assert.match(terminal.errors, /cannot read \/nowhere/);
 });

@@ -229,13 +229,13 @@ test("transactions above the nesting limit are rejected", () => {
   assert.deepEqual(decodeCommand(deeper), {
     kind: "rejected",
     reason: "malformed-command",
-    message: "Cannot decode TxnRequest.success as messages must be nested at most 259 deep",
+    message: "cannot decode TxnRequest.success as messages must be nested at most 259 deep",
   });
   const empty = nest({ compare: [], success: [], failure: [] }, TXN_DEPTH_MAX);
   assert.deepEqual(decodeCommand(encodeCommand("txn", empty)), {
     kind: "rejected",
     reason: "malformed-command",
-    message: "Cannot decode transaction: nested deeper than 129",
+    message: "cannot decode transaction: nested deeper than 129",
   });
 });
 

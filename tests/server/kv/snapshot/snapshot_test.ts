@@ -162,7 +162,7 @@ test("a snapshot with an unexpected index is rejected", () =>
       const chunks = streamOf(await collect(source.snapshot()));
       await assert.rejects(target.restore(chunks, 2), {
         code: "KV_SNAPSHOT",
-        message: "Cannot restore: expected a snapshot as of index 2, found 1",
+        message: "cannot restore: expected a snapshot as of index 2, found 1",
       });
     })
   ));
@@ -177,7 +177,7 @@ test("a failing stream keeps the old state and reports the cause", () =>
     }
     await assert.rejects(target.restore(failing(), 1), {
       code: "KV_SNAPSHOT",
-      message: "Cannot restore: the stream failed: connection lost",
+      message: "cannot restore: the stream failed: connection lost",
     });
     put(target, "still", "writable");
     assert.equal(target.as(MEMBER).range(everything).count, 2);

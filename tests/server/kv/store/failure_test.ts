@@ -35,15 +35,15 @@ for (const [name, stepBytes] of [["short", undefined], ["yielding", 1024]] as co
           commands: [{ index: 2, term: 1, timeMs: 0, version: 0, bytes: PUTS }],
           lastApplied: 2,
           sessionChanges() {
-            throw new KvUsageError("Cannot encode the session");
+            throw new KvUsageError("cannot encode the session");
           },
-        }), /Cannot encode the session/);
+        }), /cannot encode the session/);
       store.close();
       const reopened = KvStore.open({ directory });
       const { count } = reopened.as(MEMBER).range(rangeRequest(ALL));
       assert.deepEqual([reopened.lastApplied(), count], [1, 1]);
       reopened.close();
-      assert.match((await store.failed).message, /Cannot encode the session/);
+      assert.match((await store.failed).message, /cannot encode the session/);
     }));
 }
 

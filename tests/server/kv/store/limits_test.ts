@@ -77,6 +77,6 @@ test("an I/O error message advises checking free disk space", () => {
   assert.ok(error instanceof KvStorageError);
   assert.match(
     error.message,
-    /^Cannot open it in .*disk I\/O error; check the disk and its free space/,
+    /^cannot open it in .*disk I\/O error; check the disk and its free space/,
   );
 });
