@@ -13,7 +13,7 @@ import { createEntry } from "../../src/raft/mod.ts";
 import { SqliteNodeStorage } from "../../src/storage/sqlite/mod.ts";
 import { commandOf, runProcess } from "../harness/sweeps/sweep.ts";
 import { fullTest } from "../harness/tiers.ts";
-import { withDirectory } from "../storage/temporary_directory.ts";
+import { withDirectory } from "../harness/temporary_directory.ts";
 
 const MODULE = new URL("../../src/base/disk_thread.ts", import.meta.url);
 const SCRIPT = "../../base/disk_thread_process.ts";

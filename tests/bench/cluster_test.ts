@@ -13,7 +13,7 @@ import { withServer } from "../server/etcd/support.ts";
 import { TestProcess } from "../harness/process.ts";
 import { fullTest } from "../harness/tiers.ts";
 import { until } from "../harness/wait.ts";
-import { withDirectory } from "../storage/temporary_directory.ts";
+import { withDirectory } from "../harness/temporary_directory.ts";
 
 const OPTIONS = {
   timeout: 300_000,

@@ -12,7 +12,7 @@ import { PROJECT_ROOT } from "../../scripts/project_files.ts";
 import { TestProcess } from "../harness/process.ts";
 import { fullTest } from "../harness/tiers.ts";
 import { until } from "../harness/wait.ts";
-import { withDirectory } from "../storage/temporary_directory.ts";
+import { withDirectory } from "../harness/temporary_directory.ts";
 
 /** A system whose rate and p99 latency are both the next of `values` in each round. */
 function contender(

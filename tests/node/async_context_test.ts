@@ -4,8 +4,8 @@ import assert from "node:assert/strict";
 import { AsyncLocalStorage } from "node:async_hooks";
 import { test } from "node:test";
 import type { ApplyBatch } from "../../src/node/mod.ts";
-import { settle, TestCluster, withResource } from "./support/cluster.ts";
-import { command, ListMachine } from "./support/machines.ts";
+import { settle, TestCluster, withResource } from "../harness/manual_cluster.ts";
+import { command, ListMachine } from "../harness/list_machine.ts";
 
 test("apply, leader tasks and observers run outside the async context of any request", async () => {
   const storage = new AsyncLocalStorage<string>();

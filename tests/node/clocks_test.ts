@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { LogCommand } from "../../src/node/mod.ts";
-import { TestCluster, withResource } from "./support/cluster.ts";
+import { TestCluster, withResource } from "../harness/manual_cluster.ts";
 
 const DAY_MS = 86_400_000;
 const EPOCH_MS = 1_000 * DAY_MS;

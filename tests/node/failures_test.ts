@@ -14,9 +14,9 @@ import { ConfigError, createEntry, createMessage } from "../../src/raft/mod.ts";
 import { StorageError } from "../../src/storage/errors.ts";
 import { MemoryDisk, MemoryNodeStorage } from "../../src/storage/memory.ts";
 import { MemoryNetwork } from "../../src/transport/mod.ts";
-import { bootstrappedBy, settle, TestCluster, withResource } from "./support/cluster.ts";
+import { bootstrappedBy, settle, TestCluster, withResource } from "../harness/manual_cluster.ts";
 import { Gate, gated } from "./support/gated_storage.ts";
-import { command, emptyState, ListMachine } from "./support/machines.ts";
+import { command, emptyState, ListMachine } from "../harness/list_machine.ts";
 
 test("a failed write stops the node and reports the cause", async () => {
   await withResource(await TestCluster.open(), async (cluster) => {

@@ -2,8 +2,8 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { settle, TestCluster, withResource } from "./support/cluster.ts";
-import { command } from "./support/machines.ts";
+import { settle, TestCluster, withResource } from "../harness/manual_cluster.ts";
+import { command } from "../harness/list_machine.ts";
 
 const withCluster = (body: (cluster: TestCluster) => Promise<void>): Promise<void> =>
   TestCluster.open().then((cluster) => withResource(cluster, body));

@@ -5,8 +5,13 @@ import { once } from "node:events";
 import { test } from "node:test";
 import { type ApplyBatch, type Leadership, StoppedError } from "../../src/node/mod.ts";
 import { ConfigError } from "../../src/raft/mod.ts";
-import { type ClusterOptions, settle, TestCluster, withResource } from "./support/cluster.ts";
-import { command, ListMachine } from "./support/machines.ts";
+import {
+  type ClusterOptions,
+  settle,
+  TestCluster,
+  withResource,
+} from "../harness/manual_cluster.ts";
+import { command, ListMachine } from "../harness/list_machine.ts";
 
 function withCluster(
   body: (cluster: TestCluster) => Promise<void>,

@@ -10,8 +10,8 @@ import { createMessage } from "../../src/raft/mod.ts";
 import { MemoryNodeStorage } from "../../src/storage/mod.ts";
 import type { TransportHandler } from "../../src/transport/contract.ts";
 import { MemoryNetwork } from "../../src/transport/mod.ts";
-import { bootstrappedBy } from "./support/cluster.ts";
-import { ListMachine } from "./support/machines.ts";
+import { bootstrappedBy } from "../harness/manual_cluster.ts";
+import { ListMachine } from "../harness/list_machine.ts";
 
 test("replica limits are positive integers with defaults", () => {
   const defaults = checkLimits();

@@ -4,8 +4,8 @@ import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { test } from "node:test";
 import { NODE_REGION_ID } from "../../src/transport/wire/mod.ts";
-import { settle, TestCluster, withResource } from "./support/cluster.ts";
-import { command } from "./support/machines.ts";
+import { settle, TestCluster, withResource } from "../harness/manual_cluster.ts";
+import { command } from "../harness/list_machine.ts";
 
 test("three nodes elect one leader and apply a command everywhere", async () => {
   await withResource(await TestCluster.open(), async (cluster) => {

@@ -6,8 +6,8 @@ import { decodeStatus } from "../../src/node/membership/request_codec.ts";
 import { PeerRequest } from "../../src/proto/generated/raft.ts";
 import { createMessage, type Message } from "../../src/raft/mod.ts";
 import type { Transport } from "../../src/transport/mod.ts";
-import { settle, TestCluster, withResource } from "./support/cluster.ts";
-import { command } from "./support/machines.ts";
+import { settle, TestCluster, withResource } from "../harness/manual_cluster.ts";
+import { command } from "../harness/list_machine.ts";
 import { join } from "./support/join.ts";
 import { snapshotMessage } from "./support/snapshot_messages.ts";
 

@@ -2,9 +2,9 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { TestCluster, withResource } from "./support/cluster.ts";
+import { TestCluster, withResource } from "../harness/manual_cluster.ts";
 import { Gate, gated } from "./support/gated_storage.ts";
-import { command } from "./support/machines.ts";
+import { command } from "../harness/list_machine.ts";
 
 const PATIENT = { timeoutMs: 60_000 };
 

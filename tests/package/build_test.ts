@@ -7,7 +7,7 @@ import { compileConsumer, linkPackage, writeConsumer } from "../../scripts/npm/c
 import { builtFile, projectManifest } from "../../scripts/npm/manifest.ts";
 import { moduleGraph } from "../../scripts/npm/module_graph.ts";
 import { PROJECT_ROOT } from "../../scripts/project_files.ts";
-import { withDirectory } from "../storage/temporary_directory.ts";
+import { withDirectory } from "../harness/temporary_directory.ts";
 import { fullTest } from "../harness/tiers.ts";
 
 const LONG = { timeout: 300_000 };

@@ -11,7 +11,7 @@ import {
   type StorageUnderTest,
 } from "../../src/storage/conformance/mod.ts";
 import { MemoryNodeStorage } from "../../src/storage/mod.ts";
-import { temporaryDirectory, withDirectory } from "./temporary_directory.ts";
+import { temporaryDirectory, withDirectory } from "../harness/temporary_directory.ts";
 
 const identity = { cluster: "tests", id: 1 };
 

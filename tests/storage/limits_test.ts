@@ -9,7 +9,7 @@ import { connect } from "../../src/base/sqlite.ts";
 import { checkLimits } from "../../src/storage/sqlite/region_storage.ts";
 import { encodeRegion, REGION_COLUMNS } from "../../src/storage/sqlite/rows.ts";
 import { fullTest } from "../harness/tiers.ts";
-import { withDirectory } from "./temporary_directory.ts";
+import { withDirectory } from "../harness/temporary_directory.ts";
 
 const identity = { cluster: "tests", id: 1 };
 const state = createRegionState(undefined);

@@ -19,7 +19,7 @@ import {
 } from "../../src/storage/mod.ts";
 import { SqliteNodeStorage } from "../../src/storage/sqlite/mod.ts";
 import { fullTest } from "../harness/tiers.ts";
-import { withDirectory } from "./temporary_directory.ts";
+import { withDirectory } from "../harness/temporary_directory.ts";
 
 const identity = { cluster: "tests", id: 1 };
 const REGIONS = [1, 2];

@@ -6,8 +6,8 @@ import { test } from "node:test";
 import { exportEtcdSnapshot, restoreBackup, saveBackup } from "../../../src/embed/backup/mod.ts";
 import { withServer } from "../../server/etcd/support.ts";
 import { until } from "../../harness/wait.ts";
-import { settle, TestCluster, withResource } from "../../node/support/cluster.ts";
-import { command, ListMachine } from "../../node/support/machines.ts";
+import { settle, TestCluster, withResource } from "../../harness/manual_cluster.ts";
+import { command, ListMachine } from "../../harness/list_machine.ts";
 import { durable, LONG, memory, withSite, write } from "./support.ts";
 
 const CANCELLED = { code: "CANCELLED" };

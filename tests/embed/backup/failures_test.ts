@@ -15,7 +15,7 @@ import { PAGE_BYTES } from "../../../src/base/sqlite.ts";
 import { backupChunks } from "../../../src/node/backup/format.ts";
 import { fullTest } from "../../harness/tiers.ts";
 import { until } from "../../harness/wait.ts";
-import { command, ListMachine } from "../../node/support/machines.ts";
+import { command, ListMachine } from "../../harness/list_machine.ts";
 import {
   type Application,
   custom,

@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { json, open } from "../../../mod.ts";
 import { restoreBackup, type RestoreOptions, saveBackup } from "../../../src/embed/backup/mod.ts";
 import { until } from "../../harness/wait.ts";
-import { command } from "../../node/support/machines.ts";
+import { command } from "../../harness/list_machine.ts";
 import { withSingleServer } from "../../server/assembly/single_server.ts";
 import {
   type Application,

@@ -12,7 +12,7 @@ import { SqliteMachine } from "../../../src/embed/sqlite_machine/mod.ts";
 import { FakeTerminal } from "../../server/cli/fake_terminal.ts";
 import { reservePorts } from "../../harness/reserved_ports.ts";
 import { withDirectory } from "../../server/kv/support.ts";
-import { command, ListMachine } from "../../node/support/machines.ts";
+import { command, ListMachine } from "../../harness/list_machine.ts";
 
 export const LONG = { timeoutMs: 60_000 };
 

@@ -13,7 +13,7 @@ import { TestCluster } from "../../../src/embed/testing/mod.ts";
 import { CertificateFiles } from "../../../src/transport/tls/mod.ts";
 import { GrpcTransport } from "../../../src/transport/grpc/mod.ts";
 import { MemoryNetwork } from "../../../src/transport/mod.ts";
-import { withDirectory } from "../../storage/temporary_directory.ts";
+import { withDirectory } from "../../harness/temporary_directory.ts";
 
 const IDENTITY = { id: 1, cluster: "tests" };
 const machine = { apply: () => 1, snapshot: () => new Uint8Array(), restore() {} };

@@ -3,8 +3,8 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { json, type LogCommand, type Node, type RegionOptions } from "../../../src/node/mod.ts";
 import { SqliteMachine } from "../../../src/embed/sqlite_machine/mod.ts";
-import { TestCluster, withResource } from "../../node/support/cluster.ts";
-import { withDirectory } from "../../storage/temporary_directory.ts";
+import { TestCluster, withResource } from "../../harness/manual_cluster.ts";
+import { withDirectory } from "../../harness/temporary_directory.ts";
 
 const IDS = [1, 2, 3];
 const node = { compaction: { entriesMax: 20, keepEntries: 5, laggingEntriesMax: 30 } };

@@ -12,7 +12,7 @@ import {
   type SqliteMachineOptions,
   type SqlWriter,
 } from "../../../src/embed/sqlite_machine/mod.ts";
-import { temporaryDirectory } from "../../storage/temporary_directory.ts";
+import { temporaryDirectory } from "../../harness/temporary_directory.ts";
 
 /** A command: a function, which the log refers to by its position in `WORK`. */
 export type Work = (db: SqlWriter) => unknown;

@@ -3,8 +3,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { MemoryDisk } from "../../../src/storage/memory.ts";
-import { settle, TestCluster, withResource } from "../support/cluster.ts";
-import { command, ListMachine } from "../support/machines.ts";
+import { settle, TestCluster, withResource } from "../../harness/manual_cluster.ts";
+import { command, ListMachine } from "../../harness/list_machine.ts";
 
 function wipe(disk: MemoryDisk): void {
   disk.bootstrapRecord = undefined;

@@ -16,7 +16,7 @@ import { TestCluster, type TestClusterOptions } from "../../../src/embed/testing
 import { reservePorts } from "../../harness/reserved_ports.ts";
 import { fullTest } from "../../harness/tiers.ts";
 import { until } from "../../harness/wait.ts";
-import { TestCluster as ManualCluster, withResource } from "../support/cluster.ts";
+import { TestCluster as ManualCluster, withResource } from "../../harness/manual_cluster.ts";
 
 /** Adds numbers. A command can name the members on which it throws, or adds its own ID. */
 class Sum {

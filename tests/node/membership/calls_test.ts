@@ -5,9 +5,9 @@ import { getEventListeners } from "node:events";
 import { test } from "node:test";
 import type { Node, RequestOptions } from "../../../src/node/mod.ts";
 import { NoResponseError } from "../../../src/transport/contract.ts";
-import { settle, TestCluster, withResource } from "../support/cluster.ts";
+import { settle, TestCluster, withResource } from "../../harness/manual_cluster.ts";
 import { join } from "../support/join.ts";
-import { command, ListMachine } from "../support/machines.ts";
+import { command, ListMachine } from "../../harness/list_machine.ts";
 
 const LONG = { timeoutMs: 30_000 };
 const member = (peerId: number) => ({ peerId, address: "memory:1" });

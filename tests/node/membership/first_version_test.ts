@@ -4,8 +4,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { json, type LogCommand, type NodeOptions } from "../../../src/node/mod.ts";
 import { NoResponseError } from "../../../src/transport/mod.ts";
-import { TestCluster, withResource } from "../support/cluster.ts";
-import { command, ListMachine } from "../support/machines.ts";
+import { TestCluster, withResource } from "../../harness/manual_cluster.ts";
+import { command, ListMachine } from "../../harness/list_machine.ts";
 
 const MEMBERS = [{ peerId: 1 }, { peerId: 2 }, { peerId: 3 }];
 

@@ -4,8 +4,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { PACE_MS } from "../../../src/node/peer/send_policy.ts";
 import { MembershipError } from "../../../src/node/mod.ts";
-import { settle, TestCluster, withResource } from "../support/cluster.ts";
-import { command, ListMachine } from "../support/machines.ts";
+import { settle, TestCluster, withResource } from "../../harness/manual_cluster.ts";
+import { command, ListMachine } from "../../harness/list_machine.ts";
 import { join, machines } from "../support/join.ts";
 
 const COMPACTION = { entriesMax: 20, keepEntries: 5 };

@@ -12,7 +12,7 @@ import {
 } from "../../../src/node/mod.ts";
 import { createConfState, createMessage } from "../../../src/raft/mod.ts";
 import { MemoryStorage } from "../../../src/storage/memory.ts";
-import { command } from "../support/machines.ts";
+import { command } from "../../harness/list_machine.ts";
 
 const DEADLINE = 60_000;
 const LEARNER = 2;

@@ -8,8 +8,8 @@ import {
   encodeChangeRequest,
 } from "../../../src/node/membership/request_codec.ts";
 import { MemoryDisk, MemoryNodeStorage } from "../../../src/storage/memory.ts";
-import { type ClusterOptions, TestCluster, withResource } from "../support/cluster.ts";
-import { command, emptyState, ListMachine } from "../support/machines.ts";
+import { type ClusterOptions, TestCluster, withResource } from "../../harness/manual_cluster.ts";
+import { command, emptyState, ListMachine } from "../../harness/list_machine.ts";
 import { join } from "../support/join.ts";
 
 const LONG = { timeoutMs: 60_000 };

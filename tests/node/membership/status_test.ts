@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { namedMembers } from "../../../src/node/mod.ts";
 import { MemberStatusResponse, PeerRequest } from "../../../src/proto/generated/raft.ts";
-import { settle, TestCluster, withResource } from "../support/cluster.ts";
+import { settle, TestCluster, withResource } from "../../harness/manual_cluster.ts";
 import { join } from "../support/join.ts";
 
 const ELECTION_TICKS = 10;

@@ -6,8 +6,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { PACE_MS } from "../../../src/node/peer/send_policy.ts";
 import type { RegionMessage } from "../../../src/transport/mod.ts";
-import { settle, TestCluster, withResource } from "../support/cluster.ts";
-import { command, ListMachine, type ListState } from "../support/machines.ts";
+import { settle, TestCluster, withResource } from "../../harness/manual_cluster.ts";
+import { command, ListMachine, type ListState } from "../../harness/list_machine.ts";
 
 class WatchedMachine extends ListMachine {
   static watchedNode = 0;

@@ -3,8 +3,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ELECTIONS_MAX } from "../../../src/node/resolved_options.ts";
-import { settle, TestCluster, withResource } from "../support/cluster.ts";
-import { command } from "../support/machines.ts";
+import { settle, TestCluster, withResource } from "../../harness/manual_cluster.ts";
+import { command } from "../../harness/list_machine.ts";
 
 /** Time between the campaigns of two voters. */
 const TURN_MS = 20;

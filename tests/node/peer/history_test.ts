@@ -11,8 +11,8 @@ import {
   type RaftLogEntry,
 } from "../../../src/raft/mod.ts";
 import { MemoryStorage } from "../../../src/storage/memory.ts";
-import { TestCluster, withResource } from "../support/cluster.ts";
-import { command } from "../support/machines.ts";
+import { TestCluster, withResource } from "../../harness/manual_cluster.ts";
+import { command } from "../../harness/list_machine.ts";
 
 const confState = createConfState({ voters: [1, 2, 3] });
 

@@ -5,8 +5,8 @@ import { test } from "node:test";
 import { Peer } from "../../../src/node/mod.ts";
 import { createConfState, createMessage } from "../../../src/raft/mod.ts";
 import { MemoryStorage } from "../../../src/storage/memory.ts";
-import { RecordingLogger, TestCluster, withResource } from "../support/cluster.ts";
-import { command, emptyState, ListMachine } from "../support/machines.ts";
+import { RecordingLogger, TestCluster, withResource } from "../../harness/manual_cluster.ts";
+import { command, emptyState, ListMachine } from "../../harness/list_machine.ts";
 
 test("log loss is reported by the member and its leader, without a busy loop", () =>
   withCluster(async (cluster) => {

@@ -12,8 +12,8 @@ import {
   UnknownRegionError,
 } from "../../../src/node/mod.ts";
 import { ConfigError } from "../../../src/raft/mod.ts";
-import { settle, TestCluster, withResource } from "../support/cluster.ts";
-import { command } from "../support/machines.ts";
+import { settle, TestCluster, withResource } from "../../harness/manual_cluster.ts";
+import { command } from "../../harness/list_machine.ts";
 
 /** Ticks until the promise rejects, and returns the error. */
 async function failure(cluster: TestCluster, promise: Promise<unknown>): Promise<RequestError> {

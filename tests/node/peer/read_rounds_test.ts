@@ -6,8 +6,8 @@ import { type PeerEffects, ReadRequest } from "../../../src/node/mod.ts";
 import { encodeReadRound } from "../../../src/node/common/envelope.ts";
 import { PIPELINE_DEPTH, ROUND_INTERVAL_MS, ROUND_TICKS } from "../../../src/node/peer/reads.ts";
 import { createEntry } from "../../../src/raft/mod.ts";
-import { settle, TestCluster, withResource } from "../support/cluster.ts";
-import { command } from "../support/machines.ts";
+import { settle, TestCluster, withResource } from "../../harness/manual_cluster.ts";
+import { command } from "../../harness/list_machine.ts";
 import { ScriptedLeader } from "../support/scripted_leader.ts";
 
 function readEvent() {

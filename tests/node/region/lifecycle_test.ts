@@ -11,9 +11,9 @@ import { type NodeStorage, StorageError } from "../../../src/storage/mod.ts";
 import type { TransportHandler } from "../../../src/transport/mod.ts";
 import { fullTest } from "../../harness/tiers.ts";
 import { withDirectory } from "../../transport/tls/support.ts";
-import { settle, TestCluster, withResource } from "../support/cluster.ts";
+import { settle, TestCluster, withResource } from "../../harness/manual_cluster.ts";
 import { Gate, gated } from "../support/gated_storage.ts";
-import { command, emptyState, ListMachine, type ListState } from "../support/machines.ts";
+import { command, emptyState, ListMachine, type ListState } from "../../harness/list_machine.ts";
 import { snapshotMessage } from "../support/snapshot_messages.ts";
 
 const regionId = 7;

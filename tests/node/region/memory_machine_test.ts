@@ -33,7 +33,7 @@ import {
   SILENT_LOGGER,
 } from "../../../src/raft/mod.ts";
 import { MemoryStorage } from "../../../src/storage/mod.ts";
-import { settle, TestCluster, withResource } from "../support/cluster.ts";
+import { settle, TestCluster, withResource } from "../../harness/manual_cluster.ts";
 
 const COMPACTION = { entriesMax: 20, keepEntries: 5 };
 

@@ -5,8 +5,8 @@ import { test } from "node:test";
 import { NODE_REGION_ID } from "../../../src/transport/wire/mod.ts";
 import { ELECTIONS_MAX } from "../../../src/node/resolved_options.ts";
 import { fullTest } from "../../harness/tiers.ts";
-import { settle, TestCluster, withResource } from "../support/cluster.ts";
-import { command, ListMachine } from "../support/machines.ts";
+import { settle, TestCluster, withResource } from "../../harness/manual_cluster.ts";
+import { command, ListMachine } from "../../harness/list_machine.ts";
 
 const TWO = [1, 2];
 

@@ -6,7 +6,7 @@
  */
 
 import type { ApplyBatch, DurableStateMachine, ResultCodec } from "../../../src/node/mod.ts";
-import type { ListState } from "../support/machines.ts";
+import type { ListState } from "../../harness/list_machine.ts";
 
 const decoder = new TextDecoder();
 const encoder = new TextEncoder();

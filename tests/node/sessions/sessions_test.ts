@@ -14,8 +14,13 @@ import {
   type SessionPosition,
   TimedOutError,
 } from "../../../src/node/mod.ts";
-import { type ClusterOptions, settle, TestCluster, withResource } from "../support/cluster.ts";
-import { command, ListMachine } from "../support/machines.ts";
+import {
+  type ClusterOptions,
+  settle,
+  TestCluster,
+  withResource,
+} from "../../harness/manual_cluster.ts";
+import { command, ListMachine } from "../../harness/list_machine.ts";
 import { NUMBER_CODEC, SessionListMachine } from "./machine.ts";
 
 const SESSIONS: ClusterOptions = {

@@ -7,8 +7,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fullTest } from "../../harness/tiers.ts";
 import { json, type Node, type StateMachine } from "../../../src/node/mod.ts";
-import { type ClusterOptions, TestCluster, withResource } from "../support/cluster.ts";
-import { command, ListMachine } from "../support/machines.ts";
+import { type ClusterOptions, TestCluster, withResource } from "../../harness/manual_cluster.ts";
+import { command, ListMachine } from "../../harness/list_machine.ts";
 
 const COMPACTION = { entriesMax: 20, keepEntries: 5, laggingEntriesMax: 5 };
 

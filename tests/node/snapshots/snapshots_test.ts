@@ -7,8 +7,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import type { LogWrite, NodeStorage } from "../../../src/storage/contract.ts";
-import { settle, TestCluster, withResource } from "../support/cluster.ts";
-import { command, ListMachine } from "../support/machines.ts";
+import { settle, TestCluster, withResource } from "../../harness/manual_cluster.ts";
+import { command, ListMachine } from "../../harness/list_machine.ts";
 import { snapshotMessage } from "../support/snapshot_messages.ts";
 
 const COMPACTION = { entriesMax: 20, keepEntries: 5, laggingEntriesMax: 30 };

@@ -5,7 +5,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { TestCluster, withResource } from "../support/cluster.ts";
+import { TestCluster, withResource } from "../../harness/manual_cluster.ts";
 
 /** Counts commands, and the snapshots taken of it. */
 class Counter {

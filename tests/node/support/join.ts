@@ -1,8 +1,8 @@
 /** Helper for joining nodes to a test cluster. */
 
 import type { Member, Node, Observer } from "../../../src/node/mod.ts";
-import type { TestCluster } from "./cluster.ts";
-import { emptyState, ListMachine } from "./machines.ts";
+import type { TestCluster } from "../../harness/manual_cluster.ts";
+import { emptyState, ListMachine } from "../../harness/list_machine.ts";
 
 /** Saved state of joined nodes, by key. */
 export const machines = new Map<string, ReturnType<typeof emptyState>>();

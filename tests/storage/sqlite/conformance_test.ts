@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { storageConformance, type StorageUnderTest } from "../../../src/storage/conformance/mod.ts";
 import { SqliteNodeStorage, type SqliteStorageOptions } from "../../../src/storage/sqlite/mod.ts";
-import { temporaryDirectory } from "../temporary_directory.ts";
+import { temporaryDirectory } from "../../harness/temporary_directory.ts";
 
 type Limits = Omit<SqliteStorageOptions, "data" | "id" | "cluster">;
 

@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { createEntry, type RaftLogEntry } from "../../../src/raft/mod.ts";
 import { type RaftStorage, StorageError } from "../../../src/storage/mod.ts";
 import { INDEX_MAX, SqliteNodeStorage } from "../../../src/storage/sqlite/mod.ts";
-import { withDirectory } from "../temporary_directory.ts";
+import { withDirectory } from "../../harness/temporary_directory.ts";
 
 const identity = { cluster: "tests", id: 1 };
 

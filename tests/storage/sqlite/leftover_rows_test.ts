@@ -13,7 +13,7 @@ import {
 import type { RaftStorage } from "../../../src/storage/mod.ts";
 import { SqliteNodeStorage } from "../../../src/storage/sqlite/mod.ts";
 import { addRow, LeftoverRows, type RowRange } from "../../../src/storage/sqlite/leftover_rows.ts";
-import { withDirectory } from "../temporary_directory.ts";
+import { withDirectory } from "../../harness/temporary_directory.ts";
 
 /** Long timeout, because the tests write thousands of rows. */
 const SLOW = { timeout: 300_000 };

@@ -25,7 +25,7 @@ import {
   REGION_COLUMNS,
 } from "../../../src/storage/sqlite/rows.ts";
 import { FORMAT_VERSION } from "../../../src/storage/sqlite/schema.ts";
-import { withDirectory } from "../temporary_directory.ts";
+import { withDirectory } from "../../harness/temporary_directory.ts";
 
 const identity = { cluster: "tests", id: 1 };
 const ENTRIES = 200;

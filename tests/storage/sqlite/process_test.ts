@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { whileConnected } from "../../../src/base/sqlite.ts";
 import { SqliteNodeStorage } from "../../../src/storage/sqlite/mod.ts";
 import { StorageChild } from "./child.ts";
-import { withDirectory } from "../temporary_directory.ts";
+import { withDirectory } from "../../harness/temporary_directory.ts";
 
 /** Long timeout, because the tests start child processes. */
 const SLOW = { timeout: 300_000 };

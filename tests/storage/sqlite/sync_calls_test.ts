@@ -5,7 +5,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { commandOf, runProcess, straceMissing } from "../../harness/sweeps/sweep.ts";
 import { fullTest } from "../../harness/tiers.ts";
-import { withDirectory } from "../temporary_directory.ts";
+import { withDirectory } from "../../harness/temporary_directory.ts";
 
 const OPTIONS = { timeout: 300_000, skip: straceMissing() };
 

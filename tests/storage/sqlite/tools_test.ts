@@ -13,7 +13,7 @@ import {
   verifyStorage,
 } from "../../../src/storage/sqlite/mod.ts";
 import { StorageChild } from "./child.ts";
-import { withDirectory } from "../temporary_directory.ts";
+import { withDirectory } from "../../harness/temporary_directory.ts";
 
 /** Long timeout, because the test starts a child process. */
 const SLOW = { timeout: 300_000 };

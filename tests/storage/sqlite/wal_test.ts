@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { createEntry } from "../../../src/raft/mod.ts";
 import { SqliteNodeStorage } from "../../../src/storage/sqlite/mod.ts";
 import { scanWal } from "../../../src/storage/sqlite/wal.ts";
-import { withDirectory } from "../temporary_directory.ts";
+import { withDirectory } from "../../harness/temporary_directory.ts";
 
 /** Long timeout, because the test scans hundreds of files. */
 const SLOW = { timeout: 300_000 };

@@ -30,7 +30,7 @@ import {
 } from "../../../src/storage/sqlite/tools/vacuum.ts";
 import { fullTest } from "../../harness/tiers.ts";
 import { until } from "../../harness/wait.ts";
-import { withDirectory } from "../temporary_directory.ts";
+import { withDirectory } from "../../harness/temporary_directory.ts";
 
 /** Long timeout, because the tests write megabytes. */
 const SLOW = { timeout: 300_000 };

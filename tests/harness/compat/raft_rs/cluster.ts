@@ -15,7 +15,7 @@ import process from "node:process";
 import { createInterface } from "node:readline";
 import { json, type Node, open } from "../../../../mod.ts";
 import { reservePorts } from "../../reserved_ports.ts";
-import { temporaryDirectory } from "../../../storage/temporary_directory.ts";
+import { temporaryDirectory } from "../../temporary_directory.ts";
 import { until } from "../../wait.ts";
 
 /** Node ID of the raft-rs member. */

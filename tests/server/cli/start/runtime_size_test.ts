@@ -8,7 +8,7 @@ import process from "node:process";
 import { findRuntime, RUNTIMES } from "../../../../scripts/npm/runtimes.ts";
 import { commandOf } from "../../../harness/sweeps/sweep.ts";
 import { fullTest } from "../../../harness/tiers.ts";
-import { withDirectory } from "../../../storage/temporary_directory.ts";
+import { withDirectory } from "../../../harness/temporary_directory.ts";
 
 const IS_DENO = process.versions.deno !== undefined;
 const OPTIONS = { timeout: 120_000, skip: process.platform !== "linux" && "needs Linux" };

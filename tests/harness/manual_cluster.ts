@@ -14,19 +14,19 @@ import {
   type Observer,
   type RegionOptions,
   SYSTEM_CLOCK,
-} from "../../../src/node/mod.ts";
-import type { Logger } from "../../../src/raft/mod.ts";
-import { MemoryDisk, MemoryNodeStorage } from "../../../src/storage/memory.ts";
-import type { NodeStorage } from "../../../src/storage/contract.ts";
-import { identityOf } from "../../../src/node/bootstrap/protocol.ts";
-import { decodeBootstrapRecord, encodeBootstrapRecord } from "../../../src/node/bootstrap/codec.ts";
+} from "../../src/node/mod.ts";
+import type { Logger } from "../../src/raft/mod.ts";
+import { MemoryDisk, MemoryNodeStorage } from "../../src/storage/memory.ts";
+import type { NodeStorage } from "../../src/storage/contract.ts";
+import { identityOf } from "../../src/node/bootstrap/protocol.ts";
+import { decodeBootstrapRecord, encodeBootstrapRecord } from "../../src/node/bootstrap/codec.ts";
 import {
   MemoryNetwork,
   type RegionMessage,
   type Transport,
   type TransportHandler,
-} from "../../../src/transport/mod.ts";
-import { emptyState, ListMachine, type ListState } from "./machines.ts";
+} from "../../src/transport/mod.ts";
+import { emptyState, ListMachine, type ListState } from "./list_machine.ts";
 
 /** Encodes the completed bootstrap record of `nodeId` for the given initial members. */
 export function bootstrappedBy(nodeId: number, initialNodes: readonly number[]): string {

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { ApplyBatch, DurableStateMachine } from "../../../src/node/mod.ts";
+import type { ApplyBatch, DurableStateMachine } from "../../src/node/mod.ts";
 
 const decoder = new TextDecoder();
 const encoder = new TextEncoder();
