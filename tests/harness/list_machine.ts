@@ -1,5 +1,5 @@
 /**
- * State machines for the node's tests.
+ * A durable state machine that records its commands.
  *
  * @module
  */

@@ -84,7 +84,7 @@ export class RecordingLogger implements Logger {
   }
 }
 
-/** Options for a `TestCluster`. */
+/** Options for a `ManualCluster`. */
 export interface ClusterOptions {
   /**
    * Number of nodes. Node IDs start at 1 and equal peer IDs.
@@ -131,8 +131,8 @@ export async function settle(turns: number = SETTLE_TURNS): Promise<void> {
   for (let turn = 0; turn < turns; turn++) await new Promise<void>((done) => setImmediate(done));
 }
 
-/** An in-process test cluster. Must be disposed. */
-export class TestCluster implements AsyncDisposable {
+/** A cluster on a manual clock. Must be disposed. */
+export class ManualCluster implements AsyncDisposable {
   readonly clock = new ManualClock();
   readonly network = new MemoryNetwork();
   /** Batches that nodes handed to their transports. */
@@ -153,8 +153,8 @@ export class TestCluster implements AsyncDisposable {
   }
 
   /** Starts the nodes and lets them bootstrap, without advancing the clock. */
-  static async open(options: ClusterOptions = {}): Promise<TestCluster> {
-    const cluster = new TestCluster(options);
+  static async open(options: ClusterOptions = {}): Promise<ManualCluster> {
+    const cluster = new ManualCluster(options);
     const started = options.started ?? cluster.members.map(({ peerId }) => peerId);
     for (const nodeId of started) await cluster.start(nodeId);
     await settle();
@@ -326,17 +326,5 @@ export class TestCluster implements AsyncDisposable {
     const machine = create(state, nodeId, regionId);
     this.#machines.set(key, machine);
     return machine;
-  }
-}
-
-/** Runs `body` and then disposes of the resource. Node 22 does not support `await using`. */
-export async function withResource<T extends AsyncDisposable>(
-  resource: T,
-  body: (resource: T) => void | Promise<void>,
-): Promise<void> {
-  try {
-    await body(resource);
-  } finally {
-    await resource[Symbol.asyncDispose]();
   }
 }

@@ -1,5 +1,5 @@
 /**
- * Temporary directories for on-disk storage tests.
+ * Temporary directories for tests.
  *
  * @module
  */
@@ -10,7 +10,7 @@ import { join } from "node:path";
 
 /** Creates a temporary directory. Call `remove` when done. */
 export function temporaryDirectory(): { path: string; remove(): void } {
-  const path = mkdtempSync(join(tmpdir(), "flaredb-storage-"));
+  const path = mkdtempSync(join(tmpdir(), "flaredb-test-"));
   return { path, remove: () => rmSync(path, { recursive: true, force: true }) };
 }
 

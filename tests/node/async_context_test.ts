@@ -4,7 +4,8 @@ import assert from "node:assert/strict";
 import { AsyncLocalStorage } from "node:async_hooks";
 import { test } from "node:test";
 import type { ApplyBatch } from "../../src/node/mod.ts";
-import { settle, TestCluster, withResource } from "../harness/manual_cluster.ts";
+import { ManualCluster, settle } from "../harness/manual_cluster.ts";
+import { withResource } from "../harness/with_resource.ts";
 import { command, ListMachine } from "../harness/list_machine.ts";
 
 test("apply, leader tasks and observers run outside the async context of any request", async () => {
@@ -18,7 +19,7 @@ test("apply, leader tasks and observers run outside the async context of any req
     }
   }
   await storage.run("request", async () => {
-    const cluster = await TestCluster.open({
+    const cluster = await ManualCluster.open({
       machine: (state) => new Machine(state),
       observer: { leaderChanged: () => record("observer") },
     });

@@ -17,7 +17,8 @@ import { MemoryNodeStorage } from "../../src/storage/memory.ts";
 import { TestCluster } from "../../src/embed/testing/mod.ts";
 import { MemoryNetwork } from "../../src/transport/mod.ts";
 import { fullTest } from "../harness/tiers.ts";
-import { settle, TestCluster as ManualCluster, withResource } from "../harness/manual_cluster.ts";
+import { ManualCluster, settle } from "../harness/manual_cluster.ts";
+import { withResource } from "../harness/with_resource.ts";
 import { command } from "../harness/list_machine.ts";
 
 const LONG = { timeoutMs: 30_000 };

@@ -3,7 +3,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { LogCommand } from "../../src/node/mod.ts";
-import { TestCluster, withResource } from "../harness/manual_cluster.ts";
+import { ManualCluster } from "../harness/manual_cluster.ts";
+import { withResource } from "../harness/with_resource.ts";
 
 const DAY_MS = 86_400_000;
 const EPOCH_MS = 1_000 * DAY_MS;
@@ -12,9 +13,9 @@ const EPOCH_MS = 1_000 * DAY_MS;
 class Clocks {
   /** Error of each node's wall clock, by node ID. */
   readonly errorsMs = [0, 0, 0, 0];
-  readonly cluster: TestCluster;
+  readonly cluster: ManualCluster;
 
-  constructor(cluster: TestCluster) {
+  constructor(cluster: ManualCluster) {
     this.cluster = cluster;
   }
 
@@ -48,12 +49,15 @@ class Clocks {
   }
 }
 
-function withClocks(nodes: number, body: (clocks: Clocks, cluster: TestCluster) => Promise<void>) {
+function withClocks(
+  nodes: number,
+  body: (clocks: Clocks, cluster: ManualCluster) => Promise<void>,
+) {
   const apply = (_: unknown, { timeMs }: LogCommand) => timeMs;
   const memory = () => ({ machine: { apply, snapshot: () => new Uint8Array(), restore() {} } });
   return async () =>
     withResource(
-      await TestCluster.open({ nodes, memory, started: [] }),
+      await ManualCluster.open({ nodes, memory, started: [] }),
       (cluster) => body(new Clocks(cluster), cluster),
     );
 }

@@ -14,12 +14,13 @@ import { ConfigError, createEntry, createMessage } from "../../src/raft/mod.ts";
 import { StorageError } from "../../src/storage/errors.ts";
 import { MemoryDisk, MemoryNodeStorage } from "../../src/storage/memory.ts";
 import { MemoryNetwork } from "../../src/transport/mod.ts";
-import { bootstrappedBy, settle, TestCluster, withResource } from "../harness/manual_cluster.ts";
+import { bootstrappedBy, ManualCluster, settle } from "../harness/manual_cluster.ts";
+import { withResource } from "../harness/with_resource.ts";
 import { Gate, gated } from "./support/gated_storage.ts";
 import { command, emptyState, ListMachine } from "../harness/list_machine.ts";
 
 test("a failed write stops the node and reports the cause", async () => {
-  await withResource(await TestCluster.open(), async (cluster) => {
+  await withResource(await ManualCluster.open(), async (cluster) => {
     const leader = await cluster.leader();
     const node = cluster.node(leader);
     const full = new StorageError("STORAGE_FULL", "no space left on the disk");
@@ -44,7 +45,7 @@ test("a failed write stops the node and reports the cause", async () => {
 });
 
 test("a follower does not acknowledge a failed write", async () => {
-  await withResource(await TestCluster.open(), async (cluster) => {
+  await withResource(await ManualCluster.open(), async (cluster) => {
     const leader = await cluster.leader();
     const [follower] = cluster.others(leader);
     const node = cluster.node(follower);
@@ -61,7 +62,7 @@ test("a follower does not acknowledge a failed write", async () => {
 test("a storage error that is not a RaftError is wrapped in StorageFailedError", async () => {
   const gate = new Gate();
   await withResource(
-    await TestCluster.open({
+    await ManualCluster.open({
       nodes: 1,
       storage: (storage) => gated(storage, gate),
     }),
@@ -92,7 +93,7 @@ class FailingMachine extends ListMachine {
 for (const fault of ["throw", "reject", "short", "wrong-index"] as const) {
   test(`a state machine failure (${fault}) stops the node and reports the cause`, async () => {
     await withResource(
-      await TestCluster.open({
+      await ManualCluster.open({
         machine: (state) => new FailingMachine(state),
       }),
       async (cluster) => {
@@ -130,7 +131,7 @@ test("an asynchronous state machine is given one batch at a time, in order", asy
     }
   }
   await withResource(
-    await TestCluster.open({
+    await ManualCluster.open({
       nodes: 1,
       machine: (state) => new SlowMachine(state),
     }),
@@ -152,7 +153,7 @@ test("an asynchronous state machine is given one batch at a time, in order", asy
 test("a leader steps down during a disk stall and rejoins afterwards", async () => {
   const gates = [1, 2, 3].map(() => new Gate());
   await withResource(
-    await TestCluster.open({
+    await ManualCluster.open({
       storage: (storage, nodeId) => gated(storage, gates[nodeId - 1]),
     }),
     async (cluster) => {
@@ -179,7 +180,7 @@ test("a leader steps down during a disk stall and rejoins afterwards", async () 
 test("a leader with a stalled disk stops sending even if the leadership transfer fails", async () => {
   const gates = [1, 2, 3].map(() => new Gate());
   await withResource(
-    await TestCluster.open({
+    await ManualCluster.open({
       storage: (storage, nodeId) => gated(storage, gates[nodeId - 1]),
     }),
     async (cluster) => {
@@ -201,7 +202,7 @@ test("a leader with a stalled disk stops sending even if the leadership transfer
 test("a follower's disk stall does not disrupt the cluster", async () => {
   const gates = [1, 2, 3].map(() => new Gate());
   await withResource(
-    await TestCluster.open({
+    await ManualCluster.open({
       storage: (storage, nodeId) => gated(storage, gates[nodeId - 1]),
     }),
     async (cluster) => {
@@ -219,7 +220,7 @@ test("a follower's disk stall does not disrupt the cluster", async () => {
 });
 
 test("misrouted messages are counted, logged once and dropped", async () => {
-  await withResource(await TestCluster.open(), async (cluster) => {
+  await withResource(await ManualCluster.open(), async (cluster) => {
     const leader = await cluster.leader();
     const network = await cluster.stranger(9);
     const beat = createMessage({ type: "heartbeat", from: 2, to: leader, term: 1 });
@@ -241,7 +242,7 @@ test("misrouted messages are counted, logged once and dropped", async () => {
 test("a rejected message is counted, reported, logged once and changes nothing", async () => {
   const rejected: string[] = [];
   await withResource(
-    await TestCluster.open({
+    await ManualCluster.open({
       observer: { messageRejected: (_peer, error) => rejected.push(error.code) },
     }),
     async (cluster) => {
@@ -289,7 +290,7 @@ test("a rejected message is counted, reported, logged once and changes nothing",
 test("an observer receives leader, role, commit and stop events, and may throw", async () => {
   const events: string[] = [];
   await withResource(
-    await TestCluster.open({
+    await ManualCluster.open({
       nodes: 1,
       observer: {
         roleChanged: (peer, role, term) => events.push(`role ${peer.regionId} ${role} ${term}`),
@@ -321,7 +322,7 @@ test("an observer receives leader, role, commit and stop events, and may throw",
 
 /** Restarts a single node whose log holds three commands, with a different state machine. */
 async function reopen(state: { lastApplied: number }, peerId = 1): Promise<Node> {
-  const cluster = await TestCluster.open({ nodes: 1 });
+  const cluster = await ManualCluster.open({ nodes: 1 });
   await cluster.leader();
   for (const text of ["a", "b", "c"]) {
     await cluster.complete(cluster.node(1).propose(command(text)));

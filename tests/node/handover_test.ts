@@ -2,14 +2,15 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { settle, TestCluster, withResource } from "../harness/manual_cluster.ts";
+import { ManualCluster, settle } from "../harness/manual_cluster.ts";
+import { withResource } from "../harness/with_resource.ts";
 import { command } from "../harness/list_machine.ts";
 
-const withCluster = (body: (cluster: TestCluster) => Promise<void>): Promise<void> =>
-  TestCluster.open().then((cluster) => withResource(cluster, body));
+const withCluster = (body: (cluster: ManualCluster) => Promise<void>): Promise<void> =>
+  ManualCluster.open().then((cluster) => withResource(cluster, body));
 
 /** Stops a node gracefully. */
-async function stop(cluster: TestCluster, nodeId: number): Promise<void> {
+async function stop(cluster: ManualCluster, nodeId: number): Promise<void> {
   await cluster.node(nodeId).stop();
   cluster.nodes.delete(nodeId);
 }

@@ -8,7 +8,8 @@ import { test } from "node:test";
 import { Node } from "../../src/node/mod.ts";
 import { SqliteNodeStorage } from "../../src/storage/sqlite/mod.ts";
 import { GrpcTransport } from "../../src/transport/grpc/mod.ts";
-import { RecordingLogger, withResource } from "../harness/manual_cluster.ts";
+import { RecordingLogger } from "../harness/manual_cluster.ts";
+import { withResource } from "../harness/with_resource.ts";
 import { command, emptyState, ListMachine, type ListState } from "../harness/list_machine.ts";
 import { until } from "../harness/wait.ts";
 

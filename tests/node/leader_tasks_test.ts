@@ -5,25 +5,21 @@ import { once } from "node:events";
 import { test } from "node:test";
 import { type ApplyBatch, type Leadership, StoppedError } from "../../src/node/mod.ts";
 import { ConfigError } from "../../src/raft/mod.ts";
-import {
-  type ClusterOptions,
-  settle,
-  TestCluster,
-  withResource,
-} from "../harness/manual_cluster.ts";
+import { type ClusterOptions, ManualCluster, settle } from "../harness/manual_cluster.ts";
+import { withResource } from "../harness/with_resource.ts";
 import { command, ListMachine } from "../harness/list_machine.ts";
 
 function withCluster(
-  body: (cluster: TestCluster) => Promise<void>,
+  body: (cluster: ManualCluster) => Promise<void>,
   options: ClusterOptions = {},
 ): () => Promise<void> {
-  return async () => withResource(await TestCluster.open(options), body);
+  return async () => withResource(await ManualCluster.open(options), body);
 }
 
 const untilAborted = ({ signal }: Leadership): Promise<unknown> => once(signal, "abort");
 
 /** Registers a task on every node and returns its runs. */
-function record(cluster: TestCluster, task: (run: Leadership) => unknown = untilAborted) {
+function record(cluster: ManualCluster, task: (run: Leadership) => unknown = untilAborted) {
   const runs: (Leadership & { nodeId: number })[] = [];
   for (const [nodeId, node] of cluster.nodes) {
     node.whileLeader((run) => {
@@ -34,12 +30,12 @@ function record(cluster: TestCluster, task: (run: Leadership) => unknown = until
   return runs;
 }
 
-async function transfer(cluster: TestCluster, from: number, to: number): Promise<void> {
+async function transfer(cluster: ManualCluster, from: number, to: number): Promise<void> {
   await cluster.complete(cluster.node(from).transferLeader(to));
   await cluster.ticks(1);
 }
 
-const errorsOf = ({ logger }: TestCluster) => logger.lines.filter((line) => /^error/.test(line));
+const errorsOf = ({ logger }: ManualCluster) => logger.lines.filter((line) => /^error/.test(line));
 
 test(
   "a task runs only on the leader, and an isolated leader's run is aborted",

@@ -4,11 +4,12 @@ import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { test } from "node:test";
 import { NODE_REGION_ID } from "../../src/transport/wire/mod.ts";
-import { settle, TestCluster, withResource } from "../harness/manual_cluster.ts";
+import { ManualCluster, settle } from "../harness/manual_cluster.ts";
+import { withResource } from "../harness/with_resource.ts";
 import { command } from "../harness/list_machine.ts";
 
 test("three nodes elect one leader and apply a command everywhere", async () => {
-  await withResource(await TestCluster.open(), async (cluster) => {
+  await withResource(await ManualCluster.open(), async (cluster) => {
     const leader = await cluster.leader();
     const done = await cluster.complete(cluster.node(leader).propose<number>(command("a")));
     assert.equal(done.result, 1);
@@ -26,7 +27,7 @@ test("three nodes elect one leader and apply a command everywhere", async () => 
 });
 
 test("a follower forwards a proposal and returns the result of its own state machine", async () => {
-  await withResource(await TestCluster.open(), async (cluster) => {
+  await withResource(await ManualCluster.open(), async (cluster) => {
     const [follower] = cluster.others(await cluster.leader());
     const done = await cluster.complete(cluster.node(follower).propose<number>(command("a")));
     assert.equal(done.result, 1);
@@ -35,7 +36,7 @@ test("a follower forwards a proposal and returns the result of its own state mac
 });
 
 test("an empty command is applied, unlike a new leader's no-op entry", async () => {
-  await withResource(await TestCluster.open(), async (cluster) => {
+  await withResource(await ManualCluster.open(), async (cluster) => {
     const leader = await cluster.leader();
     await cluster.complete(cluster.node(leader).propose(new Uint8Array(0)));
     assert.deepEqual(cluster.machine(leader).texts, [""]);
@@ -43,7 +44,7 @@ test("an empty command is applied, unlike a new leader's no-op entry", async () 
 });
 
 test("a proposal waits for the first leader", async () => {
-  await withResource(await TestCluster.open(), async (cluster) => {
+  await withResource(await ManualCluster.open(), async (cluster) => {
     const pending = cluster.node(2).propose<number>(command("early"));
     await settle();
     assert.equal(cluster.node(2).status().pendingProposals, 1);
@@ -54,7 +55,7 @@ test("a proposal waits for the first leader", async () => {
 });
 
 test("concurrent proposals share one message, one write and one batch", async () => {
-  await withResource(await TestCluster.open(), async (cluster) => {
+  await withResource(await ManualCluster.open(), async (cluster) => {
     for (const nodeId of [await cluster.leader(), cluster.others(await cluster.leader())[0]]) {
       // A follower without waiters learns the commit index from a heartbeat.
       await cluster.ticks(2);
@@ -79,7 +80,7 @@ test("concurrent proposals share one message, one write and one batch", async ()
 });
 
 test("a commit index update is not written immediately", async () => {
-  await withResource(await TestCluster.open(), async (cluster) => {
+  await withResource(await ManualCluster.open(), async (cluster) => {
     const leader = await cluster.leader();
     await cluster.ticks(3);
     const before = cluster.node(leader).status().counters.appends;
@@ -93,7 +94,7 @@ test("a commit index update is not written immediately", async () => {
 });
 
 test("reads on any member see acknowledged writes and share a ReadIndex round", async () => {
-  await withResource(await TestCluster.open(), async (cluster) => {
+  await withResource(await ManualCluster.open(), async (cluster) => {
     const leader = await cluster.leader();
     for (const id of [1, 2, 3]) {
       const written = await cluster.complete(cluster.node(leader).propose(command(`to ${id}`)));
@@ -110,7 +111,7 @@ test("reads on any member see acknowledged writes and share a ReadIndex round", 
 });
 
 test("a lost ReadIndex request is retried", async () => {
-  await withResource(await TestCluster.open(), async (cluster) => {
+  await withResource(await ManualCluster.open(), async (cluster) => {
     const [follower] = cluster.others(await cluster.leader());
     let lost = 0;
     cluster.network.setDeliveryPolicy(({ item }) =>
@@ -123,7 +124,7 @@ test("a lost ReadIndex request is retried", async () => {
 });
 
 test("an isolated leader serves no reads", async () => {
-  await withResource(await TestCluster.open(), async (cluster) => {
+  await withResource(await ManualCluster.open(), async (cluster) => {
     const old = await cluster.leader();
     cluster.isolate(old);
     const stale = cluster.node(old).read({ timeoutMs: 60_000 });
@@ -139,7 +140,7 @@ test("an isolated leader serves no reads", async () => {
 });
 
 test("the cluster survives a leader crash, and the old leader recovers from its disk", async () => {
-  await withResource(await TestCluster.open(), async (cluster) => {
+  await withResource(await ManualCluster.open(), async (cluster) => {
     const old = await cluster.leader();
     await cluster.complete(cluster.node(old).propose(command("a")));
     await cluster.crash(old);
@@ -155,7 +156,7 @@ test("the cluster survives a leader crash, and the old leader recovers from its 
 });
 
 test("a restarted follower catches up in batches", async () => {
-  await withResource(await TestCluster.open(), async (cluster) => {
+  await withResource(await ManualCluster.open(), async (cluster) => {
     const leader = await cluster.leader();
     const [away] = cluster.others(leader);
     await cluster.crash(away);
@@ -178,7 +179,7 @@ test("a restarted follower catches up in batches", async () => {
 for (const volatile of [false, true]) {
   const kind = volatile ? "lost" : "kept";
   test(`each command is applied exactly once across full restarts (state ${kind})`, async () => {
-    await withResource(await TestCluster.open({ volatile }), async (cluster) => {
+    await withResource(await ManualCluster.open({ volatile }), async (cluster) => {
       const texts: string[] = [];
       for (let round = 0; round < 3; round++) {
         const leader = await cluster.leader();
@@ -198,7 +199,7 @@ for (const volatile of [false, true]) {
 }
 
 test("a single node elects itself and serves requests", async () => {
-  await withResource(await TestCluster.open({ nodes: 1 }), async (cluster) => {
+  await withResource(await ManualCluster.open({ nodes: 1 }), async (cluster) => {
     assert.equal(await cluster.leader(), 1);
     assert.equal((await cluster.complete(cluster.node(1).propose<number>(command("a")))).result, 1);
     await cluster.complete(cluster.node(1).read());
@@ -206,7 +207,7 @@ test("a single node elects itself and serves requests", async () => {
 });
 
 test("leadership is transferred from any member", async () => {
-  await withResource(await TestCluster.open(), async (cluster) => {
+  await withResource(await ManualCluster.open(), async (cluster) => {
     const old = await cluster.leader();
     const [first, second] = cluster.others(old);
     await cluster.complete(cluster.node(first).transferLeader(second));
@@ -217,7 +218,7 @@ test("leadership is transferred from any member", async () => {
 });
 
 test("campaign() wins immediately once the leader is gone", async () => {
-  await withResource(await TestCluster.open(), async (cluster) => {
+  await withResource(await ManualCluster.open(), async (cluster) => {
     const old = await cluster.leader();
     const [next] = cluster.others(old);
     await cluster.crash(old);
@@ -230,7 +231,7 @@ test("campaign() wins immediately once the leader is gone", async () => {
 });
 
 test("two regions on the same nodes share disk and stream and are independent", async () => {
-  await withResource(await TestCluster.open({ regionIds: [1, 2] }), async (cluster) => {
+  await withResource(await ManualCluster.open({ regionIds: [1, 2] }), async (cluster) => {
     const leaders = [await cluster.leader(undefined, 1), await cluster.leader(undefined, 2)];
     await cluster.complete(Promise.all([
       cluster.node(leaders[0]).propose(command("one"), { regionId: 1 }),
@@ -261,7 +262,7 @@ test("two regions on the same nodes share disk and stream and are independent", 
 });
 
 test("a durable state machine receives a plain Uint8Array when a Buffer is proposed", async () => {
-  await withResource(await TestCluster.open(), async (cluster) => {
+  await withResource(await ManualCluster.open(), async (cluster) => {
     const leader = await cluster.leader();
     await cluster.complete(cluster.node(leader).propose(Buffer.from("a")));
     await cluster.until(

@@ -6,18 +6,19 @@ import { decodeStatus } from "../../src/node/membership/request_codec.ts";
 import { PeerRequest } from "../../src/proto/generated/raft.ts";
 import { createMessage, type Message } from "../../src/raft/mod.ts";
 import type { Transport } from "../../src/transport/mod.ts";
-import { settle, TestCluster, withResource } from "../harness/manual_cluster.ts";
+import { ManualCluster, settle } from "../harness/manual_cluster.ts";
+import { withResource } from "../harness/with_resource.ts";
 import { command } from "../harness/list_machine.ts";
 import { join } from "./support/join.ts";
 import { snapshotMessage } from "./support/snapshot_messages.ts";
 
-function open(): Promise<TestCluster> {
-  return TestCluster.open();
+function open(): Promise<ManualCluster> {
+  return ManualCluster.open();
 }
 
 /** Runs `body` with a raw transport that can send arbitrary messages as `nodeId`. */
 async function withTransport(
-  cluster: TestCluster,
+  cluster: ManualCluster,
   nodeId: number,
   body: (transport: Transport) => Promise<void>,
 ): Promise<void> {
@@ -27,7 +28,7 @@ async function withTransport(
 }
 
 /** Sends messages and returns the receiver's term, leader and rejection count. */
-async function send(cluster: TestCluster, transport: Transport, ...messages: Partial<Message>[]) {
+async function send(cluster: ManualCluster, transport: Transport, ...messages: Partial<Message>[]) {
   const to = messages[0].to!;
   const batch = messages.map((message) => ({
     regionId: 1,
@@ -99,7 +100,7 @@ test("a member follows a leader added during its downtime once a known member co
 });
 
 /** Replaces a voter with a new node, and stops the old one. */
-async function replace(cluster: TestCluster, via: number, removed: number, peerId: number) {
+async function replace(cluster: ManualCluster, via: number, removed: number, peerId: number) {
   const by = { peerId, address: "memory:1" };
   await join(cluster, by, `${crypto.randomUUID()}/${peerId}`);
   await cluster.complete(cluster.node(via).replace(removed, by, { timeoutMs: 60_000 }));
@@ -108,7 +109,7 @@ async function replace(cluster: TestCluster, via: number, removed: number, peerI
 
 for (const quiesce of [false, true]) {
   test(`a member whose known peers were all replaced catches up (quiesce: ${quiesce})`, async () => {
-    await withResource(await TestCluster.open({ node: { quiesce } }), async (cluster) => {
+    await withResource(await ManualCluster.open({ node: { quiesce } }), async (cluster) => {
       const leader = await cluster.leader();
       const [away, third] = cluster.others(leader);
       await cluster.crash(away);
@@ -142,7 +143,7 @@ for (const absence of ["stopped", "partitioned"]) {
 }
 
 /** Sends a message on every tick for six election timeouts, and returns the last observation. */
-async function persist(cluster: TestCluster, transport: Transport, message: Partial<Message>) {
+async function persist(cluster: ManualCluster, transport: Transport, message: Partial<Message>) {
   for (let tick = 0; tick < 60; tick++) {
     await send(cluster, transport, message);
     await cluster.ticks(1);
@@ -181,7 +182,7 @@ test("a removed node is rejected by a leaderless member, also under a new peer I
 });
 
 test("a peer is rejected if a known member knows that it was removed", async () => {
-  await withResource(await TestCluster.open({ nodes: 5 }), async (cluster) => {
+  await withResource(await ManualCluster.open({ nodes: 5 }), async (cluster) => {
     const leader = await cluster.leader();
     const [to, witness, ...rest] = cluster.others(leader);
     await cluster.crash(to);

@@ -2,7 +2,8 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { TestCluster, withResource } from "../harness/manual_cluster.ts";
+import { ManualCluster } from "../harness/manual_cluster.ts";
+import { withResource } from "../harness/with_resource.ts";
 import { Gate, gated } from "./support/gated_storage.ts";
 import { command } from "../harness/list_machine.ts";
 
@@ -11,11 +12,11 @@ const PATIENT = { timeoutMs: 60_000 };
 /** Runs a test in which the first, second and third sync time apply to the leader and its followers. */
 function withSyncTimes(
   syncMs: readonly number[],
-  body: (cluster: TestCluster, leader: number, term: number) => Promise<void>,
+  body: (cluster: ManualCluster, leader: number, term: number) => Promise<void>,
 ): () => Promise<void> {
   return async () => {
     const gates = [1, 2, 3].map(() => new Gate());
-    const cluster = await TestCluster.open({
+    const cluster = await ManualCluster.open({
       storage: (storage, nodeId) => gated(storage, gates[nodeId - 1]),
     });
     await withResource(cluster, async () => {

@@ -10,7 +10,7 @@ import { putRequest, rangeRequest } from "../../src/server/kv/mod.ts";
 import { TestProcess } from "../harness/process.ts";
 import { allocateMembers, flaredbArguments, ProcessCluster } from "../harness/process_cluster.ts";
 import { fullTest } from "../harness/tiers.ts";
-import { withDirectory } from "../server/kv/support.ts";
+import { withDirectory } from "../harness/temporary_directory.ts";
 
 const KEYS = 300_000;
 const KEYS_PER_TXN = 125;

@@ -4,7 +4,8 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { commandOf, runProcess, withDirectory } from "../harness/sweeps/sweep.ts";
+import { commandOf, runProcess } from "../harness/sweeps/sweep.ts";
+import { withDirectory } from "../harness/temporary_directory.ts";
 
 /** Unsets the variable that makes a nested `node --test` skip its files. */
 function run(...args: string[]) {

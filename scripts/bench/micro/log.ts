@@ -8,7 +8,7 @@ import { closeSync, fdatasyncSync, openSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import type { RaftLogEntry } from "../../../src/raft/mod.ts";
 import { SqliteNodeStorage } from "../../../src/storage/sqlite/mod.ts";
-import { withDirectory } from "../../../tests/harness/sweeps/sweep.ts";
+import { withDirectory } from "../../../tests/harness/temporary_directory.ts";
 import { compare, type Comparison, cpuTime, elapsedTime } from "./measure.ts";
 
 const COMMAND = new Uint8Array(256).fill(0x61);

@@ -8,7 +8,7 @@
 import { join } from "node:path";
 import { json, type Node, open, type OpenNodeOptions } from "../../../mod.ts";
 import { SqliteMachine } from "../../../src/embed/sqlite_machine/mod.ts";
-import { withDirectory } from "../../../tests/harness/sweeps/sweep.ts";
+import { withDirectory } from "../../../tests/harness/temporary_directory.ts";
 import { compare, type Comparison, type Cost, elapsedTime } from "./measure.ts";
 
 const IN_FLIGHT = 256;

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { connect, writeSettings } from "../../../src/base/sqlite.ts";
 import { encodeCommand, KvStore, MEMBER, putRequest } from "../../../src/server/kv/mod.ts";
 import { rangeRequest } from "../../../src/server/kv/model/requests.ts";
-import { withDirectory } from "../../../tests/harness/sweeps/sweep.ts";
+import { withDirectory } from "../../../tests/harness/temporary_directory.ts";
 import { compare, type Comparison, cpuTime } from "./measure.ts";
 
 const KEYS = 10_000;

@@ -6,7 +6,8 @@ import { test } from "node:test";
 import { exportEtcdSnapshot, restoreBackup, saveBackup } from "../../../src/embed/backup/mod.ts";
 import { withServer } from "../../server/etcd/support.ts";
 import { until } from "../../harness/wait.ts";
-import { settle, TestCluster, withResource } from "../../harness/manual_cluster.ts";
+import { ManualCluster, settle } from "../../harness/manual_cluster.ts";
+import { withResource } from "../../harness/with_resource.ts";
 import { command, ListMachine } from "../../harness/list_machine.ts";
 import { durable, LONG, memory, withSite, write } from "./support.ts";
 
@@ -111,7 +112,7 @@ test("a cancelled save, export or restore leaves nothing behind", () =>
 test("a backup that a snapshot installation breaks fails with BACKUP_INTERRUPTED", async () => {
   const node = { compaction: { entriesMax: 20, keepEntries: 1, laggingEntriesMax: 1 } };
   const machine = (state: ListMachine["state"]) => new ScriptedMachine(state);
-  await withResource(await TestCluster.open({ node, machine }), async (cluster) => {
+  await withResource(await ManualCluster.open({ node, machine }), async (cluster) => {
     const leader = await cluster.leader();
     const [behind] = cluster.others(leader);
     await cluster.complete(cluster.node(behind).read());

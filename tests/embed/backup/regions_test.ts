@@ -18,7 +18,7 @@ import { flaredb } from "../open/support.ts";
 import { reservePorts } from "../../harness/reserved_ports.ts";
 import { fullTest } from "../../harness/tiers.ts";
 import { until } from "../../harness/wait.ts";
-import { withDirectory } from "../../transport/tls/support.ts";
+import { withDirectory } from "../../harness/temporary_directory.ts";
 
 type Counter = Node<number, number>;
 

@@ -11,7 +11,7 @@ import { runCommandLine } from "../../../src/server/cli/mod.ts";
 import { SqliteMachine } from "../../../src/embed/sqlite_machine/mod.ts";
 import { FakeTerminal } from "../../server/cli/fake_terminal.ts";
 import { reservePorts } from "../../harness/reserved_ports.ts";
-import { withDirectory } from "../../server/kv/support.ts";
+import { withDirectory } from "../../harness/temporary_directory.ts";
 import { command, ListMachine } from "../../harness/list_machine.ts";
 
 export const LONG = { timeoutMs: 60_000 };

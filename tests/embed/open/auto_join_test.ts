@@ -16,7 +16,7 @@ import { encodeDiscoveryResponse } from "../../../src/node/join/codec.ts";
 import { withTransports } from "../../transport/grpc/support.ts";
 import { fullTest } from "../../harness/tiers.ts";
 import { until } from "../../harness/wait.ts";
-import { withDirectory } from "../../transport/tls/support.ts";
+import { withDirectory } from "../../harness/temporary_directory.ts";
 import { flaredb, LONG } from "./support.ts";
 
 const NAMES = ["a", "b", "c", "d", "e", "spare"];

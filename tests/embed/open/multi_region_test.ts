@@ -12,7 +12,7 @@ import { SqliteMachine } from "../../../src/embed/sqlite_machine/mod.ts";
 import { reservePorts } from "../../harness/reserved_ports.ts";
 import { fullTest } from "../../harness/tiers.ts";
 import { until } from "../../harness/wait.ts";
-import { withDirectory } from "../../transport/tls/support.ts";
+import { withDirectory } from "../../harness/temporary_directory.ts";
 
 const options = { regionId: 7, timeoutMs: 60_000 };
 

@@ -5,7 +5,7 @@ import { adminPort } from "../../../src/server/admin/mod.ts";
 import { runCommandLine } from "../../../src/server/cli/command_line.ts";
 import { FakeTerminal } from "../../server/cli/fake_terminal.ts";
 import { reservePorts } from "../../harness/reserved_ports.ts";
-import { withDirectory } from "../../transport/tls/support.ts";
+import { withDirectory } from "../../harness/temporary_directory.ts";
 
 export const LONG = { timeoutMs: 60_000 };
 

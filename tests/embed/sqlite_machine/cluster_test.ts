@@ -3,18 +3,19 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { json, type LogCommand, type Node, type RegionOptions } from "../../../src/node/mod.ts";
 import { SqliteMachine } from "../../../src/embed/sqlite_machine/mod.ts";
-import { TestCluster, withResource } from "../../harness/manual_cluster.ts";
+import { ManualCluster } from "../../harness/manual_cluster.ts";
+import { withResource } from "../../harness/with_resource.ts";
 import { withDirectory } from "../../harness/temporary_directory.ts";
 
 const IDS = [1, 2, 3];
 const node = { compaction: { entriesMax: 20, keepEntries: 5, laggingEntriesMax: 30 } };
 
-function member(cluster: TestCluster, id: number): Node<string, number> {
+function member(cluster: ManualCluster, id: number): Node<string, number> {
   return cluster.node(id) as unknown as Node<string, number>;
 }
 
 /** Writes on member `id` until the running members have compacted all earlier entries. */
-async function compact(cluster: TestCluster, id: number): Promise<void> {
+async function compact(cluster: ManualCluster, id: number): Promise<void> {
   const { lastIndex } = cluster.node(id).status();
   const writes = Array.from({ length: 40 }, (_, at) => member(cluster, id).propose(`${at}`));
   await cluster.complete(Promise.all(writes));
@@ -35,7 +36,7 @@ test("rows, migrations and cached results reach a member by snapshot", () =>
         apply: (db, name: string) => db.run("INSERT INTO users (name) VALUES (?)", name),
       }),
     });
-    await withResource(await TestCluster.open({ node, memory, directory }), async (cluster) => {
+    await withResource(await ManualCluster.open({ node, memory, directory }), async (cluster) => {
       await cluster.leader();
       const id = await cluster.complete(cluster.node(1).openSessionId());
       const add = (at: number, sequence: number) =>
@@ -81,7 +82,7 @@ for (const [name, create] of Object.entries(MACHINES)) {
       const record: Recorder = ({ index, timeMs }) => (seen.push([index, timeMs]), timeMs);
       const memory = (id: number) => create(record, join(directory, `${id}.db`));
       const options = { node, memory, directory, started: [] };
-      await withResource(await TestCluster.open(options), async (cluster) => {
+      await withResource(await ManualCluster.open(options), async (cluster) => {
         const wallMs = [0, 5_000, 9_000, 1_000];
         const start = (id: number) =>
           cluster.start(id, {

@@ -12,7 +12,7 @@ import {
 } from "../../../src/embed/testing/mod.ts";
 import { fullTest } from "../../harness/tiers.ts";
 import { TIMEOUT_MS, until } from "../../harness/wait.ts";
-import { withResource } from "../../harness/manual_cluster.ts";
+import { withResource } from "../../harness/with_resource.ts";
 import { FileNames, MemoryNames, sqliteNames } from "./machines.ts";
 
 const OPTIONS = { requestTimeoutMs: TIMEOUT_MS, timeoutMs: TIMEOUT_MS };

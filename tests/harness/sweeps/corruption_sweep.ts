@@ -22,7 +22,8 @@ import { SqliteNodeStorage, verifyStorage } from "../../../src/storage/sqlite/mo
 import { corruptedCopy, targetsOf } from "./corrupt.ts";
 import { snapshotSweep } from "./snapshot_sweep.ts";
 import { storeSweep } from "./store_sweep.ts";
-import { runAsTask, SeededRandom, type SweepReport, tally, withDirectory } from "./sweep.ts";
+import { runAsTask, SeededRandom, type SweepReport, tally } from "./sweep.ts";
+import { withDirectory } from "../temporary_directory.ts";
 import { expectedStates, LIMITS, runStep, stepOf } from "./workload.ts";
 
 const FILES = ["raft.db", "raft.db-wal"];

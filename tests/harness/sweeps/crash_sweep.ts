@@ -22,14 +22,8 @@ import {
   verifyStorage,
   withReadOnlyConnection,
 } from "../../../src/storage/sqlite/mod.ts";
-import {
-  commandOf,
-  runAsTask,
-  SeededRandom,
-  type SweepReport,
-  tally,
-  withDirectory,
-} from "./sweep.ts";
+import { commandOf, runAsTask, SeededRandom, type SweepReport, tally } from "./sweep.ts";
+import { withDirectory } from "../temporary_directory.ts";
 
 /** Minimum puts a started node acknowledges before the kill, regardless of machine speed. */
 const PUTS_MIN = 10;

@@ -33,8 +33,8 @@ import {
   straceMissing,
   type SweepReport,
   tally,
-  withDirectory,
 } from "./sweep.ts";
+import { withDirectory } from "../temporary_directory.ts";
 import { expectedStates, stepOf } from "./workload.ts";
 
 const STEPS = 40;

@@ -30,8 +30,8 @@ import {
   runAsTask,
   straceMissing,
   type SweepReport,
-  withDirectory,
 } from "./sweep.ts";
+import { withDirectory } from "../temporary_directory.ts";
 import { expectedStates, stepOf } from "./workload.ts";
 
 const STEPS = 24;

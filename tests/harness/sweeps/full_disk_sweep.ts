@@ -12,7 +12,8 @@ import { SqliteNodeStorage, verifyStorage } from "../../../src/storage/sqlite/mo
 import { Follower, type FollowerOptions, writeSnapshots } from "./follower.ts";
 import { examine } from "./follower_checks.ts";
 import { SCRIPT, SNAPSHOTS } from "./follower_script.ts";
-import { type SweepReport, tally, withDirectory } from "./sweep.ts";
+import { type SweepReport, tally } from "./sweep.ts";
+import { withDirectory } from "../temporary_directory.ts";
 import { expectedStates, LIMITS, runStep, stepOf } from "./workload.ts";
 
 const STEPS = 24;

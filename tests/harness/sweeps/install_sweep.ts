@@ -29,14 +29,8 @@ import {
 } from "../../../src/storage/sqlite/mod.ts";
 import { GrpcTransport } from "../../../src/transport/grpc/mod.ts";
 import { reservePorts } from "../reserved_ports.ts";
-import {
-  commandOf,
-  runAsTask,
-  SeededRandom,
-  type SweepReport,
-  tally,
-  withDirectory,
-} from "./sweep.ts";
+import { commandOf, runAsTask, SeededRandom, type SweepReport, tally } from "./sweep.ts";
+import { withDirectory } from "../temporary_directory.ts";
 
 const KEYS = 32;
 const VALUE_BYTES = 4096;

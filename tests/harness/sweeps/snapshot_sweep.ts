@@ -28,7 +28,8 @@ import { corruptedCopy, type Target } from "./corrupt.ts";
 import { Follower, writeSnapshots } from "./follower.ts";
 import { examine, problemsOf } from "./follower_checks.ts";
 import { SCRIPT, SNAPSHOTS, type Step } from "./follower_script.ts";
-import { SeededRandom, type SweepReport, tally, withDirectory } from "./sweep.ts";
+import { SeededRandom, type SweepReport, tally } from "./sweep.ts";
+import { withDirectory } from "../temporary_directory.ts";
 
 const BLOCK_BYTES = 4096;
 

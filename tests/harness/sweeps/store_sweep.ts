@@ -23,7 +23,8 @@ import {
 import { withReadOnlyPath } from "../../../src/storage/sqlite/mod.ts";
 import { corruptedCopy, type Target, targetsOf } from "./corrupt.ts";
 import { responsesOf, runStep } from "./store_workload.ts";
-import { SeededRandom, type SweepReport, tally, withDirectory } from "./sweep.ts";
+import { SeededRandom, type SweepReport, tally } from "./sweep.ts";
+import { withDirectory } from "../temporary_directory.ts";
 
 const FILES = ["kv.db", "kv.db-wal"];
 const STEPS = 120;

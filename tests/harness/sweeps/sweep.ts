@@ -6,9 +6,6 @@
  */
 
 import { spawn, spawnSync } from "node:child_process";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
 import { integer, task } from "../../../scripts/options.ts";
@@ -33,16 +30,6 @@ export class SeededRandom {
   /** Returns true with probability `1 / times`. */
   once(times: number): boolean {
     return this.below(times) === 0;
-  }
-}
-
-/** Runs `work` with a new directory, which is removed afterwards. */
-export async function withDirectory<T>(work: (directory: string) => Promise<T>): Promise<T> {
-  const directory = mkdtempSync(join(tmpdir(), "flaredb-sweep-"));
-  try {
-    return await work(directory);
-  } finally {
-    rmSync(directory, { recursive: true, force: true });
   }
 }
 

@@ -3,7 +3,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { MemoryDisk } from "../../../src/storage/memory.ts";
-import { settle, TestCluster, withResource } from "../../harness/manual_cluster.ts";
+import { ManualCluster, settle } from "../../harness/manual_cluster.ts";
+import { withResource } from "../../harness/with_resource.ts";
 import { command, ListMachine } from "../../harness/list_machine.ts";
 
 function wipe(disk: MemoryDisk): void {
@@ -13,7 +14,7 @@ function wipe(disk: MemoryDisk): void {
 }
 
 test("an initial member waits for all others and reports why each is missing", async () => {
-  await withResource(await TestCluster.open({ started: [1, 2] }), async (cluster) => {
+  await withResource(await ManualCluster.open({ started: [1, 2] }), async (cluster) => {
     const waits = "waiting for all initial members to respond: node 3. " +
       "request to node 3 failed: node 3 is not on the network";
     assert.equal(cluster.node(1).status().waitsFor, waits);
@@ -46,7 +47,7 @@ test("an initial member waits for all others and reports why each is missing", a
 });
 
 test("a voter that lost its disk is rejected, and acknowledged writes survive", async () => {
-  await withResource(await TestCluster.open(), async (cluster) => {
+  await withResource(await ManualCluster.open(), async (cluster) => {
     const leader = await cluster.leader();
     const [voter, absent] = cluster.others(leader);
     await cluster.crash(absent);
@@ -67,7 +68,7 @@ test("a voter that lost its disk is rejected, and acknowledged writes survive", 
 });
 
 test("bootstrap tolerates restarts and disk loss before it completes", async () => {
-  await withResource(await TestCluster.open({ started: [1, 2] }), async (cluster) => {
+  await withResource(await ManualCluster.open({ started: [1, 2] }), async (cluster) => {
     await cluster.crash(1);
     wipe(cluster.disk(1));
     await cluster.start(1);
@@ -81,7 +82,7 @@ test("bootstrap tolerates restarts and disk loss before it completes", async () 
 });
 
 test("a node does not complete bootstrap with another state than it reported", async () => {
-  await withResource(await TestCluster.open({ started: [] }), async (cluster) => {
+  await withResource(await ManualCluster.open({ started: [] }), async (cluster) => {
     const start = (id: number, digest: string) => {
       const machine = Object.assign(new ListMachine(), { digest: () => digest });
       return cluster.start(id, { regions: [{ members: cluster.members, machine }] });
@@ -100,7 +101,7 @@ test("a node does not complete bootstrap with another state than it reported", a
 });
 
 test("a node rejects requests from another cluster with the same name", async () => {
-  await withResource(await TestCluster.open(), async (cluster) => {
+  await withResource(await ManualCluster.open(), async (cluster) => {
     const stranger = await cluster.stranger(9);
     stranger.identify("another");
     await assert.rejects(
@@ -113,7 +114,7 @@ test("a node rejects requests from another cluster with the same name", async ()
 
 test("nodes with different regions bootstrap one cluster when given initialNodes", async () => {
   const initialNodes = [1, 2, 3];
-  await withResource(await TestCluster.open({ started: [] }), async (cluster) => {
+  await withResource(await ManualCluster.open({ started: [] }), async (cluster) => {
     const region = (regionId: number, ids: number[]) => ({
       regionId,
       members: ids.map((peerId) => ({ peerId, address: "memory:1" })),
@@ -135,7 +136,7 @@ test("nodes with different regions bootstrap one cluster when given initialNodes
 });
 
 test("a single-voter region waits for the initial members of the node's other regions", async () => {
-  await withResource(await TestCluster.open({ started: [] }), async (cluster) => {
+  await withResource(await ManualCluster.open({ started: [] }), async (cluster) => {
     const region = (regionId: number, ids: number[]) => ({
       regionId,
       members: ids.map((peerId) => ({ peerId, address: "memory:1" })),

@@ -16,7 +16,8 @@ import { TestCluster, type TestClusterOptions } from "../../../src/embed/testing
 import { reservePorts } from "../../harness/reserved_ports.ts";
 import { fullTest } from "../../harness/tiers.ts";
 import { until } from "../../harness/wait.ts";
-import { TestCluster as ManualCluster, withResource } from "../../harness/manual_cluster.ts";
+import { ManualCluster } from "../../harness/manual_cluster.ts";
+import { withResource } from "../../harness/with_resource.ts";
 
 /** Adds numbers. A command can name the members on which it throws, or adds its own ID. */
 class Sum {

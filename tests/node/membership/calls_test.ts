@@ -5,7 +5,8 @@ import { getEventListeners } from "node:events";
 import { test } from "node:test";
 import type { Node, RequestOptions } from "../../../src/node/mod.ts";
 import { NoResponseError } from "../../../src/transport/contract.ts";
-import { settle, TestCluster, withResource } from "../../harness/manual_cluster.ts";
+import { ManualCluster, settle } from "../../harness/manual_cluster.ts";
+import { withResource } from "../../harness/with_resource.ts";
 import { join } from "../support/join.ts";
 import { command, ListMachine } from "../../harness/list_machine.ts";
 
@@ -14,8 +15,8 @@ const member = (peerId: number) => ({ peerId, address: "memory:1" });
 const noEffect = (code: string) => ({ code, mayHaveTakenEffect: false });
 
 /** Runs `body` with three voters. It receives the leader and the two followers. */
-async function withVoters(body: (cluster: TestCluster, ...nodes: Node[]) => Promise<void>) {
-  await withResource(await TestCluster.open(), async (cluster) => {
+async function withVoters(body: (cluster: ManualCluster, ...nodes: Node[]) => Promise<void>) {
+  await withResource(await ManualCluster.open(), async (cluster) => {
     const leader = await cluster.leader();
     await body(cluster, ...[leader, ...cluster.others(leader)].map((id) => cluster.node(id)));
   });
@@ -198,7 +199,7 @@ test("a leader hands over before it is removed or replaced", async () => {
 });
 
 test("the replacement of the only voter leads without an election timeout", async () => {
-  await withResource(await TestCluster.open({ nodes: 1 }), async (cluster) => {
+  await withResource(await ManualCluster.open({ nodes: 1 }), async (cluster) => {
     const joined = await join(cluster, member(2), "only/2");
     await cluster.complete(cluster.node(1).replace(1, member(2), LONG));
     await cluster.ticks(3);
@@ -207,7 +208,7 @@ test("the replacement of the only voter leads without an election timeout", asyn
 });
 
 test("initial members publish their client addresses without failing a caller's change", async () => {
-  await withResource(await TestCluster.open({ started: [] }), async (cluster) => {
+  await withResource(await ManualCluster.open({ started: [] }), async (cluster) => {
     for (const id of [1, 2, 3]) {
       const members = cluster.members.with(id - 1, { ...member(id), clientAddress: `admin:${id}` });
       await cluster.start(id, { regions: [{ members, machine: new ListMachine() }] });

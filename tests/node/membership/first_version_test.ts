@@ -4,7 +4,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { json, type LogCommand, type NodeOptions } from "../../../src/node/mod.ts";
 import { NoResponseError } from "../../../src/transport/mod.ts";
-import { TestCluster, withResource } from "../../harness/manual_cluster.ts";
+import { ManualCluster } from "../../harness/manual_cluster.ts";
+import { withResource } from "../../harness/with_resource.ts";
 import { command, ListMachine } from "../../harness/list_machine.ts";
 
 const MEMBERS = [{ peerId: 1 }, { peerId: 2 }, { peerId: 3 }];
@@ -19,14 +20,14 @@ const open = () => ({
 });
 
 /** Runs `body` on three bootstrapped nodes without regions. */
-async function withNodes(
+async function withReleases(
   releases: Partial<NodeOptions>[],
-  body: (cluster: TestCluster) => Promise<void>,
+  body: (cluster: ManualCluster) => Promise<void>,
   node: Partial<NodeOptions> = {},
 ): Promise<void> {
   const nodes = { 1: "memory:1", 2: "memory:1", 3: "memory:1" };
   const replicas = { open, destroy() {} };
-  const cluster = await TestCluster.open({
+  const cluster = await ManualCluster.open({
     started: [],
     node: { nodes, regions: [], replicas, ...node },
   });
@@ -37,19 +38,19 @@ async function withNodes(
   });
 }
 
-async function create(cluster: TestCluster, regionId: number, ids: number[]): Promise<void> {
+async function create(cluster: ManualCluster, regionId: number, ids: number[]): Promise<void> {
   for (const id of ids) {
     await cluster.complete(cluster.node(id).createRegion({ regionId, members: MEMBERS }));
   }
 }
 
-async function versionAt(cluster: TestCluster, regionId: number, id = 1): Promise<unknown> {
+async function versionAt(cluster: ManualCluster, regionId: number, id = 1): Promise<unknown> {
   const options = { regionId, timeoutMs: 30_000 };
   return (await cluster.complete(cluster.node(id).propose(command("a"), options))).result;
 }
 
 /** Creates a region in which `leader` campaigns first, and returns the version of a command. */
-async function versionUnder(cluster: TestCluster, leader: number): Promise<unknown> {
+async function versionUnder(cluster: ManualCluster, leader: number): Promise<unknown> {
   const regionId = leader + 2;
   await create(cluster, regionId, [...cluster.others(leader), leader]);
   const version = await versionAt(cluster, regionId, 2);
@@ -60,7 +61,7 @@ async function versionUnder(cluster: TestCluster, leader: number): Promise<unkno
 const HELD = { version: 7, holdVersion: true };
 
 test("a region that is created while a member is down starts at the others' version", () =>
-  withNodes([HELD, HELD, HELD], async (cluster) => {
+  withReleases([HELD, HELD, HELD], async (cluster) => {
     await cluster.crash(3);
     await create(cluster, 1, [1, 2]);
     assert.equal(cluster.node(1).status(1).rollbackLimit.version, 7);
@@ -68,7 +69,7 @@ test("a region that is created while a member is down starts at the others' vers
   }));
 
 test("a state machine's release is recorded while a member is down", () =>
-  withNodes([{}, {}, {}], async (cluster) => {
+  withReleases([{}, {}, {}], async (cluster) => {
     await cluster.crash(3);
     await create(cluster, 1, [1, 2]);
     await versionAt(cluster, 1);
@@ -86,7 +87,7 @@ test("a state machine's release is recorded while a member is down", () =>
 for (const lowest of [0, 6]) {
   for (const leader of [1, 3]) {
     test(`a region starts at version ${lowest} of member 3 if member ${leader} leads`, () =>
-      withNodes([HELD, HELD, { version: lowest }], async (cluster) => {
+      withReleases([HELD, HELD, { version: lowest }], async (cluster) => {
         assert.equal(await versionUnder(cluster, leader), lowest);
       }));
   }
@@ -94,7 +95,7 @@ for (const lowest of [0, 6]) {
 
 for (const leader of [1, 3]) {
   test(`member 3 implements no requests and counts as version 0 if member ${leader} leads`, () =>
-    withNodes([HELD, HELD, {}], async (cluster) => {
+    withReleases([HELD, HELD, {}], async (cluster) => {
       for (const id of [1, 2]) {
         await cluster.crash(id);
         const transport = cluster.network.transport(id);
@@ -111,7 +112,7 @@ for (const leader of [1, 3]) {
 for (const isHeld of [true, false]) {
   const cause = isHeld ? "the members hold" : "an older member is down";
   test(`a new region starts at the version of the other regions if ${cause}`, () =>
-    withNodes([HELD, HELD, HELD], async (cluster) => {
+    withReleases([HELD, HELD, HELD], async (cluster) => {
       await create(cluster, 1, [1, 2, 3]);
       await versionAt(cluster, 1);
       await cluster.ticks(5);

@@ -4,19 +4,20 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { PACE_MS } from "../../../src/node/peer/send_policy.ts";
 import { MembershipError } from "../../../src/node/mod.ts";
-import { settle, TestCluster, withResource } from "../../harness/manual_cluster.ts";
+import { ManualCluster, settle } from "../../harness/manual_cluster.ts";
+import { withResource } from "../../harness/with_resource.ts";
 import { command, ListMachine } from "../../harness/list_machine.ts";
 import { join, machines } from "../support/join.ts";
 
 const COMPACTION = { entriesMax: 20, keepEntries: 5 };
 
-async function open(): Promise<TestCluster> {
-  return await TestCluster.open({
+async function open(): Promise<ManualCluster> {
+  return await ManualCluster.open({
     node: { compaction: COMPACTION },
   });
 }
 
-async function write(cluster: TestCluster, nodeId: number, count: number): Promise<void> {
+async function write(cluster: ManualCluster, nodeId: number, count: number): Promise<void> {
   const proposals = Array.from(
     { length: count },
     (_, at) => cluster.node(nodeId).propose(command(`${at}`)),
@@ -24,7 +25,7 @@ async function write(cluster: TestCluster, nodeId: number, count: number): Promi
   await cluster.complete(Promise.all(proposals));
 }
 
-async function rejection(cluster: TestCluster, promise: Promise<unknown>): Promise<string> {
+async function rejection(cluster: ManualCluster, promise: Promise<unknown>): Promise<string> {
   const error = await cluster.complete(promise.then(() => undefined, (error) => error));
   assert.ok(error instanceof MembershipError, `found ${error}`);
   assert.equal(error.mayHaveTakenEffect, false);

@@ -8,23 +8,24 @@ import {
   encodeChangeRequest,
 } from "../../../src/node/membership/request_codec.ts";
 import { MemoryDisk, MemoryNodeStorage } from "../../../src/storage/memory.ts";
-import { type ClusterOptions, TestCluster, withResource } from "../../harness/manual_cluster.ts";
+import { type ClusterOptions, ManualCluster } from "../../harness/manual_cluster.ts";
+import { withResource } from "../../harness/with_resource.ts";
 import { command, emptyState, ListMachine } from "../../harness/list_machine.ts";
 import { join } from "../support/join.ts";
 
 const LONG = { timeoutMs: 60_000 };
 
 async function withCluster(
-  body: (cluster: TestCluster) => Promise<void>,
+  body: (cluster: ManualCluster) => Promise<void>,
   options: ClusterOptions = {},
 ): Promise<void> {
-  const cluster = await TestCluster.open({
+  const cluster = await ManualCluster.open({
     ...options,
   });
   await withResource(cluster, body);
 }
 
-async function write(cluster: TestCluster, nodeId: number, count: number): Promise<void> {
+async function write(cluster: ManualCluster, nodeId: number, count: number): Promise<void> {
   const texts = Array.from({ length: count }, (_, at) => `${at}`);
   await cluster.complete(
     Promise.all(texts.map((text) => cluster.node(nodeId).propose(command(text)))),
@@ -32,7 +33,7 @@ async function write(cluster: TestCluster, nodeId: number, count: number): Promi
 }
 
 /** Formats a node's member list as `1 2 3?`, where `?` marks a learner. */
-function members(cluster: TestCluster, nodeId: number): string {
+function members(cluster: ManualCluster, nodeId: number): string {
   return cluster.node(nodeId).members()
     .map(({ peerId, voter }) => `${peerId}${voter ? "" : "?"}`).join(" ");
 }

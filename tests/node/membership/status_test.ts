@@ -4,13 +4,18 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { namedMembers } from "../../../src/node/mod.ts";
 import { MemberStatusResponse, PeerRequest } from "../../../src/proto/generated/raft.ts";
-import { settle, TestCluster, withResource } from "../../harness/manual_cluster.ts";
+import { ManualCluster, settle } from "../../harness/manual_cluster.ts";
+import { withResource } from "../../harness/with_resource.ts";
 import { join } from "../support/join.ts";
 
 const ELECTION_TICKS = 10;
 
 /** Runs a node that sends no Raft messages, and returns the requests that it receives. */
-async function listenAs(cluster: TestCluster, nodeId: number, respond: () => Promise<Uint8Array>) {
+async function listenAs(
+  cluster: ManualCluster,
+  nodeId: number,
+  respond: () => Promise<Uint8Array>,
+) {
   const requests: { from: number; request: PeerRequest }[] = [];
   const transport = await cluster.stranger(nodeId, {
     respond(from, bytes) {
@@ -22,7 +27,7 @@ async function listenAs(cluster: TestCluster, nodeId: number, respond: () => Pro
 }
 
 test("a leader sends its address to a silent node once per election timeout", async () => {
-  await withResource(await TestCluster.open(), async (cluster) => {
+  await withResource(await ManualCluster.open(), async (cluster) => {
     const leader = await cluster.leader();
     const [silent] = cluster.others(leader);
     await cluster.crash(silent);
@@ -45,7 +50,7 @@ test("a leader sends its address to a silent node once per election timeout", as
 });
 
 test("certificates are bound to the name of a member that a replica has only learned of", async () => {
-  await withResource(await TestCluster.open(), async (cluster) => {
+  await withResource(await ManualCluster.open(), async (cluster) => {
     const leader = await cluster.leader();
     const [away, replaces] = cluster.others(leader);
     await cluster.crash(away);
@@ -71,7 +76,7 @@ test("certificates are bound to the name of a member that a replica has only lea
 });
 
 test("the request table refuses unknown kinds, and members-only kinds from others", async () => {
-  await withResource(await TestCluster.open(), async (cluster) => {
+  await withResource(await ManualCluster.open(), async (cluster) => {
     const leader = await cluster.leader();
     const stranger = await cluster.stranger(9);
     const ask = (bytes: Uint8Array) => stranger.request(leader, bytes, 1_000);
@@ -90,7 +95,7 @@ test("the request table refuses unknown kinds, and members-only kinds from other
 });
 
 test("a restarted replica that hears no leader sends its address to every member", async () => {
-  await withResource(await TestCluster.open(), async (cluster) => {
+  await withResource(await ManualCluster.open(), async (cluster) => {
     const leader = await cluster.leader();
     const [moved, other] = cluster.others(leader);
     for (const nodeId of [leader, moved, other]) await cluster.crash(nodeId);

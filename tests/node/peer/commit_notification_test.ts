@@ -6,7 +6,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { PACE_MS } from "../../../src/node/peer/send_policy.ts";
 import type { RegionMessage } from "../../../src/transport/mod.ts";
-import { settle, TestCluster, withResource } from "../../harness/manual_cluster.ts";
+import { ManualCluster, settle } from "../../harness/manual_cluster.ts";
+import { withResource } from "../../harness/with_resource.ts";
 import { command, ListMachine, type ListState } from "../../harness/list_machine.ts";
 
 class WatchedMachine extends ListMachine {
@@ -24,14 +25,14 @@ class WatchedMachine extends ListMachine {
 }
 
 /** Summarizes the messages sent since the last call, such as `append 1`. */
-function takeMessages(cluster: TestCluster): string[] {
+function takeMessages(cluster: ManualCluster): string[] {
   const describe = ({ message }: RegionMessage): string =>
     message.type === "append" ? `append ${message.entries.length}` : message.type;
   return cluster.batches.splice(0).flatMap(({ batch }) => batch.map(describe)).sort();
 }
 
 test("a write takes four messages when no follower has waiters", async () => {
-  await withResource(await TestCluster.open(), async (cluster) => {
+  await withResource(await ManualCluster.open(), async (cluster) => {
     const leader = await cluster.leader();
     await cluster.ticks(2);
     for (const text of ["a", "b"]) {
@@ -64,7 +65,7 @@ test("a write takes four messages when no follower has waiters", async () => {
 
 test("a follower with watchers applies without waiting for a tick", async () => {
   const machine = (state: ListState, nodeId: number) => new WatchedMachine(state, nodeId);
-  await withResource(await TestCluster.open({ machine }), async (cluster) => {
+  await withResource(await ManualCluster.open({ machine }), async (cluster) => {
     const leader = await cluster.leader();
     const [watched, other] = cluster.others(leader);
     await cluster.ticks(2);
@@ -78,7 +79,7 @@ test("a follower with watchers applies without waiting for a tick", async () => 
 });
 
 test("a write and a read on a follower complete without a tick", async () => {
-  await withResource(await TestCluster.open(), async (cluster) => {
+  await withResource(await ManualCluster.open(), async (cluster) => {
     const leader = await cluster.leader();
     const [writer, reader] = cluster.others(leader);
     await cluster.ticks(2);
@@ -94,7 +95,7 @@ test("a write and a read on a follower complete without a tick", async () => {
 });
 
 test("a group with one voter leads without waiting for an election timeout", async () => {
-  await withResource(await TestCluster.open({ nodes: 1 }), async (cluster) => {
+  await withResource(await ManualCluster.open({ nodes: 1 }), async (cluster) => {
     await settle();
     assert.equal(cluster.node(1).status().role, "leader");
   });

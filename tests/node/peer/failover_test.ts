@@ -3,13 +3,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ELECTIONS_MAX } from "../../../src/node/resolved_options.ts";
-import { settle, TestCluster, withResource } from "../../harness/manual_cluster.ts";
+import { ManualCluster, settle } from "../../harness/manual_cluster.ts";
+import { withResource } from "../../harness/with_resource.ts";
 import { command } from "../../harness/list_machine.ts";
 
 /** Time between the campaigns of two voters. */
 const TURN_MS = 20;
 
-async function elapse(cluster: TestCluster, ms: number): Promise<void> {
+async function elapse(cluster: ManualCluster, ms: number): Promise<void> {
   await settle();
   for (let elapsed = 0; elapsed < ms; elapsed += 5) {
     cluster.clock.advance(5);
@@ -18,7 +19,7 @@ async function elapse(cluster: TestCluster, ms: number): Promise<void> {
 }
 
 /** Asserts that the nodes agree on a leader among them in `term`. */
-function assertLeader(cluster: TestCluster, among: number[], term: number, regionId = 1): void {
+function assertLeader(cluster: ManualCluster, among: number[], term: number, regionId = 1): void {
   const seen = among.map((id) => cluster.node(id).status(regionId));
   const { leaderNodeId } = seen[0];
   assert.ok(among.includes(leaderNodeId), `the leader is ${leaderNodeId}`);
@@ -28,9 +29,14 @@ function assertLeader(cluster: TestCluster, among: number[], term: number, regio
 /** Runs `body` on a cluster whose followers have just heard from their leader. */
 async function withLeader(
   nodes: number,
-  body: (cluster: TestCluster, leader: number, followers: number[], term: number) => Promise<void>,
+  body: (
+    cluster: ManualCluster,
+    leader: number,
+    followers: number[],
+    term: number,
+  ) => Promise<void>,
 ): Promise<void> {
-  await withResource(await TestCluster.open({ nodes }), async (cluster) => {
+  await withResource(await ManualCluster.open({ nodes }), async (cluster) => {
     const leader = await cluster.leader();
     await cluster.ticks(2);
     await body(cluster, leader, cluster.others(leader), cluster.node(leader).status().term);
@@ -119,7 +125,7 @@ test("a leader that was replaced while it runs confirms no read, and its term is
 
 test("quiesced regions fail over within their election slots, and those with callers at once", async () => {
   const regionIds = Array.from({ length: ELECTIONS_MAX + 20 }, (_, at) => at + 1);
-  await withResource(await TestCluster.open({ regionIds }), async (cluster) => {
+  await withResource(await ManualCluster.open({ regionIds }), async (cluster) => {
     const statuses = (id: number) => regionIds.map((regionId) => cluster.node(id).status(regionId));
     for (const regionId of regionIds) await cluster.leader(undefined, regionId);
     await cluster.complete(

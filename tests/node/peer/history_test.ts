@@ -11,7 +11,8 @@ import {
   type RaftLogEntry,
 } from "../../../src/raft/mod.ts";
 import { MemoryStorage } from "../../../src/storage/memory.ts";
-import { TestCluster, withResource } from "../../harness/manual_cluster.ts";
+import { ManualCluster } from "../../harness/manual_cluster.ts";
+import { withResource } from "../../harness/with_resource.ts";
 import { command } from "../../harness/list_machine.ts";
 
 const confState = createConfState({ voters: [1, 2, 3] });
@@ -129,7 +130,7 @@ test("no read is served at an index that contradicts the follower's committed en
 });
 
 test("the member with the newest of three restored disks stops, also after a restart", async () => {
-  await withResource(await TestCluster.open({ volatile: true }), async (cluster) => {
+  await withResource(await ManualCluster.open({ volatile: true }), async (cluster) => {
     const write = async (text: string, nodeIds: number[]) =>
       await cluster.complete(cluster.node(await cluster.leader(nodeIds)).propose(command(text)));
     await write("first", [1, 2, 3]);
@@ -162,7 +163,7 @@ test("the member with the newest of three restored disks stops, also after a res
 });
 
 test("a member stops if a restored majority has used its last term again, and moved on", async () => {
-  await withResource(await TestCluster.open({ volatile: true }), async (cluster) => {
+  await withResource(await ManualCluster.open({ volatile: true }), async (cluster) => {
     const elect = (nodeId: number) => cluster.complete(cluster.node(nodeId).transferLeader(nodeId));
     const write = async (text: string, count: number) => {
       while (count-- > 0) await cluster.complete(cluster.node(1).propose(command(text)));

@@ -5,7 +5,8 @@ import { test } from "node:test";
 import { Peer } from "../../../src/node/mod.ts";
 import { createConfState, createMessage } from "../../../src/raft/mod.ts";
 import { MemoryStorage } from "../../../src/storage/memory.ts";
-import { RecordingLogger, TestCluster, withResource } from "../../harness/manual_cluster.ts";
+import { ManualCluster, RecordingLogger } from "../../harness/manual_cluster.ts";
+import { withResource } from "../../harness/with_resource.ts";
 import { command, emptyState, ListMachine } from "../../harness/list_machine.ts";
 
 test("log loss is reported by the member and its leader, without a busy loop", () =>
@@ -114,6 +115,6 @@ test("rejecting a duplicated append many times is not treated as log loss", () =
   assert.deepEqual(logger.lines.filter((line) => /lost/.test(line)), []);
 });
 
-async function withCluster(run: (cluster: TestCluster) => Promise<void>): Promise<void> {
-  await withResource(await TestCluster.open(), run);
+async function withCluster(run: (cluster: ManualCluster) => Promise<void>): Promise<void> {
+  await withResource(await ManualCluster.open(), run);
 }

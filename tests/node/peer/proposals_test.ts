@@ -12,11 +12,12 @@ import {
   UnknownRegionError,
 } from "../../../src/node/mod.ts";
 import { ConfigError } from "../../../src/raft/mod.ts";
-import { settle, TestCluster, withResource } from "../../harness/manual_cluster.ts";
+import { ManualCluster, settle } from "../../harness/manual_cluster.ts";
+import { withResource } from "../../harness/with_resource.ts";
 import { command } from "../../harness/list_machine.ts";
 
 /** Ticks until the promise rejects, and returns the error. */
-async function failure(cluster: TestCluster, promise: Promise<unknown>): Promise<RequestError> {
+async function failure(cluster: ManualCluster, promise: Promise<unknown>): Promise<RequestError> {
   try {
     await cluster.complete(promise);
   } catch (error) {
@@ -26,7 +27,7 @@ async function failure(cluster: TestCluster, promise: Promise<unknown>): Promise
 }
 
 /** Has an isolated leader append a proposal that a new leader then overwrites. */
-async function overwritten(cluster: TestCluster) {
+async function overwritten(cluster: ManualCluster) {
   const old = await cluster.leader();
   await cluster.complete(cluster.node(old).propose(command("before")));
   cluster.isolate(old);
@@ -40,7 +41,7 @@ async function overwritten(cluster: TestCluster) {
 }
 
 test("an uncommitted proposal that was overwritten is proposed again and applied once", async () => {
-  await withResource(await TestCluster.open(), async (cluster) => {
+  await withResource(await ManualCluster.open(), async (cluster) => {
     const { old, lost } = await overwritten(cluster);
     const done = await cluster.complete(lost);
     assert.equal(done.result, 3);
@@ -50,7 +51,7 @@ test("an uncommitted proposal that was overwritten is proposed again and applied
 });
 
 test("a lost forwarded proposal times out with an unknown outcome", async () => {
-  await withResource(await TestCluster.open(), async (cluster) => {
+  await withResource(await ManualCluster.open(), async (cluster) => {
     const [follower] = cluster.others(await cluster.leader());
     cluster.network.setDeliveryPolicy(({ item }) => item.message.type === "propose" ? [] : [0]);
     const pending = cluster.node(follower).propose(command("lost"), { timeoutMs: 500 });
@@ -62,7 +63,7 @@ test("a lost forwarded proposal times out with an unknown outcome", async () => 
 });
 
 test("a proposal never sent to a stopped leader times out with no effect", async () => {
-  await withResource(await TestCluster.open(), async (cluster) => {
+  await withResource(await ManualCluster.open(), async (cluster) => {
     const leader = await cluster.leader();
     const [follower] = cluster.others(leader);
     await cluster.crash(leader);
@@ -74,7 +75,7 @@ test("a proposal never sent to a stopped leader times out with no effect", async
 });
 
 test("a lost forwarded proposal is retried after a leader change", async () => {
-  await withResource(await TestCluster.open(), async (cluster) => {
+  await withResource(await ManualCluster.open(), async (cluster) => {
     const [first, second] = cluster.others(await cluster.leader());
     cluster.network.setDeliveryPolicy(({ item }) => item.message.type === "propose" ? [] : [0]);
     const pending = cluster.node(first).propose(command("lost"), { timeoutMs: 60_000 });
@@ -87,7 +88,7 @@ test("a lost forwarded proposal is retried after a leader change", async () => {
 });
 
 test("proposals are applied once when the network duplicates every message", async () => {
-  await withResource(await TestCluster.open(), async (cluster) => {
+  await withResource(await ManualCluster.open(), async (cluster) => {
     cluster.network.setDeliveryPolicy(({ item }) =>
       item.message.type === "propose" ? [0, 1, 7] : [0, 2]
     );
@@ -108,7 +109,7 @@ test("proposals are applied once when the network duplicates every message", asy
 });
 
 test("acknowledged proposals survive a network that loses a fifth of all messages", async () => {
-  await withResource(await TestCluster.open(), async (cluster) => {
+  await withResource(await ManualCluster.open(), async (cluster) => {
     let count = 0;
     cluster.network.setDeliveryPolicy(() => count++ % 5 === 0 ? [] : [count % 3]);
     const proposals: Promise<string>[] = [];
@@ -132,7 +133,7 @@ test("acknowledged proposals survive a network that loses a fifth of all message
 });
 
 test("a proposal that finds no leader times out without effect", async () => {
-  await withResource(await TestCluster.open(), async (cluster) => {
+  await withResource(await ManualCluster.open(), async (cluster) => {
     const old = await cluster.leader();
     const [node, other] = cluster.others(old);
     await cluster.crash(old);
@@ -152,7 +153,7 @@ test("a proposal that finds no leader times out without effect", async () => {
 });
 
 test("a leader without a quorum leaves the outcome of a proposal unknown", async () => {
-  await withResource(await TestCluster.open(), async (cluster) => {
+  await withResource(await ManualCluster.open(), async (cluster) => {
     const leader = await cluster.leader();
     cluster.isolate(leader);
     const pending = cluster.node(leader).propose(command("a"), { timeoutMs: 300 });
@@ -164,7 +165,7 @@ test("a leader without a quorum leaves the outcome of a proposal unknown", async
 
 test("proposals beyond the pending limits are rejected without affecting the others", async () => {
   await withResource(
-    await TestCluster.open({
+    await ManualCluster.open({
       node: { limits: { pendingProposalsMax: 10, pendingProposalBytesMax: 100 } },
     }),
     async (cluster) => {
@@ -191,7 +192,7 @@ test("proposals beyond the pending limits are rejected without affecting the oth
 
 test("reads beyond pendingReadsMax are rejected", async () => {
   await withResource(
-    await TestCluster.open({ node: { limits: { pendingReadsMax: 4 } } }),
+    await ManualCluster.open({ node: { limits: { pendingReadsMax: 4 } } }),
     async (cluster) => {
       const node = cluster.node(await cluster.leader());
       const outcomes = await cluster.complete(
@@ -208,7 +209,7 @@ test("reads beyond pendingReadsMax are rejected", async () => {
 
 test("a command larger than commandBytesMax is rejected", async () => {
   await withResource(
-    await TestCluster.open({ node: { limits: { commandBytesMax: 10 } } }),
+    await ManualCluster.open({ node: { limits: { commandBytesMax: 10 } } }),
     async (cluster) => {
       const node = cluster.node(await cluster.leader());
       const error = await failure(cluster, node.propose(new Uint8Array(11)));
@@ -220,7 +221,7 @@ test("a command larger than commandBytesMax is rejected", async () => {
 
 test("proposals are split across messages at the size limits", async () => {
   await withResource(
-    await TestCluster.open({
+    await ManualCluster.open({
       node: { limits: { proposalEntriesMax: 10, proposalBytesMax: 64 } },
     }),
     async (cluster) => {
@@ -237,7 +238,7 @@ test("proposals are split across messages at the size limits", async () => {
 });
 
 test("a cancelled proposal reports whether it may take effect", async () => {
-  await withResource(await TestCluster.open(), async (cluster) => {
+  await withResource(await ManualCluster.open(), async (cluster) => {
     const node = cluster.node(1);
     const early = new AbortController();
     const waiting = node.propose(command("a"), { signal: early.signal });
@@ -274,7 +275,7 @@ test("a cancelled proposal reports whether it may take effect", async () => {
 });
 
 test("a request can be cancelled in the event-loop tick that submitted it", async () => {
-  await withResource(await TestCluster.open(), async (cluster) => {
+  await withResource(await ManualCluster.open(), async (cluster) => {
     const node = cluster.node(1);
     const controller = new AbortController();
     const outcomes = [
@@ -288,7 +289,7 @@ test("a request can be cancelled in the event-loop tick that submitted it", asyn
 });
 
 test("stop() rejects pending and later requests", async () => {
-  await withResource(await TestCluster.open(), async (cluster) => {
+  await withResource(await ManualCluster.open(), async (cluster) => {
     const waiting = cluster.node(1).propose(command("a"));
     const reading = cluster.node(1).read();
     const node = cluster.node(1);
@@ -311,7 +312,7 @@ test("stop() rejects pending and later requests", async () => {
 });
 
 test("stopping a leader leaves the outcome of a submitted proposal unknown", async () => {
-  await withResource(await TestCluster.open(), async (cluster) => {
+  await withResource(await ManualCluster.open(), async (cluster) => {
     const leader = await cluster.leader();
     cluster.isolate(leader);
     const error = failure(cluster, cluster.node(leader).propose(command("a")));
@@ -322,7 +323,7 @@ test("stopping a leader leaves the outcome of a submitted proposal unknown", asy
 });
 
 test("requests with invalid arguments are rejected", async () => {
-  await withResource(await TestCluster.open(), async (cluster) => {
+  await withResource(await ManualCluster.open(), async (cluster) => {
     const node = cluster.node(1);
     assert.ok(await failure(cluster, node.read({ regionId: 9 })) instanceof UnknownRegionError);
     assert.throws(() => node.status(9), UnknownRegionError);
@@ -333,7 +334,7 @@ test("requests with invalid arguments are rejected", async () => {
 });
 
 test("a transfer to an unknown peer fails and the leader keeps serving", async () => {
-  await withResource(await TestCluster.open(), async (cluster) => {
+  await withResource(await ManualCluster.open(), async (cluster) => {
     const leader = await cluster.leader();
     const transfer = cluster.node(leader).transferLeader(9, { timeoutMs: 500 });
     assert.equal((await failure(cluster, transfer)).code, "UNKNOWN_PEER");

@@ -6,7 +6,8 @@ import { type PeerEffects, ReadRequest } from "../../../src/node/mod.ts";
 import { encodeReadRound } from "../../../src/node/common/envelope.ts";
 import { PIPELINE_DEPTH, ROUND_INTERVAL_MS, ROUND_TICKS } from "../../../src/node/peer/reads.ts";
 import { createEntry } from "../../../src/raft/mod.ts";
-import { settle, TestCluster, withResource } from "../../harness/manual_cluster.ts";
+import { ManualCluster, settle } from "../../harness/manual_cluster.ts";
+import { withResource } from "../../harness/with_resource.ts";
 import { command } from "../../harness/list_machine.ts";
 import { ScriptedLeader } from "../support/scripted_leader.ts";
 
@@ -131,7 +132,7 @@ test("a full pipeline starts no read round until one is confirmed or retried", (
 
 test("on every member, reads behind a slow round share a round that a timer starts", async () => {
   for (const id of [1, 2, 3]) {
-    await withResource(await TestCluster.open(), async (cluster) => {
+    await withResource(await ManualCluster.open(), async (cluster) => {
       await cluster.leader();
       const node = cluster.node(id);
       await cluster.complete(node.read());
@@ -162,7 +163,7 @@ test("on every member, reads behind a slow round share a round that a timer star
  */
 async function measureReads(roundTripMs: number) {
   const results: { longestMs: number; readsPerRound: number }[] = [];
-  await withResource(await TestCluster.open(), async (cluster) => {
+  await withResource(await ManualCluster.open(), async (cluster) => {
     const { clock } = cluster;
     const leader = cluster.node(await cluster.leader());
     await cluster.ticks(2);

@@ -10,8 +10,9 @@ import { createConfState } from "../../../src/raft/mod.ts";
 import { type NodeStorage, StorageError } from "../../../src/storage/mod.ts";
 import type { TransportHandler } from "../../../src/transport/mod.ts";
 import { fullTest } from "../../harness/tiers.ts";
-import { withDirectory } from "../../transport/tls/support.ts";
-import { settle, TestCluster, withResource } from "../../harness/manual_cluster.ts";
+import { withDirectory } from "../../harness/temporary_directory.ts";
+import { ManualCluster, settle } from "../../harness/manual_cluster.ts";
+import { withResource } from "../../harness/with_resource.ts";
 import { Gate, gated } from "../support/gated_storage.ts";
 import { command, emptyState, ListMachine, type ListState } from "../../harness/list_machine.ts";
 import { snapshotMessage } from "../support/snapshot_messages.ts";
@@ -52,17 +53,17 @@ class Application {
   }
 }
 
-async function withNodes(
+async function withApplication(
   nodes: number,
-  body: (cluster: TestCluster, app: Application) => Promise<void>,
+  body: (cluster: ManualCluster, app: Application) => Promise<void>,
 ) {
   const app = new Application();
-  const cluster = await TestCluster.open({ nodes, node: app.options(nodes) });
+  const cluster = await ManualCluster.open({ nodes, node: app.options(nodes) });
   await withResource(cluster, () => body(cluster, app));
   assert.ok(app.machines.every(({ closed }) => closed));
 }
 
-async function createOnThree(cluster: TestCluster): Promise<void> {
+async function createOnThree(cluster: ManualCluster): Promise<void> {
   await Promise.all(
     [1, 2, 3].map((id) => cluster.node(id).createRegion({ regionId, members: THREE })),
   );
@@ -70,7 +71,7 @@ async function createOnThree(cluster: TestCluster): Promise<void> {
 }
 
 test("a node that was declared lost stops, also if its storage has no directory", () =>
-  withNodes(3, async (cluster) => {
+  withApplication(3, async (cluster) => {
     await createOnThree(cluster);
     await cluster.crash(1);
     const disk = cluster.disk(1);
@@ -81,7 +82,7 @@ test("a node that was declared lost stops, also if its storage has no directory"
   }));
 
 test("an aborted createRegion() creates nothing, also while it waits for another change", () =>
-  withNodes(1, async (cluster) => {
+  withApplication(1, async (cluster) => {
     const node = cluster.node(1);
     const cancelled = { code: "CANCELLED", mayHaveTakenEffect: false };
     await assert.rejects(node.createRegion({ ...ALONE, signal: AbortSignal.abort() }), cancelled);
@@ -95,7 +96,7 @@ test("an aborted createRegion() creates nothing, also while it waits for another
   }));
 
 test("a created region is reopened after a restart, and creating it again changes nothing", () =>
-  withNodes(3, async (cluster, app) => {
+  withApplication(3, async (cluster, app) => {
     await createOnThree(cluster);
     for (const id of [1, 2, 3]) await cluster.crash(id);
     for (const id of [1, 2, 3]) assert.deepEqual((await cluster.start(id)).regionIds(), [regionId]);
@@ -105,7 +106,7 @@ test("a created region is reopened after a restart, and creating it again change
   }));
 
 test("a replica moves to another node and back, and the old ones are destroyed", () =>
-  withNodes(4, async (cluster, app) => {
+  withApplication(4, async (cluster, app) => {
     await createOnThree(cluster);
     const via = cluster.node(2);
     for (const [from, to] of [[1, 4], [4, 1]]) {
@@ -124,7 +125,7 @@ test("a replica moves to another node and back, and the old ones are destroyed",
   }));
 
 test("neither messages nor a repeated creation revive a destroyed replica", () =>
-  withNodes(3, async (cluster, app) => {
+  withApplication(3, async (cluster, app) => {
     await createOnThree(cluster);
     await cluster.node(3).destroyRegion(regionId);
     await cluster.crash(3);
@@ -143,7 +144,7 @@ test("neither messages nor a repeated creation revive a destroyed replica", () =
   }));
 
 test("neither messages nor snapshots create a replica where none has existed", () =>
-  withNodes(2, async (cluster, app) => {
+  withApplication(2, async (cluster, app) => {
     const [node, other] = [cluster.node(1), cluster.node(2)];
     await node.createRegion(ALONE);
     await other.destroyRegion(regionId);
@@ -160,7 +161,7 @@ test("neither messages nor snapshots create a replica where none has existed", (
   }));
 
 test("a removed replica that is not destroyed yet does not satisfy a creation", () =>
-  withNodes(3, async (cluster, app) => {
+  withApplication(3, async (cluster, app) => {
     await createOnThree(cluster);
     const leader = await cluster.leader(undefined, regionId);
     const [via, node] = [cluster.node(leader), cluster.node(cluster.others(leader)[0])];
@@ -173,7 +174,7 @@ test("a removed replica that is not destroyed yet does not satisfy a creation", 
   }));
 
 test("nextPeerId() is above the tombstone of every removed member", () =>
-  withNodes(2, async (cluster, app) => {
+  withApplication(2, async (cluster, app) => {
     const [via, node] = [cluster.node(1), cluster.node(2)];
     const members = [{ peerId: 1 }, { peerId: 9, nodeId: 2 }];
     await Promise.all([via, node].map((each) => each.createRegion({ regionId, members })));
@@ -184,7 +185,7 @@ test("nextPeerId() is above the tombstone of every removed member", () =>
   }));
 
 test("a destroyed region stays destroyed although the options list it", async () => {
-  await withResource(await TestCluster.open({ nodes: 1, regionIds: [1, 2] }), async (cluster) => {
+  await withResource(await ManualCluster.open({ nodes: 1, regionIds: [1, 2] }), async (cluster) => {
     await cluster.node(1).destroyRegion(2);
     await cluster.crash(1);
     assert.deepEqual((await cluster.start(1)).regionIds(), [1]);
@@ -197,7 +198,7 @@ test("a destroyed region stays destroyed although the options list it", async ()
 });
 
 test("destroying a region rejects its pending requests and ends its leader tasks", () =>
-  withNodes(3, async (cluster) => {
+  withApplication(3, async (cluster) => {
     await createOnThree(cluster);
     const leader = await cluster.leader(undefined, regionId);
     const node = cluster.node(leader);
@@ -220,7 +221,7 @@ test("destroying a region rejects its pending requests and ends its leader tasks
   }));
 
 test("the next start deletes the data that a destruction left behind", () =>
-  withNodes(1, async (cluster, app) => {
+  withApplication(1, async (cluster, app) => {
     await cluster.node(1).createRegion(ALONE);
     app.failsToDestroy = true;
     await assert.rejects(
@@ -234,7 +235,7 @@ test("the next start deletes the data that a destruction left behind", () =>
   }));
 
 test("data that cannot be deleted does not prevent the start, and a repeated call deletes it", () =>
-  withNodes(1, async (cluster, app) => {
+  withApplication(1, async (cluster, app) => {
     await cluster.node(1).createRegion(ALONE);
     app.failsToDestroy = true;
     await assert.rejects(cluster.node(1).destroyRegion(regionId), /the file is busy/);
@@ -248,7 +249,7 @@ test("data that cannot be deleted does not prevent the start, and a repeated cal
   }));
 
 test("a replica that fails to open keeps its state, and the other regions start", () =>
-  withNodes(1, async (cluster, app) => {
+  withApplication(1, async (cluster, app) => {
     for (const id of [1, 2, 3]) {
       await cluster.node(1).createRegion({ regionId: id, members: [{ peerId: id, nodeId: 1 }] });
       await cluster.node(1).propose(command("a"), { regionId: id });
@@ -278,7 +279,7 @@ test("a replica that fails to open keeps its state, and the other regions start"
   }));
 
 test("a quiesced leader knows that a removal would leave a closed replica in the quorum", () =>
-  withNodes(3, async (cluster, app) => {
+  withApplication(3, async (cluster, app) => {
     await createOnThree(cluster);
     // A second region keeps the node heartbeats going.
     const members = [1, 2, 3].map((nodeId) => ({ peerId: 10 + nodeId, nodeId }));
@@ -301,7 +302,7 @@ test("a quiesced leader knows that a removal would leave a closed replica in the
 test("a state machine that is rejected as invalid is closed", async () => {
   const machine = new ListMachine();
   const node = { regions: [], replicas: { open: () => ({ machine, commands: json() }) } };
-  await withResource(await TestCluster.open({ nodes: 1, node }), async (cluster) => {
+  await withResource(await ManualCluster.open({ nodes: 1, node }), async (cluster) => {
     await assert.rejects(cluster.node(1).createRegion(ALONE), /codecs cannot be used/);
     assert.equal(machine.closed, true);
   });
@@ -309,7 +310,7 @@ test("a state machine that is rejected as invalid is closed", async () => {
 
 test("a region that was stored before bootstrap opens its state machine once", async () => {
   const app = new Application();
-  const cluster = await TestCluster.open({
+  const cluster = await ManualCluster.open({
     nodes: 2,
     node: app.options(2),
     storage(inner, peerId) {
@@ -327,7 +328,7 @@ test("a region that was stored before bootstrap opens its state machine once", a
 
 test("an event that arrives as bootstrap completes does not start the placeholder", async () => {
   let handler: TransportHandler;
-  const cluster = await TestCluster.open({
+  const cluster = await ManualCluster.open({
     started: [2, 3],
     storage(inner, nodeId) {
       const create = inner.createRegion.bind(inner);
@@ -351,7 +352,7 @@ test("an event that arrives as bootstrap completes does not start the placeholde
 });
 
 test("concurrent creations and destructions of a region take effect in call order", () =>
-  withNodes(1, async (cluster, app) => {
+  withApplication(1, async (cluster, app) => {
     const node = cluster.node(1);
     await Promise.all([
       node.createRegion(ALONE),
@@ -365,7 +366,7 @@ test("concurrent creations and destructions of a region take effect in call orde
   }));
 
 test("an invalid creation stores nothing and leaves the node running", () =>
-  withNodes(1, async (cluster, app) => {
+  withApplication(1, async (cluster, app) => {
     const node = cluster.node(1);
     app.states.set(5, { lastApplied: 9, applied: [] });
     const cases = [
@@ -387,7 +388,7 @@ test("an invalid creation stores nothing and leaves the node running", () =>
   }));
 
 test("a disk failure during a creation stops the node", () =>
-  withNodes(1, async (cluster) => {
+  withApplication(1, async (cluster) => {
     cluster.disk(1).failNextWrite = new StorageError("STORAGE_FULL", "the disk is full");
     await assert.rejects(cluster.node(1).createRegion(ALONE), { code: "STORAGE_FULL" });
     assert.equal((await cluster.node(1).stopped)?.code, "STORAGE_FULL");
@@ -404,7 +405,7 @@ test("a disk failure while a new replica opens stops the node", async () => {
     return inner;
   };
   const node = new Application().options(1);
-  const cluster: TestCluster = await TestCluster.open({ nodes: 1, node, storage });
+  const cluster: ManualCluster = await ManualCluster.open({ nodes: 1, node, storage });
   await withResource(cluster, async () => {
     await assert.rejects(cluster.node(1).createRegion(ALONE), { code: "STORAGE_FULL" });
     assert.equal((await cluster.complete(cluster.node(1).stopped))?.code, "STORAGE_FULL");
@@ -417,7 +418,7 @@ test("a session stops its keep-alives once its replica is destroyed", async () =
     results: json(),
   });
   const options = { nodes: 1, node: { regions: [], replicas: { open } } };
-  await withResource(await TestCluster.open(options), async (cluster) => {
+  await withResource(await ManualCluster.open(options), async (cluster) => {
     const node = cluster.node(1);
     await node.createRegion(ALONE);
     await node.openSession({ regionId, idleTimeoutMs: 1_500 });
@@ -435,7 +436,7 @@ test("sessions are refused only in a region that has no result codec", async () 
     results: regionId === 1 ? undefined : json(),
   });
   const node = { ...new Application().options(3), replicas: { open } };
-  await withResource(await TestCluster.open({ node }), async (cluster) => {
+  await withResource(await ManualCluster.open({ node }), async (cluster) => {
     for (const regionId of [1, 2]) {
       for (const id of [1, 2, 3]) await cluster.node(id).createRegion({ regionId, members: THREE });
     }
@@ -448,7 +449,7 @@ test("sessions are refused only in a region that has no result codec", async () 
 
 test("a node accepts the requests of a node that addNode() registered", async () => {
   const node = { ...new Application().options(1), initialNodes: [1] };
-  await withResource(await TestCluster.open({ nodes: 1, node }), async (cluster) => {
+  await withResource(await ManualCluster.open({ nodes: 1, node }), async (cluster) => {
     const [first, joined] = [cluster.node(1), await cluster.start(2)];
     await settle();
     first.serveRequests((request) => Promise.resolve(request));
@@ -460,7 +461,7 @@ test("a node accepts the requests of a node that addNode() registered", async ()
 
 test("stop() waits for a creation in progress, and closes its state machine", async () => {
   const [app, gate] = [new Application(), new Gate()];
-  const cluster = await TestCluster.open({
+  const cluster = await ManualCluster.open({
     nodes: 1,
     node: app.options(1),
     storage: (inner) => gated(inner, gate),
@@ -482,7 +483,7 @@ test("stop() waits for a creation in progress, and closes its state machine", as
 });
 
 test("a region that is created again first deletes the data that a destruction left behind", () =>
-  withNodes(1, async (cluster, app) => {
+  withApplication(1, async (cluster, app) => {
     const node = cluster.node(1);
     await node.createRegion(ALONE);
     app.failsToDestroy = true;
@@ -502,7 +503,7 @@ test("a replica that was stored but failed to open can be destroyed", async () =
     };
     return inner;
   };
-  const cluster = await TestCluster.open({ nodes: 1, node: app.options(1), storage });
+  const cluster = await ManualCluster.open({ nodes: 1, node: app.options(1), storage });
   await withResource(cluster, async () => {
     await assert.rejects(cluster.node(1).createRegion(ALONE), /has applied index 9/);
     await cluster.node(1).destroyRegion(regionId);
@@ -512,7 +513,7 @@ test("a replica that was stored but failed to open can be destroyed", async () =
 
 /** Runs `body` on a node with snapshot files, whose region has applied and compacted "abc". */
 function withCompactedRegion(
-  body: (cluster: TestCluster, files: () => string[], directory: string) => Promise<void>,
+  body: (cluster: ManualCluster, files: () => string[], directory: string) => Promise<void>,
 ) {
   return withDirectory(async (directory) => {
     mkdirSync(join(directory, "1"));
@@ -526,7 +527,7 @@ function withCompactedRegion(
       return { machine };
     };
     const node = { regions: [], replicas: { open }, compaction: { entriesMax: 2 } };
-    await withResource(await TestCluster.open({ nodes: 1, node, directory }), async (cluster) => {
+    await withResource(await ManualCluster.open({ nodes: 1, node, directory }), async (cluster) => {
       await cluster.node(1).createRegion(ALONE);
       for (const text of "abc") await cluster.node(1).propose(command(text), { regionId });
       const isCompacted = () => cluster.node(1).status(regionId).firstIndex > 2;
@@ -590,7 +591,7 @@ fullTest(
   { timeout: 60_000 },
   async () => {
     const regionIds = Array.from({ length: 1_000 }, (_, at) => at + 1);
-    await withResource(await TestCluster.open({ nodes: 2, regionIds }), (cluster) => {
+    await withResource(await ManualCluster.open({ nodes: 2, regionIds }), (cluster) => {
       for (const node of cluster.nodes.values()) assert.equal(node.status().waitsFor, undefined);
     });
   },

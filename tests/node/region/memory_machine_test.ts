@@ -33,7 +33,8 @@ import {
   SILENT_LOGGER,
 } from "../../../src/raft/mod.ts";
 import { MemoryStorage } from "../../../src/storage/mod.ts";
-import { settle, TestCluster, withResource } from "../../harness/manual_cluster.ts";
+import { ManualCluster, settle } from "../../harness/manual_cluster.ts";
+import { withResource } from "../../harness/with_resource.ts";
 
 const COMPACTION = { entriesMax: 20, keepEntries: 5 };
 
@@ -57,10 +58,10 @@ class Sum implements StateMachine<number, number> {
 /** Runs `body` with a cluster of `Sum` machines, their directory, and options for joining nodes. */
 async function withSums(
   body: (
-    cluster: TestCluster,
+    cluster: ManualCluster,
     sums: Map<number, Sum>,
     directory: string,
-    joining: (nodeId: number) => Parameters<TestCluster["start"]>[1],
+    joining: (nodeId: number) => Parameters<ManualCluster["start"]>[1],
   ) => Promise<void>,
 ): Promise<void> {
   const directory = await mkdtemp(join(tmpdir(), "flaredb-sums-"));
@@ -70,7 +71,7 @@ async function withSums(
     sums.set(nodeId, machine);
     return { machine, commands: json<number>(), results: json<number>() };
   };
-  const cluster = await TestCluster.open({ directory, memory, node: { compaction: COMPACTION } });
+  const cluster = await ManualCluster.open({ directory, memory, node: { compaction: COMPACTION } });
   const joining = (nodeId: number) => ({
     regions: [{ ...memory(nodeId), peerId: nodeId, join: true, members: cluster.members }],
   });
@@ -81,17 +82,17 @@ async function withSums(
   }
 }
 
-function on(cluster: TestCluster, nodeId: number): Node<number, number> {
+function on(cluster: ManualCluster, nodeId: number): Node<number, number> {
   return cluster.node(nodeId) as unknown as Node<number, number>;
 }
 
 /** Proposes `count` concurrent increments. */
-async function add(cluster: TestCluster, nodeId: number, count: number): Promise<void> {
+async function add(cluster: ManualCluster, nodeId: number, count: number): Promise<void> {
   const node = on(cluster, nodeId);
   await cluster.complete(Promise.all(Array.from({ length: count }, () => node.propose(1))));
 }
 
-async function untilEqual(cluster: TestCluster, sums: Map<number, Sum>, value: number) {
+async function untilEqual(cluster: ManualCluster, sums: Map<number, Sum>, value: number) {
   await cluster.until(
     `all replicas have the value ${value}`,
     () => [...cluster.nodes.keys()].every((nodeId) => sums.get(nodeId)!.value === value),
@@ -99,7 +100,7 @@ async function untilEqual(cluster: TestCluster, sums: Map<number, Sum>, value: n
 }
 
 /** Returns the total that all members reach after in-flight proposals finish. */
-async function finalSum(cluster: TestCluster, sums: Map<number, Sum>): Promise<number> {
+async function finalSum(cluster: ManualCluster, sums: Map<number, Sum>): Promise<number> {
   await cluster.ticks(5);
   const [first] = cluster.nodes.keys();
   const { value } = sums.get(first)!;
@@ -285,7 +286,7 @@ test("members receive identical commands even if a Buffer is proposed or apply()
     };
     return { machine: { apply, snapshot: () => new Uint8Array(), restore() {} } };
   };
-  await withResource(await TestCluster.open({ memory, started: [1, 2, 3] }), async (cluster) => {
+  await withResource(await ManualCluster.open({ memory, started: [1, 2, 3] }), async (cluster) => {
     const leader = await cluster.leader();
     const [away, follower] = cluster.others(leader);
     await cluster.crash(away);
@@ -313,7 +314,7 @@ test("a member stops at a command it cannot decode and continues after an upgrad
     };
     return { machine, commands: { encode: (value: number) => Uint8Array.of(value), decode } };
   };
-  await withResource(await TestCluster.open({ memory }), async (cluster) => {
+  await withResource(await ManualCluster.open({ memory }), async (cluster) => {
     await cluster.complete(on(cluster, 1).propose(1));
     // The proposer checks that the command decodes, since it could otherwise stop every member.
     await assert.rejects(on(cluster, 3).propose(7), {
@@ -380,7 +381,7 @@ test("a cached result that cannot be decoded fails retries but stops no member",
   };
   const results = { encode: () => Uint8Array.of(1), decode };
   const memory = () => ({ machine: new Sum(), commands: json<number>(), results });
-  await withResource(await TestCluster.open({ memory }), async (cluster) => {
+  await withResource(await ManualCluster.open({ memory }), async (cluster) => {
     const leader = await cluster.leader();
     const id = await cluster.complete(on(cluster, leader).openSessionId());
     const propose = () =>

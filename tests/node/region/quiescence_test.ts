@@ -5,12 +5,13 @@ import { test } from "node:test";
 import { NODE_REGION_ID } from "../../../src/transport/wire/mod.ts";
 import { ELECTIONS_MAX } from "../../../src/node/resolved_options.ts";
 import { fullTest } from "../../harness/tiers.ts";
-import { settle, TestCluster, withResource } from "../../harness/manual_cluster.ts";
+import { ManualCluster, settle } from "../../harness/manual_cluster.ts";
+import { withResource } from "../../harness/with_resource.ts";
 import { command, ListMachine } from "../../harness/list_machine.ts";
 
 const TWO = [1, 2];
 
-function quiesce(cluster: TestCluster): Promise<void> {
+function quiesce(cluster: ManualCluster): Promise<void> {
   return cluster.until(
     "all regions have quiesced",
     () =>
@@ -21,7 +22,7 @@ function quiesce(cluster: TestCluster): Promise<void> {
 }
 
 /** Returns the regions of the messages that are sent in one election timeout. */
-async function activeRegions(cluster: TestCluster): Promise<number[]> {
+async function activeRegions(cluster: ManualCluster): Promise<number[]> {
   cluster.batches = [];
   await cluster.ticks(10);
   const ids = cluster.batches.flatMap(({ batch }) => batch.map(({ regionId }) => regionId));
@@ -29,7 +30,7 @@ async function activeRegions(cluster: TestCluster): Promise<number[]> {
 }
 
 test("idle regions send only node heartbeats, and a request wakes only its own region", async () => {
-  await withResource(await TestCluster.open({ regionIds: TWO }), async (cluster) => {
+  await withResource(await ManualCluster.open({ regionIds: TWO }), async (cluster) => {
     await quiesce(cluster);
     const { term } = cluster.node(1).status(2);
     assert.deepEqual(await activeRegions(cluster), [NODE_REGION_ID]);
@@ -44,7 +45,7 @@ test("idle regions send only node heartbeats, and a request wakes only its own r
 });
 
 test("a single region keeps its heartbeats and sends no node heartbeats", async () => {
-  await withResource(await TestCluster.open(), async (cluster) => {
+  await withResource(await ManualCluster.open(), async (cluster) => {
     await cluster.leader();
     await cluster.ticks(10);
     assert.deepEqual(await activeRegions(cluster), [1]);
@@ -53,7 +54,7 @@ test("a single region keeps its heartbeats and sends no node heartbeats", async 
 });
 
 test("a member without the feature keeps its regions awake, and gets no node heartbeats", async () => {
-  await withResource(await TestCluster.open({ regionIds: TWO }), async (cluster) => {
+  await withResource(await ManualCluster.open({ regionIds: TWO }), async (cluster) => {
     await quiesce(cluster);
     await cluster.crash(3);
     await cluster.start(3, { quiesce: false });
@@ -68,7 +69,7 @@ test("a member without the feature keeps its regions awake, and gets no node hea
 });
 
 test("a region quiesces without a dead follower, which catches up when it returns", async () => {
-  await withResource(await TestCluster.open({ regionIds: TWO }), async (cluster) => {
+  await withResource(await ManualCluster.open({ regionIds: TWO }), async (cluster) => {
     await quiesce(cluster);
     const leader = await cluster.leader();
     const [dead] = cluster.others(leader);
@@ -84,7 +85,7 @@ test("a region quiesces without a dead follower, which catches up when it return
 });
 
 test("a quiesced leader knows that a removal would leave a dead node in the quorum", async () => {
-  await withResource(await TestCluster.open({ regionIds: TWO }), async (cluster) => {
+  await withResource(await ManualCluster.open({ regionIds: TWO }), async (cluster) => {
     await quiesce(cluster);
     const leader = await cluster.leader();
     const [dead, healthy] = cluster.others(leader);
@@ -95,7 +96,7 @@ test("a quiesced leader knows that a removal would leave a dead node in the quor
 });
 
 test("an isolated quiesced leader serves no read, and its leader task ends", async () => {
-  await withResource(await TestCluster.open({ regionIds: TWO }), async (cluster) => {
+  await withResource(await ManualCluster.open({ regionIds: TWO }), async (cluster) => {
     await quiesce(cluster);
     const old = await cluster.leader();
     const signal = await new Promise<AbortSignal>((resolve) =>
@@ -110,7 +111,7 @@ test("an isolated quiesced leader serves no read, and its leader task ends", asy
 });
 
 test("a leadership transfer that cannot complete times out in an idle region", async () => {
-  await withResource(await TestCluster.open({ regionIds: TWO }), async (cluster) => {
+  await withResource(await ManualCluster.open({ regionIds: TWO }), async (cluster) => {
     await quiesce(cluster);
     const leader = await cluster.leader();
     cluster.network.setDeliveryPolicy(({ item }) => item.message.type === "timeout-now" ? [] : [0]);
@@ -122,7 +123,7 @@ test("a leadership transfer that cannot complete times out in an idle region", a
 
 test("a region compacts its log before it stops ticking", async () => {
   const node = { compaction: { entriesMax: 10, keepEntries: 0 } };
-  await withResource(await TestCluster.open({ regionIds: TWO, node }), async (cluster) => {
+  await withResource(await ManualCluster.open({ regionIds: TWO, node }), async (cluster) => {
     await quiesce(cluster);
     const leader = cluster.node(await cluster.leader());
     await Promise.all(Array.from({ length: 30 }, () => leader.propose(command("a"))));
@@ -136,7 +137,7 @@ fullTest(
   { timeout: 120_000 },
   async () => {
     const regionIds = Array.from({ length: 10 * ELECTIONS_MAX }, (_, at) => at + 1);
-    await withResource(await TestCluster.open({ regionIds }), async (cluster) => {
+    await withResource(await ManualCluster.open({ regionIds }), async (cluster) => {
       await quiesce(cluster);
       for (const regionId of regionIds) void cluster.node(1).transferLeader(1, { regionId });
       await settle();
@@ -162,7 +163,7 @@ fullTest(
   "regions that cannot elect a leader give their slots to others",
   { timeout: 120_000 },
   async () => {
-    await withResource(await TestCluster.open({ started: [] }), async (cluster) => {
+    await withResource(await ManualCluster.open({ started: [] }), async (cluster) => {
       // Only the last region exists on a majority.
       const regionsOf = (first: number) =>
         Array.from({ length: 2 * ELECTIONS_MAX - first + 1 }, (_, at) => ({

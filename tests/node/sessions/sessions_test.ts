@@ -14,12 +14,8 @@ import {
   type SessionPosition,
   TimedOutError,
 } from "../../../src/node/mod.ts";
-import {
-  type ClusterOptions,
-  settle,
-  TestCluster,
-  withResource,
-} from "../../harness/manual_cluster.ts";
+import { type ClusterOptions, ManualCluster, settle } from "../../harness/manual_cluster.ts";
+import { withResource } from "../../harness/with_resource.ts";
 import { command, ListMachine } from "../../harness/list_machine.ts";
 import { NUMBER_CODEC, SessionListMachine } from "./machine.ts";
 
@@ -29,9 +25,9 @@ const SESSIONS: ClusterOptions = {
 
 function withCluster(
   options: ClusterOptions,
-  body: (cluster: TestCluster) => Promise<void>,
+  body: (cluster: ManualCluster) => Promise<void>,
 ): Promise<void> {
-  return TestCluster.open({ ...SESSIONS, ...options })
+  return ManualCluster.open({ ...SESSIONS, ...options })
     .then((cluster) => withResource(cluster, body));
 }
 
@@ -50,7 +46,7 @@ function at(id: string, sequence: number, acknowledged = 0): { session: SessionP
   return { session: { id, sequence, acknowledged } };
 }
 
-async function openId(cluster: TestCluster, node: Node): Promise<string> {
+async function openId(cluster: ManualCluster, node: Node): Promise<string> {
   return await cluster.complete(node.openSessionId());
 }
 

@@ -7,7 +7,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fullTest } from "../../harness/tiers.ts";
 import { json, type Node, type StateMachine } from "../../../src/node/mod.ts";
-import { type ClusterOptions, TestCluster, withResource } from "../../harness/manual_cluster.ts";
+import { type ClusterOptions, ManualCluster } from "../../harness/manual_cluster.ts";
+import { withResource } from "../../harness/with_resource.ts";
 import { command, ListMachine } from "../../harness/list_machine.ts";
 
 const COMPACTION = { entriesMax: 20, keepEntries: 5, laggingEntriesMax: 5 };
@@ -32,7 +33,7 @@ class Counter implements StateMachine<number, number> {
 /** A cluster with snapshot files, led by node 1. */
 class Scenario {
   readonly counters = new Map<number, Counter>();
-  cluster!: TestCluster;
+  cluster!: ManualCluster;
   directory!: string;
 
   static async run(body: (scenario: Scenario) => Promise<void>, options: ClusterOptions = {}) {
@@ -40,7 +41,7 @@ class Scenario {
     const directory = scenario.directory = await mkdtemp(join(tmpdir(), "flaredb-faults-"));
     try {
       const memory = options.machine ? undefined : (nodeId: number) => scenario.memory(nodeId);
-      const cluster = scenario.cluster = await TestCluster.open({
+      const cluster = scenario.cluster = await ManualCluster.open({
         directory,
         node: { compaction: COMPACTION },
         ...memory && { memory },
@@ -242,7 +243,7 @@ fullTest(
 );
 
 /** Stops a follower of a durable cluster, and compacts the entries that it needs next. */
-async function leaveBehind(cluster: TestCluster, nodeId: number): Promise<void> {
+async function leaveBehind(cluster: ManualCluster, nodeId: number): Promise<void> {
   await cluster.crash(nodeId);
   const proposals = Array.from({ length: 40 }, () => cluster.node(1).propose(command("a")));
   await cluster.complete(Promise.all(proposals));

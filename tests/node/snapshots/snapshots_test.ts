@@ -7,13 +7,14 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import type { LogWrite, NodeStorage } from "../../../src/storage/contract.ts";
-import { settle, TestCluster, withResource } from "../../harness/manual_cluster.ts";
+import { ManualCluster, settle } from "../../harness/manual_cluster.ts";
+import { withResource } from "../../harness/with_resource.ts";
 import { command, ListMachine } from "../../harness/list_machine.ts";
 import { snapshotMessage } from "../support/snapshot_messages.ts";
 
 const COMPACTION = { entriesMax: 20, keepEntries: 5, laggingEntriesMax: 30 };
 
-async function write(cluster: TestCluster, nodeId: number, count: number): Promise<void> {
+async function write(cluster: ManualCluster, nodeId: number, count: number): Promise<void> {
   const proposals = Array.from(
     { length: count },
     (_, at) => cluster.node(nodeId).propose(command(`value ${at} of ${count}`)),
@@ -25,14 +26,14 @@ function isEmpty(directory: string): boolean {
   return readdirSync(directory).length === 0;
 }
 
-function converged(cluster: TestCluster): boolean {
+function converged(cluster: ManualCluster): boolean {
   const [first, ...others] = [...cluster.nodes.keys()].map((id) => cluster.machine(id).texts);
   return others.every((texts) => texts.join() === first.join());
 }
 
 test("a log is compacted by count, and keeps its newest entries", async () => {
   await withResource(
-    await TestCluster.open({ node: { compaction: COMPACTION } }),
+    await ManualCluster.open({ node: { compaction: COMPACTION } }),
     async (cluster) => {
       const leader = await cluster.leader();
       for (let round = 0; round < 10; round++) await write(cluster, leader, 10);
@@ -51,7 +52,7 @@ test("a log is compacted by count, and keeps its newest entries", async () => {
 test("a log is compacted by bytes", async () => {
   const compaction = { bytesMax: 64 * 1024, keepBytes: 4 * 1024 };
   await withResource(
-    await TestCluster.open({ nodes: 1, node: { compaction } }),
+    await ManualCluster.open({ nodes: 1, node: { compaction } }),
     async (cluster) => {
       await cluster.leader();
       const large = new Uint8Array(10 * 1024).fill(65);
@@ -75,7 +76,7 @@ test("a log is never compacted past what the state machine has made durable", as
     }
   }
   await withResource(
-    await TestCluster.open({
+    await ManualCluster.open({
       nodes: 1,
       node: { compaction: { ...COMPACTION, entriesMax: 16 } },
       machine: (state) => new Lazy(state),
@@ -96,7 +97,7 @@ test("a log is never compacted past what the state machine has made durable", as
 
 test("the log is retained for an active follower up to the limit, then a snapshot is sent", async () => {
   const compaction = { ...COMPACTION, laggingEntriesMax: 60 };
-  await withResource(await TestCluster.open({ node: { compaction } }), async (cluster) => {
+  await withResource(await ManualCluster.open({ node: { compaction } }), async (cluster) => {
     const leader = await cluster.leader();
     const [behind] = cluster.others(leader);
     cluster.network.setDeliveryPolicy(({ toNodeId, item }) =>
@@ -131,7 +132,7 @@ test("the log is retained for an active follower up to the limit, then a snapsho
 
 test("reads stay linearizable on a follower that catches up by snapshot", async () => {
   await withResource(
-    await TestCluster.open({ node: { compaction: COMPACTION, snapshotSendsMax: 1 } }),
+    await ManualCluster.open({ node: { compaction: COMPACTION, snapshotSendsMax: 1 } }),
     async (cluster) => {
       const leader = await cluster.leader();
       const [behind] = cluster.others(leader);
@@ -152,7 +153,7 @@ test("reads stay linearizable on a follower that catches up by snapshot", async 
 });
 
 /** Isolates a follower until the entries it needs are compacted. */
-async function leaveBehind(cluster: TestCluster): Promise<{ leader: number; behind: number }> {
+async function leaveBehind(cluster: ManualCluster): Promise<{ leader: number; behind: number }> {
   const leader = await cluster.leader();
   const [behind] = cluster.others(leader);
   await write(cluster, leader, 3);
@@ -169,7 +170,7 @@ async function leaveBehind(cluster: TestCluster): Promise<{ leader: number; behi
 test("an interrupted transfer is retried and leaves no files behind", async () => {
   const directory = await mkdtemp(join(tmpdir(), "flaredb-snapshots-"));
   await withResource(
-    await TestCluster.open({ directory, node: { compaction: COMPACTION } }),
+    await ManualCluster.open({ directory, node: { compaction: COMPACTION } }),
     async (cluster) => {
       const { behind } = await leaveBehind(cluster);
       for (let times = 0; times < 3; times++) {
@@ -196,7 +197,7 @@ test("an interrupted transfer is retried and leaves no files behind", async () =
 
 test("an older snapshot is rejected, and a retry or a newer one supersedes the current transfer", async () => {
   await withResource(
-    await TestCluster.open({ node: { compaction: COMPACTION } }),
+    await ManualCluster.open({ node: { compaction: COMPACTION } }),
     async (cluster) => {
       const { leader, behind } = await leaveBehind(cluster);
       await cluster.crash(leader);
@@ -297,7 +298,7 @@ for (const step of STEPS) {
       }
     }
     await withResource(
-      await TestCluster.open({
+      await ManualCluster.open({
         directory,
         node: { compaction: COMPACTION },
         storage,

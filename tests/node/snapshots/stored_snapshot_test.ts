@@ -5,7 +5,8 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { TestCluster, withResource } from "../../harness/manual_cluster.ts";
+import { ManualCluster } from "../../harness/manual_cluster.ts";
+import { withResource } from "../../harness/with_resource.ts";
 
 /** Counts commands, and the snapshots taken of it. */
 class Counter {
@@ -32,7 +33,7 @@ test("lagging followers and new learners catch up from the stored snapshot", asy
   };
   const node = { compaction: { entriesMax: 40, keepEntries: 2, laggingEntriesMax: 2 } };
   await withResource(
-    await TestCluster.open({ nodes: 5, directory, memory, node }),
+    await ManualCluster.open({ nodes: 5, directory, memory, node }),
     async (cluster) => {
       const leaderId = await cluster.leader();
       const leader = cluster.node(leaderId);

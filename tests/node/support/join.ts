@@ -1,7 +1,7 @@
 /** Helper for joining nodes to a test cluster. */
 
 import type { Member, Node, Observer } from "../../../src/node/mod.ts";
-import type { TestCluster } from "../../harness/manual_cluster.ts";
+import type { ManualCluster } from "../../harness/manual_cluster.ts";
 import { emptyState, ListMachine } from "../../harness/list_machine.ts";
 
 /** Saved state of joined nodes, by key. */
@@ -9,7 +9,7 @@ export const machines = new Map<string, ReturnType<typeof emptyState>>();
 
 /** Starts a node that joins; its state survives restarts under `key`. */
 export function join(
-  cluster: TestCluster,
+  cluster: ManualCluster,
   member: Member,
   key: string,
   more: { members?: readonly Member[]; observer?: Observer } = {},

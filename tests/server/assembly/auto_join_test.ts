@@ -9,7 +9,7 @@ import { createCertificates, flaredb } from "../../embed/open/support.ts";
 import { reservePorts } from "../../harness/reserved_ports.ts";
 import { fullTest } from "../../harness/tiers.ts";
 import { until } from "../../harness/wait.ts";
-import { withDirectory } from "../../transport/tls/support.ts";
+import { withDirectory } from "../../harness/temporary_directory.ts";
 
 fullTest(
   "servers with autoJoin are initialized, and grow, heal and shrink by name",

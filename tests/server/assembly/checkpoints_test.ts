@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { statSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { withDirectory } from "../kv/support.ts";
+import { withDirectory } from "../../harness/temporary_directory.ts";
 import { withSingleServer } from "./single_server.ts";
 
 /** Writes 3.5 MiB to a single-member cluster and returns whether its store has checkpointed. */

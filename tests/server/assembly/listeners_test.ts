@@ -23,14 +23,14 @@ import { reservePorts } from "../../harness/reserved_ports.ts";
 import { fullTest } from "../../harness/tiers.ts";
 import { TIMEOUT_MS, until } from "../../harness/wait.ts";
 import { ForeignCa, type Issued } from "../../transport/tls/foreign_pki.ts";
-import { withDirectory } from "../../transport/tls/support.ts";
+import { withDirectory } from "../../harness/temporary_directory.ts";
 
 const HTTP = "http://127.0.0.1:0";
 const HTTPS = "https://127.0.0.1:0";
 const SINGLE = { nodeId: 1, clusterId: "shop", members: [{ nodeId: 1, peer: HTTP }] };
 
 /** Servers and clients in a temporary directory. */
-class Site {
+class Servers {
   readonly log: string[] = [];
   readonly #servers: RunningServer[] = [];
   readonly #clients: EtcdClient[] = [];
@@ -81,11 +81,11 @@ class Site {
   }
 }
 
-function withSite(run: (site: Site) => Promise<void>): () => Promise<void> {
+function withServers(run: (servers: Servers) => Promise<void>): () => Promise<void> {
   return () =>
     withDirectory((directory) => {
-      const site = new Site(directory);
-      return run(site).finally(() => site.close());
+      const servers = new Servers(directory);
+      return run(servers).finally(() => servers.close());
     });
 }
 
@@ -115,18 +115,18 @@ function handshake(url: string, tls: Partial<Issued>, more?: ConnectionOptions):
 
 fullTest(
   "serve() serves and advertises http, https, unix and unixs listeners on one member",
-  withSite(async (site) => {
+  withServers(async (servers) => {
     const issued = new ForeignCa("cfssl").issue({ hosts: ["127.0.0.1", "localhost"] });
-    const sockets = ["plain", "secure"].map((name) => join(site.directory, name));
-    const server = await site.serve({
+    const sockets = ["plain", "secure"].map((name) => join(servers.directory, name));
+    const server = await servers.serve({
       clientListen: [HTTP, HTTP, HTTPS, `unix://${sockets[0]}`, `unixs:${sockets[1]}`],
-      tls: { trust: "etcd", client: site.files(issued) },
+      tls: { trust: "etcd", client: servers.files(issued) },
     });
     assert.equal(new Set(server.clientUrls).size, 5);
     for (const url of server.clientUrls) {
       // Use two concurrent clients, because Unix connections have no address that distinguishes
       // them.
-      const clients = [site.client(url, issued), site.client(url, issued)];
+      const clients = [servers.client(url, issued), servers.client(url, issued)];
       await Promise.all(clients.map((client) => client.put("url", url)));
       const { members: [{ clientUrls, peerUrls }] } = await clients[0].memberList();
       assert.deepEqual([clientUrls, peerUrls], [server.clientUrls, server.peerUrls]);
@@ -138,9 +138,9 @@ fullTest(
 
 fullTest(
   "a metrics listener serves only metrics and health checks",
-  withSite(async (site) => {
-    const server = await site.serve({ metricsListen: [HTTP] });
-    await site.client(server.clientUrls[0]).put("a", "1");
+  withServers(async (servers) => {
+    const server = await servers.serve({ metricsListen: [HTTP] });
+    await servers.client(server.clientUrls[0]).put("a", "1");
     const [url] = server.metricsUrls;
     for (const path of ["/metrics", "/health?serializable=true", "/livez", "/readyz"]) {
       assert.equal(await statusOf(url + path), 200, path);
@@ -148,19 +148,19 @@ fullTest(
     for (const path of ["/", "/version", "/v3/kv/range"]) {
       assert.equal(await statusOf(url + path), 404, path);
     }
-    await assert.rejects(site.client(url).get("a", { timeoutMs: 500 }));
+    await assert.rejects(servers.client(url).get("a", { timeoutMs: 500 }));
   }),
 );
 
 fullTest(
   "client HTTP listeners serve all HTTP routes, and leave only gRPC to the client listeners",
-  withSite(async (site) => {
-    const server = await site.serve({ clientHttpListen: [HTTP] });
+  withServers(async (servers) => {
+    const server = await servers.serve({ clientHttpListen: [HTTP] });
     const [[grpc], [http]] = [server.clientUrls, server.clientHttpUrls];
-    const client = site.client(grpc);
+    const client = servers.client(grpc);
     await client.put("a", "1");
     assert.deepEqual((await client.memberList()).members[0].clientUrls, [grpc]);
-    await assert.rejects(site.client(http).get("a", { timeoutMs: 500 }));
+    await assert.rejects(servers.client(http).get("a", { timeoutMs: 500 }));
     const range = { method: "POST", body: '{"key":"YQ=="}' };
     for (const path of ["/health", "/readyz", "/metrics", "/version", "/v3/kv/range"]) {
       const statuses: number[] = [];
@@ -187,43 +187,45 @@ test("client HTTP listeners need the same protection as client listeners", () =>
 
 fullTest(
   "serve() replaces a stale socket file, but no live socket or regular file",
-  withSite(async (site) => {
-    const [live, stale] = ["live", "stale"].map((name) => join(site.directory, name));
+  withServers(async (servers) => {
+    const [live, stale] = ["live", "stale"].map((name) => join(servers.directory, name));
     const other = createServer((socket) => socket.on("error", () => {}).destroy());
     await new Promise<void>((resolve) => other.listen(live, resolve));
     try {
       linkSync(live, stale);
-      await assert.rejects(site.serve({ clientListen: [HTTP, `unix://${live}`] }), /is in use/);
+      await assert.rejects(servers.serve({ clientListen: [HTTP, `unix://${live}`] }), /is in use/);
     } finally {
       await new Promise((resolve) => other.close(resolve));
     }
-    const file = site.file("keep");
-    await assert.rejects(site.serve({ clientListen: `unix://${file}` }), /is not a socket/);
+    const file = servers.file("keep");
+    await assert.rejects(servers.serve({ clientListen: `unix://${file}` }), /is not a socket/);
     assert.equal(readFileSync(file, "utf8"), "keep");
-    const server = await site.serve({ clientListen: `unix://${stale}` });
-    await site.client(server.clientUrls[0]).put("a", "1");
+    const server = await servers.serve({ clientListen: `unix://${stale}` });
+    await servers.client(server.clientUrls[0]).put("a", "1");
   }),
 );
 
 /** Starts two members, writes through one and reads from the other. */
 async function checkCluster(
-  site: Site,
+  servers: Servers,
   tlsOf: (nodeId: number) => ServerOptions["tls"],
   clientTls: () => EtcdClientTls,
 ): Promise<void> {
   const members = (await reservePorts(2))
     .map((port, at) => ({ nodeId: at + 1, peer: `https://127.0.0.1:${port}` }));
-  const servers: RunningServer[] = [];
+  const running: RunningServer[] = [];
   for (const { nodeId } of members) {
     const clientListen = [HTTPS, HTTPS];
-    servers.push(await site.serve({ nodeId, members, clientListen, tls: tlsOf(nodeId) }));
+    running.push(await servers.serve({ nodeId, members, clientListen, tls: tlsOf(nodeId) }));
   }
-  const [first, second] = servers.map(({ clientUrls }) => site.client(clientUrls[0], clientTls()));
+  const [first, second] = running.map(({ clientUrls }) =>
+    servers.client(clientUrls[0], clientTls())
+  );
   await until("a write succeeds", () => first.put("a", "1").catch(() => false));
   assert.equal((await second.get("a")).count, 1);
   await until("the bound URLs are replicated", async () => {
     const { members } = await first.memberList();
-    return members[1].clientUrls.join() === servers[1].clientUrls.join();
+    return members[1].clientUrls.join() === running[1].clientUrls.join();
   });
 }
 
@@ -245,79 +247,79 @@ const PROFILES = {
 for (const style of ["kubeadm", "cert-manager", "cfssl"] as const) {
   fullTest(
     `a cluster runs on ${style} certificates under etcd's trust model`,
-    withSite(async (site) => {
+    withServers(async (servers) => {
       const ca = new ForeignCa(style);
       const { member, client } = PROFILES[style];
-      await checkCluster(site, () => ({
+      await checkCluster(servers, () => ({
         trust: "etcd",
-        peer: site.files(ca.issue(member)),
+        peer: servers.files(ca.issue(member)),
         peerCertificates: true,
-        client: site.files(ca.issue(member)),
+        client: servers.files(ca.issue(member)),
         clientCertificates: true,
       }), () => ca.issue(client));
       const line =
         "TLS trust model etcd: peers need a certificate from the CA for their address; " +
         "clients need a certificate from the CA";
-      assert.ok(site.log.includes(line), site.log.join("\n"));
+      assert.ok(servers.log.includes(line), servers.log.join("\n"));
     }),
   );
 }
 
 fullTest(
   "auto-TLS encrypts both ports with certificates that survive a restart",
-  withSite(async (site) => {
+  withServers(async (servers) => {
     const tls = { peerAuto: true, clientAuto: true, autoValidityYears: 3 };
     const read = (nodeId: number) =>
-      readFileSync(join(site.directory, `data-${nodeId}/fixtures/client/cert.pem`), "utf8");
-    await checkCluster(site, () => tls, () => ({ ca: read(1) + read(2) }));
+      readFileSync(join(servers.directory, `data-${nodeId}/fixtures/client/cert.pem`), "utf8");
+    await checkCluster(servers, () => tls, () => ({ ca: read(1) + read(2) }));
     const before = read(1);
     const { validFrom, validTo } = new X509Certificate(before);
     assert.equal(Math.round((Date.parse(validTo) - Date.parse(validFrom)) / 86_400_000), 3 * 365);
-    await site.close();
-    await site.serve({ clientListen: HTTPS, tls });
+    await servers.close();
+    await servers.serve({ clientListen: HTTPS, tls });
     assert.equal(read(1), before);
   }),
 );
 
 fullTest(
   "under etcd's trust model, a CA requires client certificates but they name no user",
-  withSite(async (site) => {
+  withServers(async (servers) => {
     const ca = new ForeignCa("cfssl");
     const root = ca.issue({ commonName: "root", hosts: ["127.0.0.1", "*.apps.example"] });
     const tls = {
       trust: "etcd",
-      client: site.files(root),
+      client: servers.files(root),
       clientNames: ["a.apps.example"],
     } as const;
-    const server = await site.serve({ clientListen: HTTPS, tls });
+    const server = await servers.serve({ clientListen: HTTPS, tls });
     const [url] = server.clientUrls;
     assert.equal(await handshake(url, { ca: root.ca }), "rejected");
-    const other = site.client(url, ca.issue({ commonName: "root", hosts: ["b.example"] }));
+    const other = servers.client(url, ca.issue({ commonName: "root", hosts: ["b.example"] }));
     await assert.rejects(other.get("a"), /client certificate must be for a\.apps\.example/);
-    const client = site.client(url, root);
+    const client = servers.client(url, root);
     await client.auth.addUser("root", undefined);
     await client.auth.addRole("root");
     await client.auth.grantRole("root", "root");
     await client.auth.enable();
     await assert.rejects(client.get("a"), /user name is empty/);
     await server.stop();
-    const next = await site.serve({
+    const next = await servers.serve({
       clientListen: HTTPS,
       tls: { ...tls, clientCertificates: true },
     });
-    await site.client(next.clientUrls[0], root).get("a");
+    await servers.client(next.clientUrls[0], root).get("a");
   }),
 );
 
 fullTest(
   "a client certificate must have one of the allowed common names",
-  withSite(async (site) => {
+  withServers(async (servers) => {
     const ca = new ForeignCa("cfssl");
-    const client = site.files(ca.issue({ commonName: "server", hosts: ["127.0.0.1"] }));
+    const client = servers.files(ca.issue({ commonName: "server", hosts: ["127.0.0.1"] }));
     const tls = { trust: "etcd", client, clientCommonNames: ["app"] } as const;
-    const [url] = (await site.serve({ clientListen: HTTPS, tls })).clientUrls;
+    const [url] = (await servers.serve({ clientListen: HTTPS, tls })).clientUrls;
     const get = (commonName: string) =>
-      site.client(url, ca.issue({ commonName, hosts: ["app"] })).get("a");
+      servers.client(url, ca.issue({ commonName, hosts: ["app"] })).get("a");
     await assert.rejects(get("other"), /must have the common name app: it has other/);
     await get("app");
   }),
@@ -325,12 +327,12 @@ fullTest(
 
 fullTest(
   "a revocation list rejects a client's certificate or its intermediate CA without a restart",
-  withSite(async (site) => {
+  withServers(async (servers) => {
     const ca = new ForeignCa("cert-manager");
     const [own, a, b] = [1, 2, 3].map(() => ca.issue({ hosts: ["127.0.0.1"] }));
-    const crl = site.file(ca.revoke([a.serialNumber]));
-    const tls = { trust: "etcd", client: { ...site.files(own), crl } } as const;
-    const { clientUrls: [url] } = await site.serve({ clientListen: HTTPS, tls });
+    const crl = servers.file(ca.revoke([a.serialNumber]));
+    const tls = { trust: "etcd", client: { ...servers.files(own), crl } } as const;
+    const { clientUrls: [url] } = await servers.serve({ clientListen: HTTPS, tls });
     assert.equal(await handshake(url, a), "rejected");
     assert.match(await handshake(url, b), /^TLS/);
     writeFileSync(crl, ca.revoke([ForeignCa.INTERMEDIATE_SERIAL, 999]));
@@ -340,11 +342,11 @@ fullTest(
 
 fullTest(
   "TLS versions and cipher suites are enforced, or else startup fails",
-  withSite(async (site) => {
+  withServers(async (servers) => {
     const issued = new ForeignCa("cfssl").issue({ hosts: ["127.0.0.1"] });
     const negotiate = async (settings: ServerOptions["tls"], client?: ConnectionOptions) => {
-      const tls = { trust: "etcd", client: site.files(issued), ...settings } as const;
-      const server = await site.serve({ clientListen: HTTPS, tls });
+      const tls = { trust: "etcd", client: servers.files(issued), ...settings } as const;
+      const server = await servers.serve({ clientListen: HTTPS, tls });
       return await handshake(server.clientUrls[0], issued, client).finally(() => server.stop());
     };
     assert.match(await negotiate({ maxVersion: "TLS1.2" }), /^TLSv1\.2/);
@@ -411,9 +413,9 @@ test("the trust line accounts for plaintext listeners", () => {
 
 test(
   "a non-member gets no report, and cannot stop a member that has data",
-  withSite(async (site) => {
-    const server = await site.serve({});
-    const client = site.client(server.clientUrls[0]);
+  withServers(async (servers) => {
+    const server = await servers.serve({});
+    const client = servers.client(server.clientUrls[0]);
     await client.put("k", "v");
     const address = new URL(server.peerUrls[0]).host;
     await withTransports(async (start) => {
@@ -435,10 +437,10 @@ test(
 
 fullTest(
   "a JWT survives a restart, but not a second restore under the same cluster ID",
-  withSite(async (site) => {
+  withServers(async (servers) => {
     const authToken = { signMethod: "HS256", privateKey: "k".repeat(32) };
     const call = async (data: string, method: string, request: object, token?: string) => {
-      const server = await site.serve({ data, clusterId: "restored", authToken });
+      const server = await servers.serve({ data, clusterId: "restored", authToken });
       await server.ready;
       const client = new ReferenceClient(new URL(server.clientUrls[0]).host, token);
       try {
@@ -448,11 +450,11 @@ fullTest(
         await server.stop();
       }
     };
-    const original = site.client((await site.serve({})).clientUrls[0]);
-    const file = join(site.directory, "backup");
+    const original = servers.client((await servers.serve({})).clientUrls[0]);
+    const file = join(servers.directory, "backup");
     await original.put("k", "v");
     await saveBackup(original, file);
-    const [first, second] = ["first", "second"].map((name) => join(site.directory, name));
+    const [first, second] = ["first", "second"].map((name) => join(servers.directory, name));
     const root = { name: "root", password: "secret" };
     for (const data of [first, second]) {
       await restoreBackup({ file, data, id: 1, cluster: "restored", voters: [1] });

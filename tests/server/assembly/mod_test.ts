@@ -13,7 +13,7 @@ import {
 import type { ServerOptions } from "../../../src/server/assembly/options.ts";
 import { serve } from "../../../src/server/assembly/serve.ts";
 import { reservePorts } from "../../harness/reserved_ports.ts";
-import { withDirectory } from "../kv/support.ts";
+import { withDirectory } from "../../harness/temporary_directory.ts";
 import { withSingleServer } from "./single_server.ts";
 
 test("serve() rejects invalid or insecure options before creating the data directory", () =>

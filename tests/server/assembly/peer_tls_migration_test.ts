@@ -8,7 +8,7 @@ import { withClient } from "../../harness/process_cluster.ts";
 import { reservePorts } from "../../harness/reserved_ports.ts";
 import { fullTest } from "../../harness/tiers.ts";
 import { TIMEOUT_MS } from "../../harness/wait.ts";
-import { withDirectory } from "../../transport/tls/support.ts";
+import { withDirectory } from "../../harness/temporary_directory.ts";
 
 fullTest(
   "peer TLS is turned on one member at a time, and the shortcuts cause warnings",

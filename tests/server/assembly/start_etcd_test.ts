@@ -23,7 +23,8 @@ import { withClient } from "../../harness/process_cluster.ts";
 import { reservePorts } from "../../harness/reserved_ports.ts";
 import { fullTest } from "../../harness/tiers.ts";
 import { until } from "../../harness/wait.ts";
-import { bytes, withDirectory } from "../kv/support.ts";
+import { bytes } from "../kv/support.ts";
+import { withDirectory } from "../../harness/temporary_directory.ts";
 import { createTestCa, issue } from "../../transport/tls/support.ts";
 import { Lines } from "../../transport/support.ts";
 

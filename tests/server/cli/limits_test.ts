@@ -10,7 +10,7 @@ import {
 } from "../../../src/server/assembly/initial_cluster.ts";
 import { reservePorts } from "../../harness/reserved_ports.ts";
 import { ReferenceClient } from "../etcd/reference_client.ts";
-import { withDirectory } from "../kv/support.ts";
+import { withDirectory } from "../../harness/temporary_directory.ts";
 import { FakeTerminal } from "./fake_terminal.ts";
 
 test("--initial-cluster accepts at most 31 members", () => {

@@ -8,14 +8,8 @@ import {
   type EtcdClientTls,
   type EtcdError,
 } from "../../../src/server/etcd/mod.ts";
-import {
-  createTestCa,
-  issue,
-  signedBy,
-  trusting,
-  withDirectory,
-  yesterday,
-} from "../../transport/tls/support.ts";
+import { createTestCa, issue, signedBy, trusting, yesterday } from "../../transport/tls/support.ts";
+import { withDirectory } from "../../harness/temporary_directory.ts";
 import { withServer } from "./support.ts";
 import { until } from "../../harness/wait.ts";
 

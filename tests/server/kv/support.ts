@@ -1,8 +1,5 @@
 /** Store test helpers: temporary stores, and an in-memory reference model of etcd's semantics. */
 
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import {
   type DeleteRangeRequest,
   deleteRangeRequest,
@@ -17,6 +14,7 @@ import {
   type RangeRequest,
   type RangeResult,
 } from "../../../src/server/kv/mod.ts";
+import { withDirectory } from "../../harness/temporary_directory.ts";
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
@@ -29,16 +27,6 @@ export function bytes(text: string): Uint8Array {
 /** Decodes UTF-8 bytes. */
 export function text(value: Uint8Array): string {
   return decoder.decode(value);
-}
-
-/** Runs `action` with a temporary directory. */
-export async function withDirectory<T>(action: (directory: string) => T | Promise<T>): Promise<T> {
-  const directory = mkdtempSync(join(tmpdir(), "flaredb-kv-"));
-  try {
-    return await action(directory);
-  } finally {
-    rmSync(directory, { recursive: true, force: true });
-  }
 }
 
 /** Runs `action` with a store that is closed and removed afterwards. */

@@ -16,7 +16,7 @@ import {
 import { LookupCache } from "../../../src/transport/grpc/resolver.ts";
 import { fullTest } from "../../harness/tiers.ts";
 import { ForeignCa, pem } from "../../transport/tls/foreign_pki.ts";
-import { withDirectory } from "../../transport/tls/support.ts";
+import { withDirectory } from "../../harness/temporary_directory.ts";
 
 const ca = new ForeignCa("cfssl");
 

@@ -9,7 +9,8 @@ import { FileSnapshotStore } from "../../../src/node/snapshots/file_store.ts";
 import { createPrivateFile, isOpenToOthers } from "../../../src/base/files.ts";
 import { SqliteNodeStorage } from "../../../src/storage/sqlite/mod.ts";
 import { KvStore } from "../../../src/server/kv/mod.ts";
-import { put, withDirectory } from "../../server/kv/support.ts";
+import { put } from "../../server/kv/support.ts";
+import { withDirectory } from "../../harness/temporary_directory.ts";
 
 const skip = process.platform === "win32" && "Windows has no POSIX permissions";
 

@@ -12,7 +12,7 @@ import { peerCertificate } from "../../../src/transport/grpc/server.ts";
 import { PeerTrust } from "../../../src/transport/grpc/trust.ts";
 import { TIMEOUT_MS, until } from "../../harness/wait.ts";
 import { ForeignCa, type Issued, type Profile } from "../tls/foreign_pki.ts";
-import { withDirectory } from "../tls/support.ts";
+import { withDirectory } from "../../harness/temporary_directory.ts";
 import { withTransports } from "./support.ts";
 
 const ca = new ForeignCa("cfssl");

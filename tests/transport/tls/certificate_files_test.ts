@@ -5,7 +5,8 @@ import { test } from "node:test";
 import { CertificateAuthority } from "../../../src/server/pki/ca.ts";
 import { CertificateFiles } from "../../../src/transport/tls/mod.ts";
 import { Lines } from "../support.ts";
-import { createTestCa, issue, withDirectory } from "./support.ts";
+import { createTestCa, issue } from "./support.ts";
+import { withDirectory } from "../../harness/temporary_directory.ts";
 import { until } from "../../harness/wait.ts";
 
 interface Watched {

@@ -2,9 +2,6 @@
 
 import { Buffer } from "node:buffer";
 import { createPrivateKey, X509Certificate } from "node:crypto";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { Certificate } from "pkijs";
 import {
   CertificateAuthority,
@@ -64,14 +61,4 @@ export async function signedBy(
     "SHA-256",
   );
   return new X509Certificate(Buffer.from(intermediate.toSchema(true).toBER())).toString();
-}
-
-/** Runs a test in a temporary directory. */
-export async function withDirectory<T>(run: (directory: string) => Promise<T>): Promise<T> {
-  const directory = mkdtempSync(join(tmpdir(), "flaredb-tls-"));
-  try {
-    return await run(directory);
-  } finally {
-    rmSync(directory, { recursive: true, force: true });
-  }
 }

@@ -4,7 +4,7 @@ import { Buffer } from "node:buffer";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { withDirectory } from "../../kv/support.ts";
+import { withDirectory } from "../../../harness/temporary_directory.ts";
 import { type Entries, readBucket, writeBuckets } from "./support.ts";
 
 function entries(count: number, keyBytes: number, valueBytes: (at: number) => number): Entries {

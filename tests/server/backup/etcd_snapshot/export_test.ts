@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { revisionKey } from "../../../../src/server/backup/etcd_snapshot/snapshot_format.ts";
 import { exportEtcdSnapshot, saveBackup } from "../../../../src/embed/backup/mod.ts";
 import { asRoot } from "../../../harness/compat/snapshots/contents.ts";
-import { withDirectory } from "../../kv/support.ts";
+import { withDirectory } from "../../../harness/temporary_directory.ts";
 import { withSingleServer } from "../../assembly/single_server.ts";
 import { memory, withSite } from "../../../embed/backup/support.ts";
 import { fixture, readBucket, restore } from "./support.ts";

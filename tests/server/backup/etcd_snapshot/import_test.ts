@@ -10,7 +10,8 @@ import { KvStore, MEMBER, rangeRequest } from "../../../../src/server/kv/mod.ts"
 import * as pb from "../../../../src/server/proto/generated/etcd.ts";
 import { describeStore } from "../../../harness/compat/snapshots/contents.ts";
 import { fullTest } from "../../../harness/tiers.ts";
-import { text, withDirectory } from "../../kv/support.ts";
+import { text } from "../../kv/support.ts";
+import { withDirectory } from "../../../harness/temporary_directory.ts";
 import { withSingleServer } from "../../assembly/single_server.ts";
 import { CONTENTS, type Entries, fixture, restore, VERSIONS, writeBuckets } from "./support.ts";
 

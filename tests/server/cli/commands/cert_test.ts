@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { runCommandLine } from "../../../../src/server/cli/command_line.ts";
 import { certificateHasName, checkCertificates } from "../../../../src/transport/tls/mod.ts";
-import { withDirectory } from "../../../transport/tls/support.ts";
+import { withDirectory } from "../../../harness/temporary_directory.ts";
 import { FakeTerminal } from "../fake_terminal.ts";
 
 interface CommandResult {

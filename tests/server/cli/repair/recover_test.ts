@@ -1,8 +1,7 @@
 /** `flaredb recover`: preserved data, loss report and preconditions. */
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { runCommandLine } from "../../../../src/server/cli/mod.ts";
@@ -17,6 +16,7 @@ import {
 import { SqliteNodeStorage } from "../../../../src/storage/sqlite/mod.ts";
 import { FakeTerminal } from "../fake_terminal.ts";
 import { withSingleServer } from "../../assembly/single_server.ts";
+import { withDirectory } from "../../../harness/temporary_directory.ts";
 
 const CLUSTER = "shop";
 const THREE = createConfState({ voters: [1, 2, 3] });
@@ -55,15 +55,6 @@ async function makeNode(
   await region.append({ entries, hardState: { currentTerm, votedFor: 0, commitIndex } });
   await storage.close();
   return directory;
-}
-
-async function withDirectory(body: (root: string) => Promise<void>): Promise<void> {
-  const root = mkdtempSync(join(tmpdir(), "flaredb-recover-"));
-  try {
-    await body(root);
-  } finally {
-    rmSync(root, { recursive: true, force: true });
-  }
 }
 
 /** Starts node 1 from recovered data, asserts that it is the only voter, and returns its keys. */

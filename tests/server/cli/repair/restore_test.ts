@@ -10,7 +10,7 @@ import { backupChunks } from "../../../../src/node/backup/format.ts";
 import * as pb from "../../../../src/server/proto/generated/etcd.ts";
 import { fixture, readBucket, restore, writeBuckets } from "../../backup/etcd_snapshot/support.ts";
 import { flaredb } from "../../../embed/backup/support.ts";
-import { withDirectory } from "../../kv/support.ts";
+import { withDirectory } from "../../../harness/temporary_directory.ts";
 import { withSingleServer } from "../../assembly/single_server.ts";
 
 const withPaths = (body: (path: (name: string) => string) => Promise<void>) =>

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { runStart } from "../../../../src/server/cli/start/run.ts";
 import { readSettings } from "../../../../src/server/cli/start/sources.ts";
-import { withDirectory } from "../../../transport/tls/support.ts";
+import { withDirectory } from "../../../harness/temporary_directory.ts";
 
 test("a JWT key that all local users can read causes a warning", () =>
   withDirectory(async (directory) => {

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { runCommandLine } from "../../../../src/server/cli/command_line.ts";
-import { withDirectory } from "../../../transport/tls/support.ts";
+import { withDirectory } from "../../../harness/temporary_directory.ts";
 import { FakeTerminal } from "../fake_terminal.ts";
 import { helpOf } from "../help.ts";
 

@@ -10,7 +10,7 @@ import { withClient } from "../../../harness/process_cluster.ts";
 import { reservePorts } from "../../../harness/reserved_ports.ts";
 import { until } from "../../../harness/wait.ts";
 import { withSandbox } from "../../../process/support.ts";
-import { withDirectory } from "../../../transport/tls/support.ts";
+import { withDirectory } from "../../../harness/temporary_directory.ts";
 import { FakeTerminal } from "../fake_terminal.ts";
 
 /** Reads flags of the form `--name=value`, separated by white space. */

@@ -11,7 +11,8 @@ import {
   verifyStore,
 } from "../../../../src/server/kv/mod.ts";
 import { fullTest } from "../../../harness/tiers.ts";
-import { applyAll, bytes, put, remove, withDirectory } from "../support.ts";
+import { applyAll, bytes, put, remove } from "../support.ts";
+import { withDirectory } from "../../../harness/temporary_directory.ts";
 
 const PAGE_BYTES = 4096;
 const [TABLE_LEAF, INDEX_LEAF] = [13, 10];

@@ -19,7 +19,8 @@ import {
   verifyStore,
 } from "../../../../src/server/kv/mod.ts";
 import { fullTest } from "../../../harness/tiers.ts";
-import { applyAll, bytes, put, text, withDirectory, withStore } from "../support.ts";
+import { applyAll, bytes, put, text, withStore } from "../support.ts";
+import { withDirectory } from "../../../harness/temporary_directory.ts";
 
 const everything = { key: new Uint8Array([0]), rangeEnd: new Uint8Array([0]) };
 

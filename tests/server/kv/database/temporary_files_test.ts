@@ -5,7 +5,7 @@ import { join } from "node:path";
 import process from "node:process";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { withDirectory } from "../support.ts";
+import { withDirectory } from "../../../harness/temporary_directory.ts";
 
 const PROGRAM = fileURLToPath(new URL("../store/writer_process.ts", import.meta.url));
 

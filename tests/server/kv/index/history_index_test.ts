@@ -17,7 +17,8 @@ import {
 import { WorkMeter } from "../../../../src/server/kv/mvcc/work_meter.ts";
 import { Random } from "../../../../src/node/common/random.ts";
 import { fullTest } from "../../../harness/tiers.ts";
-import { applyAll, bytes, put, remove, text, withDirectory, withStore } from "../support.ts";
+import { applyAll, bytes, put, remove, text, withStore } from "../support.ts";
+import { withDirectory } from "../../../harness/temporary_directory.ts";
 
 interface Row {
   readonly sequence: number;

@@ -4,7 +4,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encodeCommand, KvStore, MEMBER, rangeRequest } from "../../../../src/server/kv/mod.ts";
 import { encodeSnapshot, SNAPSHOT_VERSION } from "../../../../src/server/kv/snapshot/codec.ts";
-import { applyAll, bytes, put, streamOf, text, withDirectory, withStore } from "../support.ts";
+import { applyAll, bytes, put, streamOf, text, withStore } from "../support.ts";
+import { withDirectory } from "../../../harness/temporary_directory.ts";
 
 for (const boundary of [2 ** 31, 2 ** 32, 2 ** 52]) {
   test(`counters cross ${boundary} through writes, compaction, restart and snapshot`, () =>

@@ -7,7 +7,7 @@ import { KvStore } from "../../../../src/server/kv/mod.ts";
 import { RESULT_CODEC } from "../../../../src/server/kv/model/result_codec.ts";
 import type { KvOutcome, OutcomeSuccess } from "../../../../src/server/kv/mod.ts";
 import { rangeRequests } from "../arbitraries.ts";
-import { withDirectory } from "../support.ts";
+import { withDirectory } from "../../../harness/temporary_directory.ts";
 
 const NUMBER = fc.oneof(fc.nat(), fc.constantFrom(0, 1, Number.MAX_SAFE_INTEGER));
 

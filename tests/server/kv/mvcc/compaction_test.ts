@@ -26,9 +26,9 @@ import {
   remove,
   streamOf,
   text,
-  withDirectory,
   withStore,
 } from "../support.ts";
+import { withDirectory } from "../../../harness/temporary_directory.ts";
 
 const everything = { key: bytes("\0"), rangeEnd: bytes("\0") };
 

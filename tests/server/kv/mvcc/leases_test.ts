@@ -12,16 +12,8 @@ import {
   putRequest,
   rangeRequest,
 } from "../../../../src/server/kv/mod.ts";
-import {
-  applyAll,
-  bytes,
-  collect,
-  put,
-  streamOf,
-  text,
-  withDirectory,
-  withStore,
-} from "../support.ts";
+import { applyAll, bytes, collect, put, streamOf, text, withStore } from "../support.ts";
+import { withDirectory } from "../../../harness/temporary_directory.ts";
 import { readAll } from "../../../../src/server/kv/mvcc/range_cursor.ts";
 
 const everything = rangeRequest({ key: bytes("\0"), rangeEnd: bytes("\0") });

@@ -22,7 +22,8 @@ import {
 } from "../../../../src/server/kv/mod.ts";
 import { RESULT_CODEC } from "../../../../src/server/kv/model/result_codec.ts";
 import { fullTest } from "../../../harness/tiers.ts";
-import { applyAll, bytes, Model, put, remove, withDirectory, withStore } from "../support.ts";
+import { applyAll, bytes, Model, put, remove, withStore } from "../support.ts";
+import { withDirectory } from "../../../harness/temporary_directory.ts";
 
 const everything = { key: bytes("\0"), rangeEnd: bytes("\0") };
 

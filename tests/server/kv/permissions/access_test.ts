@@ -23,7 +23,8 @@ import { prepareSchema } from "../../../../src/server/kv/database/schema.ts";
 import { HistoryIndex } from "../../../../src/server/kv/index/history_index.ts";
 import { VersionTable } from "../../../../src/server/kv/mvcc/version_table.ts";
 import { WorkMeter } from "../../../../src/server/kv/mvcc/work_meter.ts";
-import { collect, streamOf, withDirectory, withStore } from "../support.ts";
+import { collect, streamOf, withStore } from "../support.ts";
+import { withDirectory } from "../../../harness/temporary_directory.ts";
 
 const key = (text: string) => new TextEncoder().encode(text);
 

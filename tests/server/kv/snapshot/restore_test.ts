@@ -9,7 +9,8 @@ import process from "node:process";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { KvStore, MEMBER, rangeRequest } from "../../../../src/server/kv/mod.ts";
-import { bytes, collect, put, streamOf, text, withDirectory, withStore } from "../support.ts";
+import { bytes, collect, put, streamOf, text, withStore } from "../support.ts";
+import { withDirectory } from "../../../harness/temporary_directory.ts";
 
 const everything = rangeRequest({ key: bytes("\0"), rangeEnd: bytes("\0") });
 const PROGRAM = fileURLToPath(new URL("./restore_process.ts", import.meta.url));

@@ -6,17 +6,8 @@ import { encodeCommand, KvStore, MEMBER, rangeRequest } from "../../../../src/se
 import { encodeSnapshot, SNAPSHOT_VERSION } from "../../../../src/server/kv/snapshot/codec.ts";
 import type { SnapshotChunks } from "../../../../src/node/mod.ts";
 import { fullTest } from "../../../harness/tiers.ts";
-import {
-  applyAll,
-  bytes,
-  collect,
-  put,
-  remove,
-  streamOf,
-  text,
-  withDirectory,
-  withStore,
-} from "../support.ts";
+import { applyAll, bytes, collect, put, remove, streamOf, text, withStore } from "../support.ts";
+import { withDirectory } from "../../../harness/temporary_directory.ts";
 
 const everything = rangeRequest({ key: bytes("\0"), rangeEnd: bytes("\0") });
 

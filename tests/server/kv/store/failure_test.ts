@@ -11,7 +11,8 @@ import {
 } from "../../../../src/server/kv/mod.ts";
 import { KvUsageError } from "../../../../src/server/kv/model/errors.ts";
 import { until } from "../../../harness/wait.ts";
-import { applyAll, bytes, put, text, withDirectory, withStore } from "../support.ts";
+import { applyAll, bytes, put, text, withStore } from "../support.ts";
+import { withDirectory } from "../../../harness/temporary_directory.ts";
 
 const ALL = { key: bytes("k"), rangeEnd: bytes("l") };
 

@@ -15,16 +15,8 @@ import {
   rangeRequest,
 } from "../../../../src/server/kv/mod.ts";
 import type { Clock } from "../../../../src/node/contract/clock.ts";
-import {
-  applyAll,
-  bytes,
-  collect,
-  put,
-  streamOf,
-  text,
-  withDirectory,
-  withStore,
-} from "../support.ts";
+import { applyAll, bytes, collect, put, streamOf, text, withStore } from "../support.ts";
+import { withDirectory } from "../../../harness/temporary_directory.ts";
 import { readAll } from "../../../../src/server/kv/mvcc/range_cursor.ts";
 
 const KEYS = 2_000;

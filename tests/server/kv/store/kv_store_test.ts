@@ -15,7 +15,8 @@ import {
   SortOrder,
   SortTarget,
 } from "../../../../src/server/kv/mod.ts";
-import { applyAll, bytes, put, remove, text, withDirectory, withStore } from "../support.ts";
+import { applyAll, bytes, put, remove, text, withStore } from "../support.ts";
+import { withDirectory } from "../../../harness/temporary_directory.ts";
 
 function get(store: KvStore, key: string, revision = 0): string | undefined {
   const { pairs } = store.as(MEMBER).range(rangeRequest({ key: bytes(key), revision }));

@@ -11,7 +11,8 @@ import {
 } from "../../../../src/server/kv/mod.ts";
 import { databaseError } from "../../../../src/server/kv/database/database.ts";
 import { SNAPSHOT_RECORD_BYTES_MAX } from "../../../../src/server/kv/snapshot/codec.ts";
-import { bytes, collect, streamOf, withDirectory, withStore } from "../support.ts";
+import { bytes, collect, streamOf, withStore } from "../support.ts";
+import { withDirectory } from "../../../harness/temporary_directory.ts";
 
 /** Length of the snapshot magic string, which precedes the first record's length. */
 const MAGIC_BYTES = 8;

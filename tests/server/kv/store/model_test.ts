@@ -11,7 +11,8 @@ import {
   rangeRequest,
 } from "../../../../src/server/kv/mod.ts";
 import { fullTest } from "../../../harness/tiers.ts";
-import { bytes, collect, Model, streamOf, withDirectory } from "../support.ts";
+import { bytes, collect, Model, streamOf } from "../support.ts";
+import { withDirectory } from "../../../harness/temporary_directory.ts";
 
 const keys = fc.constantFrom("a", "aa", "ab", "b", "ba", "c", "\0", "~");
 const rangeEnds = fc.constantFrom("", "", "\0", "aa", "b", "c", "~");

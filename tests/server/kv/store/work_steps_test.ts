@@ -27,7 +27,8 @@ import { readAll } from "../../../../src/server/kv/mvcc/range_cursor.ts";
 import { STEP_PAUSE_MS } from "../../../../src/server/kv/mvcc/work_meter.ts";
 import { type Clock, SYSTEM_CLOCK } from "../../../../src/node/contract/clock.ts";
 import { fullTest } from "../../../harness/tiers.ts";
-import { bytes, withDirectory, withStore } from "../support.ts";
+import { bytes, withStore } from "../support.ts";
+import { withDirectory } from "../../../harness/temporary_directory.ts";
 
 const STEP_BYTES = 32 * 1024;
 /** Work steps per workload. Counting only live rows would give one or two. */

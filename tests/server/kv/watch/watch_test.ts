@@ -20,17 +20,8 @@ import { EventReader } from "../../../../src/server/kv/mvcc/event_reader.ts";
 import { PAGE_FAN_OUT_MAX } from "../../../../src/server/kv/watch/dispatcher.ts";
 import { fullTest } from "../../../harness/tiers.ts";
 import { until } from "../../../harness/wait.ts";
-import {
-  applyAll,
-  bytes,
-  collect,
-  put,
-  remove,
-  streamOf,
-  text,
-  withDirectory,
-  withStore,
-} from "../support.ts";
+import { applyAll, bytes, collect, put, remove, streamOf, text, withStore } from "../support.ts";
+import { withDirectory } from "../../../harness/temporary_directory.ts";
 
 function watchRequest(key: string, options: Partial<WatchRequest> & { end?: string } = {}) {
   const { end = "", ...more } = options;
