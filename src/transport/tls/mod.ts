@@ -23,7 +23,7 @@ export {
   type AllowedNames,
   allowListRejection,
   sourceRejection,
-} from "../../server/pki/etcd_trust.ts";
+} from "./etcd_trust.ts";
 export { MemberNames, type NamedMember } from "./member_names.ts";
 export { protocolOptions, type TlsProtocol } from "./protocol.ts";
 export { certificateExpiryMs, EXPIRY_WARNING_DAYS, ExpiryMonitor } from "./expiry.ts";

@@ -15,7 +15,7 @@ import {
 } from "../../../src/transport/tls/mod.ts";
 import { LookupCache } from "../../../src/transport/grpc/resolver.ts";
 import { fullTest } from "../../harness/tiers.ts";
-import { ForeignCa, pem } from "../../transport/tls/foreign_pki.ts";
+import { ForeignCa, pem } from "./foreign_pki.ts";
 import { withDirectory } from "../../harness/temporary_directory.ts";
 
 const ca = new ForeignCa("cfssl");

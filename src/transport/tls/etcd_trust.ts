@@ -9,7 +9,7 @@ import {
   certificateDnsNames,
   certificateIsForHost,
   certificateNames,
-} from "../../transport/tls/node_name.ts";
+} from "./node_name.ts";
 
 /**
  * Allow lists for a certificate. An absent or empty list allows everything.
