@@ -1,11 +1,17 @@
 /**
- * Import rules for `src/`, enforced by `deno task check imports`. A module is a directory directly
- * below `src/`, including its subdirectories. Type-only and dynamic imports count. Cycles are
- * also forbidden in `scripts/` and `tests/harness/`. `src/api/` holds the package's entry points,
- * which may re-export from any file, and which no module may import.
+ * Import rules for `src/`, enforced by `deno task check imports`. A module is a directory listed in
+ * `MODULES`, including its subdirectories. Type-only and dynamic imports count. Cycles are also
+ * forbidden in `scripts/` and `tests/harness/`. `src/api/` and `src/server/api/` hold the entry
+ * points of the two packages. The library never imports `src/server/`, which imports the library
+ * only through its entry points.
  *
  * @module
  */
+
+import { posix } from "node:path";
+
+/** What the server may import of the library. */
+const LIBRARY = ["api", "../mod.ts"];
 
 /**
  * Modules, lowest layer first.
@@ -18,42 +24,11 @@ const MODULES = {
   raft: { imports: [], portable: true },
   proto: { imports: ["raft"], packages: ["protobufjs"], portable: true },
   base: { imports: ["raft", "proto"] },
-  wire: {
-    imports: ["raft", "proto"],
-    packages: ["protobufjs"],
-    portable: true,
-  },
-  storage: { imports: ["raft", "proto", "base", "wire"] },
-  tls: {
-    imports: ["raft", "base/error_message.ts", "base/option_names.ts"],
-    packages: ["asn1js", "pkijs", "ipaddr.js"],
-  },
-  grpc: {
-    imports: [
-      "raft",
-      "proto",
-      "base/churn_map.ts",
-      "base/free_bytes.ts",
-      "base/memory.ts",
-      "base/timers.ts",
-      "tls",
-    ],
-    packages: ["@grpc/grpc-js"],
-  },
-  transport: {
-    imports: [
-      "raft",
-      "proto",
-      "base/error_message.ts",
-      "base/free_bytes.ts",
-      "base/option_names.ts",
-      "base/timers.ts",
-      "wire",
-      "tls",
-      "grpc",
-    ],
-    packages: ["@grpc/grpc-js"],
-  },
+  "transport/wire": { imports: ["raft", "proto"], portable: true },
+  storage: { imports: ["raft", "proto", "base"] },
+  "transport/tls": { imports: ["raft", "base"], packages: ["asn1js"] },
+  "transport/net": { imports: ["raft", "base", "transport/tls"], packages: ["@grpc/grpc-js"] },
+  transport: { imports: ["raft", "proto", "base"], packages: ["@grpc/grpc-js"] },
   node: {
     imports: [
       "raft",
@@ -64,102 +39,61 @@ const MODULES = {
       "transport/address.ts",
     ],
   },
-  monitor: { imports: ["raft", "base", "tls", "node"] },
-  embed: {
+  "embed/monitor": { imports: ["raft", "base", "transport/tls", "node"] },
+  "embed/open": {
     imports: [
       "raft",
       "storage",
-      "tls",
       "transport",
       "node",
       "base/histogram.ts",
       "base/option_names.ts",
-      "monitor",
+      "embed/monitor",
     ],
     portable: true,
   },
-  testing: { imports: ["raft", "base/option_names.ts", "transport", "node", "embed"] },
-  sqlite: { imports: ["raft", "base", "node"] },
+  "embed/testing": { imports: ["raft", "base/option_names.ts", "transport", "node", "embed/open"] },
+  "embed/sqlite_machine": { imports: ["raft", "base", "node"] },
+  "embed/backup": {
+    imports: ["raft", "proto", "base", "storage", "node", "embed/sqlite_machine/verify.ts"],
+  },
   sim: {
-    imports: ["raft", "proto", "base/option_names.ts", "wire", "storage", "transport", "node"],
+    imports: ["raft", "proto", "base/option_names.ts", "storage", "transport", "node"],
     packages: ["tinyqueue"],
   },
-  kv: {
-    imports: ["raft", "proto", "base", "node/contract/state_machine.ts", "node/contract/clock.ts"],
-    packages: ["@flatten-js/interval-tree"],
-  },
-  backup: { imports: ["raft", "proto", "base", "storage", "node", "sqlite/verify.ts", "kv"] },
-  etcd: {
-    imports: [
-      "raft",
-      "proto",
-      "base",
-      "tls",
-      "grpc",
-      "transport/address.ts",
-      "node",
-      "kv",
-      "monitor",
-    ],
-    packages: ["@grpc/grpc-js", "jose", "lru-cache", "p-limit", "prom-client", "protobufjs"],
-  },
-  admin: {
-    imports: [
-      "raft",
-      "grpc",
-      "base/option_names.ts",
-      "tls",
-      "transport/address.ts",
-      "monitor",
-      "embed",
-      "etcd",
-    ],
-  },
-  server: {
-    imports: [
-      "raft",
-      "proto",
-      "base",
-      "storage",
-      "tls",
-      "transport",
-      "node",
-      "embed",
-      "kv",
-      "backup",
-      "etcd",
-      "monitor",
-    ],
-    packages: ["@opentelemetry/api"],
-  },
-  cli: {
-    imports: [
-      "raft",
-      "base",
-      "storage",
-      "tls",
-      "transport/address.ts",
-      "node/backup/errors.ts",
-      "node/contract/errors.ts",
-      "embed",
-      "kv",
-      "backup",
-      "etcd",
-      "server",
-      "monitor/disk_space.ts",
-      "monitor/warnings.ts",
-    ],
-    packages: ["@commander-js/extra-typings", "js-yaml"],
-  },
-  ui: {
+  "server/base": server([]),
+  "server/proto": server([]),
+  "server/pki": server([], ["asn1js", "pkijs", "ipaddr.js"]),
+  "server/client_port": server(["base"]),
+  "server/channel": server(["client_port/metadata.ts"], ["@grpc/grpc-js"]),
+  "server/kv": server(["base", "proto"], ["@flatten-js/interval-tree"]),
+  "server/backup": server(["proto", "kv"]),
+  "server/etcd": server(
+    ["base", "proto", "client_port", "channel", "kv"],
+    ["jose", "lru-cache", "p-limit", "prom-client", "protobufjs"],
+  ),
+  "server/admin": server(["client_port", "etcd"]),
+  "server/dashboard/ui": {
     imports: ["server/dashboard/member_reports.ts"],
     packages: ["diff", "preact"],
     portable: true,
   },
+  "server/dashboard": server(["base", "kv", "etcd"]),
+  "server/assembly": server(["pki", "kv", "backup", "etcd", "dashboard"], ["@opentelemetry/api"]),
+  "server/cli": server(
+    ["base", "pki", "kv", "backup", "etcd", "assembly"],
+    ["@commander-js/extra-typings", "js-yaml"],
+  ),
 };
+
+/** A module of the server, which may import the given ones of the server, and the library. */
+function server(imports, packages = []) {
+  return { imports: [...LIBRARY, ...imports.map((path) => `server/${path}`)], packages };
+}
 
 /** Entry points besides each module's `mod.ts`. A directory stands for all of its files. */
 const ENTRY_POINTS = [
+  "api",
   "raft/errors.ts",
   "raft/logger.ts",
   "raft/size.ts",
@@ -169,14 +103,8 @@ const ENTRY_POINTS = [
   "storage/log_image.ts",
   "storage/conformance/mod.ts",
   "storage/sqlite/mod.ts",
-  "tls/ca.ts",
-  "tls/read_file.ts",
-  "tls/node_name.ts",
-  "grpc/client/options.ts",
-  "grpc/server/budget.ts",
-  "grpc/server/listener.ts",
-  "grpc/client/mod.ts",
-  "grpc/status.ts",
+  "transport/tls/node_name.ts",
+  "transport/net",
   "transport/address.ts",
   "transport/contract.ts",
   "transport/processes.ts",
@@ -187,36 +115,46 @@ const ENTRY_POINTS = [
   "node/sessions/sequence_numbers.ts",
   "node/simulation.ts",
   "node/backup",
-  "sqlite/verify.ts",
   "node/contract/state_machine.ts",
-  "kv/model/mod.ts",
-  "kv/model/request_codec.ts",
-  "etcd/admin_server.ts",
-  "etcd/client/mod.ts",
-  "etcd/member/node_membership.ts",
-  "backup/save.ts",
-  "backup/verify.ts",
-  "monitor/disk_space.ts",
-  "monitor/warnings.ts",
-  "server/defaults.ts",
-  "server/errors.ts",
-  "server/initial_cluster.ts",
-  "server/options.ts",
-  "server/security.ts",
+  "embed/sqlite_machine/verify.ts",
+  "server/base",
+  "server/proto",
+  "server/pki",
+  "server/client_port/metadata.ts",
+  "server/kv/model/mod.ts",
+  "server/kv/model/request_codec.ts",
+  "server/etcd/admin_server.ts",
+  "server/etcd/client/mod.ts",
+  "server/etcd/member/node_membership.ts",
   "server/dashboard/member_reports.ts",
+  "server/dashboard/routes.ts",
+  "server/assembly/defaults.ts",
+  "server/assembly/initial_cluster.ts",
+  "server/assembly/security.ts",
 ];
 
+/** Directories of the packages' entry points, which may re-export from any file of their tree. */
+const APIS = ["api", "server/api"];
+
 const literal = (text) => text.replaceAll(".", "\\.");
-const inSource = (path) => `^src/${literal(path)}(/|$)`;
+const inSource = (path) => `^${literal(posix.join("src", path))}(/|$)`;
 const inPackage = (name) => `node_modules/${literal(name)}/`;
 const rule = (name, comment, from, to) => ({ name, comment, severity: "error", from, to });
 
 function moduleRules([name, { imports, packages = [], portable = false }]) {
-  const from = { path: inSource(name) };
+  const nested = Object.keys(MODULES).filter((other) => other.startsWith(`${name}/`));
+  const from = { path: inSource(name), ...nested.length > 0 && { pathNot: nested.map(inSource) } };
   return [
     rule(`${name}-imports`, `Allowed: ${[name, ...imports, ...packages].join(", ")}.`, from, {
       dependencyTypesNot: ["core"],
       pathNot: [...[name, ...imports].map(inSource), ...packages.map(inPackage)],
+    }),
+    rule("entry-point", "Import another module through its mod.ts.", {
+      path: "^src/",
+      pathNot: [name, ...APIS].map(inSource),
+    }, {
+      ...from,
+      pathNot: [...nested, `${name}/mod.ts`, ...ENTRY_POINTS].map(inSource),
     }),
     ...portable
       ? [
@@ -229,16 +167,15 @@ function moduleRules([name, { imports, packages = [], portable = false }]) {
 export default {
   forbidden: [
     ...Object.entries(MODULES).flatMap(moduleRules),
-    rule("entry-point", "Import another module through its mod.ts.", {
-      path: "^src/([^/]+)/",
-      pathNot: inSource("api"),
-    }, {
-      path: "^src/",
-      pathNot: ["^src/$1/", "^src/[^/]+/mod\\.ts$", ...ENTRY_POINTS.map(inSource)],
-    }),
+    rule("library-imports-server", "The library never imports the server.", {
+      path: LIBRARY.map(inSource),
+    }, { path: inSource("server") }),
+    rule("server-api-imports", "Import the library through its entry points.", {
+      path: inSource("server/api"),
+    }, { pathNot: ["server", ...LIBRARY].map(inSource) }),
     rule("unknown-module", "Add the module to MODULES.", {
       path: "^src/",
-      pathNot: ["api", ...Object.keys(MODULES)].map(inSource),
+      pathNot: [...APIS, ...Object.keys(MODULES)].map(inSource),
     }, {}),
     rule("no-cycles", "Imports must not form a cycle.", {}, { circular: true }),
   ],

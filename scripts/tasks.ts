@@ -46,7 +46,7 @@ export const TASKS: Readonly<Record<string, Task>> = {
       purity: [run("scripts/check/purity.ts")],
       imports: [run(
         "node_modules/dependency-cruiser/bin/dependency-cruiser.mjs",
-        ...["--output-type", "err-long", "src", "scripts", "tests/harness"],
+        ...["--output-type", "err-long", "mod.ts", "src", "scripts", "tests/harness"],
       )],
     },
   },

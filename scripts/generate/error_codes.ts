@@ -31,12 +31,17 @@ const CODE = /^[A-Z][A-Z0-9]*(_[A-Z0-9]+)*$/;
 export function errorCodes(): ErrorCode[] {
   const found = sourceFiles("src").flatMap((path) => {
     const file = ts.createSourceFile(path, readSource(path), ts.ScriptTarget.ES2024, true);
-    return codesIn(file).map((entry) => ({ ...entry, module: path.split("/")[1] }));
+    return codesIn(file).map((entry) => ({ ...entry, module: moduleOf(path) }));
   });
   const unique = new Map(
     found.map((entry) => [`${entry.module} ${entry.code} ${entry.owner}`, entry]),
   );
   return [...unique.entries()].sort(([a], [b]) => a < b ? -1 : 1).map(([, entry]) => entry);
+}
+
+/** Returns a file's directory under `src/`, with a second level where the first only groups. */
+function moduleOf(path: string): string {
+  return /^src\/((?:embed\/|server\/)?[^/]+)/.exec(path)![1];
 }
 
 function codesIn(file: ts.SourceFile): Omit<ErrorCode, "module">[] {

@@ -1,6 +1,6 @@
 /**
- * Generates `src/proto/generated/` from `proto/`: descriptors, TypeScript types, codecs and
- * method tables.
+ * Generates `src/proto/generated/` and `src/server/proto/generated/` from `proto/`: descriptors,
+ * TypeScript types, codecs and method tables.
  *
  * @module
  */
@@ -72,6 +72,12 @@ const TYPE_NAMES: Readonly<Record<string, string>> = {
 /** Files of the etcd bundle, which embedders do not load. All others form the raft bundle. */
 const ETCD_FILES = /^(etcd[\\/]|sessions\.|health\.|diagnostics\.)/;
 
+/** The generated files, and the specifier from which each imports the codec runtime. */
+const BUNDLES = [
+  { isEtcd: false, path: "src/proto/generated/raft.ts", runtime: "../codec.ts" },
+  { isEtcd: true, path: "src/server/proto/generated/etcd.ts", runtime: "../../../proto/codec.ts" },
+];
+
 /** Scalar types that `src/proto` supports. */
 const SCALARS: Readonly<Record<string, string>> = {
   bool: "boolean",
@@ -91,8 +97,8 @@ export function generateProto(): Map<string, string> {
     .filter((file) => file.endsWith(".proto")).sort();
   const unusedRules = new Set(Object.keys(FIELD_RULES));
   const generated = new Map<string, string>();
-  for (const name of ["raft", "etcd"]) {
-    const paths = files.filter((file) => ETCD_FILES.test(file) === (name === "etcd"))
+  for (const { isEtcd, path, runtime } of BUNDLES) {
+    const paths = files.filter((file) => ETCD_FILES.test(file) === isEtcd)
       .map((file) => join(directory, file));
     const root = new protobuf.Root().loadSync(paths, {
       keepCase: true,
@@ -100,7 +106,7 @@ export function generateProto(): Map<string, string> {
     });
     root.resolveAll();
     for (const rule of unusedRules) if (root.lookup(`.${rule}`)) unusedRules.delete(rule);
-    generated.set(`src/proto/generated/${name}.ts`, bundleSource(definitions(root)));
+    generated.set(path, bundleSource(definitions(root), runtime));
   }
   if (unusedRules.size > 0) throw new Error(`Unknown fields in FIELD_RULES: ${[...unusedRules]}`);
   return generated;
@@ -114,7 +120,7 @@ function definitions(space: protobuf.Namespace): Definition[] {
   );
 }
 
-function bundleSource(all: Definition[]): string {
+function bundleSource(all: Definition[], runtime: string): string {
   const services = all.filter((definition) => definition instanceof protobuf.Service);
   const descriptors = all.filter((definition) => !(definition instanceof protobuf.Service)).map(
     (definition) => {
@@ -136,7 +142,7 @@ function bundleSource(all: Definition[]): string {
     " */",
     "// deno-lint-ignore-file",
     "",
-    `import { bundle, type Codec, ${lazy}type Method } from "../codec.ts";`,
+    `import { bundle, type Codec, ${lazy}type Method } from "${runtime}";`,
     "",
     "const codec = /* @__PURE__ */ bundle(() => ({",
     ...descriptors,

@@ -1,6 +1,6 @@
 /**
  * Backup, restore, offline verification and recovery from lost quorum, for any state machine.
- * The key-value store can also be imported from and exported to etcd snapshots.
+ * For the key-value store, see `flaredb/backup`.
  *
  * @example Save a backup and restore it
  * ```ts
@@ -22,7 +22,6 @@
  */
 
 export {
-  exportEtcdSnapshot,
   inspectSurvivor,
   recoverCluster,
   recoverRegions,
@@ -34,12 +33,8 @@ export { BackupError } from "../node/mod.ts";
 
 export type {
   BackupClient,
-  BumpOptions,
   DataDirectoryOptions,
   DataDirectoryReport,
-  ExportedSnapshot,
-  ImportOptions,
-  ImportProgress,
   RecoverRegionsOptions,
   RestoredBackup,
   RestoreOptions,
@@ -47,7 +42,6 @@ export type {
   Survivor,
 } from "../embed/backup/mod.ts";
 export type { BackupOptions, MachineDescriptor, RequestOptions } from "../node/mod.ts";
-export type { AlarmMember } from "../server/proto/generated/etcd.ts";
 export type { MemberRecord, PeerId, RaftError, Versions } from "../raft/mod.ts";
 export type { NodeIdentity } from "../storage/mod.ts";
 export type { StorageReport } from "../storage/sqlite/mod.ts";

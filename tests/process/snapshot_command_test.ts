@@ -7,7 +7,7 @@ import { join } from "node:path";
 import process from "node:process";
 import { test } from "node:test";
 import { reservePorts } from "../harness/reserved_ports.ts";
-import { restoreBackup } from "../../src/embed/backup/mod.ts";
+import { restoreBackup } from "../../src/server/backup/mod.ts";
 import { runCommandLine } from "../../src/server/cli/command_line.ts";
 import { type RunningServer, startEtcd } from "../../src/server/assembly/mod.ts";
 import type { ServerMember } from "../../src/server/assembly/options.ts";

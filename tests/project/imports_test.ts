@@ -16,7 +16,7 @@ async function violationsIn(baseDir: string, paths = ["src"]) {
 }
 
 fullTest("the sources follow the import rules", async () => {
-  assert.deepEqual(await violationsIn(PROJECT_ROOT, ["src", "scripts", "tests/harness"]), []);
+  assert.deepEqual(await violationsIn(PROJECT_ROOT, ["mod.ts", "src", "scripts", "tests/harness"]), []);
 });
 
 /** Path, contents, and the rule that the file violates, if any. */
@@ -26,16 +26,22 @@ const FILES: readonly (readonly [string, string, string?])[] = [
   ["src/raft/mod.ts", ""],
   ["src/raft/log/mod.ts", ""],
   ["src/node/mod.ts", ""],
-  ["src/etcd/auth/valid.ts", `import "jose"; import "node:fs"; import "../../raft/mod.ts";`],
+  ["src/api/raft.ts", `export * from "../raft/log/mod.ts";`],
+  ["src/server/kv/mod.ts", ""],
+  ["src/server/etcd/auth/valid.ts", `import "jose"; import "node:fs"; import "../../../api/raft.ts";`],
+  ["src/server/kv/library.ts", `import "../../raft/mod.ts";`, "server/kv-imports"],
+  ["src/server/api/library.ts", `export * from "../../raft/mod.ts";`, "server-api-imports"],
+  ["src/embed/backup/store.ts", `import "../../server/kv/mod.ts";`, "embed/backup-imports"],
+  ["src/api/store.ts", `export * from "../server/kv/mod.ts";`, "library-imports-server"],
   ["src/storage/upward.ts", `import type { Node } from "../node/mod.ts";`, "storage-imports"],
-  ["src/wire/internal.ts", `export { x } from "../raft/log/mod.ts";`, "entry-point"],
+  ["src/transport/wire/internal.ts", `export { x } from "../../raft/log/mod.ts";`, "entry-point"],
   ["src/raft/builtin.ts", `await import("node:fs");`, "raft-builtins"],
   ["src/raft/package.ts", `import "jose";`, "raft-imports"],
   ["src/raft/unresolved.ts", `import "missing";`, "raft-imports"],
   ["src/node/outside.ts", `import "../../scripts/tool.ts";`, "node-imports"],
   ["src/other/mod.ts", `import "../raft/mod.ts";`, "unknown-module"],
-  ["src/kv/a.ts", `import type { B } from "./deep/b.ts";`, "no-cycles"],
-  ["src/kv/deep/b.ts", `export * from "../a.ts";`],
+  ["src/server/kv/a.ts", `import type { B } from "./deep/b.ts";`, "no-cycles"],
+  ["src/server/kv/deep/b.ts", `export * from "../a.ts";`],
 ];
 
 fullTest("the import rules report every violation and no valid import", async () => {

@@ -8,7 +8,6 @@
  * @module
  */
 
-import { checkOptionNames, type OptionNames } from "../../base/option_names.ts";
 import {
   ConfigError,
   type ConfState,
@@ -19,7 +18,6 @@ import {
 import type { NodeIdentity } from "../../storage/mod.ts";
 import type { RegionReport } from "../../storage/sqlite/mod.ts";
 import { BackupError } from "../../node/backup/errors.ts";
-import { bumpCommand, type BumpOptions } from "../../server/backup/revision_bump.ts";
 import { copyAsSingleMember } from "./single_member.ts";
 import { type DataDirectoryReport, verifyDataDirectory } from "./verify.ts";
 
@@ -46,7 +44,12 @@ export interface Survivor {
  * @throws StorageError if the directory contains no node data.
  */
 export function inspectSurvivor(directory: string, scratchDirectory?: string): Survivor {
-  const { identity, regions, machine, notes } = verifySurvivor(directory, scratchDirectory);
+  return survivorOf(directory, verifyDataDirectory(directory, { scratchDirectory }));
+}
+
+/** Like {@linkcode inspectSurvivor}, for a directory whose verification gave `report`. */
+export function survivorOf(directory: string, report: DataDirectoryReport): Survivor {
+  const { identity, regions, machine, notes } = requireValid(directory, report);
   if (machine?.format === "multi-region" || regions.length > 1) {
     throw new BackupError(
       "SURVIVOR_UNUSABLE",
@@ -61,12 +64,15 @@ export function inspectSurvivor(directory: string, scratchDirectory?: string): S
       `${directory} has an empty Raft log: use the directory of another member`,
     );
   }
-  return { directory, identity, region, format: machine?.format ?? "kv", notes };
+  return { directory, identity, region, format: machine?.format ?? "unknown", notes };
 }
 
 /** Verifies a data directory, and throws `SURVIVOR_UNUSABLE` if it is locked or corrupted. */
 export function verifySurvivor(directory: string, scratchDirectory?: string): DataDirectoryReport {
-  const report = verifyDataDirectory(directory, { scratchDirectory });
+  return requireValid(directory, verifyDataDirectory(directory, { scratchDirectory }));
+}
+
+function requireValid(directory: string, report: DataDirectoryReport): DataDirectoryReport {
   if (report.valid) return report;
   const [problem] = report.problems;
   throw new BackupError(
@@ -99,8 +105,6 @@ export function checkRecovery(survivors: readonly Survivor[]): void {
   requireMostUpToDate(survivors);
 }
 
-const OPTION_NAMES: OptionNames<BumpOptions> = { bumpRevision: true };
-
 /**
  * Creates a single-member cluster in the new directory `data` from the first survivor, whose own
  * directory is not modified. **Acknowledged writes that it never received are lost.** Old members
@@ -108,17 +112,19 @@ const OPTION_NAMES: OptionNames<BumpOptions> = { bumpRevision: true };
  * of a durable state machine.
  *
  * @throws BackupError `DATA_EXISTS`, or any error of {@linkcode checkRecovery}.
- * @throws ConfigError if `bumpRevision` is invalid.
  */
-export async function recoverCluster(
+export async function recoverCluster(survivors: readonly Survivor[], data: string): Promise<void> {
+  await recoverWith(survivors, data, undefined);
+}
+
+/** Like {@linkcode recoverCluster}, and appends `command` to the recovered log. */
+export async function recoverWith(
   survivors: readonly Survivor[],
   data: string,
-  options: BumpOptions = {},
+  command: Uint8Array | undefined,
 ): Promise<void> {
-  checkOptionNames(options, OPTION_NAMES);
   checkRecovery(survivors);
-  const [{ directory, identity, region, format }] = survivors;
-  const command = bumpCommand(options, format);
+  const [{ directory, identity, region }] = survivors;
   await copyAsSingleMember(directory, data, identity, region.regionId, command);
 }
 

@@ -1,41 +1,34 @@
 /**
- * Restores a backup or an etcd snapshot into the data directory of a member.
+ * Restores a backup into the data directory of a member.
  *
  * @module
  */
 
 import { checkOptionNames, type OptionNames } from "../../base/option_names.ts";
-import { type Alarm, KV_FILE } from "../../server/kv/mod.ts";
 import { openBackup } from "../../node/backup/format.ts";
 import { type Seed, seedStorage } from "../../node/backup/seed.ts";
-import { INITIAL_INDEX, isName } from "../../node/mod.ts";
+import { INITIAL_INDEX, isName, type MachineDescriptor } from "../../node/mod.ts";
 import { ConfigError, type MemberRecord } from "../../raft/mod.ts";
 import { SqliteNodeStorage } from "../../storage/sqlite/mod.ts";
-import {
-  type ImportOptions,
-  importSnapshot,
-  isEtcdSnapshot,
-} from "../../server/backup/etcd_snapshot/import.ts";
 import { originOf, readReplay } from "./replay.ts";
-import { bumpCommand, type BumpOptions } from "../../server/backup/revision_bump.ts";
 import { createDataDirectory } from "./staging.ts";
 
 /**
- * Log index assigned to an imported store. It is above the index of an empty cluster, so that
+ * Log index assigned to imported state. It is above the index of an empty cluster, so that
  * members added later receive a snapshot.
  */
 const IMPORT_INDEX = INITIAL_INDEX + 1;
 
 /** Options for {@linkcode restoreBackup}. */
-export interface RestoreOptions extends BumpOptions, ImportOptions {
-  /** A backup from `saveBackup` or `Node.backup`, or a snapshot of etcd 3.4 to 3.7. */
+export interface RestoreOptions {
+  /** A backup from `saveBackup` or `Node.backup`. */
   readonly file: string;
   /** Data directory to create. Must not contain node data. */
   readonly data: string;
   /** Name or node ID of the member that will use the directory: the `id` of `open`. */
   readonly id: number | string;
   /**
-   * Cluster name. Required for an etcd snapshot.
+   * Cluster name.
    *
    * @default the name in the backup
    */
@@ -66,6 +59,8 @@ export interface RestoreOptions extends BumpOptions, ImportOptions {
   readonly toIndex?: number | undefined;
   /** Replays the commands up to and including this time, in Unix milliseconds, instead. */
   readonly toTimeMs?: number | undefined;
+  /** Cancels the restore, which then rejects with the signal's reason. */
+  readonly signal?: AbortSignal;
 }
 
 /** Result of {@linkcode restoreBackup}. */
@@ -76,11 +71,22 @@ export interface RestoredBackup {
   readonly index: number;
   /** Format of the state machine: `"kv"` for the key-value store. */
   readonly format: string;
-  /** Alarms imported from an etcd snapshot. They block writes until they are disarmed. */
-  readonly alarms: readonly Alarm[];
 }
 
-const OPTION_NAMES: OptionNames<RestoreOptions> = {
+/** What a state machine adds to a restore. */
+export interface RestoreHooks {
+  /** Converts a file that is not a backup into the state machine's files. */
+  readonly importer?: {
+    readonly machine: MachineDescriptor;
+    /** Writes the state as of log index `index`, and returns the file's SHA-256 in hexadecimal. */
+    write(directory: string, index: number): Promise<string>;
+  };
+  /** Returns a command to append to the restored log, and a phrase that identifies it. */
+  firstCommand?(format: string): { data: Uint8Array; description: string } | undefined;
+}
+
+/** Option names of {@linkcode restoreBackup}. */
+export const RESTORE_OPTIONS: OptionNames<RestoreOptions> = {
   file: true,
   data: true,
   id: true,
@@ -90,55 +96,57 @@ const OPTION_NAMES: OptionNames<RestoreOptions> = {
   replayFrom: true,
   toIndex: true,
   toTimeMs: true,
-  bumpRevision: true,
-  skipHashCheck: true,
-  onProgress: true,
   signal: true,
 };
 
 /**
- * Creates the data directory of one member. Call it for every voter with the same file, voters,
- * replay target and revision bump. The cluster keeps its name, but gets a new identity, so old
+ * Creates the data directory of one member. Call it for every voter with the same file, voters
+ * and replay target. The cluster keeps its name, but gets a new identity, so old
  * members cannot connect to it. Membership is reset, removed names stay barred, and client sessions
  * expire. A failed restore leaves nothing behind.
  *
- * A backup is loaded into its state machine when the node first starts. An etcd snapshot is
- * converted immediately, in constant memory apart from its leases, users and roles. It keeps its
- * revisions, history, compacted revision, leases, alarms, users, roles and passwords.
+ * A backup is loaded into its state machine when the node first starts.
  *
- * @throws ConfigError if `voters`, `cluster`, the replay target or `bumpRevision` is invalid.
+ * @throws ConfigError if `voters`, `cluster` or the replay target is invalid.
  * @throws BackupError `DATA_EXISTS` if the directory already contains data.
  * @throws BackupError `BACKUP` if the file is truncated or corrupted.
  * @throws BackupError `LOG_UNUSABLE` if the log does not lead from the backup to the target.
  * @throws StorageError if `replayFrom` has no readable storage, or its node is running.
  */
 export async function restoreBackup(options: RestoreOptions): Promise<RestoredBackup> {
-  checkOptionNames(options, OPTION_NAMES);
-  const { file, bumpRevision, signal } = options;
+  checkOptionNames(options, RESTORE_OPTIONS);
+  return await restoreWith(options, {});
+}
+
+/** Like {@linkcode restoreBackup}, with the hooks of a state machine. */
+export async function restoreWith(
+  options: RestoreOptions,
+  { importer, firstCommand }: RestoreHooks,
+): Promise<RestoredBackup> {
+  const { file, signal } = options;
   signal?.throwIfAborted();
   const { nodeId, voters, members } = membershipOf(options);
-  const backup = await isEtcdSnapshot(file) ? undefined : await openBackup(file, signal);
+  const backup = importer === undefined ? await openBackup(file, signal) : undefined;
   const clusterId = options.cluster ?? backup?.clusterId;
   if (clusterId === undefined) throw new ConfigError("cluster is required for an etcd snapshot");
   const replay = readReplay(backup, options);
-  const format = backup?.format ?? "kv";
-  const command = bumpCommand(options, format);
+  const machine = importer?.machine ?? { format: backup!.format };
+  const { format } = machine;
+  const command = firstCommand?.(format);
   return await createDataDirectory(options.data, async (directory) => {
-    const { sha256, alarms } = backup === undefined
-      ? await importSnapshot(file, directory, IMPORT_INDEX, options)
-      : { sha256: backup.sha256, alarms: [] };
+    const sha256 = await importer?.write(directory, IMPORT_INDEX) ?? backup!.sha256;
     // Members that were restored differently, or with different quorums, reject each other.
     const origin = originOf({ sha256 }) + (replay?.origin ?? "") +
-      (command ? ` with revision bump ${bumpRevision}` : "") +
+      (command ? ` with ${command.description}` : "") +
       ` for ${voters.map((id, at) => isName(options.id) ? members![at].name : id).join(", ")}`;
     const seed: Seed = {
       ...backup ?? { regionId: 1, index: IMPORT_INDEX, hasSessions: false },
       ...replay,
-      machine: backup === undefined ? { format, path: KV_FILE } : { format },
+      machine,
       origin,
       voters,
       members,
-      command,
+      command: command?.data,
     };
     const identity = { cluster: clusterId, id: nodeId };
     const storage = await SqliteNodeStorage.open({
@@ -148,7 +156,7 @@ export async function restoreBackup(options: RestoreOptions): Promise<RestoredBa
     try {
       const index = await seedStorage(storage, seed);
       signal?.throwIfAborted();
-      return { clusterId, index, format, alarms };
+      return { clusterId, index, format };
     } finally {
       await storage.close();
     }

@@ -9,7 +9,6 @@ import { existsSync } from "node:fs";
 import { isAbsolute, join } from "node:path";
 import { checkOptionNames, type OptionNames } from "../../base/option_names.ts";
 import { errorMessage } from "../../base/error_message.ts";
-import { KV_FILE, type StoreReport, verifyStore } from "../../server/kv/mod.ts";
 import {
   checkStoredSnapshot,
   INITIAL_INDEX,
@@ -18,27 +17,20 @@ import {
   recordedMachine,
 } from "../../node/mod.ts";
 import { verifyDatabase } from "../sqlite_machine/verify.ts";
-import { StorageError } from "../../storage/mod.ts";
 import {
-  checkWal,
   type RegionReport,
   type StorageReport,
   type VerifyOptions,
   verifyStorage,
   withReadOnlyConnection,
-  withReadOnlyPath,
 } from "../../storage/sqlite/mod.ts";
 
-/**
- * Verification result for the key-value store (`kv.db`).
- * @ignore
- */
-export interface VerifiedStore extends StoreReport {
-  /**
-   * Location of corruption in the store's WAL, if any. Not counted as a problem: the discarded
-   * writes are replayed from the Raft log.
-   */
-  readonly walCorruption: string | undefined;
+/** Verifies a durable state machine whose format the library does not know. */
+export interface MachineVerifier {
+  /** The state machine. It is also assumed if the bootstrap record is missing or unreadable. */
+  readonly machine: MachineDescriptor;
+  /** Reports each problem in `file`, and returns the applied index. */
+  verify(file: string, report: (problem: string) => void): number | undefined;
 }
 
 /** Options for {@linkcode verifyDataDirectory}. */
@@ -61,8 +53,6 @@ export interface DataDirectoryOptions {
 export interface DataDirectoryReport extends StorageReport {
   /** The state machine that the node last ran; undefined if it is unknown or skipped. */
   readonly machine: MachineDescriptor | undefined;
-  /** Result for the key-value store; undefined if it is missing, unreadable or skipped. */
-  readonly store: VerifiedStore | undefined;
   /** Findings that do not prevent a start, and state that could not be verified. */
   readonly notes: readonly string[];
 }
@@ -79,13 +69,22 @@ export function verifyDataDirectory(
   directory: string,
   options: DataDirectoryOptions = {},
 ): DataDirectoryReport {
+  return verifyWith(directory, options);
+}
+
+/** Like {@linkcode verifyDataDirectory}, with the verifier of another format. */
+export function verifyWith(
+  directory: string,
+  options: DataDirectoryOptions,
+  verifier?: MachineVerifier,
+): DataDirectoryReport {
   checkOptionNames(options, OPTION_NAMES);
-  const check = new MachineCheck(directory, options);
+  const check = new MachineCheck(directory, options, verifier);
   const report = verifyStorage(check.storageOptions());
   const all = [...report.regions.flatMap(divergenceNotes), ...check.notes];
   const notes = all.slice(0, NOTES_MAX);
   if (all.length > NOTES_MAX) notes.push(`${all.length - NOTES_MAX} more notes omitted`);
-  return { ...report, machine: check.machine, store: check.store, notes };
+  return { ...report, machine: check.machine, notes };
 }
 
 /** Describes the replica's own finding, which a recovery from it would discard. */
@@ -98,12 +97,9 @@ function divergenceNotes({ regionId, peerId, members }: RegionReport): string[] 
 }
 
 /** Returns the options that make `dumpStorage` check the state machine too. */
-export function storageChecks(directory: string, options: DataDirectoryOptions): VerifyOptions {
-  return new MachineCheck(directory, options).storageOptions();
+export function storageChecks(directory: string, options: DataDirectoryOptions, verifier?: MachineVerifier): VerifyOptions {
+  return new MachineCheck(directory, options, verifier).storageOptions();
 }
-
-/** The state machine assumed if the bootstrap record is missing or unreadable. */
-const KEY_VALUE_STORE: MachineDescriptor = { format: "kv", path: KV_FILE };
 
 /** Maximum number of notes in a report. */
 const NOTES_MAX = 20;
@@ -113,15 +109,16 @@ type LogBounds = Pick<RegionReport, "firstIndex" | "lastIndex" | "lastTerm">;
 /** Verifies the state machines that a directory's bootstrap record or replicas describe. */
 class MachineCheck {
   machine: MachineDescriptor | undefined;
-  store: VerifiedStore | undefined;
   readonly notes = new Set<string>();
   readonly #problems: string[] = [];
   readonly #directory: string;
   readonly #options: DataDirectoryOptions;
+  readonly #verifier: MachineVerifier | undefined;
 
-  constructor(directory: string, options: DataDirectoryOptions) {
+  constructor(directory: string, options: DataDirectoryOptions, verifier?: MachineVerifier) {
     this.#directory = directory;
     this.#options = options;
+    this.#verifier = verifier;
   }
 
   storageOptions(): VerifyOptions {
@@ -130,7 +127,7 @@ class MachineCheck {
     if (logOnly) return { directory, scratchDirectory };
     let durable: { index: number | undefined } | undefined;
     const durableIndex = () =>
-      (durable ??= { index: this.#verifyDurable(this.machine ?? KEY_VALUE_STORE) }).index;
+      (durable ??= { index: this.#verifyDurable(this.machine ?? this.#verifier?.machine) }).index;
     const inMemory = new Set<number>();
     return {
       directory,
@@ -147,7 +144,7 @@ class MachineCheck {
           inMemory.add(regionId);
           return this.#verifyMemory(regionId, log);
         }
-        return isMultiRegion ? this.#verifyDurable(machine!) : durableIndex();
+        return isMultiRegion ? this.#verifyDurable(machine) : durableIndex();
       },
       hasReceivedSnapshot: (regionId, index, term) =>
         !inMemory.has(regionId) &&
@@ -176,7 +173,9 @@ class MachineCheck {
   }
 
   /** Returns a durable state machine's applied index: 0 if it has no data, undefined if unknown. */
-  #verifyDurable({ format, path }: MachineDescriptor): number | undefined {
+  #verifyDurable(machine: MachineDescriptor | undefined): number | undefined {
+    if (machine === undefined) return 0;
+    const { format, path } = machine;
     if (format === "memory" || format === "multi-region") return undefined;
     if (path !== undefined && isAbsolute(path)) {
       this.notes.add(
@@ -186,7 +185,8 @@ class MachineCheck {
     }
     const file = path === undefined ? undefined : join(this.#directory, path);
     if (file !== undefined && !existsSync(file)) return 0;
-    if (format !== "kv" && format !== "sqlite") {
+    const verifier = this.#verifier?.machine.format === format ? this.#verifier : undefined;
+    if (verifier === undefined && format !== "sqlite") {
       this.notes.add(`Only the log was verified: the state machine has format "${format}"`);
       return undefined;
     }
@@ -195,32 +195,11 @@ class MachineCheck {
     const report = (found: string): void => void this.#problems.push(`in ${file}, ${found}`);
     const { scratchDirectory } = this.#options;
     try {
-      if (format === "sqlite") {
-        return withReadOnlyConnection(file, (db) => verifyDatabase(db, report), scratchDirectory);
-      }
-      this.store = {
-        ...withReadOnlyPath(file, (location) => verifyStore(location, report), scratchDirectory),
-        walCorruption: walCorruption(file),
-      };
-      return this.store.appliedIndex;
+      if (verifier !== undefined) return verifier.verify(file, report);
+      return withReadOnlyConnection(file, (db) => verifyDatabase(db, report), scratchDirectory);
     } catch (error) {
       report(errorMessage(error));
       return undefined;
     }
-  }
-}
-
-/**
- * Describes corruption in the WAL of the store at `path`, if any. Store commits are not synced
- * individually, so power loss can also cause such corruption.
- */
-export function walCorruption(path: string): string | undefined {
-  try {
-    checkWal(path);
-    return undefined;
-  } catch (error) {
-    if (!(error instanceof StorageError && error.code === "STORAGE_CORRUPT")) throw error;
-    const location = /^.*? \(offset \d+/.exec(error.message)?.[0];
-    return location === undefined ? error.message : `${location})`;
   }
 }

@@ -36,7 +36,7 @@ import { type ResolvedOptions, resolveOptions, type ServerOptions } from "./opti
 import { PeerProbe } from "./peer_probe.ts";
 import { describeListeners, describeTrust, unprotectedListeners } from "./security.ts";
 import { requireRestored } from "../../node/backup/data_directory.ts";
-import { walCorruption } from "../../embed/backup/verify.ts";
+import { walCorruption } from "../backup/mod.ts";
 
 /** Maximum bytes added to a client request when it is encoded as a Raft command. */
 const COMMAND_OVERHEAD_BYTES = 4096;

@@ -11,7 +11,7 @@ import process from "node:process";
 // Node spends half of a start from source on stripping types and compiling. The cache stays beside
 // the code: in its default location, the shared temporary directory, another user could plant code.
 const { dirname } = import.meta;
-if (dirname) module.enableCompileCache?.(`${dirname}/../../node_modules/.cache/flaredb`);
+if (dirname) module.enableCompileCache?.(`${dirname}/../../../node_modules/.cache/flaredb`);
 
 if (process.argv[2] === "start") (await import("./start/runtime_size.ts")).sizeRuntime();
 

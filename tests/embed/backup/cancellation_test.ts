@@ -3,7 +3,8 @@
 import assert from "node:assert/strict";
 import { existsSync, mkdirSync, readdirSync } from "node:fs";
 import { test } from "node:test";
-import { exportEtcdSnapshot, restoreBackup, saveBackup } from "../../../src/embed/backup/mod.ts";
+import { saveBackup } from "../../../src/embed/backup/mod.ts";
+import { exportEtcdSnapshot, restoreBackup } from "../../../src/server/backup/mod.ts";
 import { withServer } from "../../server/etcd/support.ts";
 import { until } from "../../harness/wait.ts";
 import { ManualCluster, settle } from "../../harness/manual_cluster.ts";

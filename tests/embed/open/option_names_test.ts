@@ -3,6 +3,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import * as backup from "../../../src/embed/backup/mod.ts";
+import * as store from "../../../src/server/backup/mod.ts";
 import { open, openMultiRegion } from "../../../src/embed/open/mod.ts";
 import { EtcdClient } from "../../../src/server/etcd/client/mod.ts";
 import { json, Node, RequestError } from "../../../src/node/mod.ts";
@@ -93,8 +94,8 @@ test("the in-memory parts, backups and the simulator reject unknown options", as
     () => new CertificateFiles({ certificate: "", privateKey: "", ...wrong }),
     () => backup.restoreBackup({ ...IDENTITY, file: "", data: "", voters: [1], ...wrong }),
     () => backup.saveBackup({ async *backup() {} }, "", wrong),
-    () => backup.exportEtcdSnapshot("", "", wrong),
-    () => backup.recoverCluster([], "", wrong),
+    () => store.exportEtcdSnapshot("", "", wrong),
+    () => store.recoverCluster([], "", wrong),
     () => backup.verifyDataDirectory("", wrong),
     () => simulate({ seed: 1, ...wrong }),
     () => simulate({ seed: 1, faults: wrong }),

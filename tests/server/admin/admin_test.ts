@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { CertificateFiles } from "../../../mod.ts";
 import { adminPort } from "../../../src/server/admin/mod.ts";
-import { restoreBackup } from "../../../src/embed/backup/mod.ts";
+import { restoreBackup } from "../../../src/server/backup/mod.ts";
 import { fullTest } from "../../harness/tiers.ts";
 import { until } from "../../harness/wait.ts";
 import { createCertificates, flaredb, LONG, withNodes } from "../../embed/open/support.ts";

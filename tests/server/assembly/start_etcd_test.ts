@@ -3,13 +3,8 @@ import assert from "node:assert/strict";
 import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import {
-  exportEtcdSnapshot,
-  inspectSurvivor,
-  recoverCluster,
-  restoreBackup,
-  saveBackup,
-} from "../../../src/embed/backup/mod.ts";
+import { saveBackup } from "../../../src/embed/backup/mod.ts";
+import { exportEtcdSnapshot, inspectSurvivor, recoverCluster, restoreBackup } from "../../../src/server/backup/mod.ts";
 import { runCommandLine } from "../../../src/server/cli/mod.ts";
 import { EtcdClient } from "../../../src/server/etcd/mod.ts";
 import { encodeCommand, KvStore, putRequest } from "../../../src/server/kv/mod.ts";

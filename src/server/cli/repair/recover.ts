@@ -6,13 +6,8 @@
 
 import { resolve } from "node:path";
 import type { Command } from "@commander-js/extra-typings";
-import {
-  checkRecovery,
-  inspectSurvivor,
-  recoverCluster,
-  recoverRegions,
-  type Survivor,
-} from "../../../embed/backup/mod.ts";
+import { checkRecovery, recoverRegions, type Survivor } from "../../../embed/backup/mod.ts";
+import { inspectSurvivor, recoverCluster } from "../../backup/mod.ts";
 import { examples, nonEmpty } from "../common/command.ts";
 import { CommandFailedError, failureOf, UsageError } from "../common/errors.ts";
 import { boundedTable, table } from "../common/format.ts";

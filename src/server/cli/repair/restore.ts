@@ -6,7 +6,7 @@
 
 import { resolve } from "node:path";
 import { type Command, InvalidArgumentError, Option } from "@commander-js/extra-typings";
-import type { ImportProgress, RestoreOptions } from "../../../embed/backup/mod.ts";
+import type { ImportProgress, StoreRestoreOptions } from "../../backup/mod.ts";
 import { AlarmType } from "../../kv/model/mod.ts";
 import { ConfigError } from "../../../raft/mod.ts";
 import {
@@ -98,7 +98,7 @@ async function restore(flags: RestoreFlags, file: string, terminal: Terminal): P
   const data = resolve(flags.dataDir ?? `${flags.name ?? DEFAULT_NAME}.etcd`);
   const bumpRevision = bumpOf(flags);
   // Imported on demand, so that `snapshot save` does not load the storage engine.
-  const { openBackup, restoreBackup } = await import("../../../embed/backup/mod.ts");
+  const { openBackup, restoreBackup } = await import("../../backup/mod.ts");
   // `restoreBackup` handles etcd snapshots, and reports unreadable files.
   const backup = await openBackup(file, terminal.signal).catch(() => undefined);
   if (backup?.format === "kv" && backup.regionId !== 1) {
@@ -140,7 +140,7 @@ async function restore(flags: RestoreFlags, file: string, terminal: Terminal): P
   }
 }
 
-type Membership = Pick<RestoreOptions, "id" | "cluster" | "voters" | "members">;
+type Membership = Pick<StoreRestoreOptions, "id" | "cluster" | "voters" | "members">;
 
 function initialClusterOf(flags: RestoreFlags): InitialCluster {
   try {

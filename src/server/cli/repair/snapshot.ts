@@ -76,7 +76,7 @@ async function exportForEtcd(
   file: string,
   terminal: Terminal,
 ): Promise<void> {
-  const { exportEtcdSnapshot } = await import("../../../embed/backup/mod.ts");
+  const { exportEtcdSnapshot } = await import("../../backup/mod.ts");
   const options = { signal: terminal.signal };
   const exporting = flags.from === undefined
     ? withClient(flags, terminal, (etcd) => exportEtcdSnapshot(etcd, file, options))

@@ -7,11 +7,7 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { KV_FILE } from "../../kv/mod.ts";
-import {
-  type DataDirectoryReport,
-  type VerifiedStore,
-  verifyDataDirectory,
-} from "../../../embed/backup/verify.ts";
+import { type VerifiedStore, verifyDataDirectory } from "../../backup/mod.ts";
 import type { RegionReport, StorageReport } from "../../../storage/sqlite/mod.ts";
 import { EXIT_CODE } from "../common/errors.ts";
 import { boundedTable, byteSize } from "../common/format.ts";
@@ -32,7 +28,7 @@ export function runVerify(
   return report.valid ? EXIT_CODE.ok : EXIT_CODE.failed;
 }
 
-function describe(report: DataDirectoryReport, logOnly: boolean): string {
+function describe(report: ReturnType<typeof verifyDataDirectory>, logOnly: boolean): string {
   const { problems, problemsOmitted } = report;
   const lines = [report.directory];
   if (!report.locked) lines.push(...describeFiles(report, logOnly));
@@ -49,7 +45,7 @@ function describe(report: DataDirectoryReport, logOnly: boolean): string {
   return lines.join("\n") + "\n";
 }
 
-function describeFiles(report: DataDirectoryReport, logOnly: boolean): string[] {
+function describeFiles(report: ReturnType<typeof verifyDataDirectory>, logOnly: boolean): string[] {
   const { identity, formatVersion, wal } = report;
   const free = report.freeBytes === undefined ? "" : `, ${byteSize(report.freeBytes)} of it free`;
   const owner = identity === undefined
@@ -63,7 +59,7 @@ function describeFiles(report: DataDirectoryReport, logOnly: boolean): string[] 
   ];
 }
 
-function describeStore({ directory, machine, store }: DataDirectoryReport): string[] {
+function describeStore({ directory, machine, store }: ReturnType<typeof verifyDataDirectory>): string[] {
   if (machine !== undefined && (machine.format !== "kv" || machine.path === undefined)) {
     return [`  state machine    ${machine.format}${machine.path ? ` in ${machine.path}` : ""}`];
   }

@@ -15,7 +15,7 @@ import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { task } from "../../../../scripts/options.ts";
 import { PROJECT_ROOT } from "../../../../scripts/project_files.ts";
-import { exportEtcdSnapshot, restoreBackup } from "../../../../src/embed/backup/mod.ts";
+import { exportEtcdSnapshot, restoreBackup } from "../../../../src/server/backup/mod.ts";
 import { withSingleServer } from "../../../server/assembly/single_server.ts";
 import { TestProcess } from "../../process.ts";
 import {

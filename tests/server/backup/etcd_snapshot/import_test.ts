@@ -5,7 +5,7 @@ import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:
 import { join } from "node:path";
 import { test } from "node:test";
 import { revisionKey } from "../../../../src/server/backup/etcd_snapshot/snapshot_format.ts";
-import { type ImportProgress, verifyDataDirectory } from "../../../../src/embed/backup/mod.ts";
+import { type ImportProgress, verifyDataDirectory } from "../../../../src/server/backup/mod.ts";
 import { KvStore, MEMBER, rangeRequest } from "../../../../src/server/kv/mod.ts";
 import * as pb from "../../../../src/server/proto/generated/etcd.ts";
 import { describeStore } from "../../../harness/compat/snapshots/contents.ts";

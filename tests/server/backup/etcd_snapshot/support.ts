@@ -6,7 +6,7 @@ import { appendFileSync, closeSync, openSync, readFileSync, statSync } from "nod
 import { gunzipSync } from "node:zlib";
 import { BoltReader } from "../../../../src/server/backup/etcd_snapshot/bolt_reader.ts";
 import { BoltWriter } from "../../../../src/server/backup/etcd_snapshot/bolt_writer.ts";
-import { restoreBackup, type RestoreOptions } from "../../../../src/embed/backup/mod.ts";
+import { restoreBackup, type StoreRestoreOptions } from "../../../../src/server/backup/mod.ts";
 
 export const VERSIONS = ["3.4.23", "3.5.16", "3.6.18", "3.7.4"];
 
@@ -21,7 +21,7 @@ export function fixture(version = "3.7.4"): Buffer {
 }
 
 /** Restores the only member of the cluster that `withSingleServer` runs. */
-export function restore(file: string, data: string, options?: Partial<RestoreOptions>) {
+export function restore(file: string, data: string, options?: Partial<StoreRestoreOptions>) {
   return restoreBackup({ file, data, id: 1, cluster: "shop", voters: [1], ...options });
 }
 

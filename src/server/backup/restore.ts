@@ -1,0 +1,81 @@
+/**
+ * Restore and recovery of the key-value store, which add etcd snapshots and the revision bump to
+ * those of the library.
+ *
+ * @module
+ */
+
+import { checkOptionNames, type OptionNames } from "../../base/option_names.ts";
+import { recoverWith, RESTORE_OPTIONS, type RestoredBackup, type RestoreOptions, restoreWith, type Survivor, survivorOf } from "../../embed/backup/mod.ts";
+import type { Alarm } from "../kv/mod.ts";
+import { type ImportOptions, importSnapshot, isEtcdSnapshot } from "./etcd_snapshot/import.ts";
+import { bumpCommand, type BumpOptions } from "./revision_bump.ts";
+import { KEY_VALUE_STORE, verifyDataDirectory } from "./verify.ts";
+
+/**
+ * Options for {@linkcode restoreBackup}.
+ * @ignore
+ */
+export type StoreRestoreOptions = RestoreOptions & BumpOptions & ImportOptions;
+
+const BUMP_OPTIONS: OptionNames<BumpOptions> = { bumpRevision: true };
+
+const OPTION_NAMES: OptionNames<StoreRestoreOptions> = {
+  ...RESTORE_OPTIONS,
+  ...BUMP_OPTIONS,
+  skipHashCheck: true,
+  onProgress: true,
+};
+
+/**
+ * Like `restoreBackup` of `@flaredb/raft/backup`, but `file` may also be a snapshot of etcd 3.4 to
+ * 3.7, which requires `cluster`. Use the same `bumpRevision` for every voter.
+ *
+ * An etcd snapshot is converted immediately, in constant memory apart from its leases, users and
+ * roles. It keeps its revisions, history, compacted revision, leases, users, roles and passwords.
+ * Its `alarms` block writes until they are disarmed.
+ *
+ * @throws ConfigError if `bumpRevision` is invalid, and the errors of the library's function.
+ */
+export async function restoreBackup(
+  options: StoreRestoreOptions,
+): Promise<RestoredBackup & { readonly alarms: readonly Alarm[] }> {
+  checkOptionNames(options, OPTION_NAMES);
+  let alarms: readonly Alarm[] = [];
+  const importer = {
+    machine: KEY_VALUE_STORE,
+    async write(directory: string, index: number): Promise<string> {
+      const imported = await importSnapshot(options.file, directory, index, options);
+      alarms = imported.alarms;
+      return imported.sha256;
+    },
+  };
+  const restored = await restoreWith(options, {
+    importer: await isEtcdSnapshot(options.file) ? importer : undefined,
+    firstCommand(format) {
+      const data = bumpCommand(options, format);
+      return data && { data, description: `revision bump ${options.bumpRevision}` };
+    },
+  });
+  return { ...restored, alarms };
+}
+
+/** Like `inspectSurvivor` of `@flaredb/raft/backup`, and also verifies the key-value store. */
+export function inspectSurvivor(directory: string, scratchDirectory?: string): Survivor {
+  const report = verifyDataDirectory(directory, { scratchDirectory });
+  return survivorOf(directory, { ...report, machine: report.machine ?? KEY_VALUE_STORE });
+}
+
+/**
+ * Like `recoverCluster` of `@flaredb/raft/backup`, and can also bump the revision.
+ *
+ * @throws ConfigError if `bumpRevision` is invalid, and the errors of the library's function.
+ */
+export async function recoverCluster(
+  survivors: readonly Survivor[],
+  data: string,
+  options: BumpOptions = {},
+): Promise<void> {
+  checkOptionNames(options, BUMP_OPTIONS);
+  await recoverWith(survivors, data, bumpCommand(options, survivors.at(0)?.format ?? "kv"));
+}
