@@ -69,7 +69,7 @@ const MODULES = {
   "server/kv": server(["base", "proto"], ["@flatten-js/interval-tree"]),
   "server/backup": server(["proto", "kv"]),
   "server/etcd": server(
-    ["base", "proto", "client_port", "channel", "kv"],
+    ["base", "proto", "pki/client_name.ts", "client_port", "channel", "kv"],
     ["jose", "lru-cache", "p-limit", "prom-client", "protobufjs"],
   ),
   "server/admin": server(["client_port", "etcd"]),

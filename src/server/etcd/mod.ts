@@ -28,6 +28,5 @@ export {
   type Certificates,
   type CertificateSource,
   type ClientCertificates,
-  type ClientCheck,
   type TlsProtocol,
 } from "../../transport/tls/mod.ts";

@@ -15,7 +15,6 @@ import {
   type CertificateSource,
   certificateSource,
   type ClientCertificates,
-  type ClientCheck,
   closeWhenRevoked,
   isRevoked,
   serverContext,
@@ -69,6 +68,9 @@ const PREFACE = Buffer.from("PRI * HTTP/2.0");
 
 /** The `remoteAddress` of connections to a Unix socket. Their `remotePort` is a serial number. */
 export const UNIX_ADDRESS = "unix";
+
+/** Returns the reason to reject a client certificate, or undefined to accept it. */
+export type ClientCheck = (certificate: Uint8Array) => string | undefined;
 
 let unixConnections = 0;
 

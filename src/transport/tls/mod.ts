@@ -17,7 +17,6 @@ export {
   serverContext,
 } from "./certificates.ts";
 export * from "./certificate_files.ts";
-export { clientCertificateName, type ClientCheck, clientCheck } from "./client_name.ts";
 export { CertificateError, tlsErrorMessage } from "./errors.ts";
 export {
   type AllowedNames,
@@ -34,6 +33,7 @@ export {
   certificateIsForHost,
   certificateNames,
   certificateProblem,
+  nameInCluster,
   nodeCertificateName,
   parseNodeName,
 } from "./node_name.ts";

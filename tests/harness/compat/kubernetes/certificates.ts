@@ -8,7 +8,8 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { CertificateAuthority } from "../../../../src/server/pki/ca.ts";
-import { clientCertificateName, nodeCertificateName } from "../../../../src/transport/tls/mod.ts";
+import { clientCertificateName } from "../../../../src/server/pki/client_name.ts";
+import { nodeCertificateName } from "../../../../src/transport/tls/mod.ts";
 
 /** Cluster ID embedded in the member certificates. */
 export const CLUSTER_ID = "kubernetes";

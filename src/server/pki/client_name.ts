@@ -5,7 +5,8 @@
  */
 
 import { ConfigError } from "../../raft/errors.ts";
-import { certificateDnsNames, certificateNames, nameInCluster } from "./node_name.ts";
+import type { ClientCheck } from "../../transport/net/listener.ts";
+import { certificateDnsNames, certificateNames, nameInCluster } from "../../transport/tls/mod.ts";
 
 const CLIENT = /^[a-z0-9_](?:[a-z0-9_-]{0,54}[a-z0-9_])?$/;
 const ALLOWED = /^(?:\*\.)?[a-z0-9_-]{1,63}(?:\.[a-z0-9_-]{1,63})*$/;
@@ -25,9 +26,6 @@ export function clientCertificateName(clusterId: string, name: string): string {
   }
   return nameInCluster(`client-${name}`, clusterId);
 }
-
-/** Returns the reason to reject a client certificate, or undefined to accept it. */
-export type ClientCheck = (certificate: Uint8Array) => string | undefined;
 
 /**
  * Creates a name check for client certificates that TLS has already verified.
