@@ -75,7 +75,11 @@ const ETCD_FILES = /^(etcd[\\/]|sessions\.|health\.|diagnostics\.)/;
 /** The generated files, and the specifier from which each imports the codec runtime. */
 const BUNDLES = [
   { isEtcd: false, path: "src/proto/generated/raft.ts", runtime: "../codec.ts" },
-  { isEtcd: true, path: "src/server/proto/generated/etcd.ts", runtime: "../../../proto/codec.ts" },
+  {
+    isEtcd: true,
+    path: "src/server/proto/generated/etcd.ts",
+    runtime: "../../../api/internal_client.ts",
+  },
 ];
 
 /** Scalar types that `src/proto` supports. */

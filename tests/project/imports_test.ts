@@ -16,7 +16,10 @@ async function violationsIn(baseDir: string, paths = ["src"]) {
 }
 
 fullTest("the sources follow the import rules", async () => {
-  assert.deepEqual(await violationsIn(PROJECT_ROOT, ["mod.ts", "src", "scripts", "tests/harness"]), []);
+  assert.deepEqual(
+    await violationsIn(PROJECT_ROOT, ["mod.ts", "src", "scripts", "tests/harness"]),
+    [],
+  );
 });
 
 /** Path, contents, and the rule that the file violates, if any. */
@@ -28,7 +31,10 @@ const FILES: readonly (readonly [string, string, string?])[] = [
   ["src/node/mod.ts", ""],
   ["src/api/raft.ts", `export * from "../raft/log/mod.ts";`],
   ["src/server/kv/mod.ts", ""],
-  ["src/server/etcd/auth/valid.ts", `import "jose"; import "node:fs"; import "../../../api/raft.ts";`],
+  [
+    "src/server/etcd/auth/valid.ts",
+    `import "jose"; import "node:fs"; import "../../../api/raft.ts";`,
+  ],
   ["src/server/kv/library.ts", `import "../../raft/mod.ts";`, "server/kv-imports"],
   ["src/server/api/library.ts", `export * from "../../raft/mod.ts";`, "server-api-imports"],
   ["src/embed/backup/store.ts", `import "../../server/kv/mod.ts";`, "embed/backup-imports"],

@@ -1,5 +1,5 @@
 /**
- * Saves a backup to a file. Loads no storage engine, so that `flaredb snapshot save` starts quickly.
+ * Saves a backup to a file.
  *
  * @module
  */

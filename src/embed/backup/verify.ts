@@ -97,7 +97,11 @@ function divergenceNotes({ regionId, peerId, members }: RegionReport): string[] 
 }
 
 /** Returns the options that make `dumpStorage` check the state machine too. */
-export function storageChecks(directory: string, options: DataDirectoryOptions, verifier?: MachineVerifier): VerifyOptions {
+export function storageChecks(
+  directory: string,
+  options: DataDirectoryOptions,
+  verifier?: MachineVerifier,
+): VerifyOptions {
   return new MachineCheck(directory, options, verifier).storageOptions();
 }
 

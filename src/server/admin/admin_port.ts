@@ -6,14 +6,21 @@
 
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { checkOptionNames, type OptionNames } from "../../base/option_names.ts";
-import type { AdminPort, AdminTarget } from "../../embed/open/mod.ts";
+import {
+  type AdminTarget,
+  checkAddress,
+  checkOptionNames,
+  checkReachable,
+  isLocal,
+  type OptionNames,
+  urlsOf,
+} from "../../api/internal.ts";
+import type { AdminPort } from "../../../mod.ts";
 import { serveAdmin } from "../etcd/admin_server.ts";
 import { membershipOf, membersOf } from "../etcd/member/node_membership.ts";
 import { CallRejection, GrpcStatus } from "../client_port/mod.ts";
-import { ConfigError } from "../../raft/mod.ts";
-import type { Certificates, CertificateSource } from "../../transport/tls/mod.ts";
-import { checkAddress, checkReachable, isLocal, urlsOf } from "../../transport/address.ts";
+import { ConfigError } from "../../api/raft.ts";
+import type { Certificates, CertificateSource } from "../../api/transport_grpc.ts";
 import { multiRegionView } from "./multi_region.ts";
 
 /** Maximum backup bytes per gRPC message. A state machine's chunks can have any size. */

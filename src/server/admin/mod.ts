@@ -4,6 +4,6 @@
  * @module
  */
 
-export type { AdminPort, AdminTarget } from "../../embed/open/mod.ts";
-export type { MetricsRegistry } from "../../embed/monitor/mod.ts";
+export type { AdminPort, MetricsRegistry } from "../../../mod.ts";
+export type { AdminTarget } from "../../api/internal.ts";
 export { adminPort, type AdminPortOptions } from "./admin_port.ts";

@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { AdminTarget } from "../../embed/open/mod.ts";
+import { type AdminTarget, allDivergences, urlsOf } from "../../api/internal.ts";
 import {
   type AdminServerOptions,
   describeFinding,
@@ -14,9 +14,7 @@ import {
   type RebuiltReplica,
 } from "../etcd/admin_server.ts";
 import { CallRejection, GrpcStatus } from "../client_port/mod.ts";
-import { allDivergences } from "../../embed/monitor/mod.ts";
-import { RaftError } from "../../raft/mod.ts";
-import { urlsOf } from "../../transport/address.ts";
+import { RaftError } from "../../api/raft.ts";
 
 type Node = AdminTarget["node"];
 

@@ -7,5 +7,5 @@
 export { adminPort } from "../admin/mod.ts";
 
 export type { AdminPortOptions } from "../admin/mod.ts";
-export type { AdminPort } from "../../embed/open/mod.ts";
-export type { Certificates, CertificateSource } from "../../transport/tls/mod.ts";
+export type { AdminPort } from "../../../mod.ts";
+export type { Certificates, CertificateSource } from "../../api/transport_grpc.ts";

@@ -5,12 +5,32 @@
  * @module
  */
 
-export { exportEtcdSnapshot, inspectSurvivor, recoverCluster, restoreBackup, verifyDataDirectory } from "../backup/mod.ts";
+export {
+  exportEtcdSnapshot,
+  inspectSurvivor,
+  recoverCluster,
+  restoreBackup,
+  verifyDataDirectory,
+} from "../backup/mod.ts";
 
-export type { BumpOptions, ExportedSnapshot, ImportOptions, ImportProgress } from "../backup/mod.ts";
+export type {
+  BumpOptions,
+  ExportedSnapshot,
+  ImportOptions,
+  ImportProgress,
+} from "../backup/mod.ts";
 export type { AlarmMember } from "../proto/generated/etcd.ts";
-export type { BackupClient, DataDirectoryOptions, DataDirectoryReport, RestoredBackup, RestoreOptions, SavedBackup, Survivor } from "../../embed/backup/mod.ts";
-export type { BackupOptions, MachineDescriptor, RequestOptions } from "../../node/mod.ts";
-export type { MemberRecord, PeerId, Versions } from "../../raft/mod.ts";
-export type { NodeIdentity } from "../../storage/mod.ts";
-export type { StorageReport } from "../../storage/sqlite/mod.ts";
+export type {
+  BackupClient,
+  DataDirectoryOptions,
+  DataDirectoryReport,
+  RestoredBackup,
+  RestoreOptions,
+  SavedBackup,
+  StorageReport,
+  Survivor,
+  Versions,
+} from "../../api/backup.ts";
+export type { BackupOptions, MachineDescriptor, RequestOptions } from "../../api/node.ts";
+export type { MemberRecord, PeerId } from "../../api/raft.ts";
+export type { NodeIdentity } from "../../api/storage.ts";

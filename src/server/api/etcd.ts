@@ -52,5 +52,5 @@ export type {
   ResponseHeader,
   StatusResponse,
 } from "../proto/generated/etcd.ts";
-export type { PeerId, RaftError } from "../../raft/mod.ts";
-export type { Divergence, ReplicaCheck } from "../../node/mod.ts";
+export type { PeerId, RaftError } from "../../api/raft.ts";
+export type { Divergence, ReplicaCheck } from "../../api/node.ts";

@@ -10,8 +10,8 @@
 export { ServerError, startEtcd } from "../assembly/mod.ts";
 
 export type { AutoCompactionOptions, EtcdApiOptions, JwtOptions } from "../etcd/mod.ts";
-export type { CompactionOptions } from "../../node/mod.ts";
-export type { Logger, RaftError } from "../../raft/mod.ts";
+export type { CompactionOptions } from "../../api/node.ts";
+export type { Logger, RaftError } from "../../api/raft.ts";
 export type {
   DashboardOptions,
   EtcdOptions,

@@ -5,9 +5,9 @@
  */
 
 import { setTimeout } from "node:timers/promises";
-import type { Node } from "../../node/mod.ts";
-import { ConfigError, type Logger } from "../../raft/mod.ts";
-import { type Endpoint, endpointsOf, isWildcard, withPort } from "../../transport/address.ts";
+import type { Node } from "../../api/node.ts";
+import { ConfigError, type Logger } from "../../api/raft.ts";
+import { type Endpoint, endpointsOf, isWildcard, withPort } from "../../api/internal.ts";
 
 /** Delay between attempts to publish the name and addresses, in milliseconds. */
 const RETRY_MS = 100;

@@ -6,23 +6,23 @@
 
 import { readFileSync } from "node:fs";
 import { dirname } from "node:path";
-import { createPrivateFile, makePrivateDirectory } from "../../base/files.ts";
-import type { EtcdServerTls } from "../etcd/mod.ts";
-import type { Logger } from "../../raft/mod.ts";
 import {
   certificateDnsNames,
   CertificateError,
   certificateExpiryMs,
-  CertificateFiles,
   certificateIsForHost,
   certificateNames,
   checkCertificates,
+  createPrivateFile,
+  endpointsOf,
   EXPIRY_WARNING_DAYS,
-  type NamedMember,
+  isWildcard,
+  makePrivateDirectory,
   parseNodeName,
-} from "../../transport/tls/mod.ts";
-import { endpointsOf, isWildcard } from "../../transport/address.ts";
-import type { TlsOptions } from "../../transport/grpc/mod.ts";
+} from "../../api/internal.ts";
+import type { EtcdServerTls } from "../etcd/mod.ts";
+import type { Logger } from "../../api/raft.ts";
+import { CertificateFiles, type NamedMember, type TlsOptions } from "../../api/transport_grpc.ts";
 import type { ResolvedOptions } from "./options.ts";
 import {
   peerAddresses,

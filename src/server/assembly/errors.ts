@@ -4,7 +4,7 @@
  * @module
  */
 
-import { RaftError } from "../../raft/errors.ts";
+import { RaftError } from "../../api/raft.ts";
 
 /**
  * Cause of a {@linkcode ServerError}.

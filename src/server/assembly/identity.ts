@@ -11,14 +11,23 @@
  * @module
  */
 
-import { makePrivateDirectory } from "../../base/files.ts";
-import { placeByName } from "../../embed/open/mod.ts";
-import { type AutoJoin, holdsMember, type NamedReplica } from "../../node/mod.ts";
-import { requireRestored } from "../../node/backup/data_directory.ts";
-import { ConfigError, SILENT_LOGGER } from "../../raft/mod.ts";
-import { discardUnusedStorage, readStoredNode, type StoredNode } from "../../storage/sqlite/mod.ts";
-import { endpointsOf, isWildcard, urlsOf } from "../../transport/address.ts";
-import { GrpcTransport } from "../../transport/grpc/mod.ts";
+import {
+  type AutoJoin,
+  discardUnusedStorage,
+  endpointsOf,
+  holdsMember,
+  isWildcard,
+  makePrivateDirectory,
+  type NamedReplica,
+  placeByName,
+  readStoredNode,
+  requireRestored,
+  SILENT_LOGGER,
+  type StoredNode,
+  urlsOf,
+} from "../../api/internal.ts";
+import { ConfigError } from "../../api/raft.ts";
+import { GrpcTransport } from "../../api/transport_grpc.ts";
 import { advertised } from "./advertised.ts";
 import { type OpenCertificates, openCertificates } from "./certificates.ts";
 import { SERVER_DEFAULTS } from "./defaults.ts";

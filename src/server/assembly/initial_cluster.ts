@@ -9,14 +9,14 @@
 
 import { createHash } from "node:crypto";
 import { isIP } from "node:net";
-import { ConfigError, type MemberRecord } from "../../raft/mod.ts";
+import { ConfigError, type MemberRecord } from "../../api/raft.ts";
 import {
   type Endpoint,
   endpointsOf,
   isWildcard,
   parseEndpoint,
   socketOf,
-} from "../../transport/address.ts";
+} from "../../api/internal.ts";
 import { advertised } from "./advertised.ts";
 
 /** etcd's settings that describe a new cluster. */

@@ -5,9 +5,10 @@
  */
 
 import type { KvStore } from "../kv/mod.ts";
-import { BootstrapError, type Node, wasBootstrappedAlone } from "../../node/mod.ts";
-import type { RaftError } from "../../raft/mod.ts";
-import type { NodeStorage } from "../../storage/mod.ts";
+import { BootstrapError, type Node } from "../../api/node.ts";
+import { wasBootstrappedAlone } from "../../api/internal.ts";
+import type { RaftError } from "../../api/raft.ts";
+import type { NodeStorage } from "../../api/storage.ts";
 import { ServerError } from "./errors.ts";
 import type { ServerOptions } from "./options.ts";
 

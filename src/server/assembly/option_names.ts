@@ -4,7 +4,7 @@
  * @module
  */
 
-import { checkOptionNames, type OptionNames } from "../../base/option_names.ts";
+import { checkOptionNames, type OptionNames } from "../../api/internal.ts";
 import type { EtcdOptions } from "./options.ts";
 import type { ServerTls, TlsFiles } from "./security.ts";
 

@@ -6,9 +6,15 @@
 
 import { join } from "node:path";
 import type { EtcdApiOptions } from "../etcd/mod.ts";
-import { type CompactionOptions, NAME_LENGTH_MAX } from "../../node/mod.ts";
-import { checkInteger, ConfigError, SILENT_LOGGER } from "../../raft/mod.ts";
-import { endpointsOf, isLocal } from "../../transport/address.ts";
+import type { CompactionOptions } from "../../api/node.ts";
+import {
+  checkInteger,
+  endpointsOf,
+  isLocal,
+  NAME_LENGTH_MAX,
+  SILENT_LOGGER,
+} from "../../api/internal.ts";
+import { ConfigError } from "../../api/raft.ts";
 import { withBoundPorts, withoutWildcards } from "./advertised.ts";
 import type { DashboardOptions } from "../dashboard/routes.ts";
 import { REQUEST_BYTES_BOUND, SERVER_DEFAULTS } from "./defaults.ts";

@@ -5,11 +5,10 @@
  */
 
 import { setTimeout } from "node:timers/promises";
-import { Histogram } from "../../base/histogram.ts";
+import { Histogram, PeerRequest } from "../../api/internal.ts";
 import type { PeerMetrics } from "../etcd/mod.ts";
-import type { Node } from "../../node/mod.ts";
-import { PeerRequest } from "../../proto/generated/raft.ts";
-import type { GrpcTransport } from "../../transport/grpc/mod.ts";
+import type { Node } from "../../api/node.ts";
+import type { GrpcTransport } from "../../api/transport_grpc.ts";
 
 /** Interval between probes, and their timeout, in milliseconds. */
 const PROBE_MS = 15_000;

@@ -4,9 +4,15 @@
  * @module
  */
 
-import { checkInteger, ConfigError } from "../../raft/mod.ts";
-import { protocolOptions } from "../../transport/tls/mod.ts";
-import { type Endpoint, endpointsOf, isLocal, listenEndpoints } from "../../transport/address.ts";
+import {
+  checkInteger,
+  type Endpoint,
+  endpointsOf,
+  isLocal,
+  listenEndpoints,
+  protocolOptions,
+} from "../../api/internal.ts";
+import { ConfigError } from "../../api/raft.ts";
 
 /** Paths of PEM files, which are reloaded when they change. */
 export interface TlsFiles {

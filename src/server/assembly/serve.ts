@@ -6,18 +6,24 @@
  */
 
 import { join } from "node:path";
-import { errorMessage } from "../../base/error_message.ts";
-import { makePrivateDirectory } from "../../base/files.ts";
+import {
+  countersOf,
+  DashboardReport,
+  DiskSpaceMonitor,
+  errorMessage,
+  makePrivateDirectory,
+  namedMembers,
+  requireRestored,
+  urlsOf,
+  warnOfEnvironment,
+} from "../../api/internal.ts";
 import { type ClusterMember, EtcdServer, RequestLatency, Tracing } from "../etcd/mod.ts";
 import { membershipOf, membersOf } from "../etcd/member/node_membership.ts";
 import { KV_FILE, type KvOutcome, KvStore } from "../kv/mod.ts";
-import { countersOf, DiskSpaceMonitor, warnOfEnvironment } from "../../embed/monitor/mod.ts";
-import { DashboardReport } from "../../proto/generated/raft.ts";
-import { namedMembers, Node } from "../../node/mod.ts";
-import type { Logger, RaftError } from "../../raft/mod.ts";
-import { SqliteNodeStorage } from "../../storage/sqlite/mod.ts";
-import { urlsOf } from "../../transport/address.ts";
-import type { TlsOptions } from "../../transport/grpc/mod.ts";
+import { Node } from "../../api/node.ts";
+import type { Logger, RaftError } from "../../api/raft.ts";
+import { SqliteNodeStorage } from "../../api/storage_sqlite.ts";
+import type { TlsOptions } from "../../api/transport_grpc.ts";
 import {
   advertised,
   ifBound,
@@ -35,7 +41,6 @@ import { repeatedBootstrapError, toServerError } from "./membership.ts";
 import { type ResolvedOptions, resolveOptions, type ServerOptions } from "./options.ts";
 import { PeerProbe } from "./peer_probe.ts";
 import { describeListeners, describeTrust, unprotectedListeners } from "./security.ts";
-import { requireRestored } from "../../node/backup/data_directory.ts";
 import { walCorruption } from "../backup/mod.ts";
 
 /** Maximum bytes added to a client request when it is encoded as a Raft command. */

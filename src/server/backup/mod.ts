@@ -6,7 +6,11 @@
 
 export { type ExportedSnapshot, exportEtcdSnapshot } from "./etcd_snapshot/export.ts";
 export type { ImportOptions, ImportProgress } from "./etcd_snapshot/import.ts";
-export { inspectSurvivor, recoverCluster, restoreBackup, type StoreRestoreOptions } from "./restore.ts";
+export {
+  inspectSurvivor,
+  recoverCluster,
+  restoreBackup,
+  type StoreRestoreOptions,
+} from "./restore.ts";
 export type { BumpOptions } from "./revision_bump.ts";
 export { StoreVerifier, type VerifiedStore, verifyDataDirectory, walCorruption } from "./verify.ts";
-export { openBackup } from "../../embed/backup/mod.ts";

@@ -5,8 +5,15 @@
  * @module
  */
 
-import { checkOptionNames, type OptionNames } from "../../base/option_names.ts";
-import { recoverWith, RESTORE_OPTIONS, type RestoredBackup, type RestoreOptions, restoreWith, type Survivor, survivorOf } from "../../embed/backup/mod.ts";
+import {
+  checkOptionNames,
+  type OptionNames,
+  recoverWith,
+  RESTORE_OPTIONS,
+  restoreWith,
+  survivorOf,
+} from "../../api/internal.ts";
+import type { RestoredBackup, RestoreOptions, Survivor } from "../../api/backup.ts";
 import type { Alarm } from "../kv/mod.ts";
 import { type ImportOptions, importSnapshot, isEtcdSnapshot } from "./etcd_snapshot/import.ts";
 import { bumpCommand, type BumpOptions } from "./revision_bump.ts";

@@ -7,7 +7,8 @@
  */
 
 import { encodeCommand } from "../kv/mod.ts";
-import { checkInteger, ConfigError } from "../../raft/mod.ts";
+import { checkInteger } from "../../api/internal.ts";
+import { ConfigError } from "../../api/raft.ts";
 
 /** Maximum revision bump. Revisions remain safe integers after thousands of such bumps. */
 export const BUMP_REVISION_MAX = 1_000_000_000_000;

@@ -4,11 +4,15 @@
  * @module
  */
 
-import { verifyWith } from "../../embed/backup/mod.ts";
-import type { DataDirectoryOptions, DataDirectoryReport, MachineVerifier } from "../../embed/backup/mod.ts";
-import type { MachineDescriptor } from "../../node/mod.ts";
-import { StorageError } from "../../storage/mod.ts";
-import { checkWal, withReadOnlyPath } from "../../storage/sqlite/mod.ts";
+import {
+  checkWal,
+  type MachineVerifier,
+  verifyWith,
+  withReadOnlyPath,
+} from "../../api/internal.ts";
+import type { DataDirectoryOptions, DataDirectoryReport } from "../../api/backup.ts";
+import type { MachineDescriptor } from "../../api/node.ts";
+import { StorageError } from "../../api/storage.ts";
 import { KV_FILE, type StoreReport, verifyStore } from "../kv/mod.ts";
 
 /** The key-value store, as a data directory records it. */

@@ -9,7 +9,7 @@ import type { Buffer } from "node:buffer";
 import { clearTimeout, setImmediate, setTimeout } from "node:timers";
 import type { ConnectionOptions } from "node:tls";
 import { type ClientUnaryCall, Metadata } from "@grpc/grpc-js";
-import { LONGEST_TIMER_MS } from "../../base/timers.ts";
+import { LONGEST_TIMER_MS } from "../../api/internal_client.ts";
 import { writeTimeoutMs } from "../client_port/metadata.ts";
 import { asBuffer, ClientConnection } from "./connection.ts";
 import {

@@ -9,11 +9,7 @@ import { Buffer } from "node:buffer";
 import { clearTimeout, setTimeout } from "node:timers";
 import type { ConnectionOptions } from "node:tls";
 import { Client, type ClientUnaryCall, connectivityState, type ServiceError } from "@grpc/grpc-js";
-import {
-  CHANNEL_OPTIONS,
-  channelTarget,
-  ClosableCredentials,
-} from "../../transport/net/channel_options.ts";
+import { CHANNEL_OPTIONS, channelTarget, ClosableCredentials } from "../../api/internal_client.ts";
 import {
   type ConnectionProblem,
   dialProblem,

@@ -9,7 +9,7 @@
  */
 
 import type { StatusObject } from "@grpc/grpc-js";
-import { GrpcStatus } from "../../transport/net/status.ts";
+import { GrpcStatus } from "../../api/internal_client.ts";
 
 /** Cause of a failed call. */
 export interface CallFailure {

@@ -7,7 +7,7 @@
 import { Command, CommanderError, type CommandUnknownOpts } from "@commander-js/extra-typings";
 import type { SetExitCode } from "./common/command.ts";
 import { describe, EXIT_CODE, exitCodeOf, UsageError } from "./common/errors.ts";
-import { runtimeName } from "../../base/runtime.ts";
+import { runtimeName } from "../../api/internal_client.ts";
 import { runtimeTooOld } from "./common/runtime.ts";
 import type { Terminal } from "./common/terminal.ts";
 import { VERSION } from "../base/version.ts";

@@ -13,6 +13,13 @@ import process from "node:process";
 const { dirname } = import.meta;
 if (dirname) module.enableCompileCache?.(`${dirname}/../../../node_modules/.cache/flaredb`);
 
+// Node 22 warns that `node:sqlite` is experimental, even in commands that open no database.
+for (const print of process.listeners("warning")) {
+  process.off("warning", print).on("warning", (warning) => {
+    if (!warning.message.startsWith("SQLite is an experimental")) print(warning);
+  });
+}
+
 if (process.argv[2] === "start") (await import("./start/runtime_size.ts")).sizeRuntime();
 
 // Static imports would be loaded before the cache is enabled.

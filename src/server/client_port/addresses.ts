@@ -6,7 +6,7 @@
 
 import { isIPv4 } from "node:net";
 import { newShares, type Shares } from "./connection.ts";
-import { UNIX_ADDRESS } from "../../transport/net/listener.ts";
+import { UNIX_ADDRESS } from "../../api/internal.ts";
 
 /**
  * Returns the key for per-client limits: the IPv4 address, or the IPv6 /64 prefix, because one

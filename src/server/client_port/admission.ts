@@ -5,7 +5,7 @@
  * @module
  */
 
-import { GrpcStatus, type StatusError } from "../../transport/net/status.ts";
+import { GrpcStatus, type StatusError } from "../../api/internal.ts";
 
 /** Approximate memory of an idle connection, in bytes. */
 export const CONNECTION_BYTES: number = 26 * 1024;

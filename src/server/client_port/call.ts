@@ -4,7 +4,7 @@
  * @module
  */
 
-import { freeWritten } from "../../base/free_bytes.ts";
+import { freeWritten, GrpcStatus, type StatusError } from "../../api/internal.ts";
 import type { Buffer } from "node:buffer";
 import type { IncomingHttpHeaders, OutgoingHttpHeaders, ServerHttp2Stream } from "node:http2";
 import { constants } from "node:http2";
@@ -15,7 +15,6 @@ import { frameOf, wholeMessage } from "./frame.ts";
 import { encodeStatusMessage } from "./metadata.ts";
 import type { Admission, Call } from "./methods.ts";
 import { MessageReader, type MessageSink, SMALL_REQUEST_BYTES } from "./request_reader.ts";
-import { GrpcStatus, type StatusError } from "../../transport/net/status.ts";
 
 const RESPONSE_HEADERS: OutgoingHttpHeaders = {
   ":status": 200,

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { GRPC_STATUS_NAMES } from "../../transport/net/status.ts";
+import { GRPC_STATUS_NAMES } from "../../api/internal.ts";
 
 /** Call counters for one method. */
 export interface CallCounts {

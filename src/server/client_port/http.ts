@@ -9,7 +9,7 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import type { IncomingHttpHeaders, ServerHttp2Stream } from "node:http2";
 import type { Readable, Writable } from "node:stream";
 import { clearTimeout, setTimeout } from "node:timers";
-import { CallRejection, GrpcStatus } from "../../transport/net/status.ts";
+import { CallRejection, GrpcStatus } from "../../api/internal.ts";
 import type { Refusal } from "./admission.ts";
 import { DRAIN_MS_MAX, stopReading } from "./call.ts";
 import type { Connection, TimedCall } from "./connection.ts";

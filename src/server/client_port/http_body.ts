@@ -10,7 +10,7 @@
 
 import { Buffer } from "node:buffer";
 import type { Readable } from "node:stream";
-import { CallRejection, GrpcStatus } from "../../transport/net/status.ts";
+import { CallRejection, GrpcStatus } from "../../api/internal.ts";
 import type { Connection } from "./connection.ts";
 import { type HttpResponse, textResponse } from "./http_messages.ts";
 import { SMALL_REQUEST_BYTES, tooLargeStatus } from "./request_reader.ts";

@@ -5,7 +5,7 @@
  */
 
 import { memoryBudget } from "../base/memory.ts";
-import { checkInteger } from "../../raft/mod.ts";
+import { checkInteger } from "../../api/internal.ts";
 
 /**
  * Resource limits of the gRPC server. Each must be a positive integer. The defaults of the memory

@@ -9,8 +9,15 @@ export { addressKey } from "./addresses.ts";
 export * from "./http_messages.ts";
 export { GRPC_SERVER_LIMITS, type GrpcServerLimits } from "./limits.ts";
 export { type CallCounts, newCallCounts, type ServerCounts, type Traffic } from "./call_counts.ts";
-export type { ServerTls } from "../../transport/net/listener.ts";
+export {
+  CallRejection,
+  GRPC_STATUS_NAMES,
+  GrpcStatus,
+  type GrpcStatusName,
+  grpcStatusName,
+  type ServerTls,
+  type StatusError,
+} from "../../api/internal.ts";
 export * from "./methods.ts";
 export { SMALL_REQUEST_BYTES, tooLargeStatus } from "./request_reader.ts";
 export { GrpcServer, type GrpcServerOptions, type ListenOptions } from "./server.ts";
-export * from "../../transport/net/status.ts";

@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { Logger } from "../../raft/mod.ts";
+import type { Logger } from "../../api/raft.ts";
 
 /** Minimum interval between log lines for the same limit, in milliseconds. */
 const PAUSE_MS = 60_000;

@@ -9,7 +9,7 @@
  */
 
 import { setImmediate } from "node:timers";
-import { Budget, type Share } from "../../transport/net/budget.ts";
+import { Budget, type Share } from "../../api/internal.ts";
 import type { CheckedLimits } from "./limits.ts";
 
 /** Unread bytes below which a connection has no backlog. */

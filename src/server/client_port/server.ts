@@ -16,8 +16,19 @@ import type { Socket } from "node:net";
 import process from "node:process";
 import type { Writable } from "node:stream";
 import { clearInterval, clearTimeout, setInterval, setTimeout } from "node:timers";
-import { type Logger, SILENT_LOGGER } from "../../raft/mod.ts";
-import { certificateSource, serverContext } from "../../transport/tls/mod.ts";
+import type { Logger } from "../../api/raft.ts";
+import {
+  Budget,
+  CallRejection,
+  certificateSource,
+  connectionKey,
+  GrpcStatus,
+  Listener,
+  serverContext,
+  type ServerTls,
+  SILENT_LOGGER,
+  type StatusError,
+} from "../../api/internal.ts";
 import { Addresses } from "./addresses.ts";
 import {
   CONNECTION_BYTES,
@@ -32,7 +43,6 @@ import {
   slotsFor,
   TOO_MANY_CALLS,
 } from "./admission.ts";
-import { Budget } from "../../transport/net/budget.ts";
 import { rejectStream, respondWithoutBody } from "./call.ts";
 import { type CallCounts, newCallCounts, type ServerCounts } from "./call_counts.ts";
 import { Connection, type ServerContext } from "./connection.ts";
@@ -40,13 +50,11 @@ import { HttpAdapter } from "./http.ts";
 import { type HttpHandler, textResponse } from "./http_messages.ts";
 import { coalesceWrites } from "./write_coalescing.ts";
 import { type CheckedLimits, checkLimits, type GrpcServerLimits } from "./limits.ts";
-import { connectionKey, Listener, type ServerTls } from "../../transport/net/listener.ts";
 import { readTimeoutMs } from "./metadata.ts";
 import type { Method, Methods } from "./methods.ts";
 import { WIDE_WINDOW_BYTES } from "./receive_window.ts";
 import { RejectionLog } from "./rejections.ts";
 import { ResponseBudget } from "./response_budget.ts";
-import { CallRejection, GrpcStatus, type StatusError } from "../../transport/net/status.ts";
 import { OpenStreamCall } from "./stream_call.ts";
 import { UnaryCall } from "./unary_call.ts";
 

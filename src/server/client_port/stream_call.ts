@@ -4,17 +4,21 @@
  * @module
  */
 
-import { LONGEST_TIMER_MS } from "../../base/timers.ts";
-import { freeWritten } from "../../base/free_bytes.ts";
+import {
+  CallRejection,
+  freeWritten,
+  GrpcStatus,
+  LONGEST_TIMER_MS,
+  PIECE_BYTES,
+  type StatusError,
+} from "../../api/internal.ts";
 import type { IncomingHttpHeaders, ServerHttp2Stream } from "node:http2";
 import { clearTimeout, setTimeout } from "node:timers";
-import { PIECE_BYTES } from "../../transport/net/budget.ts";
 import { OpenCall, receiveTimeoutStatus } from "./call.ts";
 import type { CallCounts } from "./call_counts.ts";
 import type { Connection } from "./connection.ts";
 import type { StreamCall, StreamMethod } from "./methods.ts";
 import { frameOf } from "./frame.ts";
-import { CallRejection, GrpcStatus, type StatusError } from "../../transport/net/status.ts";
 
 /** Buffered bytes per stream above which `send` signals backpressure. */
 const UNSENT_BYTES_MAX = 1024 * 1024;

@@ -10,7 +10,7 @@ import type { CallCounts } from "./call_counts.ts";
 import type { Connection } from "./connection.ts";
 import type { UnaryMethod } from "./methods.ts";
 import { frameOf, PREFIX_BYTES } from "./frame.ts";
-import { CallRejection, GrpcStatus, type StatusError } from "../../transport/net/status.ts";
+import { CallRejection, GrpcStatus, type StatusError } from "../../api/internal.ts";
 
 function internal(details: string): StatusError {
   return { code: GrpcStatus.INTERNAL, details: `grpc: ${details}` };

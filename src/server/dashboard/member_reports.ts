@@ -8,10 +8,10 @@
 import process from "node:process";
 import type { Histogram, RequestLatency } from "../etcd/mod.ts";
 import type { KvStore } from "../kv/mod.ts";
-import type { Node, Observer } from "../../node/mod.ts";
-import { DashboardReport, PeerRequest } from "../../proto/generated/raft.ts";
-import type { SqliteNodeStorage } from "../../storage/sqlite/mod.ts";
-import { GrpcTransport } from "../../transport/grpc/mod.ts";
+import type { Node, Observer } from "../../api/node.ts";
+import { DashboardReport, PeerRequest } from "../../api/internal.ts";
+import type { SqliteNodeStorage } from "../../api/storage_sqlite.ts";
+import { GrpcTransport } from "../../api/transport_grpc.ts";
 import { VERSION } from "../base/version.ts";
 
 /** Minimum interval between report requests to a member, in milliseconds. */

@@ -7,7 +7,7 @@
 
 import { gunzipSync, gzipSync } from "node:zlib";
 import type { HttpHandler, HttpResponse } from "../etcd/mod.ts";
-import type { Node } from "../../node/mod.ts";
+import type { Node } from "../../api/node.ts";
 import type { ReportingTransport } from "./member_reports.ts";
 
 /** Dashboard options. */

@@ -7,7 +7,12 @@
 export type { AutoCompactionOptions } from "./options.ts";
 export * from "./client/mod.ts";
 export { RequestLatency } from "./telemetry/request_latency.ts";
-export type { Histogram } from "../../base/histogram.ts";
+export {
+  CertificateError,
+  type ClientCertificates,
+  type Histogram,
+  type TlsProtocol,
+} from "../../api/internal.ts";
 export { clusterIdNumber } from "./member/handlers.ts";
 export {
   type Call,
@@ -22,11 +27,8 @@ export { EtcdServer } from "./server.ts";
 export * from "./options.ts";
 export { type OpenTelemetry, type Span, Tracing } from "./telemetry/tracing.ts";
 export {
-  CertificateError,
   CertificateFiles,
   type CertificateFilesOptions,
   type Certificates,
   type CertificateSource,
-  type ClientCertificates,
-  type TlsProtocol,
-} from "../../transport/tls/mod.ts";
+} from "../../api/transport_grpc.ts";

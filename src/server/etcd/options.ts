@@ -4,27 +4,21 @@
  * @module
  */
 
-import { LONGEST_TIMER_MS } from "../../base/timers.ts";
+import {
+  checkInteger,
+  type Histogram,
+  listenEndpoints,
+  LONGEST_TIMER_MS,
+  type Rebuild,
+  SILENT_LOGGER,
+  type UpgradeBlocker,
+} from "../../api/internal.ts";
 import { ETCD_VERSION, VERSION } from "../base/version.ts";
-import type { Histogram } from "../../base/histogram.ts";
 import { memoryBudget } from "../base/memory.ts";
 import type { GrpcServerLimits, HttpHandler, ServerTls } from "../client_port/mod.ts";
 import { IGNORE_VALUE_BYTES_DEFAULT, type KvOutcome, type KvStore } from "../kv/mod.ts";
-import type {
-  Divergence,
-  NodeSummary,
-  ReplicaCheck,
-  SessionPosition,
-  UpgradeBlocker,
-} from "../../node/mod.ts";
-import {
-  checkInteger,
-  type Logger,
-  type RaftLogEntry,
-  type Rebuild,
-  SILENT_LOGGER,
-} from "../../raft/mod.ts";
-import { listenEndpoints } from "../../transport/address.ts";
+import type { Divergence, NodeSummary, ReplicaCheck, SessionPosition } from "../../api/node.ts";
+import type { Logger, RaftLogEntry } from "../../api/raft.ts";
 import type { RequestLatency } from "./telemetry/request_latency.ts";
 import type { Counters, RebuildRequest, RebuiltReplica } from "./protocol/messages.ts";
 import type { JwtOptions } from "./auth/jwt.ts";

@@ -23,9 +23,8 @@ import {
   RelativeDistinguishedNames,
   Time,
 } from "pkijs";
-import { ConfigError } from "../../raft/mod.ts";
-import { CertificateError } from "../../transport/tls/errors.ts";
-import { errorMessage } from "../../base/error_message.ts";
+import { ConfigError } from "../../api/raft.ts";
+import { CertificateError, errorMessage } from "../../api/internal.ts";
 
 /** A certificate and its private key (ECDSA over P-256, PKCS #8), in PEM. */
 export interface KeyPair {

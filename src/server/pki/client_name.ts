@@ -4,9 +4,13 @@
  * @module
  */
 
-import { ConfigError } from "../../raft/errors.ts";
-import type { ClientCheck } from "../../transport/net/listener.ts";
-import { certificateDnsNames, certificateNames, nameInCluster } from "../../transport/tls/mod.ts";
+import { ConfigError } from "../../api/raft.ts";
+import {
+  certificateDnsNames,
+  certificateNames,
+  type ClientCheck,
+  nameInCluster,
+} from "../../api/internal.ts";
 
 const CLIENT = /^[a-z0-9_](?:[a-z0-9_-]{0,54}[a-z0-9_])?$/;
 const ALLOWED = /^(?:\*\.)?[a-z0-9_-]{1,63}(?:\.[a-z0-9_-]{1,63})*$/;

@@ -18,11 +18,7 @@ export {
 } from "./certificates.ts";
 export * from "./certificate_files.ts";
 export { CertificateError, tlsErrorMessage } from "./errors.ts";
-export {
-  type AllowedNames,
-  allowListRejection,
-  sourceRejection,
-} from "./etcd_trust.ts";
+export { type AllowedNames, allowListRejection, sourceRejection } from "./etcd_trust.ts";
 export { MemberNames, type NamedMember } from "./member_names.ts";
 export { protocolOptions, type TlsProtocol } from "./protocol.ts";
 export { certificateExpiryMs, EXPIRY_WARNING_DAYS, ExpiryMonitor } from "./expiry.ts";

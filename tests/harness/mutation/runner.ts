@@ -11,7 +11,7 @@ import { join } from "node:path";
 import { PROJECT_ROOT, readSource } from "../../../scripts/project_files.ts";
 import type { Mutant } from "./mutant.ts";
 
-const COPIED = ["src", "proto", "scripts", "tests/harness", "tests/raft", "package.json"];
+const COPIED = ["mod.ts", "src", "proto", "scripts", "tests/harness", "tests/raft", "package.json"];
 
 /** Result of testing one mutant. */
 export type Verdict =

@@ -4,7 +4,12 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { saveBackup } from "../../../src/embed/backup/mod.ts";
-import { inspectSurvivor, recoverCluster, restoreBackup, verifyDataDirectory } from "../../../src/server/backup/mod.ts";
+import {
+  inspectSurvivor,
+  recoverCluster,
+  restoreBackup,
+  verifyDataDirectory,
+} from "../../../src/server/backup/mod.ts";
 import type { ServerOptions } from "../../../src/server/assembly/options.ts";
 import { serve } from "../../../src/server/assembly/serve.ts";
 import { reservePorts } from "../../harness/reserved_ports.ts";

@@ -4,7 +4,12 @@ import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { saveBackup } from "../../../src/embed/backup/mod.ts";
-import { exportEtcdSnapshot, inspectSurvivor, recoverCluster, restoreBackup } from "../../../src/server/backup/mod.ts";
+import {
+  exportEtcdSnapshot,
+  inspectSurvivor,
+  recoverCluster,
+  restoreBackup,
+} from "../../../src/server/backup/mod.ts";
 import { runCommandLine } from "../../../src/server/cli/mod.ts";
 import { EtcdClient } from "../../../src/server/etcd/mod.ts";
 import { encodeCommand, KvStore, putRequest } from "../../../src/server/kv/mod.ts";

@@ -7,7 +7,7 @@
 
 import { Buffer } from "node:buffer";
 import { fstatSync, readSync } from "node:fs";
-import { BackupError } from "../../../node/backup/errors.ts";
+import { BackupError } from "../../../api/backup.ts";
 import {
   BUCKET_BYTES,
   BUCKET_FLAG,

@@ -6,14 +6,17 @@
 
 import { Buffer } from "node:buffer";
 import { type FileHandle, open, rm } from "node:fs/promises";
-import { checkOptionNames } from "../../../base/option_names.ts";
-import { BACKUP_OPTIONS } from "../../../node/contract/option_names.ts";
+import {
+  BACKUP_OPTIONS,
+  checkOptionNames,
+  type OpenBackup,
+  openBackup,
+  replaceFile,
+} from "../../../api/internal.ts";
 import { type KeyValue, readStore, type StoreState } from "../../kv/mod.ts";
-import { BackupError } from "../../../node/backup/errors.ts";
-import { type OpenBackup, openBackup } from "../../../node/backup/format.ts";
-import type { BackupOptions } from "../../../node/mod.ts";
+import { BackupError, saveBackup } from "../../../api/backup.ts";
+import type { BackupOptions } from "../../../api/node.ts";
 import * as pb from "../../proto/generated/etcd.ts";
-import { replaceFile, saveBackup } from "../../../embed/backup/save.ts";
 import { BoltWriter } from "./bolt_writer.ts";
 import { COMPACTION_MARKS, revisionKey, SHA256_BYTES, sha256Of } from "./snapshot_format.ts";
 

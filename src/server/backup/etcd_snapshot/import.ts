@@ -6,11 +6,10 @@
 
 import { Buffer, isUtf8 } from "node:buffer";
 import { type FileHandle, open } from "node:fs/promises";
-import { errorMessage } from "../../../base/error_message.ts";
+import { type Codec, errorMessage } from "../../../api/internal.ts";
 import { type Alarm, createStore, type KeyValue, type StoreState } from "../../kv/mod.ts";
-import { BackupError } from "../../../node/backup/errors.ts";
+import { BackupError } from "../../../api/backup.ts";
 import * as pb from "../../proto/generated/etcd.ts";
-import type { Codec } from "../../../proto/mod.ts";
 import { META } from "./bolt_format.ts";
 import { BoltReader, isBolt } from "./bolt_reader.ts";
 import {

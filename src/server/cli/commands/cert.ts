@@ -10,7 +10,7 @@ import { join } from "node:path";
 import type { Command } from "@commander-js/extra-typings";
 import type { CertificateAuthority, CertificateRequest, KeyPair } from "../../pki/ca.ts";
 import { clientCertificateName } from "../../pki/client_name.ts";
-import { nodeCertificateName } from "../../../transport/tls/mod.ts";
+import { nodeCertificateName } from "../../../api/internal.ts";
 import { examples, integer, nonEmpty } from "../common/command.ts";
 import { CommandFailedError, errorMessage, failureOf, UsageError } from "../common/errors.ts";
 import type { Terminal } from "../common/terminal.ts";

@@ -5,9 +5,9 @@
  */
 
 import type { Command } from "@commander-js/extra-typings";
-import { initCluster, type InitOptions } from "../../../embed/open/mod.ts";
-import { CancelledError, TimedOutError } from "../../../node/contract/errors.ts";
-import { certificateDnsNames, parseNodeName } from "../../../transport/tls/mod.ts";
+import { initCluster } from "../../../../mod.ts";
+import { certificateDnsNames, type InitOptions, parseNodeName } from "../../../api/internal.ts";
+import { CancelledError, TimedOutError } from "../../../api/node.ts";
 import { type ClientTlsFlags, clientTlsOf } from "../common/client_tls.ts";
 import { examples, integer } from "../common/command.ts";
 import { CommandFailedError, EXIT_CODE, UsageError } from "../common/errors.ts";

@@ -12,7 +12,7 @@ import {
   isEmbedded,
   type Member,
 } from "../../etcd/client/mod.ts";
-import { isWildcard } from "../../../transport/address.ts";
+import { isWildcard } from "../../../api/internal_client.ts";
 import { type Call, jsonOption, type Output, runCall } from "../common/actions.ts";
 import { formatAddress, parseAddress } from "../common/addresses.ts";
 import { examples, integer } from "../common/command.ts";

@@ -5,7 +5,7 @@
  */
 
 import { createServer } from "node:net";
-import { isHostPort, parseEndpoint } from "../../../transport/address.ts";
+import { isHostPort, parseEndpoint } from "../../../api/internal_client.ts";
 import { toInteger } from "./command.ts";
 import { UsageError } from "./errors.ts";
 

@@ -6,7 +6,7 @@
 
 import process from "node:process";
 import type { EtcdClientTls } from "../../etcd/client/mod.ts";
-import { readCertificateFile } from "../../../transport/tls/read_file.ts";
+import { readCertificateFile } from "../../../api/internal_client.ts";
 import { UsageError } from "./errors.ts";
 
 /** Paths passed as `--cacert`, `--cert` and `--key`. */

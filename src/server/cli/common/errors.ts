@@ -4,9 +4,8 @@
  * @module
  */
 
-import { makePrivateDirectory } from "../../../base/files.ts";
-import { errorMessage } from "../../../base/error_message.ts";
-import { RaftError } from "../../../raft/errors.ts";
+import { errorMessage, makePrivateDirectory } from "../../../api/internal_client.ts";
+import { RaftError } from "../../../api/raft.ts";
 
 export { errorMessage };
 

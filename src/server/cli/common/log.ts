@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Logger } from "../../../raft/mod.ts";
+import type { Logger } from "../../../api/raft.ts";
 
 /** Log levels in ascending severity. */
 export const LOG_LEVELS = ["debug", "info", "warn", "error"] as const;

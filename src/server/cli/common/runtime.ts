@@ -4,7 +4,7 @@
  * @module
  */
 
-import { runtimeName } from "../../../base/runtime.ts";
+import { runtimeName } from "../../../api/internal_client.ts";
 
 /**
  * Returns upgrade advice if `error` reports a missing built-in module, such as `node:sqlite` on

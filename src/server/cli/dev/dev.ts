@@ -9,14 +9,13 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { type Command, Option } from "@commander-js/extra-typings";
 import { VERSION } from "../../base/version.ts";
-import { endpointsOf } from "../../../transport/address.ts";
+import { endpointsOf, readStoredNode, runtimeName, runtimeWarning } from "../../../api/internal.ts";
 import { type Address, formatAddress, freePorts, isPortFree } from "../common/addresses.ts";
 import { examples, integer, type SetExitCode } from "../common/command.ts";
 import { ENDPOINT_DEFAULT, findLeader } from "../common/endpoints.ts";
 import { CommandFailedError, EXIT_CODE, makeDataDirectory } from "../common/errors.ts";
 import { table } from "../common/format.ts";
 import { LOG_LEVELS, type LogLevel } from "../common/log.ts";
-import { runtimeName, runtimeWarning } from "../../../base/runtime.ts";
 import { displayedCommand } from "../common/runtime.ts";
 import type { Terminal } from "../common/terminal.ts";
 import type { ChildNodeOptions } from "./child_node.ts";
@@ -134,7 +133,6 @@ async function choosePorts(
  * numbers its members in the order of their addresses as text.
  */
 async function peerPorts(data: string, ports: readonly number[]): Promise<number[]> {
-  const { readStoredNode } = await import("../../../storage/sqlite/mod.ts");
   for (let id = 1; id <= NODE_COUNT; id++) {
     const records = readStoredNode(join(data, `node-${id}`))?.regions[0]?.state.members.records;
     const stored = records?.filter(({ nodeId }) => nodeId <= NODE_COUNT)

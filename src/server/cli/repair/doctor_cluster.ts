@@ -13,8 +13,7 @@ import {
   type Member,
   type StatusResponse,
 } from "../../etcd/client/mod.ts";
-import { EXPIRY_WARNING_DAYS } from "../../../transport/tls/mod.ts";
-import { FREE_FRACTION_MIN } from "../../../embed/monitor/disk_space.ts";
+import { EXPIRY_WARNING_DAYS, FREE_FRACTION_MIN } from "../../../api/internal.ts";
 import { describeFailure, explain } from "../common/endpoints.ts";
 import { memberName } from "../common/member_id.ts";
 

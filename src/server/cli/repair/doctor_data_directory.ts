@@ -6,12 +6,15 @@
 
 import { closeSync, fdatasyncSync, openSync, rmSync, writeSync } from "node:fs";
 import { join } from "node:path";
-import { isOpenToOthers } from "../../../base/files.ts";
-import { FREE_FRACTION_MIN, readSpace } from "../../../embed/monitor/disk_space.ts";
-import { type DataDirectoryReport } from "../../../embed/backup/verify.ts";
+import {
+  FREE_FRACTION_MIN,
+  isOpenToOthers,
+  readSpace,
+  runtimeWarning,
+} from "../../../api/internal.ts";
+import type { DataDirectoryReport } from "../../../api/backup.ts";
 import { verifyDataDirectory } from "../../backup/mod.ts";
 import { errorMessage } from "../common/errors.ts";
-import { runtimeWarning } from "../../../base/runtime.ts";
 import { SLOW_DISK_MS } from "./doctor_cluster.ts";
 
 /** Maximum number of regions that are reported individually. */

@@ -6,7 +6,8 @@
 
 import { resolve } from "node:path";
 import type { Command } from "@commander-js/extra-typings";
-import { checkRecovery, recoverRegions, type Survivor } from "../../../embed/backup/mod.ts";
+import { checkRecovery } from "../../../api/internal.ts";
+import { recoverRegions, type Survivor } from "../../../api/backup.ts";
 import { inspectSurvivor, recoverCluster } from "../../backup/mod.ts";
 import { examples, nonEmpty } from "../common/command.ts";
 import { CommandFailedError, failureOf, UsageError } from "../common/errors.ts";

@@ -7,8 +7,9 @@
 import { resolve } from "node:path";
 import { type Command, InvalidArgumentError, Option } from "@commander-js/extra-typings";
 import type { ImportProgress, StoreRestoreOptions } from "../../backup/mod.ts";
+import { openBackup } from "../../../api/internal.ts";
 import { AlarmType } from "../../kv/model/mod.ts";
-import { ConfigError } from "../../../raft/mod.ts";
+import { ConfigError } from "../../../api/raft.ts";
 import {
   DEFAULT_NAME,
   type InitialCluster,
@@ -98,7 +99,7 @@ async function restore(flags: RestoreFlags, file: string, terminal: Terminal): P
   const data = resolve(flags.dataDir ?? `${flags.name ?? DEFAULT_NAME}.etcd`);
   const bumpRevision = bumpOf(flags);
   // Imported on demand, so that `snapshot save` does not load the storage engine.
-  const { openBackup, restoreBackup } = await import("../../backup/mod.ts");
+  const { restoreBackup } = await import("../../backup/mod.ts");
   // `restoreBackup` handles etcd snapshots, and reports unreadable files.
   const backup = await openBackup(file, terminal.signal).catch(() => undefined);
   if (backup?.format === "kv" && backup.regionId !== 1) {

@@ -6,8 +6,7 @@
 
 import { resolve } from "node:path";
 import type { Command } from "@commander-js/extra-typings";
-import { saveBackup } from "../../../embed/backup/save.ts";
-import { BackupError } from "../../../node/backup/errors.ts";
+import { BackupError, saveBackup } from "../../../api/backup.ts";
 import { examples, nonEmpty } from "../common/command.ts";
 import { addCallOptions, type CallFlags, withClient } from "../common/endpoints.ts";
 import { failureOf, UsageError } from "../common/errors.ts";

@@ -8,7 +8,7 @@ import type { Command } from "@commander-js/extra-typings";
 import { examples, integer, type SetExitCode } from "../common/command.ts";
 import { runDump } from "./storage_dump.ts";
 import { StoreVerifier } from "../../backup/mod.ts";
-import { storageChecks } from "../../../embed/backup/verify.ts";
+import { storageChecks } from "../../../api/internal.ts";
 import { runVerify } from "./storage_verify.ts";
 import type { Terminal } from "../common/terminal.ts";
 
@@ -36,7 +36,11 @@ export function defineStorage(
     );
   const dataOf = (directory: string) => {
     const { logOnly, scratch } = group.opts();
-    return storageChecks(directory, { logOnly, scratchDirectory: scratch }, new StoreVerifier(scratch));
+    return storageChecks(
+      directory,
+      { logOnly, scratchDirectory: scratch },
+      new StoreVerifier(scratch),
+    );
   };
 
   group.command("verify <dir>")

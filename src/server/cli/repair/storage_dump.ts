@@ -7,9 +7,8 @@
 import { Buffer } from "node:buffer";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { timeOf } from "../../../embed/backup/mod.ts";
+import { type DumpRecord, dumpStorage, timeOf, type VerifyOptions } from "../../../api/internal.ts";
 import { decodeCommand, KV_FILE } from "../../kv/mod.ts";
-import { type DumpRecord, dumpStorage, type VerifyOptions } from "../../../storage/sqlite/mod.ts";
 import { EXIT_CODE } from "../common/errors.ts";
 import type { Terminal } from "../common/terminal.ts";
 

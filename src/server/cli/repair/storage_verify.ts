@@ -8,7 +8,8 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { KV_FILE } from "../../kv/mod.ts";
 import { type VerifiedStore, verifyDataDirectory } from "../../backup/mod.ts";
-import type { RegionReport, StorageReport } from "../../../storage/sqlite/mod.ts";
+import type { RegionReport } from "../../../api/internal.ts";
+import type { StorageReport } from "../../../api/backup.ts";
 import { EXIT_CODE } from "../common/errors.ts";
 import { boundedTable, byteSize } from "../common/format.ts";
 import type { Terminal } from "../common/terminal.ts";
@@ -59,7 +60,9 @@ function describeFiles(report: ReturnType<typeof verifyDataDirectory>, logOnly: 
   ];
 }
 
-function describeStore({ directory, machine, store }: ReturnType<typeof verifyDataDirectory>): string[] {
+function describeStore(
+  { directory, machine, store }: ReturnType<typeof verifyDataDirectory>,
+): string[] {
   if (machine !== undefined && (machine.format !== "kv" || machine.path === undefined)) {
     return [`  state machine    ${machine.format}${machine.path ? ` in ${machine.path}` : ""}`];
   }

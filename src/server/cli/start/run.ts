@@ -6,10 +6,9 @@
 
 import { openSync, writeSync } from "node:fs";
 import process from "node:process";
-import { runtimeName } from "../../../base/runtime.ts";
+import { runtimeName, warnOfOpenPaths } from "../../../api/internal.ts";
 import { VERSION } from "../../base/version.ts";
-import { warnOfOpenPaths } from "../../../embed/monitor/warnings.ts";
-import { type Logger, RaftError } from "../../../raft/mod.ts";
+import { type Logger, RaftError } from "../../../api/raft.ts";
 import { type EtcdOptions, type RunningEtcd, ServerError, startEtcd } from "../../assembly/mod.ts";
 import {
   attempt,

@@ -7,7 +7,7 @@
 import module from "node:module";
 import process from "node:process";
 import { type Command, Option } from "@commander-js/extra-typings";
-import { runtimeName } from "../../../base/runtime.ts";
+import { runtimeName } from "../../../api/internal.ts";
 import { ETCD_VERSION, VERSION } from "../../base/version.ts";
 import { environment } from "../common/client_tls.ts";
 import { examples, type SetExitCode } from "../common/command.ts";

@@ -7,7 +7,7 @@
 
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
-import type { Logger } from "../../../raft/mod.ts";
+import type { Logger } from "../../../api/raft.ts";
 import { environment } from "../common/client_tls.ts";
 import { errorMessage } from "../common/errors.ts";
 

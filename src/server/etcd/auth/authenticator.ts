@@ -13,7 +13,7 @@ import {
   SMALL_REQUEST_BYTES,
 } from "../../client_port/mod.ts";
 import { ANONYMOUS, type Caller, KvAccessError, type Privilege } from "../../kv/mod.ts";
-import { certificateCommonName } from "../../../transport/tls/mod.ts";
+import { certificateCommonName } from "../../../api/internal.ts";
 import { AUTH_STATUS } from "../protocol/auth_statuses.ts";
 import { clusterClaim, JwtTokens } from "./jwt.ts";
 import type { CheckedServerOptions } from "../options.ts";

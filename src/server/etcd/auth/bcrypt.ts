@@ -6,7 +6,7 @@
  */
 
 import { clearTimeout, setTimeout } from "node:timers";
-import { startWorker } from "../../../base/worker.ts";
+import { startWorker } from "../../../api/internal.ts";
 import { BCRYPT_SCRIPT } from "./bcrypt_script.ts";
 
 /** Time after which an unused thread exits, in milliseconds. */

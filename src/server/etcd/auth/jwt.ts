@@ -18,7 +18,7 @@ import {
 } from "node:crypto";
 import { LRUCache } from "lru-cache";
 import type { Caller } from "../../kv/mod.ts";
-import { ConfigError } from "../../../raft/mod.ts";
+import { ConfigError } from "../../../api/raft.ts";
 import type { Tokens } from "./tokens.ts";
 
 /** JWT settings, as in etcd's `--auth-token jwt,…`. */

@@ -9,7 +9,8 @@
  */
 
 import { encodeCommand, MEMBER, withCaller } from "../../kv/mod.ts";
-import { type Clock, SYSTEM_CLOCK } from "../../../node/mod.ts";
+import type { Clock } from "../../../api/node.ts";
+import { SYSTEM_CLOCK } from "../../../api/internal.ts";
 import { termAsLeader } from "../member/leader_lookup.ts";
 import type { CheckedServerOptions } from "../options.ts";
 

@@ -9,7 +9,7 @@
 
 import { AlarmAction, AlarmType, encodeCommand, MEMBER, withCaller } from "../../kv/mod.ts";
 import { CallRejection } from "../../client_port/mod.ts";
-import { RequestError } from "../../../node/mod.ts";
+import { RequestError } from "../../../api/node.ts";
 import { EtcdStatus } from "../protocol/statuses.ts";
 import { memberIdOf } from "../protocol/member_id.ts";
 import type { CheckedServerOptions } from "../options.ts";

@@ -6,8 +6,8 @@
  */
 
 import { steadyNow } from "../../channel/mod.ts";
-import { GrpcStatus } from "../../../transport/net/status.ts";
-import { ConfigError } from "../../../raft/errors.ts";
+import { GrpcStatus } from "../../../api/internal_client.ts";
+import { ConfigError } from "../../../api/raft.ts";
 import type { CallOptions, EtcdClientOptions, WriteOptions } from "./options.ts";
 import { pause, throwIfCancelled, unlessCancelled } from "./deadline.ts";
 import { attemptCall } from "./endpoint.ts";

@@ -6,8 +6,7 @@
  * @module
  */
 
-import { checkOptionNames } from "../../../base/option_names.ts";
-import { NO_BYTES } from "../../../proto/mod.ts";
+import { checkOptionNames, NO_BYTES } from "../../../api/internal_client.ts";
 import {
   type Alarm,
   AlarmAction,
@@ -21,8 +20,8 @@ import {
   type TxnRequest,
 } from "../../kv/model/mod.ts";
 import { EtcdAuth } from "./auth.ts";
-import { ConfigError } from "../../../raft/errors.ts";
-import type { ReplicaCheck } from "../../../node/mod.ts";
+import { ConfigError } from "../../../api/raft.ts";
+import type { ReplicaCheck } from "../../../api/node.ts";
 import { METHODS } from "../protocol/methods.ts";
 import type {
   Bytes,

@@ -6,10 +6,8 @@
 
 import { clearTimeout, setTimeout } from "node:timers";
 import { setTimeout as sleep } from "node:timers/promises";
-import { abortable } from "../../../base/abortable.ts";
-import { LONGEST_TIMER_MS } from "../../../base/timers.ts";
+import { abortable, GrpcStatus, LONGEST_TIMER_MS } from "../../../api/internal_client.ts";
 import { steadyNow } from "../../channel/mod.ts";
-import { GrpcStatus } from "../../../transport/net/status.ts";
 import { EtcdError } from "../protocol/errors.ts";
 
 /**

@@ -13,13 +13,16 @@ import {
   Channel,
   malformedResponse,
 } from "../../channel/mod.ts";
-import { ConfigError } from "../../../raft/errors.ts";
-import { certificateIsForHost, certificateNames } from "../../../transport/tls/node_name.ts";
-import { parseEndpoint } from "../../../transport/address.ts";
+import { ConfigError } from "../../../api/raft.ts";
+import {
+  certificateIsForHost,
+  certificateNames,
+  GrpcStatus,
+  parseEndpoint,
+} from "../../../api/internal_client.ts";
 import type { ApiMethod } from "../protocol/methods.ts";
 import type { EtcdClientTls } from "./options.ts";
 import { EtcdError } from "../protocol/errors.ts";
-import { GrpcStatus } from "../../../transport/net/status.ts";
 import { EtcdStatus } from "../protocol/statuses.ts";
 
 /** A server address and the client's channel to it. */

@@ -6,15 +6,14 @@
  */
 
 import { clearTimeout, setTimeout } from "node:timers";
-import { LONGEST_TIMER_MS } from "../../../base/timers.ts";
-import { ConfigError } from "../../../raft/errors.ts";
+import { GrpcStatus, LONGEST_TIMER_MS } from "../../../api/internal_client.ts";
+import { ConfigError } from "../../../api/raft.ts";
 import { steadyNow } from "../../channel/mod.ts";
 import type { Credentials, EtcdClientTls } from "./options.ts";
 import { type Endpoint, openEndpoint } from "./endpoint.ts";
 import { EtcdError, type UnreachableEndpoint } from "../protocol/errors.ts";
 import { pause, throwIfCancelled, unlessCancelled } from "./deadline.ts";
 import { Login } from "./login.ts";
-import { GrpcStatus } from "../../../transport/net/status.ts";
 
 /** Time to wait for an endpoint's handshake before also trying the next endpoint. */
 const HEAD_START_MS = 50;

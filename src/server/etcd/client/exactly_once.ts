@@ -5,10 +5,10 @@
  * @module
  */
 
-import type { SessionPosition } from "../../../node/mod.ts";
+import type { SessionPosition } from "../../../api/node.ts";
 import { steadyNow } from "../../channel/mod.ts";
 import { EtcdError, mostInformativeError } from "../protocol/errors.ts";
-import { GrpcStatus } from "../../../transport/net/status.ts";
+import { GrpcStatus } from "../../../api/internal_client.ts";
 import { awaitShared, pause, throwIfCancelled, unlessCancelled } from "./deadline.ts";
 import type { SessionWrite } from "./session.ts";
 import { EtcdStatus } from "../protocol/statuses.ts";

@@ -5,12 +5,11 @@
  */
 
 import { clearTimeout, setTimeout } from "node:timers";
-import { LONGEST_TIMER_MS } from "../../../base/timers.ts";
+import { GrpcStatus, LONGEST_TIMER_MS } from "../../../api/internal_client.ts";
 import type { CallOptions } from "./options.ts";
 import { EtcdError } from "../protocol/errors.ts";
 import { EtcdStatus } from "../protocol/statuses.ts";
 import { isTransient } from "./exactly_once.ts";
-import { GrpcStatus } from "../../../transport/net/status.ts";
 import type { LeaseGrantResponse } from "../protocol/messages.ts";
 
 /** Delay before a failed lease renewal is retried. */

@@ -6,12 +6,11 @@
  */
 
 import { Buffer } from "node:buffer";
-import { abortable } from "../../../base/abortable.ts";
+import { abortable, GrpcStatus } from "../../../api/internal_client.ts";
 import type { KeyValue, RangeRequest, TxnRequest } from "../../kv/model/mod.ts";
 import { pause } from "./deadline.ts";
 import type { CallOptions, WatchOptions } from "./options.ts";
 import { EtcdError } from "../protocol/errors.ts";
-import { GrpcStatus } from "../../../transport/net/status.ts";
 import { HeldLease, type LeaseCalls, lostError } from "./lease.ts";
 import {
   awaitTurn,

@@ -5,7 +5,13 @@
  */
 
 export type { ConnectionProblem, ConnectionProblemKind } from "../../channel/mod.ts";
-export * from "../../../transport/net/status.ts";
+export {
+  CallRejection,
+  GRPC_STATUS_NAMES,
+  GrpcStatus,
+  grpcStatusName,
+} from "../../../api/internal_client.ts";
+export type { GrpcStatusName, StatusError } from "../../../api/internal.ts";
 export { EtcdAuth } from "./auth.ts";
 export type { ApiMethod, MessageCodec } from "../protocol/methods.ts";
 export { AUTH_STATUS } from "../protocol/auth_statuses.ts";

@@ -4,7 +4,8 @@
  * @module
  */
 
-import { checkOptionNames, type OptionNames } from "../../../base/option_names.ts";
+import { checkOptionNames } from "../../../api/internal_client.ts";
+import type { OptionNames } from "../../../api/internal.ts";
 import type { LockOptions } from "./lock.ts";
 import type * as options from "./options.ts";
 

@@ -5,8 +5,8 @@
  * @module
  */
 
-import { SequenceNumbers } from "../../../node/sessions/sequence_numbers.ts";
-import type { SessionPosition } from "../../../node/mod.ts";
+import { SequenceNumbers } from "../../../api/internal_client.ts";
+import type { SessionPosition } from "../../../api/node.ts";
 
 /** One logical write of a session, shared by all of its attempts. */
 export interface SessionWrite {

@@ -6,7 +6,7 @@
 
 import { clearTimeout, setTimeout } from "node:timers";
 import { type CallFailure, steadyNow } from "../../channel/mod.ts";
-import { GrpcStatus } from "../../../transport/net/status.ts";
+import { GrpcStatus } from "../../../api/internal_client.ts";
 import { type Endpoint, toEtcdError } from "./endpoint.ts";
 import type { EndpointPool } from "./endpoint_pool.ts";
 import { EtcdError } from "../protocol/errors.ts";

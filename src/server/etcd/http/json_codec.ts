@@ -11,7 +11,7 @@
 import { Buffer } from "node:buffer";
 import { setImmediate } from "node:timers/promises";
 import protobuf from "protobufjs/light.js";
-import { type Codec, fieldRule } from "../../../proto/mod.ts";
+import { type Codec, fieldRule } from "../../../api/internal.ts";
 
 /** A request body is malformed, exceeds a limit or does not match its message type. */
 export class JsonError extends Error {}

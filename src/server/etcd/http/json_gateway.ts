@@ -6,7 +6,7 @@
  */
 
 import { Buffer } from "node:buffer";
-import { LONGEST_TIMER_MS } from "../../../base/timers.ts";
+import { type Codec, LONGEST_TIMER_MS } from "../../../api/internal.ts";
 import {
   type Call,
   CallRejection,
@@ -19,7 +19,7 @@ import {
   type StreamMethod,
   type UnaryMethod,
 } from "../../client_port/mod.ts";
-import { type Codec, WireError } from "../../../proto/mod.ts";
+import { WireError } from "../../../api/wire.ts";
 import { API_METHODS } from "../protocol/services.ts";
 import { fromJson, JsonError, toJson, toJsonChunks } from "./json_codec.ts";
 

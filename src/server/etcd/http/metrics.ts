@@ -9,7 +9,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import process from "node:process";
 import type { Metric } from "prom-client";
 import { GRPC_STATUS_NAMES, GrpcStatus, type ServerCounts } from "../../client_port/mod.ts";
-import { type Labels, type Metrics, raftMetrics } from "../../../embed/monitor/mod.ts";
+import { type Labels, type Metrics, raftMetrics } from "../../../api/internal.ts";
 import { API_METHODS } from "../protocol/services.ts";
 import type { EtcdHandlers } from "../services/kv.ts";
 import { formatMemberId, memberIdOf } from "../protocol/member_id.ts";

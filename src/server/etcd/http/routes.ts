@@ -17,7 +17,7 @@ import {
 import { MEMBER, rangeRequest } from "../../kv/mod.ts";
 import { alarmName, type EtcdHandlers } from "../services/kv.ts";
 import { isJsonPath, JsonGateway } from "./json_gateway.ts";
-import type { Metrics } from "../../../embed/monitor/mod.ts";
+import type { Metrics } from "../../../api/internal.ts";
 import { ownStop } from "../member/divergence.ts";
 import type { MemberHandlers } from "../member/handlers.ts";
 import type { Lessor } from "../lease/lessor.ts";

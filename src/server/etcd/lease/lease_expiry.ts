@@ -14,7 +14,7 @@
  */
 
 import { encodeCommand, type IncrementalRead } from "../../kv/mod.ts";
-import type { Clock } from "../../../node/mod.ts";
+import type { Clock } from "../../../api/node.ts";
 import { termAsLeader } from "../member/leader_lookup.ts";
 import type { ReadableStore, ReplicatedNode } from "../options.ts";
 

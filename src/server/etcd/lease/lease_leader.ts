@@ -12,7 +12,7 @@
  */
 
 import { leaseChangedBy } from "../../kv/mod.ts";
-import type { Clock } from "../../../node/mod.ts";
+import type { Clock } from "../../../api/node.ts";
 import type { LeaseQuery, LeaseReport } from "../../proto/generated/etcd.ts";
 import { termAsLeader } from "../member/leader_lookup.ts";
 import type { LeaseExpiry, LeaseStore } from "./lease_expiry.ts";

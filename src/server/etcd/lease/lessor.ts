@@ -6,7 +6,8 @@
  */
 
 import { CallRejection } from "../../client_port/mod.ts";
-import { type Clock, RequestError, SYSTEM_CLOCK, TimedOutError } from "../../../node/mod.ts";
+import { type Clock, RequestError, TimedOutError } from "../../../api/node.ts";
+import { SYSTEM_CLOCK } from "../../../api/internal.ts";
 import * as pb from "../../proto/generated/etcd.ts";
 import { EtcdStatus } from "../protocol/statuses.ts";
 import { knowsLeader, leaderOf } from "../member/leader_lookup.ts";

@@ -7,7 +7,7 @@
 
 import { clearInterval, setInterval } from "node:timers";
 import { CallRejection, GrpcStatus, type Method } from "../../client_port/mod.ts";
-import { DivergedError, type Divergence } from "../../../node/mod.ts";
+import { DivergedError, type Divergence } from "../../../api/node.ts";
 import type { ReplicatedNode, ReplicatedNodeStatus } from "../options.ts";
 
 const POLL_MS = 250;

@@ -6,7 +6,7 @@
 
 import { createHash } from "node:crypto";
 import { type Call, CallRejection, type StatusError } from "../../client_port/mod.ts";
-import type { NodeSummary } from "../../../node/mod.ts";
+import type { NodeSummary } from "../../../api/node.ts";
 import { memberIdOf } from "../protocol/member_id.ts";
 import type { Member, ResponseHeader, StatusResponse } from "../protocol/messages.ts";
 import { EtcdStatus } from "../protocol/statuses.ts";

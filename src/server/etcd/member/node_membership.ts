@@ -5,15 +5,9 @@
  */
 
 import { CallRejection } from "../../client_port/mod.ts";
-import type { Node } from "../../../node/mod.ts";
-import { RaftError } from "../../../raft/mod.ts";
-import {
-  type Endpoint,
-  endpointsOf,
-  isLocal,
-  isWildcard,
-  urlsOf,
-} from "../../../transport/address.ts";
+import type { Node } from "../../../api/node.ts";
+import { RaftError } from "../../../api/raft.ts";
+import { type Endpoint, endpointsOf, isLocal, isWildcard, urlsOf } from "../../../api/internal.ts";
 import { EtcdStatus } from "../protocol/statuses.ts";
 import type { ClusterMember, ClusterMembership } from "../options.ts";
 

@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { StatusError } from "../../../transport/net/status.ts";
+import type { StatusError } from "../../../api/internal.ts";
 import type { AuthFailureReason } from "../../kv/model/mod.ts";
 import { statusesOf } from "./statuses.ts";
 

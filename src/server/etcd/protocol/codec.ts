@@ -5,7 +5,7 @@
  * @module
  */
 
-import { slabAllocator } from "../../../base/slab_allocator.ts";
+import { slabAllocator } from "../../../api/internal_client.ts";
 import type { IncrementalRead, KeyValue } from "../../kv/mod.ts";
 import * as pb from "../../proto/generated/etcd.ts";
 import type { ResponseOperation, TxnResponse } from "./messages.ts";

@@ -4,9 +4,9 @@
  * @module
  */
 
-import { RaftError } from "../../../raft/errors.ts";
+import { RaftError } from "../../../api/raft.ts";
 import type { ConnectionProblem } from "../../channel/mod.ts";
-import { GrpcStatus, grpcStatusName } from "../../../transport/net/status.ts";
+import { GrpcStatus, grpcStatusName } from "../../../api/internal_client.ts";
 
 /**
  * An endpoint that the client failed to connect to, with the cause.

@@ -7,7 +7,7 @@
 import type { AuthMethod, TxnRequest } from "../../kv/model/mod.ts";
 import { TXN_MESSAGE_DEPTH, txnFromProto, txnToProto } from "../../kv/model/request_codec.ts";
 import * as pb from "../../proto/generated/etcd.ts";
-import type { DecodeOptions, Method } from "../../../proto/mod.ts";
+import type { DecodeOptions, Method } from "../../../api/internal.ts";
 import { txnResponseFromProto, txnResponseToProto } from "./codec.ts";
 import type { TxnResponse } from "./messages.ts";
 

@@ -5,7 +5,7 @@
  */
 
 import { SERVICES } from "../../proto/generated/etcd.ts";
-import type { Method } from "../../../proto/mod.ts";
+import type { Method } from "../../../api/internal.ts";
 
 /** Methods by gRPC path. */
 export const API_METHODS: ReadonlyMap<string, Method<object, object>> = new Map(

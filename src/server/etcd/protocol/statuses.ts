@@ -4,11 +4,8 @@
  * @module
  */
 
-import {
-  GrpcStatus,
-  type GrpcStatusName,
-  type StatusError,
-} from "../../../transport/net/status.ts";
+import { GrpcStatus } from "../../../api/internal_client.ts";
+import type { GrpcStatusName, StatusError } from "../../../api/internal.ts";
 
 /** Error messages, grouped by gRPC status code. */
 export const ETCD_STATUS_TEXTS = {

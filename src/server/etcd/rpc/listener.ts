@@ -6,8 +6,7 @@
 
 import type { GrpcServer, ListenOptions, ServerTls } from "../../client_port/mod.ts";
 import { clientCheck } from "../../pki/client_name.ts";
-import { allowListRejection } from "../../../transport/tls/mod.ts";
-import { endpointsOf, withPort } from "../../../transport/address.ts";
+import { allowListRejection, endpointsOf, withPort } from "../../../api/internal.ts";
 import { ListenError } from "../protocol/errors.ts";
 import type { MemberOptions } from "../options.ts";
 

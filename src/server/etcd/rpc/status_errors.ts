@@ -4,9 +4,9 @@
  * @module
  */
 
-import { GrpcStatus, type StatusError } from "../../../transport/net/status.ts";
+import { GrpcStatus, type StatusError } from "../../../api/internal.ts";
 import { KvAccessError, type KvFailure } from "../../kv/mod.ts";
-import { type Logger, RaftError } from "../../../raft/mod.ts";
+import { type Logger, RaftError } from "../../../api/raft.ts";
 import { AUTH_STATUS } from "../protocol/auth_statuses.ts";
 import { EtcdStatus } from "../protocol/statuses.ts";
 import { ReadTimeout } from "../reads/read_scheduler.ts";

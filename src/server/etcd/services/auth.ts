@@ -8,7 +8,7 @@
 import { Buffer } from "node:buffer";
 import { type Call, CallRejection, GrpcStatus } from "../../client_port/mod.ts";
 import { type AuthChange, encodeCommand, MEMBER } from "../../kv/mod.ts";
-import type { Logger } from "../../../raft/mod.ts";
+import type { Logger } from "../../../api/raft.ts";
 import { AUTH_STATUS } from "../protocol/auth_statuses.ts";
 import { METHODS } from "../protocol/methods.ts";
 import {

@@ -6,8 +6,8 @@
 
 import { setTimeout } from "node:timers";
 import { type Call, CallRejection } from "../../client_port/mod.ts";
-import { RaftError } from "../../../raft/mod.ts";
-import { isAddress, parseEndpoint } from "../../../transport/address.ts";
+import { RaftError } from "../../../api/raft.ts";
+import { isAddress, parseEndpoint } from "../../../api/internal.ts";
 import { listMembers, type MemberHandlers } from "../member/handlers.ts";
 import { memberIdOf } from "../protocol/member_id.ts";
 import type { Member, MemberAddResponse, MemberListResponse } from "../protocol/messages.ts";

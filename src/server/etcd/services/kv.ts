@@ -6,7 +6,7 @@
  */
 
 import pLimit from "p-limit";
-import { Histogram } from "../../../base/histogram.ts";
+import { Histogram } from "../../../api/internal.ts";
 import {
   AlarmType,
   type Caller,
@@ -27,7 +27,7 @@ import {
   withCaller,
 } from "../../kv/mod.ts";
 import { type Call, CallRejection, type Respond, type StatusError } from "../../client_port/mod.ts";
-import type { SessionPosition } from "../../../node/mod.ts";
+import type { SessionPosition } from "../../../api/node.ts";
 import { type Encoded, encodeResponse } from "../protocol/codec.ts";
 import { Authenticator } from "../auth/authenticator.ts";
 import { CallMetrics } from "../telemetry/call_metrics.ts";

@@ -6,7 +6,7 @@
  * @module
  */
 
-import { joinBytes } from "../../../base/join_bytes.ts";
+import { joinBytes } from "../../../api/internal.ts";
 import {
   type IncrementalRead,
   KvReadError,

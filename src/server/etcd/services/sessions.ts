@@ -8,7 +8,7 @@
 import { createHash } from "node:crypto";
 import { addressKey, type Call, CallRejection, type Respond } from "../../client_port/mod.ts";
 import type { Caller } from "../../kv/mod.ts";
-import type { SessionPosition } from "../../../node/mod.ts";
+import type { SessionPosition } from "../../../api/node.ts";
 import type { Encoded } from "../protocol/codec.ts";
 import type { AddMethod } from "../rpc/grpc_methods.ts";
 import { METHODS, type Positioned } from "../protocol/methods.ts";

@@ -7,14 +7,13 @@
 
 import { clearInterval, setInterval } from "node:timers";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { freeBytes } from "../../../base/free_bytes.ts";
+import { type BackupChunk, backupChunks, freeBytes } from "../../../api/internal.ts";
 import {
   CallRejection,
   GrpcStatus,
   type StreamCall,
   type StreamMethod,
 } from "../../client_port/mod.ts";
-import { type BackupChunk, backupChunks } from "../../../node/backup/format.ts";
 import type { StoreView } from "../../kv/mod.ts";
 import { METHODS, type RequestOf } from "../protocol/methods.ts";
 import { type LogLimit, Slots, SnapshotMonitor } from "./snapshot_deadline.ts";

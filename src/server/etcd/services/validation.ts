@@ -16,7 +16,7 @@ import {
   type TxnRequest,
 } from "../../kv/mod.ts";
 import { CallRejection, type StatusError } from "../../client_port/mod.ts";
-import { WireError } from "../../../proto/mod.ts";
+import { WireError } from "../../../api/wire.ts";
 import { EtcdStatus } from "../protocol/statuses.ts";
 import type { ApiMethod } from "../protocol/methods.ts";
 

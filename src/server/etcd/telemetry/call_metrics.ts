@@ -4,7 +4,7 @@
  * @module
  */
 
-import { Histogram } from "../../../base/histogram.ts";
+import { Histogram } from "../../../api/internal.ts";
 import {
   type Call,
   type CallCounts,

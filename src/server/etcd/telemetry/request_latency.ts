@@ -6,7 +6,7 @@
  */
 
 import { clearTimeout, setTimeout } from "node:timers";
-import { Histogram } from "../../../base/histogram.ts";
+import { Histogram } from "../../../api/internal.ts";
 import type { Method } from "../../client_port/mod.ts";
 
 /** Upper bucket bounds in seconds: from 50 µs to 13 s, growing by a factor of √2. */

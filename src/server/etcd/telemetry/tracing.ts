@@ -16,9 +16,9 @@ import {
   type Respond,
   type StatusError,
 } from "../../client_port/mod.ts";
-import type { NodeOptions, Observer } from "../../../node/mod.ts";
-import { type TraceContext, TraceContexts } from "../../../proto/generated/raft.ts";
-import { createEntry, createMessage, type Message } from "../../../raft/mod.ts";
+import type { NodeOptions, Observer } from "../../../api/node.ts";
+import { type TraceContext, TraceContexts } from "../../../api/internal.ts";
+import { createEntry, createMessage, type Message } from "../../../api/raft.ts";
 
 /** The subset of OpenTelemetry's `Span` that the server uses. */
 export interface Span {

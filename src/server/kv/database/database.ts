@@ -5,12 +5,13 @@
  * @module
  */
 
-import { RaftError } from "../../../raft/mod.ts";
+import { RaftError } from "../../../api/raft.ts";
 import {
   changedTables,
   checkJournal,
   connect,
   type Connection,
+  databaseFilesCheck,
   failureOf,
   journalSql,
   PAGE_BYTES,
@@ -18,12 +19,11 @@ import {
   type SqlParameter,
   type Statement,
   writeSettings,
-} from "../../../base/sqlite.ts";
-import { databaseFilesCheck } from "../../../base/files.ts";
+} from "../../../api/internal.ts";
 import { checkRow, type ColumnType, type Row } from "./columns.ts";
 import { KvCorruptError, KvStorageError } from "../model/errors.ts";
 
-export type { RowWriter, Statement } from "../../../base/sqlite.ts";
+export type { RowWriter, Statement } from "../../../api/internal.ts";
 
 /** A prepared query. Each row is an array of type-checked columns, in SELECT order. */
 export interface Query<Types extends readonly ColumnType[]> {

@@ -5,7 +5,7 @@
  */
 
 import { Buffer } from "node:buffer";
-import { slabAllocator } from "../../../base/slab_allocator.ts";
+import { slabAllocator } from "../../../api/internal.ts";
 import { NO_BYTES } from "../model/types.ts";
 
 /** Identifies a stored key. IDs count up from 1, except that those of removed keys are reused. */

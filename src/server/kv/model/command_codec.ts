@@ -7,10 +7,9 @@
  * @module
  */
 
-import { joinBytes } from "../../../base/join_bytes.ts";
-import { slabAllocator } from "../../../base/slab_allocator.ts";
+import { joinBytes, slabAllocator } from "../../../api/internal.ts";
 import * as pb from "../../proto/generated/etcd.ts";
-import { WireError } from "../../../proto/mod.ts";
+import { WireError } from "../../../api/wire.ts";
 import type { AuthMethod } from "./auth_messages.ts";
 import { ANONYMOUS, type Caller } from "./caller.ts";
 import { TXN_MESSAGE_DEPTH, txnFromProto, txnToProto } from "./request_codec.ts";

@@ -5,7 +5,7 @@
  */
 
 import type * as pb from "../../proto/generated/etcd.ts";
-import { NO_BYTES, WireError } from "../../../proto/mod.ts";
+import { NO_BYTES, WireError } from "../../../api/internal_client.ts";
 import {
   type Compare,
   CompareTarget,

@@ -5,7 +5,7 @@
  */
 
 import * as pb from "../../proto/generated/etcd.ts";
-import { WireError } from "../../../proto/mod.ts";
+import { WireError } from "../../../api/wire.ts";
 import { TXN_MESSAGE_DEPTH } from "./request_codec.ts";
 import type { KvFailureReason, KvOutcome, OutcomeSuccess } from "./types.ts";
 

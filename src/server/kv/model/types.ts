@@ -12,7 +12,7 @@ import type {
   PutRequest,
   RangeRequest,
 } from "../../proto/generated/etcd.ts";
-import { NO_BYTES } from "../../../proto/mod.ts";
+import { NO_BYTES } from "../../../api/internal_client.ts";
 import type { AuthChange, AuthFailureReason, Login } from "./auth_messages.ts";
 
 export { NO_BYTES };

@@ -16,8 +16,8 @@
  * @module
  */
 
-import { PAGE_BYTES } from "../../../base/sqlite.ts";
-import type { Clock } from "../../../node/contract/clock.ts";
+import { PAGE_BYTES } from "../../../api/internal.ts";
+import type { Clock } from "../../../api/node.ts";
 import type { VersionId, VersionSlots } from "../index/version_slots.ts";
 import type { KvHash } from "../model/types.ts";
 import { extendHash } from "../database/row_checksum.ts";

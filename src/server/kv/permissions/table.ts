@@ -6,7 +6,7 @@
 
 import { Buffer } from "node:buffer";
 import { AuthState, Role, User } from "../../proto/generated/etcd.ts";
-import type { Codec, Init } from "../../../proto/mod.ts";
+import type { Codec, Init } from "../../../api/internal.ts";
 import type { Database, Statement } from "../database/database.ts";
 import { readRecords, recordRow, WRITE_RECORD } from "../database/schema.ts";
 

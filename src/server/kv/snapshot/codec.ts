@@ -9,12 +9,12 @@
  */
 
 import { crc32 } from "node:zlib";
-import type { SnapshotChunks } from "../../../node/contract/state_machine.ts";
-import { RaftError } from "../../../raft/mod.ts";
-import { joinBytes } from "../../../base/join_bytes.ts";
+import type { SnapshotChunks } from "../../../api/transport.ts";
+import { RaftError } from "../../../api/raft.ts";
+import { joinBytes } from "../../../api/internal.ts";
 import { reasonOf } from "../database/database.ts";
 import * as pb from "../../proto/generated/etcd.ts";
-import { WireError } from "../../../proto/mod.ts";
+import { WireError } from "../../../api/wire.ts";
 import { KvSnapshotError } from "../model/errors.ts";
 import { NO_BYTES } from "../model/types.ts";
 

@@ -8,7 +8,7 @@
 import { open } from "node:fs/promises";
 import { join } from "node:path";
 import { setImmediate } from "node:timers/promises";
-import type { SnapshotChunks } from "../../../node/contract/state_machine.ts";
+import type { SnapshotChunks } from "../../../api/transport.ts";
 import * as pb from "../../proto/generated/etcd.ts";
 import { AuthTable, ROLES, USERS } from "../permissions/table.ts";
 import { sequenceHash } from "../index/history_index.ts";

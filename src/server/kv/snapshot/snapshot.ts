@@ -4,8 +4,8 @@
  * @module
  */
 
-import { freeBytes } from "../../../base/free_bytes.ts";
-import type { SnapshotChunks } from "../../../node/contract/state_machine.ts";
+import { freeBytes } from "../../../api/internal.ts";
+import type { SnapshotChunks } from "../../../api/transport.ts";
 import * as pb from "../../proto/generated/etcd.ts";
 import { type Database, reasonOf } from "../database/database.ts";
 import { KvCorruptError, KvReadError, KvSnapshotError } from "../model/errors.ts";

@@ -9,7 +9,7 @@
  * @module
  */
 
-import type { Histogram } from "../../../base/histogram.ts";
+import type { Histogram } from "../../../api/internal.ts";
 import type { HistoryIndex } from "../index/history_index.ts";
 import type { Database, Statement } from "../database/database.ts";
 import { type Meta, metaRow, WRITE_META } from "../database/schema.ts";

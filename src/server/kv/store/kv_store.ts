@@ -14,18 +14,23 @@
 
 import { existsSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { makePrivateDirectory, rewriteFile, syncDirectory } from "../../../base/files.ts";
-import { Histogram } from "../../../base/histogram.ts";
-import { type Clock, SYSTEM_CLOCK } from "../../../node/contract/clock.ts";
+import {
+  type DigestChunk,
+  Histogram,
+  makePrivateDirectory,
+  rewriteFile,
+  syncDirectory,
+  SYSTEM_CLOCK,
+} from "../../../api/internal.ts";
 import type {
   ApplyBatch,
-  DigestChunk,
+  Clock,
   DurableStateMachine,
   MachineDescriptor,
   ResultCodec,
-  SnapshotChunks,
-} from "../../../node/contract/state_machine.ts";
-import type { RaftError } from "../../../raft/mod.ts";
+} from "../../../api/node.ts";
+import type { SnapshotChunks } from "../../../api/transport.ts";
+import type { RaftError } from "../../../api/raft.ts";
 import type { AuthState, Login } from "../model/auth_messages.ts";
 import type { Caller } from "../model/caller.ts";
 import type { HistoryIndex } from "../index/history_index.ts";

@@ -5,8 +5,8 @@
  * @module
  */
 
-import type { SnapshotChunks } from "../../../node/contract/state_machine.ts";
-import { RaftError } from "../../../raft/mod.ts";
+import type { SnapshotChunks } from "../../../api/transport.ts";
+import { RaftError } from "../../../api/raft.ts";
 import { Database, databaseError, withKvErrors } from "../database/database.ts";
 import { KvClosedError, KvCorruptError, KvReadError, KvUsageError } from "../model/errors.ts";
 import { readMeta } from "../database/schema.ts";

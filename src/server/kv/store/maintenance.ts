@@ -5,9 +5,8 @@
  * @module
  */
 
-import { PAGE_BYTES } from "../../../base/sqlite.ts";
-import type { Clock } from "../../../node/contract/clock.ts";
-import type { DigestChunk } from "../../../node/contract/state_machine.ts";
+import { type DigestChunk, PAGE_BYTES } from "../../../api/internal.ts";
+import type { Clock } from "../../../api/node.ts";
 import type { LiveDatabase } from "./live_database.ts";
 import { checkRevision } from "../mvcc/range.ts";
 import { stateChunks } from "../verify/digest.ts";

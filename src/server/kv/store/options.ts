@@ -5,8 +5,8 @@
  */
 
 import { memoryBudget, processMemory } from "../../base/memory.ts";
-import type { Clock } from "../../../node/contract/clock.ts";
-import { checkInteger } from "../../../raft/mod.ts";
+import type { Clock } from "../../../api/node.ts";
+import { checkInteger } from "../../../api/internal.ts";
 import type { WatchLimits } from "../watch/dispatcher.ts";
 
 /** Options for `KvStore.open`. */

@@ -4,8 +4,8 @@
  * @module
  */
 
-import type { Histogram } from "../../../base/histogram.ts";
-import type { ApplyBatch } from "../../../node/contract/state_machine.ts";
+import type { Histogram } from "../../../api/internal.ts";
+import type { ApplyBatch } from "../../../api/node.ts";
 import { Access, type AccessListener } from "../permissions/access.ts";
 import { AuthTable } from "../permissions/table.ts";
 import {

@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { SnapshotChunks } from "../../../node/contract/state_machine.ts";
+import type { SnapshotChunks } from "../../../api/transport.ts";
 import type { Access } from "../permissions/access.ts";
 import type { AttachedKey, AttachedKeys } from "../index/attached_keys.ts";
 import { ROOT } from "../permissions/changes.ts";

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { LogCommand } from "../../../node/contract/state_machine.ts";
+import type { LogCommand } from "../../../api/node.ts";
 import {
   type CommandRejection,
   type CommandWithCaller,

@@ -7,7 +7,7 @@
  */
 
 import { existsSync, statSync } from "node:fs";
-import { freeBytes } from "../../../base/free_bytes.ts";
+import { freeBytes } from "../../../api/internal.ts";
 import { HistoryIndex } from "../index/history_index.ts";
 import type { RowRef } from "../index/version_slots.ts";
 import { KvCorruptError } from "../model/errors.ts";

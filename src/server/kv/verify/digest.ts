@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { DigestChunk } from "../../../node/contract/state_machine.ts";
+import type { DigestChunk } from "../../../api/internal.ts";
 import type { RowRef } from "../index/version_slots.ts";
 import { isUnreachable } from "../mvcc/purge.ts";
 import type { Database } from "../database/database.ts";

@@ -6,8 +6,8 @@
  */
 
 import { crc32 } from "node:zlib";
-import { freeBytes } from "../../../base/free_bytes.ts";
-import type { Clock } from "../../../node/contract/clock.ts";
+import { freeBytes } from "../../../api/internal.ts";
+import type { Clock } from "../../../api/node.ts";
 import { sequenceHash } from "../index/history_index.ts";
 import { KvCorruptError } from "../model/errors.ts";
 import type { Database } from "../database/database.ts";

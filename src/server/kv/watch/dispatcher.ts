@@ -12,7 +12,7 @@
  * @module
  */
 
-import type { Clock } from "../../../node/contract/clock.ts";
+import type { Clock } from "../../../api/node.ts";
 import type { Access } from "../permissions/access.ts";
 import type { Caller } from "../model/caller.ts";
 import { KvAccessError } from "../model/errors.ts";

@@ -5,1302 +5,183 @@
  */
 // deno-lint-ignore-file
 
-import { bundle, type Codec, type Method } from "../../../proto/codec.ts";
+import { bundle, type Codec, type Method } from "../../../api/internal_client.ts";
 
 const codec = /* @__PURE__ */ bundle(() => ({
-  "flaredb.v1.CountersRequest": { "fields": {} },
-  "flaredb.v1.Counter": {
-    "fields": { "name": { "id": 1, "type": "string" }, "value": { "id": 2, "type": "uint64" } },
-  },
-  "flaredb.v1.CountersResponse": {
-    "fields": { "counters": { "id": 1, "type": ".flaredb.v1.Counter", "rule": "repeated" } },
-  },
-  "flaredb.v1.CheckRequest": { "fields": {} },
-  "flaredb.v1.CheckResponse": {
-    "fields": {
-      "index": { "id": 1, "type": "uint64" },
-      "divergences": { "id": 2, "type": ".flaredb.v1.DivergedMember", "rule": "repeated" },
-      "unchecked": { "id": 3, "type": "uint64", "rule": "repeated" },
-    },
-  },
-  "flaredb.v1.DivergedMember": {
-    "fields": {
-      "peerId": { "id": 1, "type": "uint64", "options": { "protoName": "peer_id" } },
-      "index": { "id": 2, "type": "uint64" },
-      "isStopped": { "id": 3, "type": "bool", "options": { "protoName": "is_stopped" } },
-      "differsFrom": {
-        "id": 4,
-        "type": "uint64",
-        "rule": "repeated",
-        "options": { "protoName": "differs_from" },
-      },
-      "cause": { "id": 5, "type": "string" },
-      "recordedAt": { "id": 6, "type": "uint64", "options": { "protoName": "recorded_at" } },
-    },
-  },
-  "flaredb.v1.RebuildRequest": {
-    "fields": {
-      "nodeId": { "id": 1, "type": "uint64", "options": { "protoName": "node_id" } },
-      "regionId": { "id": 2, "type": "uint64", "options": { "protoName": "region_id" } },
-      "sourceNodeId": { "id": 3, "type": "uint64", "options": { "protoName": "source_node_id" } },
-    },
-  },
-  "flaredb.v1.RebuildResponse": {
-    "fields": { "replicas": { "id": 1, "type": ".flaredb.v1.RebuiltReplica", "rule": "repeated" } },
-  },
-  "flaredb.v1.RebuiltReplica": {
-    "fields": {
-      "regionId": { "id": 1, "type": "uint64", "options": { "protoName": "region_id" } },
-      "sourceNodeId": { "id": 2, "type": "uint64", "options": { "protoName": "source_node_id" } },
-      "keptAt": { "id": 3, "type": "string", "options": { "protoName": "kept_at" } },
-    },
-  },
-  "flaredb.v1.SessionOpenRequest": {
-    "fields": {
-      "timeoutMs": {
-        "id": 1,
-        "type": "uint64",
-        "options": { "protoName": "timeout_ms", "overflow": "clamp" },
-      },
-    },
-  },
-  "flaredb.v1.SessionOpenResponse": {
-    "fields": { "id": { "id": 1, "type": "string", "options": { "protoName": "session" } } },
-  },
-  "flaredb.v1.SessionCloseRequest": {
-    "fields": { "id": { "id": 1, "type": "string", "options": { "protoName": "session" } } },
-  },
-  "flaredb.v1.SessionCloseResponse": { "fields": {} },
-  "flaredb.v1.SessionPosition": {
-    "fields": {
-      "id": { "id": 1, "type": "string", "options": { "protoName": "session" } },
-      "sequence": { "id": 2, "type": "uint64", "options": { "overflow": "clamp" } },
-      "acknowledged": { "id": 3, "type": "uint64", "options": { "overflow": "clamp" } },
-    },
-  },
-  "flaredb.v1.SessionPutRequest": {
-    "fields": {
-      "position": { "id": 1, "type": ".flaredb.v1.SessionPosition", "options": { "always": true } },
-      "request": { "id": 2, "type": ".etcdserverpb.PutRequest", "options": { "always": true } },
-    },
-  },
-  "flaredb.v1.SessionDeleteRangeRequest": {
-    "fields": {
-      "position": { "id": 1, "type": ".flaredb.v1.SessionPosition", "options": { "always": true } },
-      "request": {
-        "id": 2,
-        "type": ".etcdserverpb.DeleteRangeRequest",
-        "options": { "always": true },
-      },
-    },
-  },
-  "flaredb.v1.SessionTxnRequest": {
-    "fields": {
-      "position": { "id": 1, "type": ".flaredb.v1.SessionPosition", "options": { "always": true } },
-      "request": { "id": 2, "type": ".etcdserverpb.TxnRequest", "options": { "always": true } },
-    },
-  },
-  "flaredb.kv.Command": {
-    "fields": {
-      "version": { "id": 1, "type": "uint32" },
-      "caller": { "id": 2, "type": ".flaredb.kv.Caller" },
-      "ignoreValueLimit": {
-        "id": 3,
-        "type": "uint64",
-        "options": { "protoName": "ignore_value_limit" },
-      },
-      "limit": { "id": 11, "type": "uint64" },
-      "put": { "id": 4, "type": ".etcdserverpb.PutRequest" },
-      "deleteRange": {
-        "id": 5,
-        "type": ".etcdserverpb.DeleteRangeRequest",
-        "options": { "protoName": "delete_range" },
-      },
-      "txn": { "id": 6, "type": ".etcdserverpb.TxnRequest" },
-      "compaction": { "id": 7, "type": ".etcdserverpb.CompactionRequest" },
-      "leaseGrant": {
-        "id": 8,
-        "type": ".etcdserverpb.LeaseGrantRequest",
-        "options": { "protoName": "lease_grant" },
-      },
-      "leaseRevoke": {
-        "id": 9,
-        "type": ".etcdserverpb.LeaseRevokeRequest",
-        "options": { "protoName": "lease_revoke" },
-      },
-      "alarm": { "id": 10, "type": ".etcdserverpb.AlarmRequest" },
-      "leaseExpiry": {
-        "id": 20,
-        "type": ".flaredb.kv.LeaseExpiry",
-        "options": { "protoName": "lease_expiry" },
-      },
-      "revisionBump": {
-        "id": 23,
-        "type": ".flaredb.kv.RevisionBump",
-        "options": { "protoName": "revision_bump" },
-      },
-      "authEnable": {
-        "id": 1000,
-        "type": ".etcdserverpb.AuthEnableRequest",
-        "options": { "protoName": "auth_enable" },
-      },
-      "authDisable": {
-        "id": 1011,
-        "type": ".etcdserverpb.AuthDisableRequest",
-        "options": { "protoName": "auth_disable" },
-      },
-      "login": { "id": 1012, "type": ".flaredb.kv.Login" },
-      "authUserAdd": {
-        "id": 1100,
-        "type": ".etcdserverpb.AuthUserAddRequest",
-        "options": { "protoName": "auth_user_add" },
-      },
-      "authUserDelete": {
-        "id": 1101,
-        "type": ".etcdserverpb.AuthUserDeleteRequest",
-        "options": { "protoName": "auth_user_delete" },
-      },
-      "authUserChangePassword": {
-        "id": 1103,
-        "type": ".etcdserverpb.AuthUserChangePasswordRequest",
-        "options": { "protoName": "auth_user_change_password" },
-      },
-      "authUserGrantRole": {
-        "id": 1104,
-        "type": ".etcdserverpb.AuthUserGrantRoleRequest",
-        "options": { "protoName": "auth_user_grant_role" },
-      },
-      "authUserRevokeRole": {
-        "id": 1105,
-        "type": ".etcdserverpb.AuthUserRevokeRoleRequest",
-        "options": { "protoName": "auth_user_revoke_role" },
-      },
-      "authRoleAdd": {
-        "id": 1200,
-        "type": ".etcdserverpb.AuthRoleAddRequest",
-        "options": { "protoName": "auth_role_add" },
-      },
-      "authRoleDelete": {
-        "id": 1201,
-        "type": ".etcdserverpb.AuthRoleDeleteRequest",
-        "options": { "protoName": "auth_role_delete" },
-      },
-      "authRoleGrantPermission": {
-        "id": 1203,
-        "type": ".etcdserverpb.AuthRoleGrantPermissionRequest",
-        "options": { "protoName": "auth_role_grant_permission" },
-      },
-      "authRoleRevokePermission": {
-        "id": 1204,
-        "type": ".etcdserverpb.AuthRoleRevokePermissionRequest",
-        "options": { "protoName": "auth_role_revoke_permission" },
-      },
-    },
-    "oneofs": {
-      "_ignoreValueLimit": { "oneof": ["ignoreValueLimit"] },
-      "_limit": { "oneof": ["limit"] },
-      "request": {
-        "oneof": [
-          "put",
-          "deleteRange",
-          "txn",
-          "compaction",
-          "leaseGrant",
-          "leaseRevoke",
-          "alarm",
-          "leaseExpiry",
-          "revisionBump",
-          "authEnable",
-          "authDisable",
-          "login",
-          "authUserAdd",
-          "authUserDelete",
-          "authUserChangePassword",
-          "authUserGrantRole",
-          "authUserRevokeRole",
-          "authRoleAdd",
-          "authRoleDelete",
-          "authRoleGrantPermission",
-          "authRoleRevokePermission",
-        ],
-      },
-    },
-  },
-  "flaredb.kv.CommandVersion": { "fields": { "version": { "id": 1, "type": "uint32" } } },
-  "flaredb.kv.LeaseCommand": {
-    "fields": {
-      "leaseGrant": {
-        "id": 8,
-        "type": ".etcdserverpb.LeaseGrantRequest",
-        "options": { "protoName": "lease_grant" },
-      },
-      "leaseRevoke": {
-        "id": 9,
-        "type": ".etcdserverpb.LeaseRevokeRequest",
-        "options": { "protoName": "lease_revoke" },
-      },
-      "leaseExpiry": {
-        "id": 20,
-        "type": ".flaredb.kv.LeaseExpiry",
-        "options": { "protoName": "lease_expiry" },
-      },
-    },
-    "oneofs": { "request": { "oneof": ["leaseGrant", "leaseRevoke", "leaseExpiry"] } },
-  },
-  "flaredb.kv.Caller": {
-    "fields": {
-      "user": { "id": 1, "type": "string" },
-      "revision": { "id": 2, "type": "int64" },
-      "isMember": { "id": 3, "type": "bool", "options": { "protoName": "is_member" } },
-    },
-  },
-  "flaredb.kv.Login": {
-    "fields": {
-      "user": { "id": 1, "type": "string" },
-      "revision": { "id": 2, "type": "int64" },
-      "tokenHash": { "id": 3, "type": "string", "options": { "protoName": "token_hash" } },
-    },
-  },
-  "flaredb.kv.LeaseExpiry": {
-    "fields": {
-      "id": { "id": 1, "type": "int64", "options": { "protoName": "ID", "jstype": "JS_STRING" } },
-      "term": { "id": 2, "type": "uint64" },
-      "index": { "id": 3, "type": "uint64" },
-    },
-  },
-  "flaredb.kv.RevisionBump": { "fields": { "amount": { "id": 1, "type": "uint64" } } },
-  "flaredb.kv.LeaseQueries": {
-    "fields": { "queries": { "id": 1, "type": ".flaredb.kv.LeaseQuery", "rule": "repeated" } },
-  },
-  "flaredb.kv.LeaseQuery": {
-    "fields": {
-      "id": { "id": 1, "type": "int64", "options": { "protoName": "ID", "jstype": "JS_STRING" } },
-      "renew": { "id": 2, "type": "bool" },
-    },
-  },
-  "flaredb.kv.LeaseReports": {
-    "fields": { "reports": { "id": 1, "type": ".flaredb.kv.LeaseReport", "rule": "repeated" } },
-  },
-  "flaredb.kv.LeaseReport": {
-    "fields": {
-      "ttl": { "id": 1, "type": "int64" },
-      "remaining": { "id": 2, "type": "int64" },
-      "pendingIndex": { "id": 3, "type": "uint64", "options": { "protoName": "pending_index" } },
-      "isExpiring": { "id": 4, "type": "bool", "options": { "protoName": "is_expiring" } },
-    },
-  },
-  "flaredb.kv.Outcome": {
-    "fields": {
-      "put": { "id": 1, "type": ".flaredb.kv.PutOutcome" },
-      "deleteRange": {
-        "id": 2,
-        "type": ".flaredb.kv.DeleteRangeOutcome",
-        "options": { "protoName": "delete_range" },
-      },
-      "range": { "id": 3, "type": ".flaredb.kv.RangeOutcome" },
-      "txn": { "id": 4, "type": ".flaredb.kv.TxnOutcome" },
-      "none": { "id": 5, "type": ".flaredb.kv.NoOutcome" },
-      "failure": { "id": 6, "type": ".flaredb.kv.FailureOutcome" },
-      "done": { "id": 7, "type": ".flaredb.kv.DoneOutcome" },
-    },
-    "oneofs": {
-      "kind": { "oneof": ["put", "deleteRange", "range", "txn", "none", "failure", "done"] },
-    },
-  },
-  "flaredb.kv.PutOutcome": {
-    "fields": {
-      "revision": { "id": 1, "type": "int64" },
-      "previous": { "id": 2, "type": "int64" },
-    },
-  },
-  "flaredb.kv.DeleteRangeOutcome": {
-    "fields": {
-      "revision": { "id": 1, "type": "int64" },
-      "previous": { "id": 2, "type": ".flaredb.kv.RangeOutcome" },
-      "deleted": { "id": 3, "type": "int64" },
-    },
-  },
-  "flaredb.kv.RangeOutcome": {
-    "fields": {
-      "revision": { "id": 1, "type": "int64" },
-      "request": { "id": 2, "type": ".etcdserverpb.RangeRequest", "options": { "always": true } },
-      "sequence": { "id": 3, "type": "int64" },
-      "base": { "id": 4, "type": "int64" },
-    },
-  },
-  "flaredb.kv.TxnOutcome": {
-    "fields": {
-      "revision": { "id": 1, "type": "int64" },
-      "outcomes": { "id": 2, "type": ".flaredb.kv.Outcome", "rule": "repeated" },
-      "succeeded": { "id": 3, "type": "bool" },
-    },
-  },
-  "flaredb.kv.NoOutcome": { "fields": {} },
-  "flaredb.kv.FailureOutcome": {
-    "fields": {
-      "revision": { "id": 1, "type": "int64" },
-      "reason": { "id": 2, "type": "string" },
-      "message": { "id": 3, "type": "string" },
-    },
-  },
-  "flaredb.kv.DoneOutcome": { "fields": { "revision": { "id": 1, "type": "int64" } } },
-  "flaredb.kv.SnapshotRecord": {
-    "fields": {
-      "header": { "id": 1, "type": ".flaredb.kv.SnapshotHeader" },
-      "nodeState": {
-        "id": 2,
-        "type": ".flaredb.kv.NodeState",
-        "options": { "protoName": "node_state" },
-      },
-      "versions": { "id": 3, "type": ".flaredb.kv.Versions" },
-      "end": { "id": 4, "type": ".flaredb.kv.SnapshotEnd" },
-      "lease": { "id": 5, "type": ".flaredb.kv.Lease" },
-      "alarm": { "id": 6, "type": ".flaredb.kv.Alarm" },
-      "auth": { "id": 7, "type": ".flaredb.kv.NodeState" },
-    },
-    "oneofs": {
-      "record": { "oneof": ["header", "nodeState", "versions", "end", "lease", "alarm", "auth"] },
-    },
-  },
-  "flaredb.kv.SnapshotHeader": {
-    "fields": {
-      "version": { "id": 1, "type": "uint32" },
-      "lastApplied": { "id": 2, "type": "uint64", "options": { "protoName": "last_applied" } },
-      "revision": { "id": 3, "type": "int64" },
-      "compactedRevision": {
-        "id": 4,
-        "type": "int64",
-        "options": { "protoName": "compacted_revision" },
-      },
-      "sequence": { "id": 5, "type": "uint64" },
-    },
-  },
-  "flaredb.kv.Lease": {
-    "fields": {
-      "id": { "id": 1, "type": "int64", "options": { "jstype": "JS_STRING" } },
-      "ttl": { "id": 2, "type": "int64" },
-      "grantedIndex": { "id": 3, "type": "uint64", "options": { "protoName": "granted_index" } },
-      "owner": { "id": 4, "type": "string" },
-    },
-  },
-  "flaredb.kv.Alarm": {
-    "fields": {
-      "memberId": {
-        "id": 1,
-        "type": "uint64",
-        "options": { "protoName": "member_id", "jstype": "JS_STRING" },
-      },
-      "type": { "id": 2, "type": "int64" },
-    },
-  },
-  "flaredb.kv.AuthState": {
-    "fields": {
-      "isEnabled": { "id": 1, "type": "bool", "options": { "protoName": "is_enabled" } },
-      "revision": { "id": 2, "type": "int64" },
-      "since": { "id": 3, "type": "int64" },
-    },
-  },
-  "flaredb.kv.User": {
-    "fields": {
-      "password": { "id": 1, "type": "string" },
-      "roles": { "id": 2, "type": "string", "rule": "repeated" },
-      "since": { "id": 3, "type": "int64" },
-    },
-  },
-  "flaredb.kv.Role": {
-    "fields": { "permissions": { "id": 1, "type": ".authpb.Permission", "rule": "repeated" } },
-  },
-  "flaredb.kv.NodeState": {
-    "fields": { "key": { "id": 1, "type": "string" }, "value": { "id": 2, "type": "bytes" } },
-  },
-  "flaredb.kv.Versions": {
-    "fields": {
-      "sequences": { "id": 1, "type": "uint64", "rule": "repeated" },
-      "pairs": { "id": 2, "type": ".mvccpb.KeyValue", "rule": "repeated" },
-    },
-  },
-  "flaredb.kv.SnapshotEnd": {
-    "fields": { "records": { "id": 1, "type": "uint64" }, "crc32": { "id": 2, "type": "uint32" } },
-  },
-  "authpb.UserAddOptions": {
-    "fields": {
-      "noPassword": { "id": 1, "type": "bool", "options": { "protoName": "no_password" } },
-    },
-  },
-  "authpb.User": {
-    "fields": {
-      "name": { "id": 1, "type": "bytes" },
-      "password": { "id": 2, "type": "bytes" },
-      "roles": { "id": 3, "type": "string", "rule": "repeated" },
-      "options": { "id": 4, "type": ".authpb.UserAddOptions" },
-    },
-  },
-  "authpb.Permission": {
-    "fields": {
-      "type": {
-        "id": 1,
-        "type": ".authpb.Permission.Type",
-        "options": { "protoName": "permType" },
-      },
-      "key": { "id": 2, "type": "bytes" },
-      "rangeEnd": { "id": 3, "type": "bytes", "options": { "protoName": "range_end" } },
-    },
-    "nested": { "Type": { "values": { "READ": 0, "WRITE": 1, "READWRITE": 2 } } },
-  },
-  "authpb.Role": {
-    "fields": {
-      "name": { "id": 1, "type": "bytes" },
-      "keyPermission": { "id": 2, "type": ".authpb.Permission", "rule": "repeated" },
-    },
-  },
-  "etcdserverpb.ResponseHeader": {
-    "fields": {
-      "clusterId": {
-        "id": 1,
-        "type": "uint64",
-        "options": { "protoName": "cluster_id", "jstype": "JS_STRING" },
-      },
-      "memberId": {
-        "id": 2,
-        "type": "uint64",
-        "options": { "protoName": "member_id", "jstype": "JS_STRING" },
-      },
-      "revision": { "id": 3, "type": "int64" },
-      "raftTerm": { "id": 4, "type": "uint64", "options": { "protoName": "raft_term" } },
-    },
-  },
-  "etcdserverpb.RangeRequest": {
-    "fields": {
-      "key": { "id": 1, "type": "bytes" },
-      "rangeEnd": { "id": 2, "type": "bytes", "options": { "protoName": "range_end" } },
-      "limit": { "id": 3, "type": "int64" },
-      "revision": { "id": 4, "type": "int64" },
-      "sortOrder": {
-        "id": 5,
-        "type": ".etcdserverpb.RangeRequest.SortOrder",
-        "options": { "protoName": "sort_order" },
-      },
-      "sortTarget": {
-        "id": 6,
-        "type": ".etcdserverpb.RangeRequest.SortTarget",
-        "options": { "protoName": "sort_target" },
-      },
-      "serializable": { "id": 7, "type": "bool" },
-      "keysOnly": { "id": 8, "type": "bool", "options": { "protoName": "keys_only" } },
-      "countOnly": { "id": 9, "type": "bool", "options": { "protoName": "count_only" } },
-      "minModRevision": {
-        "id": 10,
-        "type": "int64",
-        "options": { "protoName": "min_mod_revision" },
-      },
-      "maxModRevision": {
-        "id": 11,
-        "type": "int64",
-        "options": { "protoName": "max_mod_revision" },
-      },
-      "minCreateRevision": {
-        "id": 12,
-        "type": "int64",
-        "options": { "protoName": "min_create_revision" },
-      },
-      "maxCreateRevision": {
-        "id": 13,
-        "type": "int64",
-        "options": { "protoName": "max_create_revision" },
-      },
-    },
-    "nested": {
-      "SortOrder": { "values": { "NONE": 0, "ASCEND": 1, "DESCEND": 2 } },
-      "SortTarget": { "values": { "KEY": 0, "VERSION": 1, "CREATE": 2, "MOD": 3, "VALUE": 4 } },
-    },
-  },
-  "etcdserverpb.RangeResponse": {
-    "fields": {
-      "header": { "id": 1, "type": ".etcdserverpb.ResponseHeader", "options": { "always": true } },
-      "kvs": { "id": 2, "type": ".mvccpb.KeyValue", "rule": "repeated" },
-      "more": { "id": 3, "type": "bool" },
-      "count": { "id": 4, "type": "int64" },
-    },
-  },
-  "etcdserverpb.RangeStreamResponse": {
-    "fields": {
-      "rangeResponse": {
-        "id": 1,
-        "type": ".etcdserverpb.RangeResponse",
-        "options": { "protoName": "range_response" },
-      },
-    },
-  },
-  "etcdserverpb.PutRequest": {
-    "fields": {
-      "key": { "id": 1, "type": "bytes" },
-      "value": { "id": 2, "type": "bytes" },
-      "lease": { "id": 3, "type": "int64", "options": { "jstype": "JS_STRING" } },
-      "prevKv": { "id": 4, "type": "bool", "options": { "protoName": "prev_kv" } },
-      "ignoreValue": { "id": 5, "type": "bool", "options": { "protoName": "ignore_value" } },
-      "ignoreLease": { "id": 6, "type": "bool", "options": { "protoName": "ignore_lease" } },
-    },
-  },
-  "etcdserverpb.PutResponse": {
-    "fields": {
-      "header": { "id": 1, "type": ".etcdserverpb.ResponseHeader", "options": { "always": true } },
-      "prevKv": { "id": 2, "type": ".mvccpb.KeyValue", "options": { "protoName": "prev_kv" } },
-    },
-  },
-  "etcdserverpb.DeleteRangeRequest": {
-    "fields": {
-      "key": { "id": 1, "type": "bytes" },
-      "rangeEnd": { "id": 2, "type": "bytes", "options": { "protoName": "range_end" } },
-      "prevKv": { "id": 3, "type": "bool", "options": { "protoName": "prev_kv" } },
-    },
-  },
-  "etcdserverpb.DeleteRangeResponse": {
-    "fields": {
-      "header": { "id": 1, "type": ".etcdserverpb.ResponseHeader", "options": { "always": true } },
-      "deleted": { "id": 2, "type": "int64" },
-      "prevKvs": {
-        "id": 3,
-        "type": ".mvccpb.KeyValue",
-        "rule": "repeated",
-        "options": { "protoName": "prev_kvs" },
-      },
-    },
-  },
-  "etcdserverpb.RequestOp": {
-    "fields": {
-      "requestRange": {
-        "id": 1,
-        "type": ".etcdserverpb.RangeRequest",
-        "options": { "protoName": "request_range" },
-      },
-      "requestPut": {
-        "id": 2,
-        "type": ".etcdserverpb.PutRequest",
-        "options": { "protoName": "request_put" },
-      },
-      "requestDeleteRange": {
-        "id": 3,
-        "type": ".etcdserverpb.DeleteRangeRequest",
-        "options": { "protoName": "request_delete_range" },
-      },
-      "requestTxn": {
-        "id": 4,
-        "type": ".etcdserverpb.TxnRequest",
-        "options": { "protoName": "request_txn" },
-      },
-    },
-    "oneofs": {
-      "request": { "oneof": ["requestRange", "requestPut", "requestDeleteRange", "requestTxn"] },
-    },
-  },
-  "etcdserverpb.ResponseOp": {
-    "fields": {
-      "responseRange": {
-        "id": 1,
-        "type": ".etcdserverpb.RangeResponse",
-        "options": { "protoName": "response_range" },
-      },
-      "responsePut": {
-        "id": 2,
-        "type": ".etcdserverpb.PutResponse",
-        "options": { "protoName": "response_put" },
-      },
-      "responseDeleteRange": {
-        "id": 3,
-        "type": ".etcdserverpb.DeleteRangeResponse",
-        "options": { "protoName": "response_delete_range" },
-      },
-      "responseTxn": {
-        "id": 4,
-        "type": ".etcdserverpb.TxnResponse",
-        "options": { "protoName": "response_txn" },
-      },
-    },
-    "oneofs": {
-      "response": {
-        "oneof": ["responseRange", "responsePut", "responseDeleteRange", "responseTxn"],
-      },
-    },
-  },
-  "etcdserverpb.Compare": {
-    "fields": {
-      "result": { "id": 1, "type": ".etcdserverpb.Compare.CompareResult" },
-      "target": { "id": 2, "type": ".etcdserverpb.Compare.CompareTarget" },
-      "key": { "id": 3, "type": "bytes" },
-      "version": { "id": 4, "type": "int64" },
-      "createRevision": { "id": 5, "type": "int64", "options": { "protoName": "create_revision" } },
-      "modRevision": { "id": 6, "type": "int64", "options": { "protoName": "mod_revision" } },
-      "value": { "id": 7, "type": "bytes" },
-      "lease": { "id": 8, "type": "int64", "options": { "jstype": "JS_STRING" } },
-      "rangeEnd": { "id": 64, "type": "bytes", "options": { "protoName": "range_end" } },
-    },
-    "oneofs": {
-      "targetUnion": { "oneof": ["version", "createRevision", "modRevision", "value", "lease"] },
-    },
-    "nested": {
-      "CompareResult": { "values": { "EQUAL": 0, "GREATER": 1, "LESS": 2, "NOT_EQUAL": 3 } },
-      "CompareTarget": {
-        "values": { "VERSION": 0, "CREATE": 1, "MOD": 2, "VALUE": 3, "LEASE": 4 },
-      },
-    },
-  },
-  "etcdserverpb.TxnRequest": {
-    "fields": {
-      "compare": { "id": 1, "type": ".etcdserverpb.Compare", "rule": "repeated" },
-      "success": { "id": 2, "type": ".etcdserverpb.RequestOp", "rule": "repeated" },
-      "failure": { "id": 3, "type": ".etcdserverpb.RequestOp", "rule": "repeated" },
-    },
-  },
-  "etcdserverpb.TxnResponse": {
-    "fields": {
-      "header": { "id": 1, "type": ".etcdserverpb.ResponseHeader", "options": { "always": true } },
-      "succeeded": { "id": 2, "type": "bool" },
-      "responses": { "id": 3, "type": ".etcdserverpb.ResponseOp", "rule": "repeated" },
-    },
-  },
-  "etcdserverpb.CompactionRequest": {
-    "fields": { "revision": { "id": 1, "type": "int64" }, "physical": { "id": 2, "type": "bool" } },
-  },
-  "etcdserverpb.CompactionResponse": {
-    "fields": {
-      "header": { "id": 1, "type": ".etcdserverpb.ResponseHeader", "options": { "always": true } },
-    },
-  },
-  "etcdserverpb.WatchRequest": {
-    "fields": {
-      "createRequest": {
-        "id": 1,
-        "type": ".etcdserverpb.WatchCreateRequest",
-        "options": { "protoName": "create_request" },
-      },
-      "cancelRequest": {
-        "id": 2,
-        "type": ".etcdserverpb.WatchCancelRequest",
-        "options": { "protoName": "cancel_request" },
-      },
-      "progressRequest": {
-        "id": 3,
-        "type": ".etcdserverpb.WatchProgressRequest",
-        "options": { "protoName": "progress_request" },
-      },
-    },
-    "oneofs": {
-      "requestUnion": { "oneof": ["createRequest", "cancelRequest", "progressRequest"] },
-    },
-  },
-  "etcdserverpb.WatchCreateRequest": {
-    "fields": {
-      "key": { "id": 1, "type": "bytes" },
-      "rangeEnd": { "id": 2, "type": "bytes", "options": { "protoName": "range_end" } },
-      "startRevision": { "id": 3, "type": "int64", "options": { "protoName": "start_revision" } },
-      "progressNotify": { "id": 4, "type": "bool", "options": { "protoName": "progress_notify" } },
-      "filters": {
-        "id": 5,
-        "type": ".etcdserverpb.WatchCreateRequest.FilterType",
-        "rule": "repeated",
-      },
-      "prevKv": { "id": 6, "type": "bool", "options": { "protoName": "prev_kv" } },
-      "watchId": {
-        "id": 7,
-        "type": "int64",
-        "options": { "protoName": "watch_id", "jstype": "JS_STRING" },
-      },
-      "fragment": { "id": 8, "type": "bool" },
-    },
-    "nested": { "FilterType": { "values": { "NOPUT": 0, "NODELETE": 1 } } },
-  },
-  "etcdserverpb.WatchCancelRequest": {
-    "fields": {
-      "watchId": {
-        "id": 1,
-        "type": "int64",
-        "options": { "protoName": "watch_id", "jstype": "JS_STRING" },
-      },
-    },
-  },
-  "etcdserverpb.WatchProgressRequest": { "fields": {} },
-  "etcdserverpb.WatchResponse": {
-    "fields": {
-      "header": { "id": 1, "type": ".etcdserverpb.ResponseHeader", "options": { "always": true } },
-      "watchId": {
-        "id": 2,
-        "type": "int64",
-        "options": { "protoName": "watch_id", "jstype": "JS_STRING" },
-      },
-      "created": { "id": 3, "type": "bool" },
-      "canceled": { "id": 4, "type": "bool" },
-      "compactRevision": {
-        "id": 5,
-        "type": "int64",
-        "options": { "protoName": "compact_revision" },
-      },
-      "cancelReason": { "id": 6, "type": "string", "options": { "protoName": "cancel_reason" } },
-      "fragment": { "id": 7, "type": "bool" },
-      "events": { "id": 11, "type": ".mvccpb.Event", "rule": "repeated" },
-    },
-  },
-  "etcdserverpb.LeaseGrantRequest": {
-    "fields": {
-      "ttl": { "id": 1, "type": "int64", "options": { "protoName": "TTL" } },
-      "id": { "id": 2, "type": "int64", "options": { "protoName": "ID", "jstype": "JS_STRING" } },
-    },
-  },
-  "etcdserverpb.LeaseGrantResponse": {
-    "fields": {
-      "header": { "id": 1, "type": ".etcdserverpb.ResponseHeader", "options": { "always": true } },
-      "id": { "id": 2, "type": "int64", "options": { "protoName": "ID", "jstype": "JS_STRING" } },
-      "ttl": { "id": 3, "type": "int64", "options": { "protoName": "TTL" } },
-      "error": { "id": 4, "type": "string" },
-    },
-  },
-  "etcdserverpb.LeaseRevokeRequest": {
-    "fields": {
-      "id": { "id": 1, "type": "int64", "options": { "protoName": "ID", "jstype": "JS_STRING" } },
-    },
-  },
-  "etcdserverpb.LeaseRevokeResponse": {
-    "fields": {
-      "header": { "id": 1, "type": ".etcdserverpb.ResponseHeader", "options": { "always": true } },
-    },
-  },
-  "etcdserverpb.LeaseKeepAliveRequest": {
-    "fields": {
-      "id": { "id": 1, "type": "int64", "options": { "protoName": "ID", "jstype": "JS_STRING" } },
-    },
-  },
-  "etcdserverpb.LeaseKeepAliveResponse": {
-    "fields": {
-      "header": { "id": 1, "type": ".etcdserverpb.ResponseHeader", "options": { "always": true } },
-      "id": { "id": 2, "type": "int64", "options": { "protoName": "ID", "jstype": "JS_STRING" } },
-      "ttl": { "id": 3, "type": "int64", "options": { "protoName": "TTL" } },
-    },
-  },
-  "etcdserverpb.LeaseTimeToLiveRequest": {
-    "fields": {
-      "id": { "id": 1, "type": "int64", "options": { "protoName": "ID", "jstype": "JS_STRING" } },
-      "keys": { "id": 2, "type": "bool" },
-    },
-  },
-  "etcdserverpb.LeaseTimeToLiveResponse": {
-    "fields": {
-      "header": { "id": 1, "type": ".etcdserverpb.ResponseHeader", "options": { "always": true } },
-      "id": { "id": 2, "type": "int64", "options": { "protoName": "ID", "jstype": "JS_STRING" } },
-      "ttl": { "id": 3, "type": "int64", "options": { "protoName": "TTL" } },
-      "grantedTtl": { "id": 4, "type": "int64", "options": { "protoName": "grantedTTL" } },
-      "keys": { "id": 5, "type": "bytes", "rule": "repeated" },
-    },
-  },
-  "etcdserverpb.LeaseLeasesRequest": { "fields": {} },
-  "etcdserverpb.LeaseStatus": {
-    "fields": {
-      "id": { "id": 1, "type": "int64", "options": { "protoName": "ID", "jstype": "JS_STRING" } },
-    },
-  },
-  "etcdserverpb.LeaseLeasesResponse": {
-    "fields": {
-      "header": { "id": 1, "type": ".etcdserverpb.ResponseHeader", "options": { "always": true } },
-      "leases": { "id": 2, "type": ".etcdserverpb.LeaseStatus", "rule": "repeated" },
-    },
-  },
-  "etcdserverpb.Member": {
-    "fields": {
-      "id": { "id": 1, "type": "uint64", "options": { "protoName": "ID", "jstype": "JS_STRING" } },
-      "name": { "id": 2, "type": "string" },
-      "peerUrls": {
-        "id": 3,
-        "type": "string",
-        "rule": "repeated",
-        "options": { "protoName": "peerURLs" },
-      },
-      "clientUrls": {
-        "id": 4,
-        "type": "string",
-        "rule": "repeated",
-        "options": { "protoName": "clientURLs" },
-      },
-      "isLearner": { "id": 5, "type": "bool" },
-      "nodeId": { "id": 1001, "type": "uint64", "options": { "protoName": "nodeID" } },
-      "votesOnlyAmong": { "id": 1002, "type": "string" },
-    },
-  },
-  "etcdserverpb.MemberAddRequest": {
-    "fields": {
-      "peerUrls": {
-        "id": 1,
-        "type": "string",
-        "rule": "repeated",
-        "options": { "protoName": "peerURLs" },
-      },
-      "isLearner": { "id": 2, "type": "bool" },
-      "replaces": { "id": 1001, "type": "uint64", "options": { "jstype": "JS_STRING" } },
-    },
-  },
-  "etcdserverpb.MemberAddResponse": {
-    "fields": {
-      "header": { "id": 1, "type": ".etcdserverpb.ResponseHeader", "options": { "always": true } },
-      "member": { "id": 2, "type": ".etcdserverpb.Member", "options": { "always": true } },
-      "members": { "id": 3, "type": ".etcdserverpb.Member", "rule": "repeated" },
-    },
-  },
-  "etcdserverpb.MemberRemoveRequest": {
-    "fields": {
-      "id": { "id": 1, "type": "uint64", "options": { "protoName": "ID", "jstype": "JS_STRING" } },
-    },
-  },
-  "etcdserverpb.MemberRemoveResponse": {
-    "fields": {
-      "header": { "id": 1, "type": ".etcdserverpb.ResponseHeader", "options": { "always": true } },
-      "members": { "id": 2, "type": ".etcdserverpb.Member", "rule": "repeated" },
-    },
-  },
-  "etcdserverpb.MemberUpdateRequest": {
-    "fields": {
-      "id": { "id": 1, "type": "uint64", "options": { "protoName": "ID", "jstype": "JS_STRING" } },
-      "peerUrls": {
-        "id": 2,
-        "type": "string",
-        "rule": "repeated",
-        "options": { "protoName": "peerURLs" },
-      },
-    },
-  },
-  "etcdserverpb.MemberUpdateResponse": {
-    "fields": {
-      "header": { "id": 1, "type": ".etcdserverpb.ResponseHeader", "options": { "always": true } },
-      "members": { "id": 2, "type": ".etcdserverpb.Member", "rule": "repeated" },
-    },
-  },
-  "etcdserverpb.MemberListRequest": { "fields": { "linearizable": { "id": 1, "type": "bool" } } },
-  "etcdserverpb.MemberListResponse": {
-    "fields": {
-      "header": { "id": 1, "type": ".etcdserverpb.ResponseHeader", "options": { "always": true } },
-      "members": { "id": 2, "type": ".etcdserverpb.Member", "rule": "repeated" },
-    },
-  },
-  "etcdserverpb.MemberPromoteRequest": {
-    "fields": {
-      "id": { "id": 1, "type": "uint64", "options": { "protoName": "ID", "jstype": "JS_STRING" } },
-    },
-  },
-  "etcdserverpb.MemberPromoteResponse": {
-    "fields": {
-      "header": { "id": 1, "type": ".etcdserverpb.ResponseHeader", "options": { "always": true } },
-      "members": { "id": 2, "type": ".etcdserverpb.Member", "rule": "repeated" },
-    },
-  },
-  "etcdserverpb.AlarmType": { "values": { "NONE": 0, "NOSPACE": 1, "CORRUPT": 2 } },
-  "etcdserverpb.AlarmRequest": {
-    "fields": {
-      "action": { "id": 1, "type": ".etcdserverpb.AlarmRequest.AlarmAction" },
-      "memberId": {
-        "id": 2,
-        "type": "uint64",
-        "options": { "protoName": "memberID", "jstype": "JS_STRING" },
-      },
-      "type": { "id": 3, "type": ".etcdserverpb.AlarmType", "options": { "protoName": "alarm" } },
-    },
-    "nested": { "AlarmAction": { "values": { "GET": 0, "ACTIVATE": 1, "DEACTIVATE": 2 } } },
-  },
-  "etcdserverpb.AlarmMember": {
-    "fields": {
-      "memberId": {
-        "id": 1,
-        "type": "uint64",
-        "options": { "protoName": "memberID", "jstype": "JS_STRING" },
-      },
-      "type": { "id": 2, "type": ".etcdserverpb.AlarmType", "options": { "protoName": "alarm" } },
-    },
-  },
-  "etcdserverpb.AlarmResponse": {
-    "fields": {
-      "header": { "id": 1, "type": ".etcdserverpb.ResponseHeader", "options": { "always": true } },
-      "alarms": { "id": 2, "type": ".etcdserverpb.AlarmMember", "rule": "repeated" },
-    },
-  },
-  "etcdserverpb.StatusRequest": { "fields": {} },
-  "etcdserverpb.StatusResponse": {
-    "fields": {
-      "header": { "id": 1, "type": ".etcdserverpb.ResponseHeader", "options": { "always": true } },
-      "version": { "id": 2, "type": "string" },
-      "dbSizeBytes": { "id": 3, "type": "int64", "options": { "protoName": "dbSize" } },
-      "leader": { "id": 4, "type": "uint64", "options": { "jstype": "JS_STRING" } },
-      "raftIndex": { "id": 5, "type": "uint64" },
-      "raftTerm": { "id": 6, "type": "uint64" },
-      "raftAppliedIndex": { "id": 7, "type": "uint64" },
-      "errors": { "id": 8, "type": "string", "rule": "repeated" },
-      "dbSizeInUseBytes": { "id": 9, "type": "int64", "options": { "protoName": "dbSizeInUse" } },
-      "isLearner": { "id": 10, "type": "bool" },
-      "storageVersion": { "id": 11, "type": "string" },
-      "dbSizeQuotaBytes": { "id": 12, "type": "int64", "options": { "protoName": "dbSizeQuota" } },
-      "downgradeInfo": { "id": 13, "type": ".etcdserverpb.DowngradeInfo" },
-      "nodeId": { "id": 1001, "type": "uint64", "options": { "protoName": "nodeID" } },
-      "leaderNodeId": { "id": 1002, "type": "uint64", "options": { "protoName": "leaderNodeID" } },
-      "appVersion": { "id": 1010, "type": "uint64" },
-      "clusterAppVersion": { "id": 1011, "type": "uint64" },
-      "rollbackAppVersion": { "id": 1012, "type": "uint64" },
-      "rollbackMachineVersion": { "id": 1013, "type": "uint64" },
-      "upgradeBlockers": { "id": 1014, "type": "string", "rule": "repeated" },
-      "regions": { "id": 1020, "type": ".etcdserverpb.RegionCounts" },
-    },
-  },
-  "etcdserverpb.RegionCounts": {
-    "fields": {
-      "open": { "id": 1, "type": "uint64" },
-      "led": { "id": 2, "type": "uint64" },
-      "quiesced": { "id": 3, "type": "uint64" },
-      "leaderless": { "id": 4, "type": "uint64" },
-      "failed": { "id": 5, "type": "uint64" },
-    },
-  },
-  "etcdserverpb.DowngradeInfo": {
-    "fields": {
-      "enabled": { "id": 1, "type": "bool" },
-      "targetVersion": { "id": 2, "type": "string" },
-    },
-  },
-  "etcdserverpb.DefragmentRequest": { "fields": {} },
-  "etcdserverpb.DefragmentResponse": {
-    "fields": {
-      "header": { "id": 1, "type": ".etcdserverpb.ResponseHeader", "options": { "always": false } },
-    },
-  },
-  "etcdserverpb.HashRequest": { "fields": {} },
-  "etcdserverpb.HashResponse": {
-    "fields": {
-      "header": { "id": 1, "type": ".etcdserverpb.ResponseHeader", "options": { "always": true } },
-      "hash": { "id": 2, "type": "uint32" },
-    },
-  },
-  "etcdserverpb.HashKVRequest": { "fields": { "revision": { "id": 1, "type": "int64" } } },
-  "etcdserverpb.HashKVResponse": {
-    "fields": {
-      "header": { "id": 1, "type": ".etcdserverpb.ResponseHeader", "options": { "always": true } },
-      "hash": { "id": 2, "type": "uint32" },
-      "compactRevision": {
-        "id": 3,
-        "type": "int64",
-        "options": { "protoName": "compact_revision" },
-      },
-      "hashRevision": { "id": 4, "type": "int64", "options": { "protoName": "hash_revision" } },
-    },
-  },
-  "etcdserverpb.SnapshotRequest": {
-    "fields": {
-      "regionId": { "id": 1001, "type": "uint64", "options": { "protoName": "regionID" } },
-    },
-  },
-  "etcdserverpb.SnapshotResponse": {
-    "fields": {
-      "header": { "id": 1, "type": ".etcdserverpb.ResponseHeader", "options": { "always": false } },
-      "remainingBytes": {
-        "id": 2,
-        "type": "uint64",
-        "options": { "protoName": "remaining_bytes" },
-      },
-      "blob": { "id": 3, "type": "bytes" },
-      "version": { "id": 4, "type": "string" },
-    },
-  },
-  "etcdserverpb.MoveLeaderRequest": {
-    "fields": {
-      "id": {
-        "id": 1,
-        "type": "uint64",
-        "options": { "protoName": "targetID", "jstype": "JS_STRING" },
-      },
-    },
-  },
-  "etcdserverpb.MoveLeaderResponse": {
-    "fields": {
-      "header": { "id": 1, "type": ".etcdserverpb.ResponseHeader", "options": { "always": false } },
-    },
-  },
-  "etcdserverpb.DowngradeRequest": {
-    "fields": {
-      "action": { "id": 1, "type": ".etcdserverpb.DowngradeRequest.DowngradeAction" },
-      "version": { "id": 2, "type": "string" },
-    },
-    "nested": { "DowngradeAction": { "values": { "VALIDATE": 0, "ENABLE": 1, "CANCEL": 2 } } },
-  },
-  "etcdserverpb.DowngradeResponse": {
-    "fields": {
-      "header": { "id": 1, "type": ".etcdserverpb.ResponseHeader", "options": { "always": true } },
-      "version": { "id": 2, "type": "string" },
-    },
-  },
-  "etcdserverpb.AuthEnableRequest": { "fields": {} },
-  "etcdserverpb.AuthEnableResponse": {
-    "fields": {
-      "header": { "id": 1, "type": ".etcdserverpb.ResponseHeader", "options": { "always": true } },
-    },
-  },
-  "etcdserverpb.AuthDisableRequest": { "fields": {} },
-  "etcdserverpb.AuthDisableResponse": {
-    "fields": {
-      "header": { "id": 1, "type": ".etcdserverpb.ResponseHeader", "options": { "always": true } },
-    },
-  },
-  "etcdserverpb.AuthStatusRequest": { "fields": {} },
-  "etcdserverpb.AuthStatusResponse": {
-    "fields": {
-      "header": { "id": 1, "type": ".etcdserverpb.ResponseHeader", "options": { "always": true } },
-      "enabled": { "id": 2, "type": "bool" },
-      "authRevision": { "id": 3, "type": "uint64" },
-    },
-  },
-  "etcdserverpb.AuthenticateRequest": {
-    "fields": { "name": { "id": 1, "type": "string" }, "password": { "id": 2, "type": "string" } },
-  },
-  "etcdserverpb.AuthenticateResponse": {
-    "fields": {
-      "header": { "id": 1, "type": ".etcdserverpb.ResponseHeader", "options": { "always": true } },
-      "token": { "id": 2, "type": "string" },
-    },
-  },
-  "etcdserverpb.AuthUserAddRequest": {
-    "fields": {
-      "name": { "id": 1, "type": "string" },
-      "password": { "id": 2, "type": "string" },
-      "options": { "id": 3, "type": ".authpb.UserAddOptions" },
-      "hashedPassword": { "id": 4, "type": "string" },
-    },
-  },
-  "etcdserverpb.AuthUserAddResponse": {
-    "fields": {
-      "header": { "id": 1, "type": ".etcdserverpb.ResponseHeader", "options": { "always": true } },
-    },
-  },
-  "etcdserverpb.AuthUserGetRequest": { "fields": { "name": { "id": 1, "type": "string" } } },
-  "etcdserverpb.AuthUserGetResponse": {
-    "fields": {
-      "header": { "id": 1, "type": ".etcdserverpb.ResponseHeader", "options": { "always": true } },
-      "roles": { "id": 2, "type": "string", "rule": "repeated" },
-    },
-  },
-  "etcdserverpb.AuthUserListRequest": { "fields": {} },
-  "etcdserverpb.AuthUserListResponse": {
-    "fields": {
-      "header": { "id": 1, "type": ".etcdserverpb.ResponseHeader", "options": { "always": true } },
-      "users": { "id": 2, "type": "string", "rule": "repeated" },
-    },
-  },
-  "etcdserverpb.AuthUserDeleteRequest": { "fields": { "name": { "id": 1, "type": "string" } } },
-  "etcdserverpb.AuthUserDeleteResponse": {
-    "fields": {
-      "header": { "id": 1, "type": ".etcdserverpb.ResponseHeader", "options": { "always": true } },
-    },
-  },
-  "etcdserverpb.AuthUserChangePasswordRequest": {
-    "fields": {
-      "name": { "id": 1, "type": "string" },
-      "password": { "id": 2, "type": "string" },
-      "hashedPassword": { "id": 3, "type": "string" },
-    },
-  },
-  "etcdserverpb.AuthUserChangePasswordResponse": {
-    "fields": {
-      "header": { "id": 1, "type": ".etcdserverpb.ResponseHeader", "options": { "always": true } },
-    },
-  },
-  "etcdserverpb.AuthUserGrantRoleRequest": {
-    "fields": { "user": { "id": 1, "type": "string" }, "role": { "id": 2, "type": "string" } },
-  },
-  "etcdserverpb.AuthUserGrantRoleResponse": {
-    "fields": {
-      "header": { "id": 1, "type": ".etcdserverpb.ResponseHeader", "options": { "always": true } },
-    },
-  },
-  "etcdserverpb.AuthUserRevokeRoleRequest": {
-    "fields": { "name": { "id": 1, "type": "string" }, "role": { "id": 2, "type": "string" } },
-  },
-  "etcdserverpb.AuthUserRevokeRoleResponse": {
-    "fields": {
-      "header": { "id": 1, "type": ".etcdserverpb.ResponseHeader", "options": { "always": true } },
-    },
-  },
-  "etcdserverpb.AuthRoleAddRequest": { "fields": { "name": { "id": 1, "type": "string" } } },
-  "etcdserverpb.AuthRoleAddResponse": {
-    "fields": {
-      "header": { "id": 1, "type": ".etcdserverpb.ResponseHeader", "options": { "always": true } },
-    },
-  },
-  "etcdserverpb.AuthRoleGetRequest": { "fields": { "role": { "id": 1, "type": "string" } } },
-  "etcdserverpb.AuthRoleGetResponse": {
-    "fields": {
-      "header": { "id": 1, "type": ".etcdserverpb.ResponseHeader", "options": { "always": true } },
-      "permissions": {
-        "id": 2,
-        "type": ".authpb.Permission",
-        "rule": "repeated",
-        "options": { "protoName": "perm" },
-      },
-    },
-  },
-  "etcdserverpb.AuthRoleListRequest": { "fields": {} },
-  "etcdserverpb.AuthRoleListResponse": {
-    "fields": {
-      "header": { "id": 1, "type": ".etcdserverpb.ResponseHeader", "options": { "always": true } },
-      "roles": { "id": 2, "type": "string", "rule": "repeated" },
-    },
-  },
-  "etcdserverpb.AuthRoleDeleteRequest": { "fields": { "role": { "id": 1, "type": "string" } } },
-  "etcdserverpb.AuthRoleDeleteResponse": {
-    "fields": {
-      "header": { "id": 1, "type": ".etcdserverpb.ResponseHeader", "options": { "always": true } },
-    },
-  },
-  "etcdserverpb.AuthRoleGrantPermissionRequest": {
-    "fields": {
-      "name": { "id": 1, "type": "string" },
-      "permission": { "id": 2, "type": ".authpb.Permission", "options": { "protoName": "perm" } },
-    },
-  },
-  "etcdserverpb.AuthRoleGrantPermissionResponse": {
-    "fields": {
-      "header": { "id": 1, "type": ".etcdserverpb.ResponseHeader", "options": { "always": true } },
-    },
-  },
-  "etcdserverpb.AuthRoleRevokePermissionRequest": {
-    "fields": {
-      "role": { "id": 1, "type": "string" },
-      "key": { "id": 2, "type": "bytes" },
-      "rangeEnd": { "id": 3, "type": "bytes", "options": { "protoName": "range_end" } },
-    },
-  },
-  "etcdserverpb.AuthRoleRevokePermissionResponse": {
-    "fields": {
-      "header": { "id": 1, "type": ".etcdserverpb.ResponseHeader", "options": { "always": true } },
-    },
-  },
-  "mvccpb.KeyValue": {
-    "fields": {
-      "key": { "id": 1, "type": "bytes" },
-      "createRevision": {
-        "id": 2,
-        "type": "int64",
-        "options": { "protoName": "create_revision", "overflow": "reject" },
-      },
-      "modRevision": {
-        "id": 3,
-        "type": "int64",
-        "options": { "protoName": "mod_revision", "overflow": "reject" },
-      },
-      "version": { "id": 4, "type": "int64", "options": { "overflow": "reject" } },
-      "value": { "id": 5, "type": "bytes" },
-      "lease": { "id": 6, "type": "int64", "options": { "jstype": "JS_STRING" } },
-    },
-  },
-  "mvccpb.Event": {
-    "fields": {
-      "type": { "id": 1, "type": ".mvccpb.Event.EventType" },
-      "kv": { "id": 2, "type": ".mvccpb.KeyValue", "options": { "always": true } },
-      "prevKv": { "id": 3, "type": ".mvccpb.KeyValue", "options": { "protoName": "prev_kv" } },
-    },
-    "nested": { "EventType": { "values": { "PUT": 0, "DELETE": 1 } } },
-  },
-  "v3electionpb.CampaignRequest": {
-    "fields": {
-      "name": { "id": 1, "type": "bytes" },
-      "lease": { "id": 2, "type": "int64", "options": { "jstype": "JS_STRING" } },
-      "value": { "id": 3, "type": "bytes" },
-    },
-  },
-  "v3electionpb.CampaignResponse": {
-    "fields": {
-      "header": { "id": 1, "type": ".etcdserverpb.ResponseHeader", "options": { "always": true } },
-      "leader": { "id": 2, "type": ".v3electionpb.LeaderKey" },
-    },
-  },
-  "v3electionpb.LeaderKey": {
-    "fields": {
-      "name": { "id": 1, "type": "bytes" },
-      "key": { "id": 2, "type": "bytes" },
-      "revision": { "id": 3, "type": "int64", "options": { "protoName": "rev" } },
-      "lease": { "id": 4, "type": "int64", "options": { "jstype": "JS_STRING" } },
-    },
-  },
-  "v3electionpb.LeaderRequest": { "fields": { "name": { "id": 1, "type": "bytes" } } },
-  "v3electionpb.LeaderResponse": {
-    "fields": {
-      "header": { "id": 1, "type": ".etcdserverpb.ResponseHeader", "options": { "always": true } },
-      "kv": { "id": 2, "type": ".mvccpb.KeyValue" },
-    },
-  },
-  "v3electionpb.ResignRequest": {
-    "fields": { "leader": { "id": 1, "type": ".v3electionpb.LeaderKey" } },
-  },
-  "v3electionpb.ResignResponse": {
-    "fields": {
-      "header": { "id": 1, "type": ".etcdserverpb.ResponseHeader", "options": { "always": true } },
-    },
-  },
-  "v3electionpb.ProclaimRequest": {
-    "fields": {
-      "leader": { "id": 1, "type": ".v3electionpb.LeaderKey" },
-      "value": { "id": 2, "type": "bytes" },
-    },
-  },
-  "v3electionpb.ProclaimResponse": {
-    "fields": {
-      "header": { "id": 1, "type": ".etcdserverpb.ResponseHeader", "options": { "always": true } },
-    },
-  },
-  "v3lockpb.LockRequest": {
-    "fields": {
-      "name": { "id": 1, "type": "bytes" },
-      "lease": { "id": 2, "type": "int64", "options": { "jstype": "JS_STRING" } },
-    },
-  },
-  "v3lockpb.LockResponse": {
-    "fields": {
-      "header": { "id": 1, "type": ".etcdserverpb.ResponseHeader", "options": { "always": true } },
-      "key": { "id": 2, "type": "bytes" },
-    },
-  },
-  "v3lockpb.UnlockRequest": { "fields": { "key": { "id": 1, "type": "bytes" } } },
-  "v3lockpb.UnlockResponse": {
-    "fields": {
-      "header": { "id": 1, "type": ".etcdserverpb.ResponseHeader", "options": { "always": true } },
-    },
-  },
-  "leasepb.StoredLease": {
-    "fields": {
-      "id": { "id": 1, "type": "int64", "options": { "jstype": "JS_STRING" } },
-      "ttl": { "id": 2, "type": "int64" },
-    },
-  },
-  "grpc.health.v1.HealthCheckRequest": { "fields": { "service": { "id": 1, "type": "string" } } },
-  "grpc.health.v1.HealthCheckResponse": {
-    "fields": {
-      "status": { "id": 1, "type": ".grpc.health.v1.HealthCheckResponse.ServingStatus" },
-    },
-    "nested": {
-      "ServingStatus": {
-        "values": { "UNKNOWN": 0, "SERVING": 1, "NOT_SERVING": 2, "SERVICE_UNKNOWN": 3 },
-      },
-    },
-  },
-  "grpc.health.v1.HealthListRequest": { "fields": {} },
-  "grpc.health.v1.HealthListResponse": {
-    "fields": {
-      "statuses": { "id": 1, "type": ".grpc.health.v1.HealthListEntry", "rule": "repeated" },
-    },
-  },
-  "grpc.health.v1.HealthListEntry": {
-    "fields": {
-      "key": { "id": 1, "type": "string" },
-      "value": { "id": 2, "type": ".grpc.health.v1.HealthCheckResponse" },
-    },
-  },
+  "flaredb.v1.CountersRequest": {"fields":{}},
+  "flaredb.v1.Counter": {"fields":{"name":{"id":1,"type":"string"},"value":{"id":2,"type":"uint64"}}},
+  "flaredb.v1.CountersResponse": {"fields":{"counters":{"id":1,"type":".flaredb.v1.Counter","rule":"repeated"}}},
+  "flaredb.v1.CheckRequest": {"fields":{}},
+  "flaredb.v1.CheckResponse": {"fields":{"index":{"id":1,"type":"uint64"},"divergences":{"id":2,"type":".flaredb.v1.DivergedMember","rule":"repeated"},"unchecked":{"id":3,"type":"uint64","rule":"repeated"}}},
+  "flaredb.v1.DivergedMember": {"fields":{"peerId":{"id":1,"type":"uint64","options":{"protoName":"peer_id"}},"index":{"id":2,"type":"uint64"},"isStopped":{"id":3,"type":"bool","options":{"protoName":"is_stopped"}},"differsFrom":{"id":4,"type":"uint64","rule":"repeated","options":{"protoName":"differs_from"}},"cause":{"id":5,"type":"string"},"recordedAt":{"id":6,"type":"uint64","options":{"protoName":"recorded_at"}}}},
+  "flaredb.v1.RebuildRequest": {"fields":{"nodeId":{"id":1,"type":"uint64","options":{"protoName":"node_id"}},"regionId":{"id":2,"type":"uint64","options":{"protoName":"region_id"}},"sourceNodeId":{"id":3,"type":"uint64","options":{"protoName":"source_node_id"}}}},
+  "flaredb.v1.RebuildResponse": {"fields":{"replicas":{"id":1,"type":".flaredb.v1.RebuiltReplica","rule":"repeated"}}},
+  "flaredb.v1.RebuiltReplica": {"fields":{"regionId":{"id":1,"type":"uint64","options":{"protoName":"region_id"}},"sourceNodeId":{"id":2,"type":"uint64","options":{"protoName":"source_node_id"}},"keptAt":{"id":3,"type":"string","options":{"protoName":"kept_at"}}}},
+  "flaredb.v1.SessionOpenRequest": {"fields":{"timeoutMs":{"id":1,"type":"uint64","options":{"protoName":"timeout_ms","overflow":"clamp"}}}},
+  "flaredb.v1.SessionOpenResponse": {"fields":{"id":{"id":1,"type":"string","options":{"protoName":"session"}}}},
+  "flaredb.v1.SessionCloseRequest": {"fields":{"id":{"id":1,"type":"string","options":{"protoName":"session"}}}},
+  "flaredb.v1.SessionCloseResponse": {"fields":{}},
+  "flaredb.v1.SessionPosition": {"fields":{"id":{"id":1,"type":"string","options":{"protoName":"session"}},"sequence":{"id":2,"type":"uint64","options":{"overflow":"clamp"}},"acknowledged":{"id":3,"type":"uint64","options":{"overflow":"clamp"}}}},
+  "flaredb.v1.SessionPutRequest": {"fields":{"position":{"id":1,"type":".flaredb.v1.SessionPosition","options":{"always":true}},"request":{"id":2,"type":".etcdserverpb.PutRequest","options":{"always":true}}}},
+  "flaredb.v1.SessionDeleteRangeRequest": {"fields":{"position":{"id":1,"type":".flaredb.v1.SessionPosition","options":{"always":true}},"request":{"id":2,"type":".etcdserverpb.DeleteRangeRequest","options":{"always":true}}}},
+  "flaredb.v1.SessionTxnRequest": {"fields":{"position":{"id":1,"type":".flaredb.v1.SessionPosition","options":{"always":true}},"request":{"id":2,"type":".etcdserverpb.TxnRequest","options":{"always":true}}}},
+  "flaredb.kv.Command": {"fields":{"version":{"id":1,"type":"uint32"},"caller":{"id":2,"type":".flaredb.kv.Caller"},"ignoreValueLimit":{"id":3,"type":"uint64","options":{"protoName":"ignore_value_limit"}},"limit":{"id":11,"type":"uint64"},"put":{"id":4,"type":".etcdserverpb.PutRequest"},"deleteRange":{"id":5,"type":".etcdserverpb.DeleteRangeRequest","options":{"protoName":"delete_range"}},"txn":{"id":6,"type":".etcdserverpb.TxnRequest"},"compaction":{"id":7,"type":".etcdserverpb.CompactionRequest"},"leaseGrant":{"id":8,"type":".etcdserverpb.LeaseGrantRequest","options":{"protoName":"lease_grant"}},"leaseRevoke":{"id":9,"type":".etcdserverpb.LeaseRevokeRequest","options":{"protoName":"lease_revoke"}},"alarm":{"id":10,"type":".etcdserverpb.AlarmRequest"},"leaseExpiry":{"id":20,"type":".flaredb.kv.LeaseExpiry","options":{"protoName":"lease_expiry"}},"revisionBump":{"id":23,"type":".flaredb.kv.RevisionBump","options":{"protoName":"revision_bump"}},"authEnable":{"id":1000,"type":".etcdserverpb.AuthEnableRequest","options":{"protoName":"auth_enable"}},"authDisable":{"id":1011,"type":".etcdserverpb.AuthDisableRequest","options":{"protoName":"auth_disable"}},"login":{"id":1012,"type":".flaredb.kv.Login"},"authUserAdd":{"id":1100,"type":".etcdserverpb.AuthUserAddRequest","options":{"protoName":"auth_user_add"}},"authUserDelete":{"id":1101,"type":".etcdserverpb.AuthUserDeleteRequest","options":{"protoName":"auth_user_delete"}},"authUserChangePassword":{"id":1103,"type":".etcdserverpb.AuthUserChangePasswordRequest","options":{"protoName":"auth_user_change_password"}},"authUserGrantRole":{"id":1104,"type":".etcdserverpb.AuthUserGrantRoleRequest","options":{"protoName":"auth_user_grant_role"}},"authUserRevokeRole":{"id":1105,"type":".etcdserverpb.AuthUserRevokeRoleRequest","options":{"protoName":"auth_user_revoke_role"}},"authRoleAdd":{"id":1200,"type":".etcdserverpb.AuthRoleAddRequest","options":{"protoName":"auth_role_add"}},"authRoleDelete":{"id":1201,"type":".etcdserverpb.AuthRoleDeleteRequest","options":{"protoName":"auth_role_delete"}},"authRoleGrantPermission":{"id":1203,"type":".etcdserverpb.AuthRoleGrantPermissionRequest","options":{"protoName":"auth_role_grant_permission"}},"authRoleRevokePermission":{"id":1204,"type":".etcdserverpb.AuthRoleRevokePermissionRequest","options":{"protoName":"auth_role_revoke_permission"}}},"oneofs":{"_ignoreValueLimit":{"oneof":["ignoreValueLimit"]},"_limit":{"oneof":["limit"]},"request":{"oneof":["put","deleteRange","txn","compaction","leaseGrant","leaseRevoke","alarm","leaseExpiry","revisionBump","authEnable","authDisable","login","authUserAdd","authUserDelete","authUserChangePassword","authUserGrantRole","authUserRevokeRole","authRoleAdd","authRoleDelete","authRoleGrantPermission","authRoleRevokePermission"]}}},
+  "flaredb.kv.CommandVersion": {"fields":{"version":{"id":1,"type":"uint32"}}},
+  "flaredb.kv.LeaseCommand": {"fields":{"leaseGrant":{"id":8,"type":".etcdserverpb.LeaseGrantRequest","options":{"protoName":"lease_grant"}},"leaseRevoke":{"id":9,"type":".etcdserverpb.LeaseRevokeRequest","options":{"protoName":"lease_revoke"}},"leaseExpiry":{"id":20,"type":".flaredb.kv.LeaseExpiry","options":{"protoName":"lease_expiry"}}},"oneofs":{"request":{"oneof":["leaseGrant","leaseRevoke","leaseExpiry"]}}},
+  "flaredb.kv.Caller": {"fields":{"user":{"id":1,"type":"string"},"revision":{"id":2,"type":"int64"},"isMember":{"id":3,"type":"bool","options":{"protoName":"is_member"}}}},
+  "flaredb.kv.Login": {"fields":{"user":{"id":1,"type":"string"},"revision":{"id":2,"type":"int64"},"tokenHash":{"id":3,"type":"string","options":{"protoName":"token_hash"}}}},
+  "flaredb.kv.LeaseExpiry": {"fields":{"id":{"id":1,"type":"int64","options":{"protoName":"ID","jstype":"JS_STRING"}},"term":{"id":2,"type":"uint64"},"index":{"id":3,"type":"uint64"}}},
+  "flaredb.kv.RevisionBump": {"fields":{"amount":{"id":1,"type":"uint64"}}},
+  "flaredb.kv.LeaseQueries": {"fields":{"queries":{"id":1,"type":".flaredb.kv.LeaseQuery","rule":"repeated"}}},
+  "flaredb.kv.LeaseQuery": {"fields":{"id":{"id":1,"type":"int64","options":{"protoName":"ID","jstype":"JS_STRING"}},"renew":{"id":2,"type":"bool"}}},
+  "flaredb.kv.LeaseReports": {"fields":{"reports":{"id":1,"type":".flaredb.kv.LeaseReport","rule":"repeated"}}},
+  "flaredb.kv.LeaseReport": {"fields":{"ttl":{"id":1,"type":"int64"},"remaining":{"id":2,"type":"int64"},"pendingIndex":{"id":3,"type":"uint64","options":{"protoName":"pending_index"}},"isExpiring":{"id":4,"type":"bool","options":{"protoName":"is_expiring"}}}},
+  "flaredb.kv.Outcome": {"fields":{"put":{"id":1,"type":".flaredb.kv.PutOutcome"},"deleteRange":{"id":2,"type":".flaredb.kv.DeleteRangeOutcome","options":{"protoName":"delete_range"}},"range":{"id":3,"type":".flaredb.kv.RangeOutcome"},"txn":{"id":4,"type":".flaredb.kv.TxnOutcome"},"none":{"id":5,"type":".flaredb.kv.NoOutcome"},"failure":{"id":6,"type":".flaredb.kv.FailureOutcome"},"done":{"id":7,"type":".flaredb.kv.DoneOutcome"}},"oneofs":{"kind":{"oneof":["put","deleteRange","range","txn","none","failure","done"]}}},
+  "flaredb.kv.PutOutcome": {"fields":{"revision":{"id":1,"type":"int64"},"previous":{"id":2,"type":"int64"}}},
+  "flaredb.kv.DeleteRangeOutcome": {"fields":{"revision":{"id":1,"type":"int64"},"previous":{"id":2,"type":".flaredb.kv.RangeOutcome"},"deleted":{"id":3,"type":"int64"}}},
+  "flaredb.kv.RangeOutcome": {"fields":{"revision":{"id":1,"type":"int64"},"request":{"id":2,"type":".etcdserverpb.RangeRequest","options":{"always":true}},"sequence":{"id":3,"type":"int64"},"base":{"id":4,"type":"int64"}}},
+  "flaredb.kv.TxnOutcome": {"fields":{"revision":{"id":1,"type":"int64"},"outcomes":{"id":2,"type":".flaredb.kv.Outcome","rule":"repeated"},"succeeded":{"id":3,"type":"bool"}}},
+  "flaredb.kv.NoOutcome": {"fields":{}},
+  "flaredb.kv.FailureOutcome": {"fields":{"revision":{"id":1,"type":"int64"},"reason":{"id":2,"type":"string"},"message":{"id":3,"type":"string"}}},
+  "flaredb.kv.DoneOutcome": {"fields":{"revision":{"id":1,"type":"int64"}}},
+  "flaredb.kv.SnapshotRecord": {"fields":{"header":{"id":1,"type":".flaredb.kv.SnapshotHeader"},"nodeState":{"id":2,"type":".flaredb.kv.NodeState","options":{"protoName":"node_state"}},"versions":{"id":3,"type":".flaredb.kv.Versions"},"end":{"id":4,"type":".flaredb.kv.SnapshotEnd"},"lease":{"id":5,"type":".flaredb.kv.Lease"},"alarm":{"id":6,"type":".flaredb.kv.Alarm"},"auth":{"id":7,"type":".flaredb.kv.NodeState"}},"oneofs":{"record":{"oneof":["header","nodeState","versions","end","lease","alarm","auth"]}}},
+  "flaredb.kv.SnapshotHeader": {"fields":{"version":{"id":1,"type":"uint32"},"lastApplied":{"id":2,"type":"uint64","options":{"protoName":"last_applied"}},"revision":{"id":3,"type":"int64"},"compactedRevision":{"id":4,"type":"int64","options":{"protoName":"compacted_revision"}},"sequence":{"id":5,"type":"uint64"}}},
+  "flaredb.kv.Lease": {"fields":{"id":{"id":1,"type":"int64","options":{"jstype":"JS_STRING"}},"ttl":{"id":2,"type":"int64"},"grantedIndex":{"id":3,"type":"uint64","options":{"protoName":"granted_index"}},"owner":{"id":4,"type":"string"}}},
+  "flaredb.kv.Alarm": {"fields":{"memberId":{"id":1,"type":"uint64","options":{"protoName":"member_id","jstype":"JS_STRING"}},"type":{"id":2,"type":"int64"}}},
+  "flaredb.kv.AuthState": {"fields":{"isEnabled":{"id":1,"type":"bool","options":{"protoName":"is_enabled"}},"revision":{"id":2,"type":"int64"},"since":{"id":3,"type":"int64"}}},
+  "flaredb.kv.User": {"fields":{"password":{"id":1,"type":"string"},"roles":{"id":2,"type":"string","rule":"repeated"},"since":{"id":3,"type":"int64"}}},
+  "flaredb.kv.Role": {"fields":{"permissions":{"id":1,"type":".authpb.Permission","rule":"repeated"}}},
+  "flaredb.kv.NodeState": {"fields":{"key":{"id":1,"type":"string"},"value":{"id":2,"type":"bytes"}}},
+  "flaredb.kv.Versions": {"fields":{"sequences":{"id":1,"type":"uint64","rule":"repeated"},"pairs":{"id":2,"type":".mvccpb.KeyValue","rule":"repeated"}}},
+  "flaredb.kv.SnapshotEnd": {"fields":{"records":{"id":1,"type":"uint64"},"crc32":{"id":2,"type":"uint32"}}},
+  "authpb.UserAddOptions": {"fields":{"noPassword":{"id":1,"type":"bool","options":{"protoName":"no_password"}}}},
+  "authpb.User": {"fields":{"name":{"id":1,"type":"bytes"},"password":{"id":2,"type":"bytes"},"roles":{"id":3,"type":"string","rule":"repeated"},"options":{"id":4,"type":".authpb.UserAddOptions"}}},
+  "authpb.Permission": {"fields":{"type":{"id":1,"type":".authpb.Permission.Type","options":{"protoName":"permType"}},"key":{"id":2,"type":"bytes"},"rangeEnd":{"id":3,"type":"bytes","options":{"protoName":"range_end"}}},"nested":{"Type":{"values":{"READ":0,"WRITE":1,"READWRITE":2}}}},
+  "authpb.Role": {"fields":{"name":{"id":1,"type":"bytes"},"keyPermission":{"id":2,"type":".authpb.Permission","rule":"repeated"}}},
+  "etcdserverpb.ResponseHeader": {"fields":{"clusterId":{"id":1,"type":"uint64","options":{"protoName":"cluster_id","jstype":"JS_STRING"}},"memberId":{"id":2,"type":"uint64","options":{"protoName":"member_id","jstype":"JS_STRING"}},"revision":{"id":3,"type":"int64"},"raftTerm":{"id":4,"type":"uint64","options":{"protoName":"raft_term"}}}},
+  "etcdserverpb.RangeRequest": {"fields":{"key":{"id":1,"type":"bytes"},"rangeEnd":{"id":2,"type":"bytes","options":{"protoName":"range_end"}},"limit":{"id":3,"type":"int64"},"revision":{"id":4,"type":"int64"},"sortOrder":{"id":5,"type":".etcdserverpb.RangeRequest.SortOrder","options":{"protoName":"sort_order"}},"sortTarget":{"id":6,"type":".etcdserverpb.RangeRequest.SortTarget","options":{"protoName":"sort_target"}},"serializable":{"id":7,"type":"bool"},"keysOnly":{"id":8,"type":"bool","options":{"protoName":"keys_only"}},"countOnly":{"id":9,"type":"bool","options":{"protoName":"count_only"}},"minModRevision":{"id":10,"type":"int64","options":{"protoName":"min_mod_revision"}},"maxModRevision":{"id":11,"type":"int64","options":{"protoName":"max_mod_revision"}},"minCreateRevision":{"id":12,"type":"int64","options":{"protoName":"min_create_revision"}},"maxCreateRevision":{"id":13,"type":"int64","options":{"protoName":"max_create_revision"}}},"nested":{"SortOrder":{"values":{"NONE":0,"ASCEND":1,"DESCEND":2}},"SortTarget":{"values":{"KEY":0,"VERSION":1,"CREATE":2,"MOD":3,"VALUE":4}}}},
+  "etcdserverpb.RangeResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}},"kvs":{"id":2,"type":".mvccpb.KeyValue","rule":"repeated"},"more":{"id":3,"type":"bool"},"count":{"id":4,"type":"int64"}}},
+  "etcdserverpb.RangeStreamResponse": {"fields":{"rangeResponse":{"id":1,"type":".etcdserverpb.RangeResponse","options":{"protoName":"range_response"}}}},
+  "etcdserverpb.PutRequest": {"fields":{"key":{"id":1,"type":"bytes"},"value":{"id":2,"type":"bytes"},"lease":{"id":3,"type":"int64","options":{"jstype":"JS_STRING"}},"prevKv":{"id":4,"type":"bool","options":{"protoName":"prev_kv"}},"ignoreValue":{"id":5,"type":"bool","options":{"protoName":"ignore_value"}},"ignoreLease":{"id":6,"type":"bool","options":{"protoName":"ignore_lease"}}}},
+  "etcdserverpb.PutResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}},"prevKv":{"id":2,"type":".mvccpb.KeyValue","options":{"protoName":"prev_kv"}}}},
+  "etcdserverpb.DeleteRangeRequest": {"fields":{"key":{"id":1,"type":"bytes"},"rangeEnd":{"id":2,"type":"bytes","options":{"protoName":"range_end"}},"prevKv":{"id":3,"type":"bool","options":{"protoName":"prev_kv"}}}},
+  "etcdserverpb.DeleteRangeResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}},"deleted":{"id":2,"type":"int64"},"prevKvs":{"id":3,"type":".mvccpb.KeyValue","rule":"repeated","options":{"protoName":"prev_kvs"}}}},
+  "etcdserverpb.RequestOp": {"fields":{"requestRange":{"id":1,"type":".etcdserverpb.RangeRequest","options":{"protoName":"request_range"}},"requestPut":{"id":2,"type":".etcdserverpb.PutRequest","options":{"protoName":"request_put"}},"requestDeleteRange":{"id":3,"type":".etcdserverpb.DeleteRangeRequest","options":{"protoName":"request_delete_range"}},"requestTxn":{"id":4,"type":".etcdserverpb.TxnRequest","options":{"protoName":"request_txn"}}},"oneofs":{"request":{"oneof":["requestRange","requestPut","requestDeleteRange","requestTxn"]}}},
+  "etcdserverpb.ResponseOp": {"fields":{"responseRange":{"id":1,"type":".etcdserverpb.RangeResponse","options":{"protoName":"response_range"}},"responsePut":{"id":2,"type":".etcdserverpb.PutResponse","options":{"protoName":"response_put"}},"responseDeleteRange":{"id":3,"type":".etcdserverpb.DeleteRangeResponse","options":{"protoName":"response_delete_range"}},"responseTxn":{"id":4,"type":".etcdserverpb.TxnResponse","options":{"protoName":"response_txn"}}},"oneofs":{"response":{"oneof":["responseRange","responsePut","responseDeleteRange","responseTxn"]}}},
+  "etcdserverpb.Compare": {"fields":{"result":{"id":1,"type":".etcdserverpb.Compare.CompareResult"},"target":{"id":2,"type":".etcdserverpb.Compare.CompareTarget"},"key":{"id":3,"type":"bytes"},"version":{"id":4,"type":"int64"},"createRevision":{"id":5,"type":"int64","options":{"protoName":"create_revision"}},"modRevision":{"id":6,"type":"int64","options":{"protoName":"mod_revision"}},"value":{"id":7,"type":"bytes"},"lease":{"id":8,"type":"int64","options":{"jstype":"JS_STRING"}},"rangeEnd":{"id":64,"type":"bytes","options":{"protoName":"range_end"}}},"oneofs":{"targetUnion":{"oneof":["version","createRevision","modRevision","value","lease"]}},"nested":{"CompareResult":{"values":{"EQUAL":0,"GREATER":1,"LESS":2,"NOT_EQUAL":3}},"CompareTarget":{"values":{"VERSION":0,"CREATE":1,"MOD":2,"VALUE":3,"LEASE":4}}}},
+  "etcdserverpb.TxnRequest": {"fields":{"compare":{"id":1,"type":".etcdserverpb.Compare","rule":"repeated"},"success":{"id":2,"type":".etcdserverpb.RequestOp","rule":"repeated"},"failure":{"id":3,"type":".etcdserverpb.RequestOp","rule":"repeated"}}},
+  "etcdserverpb.TxnResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}},"succeeded":{"id":2,"type":"bool"},"responses":{"id":3,"type":".etcdserverpb.ResponseOp","rule":"repeated"}}},
+  "etcdserverpb.CompactionRequest": {"fields":{"revision":{"id":1,"type":"int64"},"physical":{"id":2,"type":"bool"}}},
+  "etcdserverpb.CompactionResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}}}},
+  "etcdserverpb.WatchRequest": {"fields":{"createRequest":{"id":1,"type":".etcdserverpb.WatchCreateRequest","options":{"protoName":"create_request"}},"cancelRequest":{"id":2,"type":".etcdserverpb.WatchCancelRequest","options":{"protoName":"cancel_request"}},"progressRequest":{"id":3,"type":".etcdserverpb.WatchProgressRequest","options":{"protoName":"progress_request"}}},"oneofs":{"requestUnion":{"oneof":["createRequest","cancelRequest","progressRequest"]}}},
+  "etcdserverpb.WatchCreateRequest": {"fields":{"key":{"id":1,"type":"bytes"},"rangeEnd":{"id":2,"type":"bytes","options":{"protoName":"range_end"}},"startRevision":{"id":3,"type":"int64","options":{"protoName":"start_revision"}},"progressNotify":{"id":4,"type":"bool","options":{"protoName":"progress_notify"}},"filters":{"id":5,"type":".etcdserverpb.WatchCreateRequest.FilterType","rule":"repeated"},"prevKv":{"id":6,"type":"bool","options":{"protoName":"prev_kv"}},"watchId":{"id":7,"type":"int64","options":{"protoName":"watch_id","jstype":"JS_STRING"}},"fragment":{"id":8,"type":"bool"}},"nested":{"FilterType":{"values":{"NOPUT":0,"NODELETE":1}}}},
+  "etcdserverpb.WatchCancelRequest": {"fields":{"watchId":{"id":1,"type":"int64","options":{"protoName":"watch_id","jstype":"JS_STRING"}}}},
+  "etcdserverpb.WatchProgressRequest": {"fields":{}},
+  "etcdserverpb.WatchResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}},"watchId":{"id":2,"type":"int64","options":{"protoName":"watch_id","jstype":"JS_STRING"}},"created":{"id":3,"type":"bool"},"canceled":{"id":4,"type":"bool"},"compactRevision":{"id":5,"type":"int64","options":{"protoName":"compact_revision"}},"cancelReason":{"id":6,"type":"string","options":{"protoName":"cancel_reason"}},"fragment":{"id":7,"type":"bool"},"events":{"id":11,"type":".mvccpb.Event","rule":"repeated"}}},
+  "etcdserverpb.LeaseGrantRequest": {"fields":{"ttl":{"id":1,"type":"int64","options":{"protoName":"TTL"}},"id":{"id":2,"type":"int64","options":{"protoName":"ID","jstype":"JS_STRING"}}}},
+  "etcdserverpb.LeaseGrantResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}},"id":{"id":2,"type":"int64","options":{"protoName":"ID","jstype":"JS_STRING"}},"ttl":{"id":3,"type":"int64","options":{"protoName":"TTL"}},"error":{"id":4,"type":"string"}}},
+  "etcdserverpb.LeaseRevokeRequest": {"fields":{"id":{"id":1,"type":"int64","options":{"protoName":"ID","jstype":"JS_STRING"}}}},
+  "etcdserverpb.LeaseRevokeResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}}}},
+  "etcdserverpb.LeaseKeepAliveRequest": {"fields":{"id":{"id":1,"type":"int64","options":{"protoName":"ID","jstype":"JS_STRING"}}}},
+  "etcdserverpb.LeaseKeepAliveResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}},"id":{"id":2,"type":"int64","options":{"protoName":"ID","jstype":"JS_STRING"}},"ttl":{"id":3,"type":"int64","options":{"protoName":"TTL"}}}},
+  "etcdserverpb.LeaseTimeToLiveRequest": {"fields":{"id":{"id":1,"type":"int64","options":{"protoName":"ID","jstype":"JS_STRING"}},"keys":{"id":2,"type":"bool"}}},
+  "etcdserverpb.LeaseTimeToLiveResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}},"id":{"id":2,"type":"int64","options":{"protoName":"ID","jstype":"JS_STRING"}},"ttl":{"id":3,"type":"int64","options":{"protoName":"TTL"}},"grantedTtl":{"id":4,"type":"int64","options":{"protoName":"grantedTTL"}},"keys":{"id":5,"type":"bytes","rule":"repeated"}}},
+  "etcdserverpb.LeaseLeasesRequest": {"fields":{}},
+  "etcdserverpb.LeaseStatus": {"fields":{"id":{"id":1,"type":"int64","options":{"protoName":"ID","jstype":"JS_STRING"}}}},
+  "etcdserverpb.LeaseLeasesResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}},"leases":{"id":2,"type":".etcdserverpb.LeaseStatus","rule":"repeated"}}},
+  "etcdserverpb.Member": {"fields":{"id":{"id":1,"type":"uint64","options":{"protoName":"ID","jstype":"JS_STRING"}},"name":{"id":2,"type":"string"},"peerUrls":{"id":3,"type":"string","rule":"repeated","options":{"protoName":"peerURLs"}},"clientUrls":{"id":4,"type":"string","rule":"repeated","options":{"protoName":"clientURLs"}},"isLearner":{"id":5,"type":"bool"},"nodeId":{"id":1001,"type":"uint64","options":{"protoName":"nodeID"}},"votesOnlyAmong":{"id":1002,"type":"string"}}},
+  "etcdserverpb.MemberAddRequest": {"fields":{"peerUrls":{"id":1,"type":"string","rule":"repeated","options":{"protoName":"peerURLs"}},"isLearner":{"id":2,"type":"bool"},"replaces":{"id":1001,"type":"uint64","options":{"jstype":"JS_STRING"}}}},
+  "etcdserverpb.MemberAddResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}},"member":{"id":2,"type":".etcdserverpb.Member","options":{"always":true}},"members":{"id":3,"type":".etcdserverpb.Member","rule":"repeated"}}},
+  "etcdserverpb.MemberRemoveRequest": {"fields":{"id":{"id":1,"type":"uint64","options":{"protoName":"ID","jstype":"JS_STRING"}}}},
+  "etcdserverpb.MemberRemoveResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}},"members":{"id":2,"type":".etcdserverpb.Member","rule":"repeated"}}},
+  "etcdserverpb.MemberUpdateRequest": {"fields":{"id":{"id":1,"type":"uint64","options":{"protoName":"ID","jstype":"JS_STRING"}},"peerUrls":{"id":2,"type":"string","rule":"repeated","options":{"protoName":"peerURLs"}}}},
+  "etcdserverpb.MemberUpdateResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}},"members":{"id":2,"type":".etcdserverpb.Member","rule":"repeated"}}},
+  "etcdserverpb.MemberListRequest": {"fields":{"linearizable":{"id":1,"type":"bool"}}},
+  "etcdserverpb.MemberListResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}},"members":{"id":2,"type":".etcdserverpb.Member","rule":"repeated"}}},
+  "etcdserverpb.MemberPromoteRequest": {"fields":{"id":{"id":1,"type":"uint64","options":{"protoName":"ID","jstype":"JS_STRING"}}}},
+  "etcdserverpb.MemberPromoteResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}},"members":{"id":2,"type":".etcdserverpb.Member","rule":"repeated"}}},
+  "etcdserverpb.AlarmType": {"values":{"NONE":0,"NOSPACE":1,"CORRUPT":2}},
+  "etcdserverpb.AlarmRequest": {"fields":{"action":{"id":1,"type":".etcdserverpb.AlarmRequest.AlarmAction"},"memberId":{"id":2,"type":"uint64","options":{"protoName":"memberID","jstype":"JS_STRING"}},"type":{"id":3,"type":".etcdserverpb.AlarmType","options":{"protoName":"alarm"}}},"nested":{"AlarmAction":{"values":{"GET":0,"ACTIVATE":1,"DEACTIVATE":2}}}},
+  "etcdserverpb.AlarmMember": {"fields":{"memberId":{"id":1,"type":"uint64","options":{"protoName":"memberID","jstype":"JS_STRING"}},"type":{"id":2,"type":".etcdserverpb.AlarmType","options":{"protoName":"alarm"}}}},
+  "etcdserverpb.AlarmResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}},"alarms":{"id":2,"type":".etcdserverpb.AlarmMember","rule":"repeated"}}},
+  "etcdserverpb.StatusRequest": {"fields":{}},
+  "etcdserverpb.StatusResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}},"version":{"id":2,"type":"string"},"dbSizeBytes":{"id":3,"type":"int64","options":{"protoName":"dbSize"}},"leader":{"id":4,"type":"uint64","options":{"jstype":"JS_STRING"}},"raftIndex":{"id":5,"type":"uint64"},"raftTerm":{"id":6,"type":"uint64"},"raftAppliedIndex":{"id":7,"type":"uint64"},"errors":{"id":8,"type":"string","rule":"repeated"},"dbSizeInUseBytes":{"id":9,"type":"int64","options":{"protoName":"dbSizeInUse"}},"isLearner":{"id":10,"type":"bool"},"storageVersion":{"id":11,"type":"string"},"dbSizeQuotaBytes":{"id":12,"type":"int64","options":{"protoName":"dbSizeQuota"}},"downgradeInfo":{"id":13,"type":".etcdserverpb.DowngradeInfo"},"nodeId":{"id":1001,"type":"uint64","options":{"protoName":"nodeID"}},"leaderNodeId":{"id":1002,"type":"uint64","options":{"protoName":"leaderNodeID"}},"appVersion":{"id":1010,"type":"uint64"},"clusterAppVersion":{"id":1011,"type":"uint64"},"rollbackAppVersion":{"id":1012,"type":"uint64"},"rollbackMachineVersion":{"id":1013,"type":"uint64"},"upgradeBlockers":{"id":1014,"type":"string","rule":"repeated"},"regions":{"id":1020,"type":".etcdserverpb.RegionCounts"}}},
+  "etcdserverpb.RegionCounts": {"fields":{"open":{"id":1,"type":"uint64"},"led":{"id":2,"type":"uint64"},"quiesced":{"id":3,"type":"uint64"},"leaderless":{"id":4,"type":"uint64"},"failed":{"id":5,"type":"uint64"}}},
+  "etcdserverpb.DowngradeInfo": {"fields":{"enabled":{"id":1,"type":"bool"},"targetVersion":{"id":2,"type":"string"}}},
+  "etcdserverpb.DefragmentRequest": {"fields":{}},
+  "etcdserverpb.DefragmentResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":false}}}},
+  "etcdserverpb.HashRequest": {"fields":{}},
+  "etcdserverpb.HashResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}},"hash":{"id":2,"type":"uint32"}}},
+  "etcdserverpb.HashKVRequest": {"fields":{"revision":{"id":1,"type":"int64"}}},
+  "etcdserverpb.HashKVResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}},"hash":{"id":2,"type":"uint32"},"compactRevision":{"id":3,"type":"int64","options":{"protoName":"compact_revision"}},"hashRevision":{"id":4,"type":"int64","options":{"protoName":"hash_revision"}}}},
+  "etcdserverpb.SnapshotRequest": {"fields":{"regionId":{"id":1001,"type":"uint64","options":{"protoName":"regionID"}}}},
+  "etcdserverpb.SnapshotResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":false}},"remainingBytes":{"id":2,"type":"uint64","options":{"protoName":"remaining_bytes"}},"blob":{"id":3,"type":"bytes"},"version":{"id":4,"type":"string"}}},
+  "etcdserverpb.MoveLeaderRequest": {"fields":{"id":{"id":1,"type":"uint64","options":{"protoName":"targetID","jstype":"JS_STRING"}}}},
+  "etcdserverpb.MoveLeaderResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":false}}}},
+  "etcdserverpb.DowngradeRequest": {"fields":{"action":{"id":1,"type":".etcdserverpb.DowngradeRequest.DowngradeAction"},"version":{"id":2,"type":"string"}},"nested":{"DowngradeAction":{"values":{"VALIDATE":0,"ENABLE":1,"CANCEL":2}}}},
+  "etcdserverpb.DowngradeResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}},"version":{"id":2,"type":"string"}}},
+  "etcdserverpb.AuthEnableRequest": {"fields":{}},
+  "etcdserverpb.AuthEnableResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}}}},
+  "etcdserverpb.AuthDisableRequest": {"fields":{}},
+  "etcdserverpb.AuthDisableResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}}}},
+  "etcdserverpb.AuthStatusRequest": {"fields":{}},
+  "etcdserverpb.AuthStatusResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}},"enabled":{"id":2,"type":"bool"},"authRevision":{"id":3,"type":"uint64"}}},
+  "etcdserverpb.AuthenticateRequest": {"fields":{"name":{"id":1,"type":"string"},"password":{"id":2,"type":"string"}}},
+  "etcdserverpb.AuthenticateResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}},"token":{"id":2,"type":"string"}}},
+  "etcdserverpb.AuthUserAddRequest": {"fields":{"name":{"id":1,"type":"string"},"password":{"id":2,"type":"string"},"options":{"id":3,"type":".authpb.UserAddOptions"},"hashedPassword":{"id":4,"type":"string"}}},
+  "etcdserverpb.AuthUserAddResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}}}},
+  "etcdserverpb.AuthUserGetRequest": {"fields":{"name":{"id":1,"type":"string"}}},
+  "etcdserverpb.AuthUserGetResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}},"roles":{"id":2,"type":"string","rule":"repeated"}}},
+  "etcdserverpb.AuthUserListRequest": {"fields":{}},
+  "etcdserverpb.AuthUserListResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}},"users":{"id":2,"type":"string","rule":"repeated"}}},
+  "etcdserverpb.AuthUserDeleteRequest": {"fields":{"name":{"id":1,"type":"string"}}},
+  "etcdserverpb.AuthUserDeleteResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}}}},
+  "etcdserverpb.AuthUserChangePasswordRequest": {"fields":{"name":{"id":1,"type":"string"},"password":{"id":2,"type":"string"},"hashedPassword":{"id":3,"type":"string"}}},
+  "etcdserverpb.AuthUserChangePasswordResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}}}},
+  "etcdserverpb.AuthUserGrantRoleRequest": {"fields":{"user":{"id":1,"type":"string"},"role":{"id":2,"type":"string"}}},
+  "etcdserverpb.AuthUserGrantRoleResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}}}},
+  "etcdserverpb.AuthUserRevokeRoleRequest": {"fields":{"name":{"id":1,"type":"string"},"role":{"id":2,"type":"string"}}},
+  "etcdserverpb.AuthUserRevokeRoleResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}}}},
+  "etcdserverpb.AuthRoleAddRequest": {"fields":{"name":{"id":1,"type":"string"}}},
+  "etcdserverpb.AuthRoleAddResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}}}},
+  "etcdserverpb.AuthRoleGetRequest": {"fields":{"role":{"id":1,"type":"string"}}},
+  "etcdserverpb.AuthRoleGetResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}},"permissions":{"id":2,"type":".authpb.Permission","rule":"repeated","options":{"protoName":"perm"}}}},
+  "etcdserverpb.AuthRoleListRequest": {"fields":{}},
+  "etcdserverpb.AuthRoleListResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}},"roles":{"id":2,"type":"string","rule":"repeated"}}},
+  "etcdserverpb.AuthRoleDeleteRequest": {"fields":{"role":{"id":1,"type":"string"}}},
+  "etcdserverpb.AuthRoleDeleteResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}}}},
+  "etcdserverpb.AuthRoleGrantPermissionRequest": {"fields":{"name":{"id":1,"type":"string"},"permission":{"id":2,"type":".authpb.Permission","options":{"protoName":"perm"}}}},
+  "etcdserverpb.AuthRoleGrantPermissionResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}}}},
+  "etcdserverpb.AuthRoleRevokePermissionRequest": {"fields":{"role":{"id":1,"type":"string"},"key":{"id":2,"type":"bytes"},"rangeEnd":{"id":3,"type":"bytes","options":{"protoName":"range_end"}}}},
+  "etcdserverpb.AuthRoleRevokePermissionResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}}}},
+  "mvccpb.KeyValue": {"fields":{"key":{"id":1,"type":"bytes"},"createRevision":{"id":2,"type":"int64","options":{"protoName":"create_revision","overflow":"reject"}},"modRevision":{"id":3,"type":"int64","options":{"protoName":"mod_revision","overflow":"reject"}},"version":{"id":4,"type":"int64","options":{"overflow":"reject"}},"value":{"id":5,"type":"bytes"},"lease":{"id":6,"type":"int64","options":{"jstype":"JS_STRING"}}}},
+  "mvccpb.Event": {"fields":{"type":{"id":1,"type":".mvccpb.Event.EventType"},"kv":{"id":2,"type":".mvccpb.KeyValue","options":{"always":true}},"prevKv":{"id":3,"type":".mvccpb.KeyValue","options":{"protoName":"prev_kv"}}},"nested":{"EventType":{"values":{"PUT":0,"DELETE":1}}}},
+  "v3electionpb.CampaignRequest": {"fields":{"name":{"id":1,"type":"bytes"},"lease":{"id":2,"type":"int64","options":{"jstype":"JS_STRING"}},"value":{"id":3,"type":"bytes"}}},
+  "v3electionpb.CampaignResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}},"leader":{"id":2,"type":".v3electionpb.LeaderKey"}}},
+  "v3electionpb.LeaderKey": {"fields":{"name":{"id":1,"type":"bytes"},"key":{"id":2,"type":"bytes"},"revision":{"id":3,"type":"int64","options":{"protoName":"rev"}},"lease":{"id":4,"type":"int64","options":{"jstype":"JS_STRING"}}}},
+  "v3electionpb.LeaderRequest": {"fields":{"name":{"id":1,"type":"bytes"}}},
+  "v3electionpb.LeaderResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}},"kv":{"id":2,"type":".mvccpb.KeyValue"}}},
+  "v3electionpb.ResignRequest": {"fields":{"leader":{"id":1,"type":".v3electionpb.LeaderKey"}}},
+  "v3electionpb.ResignResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}}}},
+  "v3electionpb.ProclaimRequest": {"fields":{"leader":{"id":1,"type":".v3electionpb.LeaderKey"},"value":{"id":2,"type":"bytes"}}},
+  "v3electionpb.ProclaimResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}}}},
+  "v3lockpb.LockRequest": {"fields":{"name":{"id":1,"type":"bytes"},"lease":{"id":2,"type":"int64","options":{"jstype":"JS_STRING"}}}},
+  "v3lockpb.LockResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}},"key":{"id":2,"type":"bytes"}}},
+  "v3lockpb.UnlockRequest": {"fields":{"key":{"id":1,"type":"bytes"}}},
+  "v3lockpb.UnlockResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}}}},
+  "leasepb.StoredLease": {"fields":{"id":{"id":1,"type":"int64","options":{"jstype":"JS_STRING"}},"ttl":{"id":2,"type":"int64"}}},
+  "grpc.health.v1.HealthCheckRequest": {"fields":{"service":{"id":1,"type":"string"}}},
+  "grpc.health.v1.HealthCheckResponse": {"fields":{"status":{"id":1,"type":".grpc.health.v1.HealthCheckResponse.ServingStatus"}},"nested":{"ServingStatus":{"values":{"UNKNOWN":0,"SERVING":1,"NOT_SERVING":2,"SERVICE_UNKNOWN":3}}}},
+  "grpc.health.v1.HealthListRequest": {"fields":{}},
+  "grpc.health.v1.HealthListResponse": {"fields":{"statuses":{"id":1,"type":".grpc.health.v1.HealthListEntry","rule":"repeated"}}},
+  "grpc.health.v1.HealthListEntry": {"fields":{"key":{"id":1,"type":"string"},"value":{"id":2,"type":".grpc.health.v1.HealthCheckResponse"}}},
 }));
 
 /** `flaredb.v1.CountersRequest`. */
 export interface CountersRequest {
 }
 /** @ignore */
-export const CountersRequest: Codec<CountersRequest> = /* @__PURE__ */ codec(
-  ".flaredb.v1.CountersRequest",
-);
+export const CountersRequest: Codec<CountersRequest> = /* @__PURE__ */ codec(".flaredb.v1.CountersRequest");
 
 /** `flaredb.v1.Counter`. */
 export interface Counter {
@@ -1318,9 +199,7 @@ export interface CountersResponse {
   readonly counters: readonly Counter[];
 }
 /** @ignore */
-export const CountersResponse: Codec<CountersResponse> = /* @__PURE__ */ codec(
-  ".flaredb.v1.CountersResponse",
-);
+export const CountersResponse: Codec<CountersResponse> = /* @__PURE__ */ codec(".flaredb.v1.CountersResponse");
 
 /** `flaredb.v1.CheckRequest`. */
 export interface CheckRequest {
@@ -1338,9 +217,7 @@ export interface CheckResponse {
   readonly unchecked: readonly number[];
 }
 /** @ignore */
-export const CheckResponse: Codec<CheckResponse> = /* @__PURE__ */ codec(
-  ".flaredb.v1.CheckResponse",
-);
+export const CheckResponse: Codec<CheckResponse> = /* @__PURE__ */ codec(".flaredb.v1.CheckResponse");
 
 /** `flaredb.v1.DivergedMember`. */
 export interface DivergedMember {
@@ -1358,9 +235,7 @@ export interface DivergedMember {
   readonly recordedAt: number;
 }
 /** @ignore */
-export const DivergedMember: Codec<DivergedMember> = /* @__PURE__ */ codec(
-  ".flaredb.v1.DivergedMember",
-);
+export const DivergedMember: Codec<DivergedMember> = /* @__PURE__ */ codec(".flaredb.v1.DivergedMember");
 
 /** `flaredb.v1.RebuildRequest`. */
 export interface RebuildRequest {
@@ -1372,9 +247,7 @@ export interface RebuildRequest {
   readonly sourceNodeId: number;
 }
 /** @ignore */
-export const RebuildRequest: Codec<RebuildRequest> = /* @__PURE__ */ codec(
-  ".flaredb.v1.RebuildRequest",
-);
+export const RebuildRequest: Codec<RebuildRequest> = /* @__PURE__ */ codec(".flaredb.v1.RebuildRequest");
 
 /** `flaredb.v1.RebuildResponse`. */
 export interface RebuildResponse {
@@ -1382,9 +255,7 @@ export interface RebuildResponse {
   readonly replicas: readonly RebuiltReplica[];
 }
 /** @ignore */
-export const RebuildResponse: Codec<RebuildResponse> = /* @__PURE__ */ codec(
-  ".flaredb.v1.RebuildResponse",
-);
+export const RebuildResponse: Codec<RebuildResponse> = /* @__PURE__ */ codec(".flaredb.v1.RebuildResponse");
 
 /** A replica whose state was replaced. */
 export interface RebuiltReplica {
@@ -1396,9 +267,7 @@ export interface RebuiltReplica {
   readonly keptAt: string;
 }
 /** @ignore */
-export const RebuiltReplica: Codec<RebuiltReplica> = /* @__PURE__ */ codec(
-  ".flaredb.v1.RebuiltReplica",
-);
+export const RebuiltReplica: Codec<RebuiltReplica> = /* @__PURE__ */ codec(".flaredb.v1.RebuiltReplica");
 
 /** `flaredb.v1.SessionOpenRequest`. */
 export interface SessionOpenRequest {
@@ -1406,9 +275,7 @@ export interface SessionOpenRequest {
   readonly timeoutMs: number;
 }
 /** @ignore */
-export const SessionOpenRequest: Codec<SessionOpenRequest> = /* @__PURE__ */ codec(
-  ".flaredb.v1.SessionOpenRequest",
-);
+export const SessionOpenRequest: Codec<SessionOpenRequest> = /* @__PURE__ */ codec(".flaredb.v1.SessionOpenRequest");
 
 /** `flaredb.v1.SessionOpenResponse`. */
 export interface SessionOpenResponse {
@@ -1416,9 +283,7 @@ export interface SessionOpenResponse {
   readonly id: string;
 }
 /** @ignore */
-export const SessionOpenResponse: Codec<SessionOpenResponse> = /* @__PURE__ */ codec(
-  ".flaredb.v1.SessionOpenResponse",
-);
+export const SessionOpenResponse: Codec<SessionOpenResponse> = /* @__PURE__ */ codec(".flaredb.v1.SessionOpenResponse");
 
 /** `flaredb.v1.SessionCloseRequest`. */
 export interface SessionCloseRequest {
@@ -1426,17 +291,13 @@ export interface SessionCloseRequest {
   readonly id: string;
 }
 /** @ignore */
-export const SessionCloseRequest: Codec<SessionCloseRequest> = /* @__PURE__ */ codec(
-  ".flaredb.v1.SessionCloseRequest",
-);
+export const SessionCloseRequest: Codec<SessionCloseRequest> = /* @__PURE__ */ codec(".flaredb.v1.SessionCloseRequest");
 
 /** `flaredb.v1.SessionCloseResponse`. */
 export interface SessionCloseResponse {
 }
 /** @ignore */
-export const SessionCloseResponse: Codec<SessionCloseResponse> = /* @__PURE__ */ codec(
-  ".flaredb.v1.SessionCloseResponse",
-);
+export const SessionCloseResponse: Codec<SessionCloseResponse> = /* @__PURE__ */ codec(".flaredb.v1.SessionCloseResponse");
 
 /** Identifies a write within a session. */
 export interface SessionPosition {
@@ -1448,9 +309,7 @@ export interface SessionPosition {
   readonly acknowledged: number;
 }
 /** @ignore */
-export const SessionPosition: Codec<SessionPosition> = /* @__PURE__ */ codec(
-  ".flaredb.v1.SessionPosition",
-);
+export const SessionPosition: Codec<SessionPosition> = /* @__PURE__ */ codec(".flaredb.v1.SessionPosition");
 
 /** `flaredb.v1.SessionPutRequest`. */
 export interface SessionPutRequest {
@@ -1460,9 +319,7 @@ export interface SessionPutRequest {
   readonly request: PutRequest;
 }
 /** @ignore */
-export const SessionPutRequest: Codec<SessionPutRequest> = /* @__PURE__ */ codec(
-  ".flaredb.v1.SessionPutRequest",
-);
+export const SessionPutRequest: Codec<SessionPutRequest> = /* @__PURE__ */ codec(".flaredb.v1.SessionPutRequest");
 
 /** `flaredb.v1.SessionDeleteRangeRequest`. */
 export interface SessionDeleteRangeRequest {
@@ -1472,9 +329,7 @@ export interface SessionDeleteRangeRequest {
   readonly request: DeleteRangeRequest;
 }
 /** @ignore */
-export const SessionDeleteRangeRequest: Codec<SessionDeleteRangeRequest> = /* @__PURE__ */ codec(
-  ".flaredb.v1.SessionDeleteRangeRequest",
-);
+export const SessionDeleteRangeRequest: Codec<SessionDeleteRangeRequest> = /* @__PURE__ */ codec(".flaredb.v1.SessionDeleteRangeRequest");
 
 /** `flaredb.v1.SessionTxnRequest`. */
 export interface SessionTxnRequest {
@@ -1484,9 +339,7 @@ export interface SessionTxnRequest {
   readonly request: TxnRequest;
 }
 /** @ignore */
-export const SessionTxnRequest: Codec<SessionTxnRequest> = /* @__PURE__ */ codec(
-  ".flaredb.v1.SessionTxnRequest",
-);
+export const SessionTxnRequest: Codec<SessionTxnRequest> = /* @__PURE__ */ codec(".flaredb.v1.SessionTxnRequest");
 
 /** `flaredb.kv.Command`. */
 export interface Command {
@@ -1545,28 +398,7 @@ export interface Command {
   /** Name of the field that is set. Ignored when encoding. */
   readonly _limit?: "limit";
   /** Name of the field that is set. Ignored when encoding. */
-  readonly request?:
-    | "put"
-    | "deleteRange"
-    | "txn"
-    | "compaction"
-    | "leaseGrant"
-    | "leaseRevoke"
-    | "alarm"
-    | "leaseExpiry"
-    | "revisionBump"
-    | "authEnable"
-    | "authDisable"
-    | "login"
-    | "authUserAdd"
-    | "authUserDelete"
-    | "authUserChangePassword"
-    | "authUserGrantRole"
-    | "authUserRevokeRole"
-    | "authRoleAdd"
-    | "authRoleDelete"
-    | "authRoleGrantPermission"
-    | "authRoleRevokePermission";
+  readonly request?: "put" | "deleteRange" | "txn" | "compaction" | "leaseGrant" | "leaseRevoke" | "alarm" | "leaseExpiry" | "revisionBump" | "authEnable" | "authDisable" | "login" | "authUserAdd" | "authUserDelete" | "authUserChangePassword" | "authUserGrantRole" | "authUserRevokeRole" | "authRoleAdd" | "authRoleDelete" | "authRoleGrantPermission" | "authRoleRevokePermission";
 }
 /** @ignore */
 export const Command: Codec<Command> = /* @__PURE__ */ codec(".flaredb.kv.Command");
@@ -1577,9 +409,7 @@ export interface CommandVersion {
   readonly version: number;
 }
 /** @ignore */
-export const CommandVersion: Codec<CommandVersion> = /* @__PURE__ */ codec(
-  ".flaredb.kv.CommandVersion",
-);
+export const CommandVersion: Codec<CommandVersion> = /* @__PURE__ */ codec(".flaredb.kv.CommandVersion");
 
 /** The part of a Command that grants or ends a lease. */
 export interface LeaseCommand {
@@ -1721,9 +551,7 @@ export interface DeleteRangeOutcome {
   readonly deleted: number;
 }
 /** @ignore */
-export const DeleteRangeOutcome: Codec<DeleteRangeOutcome> = /* @__PURE__ */ codec(
-  ".flaredb.kv.DeleteRangeOutcome",
-);
+export const DeleteRangeOutcome: Codec<DeleteRangeOutcome> = /* @__PURE__ */ codec(".flaredb.kv.DeleteRangeOutcome");
 
 /** A deferred read. */
 export interface RangeOutcome {
@@ -1767,9 +595,7 @@ export interface FailureOutcome {
   readonly message: string;
 }
 /** @ignore */
-export const FailureOutcome: Codec<FailureOutcome> = /* @__PURE__ */ codec(
-  ".flaredb.kv.FailureOutcome",
-);
+export const FailureOutcome: Codec<FailureOutcome> = /* @__PURE__ */ codec(".flaredb.kv.FailureOutcome");
 
 /** A successful command without a result. */
 export interface DoneOutcome {
@@ -1799,9 +625,7 @@ export interface SnapshotRecord {
   readonly record?: "header" | "nodeState" | "versions" | "end" | "lease" | "alarm" | "auth";
 }
 /** @ignore */
-export const SnapshotRecord: Codec<SnapshotRecord> = /* @__PURE__ */ codec(
-  ".flaredb.kv.SnapshotRecord",
-);
+export const SnapshotRecord: Codec<SnapshotRecord> = /* @__PURE__ */ codec(".flaredb.kv.SnapshotRecord");
 
 /** `flaredb.kv.SnapshotHeader`. */
 export interface SnapshotHeader {
@@ -1817,9 +641,7 @@ export interface SnapshotHeader {
   readonly sequence: number;
 }
 /** @ignore */
-export const SnapshotHeader: Codec<SnapshotHeader> = /* @__PURE__ */ codec(
-  ".flaredb.kv.SnapshotHeader",
-);
+export const SnapshotHeader: Codec<SnapshotHeader> = /* @__PURE__ */ codec(".flaredb.kv.SnapshotHeader");
 
 /** `flaredb.kv.Lease`. */
 export interface Lease {
@@ -1913,9 +735,7 @@ export interface UserAddOptions {
   readonly noPassword: boolean;
 }
 /** @ignore */
-export const UserAddOptions: Codec<UserAddOptions> = /* @__PURE__ */ codec(
-  ".authpb.UserAddOptions",
-);
+export const UserAddOptions: Codec<UserAddOptions> = /* @__PURE__ */ codec(".authpb.UserAddOptions");
 
 /** `authpb.User`. */
 export interface AuthpbUser {
@@ -1965,9 +785,7 @@ export interface ResponseHeader {
   readonly raftTerm: number;
 }
 /** @ignore */
-export const ResponseHeader: Codec<ResponseHeader> = /* @__PURE__ */ codec(
-  ".etcdserverpb.ResponseHeader",
-);
+export const ResponseHeader: Codec<ResponseHeader> = /* @__PURE__ */ codec(".etcdserverpb.ResponseHeader");
 
 /** A read of one key or a range of keys. */
 export interface RangeRequest {
@@ -1999,9 +817,7 @@ export interface RangeRequest {
   readonly maxCreateRevision: number;
 }
 /** @ignore */
-export const RangeRequest: Codec<RangeRequest> = /* @__PURE__ */ codec(
-  ".etcdserverpb.RangeRequest",
-);
+export const RangeRequest: Codec<RangeRequest> = /* @__PURE__ */ codec(".etcdserverpb.RangeRequest");
 
 /** Result of a read. */
 export interface RangeResponse {
@@ -2015,9 +831,7 @@ export interface RangeResponse {
   readonly count: number;
 }
 /** @ignore */
-export const RangeResponse: Codec<RangeResponse> = /* @__PURE__ */ codec(
-  ".etcdserverpb.RangeResponse",
-);
+export const RangeResponse: Codec<RangeResponse> = /* @__PURE__ */ codec(".etcdserverpb.RangeResponse");
 
 /** `etcdserverpb.RangeStreamResponse`. */
 export interface RangeStreamResponse {
@@ -2025,9 +839,7 @@ export interface RangeStreamResponse {
   readonly rangeResponse?: RangeResponse;
 }
 /** @ignore */
-export const RangeStreamResponse: Codec<RangeStreamResponse> = /* @__PURE__ */ codec(
-  ".etcdserverpb.RangeStreamResponse",
-);
+export const RangeStreamResponse: Codec<RangeStreamResponse> = /* @__PURE__ */ codec(".etcdserverpb.RangeStreamResponse");
 
 /** A write of one key. */
 export interface PutRequest {
@@ -2067,9 +879,7 @@ export interface DeleteRangeRequest {
   readonly prevKv: boolean;
 }
 /** @ignore */
-export const DeleteRangeRequest: Codec<DeleteRangeRequest> = /* @__PURE__ */ codec(
-  ".etcdserverpb.DeleteRangeRequest",
-);
+export const DeleteRangeRequest: Codec<DeleteRangeRequest> = /* @__PURE__ */ codec(".etcdserverpb.DeleteRangeRequest");
 
 /** Result of a deletion. */
 export interface DeleteRangeResponse {
@@ -2081,9 +891,7 @@ export interface DeleteRangeResponse {
   readonly prevKvs: readonly KeyValue[];
 }
 /** @ignore */
-export const DeleteRangeResponse: Codec<DeleteRangeResponse> = /* @__PURE__ */ codec(
-  ".etcdserverpb.DeleteRangeResponse",
-);
+export const DeleteRangeResponse: Codec<DeleteRangeResponse> = /* @__PURE__ */ codec(".etcdserverpb.DeleteRangeResponse");
 
 /** `etcdserverpb.RequestOp`. */
 export interface RequestOp {
@@ -2175,9 +983,7 @@ export interface CompactionRequest {
   readonly physical: boolean;
 }
 /** @ignore */
-export const CompactionRequest: Codec<CompactionRequest> = /* @__PURE__ */ codec(
-  ".etcdserverpb.CompactionRequest",
-);
+export const CompactionRequest: Codec<CompactionRequest> = /* @__PURE__ */ codec(".etcdserverpb.CompactionRequest");
 
 /** `etcdserverpb.CompactionResponse`. */
 export interface CompactionResponse {
@@ -2185,9 +991,7 @@ export interface CompactionResponse {
   readonly header: ResponseHeader;
 }
 /** @ignore */
-export const CompactionResponse: Codec<CompactionResponse> = /* @__PURE__ */ codec(
-  ".etcdserverpb.CompactionResponse",
-);
+export const CompactionResponse: Codec<CompactionResponse> = /* @__PURE__ */ codec(".etcdserverpb.CompactionResponse");
 
 /** `etcdserverpb.WatchRequest`. */
 export interface WatchRequest {
@@ -2201,9 +1005,7 @@ export interface WatchRequest {
   readonly requestUnion?: "createRequest" | "cancelRequest" | "progressRequest";
 }
 /** @ignore */
-export const WatchRequest: Codec<WatchRequest> = /* @__PURE__ */ codec(
-  ".etcdserverpb.WatchRequest",
-);
+export const WatchRequest: Codec<WatchRequest> = /* @__PURE__ */ codec(".etcdserverpb.WatchRequest");
 
 /** `etcdserverpb.WatchCreateRequest`. */
 export interface WatchCreateRequest {
@@ -2225,9 +1027,7 @@ export interface WatchCreateRequest {
   readonly fragment: boolean;
 }
 /** @ignore */
-export const WatchCreateRequest: Codec<WatchCreateRequest> = /* @__PURE__ */ codec(
-  ".etcdserverpb.WatchCreateRequest",
-);
+export const WatchCreateRequest: Codec<WatchCreateRequest> = /* @__PURE__ */ codec(".etcdserverpb.WatchCreateRequest");
 
 /** `etcdserverpb.WatchCancelRequest`. */
 export interface WatchCancelRequest {
@@ -2235,17 +1035,13 @@ export interface WatchCancelRequest {
   readonly watchId: bigint;
 }
 /** @ignore */
-export const WatchCancelRequest: Codec<WatchCancelRequest> = /* @__PURE__ */ codec(
-  ".etcdserverpb.WatchCancelRequest",
-);
+export const WatchCancelRequest: Codec<WatchCancelRequest> = /* @__PURE__ */ codec(".etcdserverpb.WatchCancelRequest");
 
 /** `etcdserverpb.WatchProgressRequest`. */
 export interface WatchProgressRequest {
 }
 /** @ignore */
-export const WatchProgressRequest: Codec<WatchProgressRequest> = /* @__PURE__ */ codec(
-  ".etcdserverpb.WatchProgressRequest",
-);
+export const WatchProgressRequest: Codec<WatchProgressRequest> = /* @__PURE__ */ codec(".etcdserverpb.WatchProgressRequest");
 
 /** `etcdserverpb.WatchResponse`. */
 export interface WatchResponse {
@@ -2267,9 +1063,7 @@ export interface WatchResponse {
   readonly events: readonly Event[];
 }
 /** @ignore */
-export const WatchResponse: Codec<WatchResponse> = /* @__PURE__ */ codec(
-  ".etcdserverpb.WatchResponse",
-);
+export const WatchResponse: Codec<WatchResponse> = /* @__PURE__ */ codec(".etcdserverpb.WatchResponse");
 
 /** `etcdserverpb.LeaseGrantRequest`. */
 export interface LeaseGrantRequest {
@@ -2279,9 +1073,7 @@ export interface LeaseGrantRequest {
   readonly id: bigint;
 }
 /** @ignore */
-export const LeaseGrantRequest: Codec<LeaseGrantRequest> = /* @__PURE__ */ codec(
-  ".etcdserverpb.LeaseGrantRequest",
-);
+export const LeaseGrantRequest: Codec<LeaseGrantRequest> = /* @__PURE__ */ codec(".etcdserverpb.LeaseGrantRequest");
 
 /** A granted lease. */
 export interface LeaseGrantResponse {
@@ -2295,9 +1087,7 @@ export interface LeaseGrantResponse {
   readonly error: string;
 }
 /** @ignore */
-export const LeaseGrantResponse: Codec<LeaseGrantResponse> = /* @__PURE__ */ codec(
-  ".etcdserverpb.LeaseGrantResponse",
-);
+export const LeaseGrantResponse: Codec<LeaseGrantResponse> = /* @__PURE__ */ codec(".etcdserverpb.LeaseGrantResponse");
 
 /** `etcdserverpb.LeaseRevokeRequest`. */
 export interface LeaseRevokeRequest {
@@ -2305,9 +1095,7 @@ export interface LeaseRevokeRequest {
   readonly id: bigint;
 }
 /** @ignore */
-export const LeaseRevokeRequest: Codec<LeaseRevokeRequest> = /* @__PURE__ */ codec(
-  ".etcdserverpb.LeaseRevokeRequest",
-);
+export const LeaseRevokeRequest: Codec<LeaseRevokeRequest> = /* @__PURE__ */ codec(".etcdserverpb.LeaseRevokeRequest");
 
 /** `etcdserverpb.LeaseRevokeResponse`. */
 export interface LeaseRevokeResponse {
@@ -2315,9 +1103,7 @@ export interface LeaseRevokeResponse {
   readonly header: ResponseHeader;
 }
 /** @ignore */
-export const LeaseRevokeResponse: Codec<LeaseRevokeResponse> = /* @__PURE__ */ codec(
-  ".etcdserverpb.LeaseRevokeResponse",
-);
+export const LeaseRevokeResponse: Codec<LeaseRevokeResponse> = /* @__PURE__ */ codec(".etcdserverpb.LeaseRevokeResponse");
 
 /** `etcdserverpb.LeaseKeepAliveRequest`. */
 export interface LeaseKeepAliveRequest {
@@ -2325,9 +1111,7 @@ export interface LeaseKeepAliveRequest {
   readonly id: bigint;
 }
 /** @ignore */
-export const LeaseKeepAliveRequest: Codec<LeaseKeepAliveRequest> = /* @__PURE__ */ codec(
-  ".etcdserverpb.LeaseKeepAliveRequest",
-);
+export const LeaseKeepAliveRequest: Codec<LeaseKeepAliveRequest> = /* @__PURE__ */ codec(".etcdserverpb.LeaseKeepAliveRequest");
 
 /** `etcdserverpb.LeaseKeepAliveResponse`. */
 export interface LeaseKeepAliveResponse {
@@ -2339,9 +1123,7 @@ export interface LeaseKeepAliveResponse {
   readonly ttl: number;
 }
 /** @ignore */
-export const LeaseKeepAliveResponse: Codec<LeaseKeepAliveResponse> = /* @__PURE__ */ codec(
-  ".etcdserverpb.LeaseKeepAliveResponse",
-);
+export const LeaseKeepAliveResponse: Codec<LeaseKeepAliveResponse> = /* @__PURE__ */ codec(".etcdserverpb.LeaseKeepAliveResponse");
 
 /** `etcdserverpb.LeaseTimeToLiveRequest`. */
 export interface LeaseTimeToLiveRequest {
@@ -2351,9 +1133,7 @@ export interface LeaseTimeToLiveRequest {
   readonly keys: boolean;
 }
 /** @ignore */
-export const LeaseTimeToLiveRequest: Codec<LeaseTimeToLiveRequest> = /* @__PURE__ */ codec(
-  ".etcdserverpb.LeaseTimeToLiveRequest",
-);
+export const LeaseTimeToLiveRequest: Codec<LeaseTimeToLiveRequest> = /* @__PURE__ */ codec(".etcdserverpb.LeaseTimeToLiveRequest");
 
 /** State of a lease. */
 export interface LeaseTimeToLiveResponse {
@@ -2369,17 +1149,13 @@ export interface LeaseTimeToLiveResponse {
   readonly keys: readonly Uint8Array[];
 }
 /** @ignore */
-export const LeaseTimeToLiveResponse: Codec<LeaseTimeToLiveResponse> = /* @__PURE__ */ codec(
-  ".etcdserverpb.LeaseTimeToLiveResponse",
-);
+export const LeaseTimeToLiveResponse: Codec<LeaseTimeToLiveResponse> = /* @__PURE__ */ codec(".etcdserverpb.LeaseTimeToLiveResponse");
 
 /** `etcdserverpb.LeaseLeasesRequest`. */
 export interface LeaseLeasesRequest {
 }
 /** @ignore */
-export const LeaseLeasesRequest: Codec<LeaseLeasesRequest> = /* @__PURE__ */ codec(
-  ".etcdserverpb.LeaseLeasesRequest",
-);
+export const LeaseLeasesRequest: Codec<LeaseLeasesRequest> = /* @__PURE__ */ codec(".etcdserverpb.LeaseLeasesRequest");
 
 /** `etcdserverpb.LeaseStatus`. */
 export interface LeaseStatus {
@@ -2397,9 +1173,7 @@ export interface LeaseLeasesResponse {
   readonly leases: readonly LeaseStatus[];
 }
 /** @ignore */
-export const LeaseLeasesResponse: Codec<LeaseLeasesResponse> = /* @__PURE__ */ codec(
-  ".etcdserverpb.LeaseLeasesResponse",
-);
+export const LeaseLeasesResponse: Codec<LeaseLeasesResponse> = /* @__PURE__ */ codec(".etcdserverpb.LeaseLeasesResponse");
 
 /** A cluster member. */
 export interface Member {
@@ -2431,9 +1205,7 @@ export interface MemberAddRequest {
   readonly replaces: bigint;
 }
 /** @ignore */
-export const MemberAddRequest: Codec<MemberAddRequest> = /* @__PURE__ */ codec(
-  ".etcdserverpb.MemberAddRequest",
-);
+export const MemberAddRequest: Codec<MemberAddRequest> = /* @__PURE__ */ codec(".etcdserverpb.MemberAddRequest");
 
 /** Result of adding a member. */
 export interface MemberAddResponse {
@@ -2445,9 +1217,7 @@ export interface MemberAddResponse {
   readonly members: readonly Member[];
 }
 /** @ignore */
-export const MemberAddResponse: Codec<MemberAddResponse> = /* @__PURE__ */ codec(
-  ".etcdserverpb.MemberAddResponse",
-);
+export const MemberAddResponse: Codec<MemberAddResponse> = /* @__PURE__ */ codec(".etcdserverpb.MemberAddResponse");
 
 /** `etcdserverpb.MemberRemoveRequest`. */
 export interface MemberRemoveRequest {
@@ -2455,9 +1225,7 @@ export interface MemberRemoveRequest {
   readonly id: bigint;
 }
 /** @ignore */
-export const MemberRemoveRequest: Codec<MemberRemoveRequest> = /* @__PURE__ */ codec(
-  ".etcdserverpb.MemberRemoveRequest",
-);
+export const MemberRemoveRequest: Codec<MemberRemoveRequest> = /* @__PURE__ */ codec(".etcdserverpb.MemberRemoveRequest");
 
 /** `etcdserverpb.MemberRemoveResponse`. */
 export interface MemberRemoveResponse {
@@ -2467,9 +1235,7 @@ export interface MemberRemoveResponse {
   readonly members: readonly Member[];
 }
 /** @ignore */
-export const MemberRemoveResponse: Codec<MemberRemoveResponse> = /* @__PURE__ */ codec(
-  ".etcdserverpb.MemberRemoveResponse",
-);
+export const MemberRemoveResponse: Codec<MemberRemoveResponse> = /* @__PURE__ */ codec(".etcdserverpb.MemberRemoveResponse");
 
 /** `etcdserverpb.MemberUpdateRequest`. */
 export interface MemberUpdateRequest {
@@ -2479,9 +1245,7 @@ export interface MemberUpdateRequest {
   readonly peerUrls: readonly string[];
 }
 /** @ignore */
-export const MemberUpdateRequest: Codec<MemberUpdateRequest> = /* @__PURE__ */ codec(
-  ".etcdserverpb.MemberUpdateRequest",
-);
+export const MemberUpdateRequest: Codec<MemberUpdateRequest> = /* @__PURE__ */ codec(".etcdserverpb.MemberUpdateRequest");
 
 /** `etcdserverpb.MemberUpdateResponse`. */
 export interface MemberUpdateResponse {
@@ -2491,9 +1255,7 @@ export interface MemberUpdateResponse {
   readonly members: readonly Member[];
 }
 /** @ignore */
-export const MemberUpdateResponse: Codec<MemberUpdateResponse> = /* @__PURE__ */ codec(
-  ".etcdserverpb.MemberUpdateResponse",
-);
+export const MemberUpdateResponse: Codec<MemberUpdateResponse> = /* @__PURE__ */ codec(".etcdserverpb.MemberUpdateResponse");
 
 /** `etcdserverpb.MemberListRequest`. */
 export interface MemberListRequest {
@@ -2501,9 +1263,7 @@ export interface MemberListRequest {
   readonly linearizable: boolean;
 }
 /** @ignore */
-export const MemberListRequest: Codec<MemberListRequest> = /* @__PURE__ */ codec(
-  ".etcdserverpb.MemberListRequest",
-);
+export const MemberListRequest: Codec<MemberListRequest> = /* @__PURE__ */ codec(".etcdserverpb.MemberListRequest");
 
 /** Cluster membership. */
 export interface MemberListResponse {
@@ -2513,9 +1273,7 @@ export interface MemberListResponse {
   readonly members: readonly Member[];
 }
 /** @ignore */
-export const MemberListResponse: Codec<MemberListResponse> = /* @__PURE__ */ codec(
-  ".etcdserverpb.MemberListResponse",
-);
+export const MemberListResponse: Codec<MemberListResponse> = /* @__PURE__ */ codec(".etcdserverpb.MemberListResponse");
 
 /** `etcdserverpb.MemberPromoteRequest`. */
 export interface MemberPromoteRequest {
@@ -2523,9 +1281,7 @@ export interface MemberPromoteRequest {
   readonly id: bigint;
 }
 /** @ignore */
-export const MemberPromoteRequest: Codec<MemberPromoteRequest> = /* @__PURE__ */ codec(
-  ".etcdserverpb.MemberPromoteRequest",
-);
+export const MemberPromoteRequest: Codec<MemberPromoteRequest> = /* @__PURE__ */ codec(".etcdserverpb.MemberPromoteRequest");
 
 /** `etcdserverpb.MemberPromoteResponse`. */
 export interface MemberPromoteResponse {
@@ -2535,9 +1291,7 @@ export interface MemberPromoteResponse {
   readonly members: readonly Member[];
 }
 /** @ignore */
-export const MemberPromoteResponse: Codec<MemberPromoteResponse> = /* @__PURE__ */ codec(
-  ".etcdserverpb.MemberPromoteResponse",
-);
+export const MemberPromoteResponse: Codec<MemberPromoteResponse> = /* @__PURE__ */ codec(".etcdserverpb.MemberPromoteResponse");
 
 /** `etcdserverpb.AlarmRequest`. */
 export interface AlarmRequest {
@@ -2549,9 +1303,7 @@ export interface AlarmRequest {
   readonly type: number;
 }
 /** @ignore */
-export const AlarmRequest: Codec<AlarmRequest> = /* @__PURE__ */ codec(
-  ".etcdserverpb.AlarmRequest",
-);
+export const AlarmRequest: Codec<AlarmRequest> = /* @__PURE__ */ codec(".etcdserverpb.AlarmRequest");
 
 /** An active alarm. */
 export interface AlarmMember {
@@ -2571,17 +1323,13 @@ export interface AlarmResponse {
   readonly alarms: readonly AlarmMember[];
 }
 /** @ignore */
-export const AlarmResponse: Codec<AlarmResponse> = /* @__PURE__ */ codec(
-  ".etcdserverpb.AlarmResponse",
-);
+export const AlarmResponse: Codec<AlarmResponse> = /* @__PURE__ */ codec(".etcdserverpb.AlarmResponse");
 
 /** `etcdserverpb.StatusRequest`. */
 export interface StatusRequest {
 }
 /** @ignore */
-export const StatusRequest: Codec<StatusRequest> = /* @__PURE__ */ codec(
-  ".etcdserverpb.StatusRequest",
-);
+export const StatusRequest: Codec<StatusRequest> = /* @__PURE__ */ codec(".etcdserverpb.StatusRequest");
 
 /** Status of one member. */
 export interface StatusResponse {
@@ -2629,9 +1377,7 @@ export interface StatusResponse {
   readonly regions?: RegionCounts;
 }
 /** @ignore */
-export const StatusResponse: Codec<StatusResponse> = /* @__PURE__ */ codec(
-  ".etcdserverpb.StatusResponse",
-);
+export const StatusResponse: Codec<StatusResponse> = /* @__PURE__ */ codec(".etcdserverpb.StatusResponse");
 
 /** The replicas of a multi-region node, by state. */
 export interface RegionCounts {
@@ -2647,9 +1393,7 @@ export interface RegionCounts {
   readonly failed: number;
 }
 /** @ignore */
-export const RegionCounts: Codec<RegionCounts> = /* @__PURE__ */ codec(
-  ".etcdserverpb.RegionCounts",
-);
+export const RegionCounts: Codec<RegionCounts> = /* @__PURE__ */ codec(".etcdserverpb.RegionCounts");
 
 /** `etcdserverpb.DowngradeInfo`. */
 export interface DowngradeInfo {
@@ -2659,17 +1403,13 @@ export interface DowngradeInfo {
   readonly targetVersion: string;
 }
 /** @ignore */
-export const DowngradeInfo: Codec<DowngradeInfo> = /* @__PURE__ */ codec(
-  ".etcdserverpb.DowngradeInfo",
-);
+export const DowngradeInfo: Codec<DowngradeInfo> = /* @__PURE__ */ codec(".etcdserverpb.DowngradeInfo");
 
 /** `etcdserverpb.DefragmentRequest`. */
 export interface DefragmentRequest {
 }
 /** @ignore */
-export const DefragmentRequest: Codec<DefragmentRequest> = /* @__PURE__ */ codec(
-  ".etcdserverpb.DefragmentRequest",
-);
+export const DefragmentRequest: Codec<DefragmentRequest> = /* @__PURE__ */ codec(".etcdserverpb.DefragmentRequest");
 
 /** `etcdserverpb.DefragmentResponse`. */
 export interface DefragmentResponse {
@@ -2677,9 +1417,7 @@ export interface DefragmentResponse {
   readonly header?: ResponseHeader;
 }
 /** @ignore */
-export const DefragmentResponse: Codec<DefragmentResponse> = /* @__PURE__ */ codec(
-  ".etcdserverpb.DefragmentResponse",
-);
+export const DefragmentResponse: Codec<DefragmentResponse> = /* @__PURE__ */ codec(".etcdserverpb.DefragmentResponse");
 
 /** `etcdserverpb.HashRequest`. */
 export interface HashRequest {
@@ -2695,9 +1433,7 @@ export interface HashResponse {
   readonly hash: number;
 }
 /** @ignore */
-export const HashResponse: Codec<HashResponse> = /* @__PURE__ */ codec(
-  ".etcdserverpb.HashResponse",
-);
+export const HashResponse: Codec<HashResponse> = /* @__PURE__ */ codec(".etcdserverpb.HashResponse");
 
 /** `etcdserverpb.HashKVRequest`. */
 export interface HashKVRequest {
@@ -2705,9 +1441,7 @@ export interface HashKVRequest {
   readonly revision: number;
 }
 /** @ignore */
-export const HashKVRequest: Codec<HashKVRequest> = /* @__PURE__ */ codec(
-  ".etcdserverpb.HashKVRequest",
-);
+export const HashKVRequest: Codec<HashKVRequest> = /* @__PURE__ */ codec(".etcdserverpb.HashKVRequest");
 
 /** Hash of the key history. */
 export interface HashKVResponse {
@@ -2721,9 +1455,7 @@ export interface HashKVResponse {
   readonly hashRevision: number;
 }
 /** @ignore */
-export const HashKVResponse: Codec<HashKVResponse> = /* @__PURE__ */ codec(
-  ".etcdserverpb.HashKVResponse",
-);
+export const HashKVResponse: Codec<HashKVResponse> = /* @__PURE__ */ codec(".etcdserverpb.HashKVResponse");
 
 /** `etcdserverpb.SnapshotRequest`. */
 export interface SnapshotRequest {
@@ -2731,9 +1463,7 @@ export interface SnapshotRequest {
   readonly regionId: number;
 }
 /** @ignore */
-export const SnapshotRequest: Codec<SnapshotRequest> = /* @__PURE__ */ codec(
-  ".etcdserverpb.SnapshotRequest",
-);
+export const SnapshotRequest: Codec<SnapshotRequest> = /* @__PURE__ */ codec(".etcdserverpb.SnapshotRequest");
 
 /** `etcdserverpb.SnapshotResponse`. */
 export interface SnapshotResponse {
@@ -2747,9 +1477,7 @@ export interface SnapshotResponse {
   readonly version: string;
 }
 /** @ignore */
-export const SnapshotResponse: Codec<SnapshotResponse> = /* @__PURE__ */ codec(
-  ".etcdserverpb.SnapshotResponse",
-);
+export const SnapshotResponse: Codec<SnapshotResponse> = /* @__PURE__ */ codec(".etcdserverpb.SnapshotResponse");
 
 /** `etcdserverpb.MoveLeaderRequest`. */
 export interface MoveLeaderRequest {
@@ -2757,9 +1485,7 @@ export interface MoveLeaderRequest {
   readonly id: bigint;
 }
 /** @ignore */
-export const MoveLeaderRequest: Codec<MoveLeaderRequest> = /* @__PURE__ */ codec(
-  ".etcdserverpb.MoveLeaderRequest",
-);
+export const MoveLeaderRequest: Codec<MoveLeaderRequest> = /* @__PURE__ */ codec(".etcdserverpb.MoveLeaderRequest");
 
 /** `etcdserverpb.MoveLeaderResponse`. */
 export interface MoveLeaderResponse {
@@ -2767,9 +1493,7 @@ export interface MoveLeaderResponse {
   readonly header?: ResponseHeader;
 }
 /** @ignore */
-export const MoveLeaderResponse: Codec<MoveLeaderResponse> = /* @__PURE__ */ codec(
-  ".etcdserverpb.MoveLeaderResponse",
-);
+export const MoveLeaderResponse: Codec<MoveLeaderResponse> = /* @__PURE__ */ codec(".etcdserverpb.MoveLeaderResponse");
 
 /** `etcdserverpb.DowngradeRequest`. */
 export interface DowngradeRequest {
@@ -2779,9 +1503,7 @@ export interface DowngradeRequest {
   readonly version: string;
 }
 /** @ignore */
-export const DowngradeRequest: Codec<DowngradeRequest> = /* @__PURE__ */ codec(
-  ".etcdserverpb.DowngradeRequest",
-);
+export const DowngradeRequest: Codec<DowngradeRequest> = /* @__PURE__ */ codec(".etcdserverpb.DowngradeRequest");
 
 /** `etcdserverpb.DowngradeResponse`. */
 export interface DowngradeResponse {
@@ -2791,17 +1513,13 @@ export interface DowngradeResponse {
   readonly version: string;
 }
 /** @ignore */
-export const DowngradeResponse: Codec<DowngradeResponse> = /* @__PURE__ */ codec(
-  ".etcdserverpb.DowngradeResponse",
-);
+export const DowngradeResponse: Codec<DowngradeResponse> = /* @__PURE__ */ codec(".etcdserverpb.DowngradeResponse");
 
 /** `etcdserverpb.AuthEnableRequest`. */
 export interface AuthEnableRequest {
 }
 /** @ignore */
-export const AuthEnableRequest: Codec<AuthEnableRequest> = /* @__PURE__ */ codec(
-  ".etcdserverpb.AuthEnableRequest",
-);
+export const AuthEnableRequest: Codec<AuthEnableRequest> = /* @__PURE__ */ codec(".etcdserverpb.AuthEnableRequest");
 
 /** `etcdserverpb.AuthEnableResponse`. */
 export interface AuthEnableResponse {
@@ -2809,17 +1527,13 @@ export interface AuthEnableResponse {
   readonly header: ResponseHeader;
 }
 /** @ignore */
-export const AuthEnableResponse: Codec<AuthEnableResponse> = /* @__PURE__ */ codec(
-  ".etcdserverpb.AuthEnableResponse",
-);
+export const AuthEnableResponse: Codec<AuthEnableResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthEnableResponse");
 
 /** `etcdserverpb.AuthDisableRequest`. */
 export interface AuthDisableRequest {
 }
 /** @ignore */
-export const AuthDisableRequest: Codec<AuthDisableRequest> = /* @__PURE__ */ codec(
-  ".etcdserverpb.AuthDisableRequest",
-);
+export const AuthDisableRequest: Codec<AuthDisableRequest> = /* @__PURE__ */ codec(".etcdserverpb.AuthDisableRequest");
 
 /** `etcdserverpb.AuthDisableResponse`. */
 export interface AuthDisableResponse {
@@ -2827,17 +1541,13 @@ export interface AuthDisableResponse {
   readonly header: ResponseHeader;
 }
 /** @ignore */
-export const AuthDisableResponse: Codec<AuthDisableResponse> = /* @__PURE__ */ codec(
-  ".etcdserverpb.AuthDisableResponse",
-);
+export const AuthDisableResponse: Codec<AuthDisableResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthDisableResponse");
 
 /** `etcdserverpb.AuthStatusRequest`. */
 export interface AuthStatusRequest {
 }
 /** @ignore */
-export const AuthStatusRequest: Codec<AuthStatusRequest> = /* @__PURE__ */ codec(
-  ".etcdserverpb.AuthStatusRequest",
-);
+export const AuthStatusRequest: Codec<AuthStatusRequest> = /* @__PURE__ */ codec(".etcdserverpb.AuthStatusRequest");
 
 /** `etcdserverpb.AuthStatusResponse`. */
 export interface AuthStatusResponse {
@@ -2849,9 +1559,7 @@ export interface AuthStatusResponse {
   readonly authRevision: number;
 }
 /** @ignore */
-export const AuthStatusResponse: Codec<AuthStatusResponse> = /* @__PURE__ */ codec(
-  ".etcdserverpb.AuthStatusResponse",
-);
+export const AuthStatusResponse: Codec<AuthStatusResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthStatusResponse");
 
 /** `etcdserverpb.AuthenticateRequest`. */
 export interface AuthenticateRequest {
@@ -2861,9 +1569,7 @@ export interface AuthenticateRequest {
   readonly password: string;
 }
 /** @ignore */
-export const AuthenticateRequest: Codec<AuthenticateRequest> = /* @__PURE__ */ codec(
-  ".etcdserverpb.AuthenticateRequest",
-);
+export const AuthenticateRequest: Codec<AuthenticateRequest> = /* @__PURE__ */ codec(".etcdserverpb.AuthenticateRequest");
 
 /** `etcdserverpb.AuthenticateResponse`. */
 export interface AuthenticateResponse {
@@ -2873,9 +1579,7 @@ export interface AuthenticateResponse {
   readonly token: string;
 }
 /** @ignore */
-export const AuthenticateResponse: Codec<AuthenticateResponse> = /* @__PURE__ */ codec(
-  ".etcdserverpb.AuthenticateResponse",
-);
+export const AuthenticateResponse: Codec<AuthenticateResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthenticateResponse");
 
 /** `etcdserverpb.AuthUserAddRequest`. */
 export interface AuthUserAddRequest {
@@ -2889,9 +1593,7 @@ export interface AuthUserAddRequest {
   readonly hashedPassword: string;
 }
 /** @ignore */
-export const AuthUserAddRequest: Codec<AuthUserAddRequest> = /* @__PURE__ */ codec(
-  ".etcdserverpb.AuthUserAddRequest",
-);
+export const AuthUserAddRequest: Codec<AuthUserAddRequest> = /* @__PURE__ */ codec(".etcdserverpb.AuthUserAddRequest");
 
 /** `etcdserverpb.AuthUserAddResponse`. */
 export interface AuthUserAddResponse {
@@ -2899,9 +1601,7 @@ export interface AuthUserAddResponse {
   readonly header: ResponseHeader;
 }
 /** @ignore */
-export const AuthUserAddResponse: Codec<AuthUserAddResponse> = /* @__PURE__ */ codec(
-  ".etcdserverpb.AuthUserAddResponse",
-);
+export const AuthUserAddResponse: Codec<AuthUserAddResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthUserAddResponse");
 
 /** `etcdserverpb.AuthUserGetRequest`. */
 export interface AuthUserGetRequest {
@@ -2909,9 +1609,7 @@ export interface AuthUserGetRequest {
   readonly name: string;
 }
 /** @ignore */
-export const AuthUserGetRequest: Codec<AuthUserGetRequest> = /* @__PURE__ */ codec(
-  ".etcdserverpb.AuthUserGetRequest",
-);
+export const AuthUserGetRequest: Codec<AuthUserGetRequest> = /* @__PURE__ */ codec(".etcdserverpb.AuthUserGetRequest");
 
 /** `etcdserverpb.AuthUserGetResponse`. */
 export interface AuthUserGetResponse {
@@ -2921,17 +1619,13 @@ export interface AuthUserGetResponse {
   readonly roles: readonly string[];
 }
 /** @ignore */
-export const AuthUserGetResponse: Codec<AuthUserGetResponse> = /* @__PURE__ */ codec(
-  ".etcdserverpb.AuthUserGetResponse",
-);
+export const AuthUserGetResponse: Codec<AuthUserGetResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthUserGetResponse");
 
 /** `etcdserverpb.AuthUserListRequest`. */
 export interface AuthUserListRequest {
 }
 /** @ignore */
-export const AuthUserListRequest: Codec<AuthUserListRequest> = /* @__PURE__ */ codec(
-  ".etcdserverpb.AuthUserListRequest",
-);
+export const AuthUserListRequest: Codec<AuthUserListRequest> = /* @__PURE__ */ codec(".etcdserverpb.AuthUserListRequest");
 
 /** `etcdserverpb.AuthUserListResponse`. */
 export interface AuthUserListResponse {
@@ -2941,9 +1635,7 @@ export interface AuthUserListResponse {
   readonly users: readonly string[];
 }
 /** @ignore */
-export const AuthUserListResponse: Codec<AuthUserListResponse> = /* @__PURE__ */ codec(
-  ".etcdserverpb.AuthUserListResponse",
-);
+export const AuthUserListResponse: Codec<AuthUserListResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthUserListResponse");
 
 /** `etcdserverpb.AuthUserDeleteRequest`. */
 export interface AuthUserDeleteRequest {
@@ -2951,9 +1643,7 @@ export interface AuthUserDeleteRequest {
   readonly name: string;
 }
 /** @ignore */
-export const AuthUserDeleteRequest: Codec<AuthUserDeleteRequest> = /* @__PURE__ */ codec(
-  ".etcdserverpb.AuthUserDeleteRequest",
-);
+export const AuthUserDeleteRequest: Codec<AuthUserDeleteRequest> = /* @__PURE__ */ codec(".etcdserverpb.AuthUserDeleteRequest");
 
 /** `etcdserverpb.AuthUserDeleteResponse`. */
 export interface AuthUserDeleteResponse {
@@ -2961,9 +1651,7 @@ export interface AuthUserDeleteResponse {
   readonly header: ResponseHeader;
 }
 /** @ignore */
-export const AuthUserDeleteResponse: Codec<AuthUserDeleteResponse> = /* @__PURE__ */ codec(
-  ".etcdserverpb.AuthUserDeleteResponse",
-);
+export const AuthUserDeleteResponse: Codec<AuthUserDeleteResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthUserDeleteResponse");
 
 /** `etcdserverpb.AuthUserChangePasswordRequest`. */
 export interface AuthUserChangePasswordRequest {
@@ -2975,8 +1663,7 @@ export interface AuthUserChangePasswordRequest {
   readonly hashedPassword: string;
 }
 /** @ignore */
-export const AuthUserChangePasswordRequest: Codec<AuthUserChangePasswordRequest> =
-  /* @__PURE__ */ codec(".etcdserverpb.AuthUserChangePasswordRequest");
+export const AuthUserChangePasswordRequest: Codec<AuthUserChangePasswordRequest> = /* @__PURE__ */ codec(".etcdserverpb.AuthUserChangePasswordRequest");
 
 /** `etcdserverpb.AuthUserChangePasswordResponse`. */
 export interface AuthUserChangePasswordResponse {
@@ -2984,8 +1671,7 @@ export interface AuthUserChangePasswordResponse {
   readonly header: ResponseHeader;
 }
 /** @ignore */
-export const AuthUserChangePasswordResponse: Codec<AuthUserChangePasswordResponse> =
-  /* @__PURE__ */ codec(".etcdserverpb.AuthUserChangePasswordResponse");
+export const AuthUserChangePasswordResponse: Codec<AuthUserChangePasswordResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthUserChangePasswordResponse");
 
 /** `etcdserverpb.AuthUserGrantRoleRequest`. */
 export interface AuthUserGrantRoleRequest {
@@ -2995,9 +1681,7 @@ export interface AuthUserGrantRoleRequest {
   readonly role: string;
 }
 /** @ignore */
-export const AuthUserGrantRoleRequest: Codec<AuthUserGrantRoleRequest> = /* @__PURE__ */ codec(
-  ".etcdserverpb.AuthUserGrantRoleRequest",
-);
+export const AuthUserGrantRoleRequest: Codec<AuthUserGrantRoleRequest> = /* @__PURE__ */ codec(".etcdserverpb.AuthUserGrantRoleRequest");
 
 /** `etcdserverpb.AuthUserGrantRoleResponse`. */
 export interface AuthUserGrantRoleResponse {
@@ -3005,9 +1689,7 @@ export interface AuthUserGrantRoleResponse {
   readonly header: ResponseHeader;
 }
 /** @ignore */
-export const AuthUserGrantRoleResponse: Codec<AuthUserGrantRoleResponse> = /* @__PURE__ */ codec(
-  ".etcdserverpb.AuthUserGrantRoleResponse",
-);
+export const AuthUserGrantRoleResponse: Codec<AuthUserGrantRoleResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthUserGrantRoleResponse");
 
 /** `etcdserverpb.AuthUserRevokeRoleRequest`. */
 export interface AuthUserRevokeRoleRequest {
@@ -3017,9 +1699,7 @@ export interface AuthUserRevokeRoleRequest {
   readonly role: string;
 }
 /** @ignore */
-export const AuthUserRevokeRoleRequest: Codec<AuthUserRevokeRoleRequest> = /* @__PURE__ */ codec(
-  ".etcdserverpb.AuthUserRevokeRoleRequest",
-);
+export const AuthUserRevokeRoleRequest: Codec<AuthUserRevokeRoleRequest> = /* @__PURE__ */ codec(".etcdserverpb.AuthUserRevokeRoleRequest");
 
 /** `etcdserverpb.AuthUserRevokeRoleResponse`. */
 export interface AuthUserRevokeRoleResponse {
@@ -3027,9 +1707,7 @@ export interface AuthUserRevokeRoleResponse {
   readonly header: ResponseHeader;
 }
 /** @ignore */
-export const AuthUserRevokeRoleResponse: Codec<AuthUserRevokeRoleResponse> = /* @__PURE__ */ codec(
-  ".etcdserverpb.AuthUserRevokeRoleResponse",
-);
+export const AuthUserRevokeRoleResponse: Codec<AuthUserRevokeRoleResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthUserRevokeRoleResponse");
 
 /** `etcdserverpb.AuthRoleAddRequest`. */
 export interface AuthRoleAddRequest {
@@ -3037,9 +1715,7 @@ export interface AuthRoleAddRequest {
   readonly name: string;
 }
 /** @ignore */
-export const AuthRoleAddRequest: Codec<AuthRoleAddRequest> = /* @__PURE__ */ codec(
-  ".etcdserverpb.AuthRoleAddRequest",
-);
+export const AuthRoleAddRequest: Codec<AuthRoleAddRequest> = /* @__PURE__ */ codec(".etcdserverpb.AuthRoleAddRequest");
 
 /** `etcdserverpb.AuthRoleAddResponse`. */
 export interface AuthRoleAddResponse {
@@ -3047,9 +1723,7 @@ export interface AuthRoleAddResponse {
   readonly header: ResponseHeader;
 }
 /** @ignore */
-export const AuthRoleAddResponse: Codec<AuthRoleAddResponse> = /* @__PURE__ */ codec(
-  ".etcdserverpb.AuthRoleAddResponse",
-);
+export const AuthRoleAddResponse: Codec<AuthRoleAddResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthRoleAddResponse");
 
 /** `etcdserverpb.AuthRoleGetRequest`. */
 export interface AuthRoleGetRequest {
@@ -3057,9 +1731,7 @@ export interface AuthRoleGetRequest {
   readonly role: string;
 }
 /** @ignore */
-export const AuthRoleGetRequest: Codec<AuthRoleGetRequest> = /* @__PURE__ */ codec(
-  ".etcdserverpb.AuthRoleGetRequest",
-);
+export const AuthRoleGetRequest: Codec<AuthRoleGetRequest> = /* @__PURE__ */ codec(".etcdserverpb.AuthRoleGetRequest");
 
 /** `etcdserverpb.AuthRoleGetResponse`. */
 export interface AuthRoleGetResponse {
@@ -3069,17 +1741,13 @@ export interface AuthRoleGetResponse {
   readonly permissions: readonly Permission[];
 }
 /** @ignore */
-export const AuthRoleGetResponse: Codec<AuthRoleGetResponse> = /* @__PURE__ */ codec(
-  ".etcdserverpb.AuthRoleGetResponse",
-);
+export const AuthRoleGetResponse: Codec<AuthRoleGetResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthRoleGetResponse");
 
 /** `etcdserverpb.AuthRoleListRequest`. */
 export interface AuthRoleListRequest {
 }
 /** @ignore */
-export const AuthRoleListRequest: Codec<AuthRoleListRequest> = /* @__PURE__ */ codec(
-  ".etcdserverpb.AuthRoleListRequest",
-);
+export const AuthRoleListRequest: Codec<AuthRoleListRequest> = /* @__PURE__ */ codec(".etcdserverpb.AuthRoleListRequest");
 
 /** `etcdserverpb.AuthRoleListResponse`. */
 export interface AuthRoleListResponse {
@@ -3089,9 +1757,7 @@ export interface AuthRoleListResponse {
   readonly roles: readonly string[];
 }
 /** @ignore */
-export const AuthRoleListResponse: Codec<AuthRoleListResponse> = /* @__PURE__ */ codec(
-  ".etcdserverpb.AuthRoleListResponse",
-);
+export const AuthRoleListResponse: Codec<AuthRoleListResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthRoleListResponse");
 
 /** `etcdserverpb.AuthRoleDeleteRequest`. */
 export interface AuthRoleDeleteRequest {
@@ -3099,9 +1765,7 @@ export interface AuthRoleDeleteRequest {
   readonly role: string;
 }
 /** @ignore */
-export const AuthRoleDeleteRequest: Codec<AuthRoleDeleteRequest> = /* @__PURE__ */ codec(
-  ".etcdserverpb.AuthRoleDeleteRequest",
-);
+export const AuthRoleDeleteRequest: Codec<AuthRoleDeleteRequest> = /* @__PURE__ */ codec(".etcdserverpb.AuthRoleDeleteRequest");
 
 /** `etcdserverpb.AuthRoleDeleteResponse`. */
 export interface AuthRoleDeleteResponse {
@@ -3109,9 +1773,7 @@ export interface AuthRoleDeleteResponse {
   readonly header: ResponseHeader;
 }
 /** @ignore */
-export const AuthRoleDeleteResponse: Codec<AuthRoleDeleteResponse> = /* @__PURE__ */ codec(
-  ".etcdserverpb.AuthRoleDeleteResponse",
-);
+export const AuthRoleDeleteResponse: Codec<AuthRoleDeleteResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthRoleDeleteResponse");
 
 /** `etcdserverpb.AuthRoleGrantPermissionRequest`. */
 export interface AuthRoleGrantPermissionRequest {
@@ -3121,8 +1783,7 @@ export interface AuthRoleGrantPermissionRequest {
   readonly permission?: Permission;
 }
 /** @ignore */
-export const AuthRoleGrantPermissionRequest: Codec<AuthRoleGrantPermissionRequest> =
-  /* @__PURE__ */ codec(".etcdserverpb.AuthRoleGrantPermissionRequest");
+export const AuthRoleGrantPermissionRequest: Codec<AuthRoleGrantPermissionRequest> = /* @__PURE__ */ codec(".etcdserverpb.AuthRoleGrantPermissionRequest");
 
 /** `etcdserverpb.AuthRoleGrantPermissionResponse`. */
 export interface AuthRoleGrantPermissionResponse {
@@ -3130,8 +1791,7 @@ export interface AuthRoleGrantPermissionResponse {
   readonly header: ResponseHeader;
 }
 /** @ignore */
-export const AuthRoleGrantPermissionResponse: Codec<AuthRoleGrantPermissionResponse> =
-  /* @__PURE__ */ codec(".etcdserverpb.AuthRoleGrantPermissionResponse");
+export const AuthRoleGrantPermissionResponse: Codec<AuthRoleGrantPermissionResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthRoleGrantPermissionResponse");
 
 /** `etcdserverpb.AuthRoleRevokePermissionRequest`. */
 export interface AuthRoleRevokePermissionRequest {
@@ -3143,8 +1803,7 @@ export interface AuthRoleRevokePermissionRequest {
   readonly rangeEnd: Uint8Array;
 }
 /** @ignore */
-export const AuthRoleRevokePermissionRequest: Codec<AuthRoleRevokePermissionRequest> =
-  /* @__PURE__ */ codec(".etcdserverpb.AuthRoleRevokePermissionRequest");
+export const AuthRoleRevokePermissionRequest: Codec<AuthRoleRevokePermissionRequest> = /* @__PURE__ */ codec(".etcdserverpb.AuthRoleRevokePermissionRequest");
 
 /** `etcdserverpb.AuthRoleRevokePermissionResponse`. */
 export interface AuthRoleRevokePermissionResponse {
@@ -3152,8 +1811,7 @@ export interface AuthRoleRevokePermissionResponse {
   readonly header: ResponseHeader;
 }
 /** @ignore */
-export const AuthRoleRevokePermissionResponse: Codec<AuthRoleRevokePermissionResponse> =
-  /* @__PURE__ */ codec(".etcdserverpb.AuthRoleRevokePermissionResponse");
+export const AuthRoleRevokePermissionResponse: Codec<AuthRoleRevokePermissionResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthRoleRevokePermissionResponse");
 
 /** One version of a key. */
 export interface KeyValue {
@@ -3195,9 +1853,7 @@ export interface CampaignRequest {
   readonly value: Uint8Array;
 }
 /** @ignore */
-export const CampaignRequest: Codec<CampaignRequest> = /* @__PURE__ */ codec(
-  ".v3electionpb.CampaignRequest",
-);
+export const CampaignRequest: Codec<CampaignRequest> = /* @__PURE__ */ codec(".v3electionpb.CampaignRequest");
 
 /** `v3electionpb.CampaignResponse`. */
 export interface CampaignResponse {
@@ -3207,9 +1863,7 @@ export interface CampaignResponse {
   readonly leader?: LeaderKey;
 }
 /** @ignore */
-export const CampaignResponse: Codec<CampaignResponse> = /* @__PURE__ */ codec(
-  ".v3electionpb.CampaignResponse",
-);
+export const CampaignResponse: Codec<CampaignResponse> = /* @__PURE__ */ codec(".v3electionpb.CampaignResponse");
 
 /** Proof of election leadership, valid while the key exists. */
 export interface LeaderKey {
@@ -3231,9 +1885,7 @@ export interface LeaderRequest {
   readonly name: Uint8Array;
 }
 /** @ignore */
-export const LeaderRequest: Codec<LeaderRequest> = /* @__PURE__ */ codec(
-  ".v3electionpb.LeaderRequest",
-);
+export const LeaderRequest: Codec<LeaderRequest> = /* @__PURE__ */ codec(".v3electionpb.LeaderRequest");
 
 /** `v3electionpb.LeaderResponse`. */
 export interface LeaderResponse {
@@ -3243,9 +1895,7 @@ export interface LeaderResponse {
   readonly kv?: KeyValue;
 }
 /** @ignore */
-export const LeaderResponse: Codec<LeaderResponse> = /* @__PURE__ */ codec(
-  ".v3electionpb.LeaderResponse",
-);
+export const LeaderResponse: Codec<LeaderResponse> = /* @__PURE__ */ codec(".v3electionpb.LeaderResponse");
 
 /** `v3electionpb.ResignRequest`. */
 export interface ResignRequest {
@@ -3253,9 +1903,7 @@ export interface ResignRequest {
   readonly leader?: LeaderKey;
 }
 /** @ignore */
-export const ResignRequest: Codec<ResignRequest> = /* @__PURE__ */ codec(
-  ".v3electionpb.ResignRequest",
-);
+export const ResignRequest: Codec<ResignRequest> = /* @__PURE__ */ codec(".v3electionpb.ResignRequest");
 
 /** `v3electionpb.ResignResponse`. */
 export interface ResignResponse {
@@ -3263,9 +1911,7 @@ export interface ResignResponse {
   readonly header: ResponseHeader;
 }
 /** @ignore */
-export const ResignResponse: Codec<ResignResponse> = /* @__PURE__ */ codec(
-  ".v3electionpb.ResignResponse",
-);
+export const ResignResponse: Codec<ResignResponse> = /* @__PURE__ */ codec(".v3electionpb.ResignResponse");
 
 /** `v3electionpb.ProclaimRequest`. */
 export interface ProclaimRequest {
@@ -3275,9 +1921,7 @@ export interface ProclaimRequest {
   readonly value: Uint8Array;
 }
 /** @ignore */
-export const ProclaimRequest: Codec<ProclaimRequest> = /* @__PURE__ */ codec(
-  ".v3electionpb.ProclaimRequest",
-);
+export const ProclaimRequest: Codec<ProclaimRequest> = /* @__PURE__ */ codec(".v3electionpb.ProclaimRequest");
 
 /** `v3electionpb.ProclaimResponse`. */
 export interface ProclaimResponse {
@@ -3285,9 +1929,7 @@ export interface ProclaimResponse {
   readonly header: ResponseHeader;
 }
 /** @ignore */
-export const ProclaimResponse: Codec<ProclaimResponse> = /* @__PURE__ */ codec(
-  ".v3electionpb.ProclaimResponse",
-);
+export const ProclaimResponse: Codec<ProclaimResponse> = /* @__PURE__ */ codec(".v3electionpb.ProclaimResponse");
 
 /** `v3lockpb.LockRequest`. */
 export interface LockRequest {
@@ -3323,9 +1965,7 @@ export interface UnlockResponse {
   readonly header: ResponseHeader;
 }
 /** @ignore */
-export const UnlockResponse: Codec<UnlockResponse> = /* @__PURE__ */ codec(
-  ".v3lockpb.UnlockResponse",
-);
+export const UnlockResponse: Codec<UnlockResponse> = /* @__PURE__ */ codec(".v3lockpb.UnlockResponse");
 
 /** `leasepb.StoredLease`. */
 export interface StoredLease {
@@ -3343,9 +1983,7 @@ export interface HealthCheckRequest {
   readonly service: string;
 }
 /** @ignore */
-export const HealthCheckRequest: Codec<HealthCheckRequest> = /* @__PURE__ */ codec(
-  ".grpc.health.v1.HealthCheckRequest",
-);
+export const HealthCheckRequest: Codec<HealthCheckRequest> = /* @__PURE__ */ codec(".grpc.health.v1.HealthCheckRequest");
 
 /** `grpc.health.v1.HealthCheckResponse`. */
 export interface HealthCheckResponse {
@@ -3353,17 +1991,13 @@ export interface HealthCheckResponse {
   readonly status: number;
 }
 /** @ignore */
-export const HealthCheckResponse: Codec<HealthCheckResponse> = /* @__PURE__ */ codec(
-  ".grpc.health.v1.HealthCheckResponse",
-);
+export const HealthCheckResponse: Codec<HealthCheckResponse> = /* @__PURE__ */ codec(".grpc.health.v1.HealthCheckResponse");
 
 /** `grpc.health.v1.HealthListRequest`. */
 export interface HealthListRequest {
 }
 /** @ignore */
-export const HealthListRequest: Codec<HealthListRequest> = /* @__PURE__ */ codec(
-  ".grpc.health.v1.HealthListRequest",
-);
+export const HealthListRequest: Codec<HealthListRequest> = /* @__PURE__ */ codec(".grpc.health.v1.HealthListRequest");
 
 /** `grpc.health.v1.HealthListResponse`. */
 export interface HealthListResponse {
@@ -3371,9 +2005,7 @@ export interface HealthListResponse {
   readonly statuses: readonly HealthListEntry[];
 }
 /** @ignore */
-export const HealthListResponse: Codec<HealthListResponse> = /* @__PURE__ */ codec(
-  ".grpc.health.v1.HealthListResponse",
-);
+export const HealthListResponse: Codec<HealthListResponse> = /* @__PURE__ */ codec(".grpc.health.v1.HealthListResponse");
 
 /** `grpc.health.v1.HealthListEntry`. */
 export interface HealthListEntry {
@@ -3383,9 +2015,7 @@ export interface HealthListEntry {
   readonly value?: HealthCheckResponse;
 }
 /** @ignore */
-export const HealthListEntry: Codec<HealthListEntry> = /* @__PURE__ */ codec(
-  ".grpc.health.v1.HealthListEntry",
-);
+export const HealthListEntry: Codec<HealthListEntry> = /* @__PURE__ */ codec(".grpc.health.v1.HealthListEntry");
 
 /** Methods of `flaredb.v1.Diagnostics`. */
 export const DiagnosticsService: {
@@ -3393,27 +2023,9 @@ export const DiagnosticsService: {
   readonly Check: Method<CheckRequest, CheckResponse>;
   readonly Rebuild: Method<RebuildRequest, RebuildResponse>;
 } = {
-  Counters: {
-    path: "/flaredb.v1.Diagnostics/Counters",
-    request: CountersRequest,
-    response: CountersResponse,
-    requestStream: false,
-    responseStream: false,
-  },
-  Check: {
-    path: "/flaredb.v1.Diagnostics/Check",
-    request: CheckRequest,
-    response: CheckResponse,
-    requestStream: false,
-    responseStream: false,
-  },
-  Rebuild: {
-    path: "/flaredb.v1.Diagnostics/Rebuild",
-    request: RebuildRequest,
-    response: RebuildResponse,
-    requestStream: false,
-    responseStream: false,
-  },
+  Counters: { path: "/flaredb.v1.Diagnostics/Counters", request: CountersRequest, response: CountersResponse, requestStream: false, responseStream: false },
+  Check: { path: "/flaredb.v1.Diagnostics/Check", request: CheckRequest, response: CheckResponse, requestStream: false, responseStream: false },
+  Rebuild: { path: "/flaredb.v1.Diagnostics/Rebuild", request: RebuildRequest, response: RebuildResponse, requestStream: false, responseStream: false },
 };
 
 /** Methods of `flaredb.v1.Sessions`. */
@@ -3424,41 +2036,11 @@ export const SessionsService: {
   readonly DeleteRange: Method<SessionDeleteRangeRequest, DeleteRangeResponse>;
   readonly Txn: Method<SessionTxnRequest, TxnResponse>;
 } = {
-  Open: {
-    path: "/flaredb.v1.Sessions/Open",
-    request: SessionOpenRequest,
-    response: SessionOpenResponse,
-    requestStream: false,
-    responseStream: false,
-  },
-  Close: {
-    path: "/flaredb.v1.Sessions/Close",
-    request: SessionCloseRequest,
-    response: SessionCloseResponse,
-    requestStream: false,
-    responseStream: false,
-  },
-  Put: {
-    path: "/flaredb.v1.Sessions/Put",
-    request: SessionPutRequest,
-    response: PutResponse,
-    requestStream: false,
-    responseStream: false,
-  },
-  DeleteRange: {
-    path: "/flaredb.v1.Sessions/DeleteRange",
-    request: SessionDeleteRangeRequest,
-    response: DeleteRangeResponse,
-    requestStream: false,
-    responseStream: false,
-  },
-  Txn: {
-    path: "/flaredb.v1.Sessions/Txn",
-    request: SessionTxnRequest,
-    response: TxnResponse,
-    requestStream: false,
-    responseStream: false,
-  },
+  Open: { path: "/flaredb.v1.Sessions/Open", request: SessionOpenRequest, response: SessionOpenResponse, requestStream: false, responseStream: false },
+  Close: { path: "/flaredb.v1.Sessions/Close", request: SessionCloseRequest, response: SessionCloseResponse, requestStream: false, responseStream: false },
+  Put: { path: "/flaredb.v1.Sessions/Put", request: SessionPutRequest, response: PutResponse, requestStream: false, responseStream: false },
+  DeleteRange: { path: "/flaredb.v1.Sessions/DeleteRange", request: SessionDeleteRangeRequest, response: DeleteRangeResponse, requestStream: false, responseStream: false },
+  Txn: { path: "/flaredb.v1.Sessions/Txn", request: SessionTxnRequest, response: TxnResponse, requestStream: false, responseStream: false },
 };
 
 /** Methods of `etcdserverpb.KV`. */
@@ -3470,61 +2052,19 @@ export const KVService: {
   readonly Txn: Method<TxnRequest, TxnResponse>;
   readonly Compact: Method<CompactionRequest, CompactionResponse>;
 } = {
-  Range: {
-    path: "/etcdserverpb.KV/Range",
-    request: RangeRequest,
-    response: RangeResponse,
-    requestStream: false,
-    responseStream: false,
-  },
-  RangeStream: {
-    path: "/etcdserverpb.KV/RangeStream",
-    request: RangeRequest,
-    response: RangeStreamResponse,
-    requestStream: false,
-    responseStream: true,
-  },
-  Put: {
-    path: "/etcdserverpb.KV/Put",
-    request: PutRequest,
-    response: PutResponse,
-    requestStream: false,
-    responseStream: false,
-  },
-  DeleteRange: {
-    path: "/etcdserverpb.KV/DeleteRange",
-    request: DeleteRangeRequest,
-    response: DeleteRangeResponse,
-    requestStream: false,
-    responseStream: false,
-  },
-  Txn: {
-    path: "/etcdserverpb.KV/Txn",
-    request: TxnRequest,
-    response: TxnResponse,
-    requestStream: false,
-    responseStream: false,
-  },
-  Compact: {
-    path: "/etcdserverpb.KV/Compact",
-    request: CompactionRequest,
-    response: CompactionResponse,
-    requestStream: false,
-    responseStream: false,
-  },
+  Range: { path: "/etcdserverpb.KV/Range", request: RangeRequest, response: RangeResponse, requestStream: false, responseStream: false },
+  RangeStream: { path: "/etcdserverpb.KV/RangeStream", request: RangeRequest, response: RangeStreamResponse, requestStream: false, responseStream: true },
+  Put: { path: "/etcdserverpb.KV/Put", request: PutRequest, response: PutResponse, requestStream: false, responseStream: false },
+  DeleteRange: { path: "/etcdserverpb.KV/DeleteRange", request: DeleteRangeRequest, response: DeleteRangeResponse, requestStream: false, responseStream: false },
+  Txn: { path: "/etcdserverpb.KV/Txn", request: TxnRequest, response: TxnResponse, requestStream: false, responseStream: false },
+  Compact: { path: "/etcdserverpb.KV/Compact", request: CompactionRequest, response: CompactionResponse, requestStream: false, responseStream: false },
 };
 
 /** Methods of `etcdserverpb.Watch`. */
 export const WatchService: {
   readonly Watch: Method<WatchRequest, WatchResponse>;
 } = {
-  Watch: {
-    path: "/etcdserverpb.Watch/Watch",
-    request: WatchRequest,
-    response: WatchResponse,
-    requestStream: true,
-    responseStream: true,
-  },
+  Watch: { path: "/etcdserverpb.Watch/Watch", request: WatchRequest, response: WatchResponse, requestStream: true, responseStream: true },
 };
 
 /** Methods of `etcdserverpb.Lease`. */
@@ -3535,41 +2075,11 @@ export const LeaseService: {
   readonly LeaseTimeToLive: Method<LeaseTimeToLiveRequest, LeaseTimeToLiveResponse>;
   readonly LeaseLeases: Method<LeaseLeasesRequest, LeaseLeasesResponse>;
 } = {
-  LeaseGrant: {
-    path: "/etcdserverpb.Lease/LeaseGrant",
-    request: LeaseGrantRequest,
-    response: LeaseGrantResponse,
-    requestStream: false,
-    responseStream: false,
-  },
-  LeaseRevoke: {
-    path: "/etcdserverpb.Lease/LeaseRevoke",
-    request: LeaseRevokeRequest,
-    response: LeaseRevokeResponse,
-    requestStream: false,
-    responseStream: false,
-  },
-  LeaseKeepAlive: {
-    path: "/etcdserverpb.Lease/LeaseKeepAlive",
-    request: LeaseKeepAliveRequest,
-    response: LeaseKeepAliveResponse,
-    requestStream: true,
-    responseStream: true,
-  },
-  LeaseTimeToLive: {
-    path: "/etcdserverpb.Lease/LeaseTimeToLive",
-    request: LeaseTimeToLiveRequest,
-    response: LeaseTimeToLiveResponse,
-    requestStream: false,
-    responseStream: false,
-  },
-  LeaseLeases: {
-    path: "/etcdserverpb.Lease/LeaseLeases",
-    request: LeaseLeasesRequest,
-    response: LeaseLeasesResponse,
-    requestStream: false,
-    responseStream: false,
-  },
+  LeaseGrant: { path: "/etcdserverpb.Lease/LeaseGrant", request: LeaseGrantRequest, response: LeaseGrantResponse, requestStream: false, responseStream: false },
+  LeaseRevoke: { path: "/etcdserverpb.Lease/LeaseRevoke", request: LeaseRevokeRequest, response: LeaseRevokeResponse, requestStream: false, responseStream: false },
+  LeaseKeepAlive: { path: "/etcdserverpb.Lease/LeaseKeepAlive", request: LeaseKeepAliveRequest, response: LeaseKeepAliveResponse, requestStream: true, responseStream: true },
+  LeaseTimeToLive: { path: "/etcdserverpb.Lease/LeaseTimeToLive", request: LeaseTimeToLiveRequest, response: LeaseTimeToLiveResponse, requestStream: false, responseStream: false },
+  LeaseLeases: { path: "/etcdserverpb.Lease/LeaseLeases", request: LeaseLeasesRequest, response: LeaseLeasesResponse, requestStream: false, responseStream: false },
 };
 
 /** Methods of `etcdserverpb.Cluster`. */
@@ -3580,41 +2090,11 @@ export const ClusterService: {
   readonly MemberList: Method<MemberListRequest, MemberListResponse>;
   readonly MemberPromote: Method<MemberPromoteRequest, MemberPromoteResponse>;
 } = {
-  MemberAdd: {
-    path: "/etcdserverpb.Cluster/MemberAdd",
-    request: MemberAddRequest,
-    response: MemberAddResponse,
-    requestStream: false,
-    responseStream: false,
-  },
-  MemberRemove: {
-    path: "/etcdserverpb.Cluster/MemberRemove",
-    request: MemberRemoveRequest,
-    response: MemberRemoveResponse,
-    requestStream: false,
-    responseStream: false,
-  },
-  MemberUpdate: {
-    path: "/etcdserverpb.Cluster/MemberUpdate",
-    request: MemberUpdateRequest,
-    response: MemberUpdateResponse,
-    requestStream: false,
-    responseStream: false,
-  },
-  MemberList: {
-    path: "/etcdserverpb.Cluster/MemberList",
-    request: MemberListRequest,
-    response: MemberListResponse,
-    requestStream: false,
-    responseStream: false,
-  },
-  MemberPromote: {
-    path: "/etcdserverpb.Cluster/MemberPromote",
-    request: MemberPromoteRequest,
-    response: MemberPromoteResponse,
-    requestStream: false,
-    responseStream: false,
-  },
+  MemberAdd: { path: "/etcdserverpb.Cluster/MemberAdd", request: MemberAddRequest, response: MemberAddResponse, requestStream: false, responseStream: false },
+  MemberRemove: { path: "/etcdserverpb.Cluster/MemberRemove", request: MemberRemoveRequest, response: MemberRemoveResponse, requestStream: false, responseStream: false },
+  MemberUpdate: { path: "/etcdserverpb.Cluster/MemberUpdate", request: MemberUpdateRequest, response: MemberUpdateResponse, requestStream: false, responseStream: false },
+  MemberList: { path: "/etcdserverpb.Cluster/MemberList", request: MemberListRequest, response: MemberListResponse, requestStream: false, responseStream: false },
+  MemberPromote: { path: "/etcdserverpb.Cluster/MemberPromote", request: MemberPromoteRequest, response: MemberPromoteResponse, requestStream: false, responseStream: false },
 };
 
 /** Methods of `etcdserverpb.Maintenance`. */
@@ -3628,62 +2108,14 @@ export const MaintenanceService: {
   readonly MoveLeader: Method<MoveLeaderRequest, MoveLeaderResponse>;
   readonly Downgrade: Method<DowngradeRequest, DowngradeResponse>;
 } = {
-  Alarm: {
-    path: "/etcdserverpb.Maintenance/Alarm",
-    request: AlarmRequest,
-    response: AlarmResponse,
-    requestStream: false,
-    responseStream: false,
-  },
-  Status: {
-    path: "/etcdserverpb.Maintenance/Status",
-    request: StatusRequest,
-    response: StatusResponse,
-    requestStream: false,
-    responseStream: false,
-  },
-  Defragment: {
-    path: "/etcdserverpb.Maintenance/Defragment",
-    request: DefragmentRequest,
-    response: DefragmentResponse,
-    requestStream: false,
-    responseStream: false,
-  },
-  Hash: {
-    path: "/etcdserverpb.Maintenance/Hash",
-    request: HashRequest,
-    response: HashResponse,
-    requestStream: false,
-    responseStream: false,
-  },
-  HashKV: {
-    path: "/etcdserverpb.Maintenance/HashKV",
-    request: HashKVRequest,
-    response: HashKVResponse,
-    requestStream: false,
-    responseStream: false,
-  },
-  Snapshot: {
-    path: "/etcdserverpb.Maintenance/Snapshot",
-    request: SnapshotRequest,
-    response: SnapshotResponse,
-    requestStream: false,
-    responseStream: true,
-  },
-  MoveLeader: {
-    path: "/etcdserverpb.Maintenance/MoveLeader",
-    request: MoveLeaderRequest,
-    response: MoveLeaderResponse,
-    requestStream: false,
-    responseStream: false,
-  },
-  Downgrade: {
-    path: "/etcdserverpb.Maintenance/Downgrade",
-    request: DowngradeRequest,
-    response: DowngradeResponse,
-    requestStream: false,
-    responseStream: false,
-  },
+  Alarm: { path: "/etcdserverpb.Maintenance/Alarm", request: AlarmRequest, response: AlarmResponse, requestStream: false, responseStream: false },
+  Status: { path: "/etcdserverpb.Maintenance/Status", request: StatusRequest, response: StatusResponse, requestStream: false, responseStream: false },
+  Defragment: { path: "/etcdserverpb.Maintenance/Defragment", request: DefragmentRequest, response: DefragmentResponse, requestStream: false, responseStream: false },
+  Hash: { path: "/etcdserverpb.Maintenance/Hash", request: HashRequest, response: HashResponse, requestStream: false, responseStream: false },
+  HashKV: { path: "/etcdserverpb.Maintenance/HashKV", request: HashKVRequest, response: HashKVResponse, requestStream: false, responseStream: false },
+  Snapshot: { path: "/etcdserverpb.Maintenance/Snapshot", request: SnapshotRequest, response: SnapshotResponse, requestStream: false, responseStream: true },
+  MoveLeader: { path: "/etcdserverpb.Maintenance/MoveLeader", request: MoveLeaderRequest, response: MoveLeaderResponse, requestStream: false, responseStream: false },
+  Downgrade: { path: "/etcdserverpb.Maintenance/Downgrade", request: DowngradeRequest, response: DowngradeResponse, requestStream: false, responseStream: false },
 };
 
 /** Methods of `etcdserverpb.Auth`. */
@@ -3696,144 +2128,33 @@ export const AuthService: {
   readonly UserGet: Method<AuthUserGetRequest, AuthUserGetResponse>;
   readonly UserList: Method<AuthUserListRequest, AuthUserListResponse>;
   readonly UserDelete: Method<AuthUserDeleteRequest, AuthUserDeleteResponse>;
-  readonly UserChangePassword: Method<
-    AuthUserChangePasswordRequest,
-    AuthUserChangePasswordResponse
-  >;
+  readonly UserChangePassword: Method<AuthUserChangePasswordRequest, AuthUserChangePasswordResponse>;
   readonly UserGrantRole: Method<AuthUserGrantRoleRequest, AuthUserGrantRoleResponse>;
   readonly UserRevokeRole: Method<AuthUserRevokeRoleRequest, AuthUserRevokeRoleResponse>;
   readonly RoleAdd: Method<AuthRoleAddRequest, AuthRoleAddResponse>;
   readonly RoleGet: Method<AuthRoleGetRequest, AuthRoleGetResponse>;
   readonly RoleList: Method<AuthRoleListRequest, AuthRoleListResponse>;
   readonly RoleDelete: Method<AuthRoleDeleteRequest, AuthRoleDeleteResponse>;
-  readonly RoleGrantPermission: Method<
-    AuthRoleGrantPermissionRequest,
-    AuthRoleGrantPermissionResponse
-  >;
-  readonly RoleRevokePermission: Method<
-    AuthRoleRevokePermissionRequest,
-    AuthRoleRevokePermissionResponse
-  >;
+  readonly RoleGrantPermission: Method<AuthRoleGrantPermissionRequest, AuthRoleGrantPermissionResponse>;
+  readonly RoleRevokePermission: Method<AuthRoleRevokePermissionRequest, AuthRoleRevokePermissionResponse>;
 } = {
-  AuthEnable: {
-    path: "/etcdserverpb.Auth/AuthEnable",
-    request: AuthEnableRequest,
-    response: AuthEnableResponse,
-    requestStream: false,
-    responseStream: false,
-  },
-  AuthDisable: {
-    path: "/etcdserverpb.Auth/AuthDisable",
-    request: AuthDisableRequest,
-    response: AuthDisableResponse,
-    requestStream: false,
-    responseStream: false,
-  },
-  AuthStatus: {
-    path: "/etcdserverpb.Auth/AuthStatus",
-    request: AuthStatusRequest,
-    response: AuthStatusResponse,
-    requestStream: false,
-    responseStream: false,
-  },
-  Authenticate: {
-    path: "/etcdserverpb.Auth/Authenticate",
-    request: AuthenticateRequest,
-    response: AuthenticateResponse,
-    requestStream: false,
-    responseStream: false,
-  },
-  UserAdd: {
-    path: "/etcdserverpb.Auth/UserAdd",
-    request: AuthUserAddRequest,
-    response: AuthUserAddResponse,
-    requestStream: false,
-    responseStream: false,
-  },
-  UserGet: {
-    path: "/etcdserverpb.Auth/UserGet",
-    request: AuthUserGetRequest,
-    response: AuthUserGetResponse,
-    requestStream: false,
-    responseStream: false,
-  },
-  UserList: {
-    path: "/etcdserverpb.Auth/UserList",
-    request: AuthUserListRequest,
-    response: AuthUserListResponse,
-    requestStream: false,
-    responseStream: false,
-  },
-  UserDelete: {
-    path: "/etcdserverpb.Auth/UserDelete",
-    request: AuthUserDeleteRequest,
-    response: AuthUserDeleteResponse,
-    requestStream: false,
-    responseStream: false,
-  },
-  UserChangePassword: {
-    path: "/etcdserverpb.Auth/UserChangePassword",
-    request: AuthUserChangePasswordRequest,
-    response: AuthUserChangePasswordResponse,
-    requestStream: false,
-    responseStream: false,
-  },
-  UserGrantRole: {
-    path: "/etcdserverpb.Auth/UserGrantRole",
-    request: AuthUserGrantRoleRequest,
-    response: AuthUserGrantRoleResponse,
-    requestStream: false,
-    responseStream: false,
-  },
-  UserRevokeRole: {
-    path: "/etcdserverpb.Auth/UserRevokeRole",
-    request: AuthUserRevokeRoleRequest,
-    response: AuthUserRevokeRoleResponse,
-    requestStream: false,
-    responseStream: false,
-  },
-  RoleAdd: {
-    path: "/etcdserverpb.Auth/RoleAdd",
-    request: AuthRoleAddRequest,
-    response: AuthRoleAddResponse,
-    requestStream: false,
-    responseStream: false,
-  },
-  RoleGet: {
-    path: "/etcdserverpb.Auth/RoleGet",
-    request: AuthRoleGetRequest,
-    response: AuthRoleGetResponse,
-    requestStream: false,
-    responseStream: false,
-  },
-  RoleList: {
-    path: "/etcdserverpb.Auth/RoleList",
-    request: AuthRoleListRequest,
-    response: AuthRoleListResponse,
-    requestStream: false,
-    responseStream: false,
-  },
-  RoleDelete: {
-    path: "/etcdserverpb.Auth/RoleDelete",
-    request: AuthRoleDeleteRequest,
-    response: AuthRoleDeleteResponse,
-    requestStream: false,
-    responseStream: false,
-  },
-  RoleGrantPermission: {
-    path: "/etcdserverpb.Auth/RoleGrantPermission",
-    request: AuthRoleGrantPermissionRequest,
-    response: AuthRoleGrantPermissionResponse,
-    requestStream: false,
-    responseStream: false,
-  },
-  RoleRevokePermission: {
-    path: "/etcdserverpb.Auth/RoleRevokePermission",
-    request: AuthRoleRevokePermissionRequest,
-    response: AuthRoleRevokePermissionResponse,
-    requestStream: false,
-    responseStream: false,
-  },
+  AuthEnable: { path: "/etcdserverpb.Auth/AuthEnable", request: AuthEnableRequest, response: AuthEnableResponse, requestStream: false, responseStream: false },
+  AuthDisable: { path: "/etcdserverpb.Auth/AuthDisable", request: AuthDisableRequest, response: AuthDisableResponse, requestStream: false, responseStream: false },
+  AuthStatus: { path: "/etcdserverpb.Auth/AuthStatus", request: AuthStatusRequest, response: AuthStatusResponse, requestStream: false, responseStream: false },
+  Authenticate: { path: "/etcdserverpb.Auth/Authenticate", request: AuthenticateRequest, response: AuthenticateResponse, requestStream: false, responseStream: false },
+  UserAdd: { path: "/etcdserverpb.Auth/UserAdd", request: AuthUserAddRequest, response: AuthUserAddResponse, requestStream: false, responseStream: false },
+  UserGet: { path: "/etcdserverpb.Auth/UserGet", request: AuthUserGetRequest, response: AuthUserGetResponse, requestStream: false, responseStream: false },
+  UserList: { path: "/etcdserverpb.Auth/UserList", request: AuthUserListRequest, response: AuthUserListResponse, requestStream: false, responseStream: false },
+  UserDelete: { path: "/etcdserverpb.Auth/UserDelete", request: AuthUserDeleteRequest, response: AuthUserDeleteResponse, requestStream: false, responseStream: false },
+  UserChangePassword: { path: "/etcdserverpb.Auth/UserChangePassword", request: AuthUserChangePasswordRequest, response: AuthUserChangePasswordResponse, requestStream: false, responseStream: false },
+  UserGrantRole: { path: "/etcdserverpb.Auth/UserGrantRole", request: AuthUserGrantRoleRequest, response: AuthUserGrantRoleResponse, requestStream: false, responseStream: false },
+  UserRevokeRole: { path: "/etcdserverpb.Auth/UserRevokeRole", request: AuthUserRevokeRoleRequest, response: AuthUserRevokeRoleResponse, requestStream: false, responseStream: false },
+  RoleAdd: { path: "/etcdserverpb.Auth/RoleAdd", request: AuthRoleAddRequest, response: AuthRoleAddResponse, requestStream: false, responseStream: false },
+  RoleGet: { path: "/etcdserverpb.Auth/RoleGet", request: AuthRoleGetRequest, response: AuthRoleGetResponse, requestStream: false, responseStream: false },
+  RoleList: { path: "/etcdserverpb.Auth/RoleList", request: AuthRoleListRequest, response: AuthRoleListResponse, requestStream: false, responseStream: false },
+  RoleDelete: { path: "/etcdserverpb.Auth/RoleDelete", request: AuthRoleDeleteRequest, response: AuthRoleDeleteResponse, requestStream: false, responseStream: false },
+  RoleGrantPermission: { path: "/etcdserverpb.Auth/RoleGrantPermission", request: AuthRoleGrantPermissionRequest, response: AuthRoleGrantPermissionResponse, requestStream: false, responseStream: false },
+  RoleRevokePermission: { path: "/etcdserverpb.Auth/RoleRevokePermission", request: AuthRoleRevokePermissionRequest, response: AuthRoleRevokePermissionResponse, requestStream: false, responseStream: false },
 };
 
 /** Methods of `v3electionpb.Election`. */
@@ -3844,41 +2165,11 @@ export const ElectionService: {
   readonly Observe: Method<LeaderRequest, LeaderResponse>;
   readonly Resign: Method<ResignRequest, ResignResponse>;
 } = {
-  Campaign: {
-    path: "/v3electionpb.Election/Campaign",
-    request: CampaignRequest,
-    response: CampaignResponse,
-    requestStream: false,
-    responseStream: false,
-  },
-  Proclaim: {
-    path: "/v3electionpb.Election/Proclaim",
-    request: ProclaimRequest,
-    response: ProclaimResponse,
-    requestStream: false,
-    responseStream: false,
-  },
-  Leader: {
-    path: "/v3electionpb.Election/Leader",
-    request: LeaderRequest,
-    response: LeaderResponse,
-    requestStream: false,
-    responseStream: false,
-  },
-  Observe: {
-    path: "/v3electionpb.Election/Observe",
-    request: LeaderRequest,
-    response: LeaderResponse,
-    requestStream: false,
-    responseStream: true,
-  },
-  Resign: {
-    path: "/v3electionpb.Election/Resign",
-    request: ResignRequest,
-    response: ResignResponse,
-    requestStream: false,
-    responseStream: false,
-  },
+  Campaign: { path: "/v3electionpb.Election/Campaign", request: CampaignRequest, response: CampaignResponse, requestStream: false, responseStream: false },
+  Proclaim: { path: "/v3electionpb.Election/Proclaim", request: ProclaimRequest, response: ProclaimResponse, requestStream: false, responseStream: false },
+  Leader: { path: "/v3electionpb.Election/Leader", request: LeaderRequest, response: LeaderResponse, requestStream: false, responseStream: false },
+  Observe: { path: "/v3electionpb.Election/Observe", request: LeaderRequest, response: LeaderResponse, requestStream: false, responseStream: true },
+  Resign: { path: "/v3electionpb.Election/Resign", request: ResignRequest, response: ResignResponse, requestStream: false, responseStream: false },
 };
 
 /** Methods of `v3lockpb.Lock`. */
@@ -3886,20 +2177,8 @@ export const LockService: {
   readonly Lock: Method<LockRequest, LockResponse>;
   readonly Unlock: Method<UnlockRequest, UnlockResponse>;
 } = {
-  Lock: {
-    path: "/v3lockpb.Lock/Lock",
-    request: LockRequest,
-    response: LockResponse,
-    requestStream: false,
-    responseStream: false,
-  },
-  Unlock: {
-    path: "/v3lockpb.Lock/Unlock",
-    request: UnlockRequest,
-    response: UnlockResponse,
-    requestStream: false,
-    responseStream: false,
-  },
+  Lock: { path: "/v3lockpb.Lock/Lock", request: LockRequest, response: LockResponse, requestStream: false, responseStream: false },
+  Unlock: { path: "/v3lockpb.Lock/Unlock", request: UnlockRequest, response: UnlockResponse, requestStream: false, responseStream: false },
 };
 
 /** Methods of `grpc.health.v1.Health`. */
@@ -3908,41 +2187,22 @@ export const HealthService: {
   readonly List: Method<HealthListRequest, HealthListResponse>;
   readonly Watch: Method<HealthCheckRequest, HealthCheckResponse>;
 } = {
-  Check: {
-    path: "/grpc.health.v1.Health/Check",
-    request: HealthCheckRequest,
-    response: HealthCheckResponse,
-    requestStream: false,
-    responseStream: false,
-  },
-  List: {
-    path: "/grpc.health.v1.Health/List",
-    request: HealthListRequest,
-    response: HealthListResponse,
-    requestStream: false,
-    responseStream: false,
-  },
-  Watch: {
-    path: "/grpc.health.v1.Health/Watch",
-    request: HealthCheckRequest,
-    response: HealthCheckResponse,
-    requestStream: false,
-    responseStream: true,
-  },
+  Check: { path: "/grpc.health.v1.Health/Check", request: HealthCheckRequest, response: HealthCheckResponse, requestStream: false, responseStream: false },
+  List: { path: "/grpc.health.v1.Health/List", request: HealthListRequest, response: HealthListResponse, requestStream: false, responseStream: false },
+  Watch: { path: "/grpc.health.v1.Health/Watch", request: HealthCheckRequest, response: HealthCheckResponse, requestStream: false, responseStream: true },
 };
 
 /** Method tables by full service name. */
-export const SERVICES: Readonly<Record<string, Readonly<Record<string, Method<object, object>>>>> =
-  {
-    "flaredb.v1.Diagnostics": DiagnosticsService,
-    "flaredb.v1.Sessions": SessionsService,
-    "etcdserverpb.KV": KVService,
-    "etcdserverpb.Watch": WatchService,
-    "etcdserverpb.Lease": LeaseService,
-    "etcdserverpb.Cluster": ClusterService,
-    "etcdserverpb.Maintenance": MaintenanceService,
-    "etcdserverpb.Auth": AuthService,
-    "v3electionpb.Election": ElectionService,
-    "v3lockpb.Lock": LockService,
-    "grpc.health.v1.Health": HealthService,
-  };
+export const SERVICES: Readonly<Record<string, Readonly<Record<string, Method<object, object>>>>> = {
+  "flaredb.v1.Diagnostics": DiagnosticsService,
+  "flaredb.v1.Sessions": SessionsService,
+  "etcdserverpb.KV": KVService,
+  "etcdserverpb.Watch": WatchService,
+  "etcdserverpb.Lease": LeaseService,
+  "etcdserverpb.Cluster": ClusterService,
+  "etcdserverpb.Maintenance": MaintenanceService,
+  "etcdserverpb.Auth": AuthService,
+  "v3electionpb.Election": ElectionService,
+  "v3lockpb.Lock": LockService,
+  "grpc.health.v1.Health": HealthService,
+};

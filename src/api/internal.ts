@@ -1,0 +1,137 @@
+/**
+ * `@flaredb/raft/internal`: what the `flaredb` package needs beyond the public API. **Unstable**:
+ * any release may change it, which is why `flaredb` depends on the exact library version. Add a
+ * name only if no public one can do the job.
+ *
+ * @module
+ */
+
+export * from "./internal_client.ts";
+
+export { ChurnMap } from "../base/churn_map.ts";
+export {
+  createPrivateFile,
+  databaseFilesCheck,
+  isOpenToOthers,
+  rewriteFile,
+  syncDirectory,
+} from "../base/files.ts";
+export { freeBytes, freeWritten } from "../base/free_bytes.ts";
+export { Histogram } from "../base/histogram.ts";
+export { joinBytes } from "../base/join_bytes.ts";
+export type { OptionNames } from "../base/option_names.ts";
+export { runtimeWarning } from "../base/runtime.ts";
+export {
+  changedTables,
+  checkJournal,
+  connect,
+  type Connection,
+  failureOf,
+  journalSql,
+  PAGE_BYTES,
+  RowWriter,
+  type SqlParameter,
+  type Statement,
+  writeSettings,
+} from "../base/sqlite.ts";
+export { startWorker } from "../base/worker.ts";
+export {
+  checkRecovery,
+  type MachineVerifier,
+  recoverWith,
+  RESTORE_OPTIONS,
+  restoreWith,
+  survivorOf,
+  timeOf,
+  verifyWith,
+} from "../embed/backup/mod.ts";
+export { replaceFile } from "../embed/backup/save.ts";
+export { storageChecks } from "../embed/backup/verify.ts";
+export { FREE_FRACTION_MIN, readSpace } from "../embed/monitor/disk_space.ts";
+export {
+  allDivergences,
+  countersOf,
+  DiskSpaceMonitor,
+  type Labels,
+  type Metrics,
+  raftMetrics,
+  warnOfEnvironment,
+} from "../embed/monitor/mod.ts";
+export { warnOfOpenPaths } from "../embed/monitor/warnings.ts";
+export { type AdminTarget, type InitOptions, placeByName } from "../embed/open/mod.ts";
+export { requireRestored } from "../node/backup/data_directory.ts";
+export {
+  type BackupChunk,
+  backupChunks,
+  type OpenBackup,
+  openBackup,
+} from "../node/backup/format.ts";
+export { BACKUP_OPTIONS } from "../node/contract/option_names.ts";
+export type { DigestChunk } from "../node/contract/state_machine.ts";
+export {
+  type AutoJoin,
+  holdsMember,
+  NAME_LENGTH_MAX,
+  namedMembers,
+  type NamedReplica,
+  SYSTEM_CLOCK,
+  type UpgradeBlocker,
+  wasBootstrappedAlone,
+} from "../node/mod.ts";
+export {
+  DashboardReport,
+  PeerRequest,
+  type TraceContext,
+  TraceContexts,
+} from "../proto/generated/raft.ts";
+export { type DecodeOptions, fieldRule, type Init } from "../proto/mod.ts";
+export { checkInteger, type Rebuild, SILENT_LOGGER } from "../raft/mod.ts";
+export {
+  checkWal,
+  discardUnusedStorage,
+  type DumpRecord,
+  dumpStorage,
+  readStoredNode,
+  type RegionReport,
+  type StoredNode,
+  type VerifyOptions,
+  withReadOnlyPath,
+} from "../storage/sqlite/mod.ts";
+export {
+  checkAddress,
+  checkReachable,
+  type Endpoint,
+  endpointsOf,
+  isAddress,
+  isLocal,
+  listenEndpoints,
+  socketOf,
+  urlsOf,
+  withPort,
+} from "../transport/address.ts";
+export { Budget, PIECE_BYTES, Share } from "../transport/net/budget.ts";
+export {
+  type ClientCheck,
+  connectionKey,
+  Listener,
+  type ServerTls,
+  UNIX_ADDRESS,
+} from "../transport/net/listener.ts";
+export type { GrpcStatusName, StatusError } from "../transport/net/status.ts";
+export {
+  allowListRejection,
+  certificateCommonName,
+  certificateDnsNames,
+  CertificateError,
+  certificateExpiryMs,
+  certificateSource,
+  checkCertificates,
+  type ClientCertificates,
+  EXPIRY_WARNING_DAYS,
+  nameInCluster,
+  nodeCertificateName,
+  parseNodeName,
+  protocolOptions,
+  serverContext,
+  type TlsProtocol,
+} from "../transport/tls/mod.ts";
