@@ -59,13 +59,13 @@ export {
 } from "../embed/monitor/mod.ts";
 export { warnOfOpenPaths } from "../embed/monitor/warnings.ts";
 export { type AdminTarget, type InitOptions, placeByName } from "../embed/open/mod.ts";
-export { requireRestored } from "../node/backup/data_directory.ts";
+export { requireRestored } from "../storage/directory/startup_check.ts";
 export {
   type BackupChunk,
   backupChunks,
   type OpenBackup,
   openBackup,
-} from "../node/backup/format.ts";
+} from "../storage/backup_format.ts";
 export { BACKUP_OPTIONS } from "../node/contract/option_names.ts";
 export type { DigestChunk } from "../node/contract/state_machine.ts";
 export {

@@ -6,7 +6,7 @@
 
 import { NO_PEER, type PeerId, type RaftError } from "../raft/mod.ts";
 import { Calls } from "./requests/calls.ts";
-import type { CheckedNodeOptions } from "./resolved_options.ts";
+import type { CheckedNodeOptions } from "./context/resolved_options.ts";
 import { inRootContext } from "./common/async_context.ts";
 import { ClusterClock, frozenTimeProblem } from "./common/cluster_clock.ts";
 import { PeerDirectory } from "./common/peer_directory.ts";
@@ -14,24 +14,24 @@ import { NodeRequestError, StoppedError } from "./contract/errors.ts";
 import { readBootstrapReport } from "./bootstrap/codec.ts";
 import { BootstrapCoordinator } from "./bootstrap/coordinator.ts";
 import { Admission } from "./join/admission.ts";
-import { DivergenceMonitor } from "./divergence/monitor.ts";
+import { DivergenceMonitor } from "./requests/divergence_monitor.ts";
 import { MemberForwarding } from "./membership/forwarding.ts";
 import { readChangeRequest } from "./membership/request_codec.ts";
 import { StatusExchange } from "./membership/status_exchange.ts";
 import { upgradeBlockers } from "./membership/upgrades.ts";
 import { MemberMonitor } from "./membership/monitor.ts";
 import { UnknownPeers } from "./membership/unknown_peers.ts";
-import { NodeMembers } from "./membership/node_members.ts";
+import { NodeMembers } from "./context/node_members.ts";
 import { Notifier } from "./common/notifier.ts";
-import { RegionLifecycle } from "./region/lifecycle.ts";
+import { RegionLifecycle } from "./lifecycle/lifecycle.ts";
 import { Scheduler } from "./scheduling/scheduler.ts";
 import type { NodeOptions } from "./contract/options.ts";
 import { disputeProblem, type Region } from "./region/region.ts";
 import { type RequestTable, Router } from "./routing.ts";
-import { ClientSessions } from "./sessions/client_session.ts";
+import { ClientSessions } from "./requests/client_session.ts";
 import { SnapshotReceiver } from "./snapshots/receiver.ts";
 import { SnapshotSender } from "./snapshots/sender.ts";
-import type { NodeContext } from "./node_context.ts";
+import type { NodeContext } from "./context/node_context.ts";
 import {
   NodeCounters,
   type NodeStatus,

@@ -16,7 +16,7 @@ import type { Region } from "./region/region.ts";
 import type { Scheduler } from "./scheduling/scheduler.ts";
 import { DuplicateResult } from "./sessions/machine.ts";
 import type { SnapshotSender } from "./snapshots/sender.ts";
-import type { NodeContext } from "./node_context.ts";
+import type { NodeContext } from "./context/node_context.ts";
 
 /** Maximum passes over the regions with input per event-loop tick, when work completes synchronously. */
 const ROUNDS_PER_TICK_MAX = 4;

@@ -7,7 +7,7 @@
  * @module
  */
 
-export * from "./backup/errors.ts";
+export * from "../storage/backup_error.ts";
 export type { Change, ChangesOptions } from "./contract/changes.ts";
 export * from "./contract/clock.ts";
 export type { CompactionOptions } from "./log_compaction/policy.ts";
@@ -37,12 +37,12 @@ export * from "./contract/options.ts";
 export { Peer } from "./peer/peer.ts";
 export { Random, unpredictableSeed } from "./common/random.ts";
 export { INITIAL_INDEX, INITIAL_TERM } from "./region/recovery.ts";
-export { ClientSession } from "./sessions/client_session.ts";
+export { ClientSession } from "./requests/client_session.ts";
 export * from "./sessions/limits.ts";
 export * from "./sessions/machine.ts";
 export { type SessionKey, type SessionOperation } from "./sessions/operation.ts";
 export { SequenceNumbers } from "./sessions/sequence_numbers.ts";
-export { checkStoredSnapshot, newestStoredSnapshot } from "./snapshots/store_check.ts";
+export { checkStoredSnapshot, newestStoredSnapshot } from "../storage/directory/store_check.ts";
 export * from "./contract/state_machine.ts";
 export {
   type Divergence,
@@ -69,4 +69,4 @@ export {
   storedPlacement,
 } from "./join/placement.ts";
 export { namedMembers } from "./join/named_members.ts";
-export { checkMemberAddresses } from "./resolved_options.ts";
+export { checkMemberAddresses } from "./context/resolved_options.ts";

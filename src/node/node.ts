@@ -25,13 +25,13 @@ import {
   type CheckedNodeOptions,
   checkMemberAddresses,
   checkNodeOptions,
-} from "./resolved_options.ts";
+} from "./context/resolved_options.ts";
 import type { Change, ChangesOptions } from "./contract/changes.ts";
 import type { MemberChangeResult, ProposalResult, ReadResult } from "./contract/events.ts";
 import type { Leadership, LeaderTask, LeaderTaskOptions } from "./contract/leader_task.ts";
 import { MembershipError } from "./contract/errors.ts";
 import * as names from "./contract/option_names.ts";
-import { streamBackup } from "./backup/stream.ts";
+import { streamBackup } from "./requests/backup_stream.ts";
 import type {
   BackupOptions,
   CreateRegionOptions,
@@ -59,7 +59,7 @@ import {
   stopComponents,
   summaryOf,
 } from "./assembly.ts";
-import type { ClientSession } from "./sessions/client_session.ts";
+import type { ClientSession } from "./requests/client_session.ts";
 import type { NodeStatus, NodeSummary, ReplicaCheck } from "./contract/status.ts";
 
 /**

@@ -31,7 +31,7 @@ import type { Region } from "./region/region.ts";
 import type { SnapshotReceiver } from "./snapshots/receiver.ts";
 import { QUIESCENCE_FEATURE } from "./scheduling/liveness.ts";
 import type { Scheduler } from "./scheduling/scheduler.ts";
-import type { NodeContext } from "./node_context.ts";
+import type { NodeContext } from "./context/node_context.ts";
 
 /**
  * Message types forwarded to the leader whose `from` is the reader or transferee, not the sender.

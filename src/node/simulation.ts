@@ -5,12 +5,12 @@
  * @module
  */
 
-export { INTERNALS, type NodeInternals } from "./resolved_options.ts";
+export { INTERNALS, type NodeInternals } from "./context/resolved_options.ts";
 export { encodeChangeContext } from "./common/member_list.ts";
 export type { PeerOptions } from "./contract/peer_options.ts";
 export { formatSessionId, parseSessionId } from "./sessions/operation.ts";
 export { encodeRows, takeRows } from "./sessions/rows.ts";
 export { MemorySnapshotStore } from "./snapshots/memory_store.ts";
-export type { SnapshotWriter, StoredSnapshot, StoredSnapshots } from "./snapshots/store.ts";
+export type { SnapshotWriter, StoredSnapshot, StoredSnapshots } from "../storage/snapshot_store.ts";
 export { decodeChangeContext } from "./common/member_list.ts";
 export { timeOf } from "./common/envelope.ts";

@@ -10,7 +10,7 @@ import { mkdtempSync, openSync, read, stat, writeSync } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
 import { bcrypt } from "../../src/server/etcd/auth/bcrypt.ts";
-import { FileSnapshotStore } from "../../src/node/snapshots/file_store.ts";
+import { FileSnapshotStore } from "../../src/storage/directory/file_store.ts";
 import { createConfState, createEntry } from "../../src/raft/mod.ts";
 import { SqliteNodeStorage } from "../../src/storage/sqlite/mod.ts";
 

@@ -11,7 +11,7 @@ import process from "node:process";
 import { createInterface } from "node:readline";
 import { open } from "../../../mod.ts";
 import { Comparison } from "../../../src/node/divergence/comparison.ts";
-import { DivergenceMonitor } from "../../../src/node/divergence/monitor.ts";
+import { DivergenceMonitor } from "../../../src/node/requests/divergence_monitor.ts";
 import { SqliteMachine } from "../../../src/embed/sqlite_machine/mod.ts";
 import { describe, LoopProbe, quantile } from "./probe.ts";
 

@@ -6,8 +6,12 @@
  * @module
  */
 
-export { BackupError, type BackupErrorCode } from "../../node/backup/errors.ts";
-export { type BackupDescription, type OpenBackup, openBackup } from "../../node/backup/format.ts";
+export { BackupError, type BackupErrorCode } from "../../storage/backup_error.ts";
+export {
+  type BackupDescription,
+  type OpenBackup,
+  openBackup,
+} from "../../storage/backup_format.ts";
 export { timeOf } from "../../node/mod.ts";
 export {
   checkRecovery,

@@ -17,7 +17,7 @@ import {
 } from "../../raft/mod.ts";
 import type { NodeIdentity } from "../../storage/mod.ts";
 import type { RegionReport } from "../../storage/sqlite/mod.ts";
-import { BackupError } from "../../node/backup/errors.ts";
+import { BackupError } from "../../storage/backup_error.ts";
 import { copyAsSingleMember } from "./single_member.ts";
 import { type DataDirectoryReport, verifyDataDirectory } from "./verify.ts";
 

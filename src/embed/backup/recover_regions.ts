@@ -12,7 +12,7 @@
  */
 
 import { recordedNodes, withLostNodes } from "../../node/mod.ts";
-import { BackupError } from "../../node/backup/errors.ts";
+import { BackupError } from "../../storage/backup_error.ts";
 import { checkOptionNames, type OptionNames } from "../../base/option_names.ts";
 import { checkInteger, ConfigError, type PeerId } from "../../raft/mod.ts";
 import type { RaftStorage } from "../../storage/mod.ts";

@@ -5,8 +5,8 @@
  * @module
  */
 
-import { BackupError } from "../../node/backup/errors.ts";
-import type { OpenBackup } from "../../node/backup/format.ts";
+import { BackupError } from "../../storage/backup_error.ts";
+import type { OpenBackup } from "../../storage/backup_format.ts";
 import {
   afterChange,
   carriesCommand,

@@ -5,8 +5,8 @@
  */
 
 import { checkOptionNames, type OptionNames } from "../../base/option_names.ts";
-import { openBackup } from "../../node/backup/format.ts";
-import { type Seed, seedStorage } from "../../node/backup/seed.ts";
+import { openBackup } from "../../storage/backup_format.ts";
+import { type Seed, seedStorage } from "../../node/lifecycle/seed.ts";
 import { INITIAL_INDEX, isName, type MachineDescriptor } from "../../node/mod.ts";
 import { ConfigError, type MemberRecord } from "../../raft/mod.ts";
 import { SqliteNodeStorage } from "../../storage/sqlite/mod.ts";

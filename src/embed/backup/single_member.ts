@@ -17,7 +17,7 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { makePrivateDirectory, syncDirectory } from "../../base/files.ts";
-import { STAGING } from "../../node/backup/data_directory.ts";
+import { STAGING } from "../../storage/directory/startup_check.ts";
 import { afterChange, recordedMachine, soleBootstrap } from "../../node/mod.ts";
 import {
   createConfState,

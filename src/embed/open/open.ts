@@ -7,7 +7,7 @@
 
 import { checkOptionNames, type OptionNames, pickOptions } from "../../base/option_names.ts";
 import type { MetricsRegistry } from "../monitor/mod.ts";
-import { requireRestored } from "../../node/backup/data_directory.ts";
+import { requireRestored } from "../../storage/directory/startup_check.ts";
 import { SHARED_OPTIONS } from "../../node/contract/option_names.ts";
 import {
   type Codec,

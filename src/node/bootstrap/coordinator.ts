@@ -19,7 +19,7 @@ import {
   type StoredBootstrap,
 } from "./codec.ts";
 import { checkRestored, checkUnchanged, describeMachine, initialStates } from "./initial_state.ts";
-import type { NodeContext } from "../node_context.ts";
+import type { NodeContext } from "../context/node_context.ts";
 import { Waiters } from "../common/waiters.ts";
 
 /** Timeout of a bootstrap request. */

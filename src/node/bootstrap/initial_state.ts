@@ -12,7 +12,7 @@ import type { InitialState } from "../../proto/generated/raft.ts";
 import type { NodeStorage } from "../../storage/contract.ts";
 import { BootstrapError, StateMachineError } from "../contract/errors.ts";
 import type { DurableStateMachine, MachineDescriptor } from "../contract/state_machine.ts";
-import type { CheckedRegion } from "../resolved_options.ts";
+import type { CheckedRegion } from "../context/resolved_options.ts";
 
 /** Returns the name of a state machine's data format. */
 export function formatOf(machine: DurableStateMachine): string {

@@ -7,7 +7,7 @@
 
 import { SnapshotContext } from "../../proto/generated/raft.ts";
 import { type Logger, type Message, NO_MEMBERS, type PeerId } from "../../raft/mod.ts";
-import { backupChunks, type BackupDescription } from "../backup/format.ts";
+import { backupChunks, type BackupDescription } from "../../storage/backup_format.ts";
 import { decodePayload } from "../common/payloads.ts";
 import { type RepairRequest, runningRebuild } from "../common/repairs.ts";
 import { agreedVersions } from "../common/versions.ts";
@@ -17,7 +17,7 @@ import { orderOf } from "../peer/replica_state.ts";
 import { INITIAL_INDEX } from "../region/recovery.ts";
 import type { SnapshotFailures } from "../snapshots/failures.ts";
 import type { SnapshotRetention } from "../snapshots/retention.ts";
-import type { SnapshotStore } from "../snapshots/store.ts";
+import type { SnapshotStore } from "../../storage/snapshot_store.ts";
 import type { Provenance } from "./provenance.ts";
 import { isMajority } from "../common/quorum.ts";
 

@@ -17,11 +17,11 @@ import { isSameReplica } from "../common/member_list.ts";
 import type { MemberChange } from "../contract/events.ts";
 import type { MemberStatus } from "../contract/options.ts";
 import type { MemberForwarding } from "../membership/forwarding.ts";
-import type { NodeContext } from "../node_context.ts";
+import type { NodeContext } from "../context/node_context.ts";
 import type { Peer } from "../peer/peer.ts";
 import type { Region } from "../region/region.ts";
 import type { Calls } from "../requests/calls.ts";
-import { checkMemberAddresses } from "../resolved_options.ts";
+import { checkMemberAddresses } from "../context/resolved_options.ts";
 import {
   checkJoinRequest,
   decodeDiscoveryRequest,

@@ -18,7 +18,7 @@ import { SYSTEM_CLOCK } from "../contract/clock.ts";
 import type { AutoJoin, NodeOptions } from "../contract/options.ts";
 import { callerAddress } from "../membership/request_codec.ts";
 import { ELECTION_TICK_DEFAULT } from "../peer/core.ts";
-import { TICK_MS_DEFAULT } from "../resolved_options.ts";
+import { TICK_MS_DEFAULT } from "../context/resolved_options.ts";
 import {
   decodeDiscoveryRequest,
   discover,

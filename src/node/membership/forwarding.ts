@@ -30,7 +30,7 @@ import {
   encodeChangeRequest,
 } from "./request_codec.ts";
 import type { Region } from "../region/region.ts";
-import type { NodeContext } from "../node_context.ts";
+import type { NodeContext } from "../context/node_context.ts";
 import { type TimedCall, Waiters } from "../common/waiters.ts";
 
 /** Errors after which an idempotent change is repeated. */

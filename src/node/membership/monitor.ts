@@ -13,7 +13,7 @@ import { BootstrapError } from "../contract/errors.ts";
 import type { MemberChange } from "../contract/events.ts";
 import type { Ask, StatusExchange } from "./status_exchange.ts";
 import type { Region } from "../region/region.ts";
-import type { NodeContext } from "../node_context.ts";
+import type { NodeContext } from "../context/node_context.ts";
 import type { MemberForwarding } from "./forwarding.ts";
 
 /** Election timeouts without a leader before a replica queries another node for its own role. */

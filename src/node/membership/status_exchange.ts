@@ -14,7 +14,7 @@ import type { MemberStatusRequest } from "../../proto/generated/raft.ts";
 import type { PeerId } from "../../raft/mod.ts";
 import { isAddress } from "../../transport/address.ts";
 import { BootstrapError, NodeRequestError } from "../contract/errors.ts";
-import type { NodeContext } from "../node_context.ts";
+import type { NodeContext } from "../context/node_context.ts";
 import type { Region } from "../region/region.ts";
 import { decodeStatus, type ReportedStatus, ROLES } from "./request_codec.ts";
 import { recordedNodes } from "../bootstrap/codec.ts";

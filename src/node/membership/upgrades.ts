@@ -11,7 +11,7 @@ import { NoResponseError } from "../../transport/contract.ts";
 import type { UpgradeBlocker } from "../contract/status.ts";
 import type { Peer } from "../peer/peer.ts";
 import type { Region } from "../region/region.ts";
-import type { NodeMembers } from "./node_members.ts";
+import type { NodeMembers } from "../context/node_members.ts";
 import type { ReportedStatus } from "./request_codec.ts";
 
 /** The state of a member that an upgrade depends on. */

@@ -13,7 +13,11 @@ import type { NodeStorage, RaftStorage, RegionInit } from "../../storage/contrac
 import { RecoveryError, SnapshotStoreError, StateMachineError } from "../contract/errors.ts";
 import { observeChunks } from "../snapshots/chunks.ts";
 import type { Member } from "../contract/options.ts";
-import { REPLACE_ADVICE, type SnapshotStore, type StoredSnapshot } from "../snapshots/store.ts";
+import {
+  REPLACE_ADVICE,
+  type SnapshotStore,
+  type StoredSnapshot,
+} from "../../storage/snapshot_store.ts";
 import type { DurableStateMachine } from "../contract/state_machine.ts";
 import { errorMessage } from "../../base/error_message.ts";
 

@@ -41,7 +41,7 @@ import type { SessionMachine } from "../sessions/machine.ts";
 import type { SnapshotRetention } from "../snapshots/retention.ts";
 import { observeChunks, prefetch } from "../snapshots/chunks.ts";
 import type { SnapshotFailures } from "../snapshots/failures.ts";
-import type { SnapshotStore, StoredSnapshot } from "../snapshots/store.ts";
+import type { SnapshotStore, StoredSnapshot } from "../../storage/snapshot_store.ts";
 import type {
   ApplyBatch,
   Codec,

@@ -21,7 +21,7 @@ import type { ProposalOptions, ReadOptions, RequestOptions } from "../contract/o
 import type { Call, MemberForwarding } from "../membership/forwarding.ts";
 import type { Region } from "../region/region.ts";
 import { encodeSessionOperation, type SessionOperation } from "../sessions/operation.ts";
-import type { NodeContext } from "../node_context.ts";
+import type { NodeContext } from "../context/node_context.ts";
 import type { BootstrapCoordinator } from "../bootstrap/coordinator.ts";
 import type { Scheduler } from "../scheduling/scheduler.ts";
 

@@ -8,7 +8,7 @@
 import type { Message } from "../../raft/mod.ts";
 import { nodeHeartbeat } from "../../transport/contract.ts";
 import type { NodeLiveness, NodeState } from "../contract/peer_options.ts";
-import type { NodeContext } from "../node_context.ts";
+import type { NodeContext } from "../context/node_context.ts";
 
 /** Handshake feature of a node that sends node heartbeats and understands quiescence. */
 export const QUIESCENCE_FEATURE = "quiescence";

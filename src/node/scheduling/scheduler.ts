@@ -14,7 +14,7 @@ import { Random } from "../common/random.ts";
 import type { PeerEffects } from "../contract/events.ts";
 import type { MemberMonitor } from "../membership/monitor.ts";
 import { wakeUp } from "../peer/quiescence.ts";
-import type { NodeContext } from "../node_context.ts";
+import type { NodeContext } from "../context/node_context.ts";
 import type { Region } from "../region/region.ts";
 import type { SnapshotSender } from "../snapshots/sender.ts";
 import { Liveness, type LivenessListener } from "./liveness.ts";

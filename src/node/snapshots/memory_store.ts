@@ -6,7 +6,12 @@
 
 import type { SnapshotMetadata } from "../../raft/mod.ts";
 import { SnapshotStoreError } from "../contract/errors.ts";
-import type { SnapshotStore, SnapshotWriter, StoredSnapshot, StoredSnapshots } from "./store.ts";
+import type {
+  SnapshotStore,
+  SnapshotWriter,
+  StoredSnapshot,
+  StoredSnapshots,
+} from "../../storage/snapshot_store.ts";
 
 /** Maximum size of an in-memory snapshot. */
 export const MEMORY_SNAPSHOT_BYTES_MAX: number = 64 * 1024 * 1024;

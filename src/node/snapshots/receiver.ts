@@ -11,7 +11,11 @@ import { SnapshotStoreError } from "../contract/errors.ts";
 import type { IncomingSnapshotStatus } from "../contract/status.ts";
 import type { Replacement } from "../divergence/replacement.ts";
 import type { SnapshotFailures } from "./failures.ts";
-import type { SnapshotStore, SnapshotWriter, StoredSnapshot } from "./store.ts";
+import type {
+  SnapshotStore,
+  SnapshotWriter,
+  StoredSnapshot,
+} from "../../storage/snapshot_store.ts";
 
 /** The subset of `Region` that the snapshot receiver needs. */
 export interface ReceivingRegion {

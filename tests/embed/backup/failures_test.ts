@@ -12,7 +12,7 @@ import {
   verifyDataDirectory,
 } from "../../../src/embed/backup/mod.ts";
 import { PAGE_BYTES } from "../../../src/base/sqlite.ts";
-import { backupChunks } from "../../../src/node/backup/format.ts";
+import { backupChunks } from "../../../src/storage/backup_format.ts";
 import { fullTest } from "../../harness/tiers.ts";
 import { until } from "../../harness/wait.ts";
 import { command, ListMachine } from "../../harness/list_machine.ts";

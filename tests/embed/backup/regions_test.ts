@@ -7,11 +7,11 @@ import { json, type Node, openMultiRegion, type ReplicaId } from "../../../mod.t
 import { adminPort } from "../../../src/server/admin/mod.ts";
 import { recoverRegions, saveBackup, verifyDataDirectory } from "../../../src/embed/backup/mod.ts";
 import { saveSoleMember } from "../../../src/embed/backup/single_member.ts";
-import { openBackup } from "../../../src/node/backup/format.ts";
+import { openBackup } from "../../../src/storage/backup_format.ts";
 import { withLostNodes } from "../../../src/node/bootstrap/codec.ts";
-import { seedRegion } from "../../../src/node/backup/seed.ts";
+import { seedRegion } from "../../../src/node/lifecycle/seed.ts";
 import { regionInitOf } from "../../../src/node/region/recovery.ts";
-import { FileSnapshotStore } from "../../../src/node/snapshots/file_store.ts";
+import { FileSnapshotStore } from "../../../src/storage/directory/file_store.ts";
 import { SqliteMachine } from "../../../src/embed/sqlite_machine/mod.ts";
 import { SqliteNodeStorage } from "../../../src/storage/sqlite/mod.ts";
 import { flaredb } from "../open/support.ts";

@@ -20,7 +20,7 @@ export const DIVERGENCE_MUTANTS: readonly Mutant[] = [
   ...mutantsOf("node/region/region.ts", [
     ["a newer release outvotes the cluster's version", "add([NEWER_RELEASE],", "add([],"],
   ]),
-  ...mutantsOf("node/divergence/monitor.ts", [
+  ...mutantsOf("node/requests/divergence_monitor.ts", [
     ["a rebuild succeeds before it has ended", "(isSuperseded || !rebuild.isRunning)", "true"],
   ]),
   ...mutantsOf("node/common/repairs.ts", [

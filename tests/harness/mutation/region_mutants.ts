@@ -95,7 +95,7 @@ export const REGION_MUTANTS: readonly Mutant[] = [
       "{};",
     ],
   ]),
-  ...mutantsOf("node/region/lifecycle.ts", [
+  ...mutantsOf("node/lifecycle/lifecycle.ts", [
     [
       "quiescence: destroying the leader wakes no follower",
       "mayHaveLed && !peer.isRemoved(peer.id)",

@@ -33,7 +33,7 @@ import { withDirectory } from "../temporary_directory.ts";
 
 const BLOCK_BYTES = 4096;
 
-/** Length of each footer field in bytes. See `src/node/snapshots/snapshot_file.ts`. */
+/** Length of each footer field in bytes. See `src/storage/directory/snapshot_file.ts`. */
 const FOOTER_FIELDS = { magic: 8, region: 8, index: 8, term: 8, bytes: 8, checksum: 4, own: 4 };
 
 /** Number of script steps before the first snapshot. */

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ELECTIONS_MAX } from "../../../src/node/resolved_options.ts";
+import { ELECTIONS_MAX } from "../../../src/node/context/resolved_options.ts";
 import { ManualCluster, settle } from "../../harness/manual_cluster.ts";
 import { withResource } from "../../harness/with_resource.ts";
 import { command } from "../../harness/list_machine.ts";

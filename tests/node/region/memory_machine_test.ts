@@ -25,7 +25,7 @@ import {
   type SessionEntry,
   type SessionKey,
 } from "../../../src/node/sessions/operation.ts";
-import { FileSnapshotStore } from "../../../src/node/snapshots/file_store.ts";
+import { FileSnapshotStore } from "../../../src/storage/directory/file_store.ts";
 import {
   createConfState,
   createEntry,

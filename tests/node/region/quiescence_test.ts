@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { NODE_REGION_ID } from "../../../src/transport/wire/mod.ts";
-import { ELECTIONS_MAX } from "../../../src/node/resolved_options.ts";
+import { ELECTIONS_MAX } from "../../../src/node/context/resolved_options.ts";
 import { fullTest } from "../../harness/tiers.ts";
 import { ManualCluster, settle } from "../../harness/manual_cluster.ts";
 import { withResource } from "../../harness/with_resource.ts";

@@ -5,7 +5,7 @@ import { chmodSync, mkdirSync, readdirSync, statSync, symlinkSync, writeFileSync
 import { join } from "node:path";
 import process from "node:process";
 import { test } from "node:test";
-import { FileSnapshotStore } from "../../../src/node/snapshots/file_store.ts";
+import { FileSnapshotStore } from "../../../src/storage/directory/file_store.ts";
 import { createPrivateFile, isOpenToOthers } from "../../../src/base/files.ts";
 import { SqliteNodeStorage } from "../../../src/storage/sqlite/mod.ts";
 import { KvStore } from "../../../src/server/kv/mod.ts";

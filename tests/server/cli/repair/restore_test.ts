@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { saveBackup } from "../../../../src/embed/backup/mod.ts";
 import { verifyDataDirectory } from "../../../../src/server/backup/mod.ts";
 import { serve } from "../../../../src/server/assembly/serve.ts";
-import { backupChunks } from "../../../../src/node/backup/format.ts";
+import { backupChunks } from "../../../../src/storage/backup_format.ts";
 import * as pb from "../../../../src/server/proto/generated/etcd.ts";
 import { fixture, readBucket, restore, writeBuckets } from "../../backup/etcd_snapshot/support.ts";
 import { flaredb } from "../../../embed/backup/support.ts";

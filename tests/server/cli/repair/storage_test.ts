@@ -8,7 +8,7 @@ import { test } from "node:test";
 import { serve } from "../../../../src/server/assembly/serve.ts";
 import { runCommandLine } from "../../../../src/server/cli/mod.ts";
 import { KvStore } from "../../../../src/server/kv/mod.ts";
-import { FileSnapshotStore } from "../../../../src/node/snapshots/file_store.ts";
+import { FileSnapshotStore } from "../../../../src/storage/directory/file_store.ts";
 import { createConfState, createEntry } from "../../../../src/raft/mod.ts";
 import { SqliteNodeStorage } from "../../../../src/storage/sqlite/mod.ts";
 import { FakeTerminal } from "../fake_terminal.ts";

@@ -25,16 +25,16 @@ import type {
   SessionOptions,
   SessionPosition,
 } from "../contract/options.ts";
-import { SESSION_WINDOW } from "./limits.ts";
+import { SESSION_WINDOW } from "../sessions/limits.ts";
 import {
   checkSessionTimeout,
   formatSessionId,
   parseSessionId,
   type SessionKey,
-} from "./operation.ts";
-import { SequenceNumbers } from "./sequence_numbers.ts";
-import type { Calls } from "../requests/calls.ts";
-import type { NodeContext } from "../node_context.ts";
+} from "../sessions/operation.ts";
+import { SequenceNumbers } from "../sessions/sequence_numbers.ts";
+import type { Calls } from "./calls.ts";
+import type { NodeContext } from "../context/node_context.ts";
 
 /** Dependencies and timeouts of a `ClientSession`. */
 interface ClientSessionDeps {

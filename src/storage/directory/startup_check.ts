@@ -6,7 +6,7 @@
 
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { BackupError } from "./errors.ts";
+import { BackupError } from "../backup_error.ts";
 
 /** Subdirectory in which a data directory is built. */
 export const STAGING = "flaredb-staging";

@@ -6,7 +6,7 @@
  */
 
 import type { Logger, RaftError } from "../../raft/mod.ts";
-import type { CheckedNodeOptions, CheckedRegion } from "../resolved_options.ts";
+import type { CheckedNodeOptions, CheckedRegion } from "../context/resolved_options.ts";
 import { type ClusterClock, frozenTimeProblem } from "../common/cluster_clock.ts";
 import type { Notifier } from "../common/notifier.ts";
 import type { PeerDirectory } from "../common/peer_directory.ts";
@@ -18,21 +18,21 @@ import { Random } from "../common/random.ts";
 import { fingerprintOf } from "../bootstrap/codec.ts";
 import type { BootstrapRecord } from "../bootstrap/protocol.ts";
 import { formatOf } from "../bootstrap/initial_state.ts";
-import { ChangeFeed } from "./change_feed.ts";
+import { ChangeFeed } from "../region/change_feed.ts";
 import { checkSupported } from "../common/versions.ts";
-import { MemoryMachine } from "./memory_machine.ts";
+import { MemoryMachine } from "../region/memory_machine.ts";
 import {
   finishInstallation,
   openRegion,
   recoverLastApplied,
   recoverMemory,
   regionInitOf,
-} from "./recovery.ts";
-import { Region } from "./region.ts";
+} from "../region/recovery.ts";
+import { Region } from "../region/region.ts";
 import { SessionMachine } from "../sessions/machine.ts";
 import { SnapshotFailures } from "../snapshots/failures.ts";
 import { SnapshotRetention } from "../snapshots/retention.ts";
-import type { SnapshotStore } from "../snapshots/store.ts";
+import type { SnapshotStore } from "../../storage/snapshot_store.ts";
 import { placeholderLog } from "./initial_log.ts";
 
 /** Dependencies for opening a region. */

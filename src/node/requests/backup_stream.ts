@@ -11,8 +11,8 @@ import type { NodeComponents } from "../assembly.ts";
 import { CancelledError, TimedOutError } from "../contract/errors.ts";
 import type { BackupOptions } from "../contract/options.ts";
 import type { Region } from "../region/region.ts";
-import { BackupError } from "./errors.ts";
-import { backupChunks } from "./format.ts";
+import { BackupError } from "../../storage/backup_error.ts";
+import { backupChunks } from "../../storage/backup_format.ts";
 
 /** Interval between attempts while a region cannot take a snapshot. */
 const POLL_MS = 20;

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { restoreReceived } from "../../../src/node/region/recovery.ts";
 import { SnapshotFailures } from "../../../src/node/snapshots/failures.ts";
-import { FileSnapshotStore } from "../../../src/node/snapshots/file_store.ts";
+import { FileSnapshotStore } from "../../../src/storage/directory/file_store.ts";
 import { SnapshotReceiver } from "../../../src/node/snapshots/receiver.ts";
 import { createConfState, createMessage, SILENT_LOGGER } from "../../../src/raft/mod.ts";
 

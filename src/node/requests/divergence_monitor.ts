@@ -21,11 +21,11 @@ import { findingOf, type RepairRequest, runningRebuild } from "../common/repairs
 import { InternalError, MembershipError, RequestError, TimedOutError } from "../contract/errors.ts";
 import type { RebuildOptions, RequestOptions } from "../contract/options.ts";
 import type { ReplicaCheck } from "../contract/status.ts";
-import type { NodeMembers } from "../membership/node_members.ts";
-import type { NodeContext } from "../node_context.ts";
+import type { NodeMembers } from "../context/node_members.ts";
+import type { NodeContext } from "../context/node_context.ts";
 import type { Region } from "../region/region.ts";
-import type { Calls } from "../requests/calls.ts";
-import type { Reports } from "./comparison.ts";
+import type { Calls } from "./calls.ts";
+import type { Reports } from "../divergence/comparison.ts";
 
 /** Timeout of a request for reports. */
 const REQUEST_MS = 2_000;

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { RaftError } from "../../raft/errors.ts";
+import { RaftError } from "../raft/errors.ts";
 
 /**
  * Cause of a {@linkcode BackupError}.

@@ -6,7 +6,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { FileSnapshotStore } from "../../../src/node/snapshots/file_store.ts";
+import { FileSnapshotStore } from "../../../src/storage/directory/file_store.ts";
 import { createConfState } from "../../../src/raft/mod.ts";
 
 const METADATA = { index: 2, term: 2, confState: createConfState({ voters: [1] }) };

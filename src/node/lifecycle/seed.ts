@@ -22,10 +22,10 @@ import type { MachineDescriptor } from "../contract/state_machine.ts";
 import { INITIAL_INDEX, INITIAL_TERM } from "../region/recovery.ts";
 import { SESSION_TIMEOUT_MS_MAX } from "../sessions/limits.ts";
 import { encodeSessionEntry } from "../sessions/operation.ts";
-import { FileSnapshotStore } from "../snapshots/file_store.ts";
-import { SNAPSHOT_DIRECTORY } from "../snapshots/snapshot_file.ts";
-import type { SnapshotStore, StoredSnapshot } from "../snapshots/store.ts";
-import type { OpenBackup } from "./format.ts";
+import { FileSnapshotStore } from "../../storage/directory/file_store.ts";
+import { SNAPSHOT_DIRECTORY } from "../../storage/directory/snapshot_file.ts";
+import type { SnapshotStore, StoredSnapshot } from "../../storage/snapshot_store.ts";
+import type { OpenBackup } from "../../storage/backup_format.ts";
 
 /** The starting point of a restored cluster, which must be the same on all of its members. */
 export interface Seed

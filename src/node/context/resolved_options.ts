@@ -5,32 +5,38 @@
  */
 
 import { join } from "node:path";
-import { checkOptionNames } from "../base/option_names.ts";
-import { checkInteger, ConfigError, type Logger, type PeerId, SILENT_LOGGER } from "../raft/mod.ts";
-import { checkReachable, isLocal } from "../transport/address.ts";
-import { type Clock, SYSTEM_CLOCK } from "./contract/clock.ts";
-import { checkCompaction, type CheckedCompaction } from "./log_compaction/policy.ts";
-import { MemoryMachine } from "./region/memory_machine.ts";
-import type { Member, NodeOptions, RegionOptions, ReplicaMachine } from "./contract/options.ts";
-import { NAME_LENGTH_MAX } from "./common/member_list.ts";
-import { unpredictableSeed } from "./common/random.ts";
+import { checkOptionNames } from "../../base/option_names.ts";
+import {
+  checkInteger,
+  ConfigError,
+  type Logger,
+  type PeerId,
+  SILENT_LOGGER,
+} from "../../raft/mod.ts";
+import { checkReachable, isLocal } from "../../transport/address.ts";
+import { type Clock, SYSTEM_CLOCK } from "../contract/clock.ts";
+import { checkCompaction, type CheckedCompaction } from "../log_compaction/policy.ts";
+import { MemoryMachine } from "../region/memory_machine.ts";
+import type { Member, NodeOptions, RegionOptions, ReplicaMachine } from "../contract/options.ts";
+import { NAME_LENGTH_MAX } from "../common/member_list.ts";
+import { unpredictableSeed } from "../common/random.ts";
 import {
   MEMBER_OPTIONS,
   NODE_OPTIONS,
   OBSERVER_METHODS,
   REGION_OPTIONS,
-} from "./contract/option_names.ts";
-import { checkLimits } from "./contract/limits.ts";
-import { ELECTION_TICK_DEFAULT } from "./peer/core.ts";
-import { Peer } from "./peer/peer.ts";
-import type { PeerOptions } from "./contract/peer_options.ts";
-import { NODE_REGION_ID } from "../transport/contract.ts";
-import type { SessionLimits } from "./sessions/limits.ts";
-import { FileSnapshotStore } from "./snapshots/file_store.ts";
-import { MemorySnapshotStore } from "./snapshots/memory_store.ts";
-import { SNAPSHOT_DIRECTORY } from "./snapshots/snapshot_file.ts";
-import type { SnapshotStore } from "./snapshots/store.ts";
-import type { Codec, DurableStateMachine } from "./contract/state_machine.ts";
+} from "../contract/option_names.ts";
+import { checkLimits } from "../contract/limits.ts";
+import { ELECTION_TICK_DEFAULT } from "../peer/core.ts";
+import { Peer } from "../peer/peer.ts";
+import type { PeerOptions } from "../contract/peer_options.ts";
+import { NODE_REGION_ID } from "../../transport/contract.ts";
+import type { SessionLimits } from "../sessions/limits.ts";
+import { FileSnapshotStore } from "../../storage/directory/file_store.ts";
+import { MemorySnapshotStore } from "../snapshots/memory_store.ts";
+import { SNAPSHOT_DIRECTORY } from "../../storage/directory/snapshot_file.ts";
+import type { SnapshotStore } from "../../storage/snapshot_store.ts";
+import type { Codec, DurableStateMachine } from "../contract/state_machine.ts";
 
 /** A member with its node ID filled in. */
 export type CheckedMember = Member & { readonly nodeId: number };

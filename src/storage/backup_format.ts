@@ -20,9 +20,9 @@
 import { Buffer } from "node:buffer";
 import { createHash } from "node:crypto";
 import { type FileHandle, open } from "node:fs/promises";
-import type { Versions } from "../../raft/mod.ts";
-import { isName } from "../join/codec.ts";
-import { BackupError } from "./errors.ts";
+import type { Versions } from "../raft/mod.ts";
+import { isName } from "../node/join/codec.ts";
+import { BackupError } from "./backup_error.ts";
 
 /** Metadata in the header of a backup. */
 export interface BackupDescription {

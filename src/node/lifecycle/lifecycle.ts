@@ -8,9 +8,9 @@
 import { errorMessage } from "../../base/error_message.ts";
 import { checkInteger, ConfigError, type PeerId, RaftError } from "../../raft/mod.ts";
 import { cancellable, throwIfCancelled } from "../common/cancellation.ts";
-import { BackupError } from "../backup/errors.ts";
-import { type OpenBackup, openBackup } from "../backup/format.ts";
-import { finishSeeding, seedRegion } from "../backup/seed.ts";
+import { BackupError } from "../../storage/backup_error.ts";
+import { type OpenBackup, openBackup } from "../../storage/backup_format.ts";
+import { finishSeeding, seedRegion } from "./seed.ts";
 import { describeMachine, formatOf } from "../bootstrap/initial_state.ts";
 import type { BootstrapCoordinator } from "../bootstrap/coordinator.ts";
 import {
@@ -22,25 +22,25 @@ import {
 } from "../contract/errors.ts";
 import type { CreateRegionOptions, ReplicaId } from "../contract/options.ts";
 import type { DurableStateMachine } from "../contract/state_machine.ts";
-import type { DivergenceMonitor } from "../divergence/monitor.ts";
+import type { DivergenceMonitor } from "../requests/divergence_monitor.ts";
 import { rejectEnded } from "../event_loop.ts";
 import type { Scheduler } from "../scheduling/scheduler.ts";
 import type { SnapshotReceiver } from "../snapshots/receiver.ts";
 import type { SnapshotSender } from "../snapshots/sender.ts";
 import type { Calls } from "../requests/calls.ts";
 import type { LeaderTasks } from "../requests/leader_tasks.ts";
-import type { NodeContext } from "../node_context.ts";
-import type { NodeMembers } from "../membership/node_members.ts";
+import type { NodeContext } from "../context/node_context.ts";
+import type { NodeMembers } from "../context/node_members.ts";
 import { hostRegion, type HostRegionOptions } from "./open.ts";
-import { regionInitOf } from "./recovery.ts";
-import type { Region } from "./region.ts";
+import { regionInitOf } from "../region/recovery.ts";
+import type { Region } from "../region/region.ts";
 import {
   type CheckedMachine,
   type CheckedRegion,
   checkMachine,
   checkPlacement,
   type Placement,
-} from "../resolved_options.ts";
+} from "../context/resolved_options.ts";
 
 /** Regions opened concurrently at startup, so that they share transactions. */
 const OPEN_BATCH = 500;

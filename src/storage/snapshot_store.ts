@@ -6,8 +6,8 @@
  * @module
  */
 
-import type { SnapshotMetadata } from "../../raft/mod.ts";
-import type { SnapshotChunks } from "../../transport/contract.ts";
+import type { SnapshotMetadata } from "../raft/mod.ts";
+import type { SnapshotChunks } from "../transport/contract.ts";
 
 /** Advice for a member whose state cannot be restored. */
 export const REPLACE_ADVICE = "replace this member with a new one that has an empty data directory";

@@ -26,7 +26,7 @@ import { crc32 } from "node:zlib";
 import type { SnapshotMetadata } from "../../raft/mod.ts";
 import { DiskThread } from "../../base/disk_thread.ts";
 import { makePrivateDirectory, PRIVATE_FILE_MODE, syncDirectory } from "../../base/files.ts";
-import { SnapshotStoreError } from "../contract/errors.ts";
+import { SnapshotStoreError } from "../../node/contract/errors.ts";
 import type { SnapshotChunks } from "../../transport/contract.ts";
 import { createSpaceGuard, type DiskSpace, diskSpaceOf } from "./space_guard.ts";
 import type {
@@ -35,7 +35,7 @@ import type {
   SpaceGuard,
   StoredSnapshot,
   StoredSnapshots,
-} from "./store.ts";
+} from "../snapshot_store.ts";
 import {
   ARRIVING,
   encodeFooter,

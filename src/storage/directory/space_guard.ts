@@ -6,8 +6,8 @@
  */
 
 import { statfsSync } from "node:fs";
-import { SnapshotStoreError } from "../contract/errors.ts";
-import type { SpaceGuard } from "./store.ts";
+import { SnapshotStoreError } from "../../node/contract/errors.ts";
+import type { SpaceGuard } from "../snapshot_store.ts";
 
 const MIB = 1024 * 1024;
 

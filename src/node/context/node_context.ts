@@ -4,16 +4,16 @@
  * @module
  */
 
-import type { PeerId, RaftError } from "../raft/mod.ts";
-import type { Transport } from "../transport/contract.ts";
-import type { ClusterClock } from "./common/cluster_clock.ts";
-import type { PeerDirectory } from "./common/peer_directory.ts";
-import type { Notifier } from "./common/notifier.ts";
-import type { TimedCall, Waiters } from "./common/waiters.ts";
-import type { NodeOptions } from "./contract/options.ts";
-import type { NodeCounters } from "./contract/status.ts";
-import type { NodeMembers } from "./membership/node_members.ts";
-import type { Region } from "./region/region.ts";
+import type { PeerId, RaftError } from "../../raft/mod.ts";
+import type { Transport } from "../../transport/contract.ts";
+import type { ClusterClock } from "../common/cluster_clock.ts";
+import type { PeerDirectory } from "../common/peer_directory.ts";
+import type { Notifier } from "../common/notifier.ts";
+import type { TimedCall, Waiters } from "../common/waiters.ts";
+import type { NodeOptions } from "../contract/options.ts";
+import type { NodeCounters } from "../contract/status.ts";
+import type { NodeMembers } from "./node_members.ts";
+import type { Region } from "../region/region.ts";
 import type { CheckedNodeOptions } from "./resolved_options.ts";
 
 /** A caller that waits until `to` is the region's leader. */

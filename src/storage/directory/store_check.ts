@@ -7,7 +7,7 @@
 import { closeSync, openSync, readdirSync, readSync } from "node:fs";
 import { join } from "node:path";
 import { crc32 } from "node:zlib";
-import { SnapshotStoreError } from "../contract/errors.ts";
+import { SnapshotStoreError } from "../../node/contract/errors.ts";
 import { fileError, readFooter, sealedNames, SNAPSHOT_DIRECTORY } from "./snapshot_file.ts";
 
 const READ_BYTES = 256 * 1024;

@@ -7,7 +7,7 @@ import type { RepairRequest } from "../../../src/node/common/repairs.ts";
 import {
   DivergenceMonitor,
   type DivergenceMonitorDeps,
-} from "../../../src/node/divergence/monitor.ts";
+} from "../../../src/node/requests/divergence_monitor.ts";
 import { ComparisonResponse } from "../../../src/proto/generated/raft.ts";
 import type { Region } from "../../../src/node/region/region.ts";
 
