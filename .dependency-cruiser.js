@@ -35,6 +35,9 @@ const MODULES = {
       "proto",
       "base",
       "storage/contract.ts",
+      "storage/snapshot_store.ts",
+      "storage/backup_format.ts",
+      "storage/backup_error.ts",
       "transport/contract.ts",
       "transport/address.ts",
     ],
@@ -100,6 +103,10 @@ const ENTRY_POINTS = [
   "proto",
   "base",
   "storage/contract.ts",
+  "storage/snapshot_store.ts",
+  "storage/backup_format.ts",
+  "storage/backup_error.ts",
+  "storage/directory/mod.ts",
   "storage/log_image.ts",
   "storage/conformance/mod.ts",
   "storage/sqlite/mod.ts",
@@ -114,7 +121,7 @@ const ENTRY_POINTS = [
   "node/contract/option_names.ts",
   "node/sessions/sequence_numbers.ts",
   "node/simulation.ts",
-  "node/backup",
+  "node/lifecycle/seed.ts",
   "node/contract/state_machine.ts",
   "embed/sqlite_machine/verify.ts",
   "server/base",
@@ -132,6 +139,29 @@ const ENTRY_POINTS = [
   "server/assembly/initial_cluster.ts",
   "server/assembly/security.ts",
 ];
+
+/** The parts of `src/node`, lowest first. Each imports only earlier ones. See its `mod.ts`. */
+const NODE_PARTS = [
+  "contract",
+  "common",
+  "peer",
+  "sessions",
+  "snapshots",
+  "log_compaction",
+  "divergence",
+  "region",
+  "context",
+  "bootstrap",
+  "membership",
+  "scheduling",
+  "requests",
+  "join",
+  "event_loop.ts",
+  "routing.ts",
+  "lifecycle",
+  "assembly.ts",
+  "node.ts",
+].map((part) => `node/${part}`);
 
 /** Directories of the packages' entry points, which may re-export from any file of their tree. */
 const APIS = ["api", "server/api"];
@@ -164,9 +194,23 @@ function moduleRules([name, { imports, packages = [], portable = false }]) {
   ];
 }
 
+const nodeRules = [
+  ...NODE_PARTS.map((part, at) =>
+    rule("node-order", "Import only lower parts of NODE_PARTS.", { path: inSource(part) }, {
+      path: inSource("node"),
+      pathNot: NODE_PARTS.slice(0, at + 1).map(inSource),
+    })
+  ),
+  rule("node-order", "Add the part to NODE_PARTS.", {
+    path: inSource("node"),
+    pathNot: ["node/mod.ts", "node/simulation.ts", ...NODE_PARTS].map(inSource),
+  }, {}),
+];
+
 export default {
   forbidden: [
     ...Object.entries(MODULES).flatMap(moduleRules),
+    ...nodeRules,
     rule("library-imports-server", "The library never imports the server.", {
       path: LIBRARY.map(inSource),
     }, { path: inSource("server") }),

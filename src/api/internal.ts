@@ -59,13 +59,7 @@ export {
 } from "../embed/monitor/mod.ts";
 export { warnOfOpenPaths } from "../embed/monitor/warnings.ts";
 export { type AdminTarget, type InitOptions, placeByName } from "../embed/open/mod.ts";
-export { requireRestored } from "../storage/directory/startup_check.ts";
-export {
-  type BackupChunk,
-  backupChunks,
-  type OpenBackup,
-  openBackup,
-} from "../storage/backup_format.ts";
+export { type BackupChunk, backupChunks, type OpenBackup } from "../storage/backup_format.ts";
 export { BACKUP_OPTIONS } from "../node/contract/option_names.ts";
 export type { DigestChunk } from "../node/contract/state_machine.ts";
 export {
@@ -135,3 +129,4 @@ export {
   serverContext,
   type TlsProtocol,
 } from "../transport/tls/mod.ts";
+export { openBackup, requireRestored } from "../storage/directory/mod.ts";

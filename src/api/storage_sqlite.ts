@@ -10,6 +10,7 @@
  * @module
  */
 
+export { DataDirectory } from "../storage/directory/mod.ts";
 export { SqliteNodeStorage } from "../storage/sqlite/mod.ts";
 
 export type {

@@ -10,7 +10,6 @@
 export * from "../storage/backup_error.ts";
 export type { Change, ChangesOptions } from "./contract/changes.ts";
 export * from "./contract/clock.ts";
-export type { CompactionOptions } from "./log_compaction/policy.ts";
 export * from "./contract/errors.ts";
 export * from "./contract/events.ts";
 export type * from "./contract/leader_task.ts";
@@ -28,7 +27,7 @@ export {
   wasBootstrappedAlone,
   withLostNodes,
 } from "./bootstrap/codec.ts";
-export { checkLimits, type PeerLimits } from "./contract/limits.ts";
+export { checkLimits, type CompactionOptions, type PeerLimits } from "./contract/limits.ts";
 export { PROMOTION_LAG_MAX } from "./peer/member_changes.ts";
 export { MemoryMachine } from "./region/memory_machine.ts";
 export { Node } from "./node.ts";
@@ -36,13 +35,11 @@ export * from "./contract/observer.ts";
 export * from "./contract/options.ts";
 export { Peer } from "./peer/peer.ts";
 export { Random, unpredictableSeed } from "./common/random.ts";
-export { INITIAL_INDEX, INITIAL_TERM } from "./region/recovery.ts";
 export { ClientSession } from "./requests/client_session.ts";
 export * from "./sessions/limits.ts";
 export * from "./sessions/machine.ts";
 export { type SessionKey, type SessionOperation } from "./sessions/operation.ts";
 export { SequenceNumbers } from "./sessions/sequence_numbers.ts";
-export { checkStoredSnapshot, newestStoredSnapshot } from "../storage/directory/store_check.ts";
 export * from "./contract/state_machine.ts";
 export {
   type Divergence,
@@ -55,8 +52,7 @@ export {
   type UpgradeBlocker,
 } from "./contract/status.ts";
 export { throwIfCancelled } from "./common/cancellation.ts";
-export { afterChange, NAME_LENGTH_MAX } from "./common/member_list.ts";
-export { isName } from "./join/codec.ts";
+export { afterChange } from "./common/member_list.ts";
 export { requestInit } from "./join/init.ts";
 export {
   findPlacement,
@@ -70,3 +66,6 @@ export {
 } from "./join/placement.ts";
 export { namedMembers } from "./join/named_members.ts";
 export { checkMemberAddresses } from "./context/resolved_options.ts";
+export { isName, NAME_LENGTH_MAX } from "../base/member_name.ts";
+export { SnapshotStoreError } from "../storage/snapshot_store.ts";
+export { INITIAL_INDEX, INITIAL_TERM } from "./common/initial_position.ts";

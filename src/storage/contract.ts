@@ -25,6 +25,8 @@ import type {
   Snapshot,
   SnapshotMetadata,
 } from "../raft/mod.ts";
+import type { OpenBackup } from "./backup_format.ts";
+import type { SnapshotStore } from "./snapshot_store.ts";
 
 /** Cluster and node that own a database. Written once and checked on every open. */
 export interface NodeIdentity {
@@ -151,16 +153,29 @@ export interface RegionInit {
   readonly initial?: SnapshotMetadata;
 }
 
+/**
+ * A node's access to files. `DataDirectory` implements it.
+ * @ignore
+ */
+export interface StorageDirectory {
+  /** Path of the data directory. */
+  readonly path: string;
+  /** @internal Returns a new store of the directory's snapshots, which the caller closes. */
+  openSnapshots(): SnapshotStore;
+  /** @internal Opens a backup file at any path, and verifies its checksum. */
+  openBackup(file: string): Promise<OpenBackup>;
+}
+
 /** A node's database. Only one instance may have the same data open at a time. */
 export interface NodeStorage {
   /** Cluster and node that own the data. */
   readonly identity: NodeIdentity;
   /**
-   * The node's data directory; snapshots go in its `snapshots` subdirectory. If undefined,
-   * snapshots are kept in memory, up to 64 MiB each, and the log of an in-memory state machine is
-   * never compacted.
+   * Where snapshots are stored: a `DataDirectory` from `@flaredb/raft/storage/sqlite`. If undefined,
+   * snapshots are kept in memory, up to 64 MiB each, the log of an in-memory state machine is never
+   * compacted, and no region can be created from a backup.
    */
-  readonly directory?: string;
+  readonly directory?: StorageDirectory;
   /** Returns the saved cluster bootstrap record, or undefined if there is none. */
   bootstrapRecord(): string | undefined;
   /**

@@ -6,11 +6,16 @@
  * @module
  */
 
-import type { SnapshotMetadata } from "../raft/mod.ts";
-import type { SnapshotChunks } from "../transport/contract.ts";
+import { RaftError, type SnapshotMetadata } from "../raft/mod.ts";
+import type { SnapshotChunks } from "../base/snapshot_chunks.ts";
 
-/** Advice for a member whose state cannot be restored. */
-export const REPLACE_ADVICE = "replace this member with a new one that has an empty data directory";
+/** Snapshot data could not be stored or read back, or is no longer needed. See `cause`. */
+export class SnapshotStoreError extends RaftError {
+  /** Creates an error with code `SNAPSHOT_STORE`. */
+  constructor(message: string, options?: { cause?: unknown }) {
+    super("SNAPSHOT_STORE", message, options);
+  }
+}
 
 /** A complete snapshot in the store. */
 export interface StoredSnapshot {

@@ -8,8 +8,10 @@
 import type { Message } from "../raft/mod.ts";
 import type { RegionMessage } from "./wire/mod.ts";
 import type { TransportCounters } from "./counters.ts";
+import type { SnapshotChunks } from "../base/snapshot_chunks.ts";
 
 export { NO_WAITERS, NODE_REGION_ID, nodeHeartbeat, type RegionMessage } from "./wire/mod.ts";
+export type { SnapshotChunks };
 export { NoResponseError } from "./errors.ts";
 
 /**
@@ -65,15 +67,6 @@ export interface TransportHandler {
    * @default every node is a member
    */
   isMember?(nodeId: number): boolean;
-}
-
-/** Snapshot data as chunks of any size. The consumer owns each chunk until it recycles it. */
-export interface SnapshotChunks extends AsyncIterable<Uint8Array> {
-  /**
-   * Returns a consumed chunk so that its memory can be reused. Without recycling, a large snapshot
-   * can accumulate about 100 MiB of chunks between garbage collections.
-   */
-  recycle?(chunk: Uint8Array): void;
 }
 
 /** A snapshot that is streamed to another node. */

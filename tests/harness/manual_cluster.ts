@@ -27,6 +27,7 @@ import {
   type TransportHandler,
 } from "../../src/transport/mod.ts";
 import { emptyState, ListMachine, type ListState } from "./list_machine.ts";
+import { DataDirectory } from "../../src/storage/directory/mod.ts";
 
 /** Encodes the completed bootstrap record of `nodeId` for the given initial members. */
 export function bootstrappedBy(nodeId: number, initialNodes: readonly number[]): string {
@@ -179,7 +180,9 @@ export class ManualCluster implements AsyncDisposable {
     const node = await Node.open({
       id: nodeId,
       storage: storage(
-        Object.assign(memory, { directory: directory && join(directory, `${nodeId}`) }),
+        Object.assign(memory, {
+          directory: directory ? new DataDirectory(join(directory, `${nodeId}`)) : undefined,
+        }),
         nodeId,
       ),
       transport: this.#transport(nodeId),

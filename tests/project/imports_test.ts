@@ -22,6 +22,27 @@ fullTest("the sources follow the import rules", async () => {
   );
 });
 
+/** Returns the built-in modules that an entry point loads, directly or through other files. */
+async function builtinsOf(entryPoint: string): Promise<string[]> {
+  const { options } = configuration as IConfiguration;
+  const settings = { ...options, baseDir: PROJECT_ROOT, tsPreCompilationDeps: false };
+  const { output } = await cruise([entryPoint], settings, { bustTheCache: true });
+  const { modules } = output as ICruiseResult;
+  return modules.filter(({ coreModule }) => coreModule).map(({ source }) => source).sort();
+}
+
+fullTest("the node entry point loads no file system or network module", async () => {
+  assert.deepEqual(await builtinsOf("src/api/node.ts"), [
+    "async_hooks",
+    "buffer",
+    "crypto",
+    "path",
+    "process",
+    "timers",
+    "zlib",
+  ]);
+});
+
 /** Path, contents, and the rule that the file violates, if any. */
 const FILES: readonly (readonly [string, string, string?])[] = [
   ["node_modules/jose/index.js", ""],
@@ -41,10 +62,14 @@ const FILES: readonly (readonly [string, string, string?])[] = [
   ["src/api/store.ts", `export * from "../server/kv/mod.ts";`, "library-imports-server"],
   ["src/storage/upward.ts", `import type { Node } from "../node/mod.ts";`, "storage-imports"],
   ["src/transport/wire/internal.ts", `export { x } from "../../raft/log/mod.ts";`, "entry-point"],
+  ["src/node/contract/low.ts", ""],
+  ["src/node/peer/down.ts", `import "../contract/low.ts";`],
+  ["src/node/common/up.ts", `import type { Down } from "../peer/down.ts";`, "node-order"],
+  ["src/node/unlisted/file.ts", `import "../contract/low.ts";`, "node-order"],
   ["src/raft/builtin.ts", `await import("node:fs");`, "raft-builtins"],
   ["src/raft/package.ts", `import "jose";`, "raft-imports"],
   ["src/raft/unresolved.ts", `import "missing";`, "raft-imports"],
-  ["src/node/outside.ts", `import "../../scripts/tool.ts";`, "node-imports"],
+  ["src/node/peer/outside.ts", `import "../../../scripts/tool.ts";`, "node-imports"],
   ["src/other/mod.ts", `import "../raft/mod.ts";`, "unknown-module"],
   ["src/server/kv/a.ts", `import type { B } from "./deep/b.ts";`, "no-cycles"],
   ["src/server/kv/deep/b.ts", `export * from "../a.ts";`],

@@ -7,11 +7,7 @@
  */
 
 export { BackupError, type BackupErrorCode } from "../../storage/backup_error.ts";
-export {
-  type BackupDescription,
-  type OpenBackup,
-  openBackup,
-} from "../../storage/backup_format.ts";
+export type { BackupDescription, OpenBackup } from "../../storage/backup_format.ts";
 export { timeOf } from "../../node/mod.ts";
 export {
   checkRecovery,
@@ -38,3 +34,4 @@ export {
   verifyDataDirectory,
   verifyWith,
 } from "./verify.ts";
+export { openBackup } from "../../storage/directory/mod.ts";

@@ -5,13 +5,13 @@
  */
 
 import { checkOptionNames, type OptionNames } from "../../base/option_names.ts";
-import { openBackup } from "../../storage/backup_format.ts";
 import { type Seed, seedStorage } from "../../node/lifecycle/seed.ts";
 import { INITIAL_INDEX, isName, type MachineDescriptor } from "../../node/mod.ts";
 import { ConfigError, type MemberRecord } from "../../raft/mod.ts";
 import { SqliteNodeStorage } from "../../storage/sqlite/mod.ts";
 import { originOf, readReplay } from "./replay.ts";
 import { createDataDirectory } from "./staging.ts";
+import { openBackup } from "../../storage/directory/mod.ts";
 
 /**
  * Log index assigned to imported state. It is above the index of an empty cluster, so that

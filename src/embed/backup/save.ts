@@ -11,10 +11,10 @@ import { checkOptionNames } from "../../base/option_names.ts";
 import { BACKUP_OPTIONS } from "../../node/contract/option_names.ts";
 import { errorMessage } from "../../base/error_message.ts";
 import { createPrivateFile, syncDirectory } from "../../base/files.ts";
-import { openBackup } from "../../storage/backup_format.ts";
 import type { BackupOptions } from "../../node/mod.ts";
 import { CancelledError } from "../../node/contract/errors.ts";
 import { BackupError } from "../../storage/backup_error.ts";
+import { openBackup } from "../../storage/directory/mod.ts";
 
 /** A client that downloads backups from remote members, such as `EtcdClient`. */
 export interface BackupClient {

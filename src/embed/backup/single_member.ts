@@ -17,7 +17,6 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { makePrivateDirectory, syncDirectory } from "../../base/files.ts";
-import { STAGING } from "../../storage/directory/startup_check.ts";
 import { afterChange, recordedMachine, soleBootstrap } from "../../node/mod.ts";
 import {
   createConfState,
@@ -30,6 +29,7 @@ import {
 import type { NodeIdentity, RaftStorage } from "../../storage/mod.ts";
 import { SqliteNodeStorage, withDirectoryLock } from "../../storage/sqlite/mod.ts";
 import { createDataDirectory, LOCK_FILE } from "./staging.ts";
+import { STAGING } from "../../storage/directory/mod.ts";
 
 const READ_BYTES = 4 * 1024 * 1024;
 

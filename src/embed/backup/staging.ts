@@ -7,8 +7,8 @@
 import { existsSync, readdirSync, renameSync, rmdirSync, rmSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { makePrivateDirectory, syncDirectory } from "../../base/files.ts";
-import { ETCD_PATHS, LOG_FILE, STAGING } from "../../storage/directory/startup_check.ts";
 import { BackupError } from "../../storage/backup_error.ts";
+import { ETCD_PATHS, LOG_FILE, STAGING } from "../../storage/directory/mod.ts";
 
 /** The storage's lock file, which holds no data. */
 export const LOCK_FILE = "lock.db";

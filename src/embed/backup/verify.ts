@@ -9,13 +9,7 @@ import { existsSync } from "node:fs";
 import { isAbsolute, join } from "node:path";
 import { checkOptionNames, type OptionNames } from "../../base/option_names.ts";
 import { errorMessage } from "../../base/error_message.ts";
-import {
-  checkStoredSnapshot,
-  INITIAL_INDEX,
-  type MachineDescriptor,
-  newestStoredSnapshot,
-  recordedMachine,
-} from "../../node/mod.ts";
+import { INITIAL_INDEX, type MachineDescriptor, recordedMachine } from "../../node/mod.ts";
 import { verifyDatabase } from "../sqlite_machine/verify.ts";
 import {
   type RegionReport,
@@ -24,6 +18,7 @@ import {
   verifyStorage,
   withReadOnlyConnection,
 } from "../../storage/sqlite/mod.ts";
+import { checkStoredSnapshot, newestStoredSnapshot } from "../../storage/directory/mod.ts";
 
 /** Verifies a durable state machine whose format the library does not know. */
 export interface MachineVerifier {

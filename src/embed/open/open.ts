@@ -7,7 +7,6 @@
 
 import { checkOptionNames, type OptionNames, pickOptions } from "../../base/option_names.ts";
 import type { MetricsRegistry } from "../monitor/mod.ts";
-import { requireRestored } from "../../storage/directory/startup_check.ts";
 import { SHARED_OPTIONS } from "../../node/contract/option_names.ts";
 import {
   type Codec,
@@ -28,6 +27,7 @@ import type { Transport } from "../../transport/contract.ts";
 import { GrpcTransport, type TlsOptions } from "../../transport/grpc/mod.ts";
 import { namedReplica, placeByName } from "./names.ts";
 import { type AdminPort, Monitoring } from "./monitoring.ts";
+import { requireRestored } from "../../storage/directory/mod.ts";
 
 /**
  * Upper bound on `commandBytesMax`. Larger commands can delay heartbeats, and an entry above the

@@ -128,7 +128,7 @@ export class BootstrapCoordinator {
    */
   async #checkMachines(record: StoredBootstrap | undefined): Promise<InitialState[]> {
     const { options: { storage, replicas }, checked: { regions } } = this.#deps;
-    const { directory } = storage;
+    const directory = storage.directory?.path;
     if (directory !== undefined) {
       this.#local = { machine: describeMachine(regions, directory, replicas !== undefined) };
     }

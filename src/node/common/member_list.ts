@@ -20,9 +20,7 @@ import {
 import { isAddress, sharesEndpoint } from "../../transport/address.ts";
 import { isId } from "./payloads.ts";
 import { withoutMembers } from "./repairs.ts";
-
-/** Maximum length of a member's name: that of a host name. */
-export const NAME_LENGTH_MAX = 253;
+import { NAME_LENGTH_MAX } from "../../base/member_name.ts";
 
 /** The decoded context of a configuration change. */
 export interface ChangeContext {

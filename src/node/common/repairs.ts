@@ -7,16 +7,7 @@
 
 import type { Finding, MemberList, PeerId, Rebuild, Repairs } from "../../raft/mod.ts";
 import { MembershipError } from "../contract/errors.ts";
-
-/** A request to change the findings or rebuilds. Exactly one field is set. */
-export interface RepairRequest {
-  /** A member's finding about itself. Without `differsFrom`, it withdraws its dispute. */
-  readonly report?: Omit<Finding, "recordedAt"> | undefined;
-  /** Begins a rebuild. A `source` of 0 selects a member of the majority that stopped the target. */
-  readonly start?: Pick<Rebuild, "peerId" | "source"> | undefined;
-  /** Ends the rebuild that began at `index`. */
-  readonly end?: Pick<Rebuild, "index" | "failure" | "keptAt"> | undefined;
-}
+import type { RepairRequest } from "../contract/events.ts";
 
 /** The leader's view when it decides a `RepairRequest`. */
 export interface RepairContext {

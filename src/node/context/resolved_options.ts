@@ -4,7 +4,6 @@
  * @module
  */
 
-import { join } from "node:path";
 import { checkOptionNames } from "../../base/option_names.ts";
 import {
   checkInteger,
@@ -18,7 +17,6 @@ import { type Clock, SYSTEM_CLOCK } from "../contract/clock.ts";
 import { checkCompaction, type CheckedCompaction } from "../log_compaction/policy.ts";
 import { MemoryMachine } from "../region/memory_machine.ts";
 import type { Member, NodeOptions, RegionOptions, ReplicaMachine } from "../contract/options.ts";
-import { NAME_LENGTH_MAX } from "../common/member_list.ts";
 import { unpredictableSeed } from "../common/random.ts";
 import {
   MEMBER_OPTIONS,
@@ -32,11 +30,10 @@ import { Peer } from "../peer/peer.ts";
 import type { PeerOptions } from "../contract/peer_options.ts";
 import { NODE_REGION_ID } from "../../transport/contract.ts";
 import type { SessionLimits } from "../sessions/limits.ts";
-import { FileSnapshotStore } from "../../storage/directory/file_store.ts";
 import { MemorySnapshotStore } from "../snapshots/memory_store.ts";
-import { SNAPSHOT_DIRECTORY } from "../../storage/directory/snapshot_file.ts";
 import type { SnapshotStore } from "../../storage/snapshot_store.ts";
 import type { Codec, DurableStateMachine } from "../contract/state_machine.ts";
+import { NAME_LENGTH_MAX } from "../../base/member_name.ts";
 
 /** A member with its node ID filled in. */
 export type CheckedMember = Member & { readonly nodeId: number };
@@ -128,6 +125,12 @@ export function checkNodeOptions(
         `current value is "${cluster}"`,
     );
   }
+  if (storage.directory !== undefined && typeof storage.directory?.openSnapshots !== "function") {
+    throw new ConfigError(
+      `storage.directory must be a DataDirectory: current value is ${storage.directory}; ` +
+        "pass the path to new DataDirectory()",
+    );
+  }
   const tickMs = options.tickMs ?? TICK_MS_DEFAULT;
   const requestTimeoutMs = options.requestTimeoutMs ?? REQUEST_TIMEOUT_MS_DEFAULT;
   checkInteger("tickMs", tickMs, 1);
@@ -180,9 +183,7 @@ export function checkNodeOptions(
     entropy: unpredictableSeed,
     sessionLimits: undefined,
     checkIntervalMs,
-    snapshots: storage.directory === undefined
-      ? new MemorySnapshotStore()
-      : new FileSnapshotStore(join(storage.directory, SNAPSHOT_DIRECTORY)),
+    snapshots: storage.directory?.openSnapshots() ?? new MemorySnapshotStore(),
     createPeer: (peerOptions) => new Peer(peerOptions),
     ...options[INTERNALS],
   };

@@ -324,14 +324,6 @@ export class BootstrapError extends RaftError {
   }
 }
 
-/** Snapshot data could not be stored or read back, or is no longer needed. See `cause`. */
-export class SnapshotStoreError extends RaftError {
-  /** Creates an error with code `SNAPSHOT_STORE`. */
-  constructor(message: string, options?: { cause?: unknown }) {
-    super("SNAPSHOT_STORE", message, options);
-  }
-}
-
 /** A log entry cannot be applied because this version does not support its envelope format. */
 export class EnvelopeError extends RaftError {
   /** Creates an error with code `ENVELOPE`. */
@@ -368,3 +360,6 @@ export class PeerMessageError extends RaftError {
     super(code, message);
   }
 }
+
+/** Advice for a member whose state cannot be restored. */
+export const REPLACE_ADVICE = "replace this member with a new one that has an empty data directory";

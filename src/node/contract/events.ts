@@ -7,19 +7,20 @@
 
 import type {
   ConfState,
+  Finding,
   MemberList,
   MemberRecord,
   Message,
   PeerId,
   RaftError,
   RaftLogEntry,
+  Rebuild,
   Role,
   Versions,
 } from "../../raft/mod.ts";
 import type { LogWrite } from "../../storage/contract.ts";
 import { type RequestError, StoppedError } from "./errors.ts";
 import type { ApplyBatch } from "./state_machine.ts";
-import type { RepairRequest } from "../common/repairs.ts";
 
 /**
  * The configuration produced by a membership change. It may be a later configuration if the replica
@@ -394,4 +395,14 @@ export function turnIntoFailure(effects: PeerEffects, failure: RaftError): void 
   for (const { proposal } of effects.applied.splice(0)) reject(proposal, true);
   for (const { request } of effects.changed.splice(0)) reject(request, true);
   for (const { read } of effects.readable.splice(0)) reject(read, false);
+}
+
+/** A request to change the findings or rebuilds. Exactly one field is set. */
+export interface RepairRequest {
+  /** A member's finding about itself. Without `differsFrom`, it withdraws its dispute. */
+  readonly report?: Omit<Finding, "recordedAt"> | undefined;
+  /** Begins a rebuild. A `source` of 0 selects a member of the majority that stopped the target. */
+  readonly start?: Pick<Rebuild, "peerId" | "source"> | undefined;
+  /** Ends the rebuild that began at `index`. */
+  readonly end?: Pick<Rebuild, "index" | "failure" | "keptAt"> | undefined;
 }

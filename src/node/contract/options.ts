@@ -8,8 +8,7 @@ import type { Logger, MemberRecord, PeerId } from "../../raft/mod.ts";
 import type { NodeStorage } from "../../storage/contract.ts";
 import type { Transport } from "../../transport/contract.ts";
 import type { Clock } from "./clock.ts";
-import type { CompactionOptions } from "../log_compaction/policy.ts";
-import type { PeerLimits } from "./limits.ts";
+import type { CompactionOptions, PeerLimits } from "./limits.ts";
 import type { Observer } from "./observer.ts";
 import type { Codec, DurableStateMachine, StateMachine } from "./state_machine.ts";
 

@@ -9,7 +9,7 @@
 import { errorMessage } from "../../base/error_message.ts";
 import type { ComparisonQuery, ComparisonReport } from "../../proto/generated/raft.ts";
 import type { Logger, PeerId } from "../../raft/mod.ts";
-import { findingOf, type RepairRequest, runningRebuild } from "../common/repairs.ts";
+import { findingOf, runningRebuild } from "../common/repairs.ts";
 import type { Clock } from "../contract/clock.ts";
 import type { ApplyBatch, Digestible } from "../contract/state_machine.ts";
 import type { Peer } from "../peer/peer.ts";
@@ -24,6 +24,7 @@ import {
   votesOf,
 } from "./verdict.ts";
 import { isMajority } from "../common/quorum.ts";
+import type { RepairRequest } from "../contract/events.ts";
 
 /** Digests kept for members that finish theirs later. */
 const DIGESTS_KEPT = 8;

@@ -9,17 +9,18 @@ import { SnapshotContext } from "../../proto/generated/raft.ts";
 import { type Logger, type Message, NO_MEMBERS, type PeerId } from "../../raft/mod.ts";
 import { backupChunks, type BackupDescription } from "../../storage/backup_format.ts";
 import { decodePayload } from "../common/payloads.ts";
-import { type RepairRequest, runningRebuild } from "../common/repairs.ts";
+import { runningRebuild } from "../common/repairs.ts";
 import { agreedVersions } from "../common/versions.ts";
 import type { DurableStateMachine } from "../contract/state_machine.ts";
 import type { Peer } from "../peer/peer.ts";
 import { orderOf } from "../peer/replica_state.ts";
-import { INITIAL_INDEX } from "../region/recovery.ts";
 import type { SnapshotFailures } from "../snapshots/failures.ts";
 import type { SnapshotRetention } from "../snapshots/retention.ts";
 import type { SnapshotStore } from "../../storage/snapshot_store.ts";
 import type { Provenance } from "./provenance.ts";
 import { isMajority } from "../common/quorum.ts";
+import { INITIAL_INDEX } from "../common/initial_position.ts";
+import type { RepairRequest } from "../contract/events.ts";
 
 const DISPUTED = "the leader's state is disputed: this replica keeps its own until the members " +
   "that differ are rebuilt, or the quorum needs it";

@@ -11,9 +11,10 @@ import type { Init } from "../../proto/mod.ts";
 import type { MemberRecord } from "../../raft/mod.ts";
 import { isAddress } from "../../transport/address.ts";
 import type { Transport } from "../../transport/contract.ts";
-import { fromMember, hasIds, NAME_LENGTH_MAX } from "../common/member_list.ts";
+import { fromMember, hasIds } from "../common/member_list.ts";
 import { decodePayload } from "../common/payloads.ts";
 import { NodeRequestError } from "../contract/errors.ts";
+import { isName, NAME_LENGTH_MAX } from "../../base/member_name.ts";
 
 /** The part of a transport that discovery uses. */
 export type DiscoveryTransport = Required<Pick<Transport, "discover">>;
@@ -92,9 +93,4 @@ export function decodeDiscoveryRequest(
 export function checkJoinRequest({ name, address, token }: pb.JoinRequest): void {
   if (isName(name) && isAddress(address) && token !== "") return;
   throw new NodeRequestError("invalid JoinRequest: it needs a name, an address and a token");
-}
-
-/** Returns whether a value is a valid member name. */
-export function isName(name: unknown): name is string {
-  return typeof name === "string" && name !== "" && name.length <= NAME_LENGTH_MAX;
 }

@@ -9,7 +9,7 @@ import { errorMessage } from "../../base/error_message.ts";
 import { checkInteger, ConfigError, type PeerId, RaftError } from "../../raft/mod.ts";
 import { cancellable, throwIfCancelled } from "../common/cancellation.ts";
 import { BackupError } from "../../storage/backup_error.ts";
-import { type OpenBackup, openBackup } from "../../storage/backup_format.ts";
+import type { OpenBackup } from "../../storage/backup_format.ts";
 import { finishSeeding, seedRegion } from "./seed.ts";
 import { describeMachine, formatOf } from "../bootstrap/initial_state.ts";
 import type { BootstrapCoordinator } from "../bootstrap/coordinator.ts";
@@ -41,6 +41,7 @@ import {
   checkPlacement,
   type Placement,
 } from "../context/resolved_options.ts";
+import type { NodeStorage } from "../../storage/contract.ts";
 
 /** Regions opened concurrently at startup, so that they share transactions. */
 const OPEN_BATCH = 500;
@@ -183,7 +184,8 @@ export class RegionLifecycle {
     const { regionId, peerId, join } = placement;
     const existing = storage.region(regionId)?.peerId;
     if (existing === undefined) {
-      await this.#store(placement, backup === undefined ? undefined : await openBackup(backup));
+      const seed = backup === undefined ? undefined : await openBackup(storage, backup);
+      await this.#store(placement, seed);
       const region = await this.#openWhileRunning(placement);
       // One member campaigns immediately. Rotating by region ID spreads the leaders over the nodes.
       const { voters } = region.peer.status();
@@ -366,7 +368,7 @@ export class RegionLifecycle {
   /** Records a replica's state machine for offline verification, which nothing waits for. */
   #recordMachine(checked: CheckedRegion): void {
     const { options: { storage, replicas }, checked: { regions } } = this.#deps;
-    const { directory } = storage;
+    const directory = storage.directory?.path;
     // The bootstrap record describes the state machine of a single-region node.
     if (directory === undefined || (replicas === undefined && regions.length === 1)) return;
     const log = storage.region(checked.regionId);
@@ -466,4 +468,9 @@ function checkRestorable({ regionId, stateMachine }: CheckedRegion, backup: Open
     : undefined;
   if (problem === undefined) return;
   throw new BackupError("BACKUP", `cannot restore region ${regionId}: ${problem}`);
+}
+
+function openBackup({ directory }: NodeStorage, file: string): Promise<OpenBackup> {
+  if (directory !== undefined) return directory.openBackup(file);
+  throw new ConfigError(`cannot restore ${file} without a data directory: set storage.directory`);
 }

@@ -5,7 +5,6 @@
  * @module
  */
 
-import { join } from "node:path";
 import {
   createConfState,
   createEntry,
@@ -19,13 +18,11 @@ import type { NodeStorage, RaftStorage, RegionInit } from "../../storage/contrac
 import { restoredBootstrap } from "../bootstrap/codec.ts";
 import { encodeProposalId, sessionPartOf } from "../common/envelope.ts";
 import type { MachineDescriptor } from "../contract/state_machine.ts";
-import { INITIAL_INDEX, INITIAL_TERM } from "../region/recovery.ts";
 import { SESSION_TIMEOUT_MS_MAX } from "../sessions/limits.ts";
 import { encodeSessionEntry } from "../sessions/operation.ts";
-import { FileSnapshotStore } from "../../storage/directory/file_store.ts";
-import { SNAPSHOT_DIRECTORY } from "../../storage/directory/snapshot_file.ts";
 import type { SnapshotStore, StoredSnapshot } from "../../storage/snapshot_store.ts";
 import type { OpenBackup } from "../../storage/backup_format.ts";
+import { INITIAL_INDEX, INITIAL_TERM } from "../common/initial_position.ts";
 
 /** The starting point of a restored cluster, which must be the same on all of its members. */
 export interface Seed
@@ -54,7 +51,7 @@ export interface Seed
  * @returns The last index of the new log.
  */
 export async function seedStorage(
-  storage: NodeStorage & { readonly directory: string },
+  storage: Required<NodeStorage>,
   seed: Seed,
 ): Promise<number> {
   const { regionId, index, voters, versions, members: records = [], entries = [] } = seed;
@@ -69,8 +66,7 @@ export async function seedStorage(
   };
   const initial = { index, term, confState: createConfState({ voters }), members };
   if (seed.state !== undefined) {
-    const snapshots = new FileSnapshotStore(join(storage.directory, SNAPSHOT_DIRECTORY));
-    await storeState(snapshots, regionId, initial, seed.state());
+    await storeState(storage.directory.openSnapshots(), regionId, initial, seed.state());
   }
   await storage.saveBootstrapRecord(restoredBootstrap(seed.origin, seed.machine));
   const region = await storage.createRegion({ regionId, peerId: storage.identity.id, initial });

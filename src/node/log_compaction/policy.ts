@@ -5,42 +5,7 @@
  */
 
 import { entrySize, type RaftLogEntry } from "../../raft/mod.ts";
-import { checkIntegers } from "../contract/limits.ts";
-
-/** Log compaction thresholds and retention. */
-export interface CompactionOptions {
-  /**
-   * Number of applied entries above which the log is compacted.
-   * @default 50000
-   */
-  readonly entriesMax?: number;
-  /**
-   * Size of applied entries, in bytes, above which the log is compacted.
-   * @default 64 MiB
-   */
-  readonly bytesMax?: number;
-  /**
-   * Maximum applied entries retained after compaction, for followers that lag slightly.
-   * @default 10000
-   */
-  readonly keepEntries?: number;
-  /**
-   * Maximum bytes of applied entries retained after compaction.
-   * @default 16 MiB
-   */
-  readonly keepBytes?: number;
-  /**
-   * Maximum applied entries that a leader retains for a lagging follower that was active in the
-   * last 120 election timeouts. Followers further behind get a snapshot.
-   * @default 1000000
-   */
-  readonly laggingEntriesMax?: number;
-  /**
-   * Maximum bytes of applied entries that a leader retains for a lagging follower.
-   * @default 512 MiB
-   */
-  readonly laggingBytesMax?: number;
-}
+import { checkIntegers, type CompactionOptions } from "../contract/limits.ts";
 
 /** The options with defaults applied. */
 export type CheckedCompaction = Required<CompactionOptions>;

@@ -35,10 +35,15 @@ import {
   StoppedError,
   TimedOutError,
 } from "../contract/errors.ts";
-import type { MemberChange, MemberChangeRequest, PeerEffects } from "../contract/events.ts";
+import type {
+  MemberChange,
+  MemberChangeRequest,
+  PeerEffects,
+  RepairRequest,
+} from "../contract/events.ts";
 import { decodeChangeContext, encodeChangeContext, isSameReplica } from "../common/member_list.ts";
 import { quorumOf } from "../common/quorum.ts";
-import { afterRequest, type RepairRequest } from "../common/repairs.ts";
+import { afterRequest } from "../common/repairs.ts";
 import { NO_VERSIONS, supports } from "../common/versions.ts";
 import type { PeerContext } from "./context.ts";
 

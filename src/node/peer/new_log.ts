@@ -6,8 +6,8 @@
 
 import { decodeConfChange, type LogStorage, type RawNode } from "../../raft/mod.ts";
 import { decodeChangeContext } from "../common/member_list.ts";
-import { INITIAL_TERM } from "../region/recovery.ts";
 import { carriesCommand } from "./apply_queue.ts";
+import { INITIAL_TERM } from "../common/initial_position.ts";
 
 /**
  * Returns whether a log starts at a new or restored state, and no leader has added a command to it

@@ -10,22 +10,17 @@
 
 import { createConfState, type Logger, type MemberList, type PeerId } from "../../raft/mod.ts";
 import type { NodeStorage, RaftStorage, RegionInit } from "../../storage/contract.ts";
-import { RecoveryError, SnapshotStoreError, StateMachineError } from "../contract/errors.ts";
+import { RecoveryError, REPLACE_ADVICE, StateMachineError } from "../contract/errors.ts";
 import { observeChunks } from "../snapshots/chunks.ts";
 import type { Member } from "../contract/options.ts";
 import {
-  REPLACE_ADVICE,
   type SnapshotStore,
+  SnapshotStoreError,
   type StoredSnapshot,
 } from "../../storage/snapshot_store.ts";
 import type { DurableStateMachine } from "../contract/state_machine.ts";
 import { errorMessage } from "../../base/error_message.ts";
-
-/** Index of the empty snapshot that initial members start from. */
-export const INITIAL_INDEX = 1;
-
-/** Term of the empty snapshot that initial members start from. */
-export const INITIAL_TERM = 1;
+import { INITIAL_INDEX, INITIAL_TERM } from "../common/initial_position.ts";
 
 type StoredLog = Pick<
   RaftStorage,

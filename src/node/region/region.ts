@@ -21,7 +21,6 @@ import { Compactor } from "../log_compaction/compactor.ts";
 import {
   DivergedError,
   InvalidCommandError,
-  SnapshotStoreError,
   StateMachineError,
   storageFailure,
   UnknownRegionError,
@@ -41,7 +40,11 @@ import type { SessionMachine } from "../sessions/machine.ts";
 import type { SnapshotRetention } from "../snapshots/retention.ts";
 import { observeChunks, prefetch } from "../snapshots/chunks.ts";
 import type { SnapshotFailures } from "../snapshots/failures.ts";
-import type { SnapshotStore, StoredSnapshot } from "../../storage/snapshot_store.ts";
+import {
+  type SnapshotStore,
+  SnapshotStoreError,
+  type StoredSnapshot,
+} from "../../storage/snapshot_store.ts";
 import type {
   ApplyBatch,
   Codec,

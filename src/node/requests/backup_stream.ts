@@ -7,19 +7,26 @@
 
 import { abortable } from "../../base/abortable.ts";
 import { errorMessage } from "../../base/error_message.ts";
-import type { NodeComponents } from "../assembly.ts";
 import { CancelledError, TimedOutError } from "../contract/errors.ts";
 import type { BackupOptions } from "../contract/options.ts";
 import type { Region } from "../region/region.ts";
 import { BackupError } from "../../storage/backup_error.ts";
 import { backupChunks } from "../../storage/backup_format.ts";
+import type { BootstrapCoordinator } from "../bootstrap/coordinator.ts";
+import type { NodeContext } from "../context/node_context.ts";
+import type { Calls } from "./calls.ts";
 
 /** Interval between attempts while a region cannot take a snapshot. */
 const POLL_MS = 20;
 
+interface BackupDeps extends NodeContext {
+  readonly bootstrap: BootstrapCoordinator;
+  readonly calls: Calls;
+}
+
 /** Implements `Node.backup`. */
 export async function* streamBackup(
-  { calls, checked: { clock }, bootstrap }: NodeComponents,
+  { calls, clock, bootstrap }: BackupDeps,
   options: BackupOptions,
 ): AsyncGenerator<Uint8Array, void> {
   const { signal } = options;

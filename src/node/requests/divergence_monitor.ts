@@ -17,7 +17,7 @@ import type { PeerId, Rebuild } from "../../raft/mod.ts";
 import { inDoubt, throwIfCancelled } from "../common/cancellation.ts";
 import { CHECK_COMMAND } from "../common/envelope.ts";
 import { decodePayload } from "../common/payloads.ts";
-import { findingOf, type RepairRequest, runningRebuild } from "../common/repairs.ts";
+import { findingOf, runningRebuild } from "../common/repairs.ts";
 import { InternalError, MembershipError, RequestError, TimedOutError } from "../contract/errors.ts";
 import type { RebuildOptions, RequestOptions } from "../contract/options.ts";
 import type { ReplicaCheck } from "../contract/status.ts";
@@ -26,6 +26,7 @@ import type { NodeContext } from "../context/node_context.ts";
 import type { Region } from "../region/region.ts";
 import type { Calls } from "./calls.ts";
 import type { Reports } from "../divergence/comparison.ts";
+import type { RepairRequest } from "../contract/events.ts";
 
 /** Timeout of a request for reports. */
 const REQUEST_MS = 2_000;

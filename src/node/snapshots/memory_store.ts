@@ -5,12 +5,12 @@
  */
 
 import type { SnapshotMetadata } from "../../raft/mod.ts";
-import { SnapshotStoreError } from "../contract/errors.ts";
-import type {
-  SnapshotStore,
-  SnapshotWriter,
-  StoredSnapshot,
-  StoredSnapshots,
+import {
+  type SnapshotStore,
+  SnapshotStoreError,
+  type SnapshotWriter,
+  type StoredSnapshot,
+  type StoredSnapshots,
 } from "../../storage/snapshot_store.ts";
 
 /** Maximum size of an in-memory snapshot. */

@@ -7,14 +7,13 @@
 
 import type { Logger, Message } from "../../raft/mod.ts";
 import type { IncomingSnapshot, SnapshotSink } from "../../transport/contract.ts";
-import { SnapshotStoreError } from "../contract/errors.ts";
 import type { IncomingSnapshotStatus } from "../contract/status.ts";
-import type { Replacement } from "../divergence/replacement.ts";
 import type { SnapshotFailures } from "./failures.ts";
-import type {
-  SnapshotStore,
-  SnapshotWriter,
-  StoredSnapshot,
+import {
+  type SnapshotStore,
+  SnapshotStoreError,
+  type SnapshotWriter,
+  type StoredSnapshot,
 } from "../../storage/snapshot_store.ts";
 
 /** The subset of `Region` that the snapshot receiver needs. */
@@ -26,7 +25,10 @@ export interface ReceivingRegion {
   /** Whether the state machine writes its own copy of a snapshot to disk. */
   readonly copiesSnapshots: boolean;
   readonly receiveFailures: SnapshotFailures;
-  readonly replacement: Pick<Replacement, "admit">;
+  readonly replacement: {
+    /** Returns the reason to reject a snapshot, or a function to call before it is stored. */
+    admit(message: Message): string | (() => Promise<void>);
+  };
   /** Responds to the Raft message of an obsolete snapshot. */
   respond(message: Message): void;
   /** Processes the Raft message of a fully received snapshot. */

@@ -11,10 +11,13 @@
 import type { Logger, SnapshotMetadata } from "../../raft/mod.ts";
 import type { SnapshotChunks } from "../../transport/contract.ts";
 import type { DurableStateMachine } from "../contract/state_machine.ts";
-import { SnapshotStoreError } from "../contract/errors.ts";
 import { observeChunks } from "./chunks.ts";
 import type { SnapshotFailures } from "./failures.ts";
-import type { SnapshotStore, StoredSnapshot } from "../../storage/snapshot_store.ts";
+import {
+  type SnapshotStore,
+  SnapshotStoreError,
+  type StoredSnapshot,
+} from "../../storage/snapshot_store.ts";
 
 /** Log size that triggers a snapshot even of a larger state, to bound replay time at startup. */
 const LOG_BYTES_MAX = 64 * 1024 * 1024;

@@ -26,15 +26,14 @@ import { crc32 } from "node:zlib";
 import type { SnapshotMetadata } from "../../raft/mod.ts";
 import { DiskThread } from "../../base/disk_thread.ts";
 import { makePrivateDirectory, PRIVATE_FILE_MODE, syncDirectory } from "../../base/files.ts";
-import { SnapshotStoreError } from "../../node/contract/errors.ts";
-import type { SnapshotChunks } from "../../transport/contract.ts";
 import { createSpaceGuard, type DiskSpace, diskSpaceOf } from "./space_guard.ts";
-import type {
-  SnapshotStore,
-  SnapshotWriter,
-  SpaceGuard,
-  StoredSnapshot,
-  StoredSnapshots,
+import {
+  type SnapshotStore,
+  SnapshotStoreError,
+  type SnapshotWriter,
+  type SpaceGuard,
+  type StoredSnapshot,
+  type StoredSnapshots,
 } from "../snapshot_store.ts";
 import {
   ARRIVING,
@@ -48,6 +47,7 @@ import {
   sealedNames,
   serialOf,
 } from "./snapshot_file.ts";
+import type { SnapshotChunks } from "../../base/snapshot_chunks.ts";
 
 const READ_BYTES = 256 * 1024;
 

@@ -20,7 +20,7 @@ import { closeSync, fstatSync, openSync, readSync } from "node:fs";
 import { crc32 } from "node:zlib";
 import { errorMessage } from "../../base/error_message.ts";
 import type { SnapshotMetadata } from "../../raft/mod.ts";
-import { SnapshotStoreError } from "../../node/contract/errors.ts";
+import { SnapshotStoreError } from "../snapshot_store.ts";
 
 /** Name of the snapshot subdirectory of the data directory. */
 export const SNAPSHOT_DIRECTORY = "snapshots";

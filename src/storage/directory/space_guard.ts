@@ -6,8 +6,7 @@
  */
 
 import { statfsSync } from "node:fs";
-import { SnapshotStoreError } from "../../node/contract/errors.ts";
-import type { SpaceGuard } from "../snapshot_store.ts";
+import { SnapshotStoreError, type SpaceGuard } from "../snapshot_store.ts";
 
 const MIB = 1024 * 1024;
 

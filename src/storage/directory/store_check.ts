@@ -7,8 +7,8 @@
 import { closeSync, openSync, readdirSync, readSync } from "node:fs";
 import { join } from "node:path";
 import { crc32 } from "node:zlib";
-import { SnapshotStoreError } from "../../node/contract/errors.ts";
 import { fileError, readFooter, sealedNames, SNAPSHOT_DIRECTORY } from "./snapshot_file.ts";
+import { SnapshotStoreError } from "../snapshot_store.ts";
 
 const READ_BYTES = 256 * 1024;
 

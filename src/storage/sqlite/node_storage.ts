@@ -37,6 +37,7 @@ import { INDEX_MAX, SLOT_MAX } from "./schema.ts";
 import { type LoadedRegion, loadRegions, loadTombstones } from "./load.ts";
 import type { WalScan } from "./wal.ts";
 import { LogWriter } from "./writer/writer.ts";
+import { DataDirectory } from "../directory/mod.ts";
 
 /** The options of {@linkcode SqliteNodeStorage.open}. */
 export interface SqliteStorageOptions extends NodeIdentity {
@@ -105,8 +106,8 @@ interface Contents {
 export class SqliteNodeStorage implements NodeStorage {
   /** Cluster and node that own the data. */
   readonly identity: NodeIdentity;
-  /** The absolute path of the directory. */
-  readonly directory: string;
+  /** The data directory. Its path is absolute. */
+  readonly directory: DataDirectory;
   /**
    * Result of the write-ahead log scan performed on open.
    * @internal
@@ -131,7 +132,7 @@ export class SqliteNodeStorage implements NodeStorage {
     const { cluster, id } = options;
     const { directory, database } = resources;
     this.identity = { cluster, id };
-    this.directory = directory;
+    this.directory = new DataDirectory(directory);
     this.walScan = resources.walScan;
     this.#lock = resources.lock;
     this.#writer = resources.writer;
@@ -152,7 +153,7 @@ export class SqliteNodeStorage implements NodeStorage {
   }
 
   /**
-   * Opens the storage in `options.directory`, creating it when there is none, and checks every row.
+   * Opens the storage in `options.data`, creating it when there is none, and checks every row.
    * On failure nothing stays open or locked.
    *
    * @throws StorageError (as a rejection) `STORAGE_OPTION`, `STORAGE_LOCKED`, `STORAGE_IDENTITY`,
@@ -244,7 +245,7 @@ export class SqliteNodeStorage implements NodeStorage {
     if (this.#regions.has(regionId) || this.#reserved.has(regionId)) {
       throw new StorageError(
         "STORAGE_REGION_EXISTS",
-        `cannot create region ${regionId} in ${this.directory}: it already exists`,
+        `cannot create region ${regionId} in ${this.directory.path}: it already exists`,
       );
     }
     checkTombstone(init, this.#tombstones);
@@ -311,7 +312,7 @@ export class SqliteNodeStorage implements NodeStorage {
     }
     throw new StorageError(
       "STORAGE_LIMIT",
-      `cannot create another region in ${this.directory}: the limit is ${SLOT_MAX}`,
+      `cannot create another region in ${this.directory.path}: the limit is ${SLOT_MAX}`,
     );
   }
 

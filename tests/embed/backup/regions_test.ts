@@ -7,7 +7,6 @@ import { json, type Node, openMultiRegion, type ReplicaId } from "../../../mod.t
 import { adminPort } from "../../../src/server/admin/mod.ts";
 import { recoverRegions, saveBackup, verifyDataDirectory } from "../../../src/embed/backup/mod.ts";
 import { saveSoleMember } from "../../../src/embed/backup/single_member.ts";
-import { openBackup } from "../../../src/storage/backup_format.ts";
 import { withLostNodes } from "../../../src/node/bootstrap/codec.ts";
 import { seedRegion } from "../../../src/node/lifecycle/seed.ts";
 import { regionInitOf } from "../../../src/node/region/recovery.ts";
@@ -19,6 +18,7 @@ import { reservePorts } from "../../harness/reserved_ports.ts";
 import { fullTest } from "../../harness/tiers.ts";
 import { until } from "../../harness/wait.ts";
 import { withDirectory } from "../../harness/temporary_directory.ts";
+import { openBackup } from "../../../src/storage/directory/mod.ts";
 
 type Counter = Node<number, number>;
 

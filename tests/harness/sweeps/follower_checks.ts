@@ -9,7 +9,6 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { type KvStore, MEMBER, rangeRequest, verifyStore } from "../../../src/server/kv/mod.ts";
-import { checkStoredSnapshot } from "../../../src/node/mod.ts";
 import type { RaftStorage } from "../../../src/storage/mod.ts";
 import {
   verifyStorage,
@@ -27,6 +26,7 @@ import {
   storeAt,
   valueText,
 } from "./follower_script.ts";
+import { checkStoredSnapshot } from "../../../src/storage/directory/mod.ts";
 
 /** The state that a follower recovered. */
 export interface Examination {

@@ -18,7 +18,7 @@ import process from "node:process";
 import { crc32 } from "node:zlib";
 import { encodeCommand, KvStore, putRequest, verifyStore } from "../../../src/server/kv/mod.ts";
 import { decodeRecords } from "../../../src/server/kv/database/history_table.ts";
-import { checkStoredSnapshot, Node } from "../../../src/node/mod.ts";
+import { Node } from "../../../src/node/mod.ts";
 import type { HardState } from "../../../src/raft/mod.ts";
 import {
   type Connection,
@@ -31,6 +31,7 @@ import { GrpcTransport } from "../../../src/transport/grpc/mod.ts";
 import { reservePorts } from "../reserved_ports.ts";
 import { commandOf, runAsTask, SeededRandom, type SweepReport, tally } from "./sweep.ts";
 import { withDirectory } from "../temporary_directory.ts";
+import { checkStoredSnapshot } from "../../../src/storage/directory/mod.ts";
 
 const KEYS = 32;
 const VALUE_BYTES = 4096;

@@ -3,13 +3,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
-import type { RepairRequest } from "../../../src/node/common/repairs.ts";
 import {
   DivergenceMonitor,
   type DivergenceMonitorDeps,
 } from "../../../src/node/requests/divergence_monitor.ts";
 import { ComparisonResponse } from "../../../src/proto/generated/raft.ts";
 import type { Region } from "../../../src/node/region/region.ts";
+import type { RepairRequest } from "../../../src/node/contract/events.ts";
 
 test("rounds slow down under steady writes, unless one is undecided or urgent", async () => {
   const deps = { electionTick: 10, checkIntervalMs: 0, fail: assert.ifError };

@@ -54,9 +54,8 @@ export interface VerifyOptions {
   ) => number | undefined;
   /**
    * Returns whether a received snapshot with this index and term is on disk, so that startup can
-   * finish an installation interrupted by a crash. See `checkStoredSnapshot` in
-   * `@flaredb/raft/node`. Called if the state machine is behind the start of the log. A thrown
-   * error is reported as a problem.
+   * finish an installation interrupted by a crash. See `checkStoredSnapshot`. Called if the state
+   * machine is behind the start of the log. A thrown error is reported as a problem.
    */
   readonly hasReceivedSnapshot?: (regionId: number, index: number, term: number) => boolean;
   /**

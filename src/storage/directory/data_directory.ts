@@ -1,0 +1,37 @@
+/**
+ * The file system implementation of `NodeStorage.directory`.
+ *
+ * @module
+ */
+
+import { join } from "node:path";
+import type { OpenBackup } from "../backup_format.ts";
+import type { StorageDirectory } from "../contract.ts";
+import type { SnapshotStore } from "../snapshot_store.ts";
+import { openBackup } from "./backup_file.ts";
+import { FileSnapshotStore } from "./file_store.ts";
+import { SNAPSHOT_DIRECTORY } from "./snapshot_file.ts";
+
+/**
+ * A node's data directory on a local file system. Snapshots are synced, checksummed files in its
+ * `snapshots` subdirectory. A custom storage sets one as its `directory`.
+ */
+export class DataDirectory implements StorageDirectory {
+  /** Path of the directory. */
+  readonly path: string;
+
+  /** Accesses no file. Only one node may use `path` at a time, which the storage must ensure. */
+  constructor(path: string) {
+    this.path = path;
+  }
+
+  /** @internal */
+  openSnapshots(): SnapshotStore {
+    return new FileSnapshotStore(join(this.path, SNAPSHOT_DIRECTORY));
+  }
+
+  /** @internal */
+  openBackup(file: string): Promise<OpenBackup> {
+    return openBackup(file);
+  }
+}

@@ -1,0 +1,10 @@
+/**
+ * The files of a data directory other than the log: snapshots, replaced states and backups.
+ *
+ * @module
+ */
+
+export { openBackup } from "./backup_file.ts";
+export { DataDirectory } from "./data_directory.ts";
+export { ETCD_PATHS, LOG_FILE, requireRestored, STAGING } from "./startup_check.ts";
+export { checkStoredSnapshot, newestStoredSnapshot } from "./store_check.ts";
