@@ -1,6 +1,6 @@
 /**
  * The Raft runtime. `Node` replicates an application's `StateMachine` over any storage and
- * transport. `Peer` is one replica of one region (Raft group), for custom drivers.
+ * transport.
  *
  * @example A single-node counter with in-memory storage and transport
  * ```ts
@@ -39,7 +39,6 @@ export {
   MembershipError,
   Node,
   OverloadedError,
-  Peer,
   RequestError,
   SequenceNumbers,
   SessionError,
@@ -75,8 +74,8 @@ export type {
   NodeOptions,
   NodeStatus,
   NodeSummary,
-  ObservedPeer,
   Observer,
+  Peer,
   PeerLimits,
   PeerStatus,
   ProposalOptions,

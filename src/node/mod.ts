@@ -1,6 +1,30 @@
 /**
  * The Raft runtime. `Node` replicates an application's `StateMachine` over any storage and
- * transport. `Peer` is one replica of one region (Raft group), for custom drivers.
+ * transport.
+ *
+ * The parts, from the top down. Each imports only those below it, which the import check enforces.
+ *
+ * | Part | Purpose |
+ * |---|---|
+ * | `node.ts` | The public methods |
+ * | `assembly.ts` | Creates, ticks and stops the components |
+ * | `lifecycle/` | Opens, creates and destroys regions |
+ * | `routing.ts` | Dispatches what the transport receives |
+ * | `event_loop.ts` | Steps the regions in batches and executes their effects |
+ * | `join/` | Discovery and admission of named members |
+ * | `requests/` | Proposals, reads, sessions, backups, replica checks and leader tasks |
+ * | `scheduling/` | Ticks, quiescence and election pacing |
+ * | `membership/` | Forwards and monitors membership changes and upgrades |
+ * | `bootstrap/` | Agreement of the initial members |
+ * | `context/` | The options and state that all components share |
+ * | `region/` | One replica with its storage and state machine |
+ * | `divergence/` | Compares and rebuilds a replica's state |
+ * | `log_compaction/` | When and how far to compact |
+ * | `snapshots/` | Sends, receives and retains snapshots |
+ * | `sessions/` | The replicated session table |
+ * | `peer/` | Drives the Raft core, without I/O |
+ * | `common/` | Shared encodings and helpers |
+ * | `contract/` | Options, events, errors and status |
  *
  * The public entry point, `src/api/node.ts`, documents its use.
  *
@@ -33,7 +57,6 @@ export { MemoryMachine } from "./region/memory_machine.ts";
 export { Node } from "./node.ts";
 export * from "./contract/observer.ts";
 export * from "./contract/options.ts";
-export { Peer } from "./peer/peer.ts";
 export { Random, unpredictableSeed } from "./common/random.ts";
 export { ClientSession } from "./requests/client_session.ts";
 export * from "./sessions/limits.ts";

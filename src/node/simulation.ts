@@ -14,3 +14,4 @@ export { MemorySnapshotStore } from "./snapshots/memory_store.ts";
 export type { SnapshotWriter, StoredSnapshot, StoredSnapshots } from "../storage/snapshot_store.ts";
 export { decodeChangeContext } from "./common/member_list.ts";
 export { timeOf } from "./common/envelope.ts";
+export { Peer } from "./peer/peer.ts";

@@ -7,16 +7,11 @@
 
 import type { Logger, PeerId, RaftError, Role } from "../../raft/mod.ts";
 import type { LeaderState } from "../contract/events.ts";
-import type { ObservedPeer, Observer } from "../contract/observer.ts";
+import type { Observer, Peer } from "../contract/observer.ts";
 import type { NodeCounters } from "../contract/status.ts";
 import type { ApplyBatch } from "../contract/state_machine.ts";
 
 const ONCE_MAX = 1_024;
-
-/** The fields of a `Peer` that identify it in notifications. */
-interface KnownPeer extends Omit<ObservedPeer, "peerId"> {
-  readonly id: PeerId;
-}
 
 /** Reports node events to the logger and the observer. */
 export class Notifier {
@@ -43,7 +38,7 @@ export class Notifier {
     this.#logger.warn(`node ${this.#nodeId}: ${text}`);
   }
 
-  messageRejected(peer: KnownPeer, error: RaftError): void {
+  messageRejected(peer: Peer, error: RaftError): void {
     this.warnOnce(
       `rejected ${peer.regionId}/${error.code}`,
       `region ${peer.regionId} peer ${peer.id} rejected a message: ${error.message}`,
@@ -51,12 +46,12 @@ export class Notifier {
     this.#notify(() => this.#observer.messageRejected?.(observed(peer), error));
   }
 
-  committed(peer: KnownPeer, { commands }: ApplyBatch): void {
+  committed(peer: Peer, { commands }: ApplyBatch): void {
     if (commands.length === 0) return;
     this.#notify(() => this.#observer.committed?.(observed(peer), commands));
   }
 
-  leaderState(peer: KnownPeer, state: LeaderState, leaderNodeId: number): void {
+  leaderState(peer: Peer, state: LeaderState, leaderNodeId: number): void {
     const { leaderPeerId, role, term } = state;
     if (this.#roles.get(peer.regionId) !== role) {
       this.#roles.set(peer.regionId, role);
@@ -76,7 +71,7 @@ export class Notifier {
     );
   }
 
-  removed(peer: KnownPeer): void {
+  removed(peer: Peer): void {
     this.#logger.warn(
       `region ${peer.regionId} peer ${peer.id}: was removed from its region and is now inactive`,
     );
@@ -109,6 +104,7 @@ export class Notifier {
   }
 }
 
-function observed(peer: KnownPeer): ObservedPeer {
-  return { nodeId: peer.nodeId, regionId: peer.regionId, peerId: peer.id };
+/** Copies the IDs, so that an observer cannot reach the replica itself. */
+function observed(peer: Peer): Peer {
+  return { nodeId: peer.nodeId, regionId: peer.regionId, id: peer.id };
 }

@@ -7,14 +7,14 @@
 import type { PeerId, RaftError, Role } from "../../raft/mod.ts";
 import type { LogCommand } from "./state_machine.ts";
 
-/** Identifies the replica that an event refers to. */
-export interface ObservedPeer {
+/** One replica of a region. An `Observer` event names the local one that it refers to. */
+export interface Peer {
   /** ID of the node that hosts the replica. */
   readonly nodeId: number;
   /** ID of the replica's region. */
   readonly regionId: number;
   /** ID of the replica within its region. */
-  readonly peerId: PeerId;
+  readonly id: PeerId;
 }
 
 /**
@@ -24,7 +24,7 @@ export interface ObservedPeer {
 export interface Observer {
   /** The leader changed. Its IDs are 0 if no leader is known. */
   leaderChanged?(
-    peer: ObservedPeer,
+    peer: Peer,
     leader: {
       readonly leaderPeerId: PeerId;
       readonly leaderNodeId: number;
@@ -32,16 +32,16 @@ export interface Observer {
     },
   ): void;
   /** The replica's role changed. */
-  roleChanged?(peer: ObservedPeer, role: Role, term: number): void;
+  roleChanged?(peer: Peer, role: Role, term: number): void;
   /** Commands were committed and are about to be applied. Here, `timeMs` can still decrease. */
-  committed?(peer: ObservedPeer, commands: readonly LogCommand[]): void;
+  committed?(peer: Peer, commands: readonly LogCommand[]): void;
   /** Called for every incoming message that the node or the Raft core rejects. */
-  messageRejected?(peer: ObservedPeer, error: RaftError): void;
+  messageRejected?(peer: Peer, error: RaftError): void;
   /**
    * Called once when the replica learns, from its log or from other members, that it was removed
    * from its region. Its data is no longer usable.
    */
-  removed?(peer: ObservedPeer): void;
+  removed?(peer: Peer): void;
   /** The node stopped. `error` is undefined after a normal `stop()`. */
   stopped?(nodeId: number, error: RaftError | undefined): void;
 }

@@ -73,7 +73,7 @@ const WAKING_EVENTS: ReadonlySet<PeerEvent["type"]> = new Set<PeerEvent["type"]>
   "unquiesce",
 ]);
 
-/** One replica of one region. */
+/** One replica of one region. Applications see only its IDs, as the public `Peer`. */
 export class Peer {
   /** ID of the replica within its region. */
   readonly id: PeerId;

@@ -5,10 +5,11 @@
  * @module
  */
 
-import { INITIAL_INDEX, type Peer } from "../../node/mod.ts";
+import { INITIAL_INDEX } from "../../node/mod.ts";
 import type { Finding, Rebuild, Repairs } from "../../raft/mod.ts";
 import type { ReplicatedState, SavedState } from "../cluster/replicated_state.ts";
 import { violated } from "../errors.ts";
+import type { Peer } from "../../node/simulation.ts";
 
 /** The parts of a simulated replica that the oracle reads. */
 interface Replica {

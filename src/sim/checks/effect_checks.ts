@@ -5,8 +5,8 @@
  * @module
  */
 
-import { type ApplyWork, INITIAL_INDEX, type Peer, type PeerEffects } from "../../node/mod.ts";
-import { timeOf } from "../../node/simulation.ts";
+import { type ApplyWork, INITIAL_INDEX, type PeerEffects } from "../../node/mod.ts";
+import { type Peer, timeOf } from "../../node/simulation.ts";
 import type { ConfState, Message, PeerId, RaftLogEntry } from "../../raft/mod.ts";
 import type { LogWrite } from "../../storage/contract.ts";
 import type { RareEvent } from "../world/coverage.ts";

@@ -15,7 +15,6 @@ import {
   Node,
   type NodeOptions,
   type NodeStatus,
-  Peer,
   type PeerEffects,
   type PeerEvent,
   type Placement,
@@ -27,7 +26,7 @@ import {
   storedPlacement,
   VersionError,
 } from "../../node/mod.ts";
-import { INTERNALS, type NodeInternals, type PeerOptions } from "../../node/simulation.ts";
+import { INTERNALS, type NodeInternals, Peer, type PeerOptions } from "../../node/simulation.ts";
 import type { PeerId, RaftError } from "../../raft/mod.ts";
 import type { RandomStream } from "../world/random.ts";
 import type { RareEvent } from "../world/coverage.ts";

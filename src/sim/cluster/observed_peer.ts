@@ -4,8 +4,8 @@
  * @module
  */
 
-import { Peer, type PeerEffects, type PeerEvent } from "../../node/mod.ts";
-import type { PeerOptions } from "../../node/simulation.ts";
+import type { PeerEffects, PeerEvent } from "../../node/mod.ts";
+import { Peer, type PeerOptions } from "../../node/simulation.ts";
 
 /** Wraps one turn of a peer. Returns the effects that the node executes. */
 export type TurnObserver = (

@@ -10,7 +10,6 @@ import {
   ApplyError,
   INITIAL_INDEX,
   type Member,
-  type Peer,
   type PeerEffects,
 } from "../../node/mod.ts";
 import type { ConfState, PeerId } from "../../raft/mod.ts";
@@ -22,6 +21,7 @@ import { ReplicatedState, type SavedState } from "./replicated_state.ts";
 import type { RegionOracle } from "../checks/region_oracle.ts";
 import type { ReplicaRun } from "../checks/version_oracle.ts";
 import type { World } from "../world/world.ts";
+import type { Peer } from "../../node/simulation.ts";
 
 /** Options for a simulated replica. */
 export interface ReplicaOptions {

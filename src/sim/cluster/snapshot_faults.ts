@@ -4,8 +4,8 @@
  * @module
  */
 
-import { type NodeStatus, type Peer, SnapshotStoreError } from "../../node/mod.ts";
-import type { StoredSnapshot } from "../../node/simulation.ts";
+import { type NodeStatus, SnapshotStoreError } from "../../node/mod.ts";
+import type { Peer, StoredSnapshot } from "../../node/simulation.ts";
 import { InvariantViolation, violated } from "../errors.ts";
 import type { World } from "../world/world.ts";
 import type { HostClock } from "./host_clock.ts";

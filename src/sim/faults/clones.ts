@@ -8,8 +8,8 @@
  * @module
  */
 
-import { type DurableStateMachine, Node, Peer, VersionError } from "../../node/mod.ts";
-import { INTERNALS, MemorySnapshotStore, type NodeInternals } from "../../node/simulation.ts";
+import { type DurableStateMachine, Node, VersionError } from "../../node/mod.ts";
+import { INTERNALS, MemorySnapshotStore, type NodeInternals, Peer } from "../../node/simulation.ts";
 import { SILENT_LOGGER } from "../../raft/mod.ts";
 import type { Cluster } from "../cluster/cluster.ts";
 import type { Host } from "../cluster/host.ts";

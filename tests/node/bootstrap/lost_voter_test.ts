@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Peer, type PeerEffects, ReadRequest } from "../../../src/node/mod.ts";
+import { type PeerEffects, ReadRequest } from "../../../src/node/mod.ts";
 import {
   createConfState,
   createEntry,
@@ -11,6 +11,7 @@ import {
   type MessageType,
 } from "../../../src/raft/mod.ts";
 import { MemoryStorage } from "../../../src/storage/memory.ts";
+import { Peer } from "../../../src/node/peer/peer.ts";
 
 /** Peer 4 with an empty log, receiving messages from the leader of term 3. */
 class EmptyReplica {

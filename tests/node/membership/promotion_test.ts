@@ -4,7 +4,6 @@ import { test } from "node:test";
 import {
   INITIAL_TERM,
   MemberChangeRequest,
-  Peer,
   type PeerEffects,
   type PeerEvent,
   PROMOTION_LAG_MAX,
@@ -13,6 +12,7 @@ import {
 import { createConfState, createMessage } from "../../../src/raft/mod.ts";
 import { MemoryStorage } from "../../../src/storage/memory.ts";
 import { command } from "../../harness/list_machine.ts";
+import { Peer } from "../../../src/node/peer/peer.ts";
 
 const DEADLINE = 60_000;
 const LEARNER = 2;

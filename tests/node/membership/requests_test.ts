@@ -198,7 +198,7 @@ test("a removed node reports its removal and stops, even if it was down at the t
   withCluster(async (cluster) => {
     const leader = await cluster.leader();
     const removals: number[] = [];
-    const observer = { removed: ({ peerId }: { peerId: number }) => void removals.push(peerId) };
+    const observer = { removed: ({ id }: { id: number }) => void removals.push(id) };
     const ends: Node["stopped"][] = [];
     for (const peerId of [4, 5]) {
       const member = { peerId, address: "memory:1" };

@@ -6,7 +6,6 @@ import {
   INITIAL_TERM,
   type MemberChange,
   MemberChangeRequest,
-  Peer,
   type PeerEffects,
   type PeerEvent,
 } from "../../../src/node/mod.ts";
@@ -18,6 +17,7 @@ import {
   type PeerId,
 } from "../../../src/raft/mod.ts";
 import { MemoryStorage } from "../../../src/storage/memory.ts";
+import { Peer } from "../../../src/node/peer/peer.ts";
 
 const DEADLINE = 60_000;
 const ANOTHER = 2;

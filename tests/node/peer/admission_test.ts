@@ -1,7 +1,6 @@
 /** Messages that a peer rejects before they reach the Raft core. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Peer } from "../../../src/node/mod.ts";
 import {
   type ConfChange,
   createConfState,
@@ -11,6 +10,7 @@ import {
   type MessageType,
 } from "../../../src/raft/mod.ts";
 import { MemoryStorage } from "../../../src/storage/mod.ts";
+import { Peer } from "../../../src/node/peer/peer.ts";
 
 function peer(): Peer {
   const confState = createConfState({ voters: [1, 2, 3] });

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Peer } from "../../../src/node/mod.ts";
 import { createConfState, createMessage } from "../../../src/raft/mod.ts";
 import { MemoryStorage } from "../../../src/storage/memory.ts";
+import { Peer } from "../../../src/node/peer/peer.ts";
 
 test("a candidate requests votes only after its term and own vote are durable", () => {
   const confState = createConfState({ voters: [1, 2, 3] });

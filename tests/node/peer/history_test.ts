@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Peer, type PeerEffects, type PeerEvent, ReadRequest } from "../../../src/node/mod.ts";
+import { type PeerEffects, type PeerEvent, ReadRequest } from "../../../src/node/mod.ts";
 import {
   createConfState,
   createEntry,
@@ -14,6 +14,7 @@ import { MemoryStorage } from "../../../src/storage/memory.ts";
 import { ManualCluster } from "../../harness/manual_cluster.ts";
 import { withResource } from "../../harness/with_resource.ts";
 import { command } from "../../harness/list_machine.ts";
+import { Peer } from "../../../src/node/peer/peer.ts";
 
 const confState = createConfState({ voters: [1, 2, 3] });
 

@@ -2,12 +2,12 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Peer } from "../../../src/node/mod.ts";
 import { createConfState, createMessage } from "../../../src/raft/mod.ts";
 import { MemoryStorage } from "../../../src/storage/memory.ts";
 import { ManualCluster, RecordingLogger } from "../../harness/manual_cluster.ts";
 import { withResource } from "../../harness/with_resource.ts";
 import { command, emptyState, ListMachine } from "../../harness/list_machine.ts";
+import { Peer } from "../../../src/node/peer/peer.ts";
 
 test("log loss is reported by the member and its leader, without a busy loop", () =>
   withCluster(async (cluster) => {

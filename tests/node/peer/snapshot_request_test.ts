@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Peer, type PeerEffects, type PeerEvent } from "../../../src/node/mod.ts";
+import type { PeerEffects, PeerEvent } from "../../../src/node/mod.ts";
 import {
   createConfState,
   createEntry,
@@ -10,6 +10,7 @@ import {
   type Message,
 } from "../../../src/raft/mod.ts";
 import { MemoryStorage } from "../../../src/storage/mod.ts";
+import { Peer } from "../../../src/node/peer/peer.ts";
 
 const ELECTION_TICK = 10;
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Peer, type PeerEffects, type PeerEvent } from "../../../src/node/mod.ts";
+import type { PeerEffects, PeerEvent } from "../../../src/node/mod.ts";
 import {
   createConfState,
   createEntry,
@@ -9,6 +9,7 @@ import {
   type Message,
 } from "../../../src/raft/mod.ts";
 import { MemoryStorage } from "../../../src/storage/memory.ts";
+import { Peer } from "../../../src/node/peer/peer.ts";
 
 const CONF = createConfState({ voters: [1, 2, 3] });
 

@@ -11,7 +11,6 @@ import {
   ApplyError,
   json,
   type Node,
-  Peer,
   ProposalRequest,
   type StateMachine,
   StateMachineError,
@@ -35,6 +34,7 @@ import {
 import { MemoryStorage } from "../../../src/storage/mod.ts";
 import { ManualCluster, settle } from "../../harness/manual_cluster.ts";
 import { withResource } from "../../harness/with_resource.ts";
+import { Peer } from "../../../src/node/peer/peer.ts";
 
 const COMPACTION = { entriesMax: 20, keepEntries: 5 };
 

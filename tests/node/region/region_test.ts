@@ -1,12 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
-import {
-  createPeerEffects,
-  type Peer,
-  type PeerEvent,
-  SYSTEM_CLOCK,
-} from "../../../src/node/mod.ts";
+import { createPeerEffects, type PeerEvent, SYSTEM_CLOCK } from "../../../src/node/mod.ts";
 import { checkCompaction } from "../../../src/node/log_compaction/policy.ts";
 import { SnapshotFailures } from "../../../src/node/snapshots/failures.ts";
 import { MemorySnapshotStore } from "../../../src/node/snapshots/memory_store.ts";
@@ -20,6 +15,7 @@ import {
   SILENT_LOGGER,
 } from "../../../src/raft/mod.ts";
 import { MemoryStorage } from "../../../src/storage/memory.ts";
+import type { Peer } from "../../../src/node/peer/peer.ts";
 
 test("writes complete in order when one waits for a snapshot install", async () => {
   const confState = createConfState({ voters: [1, 2] });

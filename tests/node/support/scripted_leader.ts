@@ -1,9 +1,10 @@
 /** A leader of three peers whose writes, applies and messages the test drives manually. */
 
 import assert from "node:assert/strict";
-import { Peer, type PeerEffects, type PeerEvent } from "../../../src/node/mod.ts";
+import type { PeerEffects, PeerEvent } from "../../../src/node/mod.ts";
 import { createConfState, createMessage, type Message } from "../../../src/raft/mod.ts";
 import { MemoryStorage } from "../../../src/storage/memory.ts";
+import { Peer } from "../../../src/node/peer/peer.ts";
 
 export const ELECTION_TICK = 4;
 const TERM = 1;
