@@ -8,7 +8,6 @@
 import { join } from "node:path";
 import {
   countersOf,
-  DashboardReport,
   DiskSpaceMonitor,
   errorMessage,
   makePrivateDirectory,
@@ -23,7 +22,7 @@ import { KV_FILE, type KvOutcome, KvStore } from "../kv/mod.ts";
 import { Node } from "../../api/node.ts";
 import type { Logger, RaftError } from "../../api/raft.ts";
 import { SqliteNodeStorage } from "../../api/storage_sqlite.ts";
-import type { TlsOptions } from "../../api/transport_grpc.ts";
+import { GrpcTransport, type TlsOptions } from "../../api/transport_grpc.ts";
 import {
   advertised,
   ifBound,
@@ -33,7 +32,7 @@ import {
   withBoundPorts,
 } from "./advertised.ts";
 import { type OpenCertificates, openCertificates } from "./certificates.ts";
-import { ElectionLog, ReportingTransport, reportOf } from "../dashboard/member_reports.ts";
+import { ElectionLog, MemberReports } from "../dashboard/member_reports.ts";
 import { dashboardRoutes } from "../dashboard/routes.ts";
 import { ServerError } from "./errors.ts";
 import { autoJoinOf } from "./identity.ts";
@@ -209,8 +208,8 @@ interface Components {
   readonly node: Node;
   readonly store: KvStore;
   readonly storage: SqliteNodeStorage;
-  readonly transport: ReportingTransport;
-  readonly elections: ElectionLog;
+  readonly transport: GrpcTransport;
+  readonly reports: MemberReports;
   readonly probe: PeerProbe;
   readonly requestLatency: RequestLatency;
   readonly tracing: Tracing | undefined;
@@ -224,7 +223,7 @@ async function openNode(
   logger: Logger,
 ): Promise<Components> {
   const { nodeId, clusterId } = options;
-  const transport = new ReportingTransport({
+  const transport = new GrpcTransport({
     cluster: clusterId,
     id: nodeId,
     listen: options.peerListen,
@@ -259,10 +258,11 @@ async function openNode(
     logger,
   });
   const requestLatency = new RequestLatency();
-  const components = { node, store, storage, transport, elections, requestLatency, tracing };
-  transport.report = () => reportOf(components);
-  node.serveReports(() => DashboardReport.encode(transport.report()));
-  return { ...components, foreignMember, probe: new PeerProbe(node, transport) };
+  const sources = { node, store, storage, requestLatency };
+  const reports = new MemberReports({ ...sources, elections }, transport);
+  node.serveReports(() => reports.encoded());
+  const probe = new PeerProbe(node, transport);
+  return { ...sources, transport, reports, tracing, foreignMember, probe };
 }
 
 /**
@@ -280,7 +280,7 @@ async function openTracing(logger: Logger): Promise<Tracing | undefined> {
 /** Opens the Raft log and the store. */
 async function openData(
   options: ResolvedOptions,
-  transport: ReportingTransport,
+  transport: GrpcTransport,
   logger: Logger,
 ): Promise<{ storage: SqliteNodeStorage; store: KvStore }> {
   const { nodeId, clusterId, data } = options;
@@ -341,7 +341,7 @@ async function openApi(
   space: DiskSpaceMonitor,
   own: OwnAddresses,
 ): Promise<EtcdServer> {
-  const { node, store, transport, requestLatency, tracing } = components;
+  const { node, store, transport, reports, requestLatency, tracing } = components;
   const { hostNames } = options.tls;
   const etcd = new EtcdServer({
     ...options,
@@ -355,7 +355,7 @@ async function openApi(
     }),
     peers: () => components.probe.peers(),
     requestLatency,
-    ...(options.ui && { paths: dashboardRoutes(options.ui, options.clusterId, node, transport) }),
+    ...(options.ui && { paths: dashboardRoutes(options.ui, options.clusterId, node, reports) }),
     members: () => listMembers(node, options, own),
     membership: membershipOf(node, {
       ...options,

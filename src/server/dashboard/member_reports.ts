@@ -8,10 +8,9 @@
 import process from "node:process";
 import type { Histogram, RequestLatency } from "../etcd/mod.ts";
 import type { KvStore } from "../kv/mod.ts";
-import type { Node, Observer } from "../../api/node.ts";
+import type { Node, Observer, Transport } from "../../api/node.ts";
 import { DashboardReport, PeerRequest } from "../../api/internal.ts";
 import type { SqliteNodeStorage } from "../../api/storage_sqlite.ts";
-import { GrpcTransport } from "../../api/transport_grpc.ts";
 import { VERSION } from "../base/version.ts";
 
 /** Minimum interval between report requests to a member, in milliseconds. */
@@ -69,7 +68,7 @@ export interface ReportSources {
 }
 
 /** Builds the local member's report. */
-export function reportOf({ node, store, storage, elections, requestLatency }: ReportSources) {
+function reportOf({ node, store, storage, elections, requestLatency }: ReportSources) {
   const status = node.status();
   const { nodeId, role, term, leaderNodeId, commitIndex, lastApplied, lastIndex } = status;
   const { problem, waitsFor, progress } = status;
@@ -107,27 +106,27 @@ function bucketsOf({ bounds, counts }: Histogram) {
   return { bounds, counts };
 }
 
-/** Peer transport that also fetches the other members' dashboard reports. */
-export class ReportingTransport extends GrpcTransport {
-  /** Builds the local member's report. Assigned once the node is open. */
-  report: () => MemberReport = () => {
-    throw new Error("this member has not started yet");
-  };
+/** Builds the local member's report, and fetches and caches those of the other members. */
+export class MemberReports {
+  readonly #sources: ReportSources;
+  readonly #transport: Pick<Transport, "request">;
   readonly #latest = new Map<number, { report?: MemberReport; at: number; requestedAt: number }>();
 
-  /** The cluster identity; empty until this node has bootstrapped or joined. */
-  identity = "";
+  constructor(sources: ReportSources, transport: Pick<Transport, "request">) {
+    this.#sources = sources;
+    this.#transport = transport;
+  }
 
-  override identify(identity: string): void {
-    this.identity = identity;
-    super.identify(identity);
+  /** Returns the local member's report, encoded for another member. */
+  encoded(): Uint8Array {
+    return DashboardReport.encode(reportOf(this.#sources));
   }
 
   /**
    * Returns each node's cached report and its age, and refreshes the cache in the background. Waits
    * briefly only for nodes that have not been queried recently.
    */
-  async reports(nodeIds: readonly number[], self: number) {
+  async of(nodeIds: readonly number[], self: number) {
     const first = nodeIds.flatMap((nodeId) => {
       const { requestedAt = -Infinity } = this.#latest.get(nodeId) ?? {};
       const isNew = performance.now() - requestedAt > IDLE_MS;
@@ -141,7 +140,7 @@ export class ReportingTransport extends GrpcTransport {
     clearTimeout(timer);
     const now = performance.now();
     return nodeIds.map((nodeId) => {
-      if (nodeId === self) return { nodeId, ageMs: 0, report: this.report() };
+      if (nodeId === self) return { nodeId, ageMs: 0, report: reportOf(this.#sources) };
       const { report, at } = this.#latest.get(nodeId)!;
       return { nodeId, ageMs: Math.round(now - at), report };
     });
@@ -155,7 +154,7 @@ export class ReportingTransport extends GrpcTransport {
     if (now - latest.requestedAt < REQUEST_INTERVAL_MS) return undefined;
     latest.requestedAt = now;
     const request = PeerRequest.encode({ dashboard: {} });
-    return this.request(nodeId, request, REQUEST_TIMEOUT_MS).then((response) => {
+    return this.#transport.request(nodeId, request, REQUEST_TIMEOUT_MS).then((response) => {
       latest.report = decodeReport(response);
       latest.at = performance.now();
     }).catch(() => {

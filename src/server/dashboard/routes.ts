@@ -8,7 +8,7 @@
 import { gunzipSync, gzipSync } from "node:zlib";
 import type { HttpHandler, HttpResponse } from "../etcd/mod.ts";
 import type { Node } from "../../api/node.ts";
-import type { ReportingTransport } from "./member_reports.ts";
+import type { MemberReports } from "./member_reports.ts";
 
 /** Dashboard options. */
 export interface DashboardOptions {
@@ -21,7 +21,7 @@ export function dashboardRoutes(
   { control }: DashboardOptions,
   clusterId: string,
   node: Node,
-  transport: ReportingTransport,
+  memberReports: MemberReports,
 ): Record<string, HttpHandler> {
   let page: Promise<HttpResponse> | undefined;
   let plainPage: HttpResponse | undefined;
@@ -37,7 +37,7 @@ export function dashboardRoutes(
     "/ui/members": async ({ reserve }) => {
       const members = node.members();
       await reserve(members.length * REPORT_BYTES);
-      const reports = await transport.reports(members.map(({ nodeId }) => nodeId), node.nodeId);
+      const reports = await memberReports.of(members.map(({ nodeId }) => nodeId), node.nodeId);
       const voters = members.filter(({ voter }) => voter).map(({ nodeId }) => nodeId);
       const body = JSON.stringify({ clusterId, nodeId: node.nodeId, voters, control, reports });
       return { status: 200, headers: { ...HEADERS, "content-type": "application/json" }, body };

@@ -133,6 +133,11 @@ export class GrpcTransport implements Transport {
     this.#connect();
   }
 
+  /** @internal The cluster identity; empty until the node has bootstrapped or joined. */
+  get identity(): string {
+    return this.#context.identity;
+  }
+
   /** Sets the cluster identity for future handshakes and connects to all known nodes. */
   identify(identity: string): void {
     this.#context.identity = identity;

@@ -93,7 +93,7 @@ const DASHBOARD = dashboardRoutes(
   {},
   "test",
   { nodeId: 2, members: () => [{ nodeId: 2, voter: true }] } as never,
-  { reports: () => Promise.resolve([]) } as never,
+  { of: () => Promise.resolve([]) } as never,
 );
 
 const UNKNOWN = post("/unknown", "text/plain", new Uint8Array(1));
