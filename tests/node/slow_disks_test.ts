@@ -70,3 +70,32 @@ for (const syncMs of [[0, 3_000, 3_000], [0, 0, 3_000]]) {
     }),
   );
 }
+
+test("many elections that a failing disk aborted do not delay the next one for long", async () => {
+  const electionTick = 3;
+  const gates = [1, 2, 3].map(() => new Gate());
+  const opened = ManualCluster.open({
+    node: { electionTick },
+    storage: (storage, nodeId) => gated(storage, gates[nodeId - 1]),
+  });
+  await withResource(await opened, async (cluster) => {
+    const leader = await cluster.leader();
+    const [survivor, failing] = cluster.others(leader);
+    // Only the survivor can win, because the other log is shorter.
+    await cluster.crash(failing);
+    await cluster.complete(cluster.node(survivor).propose(command("a")));
+    await cluster.crash(leader);
+    // The failing node never campaigns. It grants each pre-vote, and stops when it writes its vote.
+    gates[failing - 1].failure = new Error("the disk is full");
+    for (let restart = 0; restart < 25; restart++) {
+      const { stopped } = await cluster.start(failing, { electionTick: 1_000 });
+      await cluster.complete(stopped);
+    }
+    gates[failing - 1].failure = undefined;
+    await cluster.start(failing);
+    const startMs = cluster.clock.now();
+    await cluster.leader();
+    const timeouts = (cluster.clock.now() - startMs) / (100 * electionTick);
+    assert.ok(timeouts <= 20, `the election took ${timeouts} election timeouts`);
+  });
+});

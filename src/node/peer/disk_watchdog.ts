@@ -19,6 +19,12 @@ import type { PeerContext } from "./context.ts";
  */
 const SPEEDUP_MIN = 4;
 
+/**
+ * Largest factor by which the election timer slows down. Terms also pass for other reasons, such as
+ * a voter that keeps restarting on a full disk, and the timer then delays the recovery.
+ */
+const SLOWDOWN_MAX = 10;
+
 /** Detects disk stalls from the age of the oldest in-flight write, and paces the core's timers. */
 export class DiskWatchdog {
   readonly #deps: PeerContext;
@@ -54,7 +60,8 @@ export class DiskWatchdog {
     this.#term = currentTerm;
     if (role === "leader") return !this.#isHandingOver;
     if (leader !== NO_PEER) return !this.#isStalled;
-    return appends.oldestTicks === 0 && ++this.#ticks % Math.max(1, this.#leaderlessTerms) === 0;
+    const slowdown = Math.min(Math.max(1, this.#leaderlessTerms), SLOWDOWN_MAX);
+    return appends.oldestTicks === 0 && ++this.#ticks % slowdown === 0;
   }
 
   /** Updates the stall state, and transfers leadership during a stall if that helps. */
