@@ -115,6 +115,39 @@ test(
   }),
 );
 
+for (const wrong of [1, 2]) {
+  test(
+    `of two clocks, that of node ${wrong} is ignored and reported if it is behind the last timeMs`,
+    withClocks(3, async (clocks, cluster) => {
+      await clocks.start(1, 2, 3);
+      await clocks.expect(1);
+      for (const id of [1, 2, 3]) await cluster.crash(id);
+      clocks.errorsMs[wrong] = -DAY_MS;
+      await clocks.start(1, 2);
+      await clocks.lead(1);
+      await clocks.expect(1);
+      await cluster.ticks(30);
+      await clocks.expect(2);
+      const { problem } = cluster.node(1).status();
+      assert.ok(problem?.startsWith(`the clock of node ${wrong} is 86400 s behind`), problem);
+    }),
+  );
+}
+
+test(
+  "of two clocks, one that is slightly behind the last timeMs does not confirm one far ahead",
+  withClocks(2, async (clocks, cluster) => {
+    await clocks.start(1, 2);
+    await clocks.lead(1);
+    await clocks.expect(1);
+    // A delayed message has the same effect.
+    clocks.errorsMs[2] = -10_000;
+    await cluster.ticks(2);
+    clocks.errorsMs[1] = DAY_MS;
+    await clocks.expect(1);
+  }),
+);
+
 test(
   "the last reading of a silent member does not confirm a clock that goes wrong later",
   withClocks(3, async (clocks, cluster) => {

@@ -39,6 +39,8 @@ export class ClusterClock {
   #steadyOffsetMs: number;
   /** Monotonic time of the unconfirmed step, if any. */
   #steppedAt: number | undefined;
+  /** The `lastTimeMs` of the latest call of `timeMs`. */
+  #lastTimeMs = 0;
   #problem: string | undefined;
 
   constructor(nodeId: number, clock: Clock, logger: Logger) {
@@ -68,14 +70,17 @@ export class ClusterClock {
    * Returns the time for new commands in Unix milliseconds.
    *
    * @param voterNodes Returns the nodes of the region's voters. Called only if clocks disagree.
+   * @param lastTimeMs The time of the region's last applied command, or 0.
    */
-  timeMs(voterNodes: () => readonly number[]): number {
+  timeMs(voterNodes: () => readonly number[], lastTimeMs: number): number {
+    this.#lastTimeMs = lastTimeMs;
     const { now, wallMs } = this.#readLocal();
     const isNear = ({ offsetMs }: Sample) => agree(now + offsetMs, wallMs);
     if (this.#steppedAt === undefined && [...this.#samples.values()].every(isNear)) return wallMs;
     const samples = [...new Set([this.#nodeId, ...voterNodes()])]
       .flatMap((nodeId) => this.#samples.get(nodeId) ?? []);
-    const agreedMs = now + (samples.length > 1 ? medianOffset(samples) : this.#steadyOffsetMs);
+    const agreedMs = now +
+      (samples.length > 1 ? this.#medianOffset(samples, now) : this.#steadyOffsetMs);
     return agree(agreedMs, wallMs) ? wallMs : agreedMs;
   }
 
@@ -86,11 +91,11 @@ export class ClusterClock {
    * @param leads Returns whether this node leads. A follower hears too few clocks to judge them.
    */
   check(isKnown: (nodeId: number) => boolean, leads: () => boolean): void {
-    this.#readLocal();
+    const { now } = this.#readLocal();
     for (const nodeId of this.#samples.keys()) {
       if (nodeId !== this.#nodeId && !isKnown(nodeId)) this.#samples.delete(nodeId);
     }
-    const medianMs = medianOffset([...this.#samples.values()]);
+    const medianMs = this.#medianOffset([...this.#samples.values()], now);
     const problems: string[] = [];
     for (const [nodeId, sample] of this.#samples) {
       // A silent node may have been corrected since, so it must not help to move time forward.
@@ -106,6 +111,19 @@ export class ClusterClock {
       problems.push(problem);
     }
     this.#problem = problems.join("; ") || undefined;
+  }
+
+  /**
+   * Returns the lower median, because time that is behind can catch up, but time that is ahead is
+   * final. Returns the upper one if the lower one is behind the last command, and further from it: a
+   * delayed message also makes a clock appear behind.
+   */
+  #medianOffset(samples: readonly Sample[], now: number): number {
+    const offsetsMs = samples.map(({ offsetMs }) => offsetMs).sort((a, b) => a - b);
+    const lowerMs = offsetsMs[(samples.length - 1) >> 1];
+    const upperMs = offsetsMs[samples.length >> 1];
+    const lastMs = this.#lastTimeMs - now;
+    return isBehind(lowerMs, lastMs) && upperMs - lastMs < lastMs - lowerMs ? upperMs : lowerMs;
   }
 
   /** Reads both local clocks, and tracks steps of the wall clock. */
@@ -129,8 +147,7 @@ export class ClusterClock {
 
 /** Describes a last timestamp that is in the future, as after all clocks were wrong. */
 export function frozenTimeProblem(lastTimeMs: number, timeMs: number): string | undefined {
-  // The previous leader and this one may be skewed in opposite directions.
-  if (lastTimeMs - timeMs <= 2 * SKEW_MS_MAX) return undefined;
+  if (!isBehind(timeMs, lastTimeMs)) return undefined;
   return `timeMs is ${describe(lastTimeMs - timeMs)} the cluster's time, and does not advance ` +
     "until the clocks catch up: check the clocks of all members";
 }
@@ -139,9 +156,9 @@ function agree(aMs: number, bMs: number): boolean {
   return Math.abs(aMs - bMs) <= SKEW_MS_MAX;
 }
 
-/** Returns the lower median: time that is behind can catch up, but time that is ahead is final. */
-function medianOffset(samples: readonly Sample[]): number {
-  return samples.map(({ offsetMs }) => offsetMs).sort((a, b) => a - b)[(samples.length - 1) >> 1];
+function isBehind(timeMs: number, lastTimeMs: number): boolean {
+  // The previous leader and this one may be skewed in opposite directions.
+  return lastTimeMs - timeMs > 2 * SKEW_MS_MAX;
 }
 
 function describe(aheadMs: number): string {

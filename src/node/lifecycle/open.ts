@@ -103,9 +103,9 @@ export async function hostRegion(
     return [...voters, ...votersOutgoing].map((id) => directory.routeTo(regionId, id));
   };
   const wallMs = (): number => {
-    const timeMs = deps.clusterClock.timeMs(voterNodes);
-    const problem = peer.establishedTerm !== 0 &&
-      frozenTimeProblem(stateMachine.lastTimeMs?.() ?? 0, timeMs);
+    const lastTimeMs = peer.lacksState ? 0 : stateMachine.lastTimeMs?.() ?? 0;
+    const timeMs = deps.clusterClock.timeMs(voterNodes, lastTimeMs);
+    const problem = peer.establishedTerm !== 0 && frozenTimeProblem(lastTimeMs, timeMs);
     if (problem) deps.notifier.warnOnce(`time ${regionId}`, `region ${regionId}: ${problem}`);
     return timeMs;
   };
