@@ -10,11 +10,12 @@
  *   implementations.
  * - `/raft`: the consensus core, without gRPC or SQLite.
  * - `/wire`: the protobuf codec of Raft messages.
- * - `/server`, `/etcd`: the etcd-compatible server and a client.
- * - `/admin`: health checks, metrics and the CLI for an embedded node.
  * - `/backup`: backup, restore, verification and recovery from lost quorum.
  * - `/testing`: an in-process cluster for tests.
  * - `/sim`: the deterministic simulator.
+ *
+ * The `flaredb` package has the etcd-compatible server and client, the CLI, and the admin port for
+ * an embedded node.
  *
  * @module
  */

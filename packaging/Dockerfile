@@ -11,8 +11,9 @@ WORKDIR /source
 COPY package.json package-lock.json ./
 RUN npm ci --ignore-scripts
 COPY . .
-RUN node scripts/npm/main.ts ../flaredb
-RUN npm prune --omit=dev --ignore-scripts && mv node_modules ../flaredb/ && mkdir ../data
+RUN node scripts/npm/main.ts ../dist
+RUN npm prune --omit=dev --ignore-scripts && mv ../dist/flaredb .. && mv node_modules ../flaredb/
+RUN mkdir ../data ../flaredb/node_modules/@flaredb && mv ../dist/raft ../flaredb/node_modules/@flaredb/
 
 FROM gcr.io/distroless/cc-debian13:nonroot
 COPY --from=build /usr/local/bin/node /usr/local/bin/node

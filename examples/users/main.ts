@@ -2,7 +2,7 @@
 import process from "node:process";
 import { parseArgs } from "node:util";
 import { open } from "@flaredb/raft";
-import { adminPort } from "@flaredb/raft/admin";
+import { adminPort } from "flaredb/admin";
 import { SqliteMachine } from "@flaredb/raft/sqlite";
 import { type Command, serve } from "./http.ts";
 import { replicaOptions } from "./replica.ts";

@@ -9,7 +9,7 @@
 import { spawnSync } from "node:child_process";
 import process from "node:process";
 import { EXPORTS_LIST, exportsList } from "../generate/exports.ts";
-import { projectManifest } from "../npm/manifest.ts";
+import { packages } from "../npm/manifest.ts";
 import { PROJECT_ROOT, readSource } from "../project_files.ts";
 
 function run(args: readonly string[]): boolean {
@@ -28,7 +28,7 @@ function listIsCurrent(): boolean {
   return false;
 }
 
-const modules = Object.values(projectManifest().exports);
+const modules = packages().flatMap(({ exports }) => Object.values(exports));
 const good = [
   listIsCurrent(),
   ...modules.map((module) => run(["doc", "--quiet", "--lint", module])),

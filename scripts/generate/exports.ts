@@ -8,7 +8,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import ts from "typescript";
-import { projectManifest } from "../npm/manifest.ts";
+import { entryPoints, packages, SERVER_TREE } from "../npm/manifest.ts";
 import { PROJECT_ROOT } from "../project_files.ts";
 
 /** Path of the list. */
@@ -17,10 +17,12 @@ export const EXPORTS_LIST = "src/api/exports.txt";
 /**
  * Returns the list: one line for each name, with the entry points that export it.
  *
- * @throws Error if an entry point uses `export *`, or if one name has two declarations.
+ * @throws Error if an entry point uses `export *`, or if one name has two declarations. The
+ * exception is a backup function of the library that the server extends for its store.
  */
 export function exportsList(): string {
-  const entries = Object.entries(projectManifest().exports);
+  const [library, server] = packages();
+  const entries = [...Object.entries(library.exports), ...entryPoints(server)];
   const program = ts.createProgram(entries.map(([, path]) => join(PROJECT_ROOT, path)), {
     module: ts.ModuleKind.NodeNext,
     noLib: true,
@@ -36,7 +38,9 @@ export function exportsList(): string {
     for (const symbol of checker.getExportsOfModule(checker.getSymbolAtLocation(file)!)) {
       const target = checker.getAliasedSymbol(symbol);
       const known = names.get(symbol.name) ?? { target, subpaths: [] };
-      if (known.target !== target) {
+      const extendsLibrary = path === `./${SERVER_TREE}api/backup.ts` &&
+        target.flags & ts.SymbolFlags.Function;
+      if (known.target !== target && !extendsLibrary) {
         throw new Error(
           `${symbol.name} differs in ${known.subpaths[0]} and ${subpath}: rename one`,
         );

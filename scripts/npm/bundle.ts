@@ -1,6 +1,7 @@
 /**
  * Bundles the `flaredb` CLI with code splitting, so that each subcommand starts quickly.
- * Dependencies stay external. The generated dashboard and worker scripts embed libraries, and carry
+ * It contains the library, whose package a `flaredb` process therefore never loads. Other
+ * dependencies stay external. The generated dashboard and worker scripts embed libraries, and carry
  * their license notices inside the string constants, where minification cannot remove them.
  *
  * @module
@@ -30,7 +31,7 @@ export function bundleCommand(directory: string, checkout = PROJECT_ROOT): strin
     minifyWhitespace: true,
     metafile: true,
   }).metafile;
-  const foreign = Object.keys(inputs).filter((path) => !path.startsWith("src/"));
+  const foreign = Object.keys(inputs).filter((path) => !/^(src\/|mod\.ts$)/.test(path));
   if (foreign.length > 0) {
     throw new Error(`the bundle contains third-party code: ${foreign.join(", ")}`);
   }

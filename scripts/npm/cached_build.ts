@@ -1,5 +1,5 @@
 /**
- * Caches the built package in `node_modules/.cache`, keyed by a hash of its inputs, so that test
+ * Caches the built packages in `node_modules/.cache`, keyed by a hash of its inputs, so that test
  * runs share one build.
  *
  * @module
@@ -14,17 +14,19 @@ import {
   readFileSync,
   renameSync,
   rmSync,
+  symlinkSync,
 } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { documents } from "./documents.ts";
-import { buildPackage } from "./main.ts";
+import { buildPackages } from "./main.ts";
+import { packages } from "./manifest.ts";
 import { PROJECT_ROOT, sourceFiles } from "../project_files.ts";
 
 const CACHE = join(PROJECT_ROOT, "node_modules/.cache/flaredb-npm");
 /** Name prefix of directories with a build in progress. */
 const UNFINISHED = "unfinished-";
 
-/** Returns the directory of an up-to-date package, building it if necessary. */
+/** Returns the directory of the up-to-date packages, building them if necessary. */
 export function cachedBuild(): string {
   const directory = join(CACHE, fingerprint());
   if (existsSync(directory)) return directory;
@@ -32,7 +34,12 @@ export function cachedBuild(): string {
   const older = readdirSync(CACHE).filter((name) => !name.startsWith(UNFINISHED));
   for (const name of older) rmSync(join(CACHE, name), { recursive: true, force: true });
   const unfinished = mkdtempSync(join(CACHE, UNFINISHED));
-  buildPackage(unfinished);
+  buildPackages(unfinished);
+  // The server's package finds the library here, and other dependencies in the project.
+  const [library] = packages();
+  const link = join(unfinished, "node_modules", library.name);
+  mkdirSync(dirname(link), { recursive: true });
+  symlinkSync(`../../${library.directory}`, link, "dir");
   try {
     renameSync(unfinished, directory);
   } catch (error) {
@@ -53,7 +60,7 @@ export function builtFiles(directory: string): string[] {
 
 function fingerprint(): string {
   const hash = createHash("sha256");
-  const paths = ["package.json", "mod.ts", ...documents()];
+  const paths = ["package.json", "deno.json", "mod.ts", ...documents()];
   for (const path of [...paths, ...sourceFiles("scripts/npm"), ...sourceFiles("src")]) {
     hash.update(`${path}\0`).update(readFileSync(join(PROJECT_ROOT, path))).update("\0");
   }

@@ -1,25 +1,35 @@
 /**
- * Tests the packed tarball end to end: lints and installs it, compiles a consumer, runs a cluster
- * on every runtime, runs `npx flaredb dev`, and checks the core bundle size. Needs the npm
- * registry.
+ * Tests the packed tarballs end to end: lints and installs them, compiles a consumer, runs a cluster
+ * and a server on every runtime, runs `npx flaredb dev`, and checks the sizes of the library and the
+ * core bundle. Needs the npm registry.
  *
  * @module
  */
 
 import { type ChildProcess, spawn } from "node:child_process";
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, readdirSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { delimiter, dirname, join } from "node:path";
+import { basename, delimiter, dirname, join } from "node:path";
 import process from "node:process";
 import { createInterface } from "node:readline";
 import { reservePorts } from "../../tests/harness/reserved_ports.ts";
+import { builtFile, entryPoints, packages } from "./manifest.ts";
 import { measureCore } from "./size.ts";
-import { compileConsumer, tarballIn, THREE_NODES_LINES, writeConsumer } from "./consumer.ts";
+import {
+  compileConsumer,
+  STORE,
+  STORE_LINE,
+  THREE_NODES_LINES,
+  writeConsumer,
+} from "./consumer.ts";
 import { findRuntime, runArguments, type Runtime, RUNTIMES } from "./runtimes.ts";
 
 const PUBLINT = "publint@0.3.25";
 const ARE_THE_TYPES_WRONG = "@arethetypeswrong/cli@0.18.5";
 const TIMEOUT_MS = 180_000;
+
+/** Budget for the library with its dependencies. */
+const LIBRARY_BYTES_MAX = 17_200_000;
 
 /** Runtimes to test the package on, including the oldest supported Node. */
 const RUN_ON: readonly Runtime[] = [
@@ -30,23 +40,38 @@ const RUN_ON: readonly Runtime[] = [
   RUNTIMES.deno,
 ];
 
-/** Checks a built package and prints each passing step. Rejects at the first failure. */
-export async function checkPackage(directory: string): Promise<void> {
+/** Checks the built packages and prints each passing step. Rejects at the first failure. */
+export async function checkPackages(directory: string): Promise<void> {
   const temporary = mkdtempSync(join(tmpdir(), "flaredb-package-check-"));
   try {
     const node = pathOf(RUNTIMES.node24);
-    await run("npm", ["pack", "--pack-destination", temporary], { cwd: directory });
-    const tarball = tarballIn(temporary);
-    reportPassed(`packed ${tarball.slice(temporary.length + 1)}`);
-    await lint(tarball, node);
+    const tarballs: string[] = [];
+    for (const built of packages()) {
+      const cwd = join(directory, built.directory);
+      const name = (await run("npm", ["pack", "--pack-destination", temporary], { cwd })).trim();
+      reportPassed(`packed ${name}`);
+      tarballs.push(join(temporary, name));
+      await lint(join(temporary, name), node);
+    }
     const consumer = join(temporary, "consumer");
-    await install(consumer, tarball);
+    writeConsumer(consumer);
+    const [library, server] = tarballs;
+    const bytes = await install(consumer, library);
+    if (bytes > LIBRARY_BYTES_MAX) {
+      throw new Error(`the library exceeds ${LIBRARY_BYTES_MAX} bytes`);
+    }
+    // The library must work without the server and its dependencies.
+    await run(node, ["--input-type=module", "-e", importsOfLibrary()], { cwd: consumer });
+    await install(consumer, server);
     for (const resolution of ["bundler", "nodenext"] as const) {
       const errors = compileConsumer(consumer, resolution);
       if (errors.length > 0) throw new Error(`under ${resolution}:\n${errors.join("\n")}`);
       reportPassed(`TypeScript compiles under ${resolution}`);
     }
-    for (const runtime of RUN_ON) await embed(consumer, runtime);
+    for (const runtime of RUN_ON) {
+      await embed(consumer, runtime);
+      await serve(consumer, runtime);
+    }
     await dev(consumer, node);
     const { line, problem } = measureCore();
     if (problem !== undefined) throw new Error(problem);
@@ -64,12 +89,28 @@ async function lint(tarball: string, node: string): Promise<void> {
   reportPassed("are-the-types-wrong passes");
 }
 
-async function install(consumer: string, tarball: string): Promise<void> {
-  writeConsumer(consumer);
+/** Adds a tarball to the project, and returns the size of `node_modules` in bytes. */
+async function install(consumer: string, tarball: string): Promise<number> {
   await run("npm", ["install", "--ignore-scripts", "--no-audit", "--no-fund", tarball], {
     cwd: consumer,
   });
-  reportPassed("npm installs the package in a new project");
+  const modules = join(consumer, "node_modules");
+  const bytes = readdirSync(modules, { recursive: true, withFileTypes: true }).filter((entry) =>
+    entry.isFile()
+  ).reduce((sum, file) => sum + statSync(join(file.parentPath, file.name)).size, 0);
+  reportPassed(`npm installs ${basename(tarball)}: ${(bytes / 1e6).toFixed(1)} MB in all`);
+  return bytes;
+}
+
+function importsOfLibrary(): string {
+  return entryPoints(packages()[0]).map(([specifier]) => `import "${specifier}";`).join("");
+}
+
+async function serve(consumer: string, runtime: Runtime): Promise<void> {
+  const args = runArguments(runtime.name, join(consumer, builtFile(STORE)));
+  const output = await run(pathOf(runtime), args, { cwd: consumer });
+  if (!output.trim().endsWith(STORE_LINE)) throw new Error(`unexpected output:\n${output}`);
+  reportPassed(`a server serves a client on ${runtime.name} ${runtime.version}`);
 }
 
 async function embed(consumer: string, runtime: Runtime): Promise<void> {

@@ -1,15 +1,15 @@
 /**
- * A sample project that depends on the built package. It contains the examples and imports every
+ * A sample project that depends on the built packages. It contains the examples and imports every
  * subpath.
  *
  * @module
  */
 
-import { copyFileSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from "node:fs";
+import { copyFileSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import ts from "typescript";
 import { PROJECT_ROOT } from "../project_files.ts";
-import { projectManifest } from "./manifest.ts";
+import { entryPoints, packages } from "./manifest.ts";
 
 /** Examples that import the package by name, relative to `examples/`. */
 export const EXAMPLES: readonly string[] = [
@@ -66,7 +66,7 @@ for (const { node, sum } of nodes) {
 await Promise.all(nodes.map(({ node }) => node.stop()));
 `;
 
-/** Module that imports every subpath of the package. */
+/** Module that imports every public entry point. */
 const ALL_SUBPATHS = "all_subpaths.ts";
 
 /** Writes the sample project's files without installing dependencies. */
@@ -80,12 +80,12 @@ export function writeConsumer(directory: string): void {
     copyFileSync(join(PROJECT_ROOT, "examples", name), join(directory, name));
   }
   writeFileSync(join(directory, THREE_NODES), THREE_NODES_TEXT);
+  writeFileSync(join(directory, STORE), STORE_TEXT);
   writeFileSync(join(directory, ALL_SUBPATHS), allSubpaths());
 }
 
 function allSubpaths(): string {
-  const { name, exports } = projectManifest();
-  const specifiers = Object.keys(exports).map((subpath) => name + subpath.slice(1));
+  const specifiers = packages().flatMap((it) => entryPoints(it)).map(([specifier]) => specifier);
   const lines = specifiers.map((specifier, index) =>
     `import * as module${index} from "${specifier}";`
   );
@@ -94,13 +94,15 @@ function allSubpaths(): string {
 }
 
 /**
- * Symlinks a built package into the sample project. `built` must be under this repository's
+ * Symlinks the built packages into the sample project. `built` must be under this repository's
  * `node_modules`, so that its dependencies resolve.
  */
-export function linkPackage(directory: string, built: string): void {
-  const path = join(directory, "node_modules", projectManifest().name);
-  mkdirSync(dirname(path), { recursive: true });
-  symlinkSync(built, path, "dir");
+export function linkPackages(directory: string, built: string): void {
+  for (const it of packages()) {
+    const path = join(directory, "node_modules", it.name);
+    mkdirSync(dirname(path), { recursive: true });
+    symlinkSync(join(built, it.directory), path, "dir");
+  }
 }
 
 /** TypeScript `moduleResolution` setting. */
@@ -120,7 +122,7 @@ export function compileConsumer(directory: string, resolution: Resolution): stri
   // Check dependency declarations, but skip TypeScript's default libraries.
   const bare = { ...examples, lib: [...examples.lib, "lib.dom.d.ts"] };
   return [
-    ...errorsOf(directory, [...EXAMPLES, THREE_NODES], resolution, {
+    ...errorsOf(directory, [...EXAMPLES, THREE_NODES, STORE], resolution, {
       ...examples,
       skipLibCheck: true,
     }),
@@ -162,11 +164,22 @@ export const THREE_NODES_LINES: readonly string[] = [
   "node 3 has 6",
 ];
 
-/** Returns the path of the tarball that `npm pack` wrote to a directory. */
-export function tarballIn(directory: string): string {
-  const found = readdirSync(directory).filter((name) => name.endsWith(".tgz"));
-  if (found.length !== 1) {
-    throw new Error(`expected one tarball in ${directory}: ${found.join(", ")}`);
-  }
-  return join(directory, found[0]);
-}
+/** Program that writes through a server, and tests that both packages share the library's classes. */
+export const STORE = "store.ts";
+
+const STORE_TEXT = `
+import { RaftError } from "@flaredb/raft";
+import { startEtcd } from "flaredb";
+import { EtcdClient } from "flaredb/etcd";
+
+const etcd = await startEtcd();
+const client = new EtcdClient({ endpoints: etcd.endpoints });
+await client.put("greeting", "hello");
+const error = await client.put("", "no key").catch((error: unknown) => error);
+client.close();
+await etcd.stop();
+console.log(\`shared classes: \${error instanceof RaftError}\`);
+`;
+
+/** Expected last line of `store.ts`. */
+export const STORE_LINE = "shared classes: true";

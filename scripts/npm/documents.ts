@@ -1,5 +1,5 @@
 /**
- * Copies the documentation, the examples and the `.proto` files into the package.
+ * Copies the documentation, the examples and the `.proto` files into a package.
  *
  * @module
  */
@@ -26,8 +26,8 @@ export function documents(): string[] {
   return [...PAGES, ...nested.filter((path) => statSync(join(PROJECT_ROOT, path)).isFile())].sort();
 }
 
-/** Copies the files and returns their paths. A link that leaves the package becomes plain text. */
-export function copyDocuments(directory: string): string[] {
+/** Copies the files. A link that leaves the package becomes plain text. */
+export function copyDocuments(directory: string): void {
   const paths = documents();
   for (const path of paths) {
     const copy = join(directory, path);
@@ -46,5 +46,4 @@ export function copyDocuments(directory: string): string[] {
       .replace(IMAGE_TAG, (tag, file) => unlessMissing(tag, file, ""));
     writeFileSync(copy, text);
   }
-  return paths;
 }

@@ -1,42 +1,43 @@
 /**
- * `deno task build:npm [DIRECTORY]`: builds the npm package, by default in `npm/dist/`. It contains
- * the compiled library, the CLI bundle, the documents and the manifest. `--check` then runs the
- * tests in `check.ts`.
+ * `deno task build:npm [DIRECTORY]`: builds both npm packages, by default in `npm/dist/`. `--check`
+ * then runs the tests in `check.ts`.
  *
  * @module
  */
 
-import { chmodSync, existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
-import { join, resolve } from "node:path";
+import { chmodSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { dirname, join, resolve } from "node:path";
 import { task } from "../options.ts";
 import { PROJECT_ROOT } from "../project_files.ts";
 import { bundleCommand } from "./bundle.ts";
-import { checkPackage } from "./check.ts";
+import { checkPackages } from "./check.ts";
 import { compile } from "./compile.ts";
 import { copyDocuments } from "./documents.ts";
-import { builtFile, builtManifest, projectManifest } from "./manifest.ts";
+import { builtFile, builtManifest, packages, SERVER_TREE } from "./manifest.ts";
 
 /**
- * Empties a directory, builds the package there, and returns the sorted paths of its files.
+ * Empties a directory, and builds each package in a subdirectory.
  *
  * @throws Error if the sources have type errors or a document is missing.
  */
-export function buildPackage(directory: string): string[] {
-  const project = projectManifest();
+export function buildPackages(directory: string): void {
+  const [library, server] = packages();
+  const compiled = compile([library, server]);
   rmSync(directory, { recursive: true, force: true });
-  mkdirSync(directory, { recursive: true });
-  const compiled = compile(Object.values(project.exports), directory);
-  const bundle = bundleCommand(directory);
-  const documents = copyDocuments(directory);
-  const manifest = JSON.stringify(builtManifest(project), null, 2) + "\n";
-  writeFileSync(join(directory, "package.json"), manifest);
-  for (const source of Object.values(project.bin)) {
-    chmodSync(join(directory, builtFile(source)), 0o755);
+  for (const [path, text] of compiled) {
+    const file = join(directory, (path.startsWith(SERVER_TREE) ? server : library).directory, path);
+    mkdirSync(dirname(file), { recursive: true });
+    writeFileSync(file, text);
   }
-  const files = [...compiled, ...bundle, ...documents, "package.json"].sort();
-  const missing = files.filter((path) => !existsSync(join(directory, path)));
-  if (missing.length > 0) throw new Error(`missing from the package: ${missing.join(", ")}`);
-  return files;
+  bundleCommand(join(directory, server.directory));
+  for (const built of [library, server]) {
+    const root = join(directory, built.directory);
+    copyDocuments(root);
+    writeFileSync(join(root, "package.json"), JSON.stringify(builtManifest(built), null, 2) + "\n");
+    for (const source of Object.values(built.bin ?? {})) {
+      chmodSync(join(root, builtFile(source)), 0o755);
+    }
+  }
 }
 
 if (import.meta.main) {
@@ -45,7 +46,7 @@ if (import.meta.main) {
     .option("--check", "pack and install the package, and test it on every runtime")
     .parse();
   const directory = resolve(command.processedArgs[0]);
-  const files = buildPackage(directory);
-  console.log(`${directory}: ${files.length} files`);
-  if (command.opts().check) await checkPackage(directory);
+  buildPackages(directory);
+  for (const built of packages()) console.log(`${built.name}: ${join(directory, built.directory)}`);
+  if (command.opts().check) await checkPackages(directory);
 }

@@ -1,35 +1,99 @@
 /**
- * Derives the published `package.json` from the project's, with exports that point to built files.
+ * Defines the two npm packages. The project's `package.json` gives their version, the library's
+ * entry points and the ranges of all dependencies. The import map of `deno.json` gives the server's
+ * entry points.
  *
  * @module
  */
 
 import { readSource } from "../project_files.ts";
 
-/** The fields of a `package.json` that the build reads or writes. */
+/** The fields of the project's `package.json` that the build reads. */
 export interface Manifest {
   readonly name: string;
   readonly version: string;
   readonly description: string;
   readonly keywords: readonly string[];
   readonly license: string;
-  readonly type: "module";
-  readonly sideEffects: false;
   readonly exports: Readonly<Record<string, string>>;
   readonly bin: Readonly<Record<string, string>>;
-  readonly engines: Readonly<Record<string, string>>;
   readonly dependencies: Readonly<Record<string, string>>;
   readonly peerDependencies: Readonly<Record<string, string>>;
   readonly peerDependenciesMeta: Readonly<Record<string, { readonly optional: boolean }>>;
-  readonly devDependencies: Readonly<Record<string, string>>;
 }
 
-/** The built package needs no type stripping, so it supports an older Node than the sources do. */
+/** A published package, with paths of sources. */
+export interface Package extends Partial<Manifest> {
+  readonly name: string;
+  /** Directory of the package within the build's output. */
+  readonly directory: string;
+  /** Public entry points. */
+  readonly exports: Manifest["exports"];
+  /** Entry points for the other package only. */
+  readonly unstableExports?: Manifest["exports"];
+  readonly dependencies: Manifest["dependencies"];
+}
+
+/** The sources of the server's package. All others belong to the library. */
+export const SERVER_TREE = "src/server/";
+
+const LIBRARY_DEPENDENCIES = ["@grpc/grpc-js", "asn1js", "protobufjs", "tinyqueue"];
+
+/** The server also imports the library's other dependencies itself. */
+const SIMULATOR_DEPENDENCY = "tinyqueue";
+
+/** The built packages need no type stripping, so they support an older Node than the sources do. */
 const ENGINES = { node: ">=22.16" };
 
 /** Reads the project's `package.json`. */
 export function projectManifest(): Manifest {
   return JSON.parse(readSource("package.json")) as Manifest;
+}
+
+/** Returns `@flaredb/raft` and `flaredb`. */
+export function packages(): readonly [library: Package, server: Package] {
+  const project = projectManifest();
+  const { name, version, license, bin, peerDependencies, peerDependenciesMeta } = project;
+  const imports: Manifest["exports"] = JSON.parse(readSource("deno.json")).imports;
+  const dependencies = (isUsed: (name: string) => boolean) =>
+    Object.fromEntries(Object.entries(project.dependencies).filter(([name]) => isUsed(name)));
+  return [{
+    directory: "raft",
+    name,
+    version,
+    description: project.description,
+    keywords: project.keywords,
+    license,
+    exports: project.exports,
+    unstableExports: {
+      "./internal": "./src/api/internal.ts",
+      "./internal/client": "./src/api/internal_client.ts",
+    },
+    dependencies: dependencies((name) => LIBRARY_DEPENDENCIES.includes(name)),
+  }, {
+    directory: "flaredb",
+    name: "flaredb",
+    version,
+    description:
+      "An etcd-compatible key-value store for Deno, Node and Bun: server, client and CLI.",
+    keywords: ["etcd", "key-value", "raft", "sqlite", "grpc", "deno", "bun"],
+    license,
+    exports: Object.fromEntries(
+      Object.entries(imports).map(([specifier, path]) => [specifier.replace("flaredb", "."), path]),
+    ),
+    bin,
+    dependencies: { [name]: version, ...dependencies((name) => name !== SIMULATOR_DEPENDENCY) },
+    peerDependencies,
+    peerDependenciesMeta,
+  }];
+}
+
+/** Returns the specifier and the source of entry points, by default of a package's public ones. */
+export function entryPoints(
+  of: Package,
+  exports = of.exports,
+): [specifier: string, source: string][] {
+  return Object.entries(exports).map(([subpath, source]) => [of.name + subpath.slice(1), source]);
 }
 
 /** Maps a source path to its output path: `./mod.ts` becomes `./mod.js`. */
@@ -38,35 +102,28 @@ export function builtFile(source: string, extension: "js" | "d.ts" = "js"): stri
   return source.slice(0, -"ts".length) + extension;
 }
 
-/** Returns the published `package.json`. */
-export function builtManifest(project: Manifest = projectManifest()): Record<string, unknown> {
-  const { name, version, description, keywords, license, type, sideEffects } = project;
-  const { dependencies, peerDependencies, peerDependenciesMeta } = project;
-  const entries = Object.entries(project.exports).map(([subpath, source]) => [subpath, {
-    types: builtFile(source, "d.ts"),
-    default: builtFile(source),
-  }]);
-  const bin = Object.entries(project.bin).map(([command, source]) => [
-    command,
-    builtFile(source).replace(/^\.\//, ""),
+/** Returns the published `package.json`, whose paths point to built files. */
+export function builtManifest(
+  { directory: _, exports, unstableExports, bin, ...fields }: Package,
+): Record<string, unknown> {
+  const entries = Object.entries({ ...exports, ...unstableExports }).map(([subpath, source]) => [
+    subpath,
+    { types: builtFile(source, "d.ts"), default: builtFile(source) },
   ]);
   return {
-    name,
-    version,
-    description,
-    keywords,
-    license,
-    type,
+    ...fields,
+    type: "module",
     exports: {
       ...Object.fromEntries(entries),
       "./proto/*": "./proto/*",
       "./package.json": "./package.json",
     },
-    bin: Object.fromEntries(bin),
-    sideEffects,
+    bin: bin && Object.fromEntries(
+      Object.entries(bin).map((
+        [command, source],
+      ) => [command, builtFile(source).slice("./".length)]),
+    ),
+    sideEffects: false,
     engines: ENGINES,
-    dependencies,
-    peerDependencies,
-    peerDependenciesMeta,
   };
 }

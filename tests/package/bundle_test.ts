@@ -8,7 +8,7 @@ import { join } from "node:path";
 import process from "node:process";
 import { type BuildOptions, buildSync } from "esbuild";
 import { cachedBuild } from "../../scripts/npm/cached_build.ts";
-import { linkPackage } from "../../scripts/npm/consumer.ts";
+import { linkPackages } from "../../scripts/npm/consumer.ts";
 import { currentRuntime, findRuntime, runArguments, RUNTIMES } from "../../scripts/npm/runtimes.ts";
 import { readSource } from "../../scripts/project_files.ts";
 import { reservePorts } from "../harness/reserved_ports.ts";
@@ -21,8 +21,8 @@ const LONG = { timeout: 300_000 };
 const PROGRAM = `
 import process from "node:process";
 import { open } from "@flaredb/raft";
-import { adminPort } from "@flaredb/raft/admin";
-import { startEtcd } from "@flaredb/raft/server";
+import { adminPort } from "flaredb/admin";
+import { startEtcd } from "flaredb";
 import { SqliteMachine } from "@flaredb/raft/sqlite";
 
 async function main(directory, first, second, admin, peer, client) {
@@ -63,7 +63,7 @@ main(...process.argv.slice(2));
 
 function writeProgram({ directory }: Sandbox): string {
   const source = join(directory, "source");
-  linkPackage(source, cachedBuild());
+  linkPackages(source, cachedBuild());
   writeFileSync(join(source, "main.mjs"), PROGRAM);
   return join(source, "main.mjs");
 }

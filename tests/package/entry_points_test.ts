@@ -2,29 +2,43 @@
 
 import assert from "node:assert/strict";
 import { buildSync } from "esbuild";
-import { projectManifest } from "../../scripts/npm/manifest.ts";
+import { entryPoints, packages } from "../../scripts/npm/manifest.ts";
 import { PROJECT_ROOT } from "../../scripts/project_files.ts";
 import { fullTest } from "../harness/tiers.ts";
 
 /** Modules that must be loaded only when imported explicitly. */
-const OPTIONAL = ["sqlite", "cli", "server", "sim", "testing", "kv", "etcd", "storage/conformance"];
+const OPTIONAL = [
+  "embed/backup",
+  "embed/sqlite_machine",
+  "embed/testing",
+  "server/assembly",
+  "server/cli",
+  "server/etcd",
+  "server/kv",
+  "sim",
+  "storage/conformance",
+];
+
+/** What `@flaredb/raft/backup` and `@flaredb/raft/internal` load. */
+const BACKUP = ["embed/backup", "embed/sqlite_machine"];
 
 /** The optional modules that each entry point loads. */
 const NEEDED: Readonly<Record<string, readonly string[]>> = {
-  "./admin": ["etcd", "kv"],
-  "./sim": ["sim"],
-  "./testing": ["testing"],
-  "./sqlite": ["sqlite"],
-  "./backup": ["kv", "sqlite"],
-  "./etcd": ["etcd", "kv"],
-  "./server": ["server", "etcd", "kv", "sqlite"],
-  "./storage/conformance": ["storage/conformance"],
+  "@flaredb/raft/sim": ["sim"],
+  "@flaredb/raft/testing": ["embed/testing"],
+  "@flaredb/raft/sqlite": ["embed/sqlite_machine"],
+  "@flaredb/raft/backup": BACKUP,
+  "@flaredb/raft/storage/conformance": ["storage/conformance"],
+  "flaredb": [...BACKUP, "server/assembly", "server/etcd", "server/kv"],
+  "flaredb/admin": [...BACKUP, "server/etcd", "server/kv"],
+  "flaredb/backup": [...BACKUP, "server/kv"],
+  "flaredb/etcd": ["server/etcd", "server/kv"],
 };
 
 fullTest(
   "entry points do not load the simulator, CLI, store or conformance suite implicitly",
   () => {
-    for (const [name, entry] of Object.entries(projectManifest().exports)) {
+    for (const [name, entry] of packages().flatMap((it) => entryPoints(it))) {
       const { inputs } = buildSync({
         absWorkingDir: PROJECT_ROOT,
         entryPoints: [entry],
@@ -44,7 +58,7 @@ fullTest(
       const imports = Object.values(inputs).flatMap(({ imports }) => imports);
       const kinds = imports.filter(({ path }) => path === "prom-client").map(({ kind }) => kind);
       assert.ok(
-        kinds.every((kind) => kind === "dynamic-import" && loaded.includes("etcd")),
+        kinds.every((kind) => kind === "dynamic-import" && loaded.includes("server/etcd")),
         `${name} loads prom-client`,
       );
     }

@@ -13,7 +13,7 @@ interface Manifest {
   readonly bin: Record<string, string>;
   readonly dependencies: Record<string, string>;
   readonly devDependencies: Record<string, string>;
-  readonly imports?: unknown;
+  readonly imports: Record<string, string>;
 }
 
 function manifest(name: string): Manifest {
@@ -29,12 +29,14 @@ test("package.json and deno.json export the same modules under the same name and
   }
 });
 
-test("deno.json has no list of dependencies of its own", () => {
-  assert.equal(denoJson.imports, undefined);
+test("deno.json has no list of dependencies of its own, and maps only the server's package", () => {
+  for (const [specifier, path] of Object.entries(denoJson.imports)) {
+    assert.match(`${specifier} ${path}`, /^flaredb(\/\w+)? \.\/src\/server\/api\//);
+  }
 });
 
 test("every exported module and command exists", () => {
-  const paths = [...Object.values(packageJson.exports), ...Object.values(packageJson.bin)];
+  const paths = Object.values({ ...packageJson.exports, ...packageJson.bin, ...denoJson.imports });
   const missing = paths.filter((path) => !existsSync(join(PROJECT_ROOT, path)));
   assert.deepEqual(missing, []);
 });

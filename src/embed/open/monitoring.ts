@@ -53,7 +53,7 @@ export interface AdminTarget {
   readonly durations: () => Readonly<Record<string, Histogram>>;
 }
 
-/** An admin port, created by `adminPort` of `@flaredb/raft/admin`. */
+/** An admin port, created by `adminPort` of `flaredb/admin`. */
 export interface AdminPort {
   /** Advertised address, as `host:port`. */
   readonly address: string;
@@ -98,7 +98,7 @@ export class Monitoring {
       );
     }
     if (admin !== undefined && typeof admin?.serve !== "function") {
-      throw new ConfigError('admin must be the result of adminPort() from "@flaredb/raft/admin"');
+      throw new ConfigError('admin must be the result of adminPort() from "flaredb/admin"');
     }
   }
 

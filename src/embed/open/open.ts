@@ -103,7 +103,7 @@ export interface OpenNodeOptions extends
    */
   readonly metrics?: MetricsRegistry | undefined;
   /**
-   * Port for the `flaredb` CLI, health checks and metrics. See `@flaredb/raft/admin`.
+   * Port for the `flaredb` CLI, health checks and metrics. See `flaredb/admin`.
    * @default no admin port
    */
   readonly admin?: AdminPort | undefined;

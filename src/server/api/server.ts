@@ -1,6 +1,6 @@
 /**
  * Embeddable etcd-compatible server, comparable to etcd's `embed` package. `flaredb start` is built
- * on this module. For backup and recovery, see `@flaredb/raft/backup`.
+ * on this module. For backup and recovery, see `flaredb/backup`.
  *
  * {@linkcode startEtcd} takes etcd's settings and has a default for each.
  *

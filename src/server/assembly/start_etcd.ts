@@ -34,8 +34,8 @@ export interface RunningEtcd extends RunningServer, AsyncDisposable {
  *
  * @example A server for one test
  * ```ts
- * import { EtcdClient } from "@flaredb/raft/etcd";
- * import { startEtcd } from "@flaredb/raft/server";
+ * import { EtcdClient } from "flaredb/etcd";
+ * import { startEtcd } from "flaredb";
  *
  * await using etcd = await startEtcd();
  * const client = new EtcdClient({ endpoints: etcd.endpoints });

@@ -13,7 +13,7 @@ import { runtimeName } from "../../../api/internal_client.ts";
 export function runtimeTooOld(error: unknown, name: string = runtimeName()): string | undefined {
   if ((error as { code?: unknown }).code !== "ERR_UNKNOWN_BUILTIN_MODULE") return undefined;
   return `this command requires Node 22.16 or later, Deno or Bun: found ${name}. Upgrade, or use ` +
-    "`npx --yes deno@2.9.3 run -A npm:@flaredb/raft/flaredb` in place of `npx flaredb`";
+    "`npx --yes deno@2.9.3 run -A npm:flaredb` in place of `npx flaredb`";
 }
 
 /** Returns the `flaredb` invocation to show in hints, for the npm package or a source checkout. */

@@ -75,7 +75,7 @@ const textEncoder = new TextEncoder();
  *
  * @example
  * ```ts
- * import { EtcdClient } from "@flaredb/raft/etcd";
+ * import { EtcdClient } from "flaredb/etcd";
  *
  * async function greet() {
  *   const client = new EtcdClient({ endpoints: ["127.0.0.1:2379", "127.0.0.1:22379"] });
@@ -428,7 +428,7 @@ export class EtcdClient {
    *
    * @example
    * ```ts
-   * import { EtcdClient } from "@flaredb/raft/etcd";
+   * import { EtcdClient } from "flaredb/etcd";
    *
    * async function follow(client: EtcdClient) {
    *   for await (const { type, kv } of client.watch("user/", { prefix: true })) {
@@ -454,7 +454,7 @@ export class EtcdClient {
    *
    * @example
    * ```ts
-   * import { EtcdClient } from "@flaredb/raft/etcd";
+   * import { EtcdClient } from "flaredb/etcd";
    *
    * async function printAlone(client: EtcdClient, print: (stop: AbortSignal) => Promise<void>) {
    *   const lock = await client.lock("printer");
