@@ -1,6 +1,7 @@
 /**
  * `@flaredb/raft/internal/client`: the part of `internal.ts` that the etcd client needs, and just
- * as unstable. It loads neither the node nor SQLite, so that `flaredb get` starts quickly.
+ * as unstable. It loads no core, node or SQLite, so that `flaredb get` starts quickly. For
+ * that reason it repeats a few public classes.
  *
  * @module
  */
@@ -15,6 +16,7 @@ export { LONGEST_TIMER_MS } from "../base/timers.ts";
 export { SequenceNumbers } from "../node/sessions/sequence_numbers.ts";
 export { bundle, type Codec, type Method } from "../proto/codec.ts";
 export { NO_BYTES, WireError } from "../proto/mod.ts";
+export { ConfigError, RaftError } from "../raft/errors.ts";
 export { isHostPort, isWildcard, parseEndpoint } from "../transport/address.ts";
 export {
   CHANNEL_OPTIONS,

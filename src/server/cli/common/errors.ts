@@ -4,8 +4,7 @@
  * @module
  */
 
-import { errorMessage, makePrivateDirectory } from "../../../api/internal_client.ts";
-import { RaftError } from "../../../api/raft.ts";
+import { errorMessage, makePrivateDirectory, RaftError } from "../../../api/internal_client.ts";
 
 export { errorMessage };
 

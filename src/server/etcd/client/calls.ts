@@ -6,8 +6,7 @@
  */
 
 import { steadyNow } from "../../channel/mod.ts";
-import { GrpcStatus } from "../../../api/internal_client.ts";
-import { ConfigError } from "../../../api/raft.ts";
+import { ConfigError, GrpcStatus } from "../../../api/internal_client.ts";
 import type { CallOptions, EtcdClientOptions, WriteOptions } from "./options.ts";
 import { pause, throwIfCancelled, unlessCancelled } from "./deadline.ts";
 import { attemptCall } from "./endpoint.ts";

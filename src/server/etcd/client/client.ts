@@ -6,7 +6,6 @@
  * @module
  */
 
-import { checkOptionNames, NO_BYTES } from "../../../api/internal_client.ts";
 import {
   type Alarm,
   AlarmAction,
@@ -20,7 +19,7 @@ import {
   type TxnRequest,
 } from "../../kv/model/mod.ts";
 import { EtcdAuth } from "./auth.ts";
-import { ConfigError } from "../../../api/raft.ts";
+import { checkOptionNames, ConfigError, NO_BYTES } from "../../../api/internal_client.ts";
 import type { ReplicaCheck } from "../../../api/node.ts";
 import { METHODS } from "../protocol/methods.ts";
 import type {

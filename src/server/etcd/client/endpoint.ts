@@ -13,10 +13,10 @@ import {
   Channel,
   malformedResponse,
 } from "../../channel/mod.ts";
-import { ConfigError } from "../../../api/raft.ts";
 import {
   certificateIsForHost,
   certificateNames,
+  ConfigError,
   GrpcStatus,
   parseEndpoint,
 } from "../../../api/internal_client.ts";

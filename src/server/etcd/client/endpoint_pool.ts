@@ -6,8 +6,7 @@
  */
 
 import { clearTimeout, setTimeout } from "node:timers";
-import { GrpcStatus, LONGEST_TIMER_MS } from "../../../api/internal_client.ts";
-import { ConfigError } from "../../../api/raft.ts";
+import { ConfigError, GrpcStatus, LONGEST_TIMER_MS } from "../../../api/internal_client.ts";
 import { steadyNow } from "../../channel/mod.ts";
 import type { Credentials, EtcdClientTls } from "./options.ts";
 import { type Endpoint, openEndpoint } from "./endpoint.ts";

@@ -4,9 +4,8 @@
  * @module
  */
 
-import { RaftError } from "../../../api/raft.ts";
+import { GrpcStatus, grpcStatusName, RaftError } from "../../../api/internal_client.ts";
 import type { ConnectionProblem } from "../../channel/mod.ts";
-import { GrpcStatus, grpcStatusName } from "../../../api/internal_client.ts";
 
 /**
  * An endpoint that the client failed to connect to, with the cause.

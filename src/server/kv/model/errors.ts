@@ -5,7 +5,7 @@
  * @module
  */
 
-import { RaftError } from "../../../api/raft.ts";
+import { RaftError } from "../../../api/internal_client.ts";
 import type { AuthFailureReason } from "./auth_messages.ts";
 
 /** The caller violated the store's contract, for example by applying a batch out of order. */
