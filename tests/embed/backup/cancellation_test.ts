@@ -10,7 +10,8 @@ import { until } from "../../harness/wait.ts";
 import { ManualCluster, settle } from "../../harness/manual_cluster.ts";
 import { withResource } from "../../harness/with_resource.ts";
 import { command, ListMachine } from "../../harness/list_machine.ts";
-import { durable, LONG, memory, withSite, write } from "./support.ts";
+import { durable, LONG, memory, start, write } from "./support.ts";
+import { withLoopbackCluster } from "../../harness/loopback_cluster.ts";
 
 const CANCELLED = { code: "CANCELLED" };
 
@@ -28,9 +29,9 @@ class ScriptedMachine extends ListMachine {
 const endless = () => Promise.resolve({ value: new Uint8Array(1) });
 
 test("an abort releases the snapshot between chunks and during a read", () =>
-  withSite(async ({ start }) => {
+  withLoopbackCluster({}, async (cluster) => {
     const machine = new ScriptedMachine({ lastApplied: 0, applied: [] });
-    const { node } = await start(durable(machine), "a", 1, [1]);
+    const { node } = await start(cluster, durable(machine), "a", 1, [1]);
     await node.read(LONG);
     for (const isReading of [false, true]) {
       Object.assign(machine, { read: endless, releases: 0 });
@@ -48,7 +49,7 @@ test("an abort releases the snapshot between chunks and during a read", () =>
   }));
 
 test("an abort ends the wait for an in-memory snapshot", () =>
-  withSite(async ({ start }) => {
+  withLoopbackCluster({}, async (cluster) => {
     const gate = Promise.withResolvers<void>();
     let state: "bootstrap" | "armed" | "blocked" = "bootstrap";
     async function* snapshot() {
@@ -58,7 +59,7 @@ test("an abort ends the wait for an in-memory snapshot", () =>
       }
       yield new Uint8Array(1);
     }
-    const member = await start(memory([], { snapshot }), "a", 1, [1]);
+    const member = await start(cluster, memory([], { snapshot }), "a", 1, [1]);
     await write(member, 1);
     state = "armed";
     const controller = new AbortController();
@@ -69,7 +70,7 @@ test("an abort ends the wait for an in-memory snapshot", () =>
   }));
 
 test("a cancelled save, export or restore leaves nothing behind", () =>
-  withSite(({ path }) =>
+  withLoopbackCluster({}, ({ path }) =>
     withServer(async ({ client }) => {
       await client.put("a", "1");
       await saveBackup(client, path("backup"));
@@ -107,8 +108,7 @@ test("a cancelled save, export or restore leaves nothing behind", () =>
       });
       await assert.rejects(restored, { message: "stop" });
       assert.ok(!existsSync(path("new")));
-    })
-  ));
+    })));
 
 test("a backup that a snapshot installation breaks fails with BACKUP_INTERRUPTED", async () => {
   const node = { compaction: { entriesMax: 20, keepEntries: 1, laggingEntriesMax: 1 } };

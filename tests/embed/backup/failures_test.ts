@@ -24,19 +24,19 @@ import {
   type Member,
   memory,
   read,
-  type Site,
   sqlite,
+  start,
   stop,
-  withSite,
   write,
 } from "./support.ts";
+import { type LoopbackCluster, withLoopbackCluster } from "../../harness/loopback_cluster.ts";
 
 function fail(): never {
   throw new Error("injected");
 }
 
 /** Backs up and stops a member, and restores it as node 1 of the cluster "new". */
-async function restore({ path }: Site, member: Member, voters = [1]): Promise<void> {
+async function restore({ path }: LoopbackCluster, member: Member, voters = [1]): Promise<void> {
   const file = path("backup");
   await saveBackup(member.node, file, LONG);
   await stop(member);
@@ -58,26 +58,29 @@ for (
   ] as const
 ) {
   test(`initial members with different ${kind} states do not bootstrap until they match`, () =>
-    withSite(async ({ start }) => {
-      const members = [await start(odd, "a", 1, [1, 2]), await start(empty, "a", 2, [1, 2])];
+    withLoopbackCluster({}, async (cluster) => {
+      const members = [
+        await start(cluster, odd, "a", 1, [1, 2]),
+        await start(cluster, empty, "a", 2, [1, 2]),
+      ];
       const message = /nodes \d and \d start region 1 from different states/;
       for (const { node } of members) {
         await until("the mismatch", () => message.test(node.status().waitsFor ?? ""));
         await assert.rejects(node.read({ timeoutMs: 1 }), { message });
       }
       await stop(members[0]);
-      assert.deepEqual(await read(await start(empty, "a", 1, [1, 2])), []);
+      assert.deepEqual(await read(await start(cluster, empty, "a", 1, [1, 2])), []);
     }));
 }
 
 fullTest(
   "bootstrap compares digest() instead of snapshot bytes",
   () =>
-    withSite(async ({ start }) => {
+    withLoopbackCluster({}, async (cluster) => {
       const digest = () => "a,b";
-      await start(memory(["a", "b"], { digest }), "a", 1, [1, 2]);
+      await start(cluster, memory(["a", "b"], { digest }), "a", 1, [1, 2]);
       assert.equal(
-        (await read(await start(memory(["b", "a"], { digest }), "a", 2, [1, 2]))).length,
+        (await read(await start(cluster, memory(["b", "a"], { digest }), "a", 2, [1, 2]))).length,
         2,
       );
     }),
@@ -85,11 +88,11 @@ fullTest(
 
 for (const [kind, application] of Object.entries({ memory: memory(), sqlite: sqlite() })) {
   test(`${kind}: a restore expires client sessions`, () =>
-    withSite(async (site) => {
-      const old = await site.start(application, "old", 1, [1]);
+    withLoopbackCluster({}, async (cluster) => {
+      const old = await start(cluster, application, "old", 1, [1]);
       const session = { id: await old.node.openSessionId(LONG), sequence: 1, acknowledged: 0 };
-      await restore(site, old);
-      const { node } = await site.start(application, "new", 1, [1]);
+      await restore(cluster, old);
+      const { node } = await start(cluster, application, "new", 1, [1]);
       const propose = (id: string) =>
         node.propose(command("a"), { ...LONG, session: { ...session, id } });
       await assert.rejects(propose(session.id), { code: "SESSION_EXPIRED" });
@@ -99,47 +102,53 @@ for (const [kind, application] of Object.entries({ memory: memory(), sqlite: sql
 
 for (const voters of [[1], [1, 2]]) {
   test(`restored data for voters ${voters} survives a start with the wrong state machine`, () =>
-    withSite(async (site) => {
-      await restore(site, await site.start(memory(["a"]), "old", 1, [1]), voters);
-      await assert.rejects(site.start(custom, "new", 1, voters), {
+    withLoopbackCluster({}, async (cluster) => {
+      await restore(cluster, await start(cluster, memory(["a"]), "old", 1, [1]), voters);
+      await assert.rejects(start(cluster, custom, "new", 1, voters), {
         code: "INITIAL_STATE_DIFFERS",
         message: /backup has format "memory", but the state machine has format "custom"/,
       });
-      await assert.rejects(site.start(memory([], { restore: fail }), "new", 1, voters), /injected/);
-      assert.deepEqual((await site.start(memory(), "new", 1, voters)).texts(), ["a"]);
+      await assert.rejects(
+        start(cluster, memory([], { restore: fail }), "new", 1, voters),
+        /injected/,
+      );
+      assert.deepEqual((await start(cluster, memory(), "new", 1, voters)).texts(), ["a"]);
     }));
 }
 
 test("a restored node rejects durable state that is newer than the backup", () =>
-  withSite(async (site) => {
+  withLoopbackCluster({}, async (cluster) => {
     const machine = new ListMachine();
-    await restore(site, await site.start(durable(machine), "old", 1, [1]));
+    await restore(cluster, await start(cluster, durable(machine), "old", 1, [1]));
     machine.state.lastApplied++;
-    await assert.rejects(site.start(durable(machine), "new", 1, [1]), /which is after the backup/);
+    await assert.rejects(
+      start(cluster, durable(machine), "new", 1, [1]),
+      /which is after the backup/,
+    );
   }));
 
 test("a restored node replaces other durable state that has the backup's index", () =>
-  withSite(async (site) => {
+  withLoopbackCluster({}, async (cluster) => {
     const machine = new ListMachine();
-    const old = await site.start(durable(machine), "old", 1, [1]);
+    const old = await start(cluster, durable(machine), "old", 1, [1]);
     await write(old, 1);
-    await restore(site, old);
+    await restore(cluster, old);
     const other = new ListMachine({ lastApplied: machine.lastApplied(), applied: [] });
-    assert.deepEqual(await read(await site.start(durable(other), "new", 1, [1])), ["0"]);
+    assert.deepEqual(await read(await start(cluster, durable(other), "new", 1, [1])), ["0"]);
   }));
 
 test("a node does not start empty in the directory of an interrupted restore", () =>
-  withSite(async (site) => {
-    mkdirSync(site.path("new-1", "flaredb-staging"), { recursive: true });
-    await assert.rejects(site.start(memory(), "new", 1, [1]), { code: "RESTORE_REQUIRED" });
-    await restore(site, await site.start(memory(["a"]), "old", 1, [1]));
-    assert.deepEqual(await read(await site.start(memory(), "new", 1, [1])), ["a"]);
+  withLoopbackCluster({}, async (cluster) => {
+    mkdirSync(cluster.path("new-1", "flaredb-staging"), { recursive: true });
+    await assert.rejects(start(cluster, memory(), "new", 1, [1]), { code: "RESTORE_REQUIRED" });
+    await restore(cluster, await start(cluster, memory(["a"]), "old", 1, [1]));
+    assert.deepEqual(await read(await start(cluster, memory(), "new", 1, [1])), ["a"]);
   }));
 
 test("a cluster keeps its snapshots while no member's restore() can read them", () =>
-  withSite(async ({ start }) => {
+  withLoopbackCluster({}, async (cluster) => {
     const startAll = (application: Application) =>
-      Promise.all([1, 2].map((id) => start(application, "a", id, [1, 2])));
+      Promise.all([1, 2].map((id) => start(cluster, application, "a", id, [1, 2])));
     const members = await startAll(memory());
     await write(members[0], 40);
     await until("compaction", () => members.every(({ node }) => node.status().firstIndex > 2));
@@ -149,46 +158,46 @@ test("a cluster keeps its snapshots while no member's restore() can read them", 
   }));
 
 test("the log is not replayed onto a state that restore() has partly loaded", () =>
-  withSite(async ({ start, path }) => {
-    const member = await start(memory(), "a", 1, [1]);
+  withLoopbackCluster({}, async (cluster) => {
+    const member = await start(cluster, memory(), "a", 1, [1]);
     await write(member, 2);
-    await saveBackup(member.node, path("backup"), LONG);
+    await saveBackup(member.node, cluster.path("backup"), LONG);
     await stop(member);
-    await assert.rejects(start(memory([], { restore: fail }), "a", 1, [1]), {
+    await assert.rejects(start(cluster, memory([], { restore: fail }), "a", 1, [1]), {
       code: "STATE_MACHINE",
       message: /cannot restore from .*: injected/,
     });
-    assert.deepEqual(await read(await start(memory(), "a", 1, [1])), ["0", "1"]);
+    assert.deepEqual(await read(await start(cluster, memory(), "a", 1, [1])), ["0", "1"]);
   }));
 
 test("a failed backup keeps the previous file and the node running", () =>
-  withSite(async ({ start, path }) => {
-    const member = await start(memory([], { snapshot: fail }), "a", 1, [1]);
-    writeFileSync(path("backup"), "previous");
+  withLoopbackCluster({}, async (cluster) => {
+    const member = await start(cluster, memory([], { snapshot: fail }), "a", 1, [1]);
+    writeFileSync(cluster.path("backup"), "previous");
     const failure = { code: "BACKUP", message: /injected/ };
-    await assert.rejects(saveBackup(member.node, path("backup"), LONG), failure);
-    assert.equal(readFileSync(path("backup"), "utf8"), "previous");
-    assert.deepEqual(readdirSync(path()).sort(), ["a-1", "backup"]);
+    await assert.rejects(saveBackup(member.node, cluster.path("backup"), LONG), failure);
+    assert.equal(readFileSync(cluster.path("backup"), "utf8"), "previous");
+    assert.deepEqual(readdirSync(cluster.path()).sort(), ["a-1", "backup"]);
     await write(member, 1);
   }));
 
 test("a paused backup blocks no writes and outlives its snapshot file", () =>
-  withSite(async ({ start, path }) => {
+  withLoopbackCluster({}, async (cluster) => {
     const large = "a".repeat(600_000);
-    const member = await start(memory([large]), "old", 1, [1]);
+    const member = await start(cluster, memory([large]), "old", 1, [1]);
     const stream = member.node.backup(LONG);
-    const file = path("paused");
+    const file = cluster.path("paused");
     writeFileSync(file, (await stream.next()).value!);
     await write(member, 1);
-    await Promise.all([1, 2].map(() => saveBackup(member.node, path("newer"), LONG)));
+    await Promise.all([1, 2].map(() => saveBackup(member.node, cluster.path("newer"), LONG)));
     for await (const chunk of stream) writeFileSync(file, chunk, { flag: "a" });
     await stop(member);
-    await restoreBackup({ file, data: path("new-1"), id: 1, cluster: "new", voters: [1] });
-    assert.deepEqual(await read(await start(memory(), "new", 1, [1])), [large]);
+    await restoreBackup({ file, data: cluster.path("new-1"), id: 1, cluster: "new", voters: [1] });
+    assert.deepEqual(await read(await start(cluster, memory(), "new", 1, [1])), [large]);
   }));
 
 test("a backup releases its snapshot when it is closed, aborted or the node stops", () =>
-  withSite(async ({ start }) => {
+  withLoopbackCluster({}, async (cluster) => {
     const machine = new ListMachine();
     let open = 0;
     machine.snapshot = async function* () {
@@ -199,7 +208,7 @@ test("a backup releases its snapshot when it is closed, aborted or the node stop
         open--;
       }
     };
-    const { node } = await start(durable(machine), "a", 1, [1]);
+    const { node } = await start(cluster, durable(machine), "a", 1, [1]);
     const cancel = new AbortController();
     const streams = [undefined, cancel.signal, undefined].map((signal) =>
       node.backup({ ...LONG, signal })
@@ -217,63 +226,65 @@ test("a backup releases its snapshot when it is closed, aborted or the node stop
 fullTest(
   "without a quorum, only a stale backup succeeds, and recovery overwrites nothing",
   () =>
-    withSite(async ({ start, path }) => {
+    withLoopbackCluster({}, async (cluster) => {
       const [survivor, lost] = await Promise.all(
-        [1, 2].map((id) => start(custom, "a", id, [1, 2])),
+        [1, 2].map((id) => start(cluster, custom, "a", id, [1, 2])),
       );
       const { index } = await survivor.node.propose(command("a"), LONG);
       await stop(lost);
       const save = (stale: boolean) =>
-        saveBackup(survivor.node, path("backup"), { stale, timeoutMs: 100 });
+        saveBackup(survivor.node, cluster.path("backup"), { stale, timeoutMs: 100 });
       await assert.rejects(save(false), { code: "TIMED_OUT" });
       assert.ok((await save(true)).index >= index);
       await stop(survivor);
-      const survivors = [inspectSurvivor(path("a-1"))];
+      const survivors = [inspectSurvivor(cluster.path("a-1"))];
       assert.match(survivors[0].notes[0], /Only the log was verified/);
-      mkdirSync(path("used", "list"), { recursive: true });
-      await assert.rejects(recoverCluster(survivors, path("used")), { code: "DATA_EXISTS" });
-      assert.deepEqual(readdirSync(path("used")), ["list"]);
-      const data = path("a-1", "nested");
+      mkdirSync(cluster.path("used", "list"), { recursive: true });
+      await assert.rejects(recoverCluster(survivors, cluster.path("used")), {
+        code: "DATA_EXISTS",
+      });
+      assert.deepEqual(readdirSync(cluster.path("used")), ["list"]);
+      const data = cluster.path("a-1", "nested");
       await recoverCluster(survivors, data);
-      assert.deepEqual(await read(await start(custom, "a", 1, [1, 2], { data })), ["a"]);
+      assert.deepEqual(await read(await start(cluster, custom, "a", 1, [1, 2], { data })), ["a"]);
     }),
 );
 
 test("verification fails for a corrupt or missing snapshot only if the log cannot replace it", () =>
-  withSite(async (site) => {
-    await restore(site, await site.start(memory(["a"]), "old", 1, [1]));
+  withLoopbackCluster({}, async (cluster) => {
+    await restore(cluster, await start(cluster, memory(["a"]), "old", 1, [1]));
     const [complete, compacted] = ["old-1", "new-1"].map((data) => {
-      const [name] = readdirSync(site.path(data, "snapshots"));
-      flipByte(site.path(data, "snapshots", name), 5);
-      return verifyDataDirectory(site.path(data));
+      const [name] = readdirSync(cluster.path(data, "snapshots"));
+      flipByte(cluster.path(data, "snapshots", name), 5);
+      return verifyDataDirectory(cluster.path(data));
     });
     assert.deepEqual(complete.problems, []);
     assert.match(complete.notes.join(), /checksum does not match/);
     assert.match(compacted.problems.join(), /checksum does not match/);
-    rmSync(site.path("new-1", "snapshots"), { recursive: true });
-    assert.throws(() => inspectSurvivor(site.path("new-1")), /entries in between are missing/);
+    rmSync(cluster.path("new-1", "snapshots"), { recursive: true });
+    assert.throws(() => inspectSurvivor(cluster.path("new-1")), /entries in between are missing/);
   }));
 
 test("sqlite: verification detects a missing or corrupt database, and follows a moved one", () =>
-  withSite(async (site) => {
-    const { start, path } = site;
+  withLoopbackCluster({}, async (cluster) => {
+    const { path } = cluster;
     const verify = () => verifyDataDirectory(path("new-1"));
-    await restore(site, await start(sqlite(), "old", 1, [1]));
-    await stop(await start(sqlite(), "new", 1, [1]));
+    await restore(cluster, await start(cluster, sqlite(), "old", 1, [1]));
+    await stop(await start(cluster, sqlite(), "new", 1, [1]));
     renameSync(path("new-1", "app.db"), path("outside.db"));
     assert.match(verify().problems.join(), /entries in between are missing/);
-    await stop(await start(sqlite("../outside.db"), "new", 1, [1]));
+    await stop(await start(cluster, sqlite("../outside.db"), "new", 1, [1]));
     assert.match(verify().notes.join(), /outside\.db is outside the data directory/);
     const moved = path("new-1", "moved.db");
     renameSync(path("outside.db"), moved);
-    await stop(await start(sqlite("moved.db"), "new", 1, [1]));
+    await stop(await start(cluster, sqlite("moved.db"), "new", 1, [1]));
     assert.deepEqual([verify().problems, verify().notes], [[], []]);
     flipByte(moved, readFileSync(moved).length - PAGE_BYTES);
     assert.match(verify().problems.join(), /^in .*moved\.db, /);
   }));
 
 test("an empty backup is not saved, and a file that changes after verification is not read", () =>
-  withSite(async ({ path }) => {
+  withLoopbackCluster({}, async ({ path }) => {
     const description = { clusterId: "a", regionId: 1, format: "custom", hasSessions: false };
     const save = (index: number) =>
       saveBackup({
@@ -291,7 +302,7 @@ test("an empty backup is not saved, and a file that changes after verification i
   }));
 
 test("a backup with an invalid description is rejected before anything is written", () =>
-  withSite(async ({ path }) => {
+  withLoopbackCluster({}, async ({ path }) => {
     const valid = { clusterId: "a", index: 2, regionId: 1, format: "custom", hasSessions: false };
     const invalid = { clusterId: 1, index: -1, regionId: "one", format: "", hasSessions: "no" };
     for (const [field, value] of Object.entries(invalid)) {

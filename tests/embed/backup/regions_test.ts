@@ -14,11 +14,14 @@ import { FileSnapshotStore } from "../../../src/storage/directory/file_store.ts"
 import { SqliteMachine } from "../../../src/embed/sqlite_machine/mod.ts";
 import { SqliteNodeStorage } from "../../../src/storage/sqlite/mod.ts";
 import { flaredb } from "../open/support.ts";
-import { reservePorts } from "../../harness/reserved_ports.ts";
 import { fullTest } from "../../harness/tiers.ts";
 import { until } from "../../harness/wait.ts";
-import { withDirectory } from "../../harness/temporary_directory.ts";
 import { openBackup } from "../../../src/storage/directory/mod.ts";
+import {
+  type LoopbackCluster,
+  type Placement,
+  withLoopbackCluster,
+} from "../../harness/loopback_cluster.ts";
 
 type Counter = Node<number, number>;
 
@@ -32,106 +35,87 @@ type Kind = "memory" | "sqlite";
 /** A region that is in memory in either kind of cluster. */
 const MEMORY_REGION = 99;
 
-/** A cluster of counters. */
-class Cluster {
-  readonly nodes: Record<number, Counter> = {};
-  readonly directory: string;
-  readonly kind: Kind;
-  readonly #ports: number[];
-  readonly #ids: number[];
+type Counters = LoopbackCluster<Counter>;
 
-  constructor(directory: string, ports: number[], ids: number[], kind: Kind) {
-    this.kind = kind;
-    [this.directory, this.#ports, this.#ids] = [directory, ports, ids];
-  }
-
-  data = (id: number) => join(this.directory, String(id));
-  address = (id: number) => `127.0.0.1:${this.#ports[id]}`;
-
-  async start(id: number): Promise<Counter> {
-    const folder = ({ regionId, peerId }: ReplicaId) =>
-      join(this.data(id), `${regionId}-${peerId}`);
-    const machine = (replica: ReplicaId) => {
-      let sum = 0;
-      if (this.kind === "memory" || replica.regionId === MEMORY_REGION) {
-        return {
-          apply: (amount: number) => sum += amount,
-          snapshot: () => json<number>().encode(sum),
-          restore: (bytes: Uint8Array) => void (sum = json<number>().decode(bytes)),
-        };
-      }
-      return new SqliteMachine({
-        path: join(folder(replica), "app.db"),
-        schema: "CREATE TABLE amounts (amount INTEGER)",
-        apply(db, amount: number) {
-          db.run("INSERT INTO amounts VALUES (?)", amount);
-          return db.get<{ sum: number }>("SELECT sum(amount) AS sum FROM amounts")!.sum;
-        },
-      });
-    };
-    return this.nodes[id] = await openMultiRegion<number, number>({
-      id,
-      cluster: "tenants",
-      data: this.data(id),
-      members: Object.fromEntries(this.#ids.map((id) => [id, this.address(id)])),
-      tickMs: 30,
-      ...(this.kind === "memory" && { commands: json<number>(), results: json<number>() }),
-      machine: machine as never,
-      destroy: (replica) => rmSync(folder(replica), { recursive: true, force: true }),
-      admin: id === 1 ? adminPort({ address: this.address(0) }) : undefined,
+function openCounter(kind: Kind, placement: Placement, { admin }: Counters): Promise<Counter> {
+  const folder = ({ regionId, peerId }: ReplicaId) => join(placement.data, `${regionId}-${peerId}`);
+  const machine = (replica: ReplicaId) => {
+    let sum = 0;
+    if (kind === "memory" || replica.regionId === MEMORY_REGION) {
+      return {
+        apply: (amount: number) => sum += amount,
+        snapshot: () => json<number>().encode(sum),
+        restore: (bytes: Uint8Array) => void (sum = json<number>().decode(bytes)),
+      };
+    }
+    return new SqliteMachine({
+      path: join(folder(replica), "app.db"),
+      schema: "CREATE TABLE amounts (amount INTEGER)",
+      apply(db, amount: number) {
+        db.run("INSERT INTO amounts VALUES (?)", amount);
+        return db.get<{ sum: number }>("SELECT sum(amount) AS sum FROM amounts")!.sum;
+      },
     });
-  }
+  };
+  return openMultiRegion<number, number>({
+    ...placement,
+    ...(kind === "memory" && { commands: json<number>(), results: json<number>() }),
+    machine: machine as never,
+    destroy: (replica) => rmSync(folder(replica), { recursive: true, force: true }),
+    admin: placement.id === 1 ? adminPort({ address: admin(1) }) : undefined,
+  });
+}
 
-  async create(regionId: number, ids: number[]): Promise<void> {
-    const members = ids.map((peerId) => ({ peerId }));
-    await Promise.all(ids.map((id) => this.nodes[id].createRegion({ ...at(regionId), members })));
-    await add(this.nodes[ids[0]], regionId, 1);
-    await Promise.all(ids.map((id) => this.nodes[id].read(at(regionId))));
-  }
+async function create({ nodes }: Counters, regionId: number, ids: number[]): Promise<void> {
+  const members = ids.map((peerId) => ({ peerId }));
+  await Promise.all(ids.map((id) => nodes[id].createRegion({ ...at(regionId), members })));
+  await add(nodes[ids[0]], regionId, 1);
+  await Promise.all(ids.map((id) => nodes[id].read(at(regionId))));
+}
 
-  /** Adds a voter on node `nodeId` to a region of node `via`. */
-  async grow(regionId: number, via: number, nodeId: number): Promise<void> {
-    const node = this.nodes[via];
-    const [peerId, members] = [node.nextPeerId(regionId), node.members(regionId)];
-    await this.nodes[nodeId].createRegion({ regionId, peerId, members, join: true });
-    await node.addLearner({ peerId, nodeId, becomesVoter: true }, at(regionId));
-    await until("the learner is promoted", () => node.status(regionId).voters.includes(peerId));
-  }
+/** Adds a voter on node `nodeId` to a region of node `via`. */
+async function grow({ nodes }: Counters, regionId: number, via: number, nodeId: number) {
+  const node = nodes[via];
+  const [peerId, members] = [node.nextPeerId(regionId), node.members(regionId)];
+  await nodes[nodeId].createRegion({ regionId, peerId, members, join: true });
+  await node.addLearner({ peerId, nodeId, becomesVoter: true }, at(regionId));
+  await until("the learner is promoted", () => node.status(regionId).voters.includes(peerId));
+}
 
-  async stop(...ids: number[]): Promise<void> {
-    await Promise.all(ids.map((id) => this.nodes[id]?.stop({ handoverMs: 0 })));
-  }
-
-  async withStorage(id: number, body: (storage: SqliteNodeStorage) => Promise<void>) {
-    const storage = await SqliteNodeStorage.open({ data: this.data(id), cluster: "tenants", id });
-    await body(storage).finally(() => storage.close());
-  }
+async function withStorage(
+  c: Counters,
+  id: number,
+  body: (storage: SqliteNodeStorage) => Promise<void>,
+): Promise<void> {
+  const { data, cluster } = c.placement(id);
+  const storage = await SqliteNodeStorage.open({ data, cluster, id });
+  await body(storage).finally(() => storage.close());
 }
 
 function clusterTest(
   name: string,
   size: number,
-  body: (cluster: Cluster) => Promise<void>,
+  body: (cluster: Counters, kind: Kind) => Promise<void>,
   kinds: readonly Kind[] = ["memory", "sqlite"],
 ): void {
+  const initial = Array.from({ length: size }, (_, index) => index + 1);
   for (const kind of kinds) {
-    fullTest(`${name} (${kind})`, { timeout: 180_000 }, () =>
-      withDirectory(async (directory) => {
-        const ids = Array.from({ length: size }, (_, index) => index + 1);
-        const cluster = new Cluster(directory, await reservePorts(size + 1), ids, kind);
-        try {
-          for (const id of ids) await cluster.start(id);
-          await body(cluster);
-        } finally {
-          await cluster.stop(...ids);
-        }
-      }));
+    const launch = (placement: Placement, c: Counters) => openCounter(kind, placement, c);
+    fullTest(
+      `${name} (${kind})`,
+      { timeout: 180_000 },
+      () =>
+        withLoopbackCluster({ initial, launch }, async (cluster) => {
+          for (const id of initial) await cluster.start(id);
+          await body(cluster, kind);
+        }),
+    );
   }
 }
 
 clusterTest("recover changes only regions without a quorum, and fences the lost", 4, async (c) => {
-  for (const regionId of [1, 2]) await c.create(regionId, [1, 2, 3]);
-  await c.create(3, [1, 2, 4]);
+  for (const regionId of [1, 2]) await create(c, regionId, [1, 2, 3]);
+  await create(c, 3, [1, 2, 4]);
   const session = { id: await c.nodes[1].openSessionId(at(2)), sequence: 1, acknowledged: 0 };
   await c.nodes[1].propose(5, { ...at(2), session });
   await c.stop(1, 2, 3, 4);
@@ -151,12 +135,12 @@ clusterTest("recover changes only regions without a quorum, and fences the lost"
   assert.deepEqual([await add(node, 1, 1), await add(node, 3, 1)], [2, 2]);
   assert.deepEqual([1, 2, 3].map((id) => peers(node, id)), [[1], [1], [1, 2, 4]]);
   await Promise.all([2, 3].map((id) => assert.rejects(c.start(id), { code: "REMOVED" })));
-  await c.grow(1, 1, 4);
+  await grow(c, 1, 1, 4);
   assert.equal(await add(c.nodes[4], 1, 1), 3);
 });
 
 clusterTest("lost nodes that kept running stop once they reach a recovered node", 3, async (c) => {
-  await c.create(2, [1, 2, 3]);
+  await create(c, 2, [1, 2, 3]);
   await c.stop(1);
   await recoverRegions({ data: c.data(1), lostNodes: [2, 3], allNodesListed: true });
   await add(c.nodes[2], 2, 100);
@@ -166,7 +150,7 @@ clusterTest("lost nodes that kept running stop once they reach a recovered node"
 });
 
 clusterTest("each region continues on its most up-to-date survivor", 4, async (c) => {
-  for (const regionId of [1, 2]) await c.create(regionId, [1, 2, 3, 4]);
+  for (const regionId of [1, 2]) await create(c, regionId, [1, 2, 3, 4]);
   await c.stop(1);
   await add(c.nodes[2], 1, 10);
   await c.stop(2, 3, 4);
@@ -193,7 +177,7 @@ clusterTest("each region continues on its most up-to-date survivor", 4, async (c
 });
 
 clusterTest("a survivor that missed a move cannot recover the region alone", 4, async (c) => {
-  await c.create(1, [1, 2, 3]);
+  await create(c, 1, [1, 2, 3]);
   await c.stop(1);
   await c.nodes[4].createRegion({
     regionId: 1,
@@ -214,9 +198,9 @@ clusterTest("a survivor that missed a move cannot recover the region alone", 4, 
 });
 
 clusterTest("an interrupted recovery can be repeated", 2, async (c) => {
-  for (const regionId of [1, 2]) await c.create(regionId, [1, 2]);
+  for (const regionId of [1, 2]) await create(c, regionId, [1, 2]);
   await c.stop(1, 2);
-  await c.withStorage(1, async (storage) => {
+  await withStorage(c, 1, async (storage) => {
     await storage.saveBootstrapRecord(withLostNodes(storage.bootstrapRecord()!, [2]));
     await saveSoleMember(storage.region(1)!);
   });
@@ -231,16 +215,16 @@ clusterTest("an interrupted recovery can be repeated", 2, async (c) => {
   assert.deepEqual([await add(node, 1, 1), await add(node, 2, 1)], [2, 2]);
 });
 
-clusterTest("verify checks the state machine of every region", 1, async (c) => {
-  for (const regionId of [1, 2, 3]) await c.create(regionId, [1]);
+clusterTest("verify checks the state machine of every region", 1, async (c, kind) => {
+  for (const regionId of [1, 2, 3]) await create(c, regionId, [1]);
   await saveBackup(c.nodes[1], join(c.directory, "backup"), at(2));
   await c.stop(1);
   const { problems, notes, regions } = verifyDataDirectory(c.data(1));
   assert.deepEqual([problems, notes], [[], []]);
   assert.ok(regions[1].appliedIndex! > 1);
   // Without the start of its log, a region needs its snapshot.
-  await c.withStorage(1, (storage) => storage.region(2)!.compact(regions[1].appliedIndex!));
-  const file = c.kind === "sqlite"
+  await withStorage(c, 1, (storage) => storage.region(2)!.compact(regions[1].appliedIndex!));
+  const file = kind === "sqlite"
     ? "2-1/app.db"
     : `snapshots/${readdirSync(join(c.data(1), "snapshots"))[0]}`;
   writeFileSync(join(c.data(1), file), "corrupt".repeat(1000));
@@ -250,18 +234,18 @@ clusterTest("verify checks the state machine of every region", 1, async (c) => {
   await assert.rejects(recoverRegions({ data: c.data(1), lostNodes: [2] }), /failed verification/);
 });
 
-clusterTest("a region's backup is restored into a running cluster", 2, async (c) => {
+clusterTest("a region's backup is restored into a running cluster", 2, async (c, kind) => {
   const [node, backup] = [c.nodes[1], join(c.directory, "backup")];
   for (const regionId of [1, 2]) {
-    await c.create(regionId, [1, 2]);
+    await create(c, regionId, [1, 2]);
     const session = { id: await node.openSessionId(at(regionId)), sequence: 1, acknowledged: 0 };
-    const save = ["snapshot", "save", backup, "--endpoints", c.address(0)];
+    const save = ["snapshot", "save", backup, "--endpoints", c.admin(1)];
     assert.match((await flaredb(...save)).text, /choose one with --region/);
     assert.equal((await flaredb(...save, "--region", String(regionId))).code, 0);
     await node.propose(100, { ...at(regionId), session });
     const restore = { regionId, backup, members: [{ peerId: 3, nodeId: 1 }] };
     await assert.rejects(node.createRegion(restore), /destroy the region on all members first/);
-    if (c.kind === "sqlite") {
+    if (kind === "sqlite") {
       await assert.rejects(
         node.createRegion({ ...restore, regionId: MEMORY_REGION }),
         /has format/,
@@ -274,7 +258,7 @@ clusterTest("a region's backup is restored into a running cluster", 2, async (c)
     await assert.rejects(node.propose(100, { ...at(regionId), session }), {
       code: "SESSION_EXPIRED",
     });
-    await c.grow(regionId, 1, 2);
+    await grow(c, regionId, 1, 2);
     assert.equal(await add(c.nodes[2], regionId, 1), 2);
   }
   await c.stop(1);
@@ -285,11 +269,11 @@ clusterTest("a region's backup is restored into a running cluster", 2, async (c)
 
 clusterTest("a restore that a crash interrupts still expires the sessions", 1, async (c) => {
   const file = join(c.directory, "backup");
-  await c.create(1, [1]);
+  await create(c, 1, [1]);
   const session = { id: await c.nodes[1].openSessionId(at(1)), sequence: 1, acknowledged: 0 };
   await saveBackup(c.nodes[1], file, at(1));
   await c.stop(1);
-  await c.withStorage(1, async (storage) => {
+  await withStorage(c, 1, async (storage) => {
     const snapshots = new FileSnapshotStore(join(c.data(1), "snapshots"));
     const init = regionInitOf({ ...at(3), peerId: 1, members: [{ peerId: 1 }], join: false }, true);
     const crash = (write: Promise<unknown>) => write.then(() => Promise.reject(new Error("crash")));
@@ -305,9 +289,9 @@ clusterTest(
   "status summarizes the regions without waking them, and doctor names faulty ones",
   2,
   async (c) => {
-    const [node, admin] = [c.nodes[1], c.address(0)];
+    const [node, admin] = [c.nodes[1], c.admin(1)];
     const ids = Array.from({ length: 12 }, (_, index) => 2 * index + 2);
-    await Promise.all(ids.map((regionId) => c.create(regionId, [1, 2])));
+    await Promise.all(ids.map((regionId) => create(c, regionId, [1, 2])));
     await until("all regions quiesce", () => node.summary().quiesced === 12);
     const status = await flaredb("status", "--endpoints", admin);
     assert.match(status.text, /leads \d+ of 12 regions, 12 quiesced .* -\n/);
@@ -326,11 +310,10 @@ clusterTest(
 );
 
 clusterTest("doctor checks every region, and member rebuild repairs a node", 3, async (c) => {
-  const run = async (...args: string[]) =>
-    (await flaredb(...args, "--endpoints", c.address(0))).text;
-  const doctor = async () => (await flaredb("doctor", c.address(0))).text;
-  await Promise.all([2, 4, 6].map((regionId) => c.create(regionId, [1, 2, 3])));
-  await c.create(8, [1, 2]);
+  const run = async (...args: string[]) => (await flaredb(...args, "--endpoints", c.admin(1))).text;
+  const doctor = async () => (await flaredb("doctor", c.admin(1))).text;
+  await Promise.all([2, 4, 6].map((regionId) => create(c, regionId, [1, 2, 3])));
+  await create(c, 8, [1, 2]);
   await c.nodes[1].transferLeader(1, at(8));
   for (const regionId of [2, 6, 8]) {
     const database = new DatabaseSync(join(c.data(2), `${regionId}-2`, "app.db"));
@@ -341,7 +324,7 @@ clusterTest("doctor checks every region, and member rebuild repairs a node", 3, 
   assert.match(found, /diverged replica \(2, 6\).*`flaredb member rebuild node-2`/);
   assert.match(found, /replicas differ \(8\).*no majority.*--from CORRECT --region 8.*amounts/);
   assert.doesNotMatch(found, /faulty/);
-  const metrics = await (await fetch(`http://${c.address(0)}/metrics`)).text();
+  const metrics = await (await fetch(`http://${c.admin(1)}/metrics`)).text();
   assert.match(metrics, /^flaredb_diverged_replicas{state="stopped"} 2$/m);
   assert.match(metrics, /^flaredb_diverged_replicas{state="disputed"} [12]$/m);
   const rebuild = (...args: string[]) => run("member", "rebuild", "node-2", ...args);
@@ -351,7 +334,7 @@ clusterTest("doctor checks every region, and member rebuild repairs a node", 3, 
   assert.match(await rebuild("--region", "8"), /no majority has stopped it.*--from/);
   assert.match(await rebuild("--region", "8", "--from", "3"), /node-3 has no replica of region 8/);
   assert.match(await rebuild("--region", "8", "--from", "1"), /from member 1 in region 8/);
-  assert.equal((await flaredb("member", "rebuild", "2", "--endpoints", c.address(0))).code, 1);
+  assert.equal((await flaredb("member", "rebuild", "2", "--endpoints", c.admin(1))).code, 1);
   for (const regionId of [2, 6, 8]) assert.equal(await add(c.nodes[2], regionId, 1), 2);
   assert.doesNotMatch(await doctor(), /region/);
 }, ["sqlite"]);

@@ -9,17 +9,9 @@ import { restoreBackup, type RestoreOptions, saveBackup } from "../../../src/emb
 import { until } from "../../harness/wait.ts";
 import { command } from "../../harness/list_machine.ts";
 import { withSingleServer } from "../../server/assembly/single_server.ts";
-import {
-  type Application,
-  flaredb,
-  LONG,
-  memory,
-  read,
-  sqlite,
-  stop,
-  withSite,
-  write,
-} from "./support.ts";
+import { type Application, LONG, memory, read, sqlite, start, stop, write } from "./support.ts";
+import { withLoopbackCluster } from "../../harness/loopback_cluster.ts";
+import { flaredb } from "../open/support.ts";
 
 const LONG_LOG = { compaction: {} };
 
@@ -46,16 +38,16 @@ function filesOf(directory: string): [string, Uint8Array][] {
 }
 
 test("a replay keeps indexes, terms, times and versions, but no members or sessions", () =>
-  withSite(async ({ start, path, address }) => {
-    const first = await start(positions, "shop", 1, [1], { ...LONG_LOG, version: 1 });
+  withLoopbackCluster({}, async (cluster) => {
+    const first = await start(cluster, positions, "shop", 1, [1], { ...LONG_LOG, version: 1 });
     await write(first, 2);
-    await saveBackup(first.node, path("backup"), LONG);
+    await saveBackup(first.node, cluster.path("backup"), LONG);
     const session = await first.node.openSession(LONG);
     await session.propose(command("once"), LONG);
     await stop(first);
-    const second = await start(positions, "shop", 1, [1], { ...LONG_LOG, version: 2 });
+    const second = await start(cluster, positions, "shop", 1, [1], { ...LONG_LOG, version: 2 });
     await until("the upgrade", () => second.node.status().clusterVersion === 2);
-    await second.node.addLearner({ peerId: 4, address: address(4) }, LONG);
+    await second.node.addLearner({ peerId: 4, address: cluster.peer(4) }, LONG);
     await write(second, 1);
     const expected = await read(second);
     assert.deepEqual(expected.map((text) => text.at(-1)), ["1", "1", "1", "2"]);
@@ -64,14 +56,19 @@ test("a replay keeps indexes, terms, times and versions, but no members or sessi
     await write(second, 1);
     await stop(second);
 
-    const files = filesOf(path("shop-1"));
-    const common = { file: path("backup"), replayFrom: path("shop-1"), voters: [1, 2], toTimeMs };
+    const files = filesOf(cluster.path("shop-1"));
+    const common = {
+      file: cluster.path("backup"),
+      replayFrom: cluster.path("shop-1"),
+      voters: [1, 2],
+      toTimeMs,
+    };
     const restored = await Promise.all([1, 2].map(async (id) => {
-      const data = path(`new-${id}`);
+      const data = cluster.path(`new-${id}`);
       await restoreBackup({ ...common, data, id });
-      return await start(positions, "shop", id, [1, 2], { data, version: 2 });
+      return await start(cluster, positions, "shop", id, [1, 2], { data, version: 2 });
     }));
-    assert.deepEqual(filesOf(path("shop-1")), files);
+    assert.deepEqual(filesOf(cluster.path("shop-1")), files);
     for (const member of restored) {
       assert.deepEqual(await read(member), expected);
       assert.deepEqual(member.node.members().map(({ peerId }) => peerId), [1, 2]);
@@ -83,7 +80,7 @@ test("a replay keeps indexes, terms, times and versions, but no members or sessi
   }));
 
 test("a replay of the key-value store repeats a lease expiry, and stops before a deletion", () =>
-  withSite(async ({ path }) => {
+  withLoopbackCluster({}, async ({ path }) => {
     const before = await withSingleServer(1, path("old"), async (client) => {
       await client.put("a", "saved");
       await saveBackup(client, path("backup"));
@@ -115,49 +112,55 @@ test("a replay of the key-value store repeats a lease expiry, and stops before a
   }));
 
 test("a replay replaces a state machine that is at the backup's index", () =>
-  withSite(async ({ start, path }) => {
+  withLoopbackCluster({}, async (cluster) => {
     const indexes = [];
-    for (const cluster of ["other", "shop"]) {
-      const member = await start(sqlite(), cluster, 1, [1], LONG_LOG);
-      await member.node.propose(command(cluster), LONG);
-      indexes.push((await saveBackup(member.node, path("backup"), LONG)).index);
-      if (cluster === "shop") await write(member, 1);
+    for (const name of ["other", "shop"]) {
+      const member = await start(cluster, sqlite(), name, 1, [1], LONG_LOG);
+      await member.node.propose(command(name), LONG);
+      indexes.push((await saveBackup(member.node, cluster.path("backup"), LONG)).index);
+      if (name === "shop") await write(member, 1);
       await stop(member);
     }
     assert.equal(indexes[0], indexes[1]);
-    const data = path("new");
+    const data = cluster.path("new");
     await restoreBackup({
-      file: path("backup"),
+      file: cluster.path("backup"),
       data,
       id: 1,
       voters: [1],
-      replayFrom: path("shop-1"),
+      replayFrom: cluster.path("shop-1"),
     });
-    cpSync(path("other-1", "app.db"), path("new", "app.db"));
-    assert.deepEqual(await read(await start(sqlite(), "shop", 1, [1], { data })), ["shop", "0"]);
+    cpSync(cluster.path("other-1", "app.db"), cluster.path("new", "app.db"));
+    assert.deepEqual(await read(await start(cluster, sqlite(), "shop", 1, [1], { data })), [
+      "shop",
+      "0",
+    ]);
   }));
 
 test("a replay is refused unless the log leads from the backup to the target", () =>
-  withSite(async ({ start, path }) => {
+  withLoopbackCluster({}, async (cluster) => {
     const run = async (data: string, writes: number, file: string, options = LONG_LOG) => {
-      const member = await start(memory(), "shop", 1, [1], { data: path(data), ...options });
+      const member = await start(cluster, memory(), "shop", 1, [1], {
+        data: cluster.path(data),
+        ...options,
+      });
       await write(member, writes);
-      const { index } = await saveBackup(member.node, path(file), LONG);
+      const { index } = await saveBackup(member.node, cluster.path(file), LONG);
       await write(member, 2);
       if (writes > 20) await until("compaction", () => member.node.status().firstIndex > 20);
       await stop(member);
       return index;
     };
     const options = {
-      file: path("backup"),
-      data: path("new"),
+      file: cluster.path("backup"),
+      data: cluster.path("new"),
       id: 1,
       voters: [1],
-      replayFrom: path("old"),
+      replayFrom: cluster.path("old"),
     };
     const refuses = async (changes: Partial<RestoreOptions>, message: RegExp) => {
       await assert.rejects(restoreBackup({ ...options, ...changes }), { message });
-      assert.equal(existsSync(path("new")), false);
+      assert.equal(existsSync(cluster.path("new")), false);
     };
     const index = await run("old", 2, "backup");
     await refuses({ toIndex: index - 1 }, /the backup already includes index/);
@@ -166,44 +169,53 @@ test("a replay is refused unless the log leads from the backup to the target", (
     await refuses({ toTimeMs: Date.now() + 60_000 }, /no committed command after/);
     await refuses({ toIndex: index, replayFrom: undefined }, /needs a log/);
     await run("namesake", 2, "unused");
-    await refuses({ replayFrom: path("namesake") }, /another cluster or history/);
+    await refuses({ replayFrom: cluster.path("namesake") }, /another cluster or history/);
 
     // A cluster continues the backup that it was restored from, but not a later one.
-    await restoreBackup({ ...options, data: path("restored"), replayFrom: undefined });
+    await restoreBackup({ ...options, data: cluster.path("restored"), replayFrom: undefined });
     await run("restored", 5, "unused");
-    await restoreBackup({ ...options, replayFrom: path("restored") });
-    rmSync(path("new"), { recursive: true });
-    cpSync(path("old"), path("copy"), { recursive: true });
+    await restoreBackup({ ...options, replayFrom: cluster.path("restored") });
+    rmSync(cluster.path("new"), { recursive: true });
+    cpSync(cluster.path("old"), cluster.path("copy"), { recursive: true });
     await run("old", 2, "later");
     await refuses(
-      { file: path("later"), replayFrom: path("restored") },
+      { file: cluster.path("later"), replayFrom: cluster.path("restored") },
       /another cluster or history/,
     );
     // The copy reaches the same index in another term.
     await run("old", 1, "later");
     await run("copy", 9, "unused");
-    await refuses({ file: path("later"), replayFrom: path("copy") }, /another cluster or history/);
+    await refuses(
+      { file: cluster.path("later"), replayFrom: cluster.path("copy") },
+      /another cluster or history/,
+    );
 
     await run("old", 60, "unused", { compaction: { entriesMax: 20, keepEntries: 5 } });
     await refuses(
       {},
       new RegExp(`entries ${index + 1} to \\d+, which follow the backup, were compacted`),
     );
-    await start(memory(), "shop", 1, [1], { data: path("old") });
+    await start(cluster, memory(), "shop", 1, [1], { data: cluster.path("old") });
     await refuses({}, /stop it first/);
   }));
 
 test("a replay neither applies nor silently drops a command that may be uncommitted", () =>
-  withSite(async ({ start, path }) => {
-    const old = await Promise.all([1, 2].map((id) => start(memory(), "shop", id, [1, 2])));
+  withLoopbackCluster({}, async (cluster) => {
+    const old = await Promise.all([1, 2].map((id) => start(cluster, memory(), "shop", id, [1, 2])));
     await write(old[0], 1);
     const [leader, follower] = old[0].node.status().leaderNodeId === 1 ? old : old.toReversed();
-    const { index } = await saveBackup(leader.node, path("backup"), LONG);
+    const { index } = await saveBackup(leader.node, cluster.path("backup"), LONG);
     await stop(follower);
     await assert.rejects(leader.node.propose(command("unknown"), { timeoutMs: 100 }));
     await stop(leader);
-    const replayFrom = path(`shop-${leader.node.nodeId}`);
-    const options = { file: path("backup"), data: path("new"), id: 1, voters: [1], replayFrom };
+    const replayFrom = cluster.path(`shop-${leader.node.nodeId}`);
+    const options = {
+      file: cluster.path("backup"),
+      data: cluster.path("new"),
+      id: 1,
+      voters: [1],
+      replayFrom,
+    };
     await assert.rejects(restoreBackup(options), {
       message: new RegExp(`up to index ${index}, not`),
     });
@@ -211,16 +223,16 @@ test("a replay neither applies nor silently drops a command that may be uncommit
   }));
 
 test("restored members wait while an old member runs, and never enter its cluster", () =>
-  withSite(async ({ start, path }) => {
-    const old = await Promise.all([1, 2].map((id) => start(memory(), "shop", id, [1, 2])));
+  withLoopbackCluster({}, async (cluster) => {
+    const old = await Promise.all([1, 2].map((id) => start(cluster, memory(), "shop", id, [1, 2])));
     await write(old[0], 1);
-    await saveBackup(old[0].node, path("backup"), LONG);
+    await saveBackup(old[0].node, cluster.path("backup"), LONG);
     await write(old[0], 2);
     let count = 0;
     const restore = async (id: number, voters = [1, 2]) => {
-      const data = path(`new-${++count}`);
-      await restoreBackup({ file: path("backup"), data, id, voters });
-      return await start(memory(), "shop", id, [1, 2], { data });
+      const data = cluster.path(`new-${++count}`);
+      await restoreBackup({ file: cluster.path("backup"), data, id, voters });
+      return await start(cluster, memory(), "shop", id, [1, 2], { data });
     };
     const waits = ({ node }: typeof old[0], reason: RegExp) =>
       until(

@@ -5,10 +5,10 @@ import { mkdirSync, readdirSync, utimesSync, writeFileSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { test } from "node:test";
 import { replaceFile } from "../../../src/embed/backup/save.ts";
-import { withSite } from "./support.ts";
+import { withLoopbackCluster } from "../../harness/loopback_cluster.ts";
 
 test("a save removes the abandoned temporary files of its path and nothing else", () =>
-  withSite(async ({ path }) => {
+  withLoopbackCluster({}, async ({ path }) => {
     const abandoned = ["", ".backup", ".backup.89abcdef.part"].map((end) =>
       `a.0123abcd.part${end}`
     );

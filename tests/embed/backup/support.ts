@@ -1,5 +1,5 @@
 /**
- * Embedded clusters on disk, with each kind of state machine storing a list of strings.
+ * Members with each kind of state machine, storing a list of strings.
  *
  * @module
  */
@@ -7,12 +7,9 @@
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { json, type Node, open, type OpenNodeOptions, type StateMachine } from "../../../mod.ts";
-import { runCommandLine } from "../../../src/server/cli/mod.ts";
 import { SqliteMachine } from "../../../src/embed/sqlite_machine/mod.ts";
-import { FakeTerminal } from "../../server/cli/fake_terminal.ts";
-import { reservePorts } from "../../harness/reserved_ports.ts";
-import { withDirectory } from "../../harness/temporary_directory.ts";
 import { command, ListMachine } from "../../harness/list_machine.ts";
+import type { LoopbackCluster } from "../../harness/loopback_cluster.ts";
 
 export const LONG = { timeoutMs: 60_000 };
 
@@ -75,47 +72,24 @@ export function durable(machine: ListMachine): Application {
   });
 }
 
-/** A temporary directory and addresses for members 1 to 4. */
-export interface Site {
-  path(...names: string[]): string;
-  address(id: number): string;
-  /** Starts a member in the directory `<cluster>-<id>`, unless `options.data` is set. */
-  start(
-    application: Application,
-    cluster: string,
-    id: number,
-    initial: number[],
-    options?: Partial<OpenNodeOptions>,
-  ): Promise<Member>;
-}
-
-/** Runs `work`, then stops all members and deletes their data. */
-export function withSite(work: (site: Site) => Promise<void>): Promise<void> {
-  return withDirectory(async (directory) => {
-    const ports = await reservePorts(4);
-    const running: Member[] = [];
-    const address = (id: number) => `127.0.0.1:${ports[id - 1]}`;
-    const path = (...names: string[]) => join(directory, ...names);
-    const start: Site["start"] = async (application, cluster, id, initial, options) => {
-      const member = await application({
-        id,
-        cluster,
-        data: path(`${cluster}-${id}`),
-        address: address(id),
-        members: Object.fromEntries(initial.map((id) => [id, address(id)])),
-        tickMs: 20,
-        compaction: { entriesMax: 20, keepEntries: 5 },
-        ...options,
-      });
-      running.push(member);
-      return member;
-    };
-    try {
-      await work({ path, address, start });
-    } finally {
-      await stop(...running);
-    }
+/** Starts a member of the cluster `name`, in the directory `<name>-<id>` unless `data` is set. */
+export async function start(
+  cluster: LoopbackCluster,
+  application: Application,
+  name: string,
+  id: number,
+  initial: number[],
+  options?: Partial<OpenNodeOptions>,
+): Promise<Member> {
+  const opening = application({
+    ...cluster.placement(id, initial),
+    cluster: name,
+    data: cluster.path(`${name}-${id}`),
+    compaction: { entriesMax: 20, keepEntries: 5 },
+    ...options,
   });
+  await cluster.adopt(opening.then(({ node }) => node));
+  return await opening;
 }
 
 /** Stops members without transferring leadership. */
@@ -132,11 +106,4 @@ export async function write({ node }: Member, count: number): Promise<void> {
 export async function read({ node, texts }: Member): Promise<string[]> {
   await node.read(LONG);
   return [...texts()];
-}
-
-/** Runs the CLI and returns its exit code and all output. */
-export async function flaredb(...args: string[]): Promise<{ code: number; text: string }> {
-  const terminal = new FakeTerminal();
-  const code = await runCommandLine(args, terminal);
-  return { code, text: terminal.output + terminal.errors };
 }

@@ -11,13 +11,12 @@ import { discover } from "../../../src/node/join/codec.ts";
 import { PeerRequest } from "../../../src/proto/generated/raft.ts";
 import { GrpcTransport, type TlsOptions } from "../../../src/transport/grpc/mod.ts";
 import { FakeTerminal } from "../../server/cli/fake_terminal.ts";
-import { reservePorts } from "../../harness/reserved_ports.ts";
 import { encodeDiscoveryResponse } from "../../../src/node/join/codec.ts";
 import { withTransports } from "../../transport/grpc/support.ts";
 import { fullTest } from "../../harness/tiers.ts";
 import { until } from "../../harness/wait.ts";
-import { withDirectory } from "../../harness/temporary_directory.ts";
 import { flaredb, LONG } from "./support.ts";
+import { type LoopbackCluster, withLoopbackCluster } from "../../harness/loopback_cluster.ts";
 
 const NAMES = ["a", "b", "c", "d", "e", "spare"];
 
@@ -27,19 +26,18 @@ class Replicas {
   readonly sums = new Map<string, number>();
   readonly warnings: string[] = [];
   readonly abort = new AbortController();
-  readonly opening: Promise<Node>[] = [];
   readonly directory: string;
-  readonly #ports: readonly number[];
+  readonly #cluster: LoopbackCluster;
   readonly #initial: readonly string[];
 
-  constructor(directory: string, ports: readonly number[], initial: readonly string[]) {
-    this.directory = directory;
-    this.#ports = ports;
+  constructor(cluster: LoopbackCluster, initial: readonly string[]) {
+    this.directory = cluster.directory;
+    this.#cluster = cluster;
     this.#initial = initial;
   }
 
   address(name: string): string {
-    return `127.0.0.1:${this.#ports[NAMES.indexOf(name)]}`;
+    return this.#cluster.peer(NAMES.indexOf(name) + 1);
   }
 
   /** Opens the replica on the host `host`, by default under that name. */
@@ -65,8 +63,7 @@ class Replicas {
       ...options,
     }).then((node) => (this.nodes.set(host, node), node));
     opening.catch(() => {});
-    this.opening.push(opening);
-    return opening;
+    return this.#cluster.adopt(opening);
   }
 
   /** Starts the initial members and commits the command 7. */
@@ -145,14 +142,12 @@ class Replicas {
 }
 
 function withReplicas(initial: string, body: (replicas: Replicas) => Promise<void>): Promise<void> {
-  return withDirectory(async (directory) => {
-    const replicas = new Replicas(directory, await reservePorts(NAMES.length), [...initial]);
+  return withLoopbackCluster({}, async (cluster) => {
+    const replicas = new Replicas(cluster, [...initial]);
     try {
       await body(replicas);
     } finally {
       replicas.abort.abort();
-      const stop = async (node: Promise<Node>) => (await node).stop({ handoverMs: 0 });
-      await Promise.allSettled(replicas.opening.map(stop));
     }
   });
 }

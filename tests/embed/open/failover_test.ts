@@ -3,10 +3,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { until } from "../../harness/wait.ts";
-import { LONG, withNodes } from "./support.ts";
+import { LONG } from "./support.ts";
+import { withLoopbackCluster } from "../../harness/loopback_cluster.ts";
 
 test("a leader that ends is replaced without an election timeout", () =>
-  withNodes([1, 2, 3], async ({ start }) => {
+  withLoopbackCluster({ initial: [1, 2, 3] }, async ({ start }) => {
     // No timeout can elapse during the test.
     const nodes = await Promise.all([1, 2, 3].map((id) => start(id, { electionTick: 100_000 })));
     const [leader, follower] = nodes;

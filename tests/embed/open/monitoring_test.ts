@@ -7,7 +7,8 @@ import { Gauge, type OpenMetricsContentType, Registry } from "prom-client";
 import { CertificateFiles } from "../../../mod.ts";
 import { SILENT_LOGGER } from "../../../src/raft/mod.ts";
 import { until } from "../../harness/wait.ts";
-import { createCertificates, LONG, withNodes } from "./support.ts";
+import { createCertificates, LONG } from "./support.ts";
+import { withLoopbackCluster } from "../../harness/loopback_cluster.ts";
 
 async function sample(registry: Pick<Registry, "metrics">, name: string, id: number) {
   const series = `${name}{raft_cluster="shop",raft_node="${id}"} `;
@@ -16,7 +17,7 @@ async function sample(registry: Pick<Registry, "metrics">, name: string, id: num
 }
 
 test("nodes share a registry, and their metrics are current until they stop", () =>
-  withNodes([1, 2], async ({ start }) => {
+  withLoopbackCluster({ initial: [1, 2] }, async ({ start }) => {
     const metrics = new Registry();
     new Gauge({ name: "orders", help: "Orders.", registers: [metrics] });
     const first = await start(1, { metrics });
@@ -43,7 +44,7 @@ test("nodes share a registry, and their metrics are current until they stop", ()
   }));
 
 test("counters keep their names in an OpenMetrics registry, also after a restart", () =>
-  withNodes([1], async ({ start }) => {
+  withLoopbackCluster({}, async ({ start }) => {
     const metrics = new Registry<OpenMetricsContentType>();
     metrics.setContentType(Registry.OPENMETRICS_CONTENT_TYPE);
     for (let run = 0; run < 2; run++) {
@@ -56,7 +57,7 @@ test("counters keep their names in an OpenMetrics registry, also after a restart
   }));
 
 test("open() rejects invalid monitoring options and leaves the registry unchanged", () =>
-  withNodes([1], async ({ start }) => {
+  withLoopbackCluster({}, async ({ start }) => {
     await assert.rejects(start(1, { metrics: true as never }), /must be a prom-client Registry/);
     await assert.rejects(start(1, { admin: { address: "a:1" } as never }), /result of adminPort/);
     const metrics = new Registry();
@@ -67,7 +68,7 @@ test("open() rejects invalid monitoring options and leaves the registry unchange
   }));
 
 test("open() warns about exposed files and expiring certificates", () =>
-  withNodes([1], async ({ start, directory }) => {
+  withLoopbackCluster({}, async ({ start, directory }) => {
     const files = await createCertificates(directory, 3);
     for (const path of [directory, files.privateKey]) chmodSync(path, 0o755);
     const certificates = new CertificateFiles(files);
@@ -81,7 +82,7 @@ test("open() warns about exposed files and expiring certificates", () =>
   }));
 
 test("open() without a logger emits a process warning on a faulty runtime", () =>
-  withNodes([1], async ({ start }) => {
+  withLoopbackCluster({}, async ({ start }) => {
     const warnings: string[] = [];
     const listener = (warning: Error) => warnings.push(String(warning));
     const versions = Object.getOwnPropertyDescriptor(process, "versions")!;

@@ -9,24 +9,18 @@ import { type Node, openMultiRegion, type ReplicaId } from "../../../mod.ts";
 import { verifyDataDirectory } from "../../../src/embed/backup/verify.ts";
 import { diagnoseDirectory } from "../../../src/server/cli/repair/doctor_data_directory.ts";
 import { SqliteMachine } from "../../../src/embed/sqlite_machine/mod.ts";
-import { reservePorts } from "../../harness/reserved_ports.ts";
 import { fullTest } from "../../harness/tiers.ts";
 import { until } from "../../harness/wait.ts";
-import { withDirectory } from "../../harness/temporary_directory.ts";
+import { type Placement, withLoopbackCluster } from "../../harness/loopback_cluster.ts";
 
 const options = { regionId: 7, timeoutMs: 60_000 };
 
-/** Returns the options of a node of a cluster whose only initial node is 1. */
-function nodeOptions(directory: string, ports: readonly number[], id: number) {
-  const data = join(directory, String(id));
-  const folderOf = ({ regionId, peerId }: ReplicaId) => join(data, `${regionId}-${peerId}`);
+/** Returns the options of a node whose regions count their notes. */
+function nodeOptions(placement: Placement) {
+  const folderOf = ({ regionId, peerId }: ReplicaId) =>
+    join(placement.data, `${regionId}-${peerId}`);
   return {
-    id,
-    cluster: "tenants",
-    data,
-    members: { 1: `127.0.0.1:${ports[0]}` },
-    address: `127.0.0.1:${ports[id - 1]}`,
-    tickMs: 30,
+    ...placement,
     machine: (replica: ReplicaId) =>
       new SqliteMachine({
         path: join(folderOf(replica), "app.db"),
@@ -40,39 +34,31 @@ function nodeOptions(directory: string, ports: readonly number[], id: number) {
   };
 }
 
+function launch(placement: Placement): Promise<Node<string, number>> {
+  return openMultiRegion(nodeOptions(placement));
+}
+
 fullTest("a region moves to a node that joined later, and survives its restart", {
   timeout: 180_000,
 }, () =>
-  withDirectory(async (directory) => {
-    const ports = await reservePorts(2);
-    const nodes: Node<string, number>[] = [];
-    const start = async (id: number) => {
-      nodes.push(await openMultiRegion(nodeOptions(directory, ports, id)));
-      return nodes.at(-1)!;
-    };
-    try {
-      const [first, second] = [await start(1), await start(2)];
-      first.addNode(2, `127.0.0.1:${ports[1]}`);
-      await first.createRegion({ ...options, members: [{ peerId: 1 }] });
-      await first.propose("a", options);
-      await second.createRegion({ ...options, peerId: 2, members: first.members(7), join: true });
-      await first.replace(1, { peerId: 2, address: `127.0.0.1:${ports[1]}` }, options);
-      await until("the old replica's files are deleted", () =>
-        !existsSync(join(directory, "1", "7-1")));
-      assert.deepEqual(first.regionIds(), []);
-      await second.stop();
-      assert.equal((await (await start(2)).propose("b", options)).result, 2);
-    } finally {
-      await Promise.all(nodes.map((node) =>
-        node.stop({ handoverMs: 0 })
-      ));
-    }
+  withLoopbackCluster({ launch }, async ({ start, peer, directory }) => {
+    const [first, second] = [await start(1), await start(2)];
+    first.addNode(2, peer(2));
+    await first.createRegion({ ...options, members: [{ peerId: 1 }] });
+    await first.propose("a", options);
+    await second.createRegion({ ...options, peerId: 2, members: first.members(7), join: true });
+    await first.replace(1, { peerId: 2, address: peer(2) }, options);
+    await until("the old replica's files are deleted", () =>
+      !existsSync(join(directory, "1", "7-1")));
+    assert.deepEqual(first.regionIds(), []);
+    await second.stop();
+    assert.equal((await (await start(2)).propose("b", options)).result, 2);
   }));
 
 test("metrics count the regions by state until the node stops", () =>
-  withDirectory(async (directory) => {
+  withLoopbackCluster({}, async (cluster) => {
     const metrics = new Registry();
-    const own = nodeOptions(directory, await reservePorts(1), 1);
+    const own = nodeOptions(cluster.placement(1));
     const node = await openMultiRegion({
       ...own,
       metrics,
@@ -85,7 +71,7 @@ test("metrics count the regions by state until the node stops", () =>
       await node.createRegion({ regionId: 3, members: [{ peerId: 1 }, { peerId: 2 }] });
       await until("two regions quiesce", () => node.summary().quiesced === 2);
       const lines = (await metrics.metrics()).split("\n")
-        .map((line) => line.replace('{raft_cluster="tenants",raft_node="1"}', ""));
+        .map((line) => line.replace('{raft_cluster="shop",raft_node="1"}', ""));
       assert.deepEqual(lines.filter((line) => line.startsWith("flaredb_regions")), [
         "flaredb_regions 3",
         "flaredb_regions_led 2",
@@ -101,8 +87,8 @@ test("metrics count the regions by state until the node stops", () =>
   }));
 
 test("a corrupt tombstone prevents the start", () =>
-  withDirectory(async (directory) => {
-    const own = nodeOptions(directory, await reservePorts(1), 1);
+  withLoopbackCluster({}, async (cluster) => {
+    const own = nodeOptions(cluster.placement(1));
     const node = await openMultiRegion(own);
     try {
       await node.createRegion({ ...options, members: [{ peerId: 5, nodeId: 1 }] });
@@ -117,8 +103,8 @@ test("a corrupt tombstone prevents the start", () =>
   }));
 
 test("doctor does not judge a multi-region node by its first region", () =>
-  withDirectory(async (directory) => {
-    const own = nodeOptions(directory, await reservePorts(1), 1);
+  withLoopbackCluster({}, async (cluster) => {
+    const own = nodeOptions(cluster.placement(1));
     const node = await openMultiRegion(own);
     try {
       for (const regionId of [6, 7, 8]) {
@@ -145,8 +131,8 @@ test("doctor does not judge a multi-region node by its first region", () =>
   }));
 
 test("openMultiRegion() rejects invalid options before it creates any region", () =>
-  withDirectory(async (directory) => {
-    const own = nodeOptions(directory, await reservePorts(1), 1);
+  withLoopbackCluster({}, async (cluster) => {
+    const own = nodeOptions(cluster.placement(1));
     const cases: [object, RegExp][] = [
       [{ machine: {} }, /machine must be a function/],
       [{ admin: {} }, /admin must be the result of adminPort/],

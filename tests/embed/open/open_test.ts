@@ -5,14 +5,14 @@ import { cp, mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { CertificateFiles, json, type LogCommand, type Node, open } from "../../../mod.ts";
+import { CertificateFiles, json, type LogCommand, open } from "../../../mod.ts";
 import { SqliteMachine } from "../../../src/embed/sqlite_machine/mod.ts";
 import { SECOND_PROCESS } from "../../../src/transport/processes.ts";
 import { reservePorts } from "../../harness/reserved_ports.ts";
 import { until } from "../../harness/wait.ts";
 import { ForeignCa } from "../../transport/tls/foreign_pki.ts";
 import { Lines } from "../../transport/support.ts";
-import { withNodes } from "./support.ts";
+import { withLoopbackCluster } from "../../harness/loopback_cluster.ts";
 
 const LONG = { timeoutMs: 60_000 };
 
@@ -76,56 +76,32 @@ test("a failed open() closes the state machine, so that it can be created again"
   }
 });
 
-test("a member rejoins at a new address that only its own options specify", async () => {
-  const directory = await mkdtemp(join(tmpdir(), "flaredb-open-"));
-  const ports = await reservePorts(4);
-  const address = (id: number): string => `127.0.0.1:${ports[id]}`;
-  const members = { 1: address(1), 2: address(2), 3: address(3) };
-  const start = (id: number, at = address(id)): Promise<Node> =>
-    open({
-      id,
-      cluster: "moved",
-      data: join(directory, `${id}`),
-      members,
-      address: at,
-      tickMs: 20,
+test("a member rejoins at a new address that only its own options specify", () =>
+  withLoopbackCluster({ initial: [1, 2, 3] }, async ({ start, peer }) => {
+    const own = (id: number) => ({
       machine: { apply: () => id, snapshot: () => new Uint8Array(), restore: () => {} },
     });
-  const nodes = await Promise.all([1, 2, 3].map((id) => start(id)));
-  try {
-    await nodes[0].propose(Uint8Array.of(1), LONG);
-    await nodes[0].stop();
-    nodes[0] = await start(1, address(0));
-    assert.equal((await nodes[0].propose(Uint8Array.of(2), LONG)).result, 1);
-  } finally {
-    await Promise.all(nodes.map((node) => node.stop()));
-    await rm(directory, { recursive: true });
-  }
-});
+    const [first] = await Promise.all([1, 2, 3].map((id) => start(id, own(id))));
+    await first.propose(Uint8Array.of(1), LONG);
+    await first.stop();
+    const moved = await start(1, { ...own(1), address: peer(4) });
+    assert.equal((await moved.propose(Uint8Array.of(2), LONG)).result, 1);
+  }));
 
-test("a copy of a member's data is rejected beside the original, whose address stays", async () => {
-  const directory = await mkdtemp(join(tmpdir(), "flaredb-open-"));
-  const ports = await reservePorts(4);
-  const address = (id: number): string => `127.0.0.1:${ports[id]}`;
-  const logger = new Lines();
-  const start = (id: number, changes = {}): Promise<Node> =>
-    open({
-      id,
-      cluster: "copied",
-      data: join(directory, `${id}`),
-      members: { 1: address(1), 2: address(2), 3: address(3) },
-      machine: { apply: () => id, snapshot: () => new Uint8Array(), restore: () => {} },
-      ...changes,
-    });
-  const nodes = await Promise.all([1, 2, 3].map((id) => start(id)));
-  try {
+test("a copy of a member's data is rejected beside the original, whose address stays", () =>
+  withLoopbackCluster({ initial: [1, 2, 3] }, async (cluster) => {
+    const { directory, peer } = cluster;
+    const logger = new Lines();
+    const start = (id: number, changes = {}) =>
+      cluster.start(id, { tickMs: 100, admin: undefined, ...changes });
+    const nodes = await Promise.all([1, 2, 3].map((id) => start(id)));
     await nodes[0].propose(Uint8Array.of(1), LONG);
     await nodes[0].stop();
     const data = join(directory, "copy");
     await cp(join(directory, "1"), data, { recursive: true });
     nodes[0] = await start(1);
     await nodes[0].propose(Uint8Array.of(2), LONG);
-    nodes.push(await start(1, { data, address: address(0), logger }));
+    nodes.push(await start(1, { data, address: peer(4), logger }));
     const rejections = () => logger.warnings.filter((line) => line.includes(SECOND_PROCESS));
     await until("both members to reject the copy", () => rejections().length === 2);
     // Long enough for the copy to announce its address.
@@ -133,12 +109,8 @@ test("a copy of a member's data is rejected beside the original, whose address s
       mayHaveTakenEffect: false,
     });
     await nodes[0].propose(Uint8Array.of(4), LONG);
-    for (const node of nodes.slice(1, 3)) assert.equal(node.members()[0].address, address(1));
-  } finally {
-    await Promise.all(nodes.map((node) => node.stop()));
-    await rm(directory, { recursive: true });
-  }
-});
+    for (const node of nodes.slice(1, 3)) assert.equal(node.members()[0].address, peer(1));
+  }));
 
 test("open() rejects invalid options by name before creating anything", async () => {
   const machine = { apply: () => 1, snapshot: () => new Uint8Array(), restore: () => {} };
@@ -193,7 +165,7 @@ test("an in-memory state machine may have a `lastApplied` property", async () =>
 });
 
 test("open() follows a revocation list, and both sides report why bootstrap waits", () =>
-  withNodes([1, 2], async ({ start, directory }) => {
+  withLoopbackCluster({ initial: [1, 2] }, async ({ start, directory }) => {
     const ca = new ForeignCa("cfssl");
     const [own, other] = [1, 2].map((id) => ca.issue({ hosts: [`node-${id}.shop.flaredb`] }));
     const write = (name: string, content: string | Uint8Array) =>

@@ -6,6 +6,9 @@ import { SqliteMachine } from "../../../src/embed/sqlite_machine/mod.ts";
 import { ManualCluster } from "../../harness/manual_cluster.ts";
 import { withResource } from "../../harness/with_resource.ts";
 import { withDirectory } from "../../harness/temporary_directory.ts";
+import { TestCluster } from "../../../src/embed/testing/mod.ts";
+import { fullTest } from "../../harness/tiers.ts";
+import { TIMEOUT_MS, until } from "../../harness/wait.ts";
 
 const IDS = [1, 2, 3];
 const node = { compaction: { entriesMax: 20, keepEntries: 5, laggingEntriesMax: 30 } };
@@ -25,38 +28,45 @@ async function compact(cluster: ManualCluster, id: number): Promise<void> {
   );
 }
 
-test("rows, migrations and cached results reach a member by snapshot", () =>
-  withDirectory(async (directory) => {
-    const machines: SqliteMachine<string, number>[] = [];
-    const memory = (id: number) => ({
-      machine: machines[id] = new SqliteMachine({
-        path: join(directory, `${id}.db`),
+fullTest("rows, migrations and cached results reach a member by snapshot", async () => {
+  const opened = await TestCluster.open({
+    ...node,
+    electionTick: 150,
+    requestTimeoutMs: TIMEOUT_MS,
+    timeoutMs: TIMEOUT_MS,
+    machine: ({ data }) =>
+      new SqliteMachine({
+        path: join(data, "app.db"),
         schema: "CREATE TABLE users (name UNIQUE)",
         migrations: ["ALTER TABLE users ADD age DEFAULT 7"],
         apply: (db, name: string) => db.run("INSERT INTO users (name) VALUES (?)", name),
       }),
-    });
-    await withResource(await ManualCluster.open({ node, memory, directory }), async (cluster) => {
-      await cluster.leader();
-      const id = await cluster.complete(cluster.node(1).openSessionId());
-      const add = (at: number, sequence: number) =>
-        cluster.complete(
-          member(cluster, at).propose("ada", { session: { id, sequence, acknowledged: 0 } }),
-        );
-      await cluster.crash(3);
-      await cluster.leader();
-      const first = await add(1, 1);
-      await assert.rejects(add(2, 2), { code: "APPLY", message: /UNIQUE/ });
-      assert.equal(await cluster.complete(machines[2].migrate(member(cluster, 2))), 1);
-      await compact(cluster, 1);
-      await cluster.start(3);
-      await cluster.complete(cluster.node(3).read({ timeoutMs: 60_000 }));
-      assert.deepEqual(await add(3, 1), first);
-      await assert.rejects(add(3, 2), { code: "APPLY", message: /UNIQUE/ });
-      assert.deepEqual(machines[3].db.get("SELECT * FROM users"), { name: "ada", age: 7 });
-      assert.equal(new Set(IDS.map((id) => machines[id].digest())).size, 1);
-    });
-  }));
+  });
+  await withResource(opened, async (cluster) => {
+    const leader = await cluster.leader();
+    const [follower, behind] = cluster.members.filter(({ id }) => id !== leader.id);
+    const id = await leader.node.openSessionId();
+    const add = ({ node }: typeof leader, sequence: number) =>
+      node.propose("ada", { session: { id, sequence, acknowledged: 0 } });
+    await cluster.stop(behind.id);
+    const first = await add(leader, 1);
+    await assert.rejects(add(follower, 2), { code: "APPLY", message: /UNIQUE/ });
+    assert.equal(await follower.machine.migrate(follower.node), 1);
+    const { lastIndex } = leader.node.status();
+    await Promise.all(Array.from({ length: 40 }, (_, at) => leader.node.propose(`${at}`)));
+    await until(
+      "the logs are compacted",
+      () => cluster.members.every(({ node }) => node.status().firstIndex > lastIndex + 1),
+    );
+    const restarted = await cluster.restart(behind.id);
+    await restarted.node.read();
+    assert.deepEqual(await add(restarted, 1), first);
+    await assert.rejects(add(restarted, 2), { code: "APPLY", message: /UNIQUE/ });
+    assert.deepEqual(restarted.machine.db.get("SELECT * FROM users"), { name: "ada", age: 7 });
+    await Promise.all(cluster.members.map(({ node }) => node.read()));
+    assert.equal(new Set(cluster.members.map(({ machine }) => machine.digest())).size, 1);
+  });
+});
 
 type Recorder = (entry: Pick<LogCommand, "index" | "timeMs">) => number;
 type Create = (record: Recorder, path: string) => Omit<RegionOptions, "members">;

@@ -9,7 +9,8 @@ import { adminPort } from "../../../src/server/admin/mod.ts";
 import { restoreBackup } from "../../../src/server/backup/mod.ts";
 import { fullTest } from "../../harness/tiers.ts";
 import { until } from "../../harness/wait.ts";
-import { createCertificates, flaredb, LONG, withNodes } from "../../embed/open/support.ts";
+import { createCertificates, flaredb, LONG } from "../../embed/open/support.ts";
+import { withLoopbackCluster } from "../../harness/loopback_cluster.ts";
 
 const SLOW = { timeout: 120_000 };
 
@@ -38,7 +39,7 @@ test(
   "the admin port serves status, probes and metrics, but no keys",
   SLOW,
   () =>
-    withNodes([1], async ({ start, admin }) => {
+    withLoopbackCluster({}, async ({ start, admin }) => {
       const { index } = await (await start(1)).propose(Uint8Array.of(1), LONG);
       const [status] = JSON.parse(await run(admin(1), "status", "--json"));
       assert.deepEqual([status.nodeId, status.isLeader, status.errors], [1, true, []]);
@@ -54,7 +55,7 @@ fullTest(
   "a diverged member alone is unready, and status and metrics report it with the cause",
   SLOW,
   () =>
-    withNodes([1, 2, 3], async ({ start, admin }) => {
+    withLoopbackCluster({ initial: [1, 2, 3] }, async ({ start, admin }) => {
       const apply = () => {
         throw new Error("no such column");
       };
@@ -78,7 +79,7 @@ fullTest(
   "the admin port reports a pending bootstrap",
   SLOW,
   () =>
-    withNodes([1, 2], async ({ start, admin, directory }) => {
+    withLoopbackCluster({ initial: [1, 2] }, async ({ start, admin, directory }) => {
       await start(1);
       assert.match(await run(admin(1), "status"), /not bootstrapped/);
       assert.equal(await get(admin(1), "/livez"), "200 ok\n");
@@ -92,7 +93,7 @@ test(
   "open() releases everything if the admin port is in use, and so does stop()",
   SLOW,
   () =>
-    withNodes([1], async ({ start, admin }) => {
+    withLoopbackCluster({}, async ({ start, admin }) => {
       const holder = await start(2, { admin: adminPort({ address: admin(1) }) });
       await assert.rejects(start(1), { name: "ListenError" });
       await holder.stop();
@@ -104,7 +105,7 @@ fullTest(
   "flaredb member and doctor operate an embedded cluster",
   SLOW,
   () =>
-    withNodes([1, 2], async ({ start, admin, peer }) => {
+    withLoopbackCluster({ initial: [1, 2] }, async ({ start, admin, peer }) => {
       const [first, second] = await Promise.all([start(1), start(2, { admin: undefined })]);
       const doctor = async () => (await flaredb("doctor", admin(1), "--timeout-ms", "30000")).text;
       await first.read(LONG);
@@ -135,7 +136,7 @@ fullTest(
   "flaredb snapshot save takes a restorable backup without a quorum",
   SLOW,
   () =>
-    withNodes([1, 2], async ({ start, admin, peer, directory }) => {
+    withLoopbackCluster({ initial: [1, 2] }, async ({ start, admin, peer, directory }) => {
       const state = randomBytes(9 * 1024 * 1024);
       const machine = { apply() {}, snapshot: () => state, restore() {} };
       const [first, second] = await Promise.all([1, 2].map((id) => start(id, { machine })));
@@ -161,7 +162,7 @@ fullTest(
   "with TLS, the admin port admits only the named client certificates",
   SLOW,
   () =>
-    withNodes([1], async ({ start, admin, directory }) => {
+    withLoopbackCluster({}, async ({ start, admin, directory }) => {
       const files = await createCertificates(directory);
       await createCertificates(join(directory, "other"));
       const certificates = new CertificateFiles(files);
@@ -192,7 +193,7 @@ fullTest(
   "a new cluster knows all admin ports, and its leader can remove itself",
   SLOW,
   () =>
-    withNodes([1, 2, 3], async ({ start, admin }) => {
+    withLoopbackCluster({ initial: [1, 2, 3] }, async ({ start, admin }) => {
       const [first] = await Promise.all([1, 2, 3].map((id) => start(id, { tickMs: 100 })));
       await until("all are known", () => first.members().every((member) => member.clientAddress));
       assert.doesNotMatch((await flaredb("doctor", admin(1))).text, /not advertised/);
@@ -204,7 +205,7 @@ fullTest(
 fullTest(
   "a replaced member that restarts without data learns of its removal",
   () =>
-    withNodes([1, 2, 3], async ({ directory, peer, start }) => {
+    withLoopbackCluster({ initial: [1, 2, 3] }, async ({ directory, peer, start }) => {
       const [first, second, third] = await Promise.all([1, 2, 3].map((id) => start(id)));
       await third.read(LONG);
       await third.stop();

@@ -9,7 +9,8 @@ import { exportEtcdSnapshot } from "../../../../src/server/backup/mod.ts";
 import { asRoot } from "../../../harness/compat/snapshots/contents.ts";
 import { withDirectory } from "../../../harness/temporary_directory.ts";
 import { withSingleServer } from "../../assembly/single_server.ts";
-import { memory, withSite } from "../../../embed/backup/support.ts";
+import { memory, start } from "../../../embed/backup/support.ts";
+import { withLoopbackCluster } from "../../../harness/loopback_cluster.ts";
 import { fixture, readBucket, restore } from "./support.ts";
 
 /** Imports the fixture as `original`, and exports it from a running member as `exported`. */
@@ -55,12 +56,15 @@ test("an export marks a bumped revision as etcdutl does", () =>
   }));
 
 test("exporting another state machine fails and keeps the existing file", () =>
-  withSite(async ({ path, start }) => {
-    await saveBackup((await start(memory(), "old", 1, [1])).node, path("backup"));
-    writeFileSync(path("etcd.db"), "previous");
-    await assert.rejects(exportEtcdSnapshot(path("backup"), path("etcd.db")), /format "memory"/);
-    assert.equal(readFileSync(path("etcd.db"), "utf8"), "previous");
-    assert.deepEqual(readdirSync(path()).sort(), ["backup", "etcd.db", "old-1"]);
-    const bumped = restore(path("backup"), path("new"), { bumpRevision: 1 });
+  withLoopbackCluster({}, async (cluster) => {
+    await saveBackup((await start(cluster, memory(), "old", 1, [1])).node, cluster.path("backup"));
+    writeFileSync(cluster.path("etcd.db"), "previous");
+    await assert.rejects(
+      exportEtcdSnapshot(cluster.path("backup"), cluster.path("etcd.db")),
+      /format "memory"/,
+    );
+    assert.equal(readFileSync(cluster.path("etcd.db"), "utf8"), "previous");
+    assert.deepEqual(readdirSync(cluster.path()).sort(), ["backup", "etcd.db", "old-1"]);
+    const bumped = restore(cluster.path("backup"), cluster.path("new"), { bumpRevision: 1 });
     await assert.rejects(bumped, /only the key-value store has revisions/);
   }));

@@ -10,7 +10,7 @@ import { serve } from "../../../../src/server/assembly/serve.ts";
 import { backupChunks } from "../../../../src/storage/backup_format.ts";
 import * as pb from "../../../../src/server/proto/generated/etcd.ts";
 import { fixture, readBucket, restore, writeBuckets } from "../../backup/etcd_snapshot/support.ts";
-import { flaredb } from "../../../embed/backup/support.ts";
+import { flaredb } from "../../../embed/open/support.ts";
 import { withDirectory } from "../../../harness/temporary_directory.ts";
 import { withSingleServer } from "../../assembly/single_server.ts";
 
