@@ -6,20 +6,20 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { type Change, json, Node, StateMachineError } from "../../src/node/mod.ts";
+import { type Change, json, Node, StateMachineError } from "../../../src/node/mod.ts";
 import {
   ChangeFeed,
   QUEUE_BYTES_MAX,
   QUEUE_ENTRIES_MAX,
-} from "../../src/node/region/change_feed.ts";
-import { SqliteMachine } from "../../src/embed/sqlite_machine/mod.ts";
-import { MemoryNodeStorage } from "../../src/storage/memory.ts";
-import { TestCluster } from "../../src/embed/testing/mod.ts";
-import { MemoryNetwork } from "../../src/transport/mod.ts";
-import { fullTest } from "../harness/tiers.ts";
-import { ManualCluster, settle } from "../harness/manual_cluster.ts";
-import { withResource } from "../harness/with_resource.ts";
-import { command } from "../harness/list_machine.ts";
+} from "../../../src/node/region/change_feed.ts";
+import { SqliteMachine } from "../../../src/embed/sqlite_machine/mod.ts";
+import { MemoryNodeStorage } from "../../../src/storage/memory.ts";
+import { TestCluster } from "../../../src/embed/testing/mod.ts";
+import { MemoryNetwork } from "../../../src/transport/mod.ts";
+import { fullTest } from "../../harness/tiers.ts";
+import { ManualCluster, settle } from "../../harness/manual_cluster.ts";
+import { withResource } from "../../harness/with_resource.ts";
+import { command } from "../../harness/list_machine.ts";
 
 const LONG = { timeoutMs: 30_000 };
 const DONE = { done: true, value: undefined };

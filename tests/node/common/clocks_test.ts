@@ -2,9 +2,9 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { LogCommand } from "../../src/node/mod.ts";
-import { ManualCluster } from "../harness/manual_cluster.ts";
-import { withResource } from "../harness/with_resource.ts";
+import type { LogCommand } from "../../../src/node/mod.ts";
+import { ManualCluster } from "../../harness/manual_cluster.ts";
+import { withResource } from "../../harness/with_resource.ts";
 
 const DAY_MS = 86_400_000;
 const EPOCH_MS = 1_000 * DAY_MS;

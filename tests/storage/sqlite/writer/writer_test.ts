@@ -10,27 +10,27 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { createEntry, type RaftLogEntry } from "../../../src/raft/mod.ts";
-import { StorageError } from "../../../src/storage/mod.ts";
-import { SqliteNodeStorage } from "../../../src/storage/sqlite/mod.ts";
-import { connect } from "../../../src/base/sqlite.ts";
-import { openDatabaseFile } from "../../../src/storage/sqlite/files.ts";
-import { scanWal } from "../../../src/storage/sqlite/wal.ts";
+import { createEntry, type RaftLogEntry } from "../../../../src/raft/mod.ts";
+import { StorageError } from "../../../../src/storage/mod.ts";
+import { SqliteNodeStorage } from "../../../../src/storage/sqlite/mod.ts";
+import { connect } from "../../../../src/base/sqlite.ts";
+import { openDatabaseFile } from "../../../../src/storage/sqlite/files.ts";
+import { scanWal } from "../../../../src/storage/sqlite/wal.ts";
 import {
   GroupCommitter,
   type GroupWriter,
-} from "../../../src/storage/sqlite/writer/group_commit.ts";
-import { LogWriter } from "../../../src/storage/sqlite/writer/writer.ts";
+} from "../../../../src/storage/sqlite/writer/group_commit.ts";
+import { LogWriter } from "../../../../src/storage/sqlite/writer/writer.ts";
 import {
   BUSY_BYTES,
   excessPages,
   VACUUM_DELAY_MS,
   VACUUM_INTERVAL_MS,
   VacuumPlan,
-} from "../../../src/storage/sqlite/tools/vacuum.ts";
-import { fullTest } from "../../harness/tiers.ts";
-import { until } from "../../harness/wait.ts";
-import { withDirectory } from "../../harness/temporary_directory.ts";
+} from "../../../../src/storage/sqlite/tools/vacuum.ts";
+import { fullTest } from "../../../harness/tiers.ts";
+import { until } from "../../../harness/wait.ts";
+import { withDirectory } from "../../../harness/temporary_directory.ts";
 
 /** Long timeout, because the tests write megabytes. */
 const SLOW = { timeout: 300_000 };

@@ -3,10 +3,10 @@
 import assert from "node:assert/strict";
 import { AsyncLocalStorage } from "node:async_hooks";
 import { test } from "node:test";
-import type { ApplyBatch } from "../../src/node/mod.ts";
-import { ManualCluster, settle } from "../harness/manual_cluster.ts";
-import { withResource } from "../harness/with_resource.ts";
-import { command, ListMachine } from "../harness/list_machine.ts";
+import type { ApplyBatch } from "../../../src/node/mod.ts";
+import { ManualCluster, settle } from "../../harness/manual_cluster.ts";
+import { withResource } from "../../harness/with_resource.ts";
+import { command, ListMachine } from "../../harness/list_machine.ts";
 
 test("apply, leader tasks and observers run outside the async context of any request", async () => {
   const storage = new AsyncLocalStorage<string>();

@@ -3,11 +3,11 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { test } from "node:test";
-import { type ApplyBatch, type Leadership, StoppedError } from "../../src/node/mod.ts";
-import { ConfigError } from "../../src/raft/mod.ts";
-import { type ClusterOptions, ManualCluster, settle } from "../harness/manual_cluster.ts";
-import { withResource } from "../harness/with_resource.ts";
-import { command, ListMachine } from "../harness/list_machine.ts";
+import { type ApplyBatch, type Leadership, StoppedError } from "../../../src/node/mod.ts";
+import { ConfigError } from "../../../src/raft/mod.ts";
+import { type ClusterOptions, ManualCluster, settle } from "../../harness/manual_cluster.ts";
+import { withResource } from "../../harness/with_resource.ts";
+import { command, ListMachine } from "../../harness/list_machine.ts";
 
 function withCluster(
   body: (cluster: ManualCluster) => Promise<void>,

@@ -2,13 +2,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
-import { SYSTEM_CLOCK } from "../../src/node/contract/clock.ts";
-import { Admission, type AdmissionDeps } from "../../src/node/join/admission.ts";
-import { discover, encodeDiscoveryResponse, type Outcome } from "../../src/node/join/codec.ts";
-import { requestInit } from "../../src/node/join/init.ts";
-import { findPlacement, type Placement } from "../../src/node/join/placement.ts";
-import * as pb from "../../src/proto/generated/raft.ts";
-import type { TransportHandler } from "../../src/transport/contract.ts";
+import { SYSTEM_CLOCK } from "../../../src/node/contract/clock.ts";
+import { Admission, type AdmissionDeps } from "../../../src/node/join/admission.ts";
+import { discover, encodeDiscoveryResponse, type Outcome } from "../../../src/node/join/codec.ts";
+import { requestInit } from "../../../src/node/join/init.ts";
+import { findPlacement, type Placement } from "../../../src/node/join/placement.ts";
+import * as pb from "../../../src/proto/generated/raft.ts";
+import type { TransportHandler } from "../../../src/transport/contract.ts";
 
 /** Empty replicas with the initial members a, b and c. `NAME:1` is the address of each. */
 class Network {

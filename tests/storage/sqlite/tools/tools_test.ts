@@ -4,16 +4,16 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { test } from "node:test";
-import { createConfState, createEntry, type RaftLogEntry } from "../../../src/raft/mod.ts";
+import { createConfState, createEntry, type RaftLogEntry } from "../../../../src/raft/mod.ts";
 import {
   type DumpOptions,
   type DumpRecord,
   dumpStorage,
   SqliteNodeStorage,
   verifyStorage,
-} from "../../../src/storage/sqlite/mod.ts";
-import { StorageChild } from "./child.ts";
-import { withDirectory } from "../../harness/temporary_directory.ts";
+} from "../../../../src/storage/sqlite/mod.ts";
+import { StorageChild } from "../child.ts";
+import { withDirectory } from "../../../harness/temporary_directory.ts";
 
 /** Long timeout, because the test starts a child process. */
 const SLOW = { timeout: 300_000 };
