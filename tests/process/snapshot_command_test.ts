@@ -149,7 +149,7 @@ fullTest(
       const save = ["snapshot", "save", file, "--endpoints", member.client];
       // Inject the fsync failure only for the directory, not for the file.
       const strace = ["-f", "-qq", "-o", "/dev/null", "-P", backups, "-e", "trace=fsync"];
-      const command = commandOf("../../../src/cli/main.ts", save);
+      const command = commandOf("../../../src/server/cli/main.ts", save);
       const failed = await runProcess([
         "strace",
         ...strace,

@@ -1,10 +1,11 @@
 /**
- * Restore, offline verification and recovery of the key-value store, and conversion from and to
- * etcd snapshots. Save a backup with `saveBackup` of `@flaredb/raft/backup`.
+ * Backup, restore, offline verification and recovery of the key-value store, and conversion from
+ * and to etcd snapshots.
  *
  * @module
  */
 
+export { saveBackup } from "../../api/backup.ts";
 export {
   exportEtcdSnapshot,
   inspectSurvivor,
