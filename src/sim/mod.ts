@@ -39,7 +39,6 @@ export type {
   SimStateMachine,
   Workload,
 } from "./workload/machine.ts";
-export { shrink, SHRINK_RUNS_MAX, type ShrinkResult } from "./shrink.ts";
 export { simulate, type SimulationOptions, type SimulationResult } from "./simulation.ts";
 export { simulated, type SimulatedOptions } from "./workload/machine_adapter.ts";
 export { simulatedDurable, type SimulatedDurableOptions } from "./workload/durable_adapter.ts";

@@ -13,12 +13,12 @@ import {
   type Model,
   type Operation,
   RARE_EVENTS,
-  shrink,
   type SimStateMachine,
   simulate,
   type Workload,
 } from "../../src/sim/mod.ts";
 import { fullTest } from "../harness/tiers.ts";
+import { shrink } from "../harness/sim/shrink.ts";
 
 /** A counter that returns its new value for each increment. */
 class CounterMachine implements SimStateMachine<number> {

@@ -7,12 +7,12 @@
 import { writeFileSync } from "node:fs";
 import {
   historyToJson,
-  shrink,
   simulate,
   type SimulationOptions,
   type SimulationResult,
 } from "../../../src/sim/mod.ts";
 import { commandOf, type SimArguments } from "./arguments.ts";
+import { shrink } from "./shrink.ts";
 
 /** Writes a line. */
 export type Print = (line: string) => void;

@@ -5,8 +5,12 @@
  * @module
  */
 
-import type { Environment } from "./world/environment.ts";
-import { simulate, type SimulationOptions, type SimulationResult } from "./simulation.ts";
+import type { Environment } from "../../../src/sim/world/environment.ts";
+import {
+  simulate,
+  type SimulationOptions,
+  type SimulationResult,
+} from "../../../src/sim/simulation.ts";
 
 /** A minimized failing run. */
 export interface ShrinkResult {
