@@ -308,6 +308,18 @@ test("a state machine that is rejected as invalid is closed", async () => {
   });
 });
 
+test("a storage whose directory is a path is rejected, not given in-memory snapshots", async () => {
+  const storage = (inner: NodeStorage) => Object.assign(inner, { directory: "data" });
+  await assert.rejects(ManualCluster.open({ nodes: 1, storage }), /must be a DataDirectory/);
+});
+
+test("a region is not restored from a backup on a storage without a directory", () =>
+  withApplication(1, async (cluster) => {
+    const restored = cluster.node(1).createRegion({ ...ALONE, backup: "region.backup" });
+    await assert.rejects(restored, { code: "INVALID_CONFIG", message: /without a data directory/ });
+    assert.deepEqual(cluster.node(1).regionIds(), []);
+  }));
+
 test("a region that was stored before bootstrap opens its state machine once", async () => {
   const app = new Application();
   const cluster = await ManualCluster.open({
