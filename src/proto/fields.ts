@@ -45,7 +45,7 @@ export const LENGTH_DELIMITED = 2;
 /** Properties of a field, precomputed for the hot paths. */
 export interface FieldInfo extends FieldRule {
   readonly name: string;
-  /** `Message.field`, as used in errors and in `fieldLimits`. */
+  /** `Message.field`, as used in errors. */
   readonly path: string;
   readonly wireType: number;
   readonly repeated: boolean;

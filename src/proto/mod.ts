@@ -5,7 +5,7 @@
  * @module
  */
 
-export { Codec, type Init, type Method } from "./codec.ts";
+export { Codec, type Init } from "./codec.ts";
 export { WireError, type WireErrorCode } from "./errors.ts";
 export { type FieldRule, fieldRule, NO_BYTES } from "./fields.ts";
 export type { DecodeOptions } from "./reader.ts";

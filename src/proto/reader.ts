@@ -29,8 +29,6 @@ export interface DecodeOptions {
    * @default 1048576
    */
   readonly elementsMax?: number;
-  /** Maximum length of individual repeated fields, such as `{ "TxnRequest.success": 128 }`. */
-  readonly fieldLimits?: Readonly<Record<string, number>>;
   /**
    * Whether a known field with the wrong wire type is rejected instead of skipped.
    *
@@ -128,13 +126,13 @@ export class CheckedReader extends Reader {
       throw this.#error("WIRE_MALFORMED", `its field number is unknown: found ${tag >>> 3}`);
     }
     if (wireType === field.wireType) {
-      if (field.repeated) this.#count(field, 1);
+      if (field.repeated) this.#count(1);
       else if (field.oneof !== undefined) {
         const previous = this.#message[field.oneof] as string | undefined;
         if (previous !== undefined && previous !== field.name) delete this.#message[previous];
       }
     } else if (field.repeated && wireType === LENGTH_DELIMITED) {
-      this.#count(field, this.#packedLength(field));
+      this.#count(this.#packedLength(field));
     } else if (this.#options.strict) {
       throw this.#error("WIRE_MALFORMED", `it must not have wire type ${wireType}`);
     }
@@ -214,12 +212,8 @@ export class CheckedReader extends Reader {
     return count;
   }
 
-  #count(field: FieldInfo, added: number): void {
-    const { fieldLimits, elementsMax = ELEMENTS_MAX } = this.#options;
-    const limit = fieldLimits?.[field.path];
-    if (limit !== undefined && (this.#message[field.name] as unknown[]).length + added > limit) {
-      throw this.#error("WIRE_LIMIT", `it must have at most ${limit} elements`);
-    }
+  #count(added: number): void {
+    const { elementsMax = ELEMENTS_MAX } = this.#options;
     if ((this.#elements += added) > elementsMax) {
       const reason = `a message must have at most ${elementsMax} list elements`;
       const error = this.#error("WIRE_LIMIT", reason);

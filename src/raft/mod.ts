@@ -19,10 +19,4 @@ export { entriesSize, entrySize } from "./size.ts";
 export { type Proposal, RawNode } from "./raw_node.ts";
 export * from "./membership/mod.ts";
 export * from "./quorum/mod.ts";
-export {
-  Inflights,
-  type Progress,
-  type ReplicationMode,
-  ReplicationState,
-  type WindowLimits,
-} from "./replication/mod.ts";
+export { Inflights, ReplicationState } from "./replication/mod.ts";

@@ -11,27 +11,18 @@
 export { RandomStream } from "./world/random.ts";
 export { Coverage, RARE_EVENTS, type RareEvent } from "./world/coverage.ts";
 export * from "./world/environment.ts";
-export { type Invariant, InvariantViolation } from "./errors.ts";
-export type { InjectedFault } from "./faults/faults.ts";
-export { historyFromJson, type HistoryOperation, historyToJson } from "./checks/history.ts";
+export { InvariantViolation } from "./errors.ts";
+export type { HistoryOperation } from "./checks/history.ts";
 export { KvMachine } from "./workload/kv_machine.ts";
 export {
   KV_HISTORY_REVISIONS,
-  type KvCompare,
-  type KvField,
   type KvInput,
   KvModel,
   type KvOperation,
   type KvOutput,
-  type KvPair,
-  type KvState,
 } from "./workload/kv_model.ts";
 export { KvWorkload } from "./workload/kv_workload.ts";
-export {
-  checkLinearizability,
-  LINEARIZABILITY_STEPS_MAX,
-  type LinearizabilityResult,
-} from "./checks/linearizability.ts";
+export { checkLinearizability } from "./checks/linearizability.ts";
 export type {
   Model,
   Operation,
@@ -42,5 +33,3 @@ export type {
 export { simulate, type SimulationOptions, type SimulationResult } from "./simulation.ts";
 export { simulated, type SimulatedOptions } from "./workload/machine_adapter.ts";
 export { simulatedDurable, type SimulatedDurableOptions } from "./workload/durable_adapter.ts";
-export { TARGETED_KINDS, type TargetedKind } from "./faults/targeted/kinds.ts";
-export type { TraceSink } from "./world/trace.ts";

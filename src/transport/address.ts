@@ -194,11 +194,6 @@ function canonicalHost(host: string): string {
   return URL.canParse(url) ? new URL(url).hostname : "";
 }
 
-/** Returns true if the host of a `host:port` address is a wildcard, such as `0.0.0.0` or `[::]`. */
-export function isWildcardAddress(address: string): boolean {
-  return isWildcard(address.replace(/^\[|\]?:\d+$/g, ""));
-}
-
 /** Whether two member addresses have a socket address in common. */
 export function sharesEndpoint(left: string, right: string | undefined): boolean {
   const sockets = endpointsOf(right ?? []).map(socketOf);

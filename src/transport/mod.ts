@@ -8,6 +8,5 @@
 export * from "./contract.ts";
 export { TransportCounters } from "./counters.ts";
 export { NoResponseError } from "./contract.ts";
-export { TransportError, type TransportErrorCode } from "./errors.ts";
+export { TransportError } from "./errors.ts";
 export { MemoryNetwork, type MemoryNetworkOptions } from "./memory.ts";
-export type { Envelope } from "./memory_node.ts";

@@ -140,15 +140,6 @@ test("elementsMax counts all lists at all depths", () => {
   assert.throws(() => SAMPLE.decode(bytes, { elementsMax: 5 }), LIMIT);
 });
 
-test("fieldLimits applies to each list before the excess element is read", () => {
-  const codec = SAMPLE.with({ fieldLimits: { "Sample.children": 2 } });
-  const full = codec.encode({ children: [{ children: [{}, {}] }, {}] });
-  assert.equal(codec.decode(full).children.length, 2);
-  const excess = codec.encode({ children: [{}, {}, varintField(1, 2n ** 53n)] });
-  assert.throws(() => SAMPLE.decode(excess), RANGE);
-  assert.throws(() => codec.decode(excess), LIMIT);
-});
-
 test("depth and element count are limited by default", () => {
   const nested = (depth: number): Uint8Array =>
     depth === 0 ? NO_BYTES : SAMPLE.encode({ left: nested(depth - 1) });

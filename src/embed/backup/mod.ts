@@ -6,8 +6,6 @@
  * @module
  */
 
-export { BackupError, type BackupErrorCode } from "../../storage/backup_error.ts";
-export type { BackupDescription, OpenBackup } from "../../storage/backup_format.ts";
 export { timeOf } from "../../node/mod.ts";
 export {
   checkRecovery,
@@ -25,12 +23,11 @@ export {
   type RestoreOptions,
   restoreWith,
 } from "./restore.ts";
-export { type BackupClient, replaceFile, saveBackup, type SavedBackup } from "./save.ts";
+export { type BackupClient, saveBackup, type SavedBackup } from "./save.ts";
 export {
   type DataDirectoryOptions,
   type DataDirectoryReport,
   type MachineVerifier,
-  storageChecks,
   verifyDataDirectory,
   verifyWith,
 } from "./verify.ts";

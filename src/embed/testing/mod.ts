@@ -5,9 +5,7 @@
  */
 
 export {
-  type CommandOf,
   type MemberContext,
-  type ResultOf,
   TestCluster,
   type TestClusterOptions,
   type TestMachine,

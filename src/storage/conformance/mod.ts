@@ -23,7 +23,6 @@ export {
   type ConformanceCase,
   ConformanceError,
   type ConformanceOptions,
-  type StorageFactory,
   type StorageUnderTest,
 } from "./harness.ts";
 

@@ -7,12 +7,10 @@
  * @module
  */
 
-export type { Connection, SqlParameter, SqlValue, Statement } from "../../base/sqlite.ts";
+export type { Connection } from "../../base/sqlite.ts";
 export { type DumpOptions, type DumpRecord, dumpStorage } from "./tools/dump.ts";
-export type { CommitCounters, GroupMember, RegionWrite } from "./writer/group_commit.ts";
 export { SqliteNodeStorage, type SqliteStorageOptions } from "./node_storage.ts";
-export { SqliteRaftStorage, VALUE_BYTES_MAX } from "./region_storage.ts";
-export type { RegionRow } from "./rows.ts";
+export { VALUE_BYTES_MAX } from "./region_storage.ts";
 export { INDEX_MAX, SLOT_MAX } from "./schema.ts";
 export { checkWal } from "./files.ts";
 export { withDirectoryLock } from "./lock.ts";
@@ -24,6 +22,4 @@ export {
   type VerifyOptions,
   verifyStorage,
 } from "./tools/verify.ts";
-export type { WalScan } from "./wal.ts";
-export type { SaveRegionOperation } from "./writer/operations.ts";
 export type { RegionState } from "../region_state.ts";

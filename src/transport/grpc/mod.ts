@@ -7,15 +7,6 @@
  */
 
 export { GrpcTransport } from "./transport.ts";
-export { type GrpcTransportOptions, PROTOCOL_VERSION } from "./options.ts";
+export { type GrpcTransportOptions } from "./options.ts";
 export type { TlsOptions } from "./trust.ts";
-export {
-  type AllowedNames,
-  CertificateError,
-  CertificateFiles,
-  type CertificateFilesOptions,
-  type Certificates,
-  type CertificateSource,
-  nodeCertificateName,
-  type TlsProtocol,
-} from "../tls/mod.ts";
+export { nodeCertificateName } from "../tls/mod.ts";

@@ -7,7 +7,7 @@
  * @module
  */
 
-export { WireError, type WireErrorCode } from "../../proto/mod.ts";
+export { WireError } from "../../proto/mod.ts";
 export {
   decodeMessage,
   encodeMessage,
@@ -20,10 +20,7 @@ export {
   decodeReply,
   encodeHello,
   encodeReply,
-  FEATURES_MAX,
   type Hello,
-  NAME_BYTES_MAX,
-  type Reply,
   type Welcome,
 } from "./handshake.ts";
 export { NO_WAITERS, NODE_REGION_ID, nodeHeartbeat, type RegionMessage } from "./signals.ts";

@@ -5,14 +5,10 @@
  */
 
 import { writeFileSync } from "node:fs";
-import {
-  historyToJson,
-  simulate,
-  type SimulationOptions,
-  type SimulationResult,
-} from "../../../src/sim/mod.ts";
+import { simulate, type SimulationOptions, type SimulationResult } from "../../../src/sim/mod.ts";
 import { commandOf, type SimArguments } from "./arguments.ts";
 import { shrink } from "./shrink.ts";
+import { historyToJson } from "./history_json.ts";
 
 /** Writes a line. */
 export type Print = (line: string) => void;

@@ -7,7 +7,6 @@
 import { appendFileSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { historyToJson } from "../../../src/sim/mod.ts";
 import { TortureCluster } from "./cluster.ts";
 import { storageProblems, untilAllServe, untilEqual, type Wait } from "./convergence.ts";
 import { countDuring } from "./counters.ts";
@@ -19,6 +18,7 @@ import type { KeyOperation } from "./model.ts";
 import { Nemesis } from "./nemesis.ts";
 import { Recorder } from "./recorder.ts";
 import { Workload } from "./workload.ts";
+import { historyToJson } from "../sim/history_json.ts";
 
 const NODES = 3;
 const TIMEOUT_MS = 120_000;

@@ -7,11 +7,11 @@ import { parseSimArguments, runOfSeed } from "../../harness/sim/arguments.ts";
 import { oneRun } from "../../harness/sim/one_run.ts";
 import {
   checkLinearizability,
-  historyFromJson,
   type HistoryOperation,
   KvModel,
   type Model,
 } from "../../../src/sim/mod.ts";
+import { historyFromJson } from "../../harness/sim/history_json.ts";
 
 /** Runs a seed and returns the histories it wrote, by file name. */
 async function writtenHistories(seed: number): Promise<Map<string, HistoryOperation[]>> {

@@ -2,9 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
   checkLinearizability,
-  historyFromJson,
   type HistoryOperation,
-  historyToJson,
   type KvInput,
   KvModel,
   type KvOperation,
@@ -13,6 +11,7 @@ import {
 import { Random } from "../../../src/node/mod.ts";
 import { history, REGISTER } from "./histories.ts";
 import { randomHistory, withStaleRead } from "./random_histories.ts";
+import { historyFromJson, historyToJson } from "../../harness/sim/history_json.ts";
 
 const LINEARIZABLE: Readonly<Record<string, string>> = {
   "a single read of the initial value": "1 0-1 get 0",
