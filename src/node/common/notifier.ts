@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { Logger, PeerId, RaftError, Role } from "../../raft/mod.ts";
+import type { Logger, RaftError, Role } from "../../raft/mod.ts";
 import type { LeaderState } from "../contract/events.ts";
 import type { Observer, Peer } from "../contract/observer.ts";
 import type { NodeCounters } from "../contract/status.ts";

@@ -14,7 +14,7 @@ import type { Transport } from "../../transport/contract.ts";
 import { fromMember, hasIds } from "../common/member_list.ts";
 import { decodePayload } from "../common/payloads.ts";
 import { NodeRequestError } from "../contract/errors.ts";
-import { isName, NAME_LENGTH_MAX } from "../../base/member_name.ts";
+import { isName } from "../../base/member_name.ts";
 
 /** The part of a transport that discovery uses. */
 export type DiscoveryTransport = Required<Pick<Transport, "discover">>;
