@@ -24,6 +24,7 @@ export class DiskThread {
   readonly #path: string;
   readonly #request = new Int32Array(new SharedArrayBuffer(4));
   readonly #state = new Int32Array(new SharedArrayBuffer(4));
+  readonly #result = new Int32Array(new SharedArrayBuffer(4));
   readonly #name = new Uint8Array(new SharedArrayBuffer(NAME_BYTES_MAX + 1));
   /** The thread, or the reason why there is none. */
   #worker: Worker | Error;
@@ -37,6 +38,7 @@ export class DiskThread {
       settings,
       request: this.#request,
       state: this.#state,
+      result: this.#result,
       name: this.#name,
     };
     try {
@@ -97,10 +99,15 @@ export class DiskThread {
 
   #call(request: number): Promise<number> {
     if (this.#worker instanceof Error) return Promise.reject(this.#worker);
-    this.#pending = Promise.withResolvers();
+    const pending = this.#pending = Promise.withResolvers<number>();
     this.#worker.ref();
+    const notified = Atomics.waitAsync(this.#result, 0, Atomics.load(this.#result, 0)).value;
+    void (notified as Promise<unknown>).then(() => {
+      // A call that failed is still waiting when a later one succeeds.
+      if (pending === this.#pending) this.#settle(Atomics.load(this.#result, 0));
+    });
     this.#send(request);
-    return this.#pending.promise;
+    return pending.promise;
   }
 
   #send(request: number): void {
@@ -120,6 +127,8 @@ export class DiskThread {
     if (this.#worker instanceof Error) return;
     this.#worker = this.#stopError(reason);
     this.#pending?.reject(this.#worker);
+    // Releases the waits that the thread will not end.
+    Atomics.notify(this.#result, 0);
   }
 
   #stopError(reason: string): Error {

@@ -2,8 +2,8 @@
  * Body of a `DiskThread`. The thread runs the compiled copy in `disk_script.ts`: after a change, run
  * `deno task generate workers`.
  *
- * Requests arrive through shared memory, which costs a third to a half less CPU time per sync than a
- * message. Replies are messages, because they must wake the event loop.
+ * Requests and results pass through shared memory, which costs less CPU time per sync than messages.
+ * Only errors are messages.
  *
  * @module
  */
@@ -28,6 +28,8 @@ export interface DiskWorkerOptions {
   readonly request: Int32Array;
   /** One shared {@linkcode STATE}. */
   readonly state: Int32Array;
+  /** The shared result of the last request. It is notified once per request that succeeds. */
+  readonly result: Int32Array;
   /** Shared name of the file for `syncFile`, in UTF-8 and padded with zeros. */
   readonly name: Uint8Array;
 }
@@ -35,9 +37,9 @@ export interface DiskWorkerOptions {
 /** The result of a request, or the fields of its error, which a cloned `Error` would lose. */
 export type Reply = number | { message: string; code?: string; errcode?: number };
 
-/** Serves requests until `close`. Sends one {@linkcode Reply} to each of the others. */
+/** Serves requests until `close`. Gives one {@linkcode Reply} to each of the others. */
 export function serve(port: MessagePort, options: DiskWorkerOptions): void {
-  const { path, settings, request, state, name } = options;
+  const { path, settings, request, state, result, name } = options;
   if (Atomics.compareExchange(state, 0, STATE.starting, STATE.idle) !== STATE.starting) return;
   let connection: DatabaseSync | undefined;
   /** Open until the database closes, because closing it releases the process's POSIX locks. */
@@ -97,7 +99,10 @@ export function serve(port: MessagePort, options: DiskWorkerOptions): void {
       if (next === REQUEST.close) break;
       const reply = replyOf(handlers[next]);
       Atomics.store(state, 0, STATE.idle);
-      port.postMessage(reply);
+      if (typeof reply === "number") {
+        Atomics.store(result, 0, reply);
+        Atomics.notify(result, 0);
+      } else port.postMessage(reply);
     }
     connection?.close();
     for (const open of [file, walFile]) if (open !== undefined) closeSync(open);

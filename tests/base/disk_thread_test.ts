@@ -47,6 +47,20 @@ test("a failed request rejects with the system's error code", () =>
     assert.equal(thread.hasFailed, true);
   }));
 
+test("the wait of a failed request does not settle a later one", () =>
+  withDirectory(async (directory) => {
+    const thread = new DiskThread(directory);
+    writeFileSync(join(directory, "file"), "");
+    try {
+      for (let round = 0; round < 3; round++) {
+        await assert.rejects(thread.syncFile("missing"), { code: "ENOENT" });
+        await thread.syncFile("file");
+      }
+    } finally {
+      thread.close();
+    }
+  }));
+
 test(
   "no write is acknowledged after the log's thread has exited",
   OPTIONS,
