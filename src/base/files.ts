@@ -10,6 +10,9 @@ import process from "node:process";
 
 const CHUNK_BYTES = 1024 * 1024;
 
+/** Resolution of the coarsest file timestamps, which are FAT's. */
+const TIMESTAMP_RESOLUTION_MS = 2_000;
+
 /**
  * Syncs a directory, so that its entries survive a power failure. Does nothing on Windows.
  *
@@ -91,6 +94,23 @@ export function databaseFilesCheck(path: string): () => void {
       if (inodeOf(file) === inode) continue;
       throw new Error(`${file} was deleted or replaced while it was open`);
     }
+  };
+}
+
+/**
+ * Returns a function that runs `check` unless no entry of the directory has been created, deleted or
+ * renamed since `check` last passed.
+ */
+export function afterDirectoryChange(directory: string, check: () => void): () => void {
+  let seen = { ctimeMs: NaN, at: 0, isChecked: false };
+  return () => {
+    const ctimeMs = statSync(directory, { throwIfNoEntry: false })?.ctimeMs ?? NaN;
+    if (ctimeMs !== seen.ctimeMs) seen = { ctimeMs, at: performance.now(), isChecked: false };
+    if (seen.isChecked) return;
+    // While a timestamp is recent, another change can have the same one.
+    const isFinal = performance.now() - seen.at > TIMESTAMP_RESOLUTION_MS;
+    check();
+    seen.isChecked = isFinal;
   };
 }
 

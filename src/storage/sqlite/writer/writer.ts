@@ -12,9 +12,10 @@
  */
 
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
+import { dirname } from "node:path";
 import process from "node:process";
 import { DiskThread } from "../../../base/disk_thread.ts";
-import { databaseFilesCheck } from "../../../base/files.ts";
+import { afterDirectoryChange, databaseFilesCheck } from "../../../base/files.ts";
 import { type Connection, LOG_BYTES_KEPT, type Statement } from "../../../base/sqlite.ts";
 import { SETTINGS } from "../files.ts";
 import type { WriteOperation } from "./operations.ts";
@@ -39,6 +40,8 @@ export class LogWriter {
   readonly #walFile: number;
   /** If it fails, the checkpoint on close saves the frames of a deleted WAL. */
   readonly #checkFiles: () => void;
+  /** The same check for every sync, at about a third of the CPU time. */
+  readonly #checkFilesIfChanged: () => void;
   readonly #thread: DiskThread;
   /** The page that a reset transaction writes. */
   readonly #resetPage: number;
@@ -63,6 +66,7 @@ export class LogWriter {
       .first()?.[0] as number;
     this.#walFile = openSync(`${path}-wal`, "r");
     this.#checkFiles = databaseFilesCheck(path);
+    this.#checkFilesIfChanged = afterDirectoryChange(dirname(path), this.#checkFiles);
     this.#thread = new DiskThread(path, SETTINGS);
   }
 
@@ -124,6 +128,6 @@ export class LogWriter {
       this.#database.keepLog();
       throw error;
     }
-    this.#checkFiles();
+    this.#checkFilesIfChanged();
   }
 }
