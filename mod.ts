@@ -90,7 +90,6 @@ export type {
   ReplicaId,
   ReplicaMachine,
   RequestOptions,
-  ResultCodec,
   SessionEndOptions,
   SessionIdOptions,
   SessionOptions,

@@ -89,7 +89,6 @@ export type {
   ReplicaId,
   ReplicaMachine,
   RequestOptions,
-  ResultCodec,
   SessionEndOptions,
   SessionIdOptions,
   SessionOptions,

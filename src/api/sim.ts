@@ -26,7 +26,6 @@ export type {
   DurableStateMachine,
   LogCommand,
   MachineDescriptor,
-  ResultCodec,
   StateMachine,
 } from "../node/mod.ts";
 export type { RaftError } from "../raft/mod.ts";

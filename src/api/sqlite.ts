@@ -15,7 +15,6 @@ export type {
   LogCommand,
   MachineDescriptor,
   RequestOptions,
-  ResultCodec,
 } from "../node/mod.ts";
 export type {
   SqlArgument,

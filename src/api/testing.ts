@@ -49,7 +49,6 @@ export type {
   ReplicaId,
   ReplicaMachine,
   RequestOptions,
-  ResultCodec,
   SessionEndOptions,
   SessionIdOptions,
   SessionOptions,

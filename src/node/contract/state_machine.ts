@@ -77,9 +77,6 @@ export function json<Value>(): Codec<Value> {
   };
 }
 
-/** Codec for the command results that client sessions cache for retries. */
-export type ResultCodec<Result = unknown> = Codec<Result>;
-
 /**
  * Part of a state's canonical form, or the name of the table that the following chunks belong to. A
  * finding lists the tables that differ.
@@ -214,7 +211,7 @@ export interface DurableStateMachine<Result = unknown, Command = unknown> extend
    * Codec for cached results. Setting it enables client sessions, and obliges `apply` to commit the
    * rows returned by `ApplyBatch.sessionChanges`.
    */
-  readonly resultCodec?: ResultCodec<Result> | undefined;
+  readonly resultCodec?: Codec<Result> | undefined;
   /**
    * The state machine's own version, which members agree on like `NodeOptions.version`, and the name
    * of its build. `NodeStatus.machineRelease` has the agreed values.

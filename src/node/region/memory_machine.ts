@@ -18,7 +18,6 @@ import type {
   DurableStateMachine,
   LogCommand,
   MachineDescriptor,
-  ResultCodec,
   SnapshotChunks,
   StateMachine,
 } from "../contract/state_machine.ts";
@@ -30,7 +29,7 @@ const CHUNK_BYTES = 256 * 1024;
 /** Adapts an in-memory `StateMachine` to the `DurableStateMachine` interface. */
 export class MemoryMachine implements DurableStateMachine {
   /** Codec for cached results, including `ApplyError`s. */
-  readonly resultCodec: ResultCodec | undefined;
+  readonly resultCodec: Codec | undefined;
   /** Description for backups and offline tools. */
   readonly descriptor: MachineDescriptor = { format: "memory" };
   /** The wrapped state machine's `digest`, if it has one. */

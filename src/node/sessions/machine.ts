@@ -15,8 +15,8 @@ import { errorMessage } from "../../base/error_message.ts";
 import { resultCountError, SessionError, StateMachineError } from "../contract/errors.ts";
 import type {
   ApplyBatch,
+  Codec,
   DurableStateMachine,
-  ResultCodec,
   SessionRowChanges,
 } from "../contract/state_machine.ts";
 import { SessionCounters, type SessionStatus } from "../contract/status.ts";
@@ -31,7 +31,7 @@ export type SessionStateMachine = Pick<DurableStateMachine, "apply" | "lastTimeM
 /** Options for a `SessionMachine`. */
 export interface SessionMachineOptions {
   /** Codec for cached results. */
-  readonly resultCodec: ResultCodec;
+  readonly resultCodec: Codec;
   /**
    * Interval at which the leader advances the session clock, in milliseconds.
    * @default 10000
@@ -77,7 +77,7 @@ export class EncodedResult {
 /** Applies each command of a client session to a state machine once. */
 export class SessionMachine {
   readonly #machine: SessionStateMachine;
-  readonly #codec: ResultCodec;
+  readonly #codec: Codec;
   readonly #clockMs: number;
   readonly #counters: SessionCounters = new SessionCounters();
   readonly #limits: SessionLimits | undefined;

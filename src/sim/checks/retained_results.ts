@@ -6,10 +6,10 @@
  * @module
  */
 
-import { json, type ResultCodec, type SessionLimits } from "../../node/mod.ts";
+import { type Codec, json, type SessionLimits } from "../../node/mod.ts";
 
 /** JSON codec for command results. */
-export const JSON_RESULTS: ResultCodec = json();
+export const JSON_RESULTS: Codec = json();
 
 /** An entry's effect on a session's retained results. */
 interface Change {

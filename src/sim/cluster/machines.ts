@@ -8,9 +8,9 @@
 import { Buffer } from "node:buffer";
 import {
   type ApplyBatch,
+  type Codec,
   type DurableStateMachine,
   MemoryMachine,
-  type ResultCodec,
   type SnapshotChunks,
 } from "../../node/mod.ts";
 import { encodeRows, takeRows } from "../../node/simulation.ts";
@@ -35,7 +35,7 @@ export function createMachine(options: MachineOptions): DurableStateMachine {
   return inMemory ? new InMemory(options) : new OnDisk(options);
 }
 
-function codecOf({ replica }: MachineOptions): ResultCodec | undefined {
+function codecOf({ replica }: MachineOptions): Codec | undefined {
   return replica.world.environment.usesSessions ? JSON_RESULTS : undefined;
 }
 
@@ -52,7 +52,7 @@ async function* chunksOf(buffers: readonly Uint8Array[]): AsyncGenerator<Uint8Ar
 
 /** A state machine that persists its own state. */
 class OnDisk implements DurableStateMachine {
-  readonly resultCodec: ResultCodec | undefined;
+  readonly resultCodec: Codec | undefined;
   readonly #options: MachineOptions;
 
   constructor(options: MachineOptions) {
@@ -107,7 +107,7 @@ class OnDisk implements DurableStateMachine {
 
 /** An in-memory state machine whose snapshots the node persists. */
 class InMemory extends MemoryMachine {
-  override readonly resultCodec: ResultCodec | undefined;
+  override readonly resultCodec: Codec | undefined;
   readonly #options: MachineOptions;
   /** State owned by the process that created this machine. A restart replaces `replica.state`. */
   readonly #state: MachineOptions["replica"]["state"];

@@ -5,14 +5,14 @@
  * @module
  */
 
-import type { ApplyBatch, DurableStateMachine, ResultCodec } from "../../../src/node/mod.ts";
+import type { ApplyBatch, Codec, DurableStateMachine } from "../../../src/node/mod.ts";
 import type { ListState } from "../../harness/list_machine.ts";
 
 const decoder = new TextDecoder();
 const encoder = new TextEncoder();
 
 /** Encodes numbers as decimal text. */
-export const NUMBER_CODEC: ResultCodec<number> = {
+export const NUMBER_CODEC: Codec<number> = {
   encode: (result) => encoder.encode(String(result)),
   decode: (bytes) => Number(decoder.decode(bytes)),
 };
@@ -25,11 +25,11 @@ export interface SessionListState extends ListState {
 /** Appends each command to a list; the result is the length of the list. */
 export class SessionListMachine implements DurableStateMachine<number> {
   readonly state: SessionListState;
-  readonly resultCodec: ResultCodec<number> | undefined;
+  readonly resultCodec: Codec<number> | undefined;
   /** Batches that carried commands. */
   readonly batches: ApplyBatch[] = [];
 
-  constructor(state: SessionListState, resultCodec: ResultCodec<number> = NUMBER_CODEC) {
+  constructor(state: SessionListState, resultCodec: Codec<number> = NUMBER_CODEC) {
     this.state = state;
     this.state.sessionRows ??= new Map();
     this.resultCodec = resultCodec;

@@ -25,9 +25,9 @@ import {
 import type {
   ApplyBatch,
   Clock,
+  Codec,
   DurableStateMachine,
   MachineDescriptor,
-  ResultCodec,
 } from "../../../api/node.ts";
 import type { SnapshotChunks } from "../../../api/transport.ts";
 import type { RaftError } from "../../../api/raft.ts";
@@ -85,7 +85,7 @@ export class KvStore implements DurableStateMachine<KvOutcome> {
   /** Format of `digestChunks`. */
   readonly digestFormat: string = "kv 1";
   /** Codec for the command outcomes that client sessions cache. */
-  readonly resultCodec: ResultCodec<KvOutcome> = RESULT_CODEC;
+  readonly resultCodec: Codec<KvOutcome> = RESULT_CODEC;
   /**
    * Called with the lease ID when a grant, revocation or expiry is applied, or with
    * undefined after a snapshot restore. Must not throw.
