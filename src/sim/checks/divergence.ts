@@ -154,6 +154,7 @@ async function repair(drill: Drill, oracle: DivergenceOracle): Promise<void> {
     const others = members.filter((it) => it !== source);
     const target = others.find((it) => oracle.isCorrect(it) !== oracle.isCorrect(source)) ??
       others.find((it) => oracle.findingOf(it)?.differsFrom.includes(source.peerId)) ??
+      others.find((it) => oracle.findingOf(source)?.differsFrom.includes(it.peerId)) ??
       others.find((it) => oracle.findingOf(it));
     if (attempts === 0) drill.fail(`${JSON.stringify(oracle.repairs)} remains: ${problem}`);
     const through = cluster.leaderOf(region) ?? source;
