@@ -37,10 +37,10 @@ test("the core example replicates two commands to three replicas", async () => {
   ]);
 });
 
-test("examples import only the package, built-ins, query builders and their own files", () => {
+test("examples import only the packages, built-ins, query builders and their own files", () => {
   for (const path of sourceFiles("examples")) {
     for (const [, specifier] of readSource(path).matchAll(/ from "([^"]+)";/g)) {
-      assert.match(specifier, /^(@flaredb\/raft|node:|\.\/|drizzle-orm|kysely)/, path);
+      assert.match(specifier, /^(@flaredb\/raft|flaredb\/|node:|\.\/|drizzle-orm|kysely)/, path);
     }
   }
 });

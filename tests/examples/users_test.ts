@@ -1,37 +1,21 @@
 /** Runs the operations of the embedding guide on `examples/users`, in real processes. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { rmSync, writeFileSync } from "node:fs";
+import { rmSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
 import process from "node:process";
 import { test } from "node:test";
-import { pathToFileURL } from "node:url";
 import { serve } from "../../examples/users/http.ts";
-import { entryPoints, packages } from "../../scripts/npm/manifest.ts";
-import { PROJECT_ROOT, readSource } from "../../scripts/project_files.ts";
+import { readSource } from "../../scripts/project_files.ts";
 import type { TestProcess } from "../harness/process.ts";
 import { reservePorts } from "../harness/reserved_ports.ts";
+import { runnableExample } from "../harness/runnable_example.ts";
 import { fullTest } from "../harness/tiers.ts";
 import { until } from "../harness/wait.ts";
 import { type Sandbox, withSandbox } from "../process/support.ts";
 
-/**
- * Copies the example's main module into a directory. Only Deno resolves `flaredb` in a checkout, so
- * the copy imports every module by URL.
- */
-function copyMain(directory: string): string {
-  const sources = new Map(packages().flatMap((it) => entryPoints(it)));
-  const text = readSource("examples/users/main.ts").replace(
-    /from "(?!node:)(.+)"/g,
-    (_, specifier) => {
-      const path = sources.get(specifier) ?? `examples/users/${specifier}`;
-      return `from "${pathToFileURL(join(PROJECT_ROOT, path))}"`;
-    },
-  );
-  writeFileSync(join(directory, "main.mts"), text);
-  return join(directory, "main.mts");
-}
+const MAIN = "examples/users/main.ts";
 
 /** Enough edits of this size to pass the default compaction threshold of 64 MiB. */
 const [LARGE_EDITS, LARGE_BIO_LENGTH] = [72, 990_000];
@@ -54,7 +38,7 @@ class Service {
   constructor(sandbox: Sandbox, port: number) {
     this.#sandbox = sandbox;
     this.#port = port;
-    this.#main = copyMain(sandbox.directory);
+    this.#main = runnableExample(MAIN, sandbox.directory);
   }
 
   path = (name: string): string => join(this.#sandbox.directory, name);
@@ -62,9 +46,7 @@ class Service {
   admin = (id: number): string => this.peer(id + 20);
 
   start(id: number, options: Record<string, string> = {}): void {
-    const runtime = process.versions.deno === undefined
-      ? []
-      : ["run", "-A", "--no-check", "--config", join(PROJECT_ROOT, "deno.json")];
+    const runtime = process.versions.deno === undefined ? [] : ["run", "-A", "--no-check"];
     const flags = Object.entries({ id, port: this.#port, data: this.path(`${id}`), ...options })
       .map(([name, value]) => `--${name}=${value}`);
     this.running.set(id, this.#sandbox.spawn(process.execPath, [...runtime, this.#main, ...flags]));
@@ -149,7 +131,7 @@ class Service {
 }
 
 test("the SQLite example has at most 40 lines apart from its HTTP handler", () => {
-  assert.ok(readSource("examples/users/main.ts").trimEnd().split("\n").length <= 40);
+  assert.ok(readSource(MAIN).trimEnd().split("\n").length <= 40);
 });
 
 /** Yields the server-sent events of a response as `[event, data]`. */

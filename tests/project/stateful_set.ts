@@ -6,11 +6,12 @@ import { request as httpsRequest } from "node:https";
 import { dirname, join } from "node:path";
 import process from "node:process";
 import { loadAll } from "js-yaml";
-import { PROJECT_ROOT, readSource } from "../../scripts/project_files.ts";
+import { readSource } from "../../scripts/project_files.ts";
 import { selfCommand } from "../../src/server/cli/common/self_command.ts";
 import type { Json } from "../harness/compat/kubernetes/api_server.ts";
 import type { TestProcess } from "../harness/process.ts";
 import { reservePorts } from "../harness/reserved_ports.ts";
+import { runnableExample } from "../harness/runnable_example.ts";
 import { until } from "../harness/wait.ts";
 import type { Sandbox } from "../process/support.ts";
 
@@ -88,7 +89,8 @@ export class StatefulSet {
       copyFileSync(join(this.#sandbox.directory, "secret", subPath ?? expand(subPathExpr)), path);
     }
     const args = this.#localize(pod, this.#container.args.map(expand));
-    const main = this.#container.command?.[1].replace("/flaredb", PROJECT_ROOT);
+    const example = this.#container.command?.[1].replace("/flaredb/", "");
+    const main = example && runnableExample(example, this.#sandbox.directory);
     const runtime = process.versions.deno === undefined ? [] : ["run", "-A", "--no-check"];
     const started = main === undefined
       ? this.#sandbox.flaredb(args)
