@@ -1,7 +1,6 @@
 /** Membership changes with SQLite, gRPC and the system clock. */
 
 import assert from "node:assert/strict";
-import { join } from "node:path";
 import {
   digest,
   fill,
