@@ -26,7 +26,7 @@ function runtime(): string {
 
 /** Runs the process, which reads a file from descriptor `fd`. Checks what must never change. */
 function run(directory: string, flags: string[], variables = {}, fd = 0) {
-  const [, ...args] = commandOf("./runtime_size_process.ts", []);
+  const [, ...args] = commandOf("../../server/cli/start/runtime_size_process.ts", []);
   const command = [runtime(), ...args.slice(0, -1), ...flags, ...args.slice(-1), ...ARGS];
   const input = join(directory, "input");
   writeFileSync(input, "input");
