@@ -19,7 +19,7 @@ const OPTIONAL = [
   "storage/conformance",
 ];
 
-/** What `@flaredb/raft/backup` and `@flaredb/raft/internal` load. */
+/** Modules that `@flaredb/raft/backup` and `@flaredb/raft/internal` load. */
 const BACKUP = ["embed/backup", "embed/sqlite_machine"];
 
 /** The optional modules that each entry point loads. */

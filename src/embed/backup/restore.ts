@@ -73,7 +73,7 @@ export interface RestoredBackup {
   readonly format: string;
 }
 
-/** What a state machine adds to a restore. */
+/** Extensions of a restore for one state machine. */
 export interface RestoreHooks {
   /** Converts a file that is not a backup into the state machine's files. */
   readonly importer?: {

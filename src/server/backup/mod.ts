@@ -1,5 +1,5 @@
 /**
- * What the key-value store adds to the library's backup, restore, verification and recovery.
+ * Extends the library's backup, restore, verification and recovery for the key-value store.
  *
  * @module
  */

@@ -92,7 +92,7 @@ async function runDev(flags: DevFlags, terminal: Terminal): Promise<number> {
     ? mkdtempSync(join(tmpdir(), "flaredb-dev-"))
     : resolve(persistentData);
   try {
-    const nodes = nodeOptions(data, ports, await peerPorts(data, ports), extraArguments);
+    const nodes = nodeOptions(data, ports, peerPorts(data, ports), extraArguments);
     for (const node of nodes) makeDataDirectory(node.data);
     print(`flaredb ${VERSION} on ${runtimeName()}: starting ${NODE_COUNT} nodes\n`);
     const warning = runtimeWarning();
@@ -132,7 +132,7 @@ async function choosePorts(
  * Returns the peer ports by node ID. A cluster keeps those that it was bootstrapped with. A new one
  * numbers its members in the order of their addresses as text.
  */
-async function peerPorts(data: string, ports: readonly number[]): Promise<number[]> {
+function peerPorts(data: string, ports: readonly number[]): number[] {
   for (let id = 1; id <= NODE_COUNT; id++) {
     const records = readStoredNode(join(data, `node-${id}`))?.regions[0]?.state.members.records;
     const stored = records?.filter(({ nodeId }) => nodeId <= NODE_COUNT)
