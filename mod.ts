@@ -27,6 +27,7 @@ export {
   CancelledError,
   CommandTooLargeError,
   DivergedError,
+  handlers,
   json,
   MembershipError,
   OverloadedError,
@@ -43,6 +44,7 @@ export { CertificateFiles } from "./src/transport/tls/mod.ts";
 
 export type {
   AdminPort,
+  NodeOf,
   OpenDurableOptions,
   OpenMultiRegionOptions,
   OpenNodeOptions,

@@ -66,6 +66,9 @@ for (const { node, sum } of nodes) {
 await Promise.all(nodes.map(({ node }) => node.stop()));
 `;
 
+/** Compile-time tests of the inferred command and result types, in `tests/embed/open/`. */
+const TYPE_TESTS = "typed_commands.ts";
+
 /** Module that imports every public entry point. */
 const ALL_SUBPATHS = "all_subpaths.ts";
 
@@ -79,6 +82,7 @@ export function writeConsumer(directory: string): void {
     mkdirSync(dirname(join(directory, name)), { recursive: true });
     copyFileSync(join(PROJECT_ROOT, "examples", name), join(directory, name));
   }
+  copyFileSync(join(PROJECT_ROOT, "tests/embed/open", TYPE_TESTS), join(directory, TYPE_TESTS));
   writeFileSync(join(directory, THREE_NODES), THREE_NODES_TEXT);
   writeFileSync(join(directory, STORE), STORE_TEXT);
   writeFileSync(join(directory, ALL_SUBPATHS), allSubpaths());
@@ -122,7 +126,7 @@ export function compileConsumer(directory: string, resolution: Resolution): stri
   // Check dependency declarations, but skip TypeScript's default libraries.
   const bare = { ...examples, lib: [...examples.lib, "lib.dom.d.ts"] };
   return [
-    ...errorsOf(directory, [...EXAMPLES, THREE_NODES, STORE], resolution, {
+    ...errorsOf(directory, [...EXAMPLES, THREE_NODES, STORE, TYPE_TESTS], resolution, {
       ...examples,
       skipLibCheck: true,
     }),

@@ -21,7 +21,7 @@
  *   regions: [{ machine, members: [{ peerId: 1 }] }],
  *   tickMs: 10,
  * });
- * const { result } = await node.propose<number>(Uint8Array.of(5));
+ * const { result } = await node.propose(Uint8Array.of(5));
  * if (result !== 5) throw new Error(`found ${result}`);
  * await node.stop();
  * ```
@@ -35,6 +35,7 @@ export {
   CancelledError,
   CommandTooLargeError,
   DivergedError,
+  handlers,
   json,
   MembershipError,
   Node,

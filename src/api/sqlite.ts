@@ -5,7 +5,7 @@
  * @module
  */
 
-export { SqlError, SqliteMachine } from "../embed/sqlite_machine/mod.ts";
+export { SqlError, sqlHandlers, SqliteMachine } from "../embed/sqlite_machine/mod.ts";
 
 export type {
   ApplyBatch,

@@ -63,6 +63,7 @@ export * from "./sessions/limits.ts";
 export * from "./sessions/machine.ts";
 export { type SessionKey, type SessionOperation } from "./sessions/operation.ts";
 export { SequenceNumbers } from "./sessions/sequence_numbers.ts";
+export * from "./contract/handlers.ts";
 export * from "./contract/state_machine.ts";
 export {
   type Divergence,

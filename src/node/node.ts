@@ -28,6 +28,7 @@ import {
 } from "./context/resolved_options.ts";
 import type { Change, ChangesOptions } from "./contract/changes.ts";
 import type { MemberChangeResult, ProposalResult, ReadResult } from "./contract/events.ts";
+import type { CommandType, OfType, ResultFor } from "./contract/handlers.ts";
 import type { Leadership, LeaderTask, LeaderTaskOptions } from "./contract/leader_task.ts";
 import { MembershipError } from "./contract/errors.ts";
 import * as names from "./contract/option_names.ts";
@@ -68,7 +69,7 @@ import type { NodeStatus, NodeSummary, ReplicaCheck } from "./contract/status.ts
  * the request may still be applied. An unknown option is a `ConfigError`.
  *
  * @typeParam Command Command type: bytes, or the value type of the region's `commands` codec.
- * @typeParam Result The state machine's result for a command.
+ * @typeParam Result Return type of `apply`. `NodeOf` derives both from a state machine.
  */
 export class Node<Command = Uint8Array, Result = unknown> implements AsyncDisposable {
   /** ID of this node. */
@@ -153,6 +154,7 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
    *
    * @param command The command to apply. Bytes must not be modified afterwards.
    * @returns The command's log position and result, once the local state machine has applied it.
+   * With `handlers` or `sqlHandlers`, the result has the return type of the command's handler.
    * @throws RequestError: `OverloadedError`, `CommandTooLargeError`, `InvalidCommandError`,
    * `TimedOutError`, `CancelledError`, `StoppedError`, `UnknownRegionError`, `ApplyError`,
    * `VersionError` or `SessionError`. Check `mayHaveTakenEffect` before retrying.
@@ -171,10 +173,10 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
    * if (result !== 1) throw new Error(`found ${result}`);
    * ```
    */
-  propose<Outcome = Result>(
-    command: Command,
+  propose<Type extends CommandType<Command> = never>(
+    command: Command & OfType<Type>,
     options: ProposalOptions = {},
-  ): Promise<ProposalResult<Outcome>> {
+  ): Promise<ProposalResult<ResultFor<Command, Result, Type>>> {
     try {
       checkOptionNames(options, names.PROPOSAL_OPTIONS);
     } catch (error) {

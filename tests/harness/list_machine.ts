@@ -33,7 +33,7 @@ async function* chunksOf(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
 }
 
 /** Appends each command to a list; the result is the length of the list. */
-export class ListMachine implements DurableStateMachine<number> {
+export class ListMachine implements DurableStateMachine<Uint8Array, number> {
   readonly state: ListState;
   /** All batches passed to this instance. */
   readonly batches: ApplyBatch[] = [];

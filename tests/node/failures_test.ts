@@ -160,7 +160,7 @@ test("a leader steps down during a disk stall and rejoins afterwards", async () 
       const old = await cluster.leader();
       const term = cluster.node(old).status().term;
       gates[old - 1].hang();
-      const pending = cluster.node(old).propose<number>(command("a"), { timeoutMs: 60_000 });
+      const pending = cluster.node(old).propose(command("a"), { timeoutMs: 60_000 });
       const others = cluster.others(old);
       const leader = await cluster.leader(others);
       assert.equal(cluster.node(old).status().isDiskStalled, true);

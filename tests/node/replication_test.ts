@@ -11,7 +11,7 @@ import { command } from "../harness/list_machine.ts";
 test("three nodes elect one leader and apply a command everywhere", async () => {
   await withResource(await ManualCluster.open(), async (cluster) => {
     const leader = await cluster.leader();
-    const done = await cluster.complete(cluster.node(leader).propose<number>(command("a")));
+    const done = await cluster.complete(cluster.node(leader).propose(command("a")));
     assert.equal(done.result, 1);
     const { term, lastApplied } = cluster.node(leader).status();
     assert.equal(done.term, term);
@@ -29,7 +29,7 @@ test("three nodes elect one leader and apply a command everywhere", async () => 
 test("a follower forwards a proposal and returns the result of its own state machine", async () => {
   await withResource(await ManualCluster.open(), async (cluster) => {
     const [follower] = cluster.others(await cluster.leader());
-    const done = await cluster.complete(cluster.node(follower).propose<number>(command("a")));
+    const done = await cluster.complete(cluster.node(follower).propose(command("a")));
     assert.equal(done.result, 1);
     assert.equal(cluster.machine(follower).state.applied[0].index, done.index);
   });
@@ -45,7 +45,7 @@ test("an empty command is applied, unlike a new leader's no-op entry", async () 
 
 test("a proposal waits for the first leader", async () => {
   await withResource(await ManualCluster.open(), async (cluster) => {
-    const pending = cluster.node(2).propose<number>(command("early"));
+    const pending = cluster.node(2).propose(command("early"));
     await settle();
     assert.equal(cluster.node(2).status().pendingProposals, 1);
     assert.equal((await cluster.complete(pending)).result, 1);
@@ -201,7 +201,7 @@ for (const volatile of [false, true]) {
 test("a single node elects itself and serves requests", async () => {
   await withResource(await ManualCluster.open({ nodes: 1 }), async (cluster) => {
     assert.equal(await cluster.leader(), 1);
-    assert.equal((await cluster.complete(cluster.node(1).propose<number>(command("a")))).result, 1);
+    assert.equal((await cluster.complete(cluster.node(1).propose(command("a")))).result, 1);
     await cluster.complete(cluster.node(1).read());
   });
 });

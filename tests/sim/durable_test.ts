@@ -8,7 +8,7 @@ import { RARE_EVENTS, type RareEvent, simulate, simulatedDurable } from "../../s
 import { fullTest } from "../harness/tiers.ts";
 import { FileNames, MemoryNames, sqliteNames } from "../embed/testing/machines.ts";
 
-type Open = (replica: { readonly data: string }) => DurableStateMachine<unknown, string>;
+type Open = (replica: { readonly data: string }) => DurableStateMachine<string, unknown>;
 
 const names = (machine: Open) =>
   simulatedDurable({ machine, next: (random) => `name ${random.below(40)}` });

@@ -17,3 +17,4 @@ export {
   openWith,
 } from "./open.ts";
 export type { AdminPort, AdminTarget } from "./monitoring.ts";
+export type { CommandOf, NodeOf, ResultOf } from "./node_of.ts";

@@ -122,19 +122,29 @@ export interface OpenOptions<Command = Uint8Array, Result = unknown> extends Ope
    * Command codec, such as `json()`.
    * @default commands are raw bytes
    */
-  readonly commands?: Codec<Command> | undefined;
+  readonly commands?: Codec<Command> | Codec | undefined;
   /**
    * Codec for results cached by client sessions.
    * @default client sessions are disabled
    */
-  readonly results?: Codec<Result> | undefined;
+  readonly results?: Codec<Result> | Codec | undefined;
 }
 
+/**
+ * Requires codecs that accept the state machine's values. The options alone accept any `Codec`, so
+ * that an untyped `json()` does not widen the inferred types to `unknown`.
+ * @ignore
+ */
+export type Encodes<Command, Result> = {
+  readonly commands?: { readonly encode: (command: Command) => Uint8Array } | undefined;
+  readonly results?: { readonly encode: (result: Result) => Uint8Array } | undefined;
+};
+
 /** Options for `open` with a state machine that persists its own state. */
-export interface OpenDurableOptions<Result = unknown, Command = Uint8Array>
+export interface OpenDurableOptions<Command = Uint8Array, Result = unknown>
   extends OpenNodeOptions {
   /** The state machine to replicate. */
-  readonly machine: DurableStateMachine<Result, Command>;
+  readonly machine: DurableStateMachine<Command, Result>;
 }
 
 /** The option names of `open`. */
@@ -209,11 +219,11 @@ const MULTI_REGION_OPTIONS: OptionNames<OpenMultiRegionOptions> = {
  * ```
  */
 export function open<Command = Uint8Array, Result = unknown>(
-  options: OpenOptions<Command, Result>,
+  options: OpenOptions<Command, Result> & NoInfer<Encodes<Command, Result>>,
 ): Promise<Node<Command, Result>>;
 /** Opens one node of a cluster whose state machine persists its own state. */
-export function open<Result, Command = Uint8Array>(
-  options: OpenDurableOptions<Result, Command>,
+export function open<Command = Uint8Array, Result = unknown>(
+  options: OpenDurableOptions<Command, Result>,
 ): Promise<Node<Command, Result>>;
 export function open(options: AnyOpenOptions): Promise<Node> {
   return openWith(createGrpcTransport, options);
@@ -265,12 +275,12 @@ export interface OpenMultiRegionOptions<
    * Command codec of in-memory state machines.
    * @default commands are raw bytes
    */
-  readonly commands?: Codec<Command> | undefined;
+  readonly commands?: Codec<Command> | Codec | undefined;
   /**
    * Result codec of in-memory state machines.
    * @default client sessions are disabled
    */
-  readonly results?: Codec<Result> | undefined;
+  readonly results?: Codec<Result> | Codec | undefined;
   /**
    * Deletes a destroyed replica's data, for state machines that persist their own state. Called
    * again at each start, so it must be idempotent.
@@ -306,11 +316,11 @@ export interface OpenMultiRegionOptions<
  * ```
  */
 export function openMultiRegion<Command = Uint8Array, Result = unknown>(
-  options: OpenMultiRegionOptions<Command, Result>,
+  options: OpenMultiRegionOptions<Command, Result> & NoInfer<Encodes<Command, Result>>,
 ): Promise<Node<Command, Result>>;
 /** Opens a node that hosts many regions whose state machines persist their own state. */
-export function openMultiRegion<Result, Command = Uint8Array>(
-  options: OpenMultiRegionOptions<never, never, DurableStateMachine<Result, Command>>,
+export function openMultiRegion<Command = Uint8Array, Result = unknown>(
+  options: OpenMultiRegionOptions<never, never, DurableStateMachine<Command, Result>>,
 ): Promise<Node<Command, Result>>;
 export async function openMultiRegion(
   options:

@@ -51,7 +51,7 @@ export interface SqliteMachineOptions<Command, Result> {
   readonly migrations?: readonly string[] | undefined;
   /**
    * Applies one command synchronously and deterministically. An exception rolls back this command
-   * alone and fails it with `ApplyError`.
+   * alone and fails it with `ApplyError`. `sqlHandlers` builds it from one function per command type.
    */
   readonly apply: (db: SqlWriter, command: Command, entry: SqliteEntry) => Result;
   /**

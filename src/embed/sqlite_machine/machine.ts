@@ -19,6 +19,7 @@ import {
   codecWithErrors,
   decodeCommand,
   type DurableStateMachine,
+  handledOnly,
   json,
   type LogCommand,
   type MachineDescriptor,
@@ -89,7 +90,7 @@ const OPTION_NAMES: OptionNames<SqliteMachineOptions<never, never>> = {
  * ```
  */
 export class SqliteMachine<Command = unknown, Result = unknown>
-  implements DurableStateMachine<Result, Command> {
+  implements DurableStateMachine<Command, Result> {
   /** This runtime's SQLite version and a fingerprint of its compile options and driver settings. */
   readonly build: string = localBuild();
   /** Read-only access to the applied state. Await `Node.read` first for a linearizable read. */
@@ -126,7 +127,7 @@ export class SqliteMachine<Command = unknown, Result = unknown>
   constructor(options: SqliteMachineOptions<Command, Result>) {
     checkOptionNames(options, OPTION_NAMES);
     checkOptions(options);
-    const { schema, migrations = [], commands = json<Command>(), results = json() } = options;
+    const { schema, migrations = [], commands = json(), results = json() } = options;
     const origin = { build: this.build, schema: fingerprint(schema) };
     this.#options = options;
     this.#path = resolve(options.path);
@@ -137,7 +138,7 @@ export class SqliteMachine<Command = unknown, Result = unknown>
     const build = canMigrate ? `${this.build} ${fingerprint(JSON.stringify(migrations))}` : "";
     this.release = { version: migrations.length, build };
     const initial = this.#metadata = { lastApplied: 0, timeMs: 0, scripts: [origin.schema] };
-    this.commandCodec = entryCodec(commands, origin) as Codec<Command>;
+    this.commandCodec = entryCodec(handledOnly(commands, options.apply), origin) as Codec<Command>;
     this.resultCodec = codecWithErrors(results) as Codec<Result>;
     makePrivateDirectory(dirname(this.#path));
     this.#lock = connect(`${this.#path}-lock`);

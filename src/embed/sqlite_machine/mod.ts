@@ -15,3 +15,4 @@ export {
   type SqlRow,
   type SqlWriter,
 } from "./contract.ts";
+export { sqlHandlers } from "./handlers.ts";

@@ -10,7 +10,14 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { checkOptionNames, type OptionNames, pickOptions } from "../../base/option_names.ts";
-import { OPEN_OPTIONS, type OpenNodeOptions, openWith } from "../open/mod.ts";
+import {
+  type CommandOf,
+  type NodeOf,
+  OPEN_OPTIONS,
+  type OpenNodeOptions,
+  openWith,
+  type ResultOf,
+} from "../open/mod.ts";
 import {
   type Codec,
   type DurableStateMachine,
@@ -35,23 +42,6 @@ const POLL_MS = 5;
 // deno-lint-ignore no-explicit-any -- `CommandOf` and `ResultOf` recover the types
 export type TestMachine = StateMachine<any, any> | DurableStateMachine<any, any>;
 
-/**
- * The command type of a state machine.
- * @ignore
- */
-export type CommandOf<Machine> = Machine extends { durableIndex(): number }
-  ? (Machine extends { commandCodec: Codec<infer Command> } ? Command : Uint8Array)
-  : Machine extends { apply(command: infer Command, entry: never): unknown } ? Command
-  : never;
-
-/**
- * The result type of a state machine.
- * @ignore
- */
-export type ResultOf<Machine> = Machine extends DurableStateMachine<infer Result> ? Result
-  : Machine extends { apply(command: never, entry: never): infer Result } ? Result
-  : never;
-
 /** The identity of a member, which is the same after a restart. */
 export interface MemberContext {
   /** Node ID, from 1. */
@@ -63,7 +53,7 @@ export interface MemberContext {
 /** A running member. A restart replaces `node` and `machine`. */
 export interface TestMember<Machine> extends MemberContext {
   /** The member's node. */
-  readonly node: Node<CommandOf<Machine>, ResultOf<Machine>>;
+  readonly node: NodeOf<Machine>;
   /** The member's state machine. */
   readonly machine: Machine;
 }

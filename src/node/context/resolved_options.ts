@@ -15,6 +15,7 @@ import {
 import { checkReachable, isLocal } from "../../transport/address.ts";
 import { type Clock, SYSTEM_CLOCK } from "../contract/clock.ts";
 import { checkCompaction, type CheckedCompaction } from "../log_compaction/policy.ts";
+import { handledOnly } from "../contract/handlers.ts";
 import { MemoryMachine } from "../region/memory_machine.ts";
 import type { Member, NodeOptions, RegionOptions, ReplicaMachine } from "../contract/options.ts";
 import { unpredictableSeed } from "../common/random.ts";
@@ -266,7 +267,8 @@ export function checkMachine(replica: ReplicaMachine): CheckedMachine {
   if (typeof replica?.machine?.apply !== "function") {
     throw new ConfigError("machine must be an object with an apply method");
   }
-  const { machine: stateMachine, commands, results } = replica;
+  const { machine: stateMachine, results } = replica;
+  const commands = replica.commands && handledOnly(replica.commands, stateMachine.apply);
   const isDurable = "durableIndex" in stateMachine;
   if (isDurable && (commands ?? results) !== undefined) {
     throw new ConfigError(

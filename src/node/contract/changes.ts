@@ -4,22 +4,22 @@
  * @module
  */
 
+import type { CommandType, ResultFor } from "./handlers.ts";
+
 /**
  * An event of `Node.changes`: an applied command, or a request to reload the state because commands
  * were skipped.
+ *
+ * With `handlers` or `sqlHandlers`, test `commandType` to narrow both `command` and `result`.
+ * TypeScript does not narrow an object by a nested property such as `command.type`.
  */
 export type Change<Command = Uint8Array, Result = unknown> =
-  | {
-    readonly type: "command";
-    /** Log index of the command, equal on all members. Increases, with gaps. */
-    readonly index: number;
-    /** The command, decoded for this reader. */
-    readonly command: Command;
-    /** A `structuredClone` of the result, so class instances arrive as plain objects. */
-    readonly result: Result;
-  }
+  | ([CommandType<Command>] extends [never] ? AppliedCommand<Command, Result>
+    : AppliedByType<Command, CommandType<Command>>)
   | {
     readonly type: "reload";
+    /** Absent, so that one `switch` on `commandType` can handle all events. */
+    readonly commandType?: undefined;
     /**
      * Log index of the local state until the reader next awaits I/O or a timer. The following
      * events are the commands after it.
@@ -28,6 +28,29 @@ export type Change<Command = Uint8Array, Result = unknown> =
     /** `snapshot`: a snapshot replaced the state. `overflow`: the reader fell behind. */
     readonly reason: "snapshot" | "overflow";
   };
+
+/**
+ * A command that was applied.
+ * @ignore
+ */
+export type AppliedCommand<Command, Result> = {
+  readonly type: "command";
+  /** Log index of the command, equal on all members. Increases, with gaps. */
+  readonly index: number;
+  /** The command, decoded for this reader. */
+  readonly command: Command;
+  /** A `structuredClone` of the result, so class instances arrive as plain objects. */
+  readonly result: Result;
+};
+
+/**
+ * One `AppliedCommand` per command type, with `command.type` as `commandType`.
+ * @ignore
+ */
+export type AppliedByType<Command, Type> = Type extends unknown ?
+    & AppliedCommand<Extract<Command, { readonly type: Type }>, ResultFor<Command, never, Type>>
+    & { readonly commandType: Type }
+  : never;
 
 /** Options for `Node.changes`. */
 export interface ChangesOptions {

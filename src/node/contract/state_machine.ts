@@ -124,6 +124,7 @@ export interface StateMachine<Command = Uint8Array, Result = unknown> extends Di
    * Applies one command synchronously and returns its result. An exception fails the command with
    * `ApplyError` on every member and rolls nothing back. The member stops instead if the error is
    * certainly local: a `StateMachineError`, or an exhausted or broken disk, memory or stack.
+   * `handlers` builds it from one function per command type.
    */
   apply(command: Command, entry: LogCommand): Result;
   /**
@@ -150,10 +151,10 @@ export interface StateMachine<Command = Uint8Array, Result = unknown> extends Di
  * across crashes. It receives commands in batches and takes a snapshot only when a member needs
  * one.
  *
+ * @typeParam Command Command type: bytes, or the value type of `commandCodec`.
  * @typeParam Result Result of a command, returned to the proposer.
- * @typeParam Command Value type of `commandCodec`.
  */
-export interface DurableStateMachine<Result = unknown, Command = unknown> extends Digestible {
+export interface DurableStateMachine<Command = unknown, Result = unknown> extends Digestible {
   /**
    * Applies a batch and records its `lastApplied` atomically. The write need not be durable on
    * return: after a crash, the log is replayed from `lastApplied()`.

@@ -201,7 +201,9 @@ export class ChangeFeed {
   #changeOf({ index, bytes: shared, result }: Queued): AnyChange {
     const bytes = shared.slice();
     const command = this.#commands ? decodeCommand(this.#commands, bytes, index) : bytes;
-    return { type: "command", index, command, result: structuredClone(result) };
+    const change = { type: "command", index, command, result: structuredClone(result) } as const;
+    const commandType = Object(command).type;
+    return typeof commandType === "string" ? Object.assign(change, { commandType }) : change;
   }
 
   /** Ends an iteration at once. */

@@ -14,6 +14,7 @@ import {
   UnknownRegionError,
 } from "../contract/errors.ts";
 import type { ProposalResult } from "../contract/events.ts";
+import type { CommandType, OfType, ResultFor } from "../contract/handlers.ts";
 import { inDoubt, throwIfCancelled } from "../common/cancellation.ts";
 import { EPOCH_BOUND } from "../common/integers.ts";
 import { REQUEST_OPTIONS, SESSION_PROPOSAL_OPTIONS } from "../contract/option_names.ts";
@@ -87,10 +88,10 @@ export class ClientSession<Command = Uint8Array, Result = unknown> {
    * @throws SessionError `SESSION_EXPIRED` if the session has ended. `mayHaveTakenEffect` covers
    * all attempts of this command. See `Node.propose` for other errors.
    */
-  async propose<Outcome = Result>(
-    command: Command,
+  async propose<Type extends CommandType<Command> = never>(
+    command: Command & OfType<Type>,
     options: Omit<ProposalOptions, "regionId" | "session"> = {},
-  ): Promise<ProposalResult<Outcome>> {
+  ): Promise<ProposalResult<ResultFor<Command, Result, Type>>> {
     checkOptionNames(options, SESSION_PROPOSAL_OPTIONS);
     if (this.#ended !== undefined) throw withoutEffect(this.#ended);
     const numbers = this.#numbers;
@@ -100,7 +101,7 @@ export class ClientSession<Command = Uint8Array, Result = unknown> {
     const deadline = this.#deps.node.deadline(options);
     const sequence = numbers.begin();
     try {
-      return await this.#attempt<Outcome>(command, sequence, options, deadline);
+      return await this.#attempt(command, sequence, options, deadline);
     } finally {
       numbers.end(sequence);
     }

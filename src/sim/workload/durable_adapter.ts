@@ -37,7 +37,7 @@ export interface SimulatedDurableOptions<Command = Uint8Array> {
    * Replicas are compared by `digest()` or, without it, by their snapshot bytes, and by
    * `lastTimeMs()`.
    */
-  readonly machine: (replica: { readonly data: string }) => DurableStateMachine<unknown, Command>;
+  readonly machine: (replica: { readonly data: string }) => DurableStateMachine<Command, unknown>;
   /** Generates a client's next command. Must use no randomness but `random`. */
   readonly next: (random: RandomStream) => NoInfer<Command>;
 }

@@ -23,7 +23,7 @@ export class MemoryNames {
 }
 
 /** A durable state machine with asynchronous I/O, which persists only every third batch. */
-export class FileNames implements DurableStateMachine<number, string> {
+export class FileNames implements DurableStateMachine<string, number> {
   readonly commandCodec = json<string>();
   names: string[] = [];
   readonly #path: string;

@@ -43,7 +43,8 @@ class Clocks {
   /** Proposes a command, and checks its `timeMs` against the true time plus `errorMs`. */
   async expect(id: number, errorMs = 0): Promise<void> {
     const { cluster } = this;
-    const { result } = await cluster.complete(cluster.node(id).propose<number>(Uint8Array.of(1)));
+    const { result } = await cluster.complete(cluster.node(id).propose(Uint8Array.of(1)));
+    assert.ok(typeof result === "number");
     const foundMs = result - EPOCH_MS - cluster.clock.now();
     assert.ok(Math.abs(foundMs - errorMs) <= 1_000, `timeMs is off by ${foundMs} ms`);
   }

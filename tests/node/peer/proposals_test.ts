@@ -31,7 +31,7 @@ async function overwritten(cluster: ManualCluster) {
   const old = await cluster.leader();
   await cluster.complete(cluster.node(old).propose(command("before")));
   cluster.isolate(old);
-  const lost = cluster.node(old).propose<number>(command("lost"), { timeoutMs: 60_000 });
+  const lost = cluster.node(old).propose(command("lost"), { timeoutMs: 60_000 });
   lost.catch(() => {});
   await settle();
   const leader = await cluster.leader(cluster.others(old));

@@ -23,7 +23,7 @@ export interface SessionListState extends ListState {
 }
 
 /** Appends each command to a list; the result is the length of the list. */
-export class SessionListMachine implements DurableStateMachine<number> {
+export class SessionListMachine implements DurableStateMachine<Uint8Array, number> {
   readonly state: SessionListState;
   readonly resultCodec: Codec<number> | undefined;
   /** Batches that carried commands. */

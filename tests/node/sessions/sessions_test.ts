@@ -104,13 +104,13 @@ test("a retried command is applied once and returns the same result on every mem
     const leader = await cluster.leader();
     const id = await openId(cluster, cluster.node(leader));
     const first = await cluster.complete(
-      cluster.node(leader).propose<number>(command("a"), at(id, 1)),
+      cluster.node(leader).propose(command("a"), at(id, 1)),
     );
     assert.equal(first.result, 1);
     await cluster.complete(cluster.node(leader).propose(command("b")));
     for (const nodeId of cluster.nodes.keys()) {
       const again = await cluster.complete(
-        cluster.node(nodeId).propose<number>(command("a"), at(id, 1)),
+        cluster.node(nodeId).propose(command("a"), at(id, 1)),
       );
       assert.deepEqual(again, first);
     }
@@ -128,10 +128,10 @@ test("concurrent duplicates are applied once", () =>
     const node = cluster.node(1);
     const id = await openId(cluster, node);
     const all = await cluster.complete(Promise.all([
-      node.propose<number>(command("a"), at(id, 1)),
-      node.propose<number>(command("a"), at(id, 1)),
-      node.propose<number>(command("b"), at(id, 2)),
-      node.propose<number>(command("a"), at(id, 1)),
+      node.propose(command("a"), at(id, 1)),
+      node.propose(command("a"), at(id, 1)),
+      node.propose(command("b"), at(id, 2)),
+      node.propose(command("a"), at(id, 1)),
     ]));
     assert.deepEqual(all.map(({ result }) => result), [1, 1, 2, 1]);
     assert.deepEqual(cluster.machine(1).texts, ["a", "b"]);
@@ -141,13 +141,13 @@ test("cached results survive a restart of all members", () =>
   withCluster({}, async (cluster) => {
     const leader = await cluster.leader();
     const id = await openId(cluster, cluster.node(leader));
-    await cluster.complete(cluster.node(leader).propose<number>(command("a"), at(id, 1)));
+    await cluster.complete(cluster.node(leader).propose(command("a"), at(id, 1)));
     await cluster.ticks(2);
     for (const nodeId of [1, 2, 3]) await cluster.crash(nodeId);
     for (const nodeId of [1, 2, 3]) await cluster.start(nodeId);
     const next = await cluster.leader();
     const again = await cluster.complete(
-      cluster.node(next).propose<number>(command("a"), at(id, 1)),
+      cluster.node(next).propose(command("a"), at(id, 1)),
     );
     assert.equal(again.result, 1);
     await cluster.ticks(2);
@@ -158,12 +158,12 @@ test("volatile state machines rebuild their sessions from the log", () =>
   withCluster({ volatile: true }, async (cluster) => {
     const leader = await cluster.leader();
     const id = await openId(cluster, cluster.node(leader));
-    await cluster.complete(cluster.node(leader).propose<number>(command("a"), at(id, 1)));
-    await cluster.complete(cluster.node(leader).propose<number>(command("a"), at(id, 1)));
+    await cluster.complete(cluster.node(leader).propose(command("a"), at(id, 1)));
+    await cluster.complete(cluster.node(leader).propose(command("a"), at(id, 1)));
     for (const nodeId of [1, 2, 3]) await cluster.crash(nodeId);
     for (const nodeId of [1, 2, 3]) await cluster.start(nodeId);
     const next = await cluster.leader();
-    await cluster.complete(cluster.node(next).propose<number>(command("a"), at(id, 1)));
+    await cluster.complete(cluster.node(next).propose(command("a"), at(id, 1)));
     assert.deepEqual(cluster.machine(next).texts, ["a"]);
   }));
 
@@ -175,7 +175,7 @@ test("a member restored from a snapshot deduplicates commands", () =>
       const id = await openId(cluster, cluster.node(leader));
       const behind = cluster.others(leader)[0];
       cluster.isolate(behind);
-      await cluster.complete(cluster.node(leader).propose<number>(command("a"), at(id, 1)));
+      await cluster.complete(cluster.node(leader).propose(command("a"), at(id, 1)));
       for (let count = 0; count < 60; count++) {
         await cluster.complete(cluster.node(leader).propose(command(`${count}`)));
       }
@@ -192,7 +192,7 @@ test("a member restored from a snapshot deduplicates commands", () =>
       assert.ok(cluster.node(behind).status().firstIndex > 30, "no snapshot was installed");
       assert.equal(cluster.node(behind).status().sessions, 1);
       const again = await cluster.complete(
-        cluster.node(behind).propose<number>(command("a"), at(id, 1)),
+        cluster.node(behind).propose(command("a"), at(id, 1)),
       );
       assert.equal(again.result, 1);
       assert.equal(cluster.machine(behind).texts.filter((text) => text === "a").length, 1);
@@ -206,7 +206,7 @@ test("a session retries a command after a leader change", () =>
     const session = await cluster.complete(cluster.node(other).openSession({ attemptMs: 500 }));
     await cluster.complete(session.propose(command("before")));
     // The leader is isolated just after receiving the request, so its entry is lost.
-    const proposed = session.propose<number>(command("a"), { timeoutMs: 20_000 });
+    const proposed = session.propose(command("a"), { timeoutMs: 20_000 });
     await settle(1);
     cluster.isolate(leader);
     const { result } = await cluster.complete(proposed);
@@ -232,7 +232,7 @@ test("another member returns the result after the proposer crashes", () =>
     );
     await cluster.crash(proposer);
     const again = await cluster.complete(
-      cluster.node(other).propose<number>(command("a"), at(id, 1)),
+      cluster.node(other).propose(command("a"), at(id, 1)),
     );
     assert.equal(again.result, 1);
     assert.deepEqual(cluster.machine(leader).texts, ["a"]);
@@ -287,7 +287,7 @@ test("an idle session expires on all members by the leader's clock", () =>
       "SESSION_EXPIRED",
     );
     assert.equal(error.mayHaveTakenEffect, true);
-    const { result } = await cluster.complete(used.propose<number>(command("b")));
+    const { result } = await cluster.complete(used.propose(command("b")));
     assert.equal(result, 1);
     await cluster.complete(used.close());
     await cluster.ticks(2);
@@ -360,7 +360,7 @@ test("a timed-out command has an unknown outcome but cannot be applied after a l
     });
     cluster.network.heal();
     const { result } = await cluster.complete(
-      session.propose<number>(command("b"), { timeoutMs: 20_000 }),
+      session.propose(command("b"), { timeoutMs: 20_000 }),
     );
     assert.equal(result, cluster.machine(other).texts.length);
     await cluster.ticks(30);

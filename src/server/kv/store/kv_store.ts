@@ -77,7 +77,7 @@ const APPLY_SLICE_MS_MAX = 40;
 const SLOW_APPLY_MS = 100;
 
 /** The replicated key-value store of one member. */
-export class KvStore implements DurableStateMachine<KvOutcome> {
+export class KvStore implements DurableStateMachine<Uint8Array, KvOutcome> {
   /** Path of the database file. */
   readonly path: string;
   /** Description for backups and offline tools. */

@@ -14,6 +14,7 @@ import {
   type KvOutcome,
   type KvStore,
 } from "../../../../src/server/kv/mod.ts";
+import type { Node } from "../../../../src/node/mod.ts";
 import { type RaftLogEntry, SILENT_LOGGER } from "../../../../src/raft/mod.ts";
 import type { Host } from "../../../../src/sim/cluster/host.ts";
 import type { Network } from "../../../../src/sim/cluster/network.ts";
@@ -187,7 +188,8 @@ export class Member implements ReplicatedNode {
           name: "propose",
           regionId,
           timeoutMs: timeoutMs / PACE,
-          run: (node, options) => node.propose<KvOutcome>(attempt.command, options),
+          run: (node, options) =>
+            (node as Node<Uint8Array, KvOutcome>).propose(attempt.command, options),
           resolve: (value) => {
             oracle.checkResponse(attempt, value.index, value.result);
             replica.world.requestFlush();

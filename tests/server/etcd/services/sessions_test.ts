@@ -17,6 +17,7 @@ import {
 import { hashPassword } from "../../../../src/server/etcd/auth/passwords.ts";
 import {
   encodeCommand,
+  type KvOutcome,
   KvStore,
   MEMBER,
   putRequest,
@@ -41,7 +42,7 @@ interface Member {
 async function withMember(body: (member: Member) => Promise<void>): Promise<void> {
   const directory = mkdtempSync(join(tmpdir(), "flaredb-sessions-"));
   const store = KvStore.open({ directory });
-  const node = await Node.open({
+  const node = await Node.open<Uint8Array, KvOutcome>({
     id: 1,
     storage: new MemoryNodeStorage({ cluster: "sessions", id: 1 }),
     transport: new MemoryNetwork().transport(1),
@@ -361,7 +362,7 @@ test("sessions, cached results and store data survive a restart together", async
     let first: unknown;
     for (let start = 0; start < 3; start++) {
       const store = KvStore.open({ directory });
-      const node = await Node.open({
+      const node = await Node.open<Uint8Array, KvOutcome>({
         id: 1,
         storage: await SqliteNodeStorage.open({
           data: directory,
