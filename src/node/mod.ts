@@ -37,7 +37,7 @@ export * from "./contract/clock.ts";
 export * from "./contract/errors.ts";
 export * from "./contract/events.ts";
 export type * from "./contract/leader_task.ts";
-export { codecWithErrors, decodeCommand, toApplyError } from "./common/apply_errors.ts";
+export { CodecWithErrors, decodeCommand, toApplyError } from "./common/apply_errors.ts";
 export { timeOf } from "./common/envelope.ts";
 export { carriesCommand } from "./peer/apply_queue.ts";
 export { EPOCH_BOUND } from "./common/integers.ts";
@@ -64,6 +64,7 @@ export * from "./sessions/machine.ts";
 export { type SessionKey, type SessionOperation } from "./sessions/operation.ts";
 export { SequenceNumbers } from "./sessions/sequence_numbers.ts";
 export * from "./contract/handlers.ts";
+export { json } from "./contract/json.ts";
 export * from "./contract/state_machine.ts";
 export {
   type Divergence,

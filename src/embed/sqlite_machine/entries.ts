@@ -66,7 +66,9 @@ export function entryCodec<Command>(
   const migrations = json<Migration>();
   return {
     encode(value) {
-      const body = value instanceof Migration ? migrations.encode(value) : commands.encode(value);
+      const body = value instanceof Migration
+        ? migrations.encode({ ...value })
+        : commands.encode(value);
       const bytes = new Uint8Array(HEADER_BYTES + body.length);
       bytes[0] = value instanceof Migration ? MIGRATION : COMMAND;
       bytes.set(origin, 1);

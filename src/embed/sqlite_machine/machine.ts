@@ -16,7 +16,7 @@ import {
   type ApplyBatch,
   type ApplyError,
   type Codec,
-  codecWithErrors,
+  CodecWithErrors,
   decodeCommand,
   type DurableStateMachine,
   handledOnly,
@@ -139,7 +139,7 @@ export class SqliteMachine<Command = unknown, Result = unknown>
     this.release = { version: migrations.length, build };
     const initial = this.#metadata = { lastApplied: 0, timeMs: 0, scripts: [origin.schema] };
     this.commandCodec = entryCodec(handledOnly(commands, options.apply), origin) as Codec<Command>;
-    this.resultCodec = codecWithErrors(results) as Codec<Result>;
+    this.resultCodec = new CodecWithErrors(results) as Codec<Result>;
     makePrivateDirectory(dirname(this.#path));
     this.#lock = connect(`${this.#path}-lock`);
     try {

@@ -5,7 +5,9 @@
  */
 
 import { errorMessage } from "../../base/error_message.ts";
+import { joinBytes } from "../../base/join_bytes.ts";
 import { ApplyError, StateMachineError } from "../contract/errors.ts";
+import { json } from "../contract/json.ts";
 import type { Codec } from "../contract/state_machine.ts";
 
 /**
@@ -92,36 +94,62 @@ function isResourceFailure(
   return SYSTEM_CODES.test(code) || (isFromSystem && AMBIGUOUS_SYSTEM_CODES.test(code));
 }
 
+/** The first byte of a cached result. */
+const [RESULT, ERROR] = [0, 1];
+
+/** A cached `ApplyError`. */
+interface StoredError {
+  readonly message: string;
+  readonly cause?: { readonly message: string };
+}
+
+const ERRORS = json<StoredError>();
+
+/** The properties of an exception that are cached with its message. Others differ by runtime. */
+const CAUSE_KEYS = ["name", "code", "errcode"];
+
 /**
  * Extends a result codec to cache `ApplyError`s, so that a retry fails the same way. A result that
  * cannot be encoded is cached as an error too; throwing would crash every member on every replay.
  */
-export function codecWithErrors(codec: Codec): Codec {
-  const [isResult, isError] = [0, 1];
-  const write = (kind: number, body: Uint8Array): Uint8Array => {
-    const bytes = new Uint8Array(1 + body.length);
-    bytes[0] = kind;
-    bytes.set(body, 1);
-    return bytes;
-  };
-  const writeError = (text: string) => write(isError, new TextEncoder().encode(text));
-  return {
-    encode(value) {
-      if (value instanceof ApplyError) return writeError(value.message);
-      try {
-        return write(isResult, codec.encode(value));
-      } catch (error) {
-        if (isLocalFailure(error)) throw error;
-        return writeError(
-          `the command took effect, but its result cannot be encoded: ${errorMessage(error)}`,
-        );
-      }
-    },
-    decode(bytes) {
-      const body = bytes.subarray(1);
-      return bytes[0] === isError
-        ? new ApplyError(new TextDecoder().decode(body))
-        : codec.decode(body);
-    },
-  };
+export class CodecWithErrors implements Codec {
+  readonly #codec: Codec;
+
+  constructor(codec: Codec) {
+    this.#codec = codec;
+  }
+
+  encode(value: unknown): Uint8Array {
+    const body = value instanceof ApplyError ? value : this.tryEncode(value);
+    return body instanceof ApplyError
+      ? joinBytes([Uint8Array.of(ERROR), encodeError(body)])
+      : joinBytes([Uint8Array.of(RESULT), body]);
+  }
+
+  decode(bytes: Uint8Array): unknown {
+    const body = bytes.subarray(1);
+    if (bytes[0] === RESULT) return this.#codec.decode(body);
+    const { message, cause } = ERRORS.decode(body);
+    return new ApplyError(message, cause && { cause: Object.assign(new Error(), cause) });
+  }
+
+  /** Returns an encoded result, or the error that is cached in its place. */
+  tryEncode(result: unknown): Uint8Array | ApplyError {
+    try {
+      return this.#codec.encode(result);
+    } catch (error) {
+      if (isLocalFailure(error)) throw error;
+      return new ApplyError(
+        `the command took effect, but its result cannot be encoded: ${errorMessage(error)}`,
+      );
+    }
+  }
+}
+
+function encodeError({ message, cause }: ApplyError): Uint8Array {
+  if (cause === undefined) return ERRORS.encode({ message });
+  const kept = CAUSE_KEYS.map((key) => [key, Object(cause)[key]])
+    .filter(([, value]) => typeof value === "string" || typeof value === "number");
+  const stored = { message: String(errorMessage(cause)), ...Object.fromEntries(kept) };
+  return ERRORS.encode({ message, cause: stored });
 }

@@ -146,12 +146,18 @@ export class DivergedError extends RequestError {
 /**
  * The state machine's `apply` threw for this command, as it does on every member. A
  * `SqliteMachine` rolls the command back; an in-memory state machine keeps its partial changes.
- * `cause` is the exception, if this member applied the command.
+ * `cause` is the exception. On a session's retry it is a plain `Error` with the same `name`,
+ * `message`, `code` and `errcode`, so test `causeCode` instead of its class.
  */
 export class ApplyError extends RequestError {
+  /** The `code` of the exception, if it is a string or a number. The same on a session's retry. */
+  readonly causeCode: string | number | undefined;
+
   /** Creates an error with code `APPLY`. */
   constructor(message: string, options?: { cause?: unknown }) {
     super("APPLY", message, true, options);
+    const { code } = Object(options?.cause);
+    this.causeCode = typeof code === "string" || typeof code === "number" ? code : undefined;
   }
 }
 

@@ -64,19 +64,6 @@ export interface Codec<Value = unknown> {
   decode(bytes: Uint8Array): Value;
 }
 
-const ENCODER = new TextEncoder();
-const DECODER = new TextDecoder();
-
-/** Returns a JSON codec that also round-trips a top-level `undefined`. */
-export function json<Value>(): Codec<Value> {
-  return {
-    encode: (value) => ENCODER.encode(JSON.stringify(value) ?? ""),
-    decode(bytes) {
-      return bytes.length === 0 ? undefined : JSON.parse(DECODER.decode(bytes));
-    },
-  };
-}
-
 /**
  * Part of a state's canonical form, or the name of the table that the following chunks belong to. A
  * finding lists the tables that differ.

@@ -8,7 +8,8 @@
  * @module
  */
 
-import { codecWithErrors, decodeCommand, toApplyError } from "../common/apply_errors.ts";
+import { CodecWithErrors, decodeCommand, toApplyError } from "../common/apply_errors.ts";
+import { ApplyError } from "../contract/errors.ts";
 import { EncodedResult } from "../sessions/machine.ts";
 import { encodeRows, takeRows } from "../sessions/rows.ts";
 import type {
@@ -62,7 +63,7 @@ export class MemoryMachine implements DurableStateMachine {
     if (machine.digestChunks !== undefined) this.digestChunks = () => this.#digestChunks();
     this.digestFormat = machine.digestFormat;
     this.#commands = commands;
-    this.resultCodec = results && codecWithErrors(results);
+    this.resultCodec = results && new CodecWithErrors(results);
   }
 
   /** Returns the index of the last applied entry. */
@@ -95,8 +96,9 @@ export class MemoryMachine implements DurableStateMachine {
       this.feed?.add(command, result);
       // A result may be live state, so encoding it after the batch would depend on batching.
       const codec = command.session && this.resultCodec;
-      cached.push(codec ? new EncodedResult(codec.encode(result)) : result);
-      return result;
+      const encoded = codec && new EncodedResult(codec.encode(result));
+      cached.push(encoded ?? result);
+      return codec && encoded ? copyOf(result, encoded, codec) : result;
     });
     for (const [key, value] of batch.sessionChanges?.(cached) ?? []) {
       if (value === undefined) this.#rows.delete(key);
@@ -188,6 +190,18 @@ export class MemoryMachine implements DurableStateMachine {
     // Calling a method of another thenable could start its work.
     if (result instanceof Promise) result.catch(() => {});
     return toApplyError(new TypeError("apply() must be synchronous, but it returned a promise"));
+  }
+}
+
+/** Returns a result as a retry will see it, unaffected by later commands, if the codec can. */
+function copyOf(result: unknown, { bytes }: EncodedResult, codec: Codec): unknown {
+  if (typeof result !== "object" || result instanceof ApplyError) return result;
+  try {
+    const copy = codec.decode(bytes.slice());
+    return copy instanceof ApplyError ? result : copy;
+  } catch {
+    // A retry reports this as `RESULT_FORGOTTEN`.
+    return result;
   }
 }
 

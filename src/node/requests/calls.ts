@@ -100,7 +100,7 @@ export class Calls {
         : NO_COMMAND;
       const session = operation && encodeSessionOperation(operation);
       const { regionId, signal, requires = 0 } = options;
-      const submit = ({ inbox }: Region) =>
+      const enqueue = ({ inbox }: Region) =>
         inbox.request<ProposalResult<Result>>("proposal", signal, (caller) => {
           const untypedCaller = caller as WaitingCaller<ProposalResult>;
           const proposal = new ProposalRequest(bytes, deadline, session, untypedCaller);
@@ -108,6 +108,11 @@ export class Calls {
           inbox.propose(proposal);
           return proposal;
         });
+      const submit = operation?.kind !== "command" ? enqueue : async (target: Region) => {
+        const applied = await enqueue(target);
+        target.sessions?.checkResult(applied.result);
+        return applied;
+      };
       if (requires === 0) return submit(region);
       checkInteger("requires", requires, 0);
       if (requires <= region.peer.agreedVersions.version) return submit(region);

@@ -10,6 +10,7 @@
  * @module
  */
 
+import { CodecWithErrors } from "../common/apply_errors.ts";
 import { applyInTimeOrder } from "../common/timestamps.ts";
 import { errorMessage } from "../../base/error_message.ts";
 import { resultCountError, SessionError, StateMachineError } from "../contract/errors.ts";
@@ -123,6 +124,13 @@ export class SessionMachine {
   apply(batch: ApplyBatch): unknown[] | Promise<unknown[]> {
     const hasSessionEntries = batch.commands.some(({ session }) => session !== undefined);
     return hasSessionEntries ? this.#applyOnce(batch) : applyInTimeOrder(this.#machine, batch);
+  }
+
+  /** Throws the error that a retry would get in place of `result`, so that the first call does too. */
+  checkResult(result: unknown): void {
+    if (!(this.#codec instanceof CodecWithErrors)) return;
+    const encoded = this.#codec.tryEncode(result);
+    if (encoded instanceof Error) throw encoded;
   }
 
   /**

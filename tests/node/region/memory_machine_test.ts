@@ -359,14 +359,15 @@ test("application errors from apply() do not stop any member", () =>
     }
   }));
 
-test("a result that cannot be encoded fails retries but stops no member", () =>
+test("a result that cannot be encoded fails every call but stops no member", () =>
   withSums(async (cluster, sums) => {
     const leader = await cluster.leader();
-    for (const sum of sums.values()) sum.apply = () => 5n as unknown as number;
+    for (const sum of sums.values()) sum.apply = () => ({ at: [/a/] }) as unknown as number;
     const id = await cluster.complete(on(cluster, leader).openSessionId());
     const propose = () =>
       on(cluster, leader).propose(1, { session: { id, sequence: 1, acknowledged: 0 } });
-    assert.equal((await cluster.complete(propose())).result as unknown, 5n);
+    const message = /took effect.* an instance of RegExp at \$\.at\[0\]/;
+    await cluster.complete(assert.rejects(propose(), { code: "APPLY", message }));
     await cluster.complete(
       assert.rejects(propose(), {
         code: "APPLY",

@@ -1,0 +1,109 @@
+/** Typed commands at run time. `typed_commands.ts` tests their types. */
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { ApplyError, handlers, json, type NodeOf } from "../../../mod.ts";
+import { sqlHandlers, SqliteMachine } from "../../../src/api/sqlite.ts";
+import { TestCluster } from "../../../src/api/testing.ts";
+import { MemoryMachine } from "../../../src/node/mod.ts";
+import { SILENT_LOGGER } from "../../../src/raft/mod.ts";
+
+const VALUE = { at: new Date(5), ratio: NaN, ids: new Set([1n]), note: undefined };
+const OPTIONS = { size: 1, logger: SILENT_LOGGER };
+
+function fail(): never {
+  throw Object.assign(new RangeError("no seat is left"), { code: "SOLD_OUT" });
+}
+
+function memory() {
+  const apply = handlers({
+    echo: ({ value }: { value: unknown }) => value,
+    leak: () => ({ url: new URL("http://a") }),
+    fail,
+  });
+  return { apply, snapshot: () => new Uint8Array(), restore() {} };
+}
+
+function sqlite({ data }: { data: string }) {
+  const apply = sqlHandlers({
+    echo: (_, { value }: { value: unknown }) => value,
+    leak: () => ({ url: new URL("http://a") }),
+    fail,
+  });
+  return new SqliteMachine({ path: `${data}/app.db`, schema: "CREATE TABLE t (a)", apply });
+}
+
+type TypedNode = NodeOf<ReturnType<typeof memory>>;
+
+const CLUSTERS = {
+  memory: () =>
+    TestCluster.open({ ...OPTIONS, machine: memory, commands: json(), results: json() }),
+  sqlite: () => TestCluster.open({ ...OPTIONS, machine: sqlite }),
+};
+
+for (const [kind, openCluster] of Object.entries(CLUSTERS)) {
+  const withNode = async (run: (node: TypedNode, restart: () => Promise<TypedNode>) => unknown) => {
+    const cluster = await openCluster();
+    try {
+      await run(cluster.member(1).node, async () => (await cluster.restart(1)).node);
+    } finally {
+      await cluster.close();
+    }
+  };
+
+  test(`${kind}: a command reaches its handler and the change feed unchanged`, () =>
+    withNode(async (node) => {
+      const changes = node.changes();
+      const command = { type: "echo", value: VALUE } as const;
+      const { index, result } = await node.propose(command);
+      assert.deepEqual(result, VALUE);
+      const change = { type: "command", commandType: "echo", index, command, result };
+      assert.deepEqual((await changes.next()).value, change);
+    }));
+
+  test(`${kind}: an unknown type or unsupported value is rejected before it is proposed`, () =>
+    withNode(async (node) => {
+      const invalid = { code: "INVALID_COMMAND", mayHaveTakenEffect: false };
+      for (const command of [{ type: "toString" }, {}, null]) {
+        await assert.rejects(node.propose(command as never), { ...invalid, message: /no handler/ });
+      }
+      const proposed = node.propose({ type: "echo", value: [fail] });
+      await assert.rejects(proposed, { ...invalid, message: /a function at \$\.value\[0\]/ });
+    }));
+
+  test(`${kind}: a retry has the outcome of the first call, also after a restart`, () =>
+    withNode(async (node, restart) => {
+      const id = await node.openSessionId();
+      const at = (sequence: number) => ({ session: { id, sequence, acknowledged: 0 } });
+      const check = async (node: TypedNode) => {
+        assert.deepEqual((await node.propose({ type: "echo", value: VALUE }, at(1))).result, VALUE);
+        const error = await node.propose({ type: "fail" }, at(2)).catch((error: unknown) => error);
+        assert.ok(error instanceof ApplyError && error.cause instanceof Error);
+        assert.deepEqual(
+          [error.causeCode, error.cause.name, error.cause.message],
+          ["SOLD_OUT", "RangeError", "no seat is left"],
+        );
+        const message = /took effect.* an instance of URL at \$\.url/;
+        await assert.rejects(node.propose({ type: "leak" }, at(3)), { code: "APPLY", message });
+      };
+      await check(node);
+      await check(node);
+      await check(await restart());
+    }));
+}
+
+test("later commands of a batch do not change the first result of a session command", () => {
+  const state = { count: 0 };
+  const apply = () => Object.assign(state, { count: state.count + 1 });
+  const machine = new MemoryMachine({ ...memory(), apply }, undefined, json());
+  const bytes = new Uint8Array();
+  const commands = [1, 2].map((index) => ({
+    index,
+    term: 1,
+    timeMs: 0,
+    version: 0,
+    bytes,
+    session: bytes,
+  }));
+  assert.deepEqual(machine.apply({ commands, lastApplied: 2 }), [{ count: 1 }, { count: 2 }]);
+});
