@@ -172,7 +172,7 @@ test("a command that the codec rejects fails with a RequestError", async () => {
   const node = await openNode();
   try {
     for (const proposer of [node, await node.openSession()]) {
-      const error = await proposer.propose(1n).catch((error) => error);
+      const error = await proposer.propose(Symbol()).catch((error) => error);
       assert.ok(error instanceof RequestError && error.cause instanceof TypeError);
       assert.deepEqual([error.code, error.mayHaveTakenEffect], ["INVALID_COMMAND", false]);
     }
