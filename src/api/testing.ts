@@ -101,3 +101,4 @@ export type {
   TransportHandler,
 } from "../transport/mod.ts";
 export type { RegionMessage } from "../transport/wire/mod.ts";
+export type { NodeOf } from "../embed/open/mod.ts";

@@ -9,7 +9,7 @@ import { MemoryMachine } from "../../../src/node/mod.ts";
 import { SILENT_LOGGER } from "../../../src/raft/mod.ts";
 
 const VALUE = { at: new Date(5), ratio: NaN, ids: new Set([1n]), note: undefined };
-const OPTIONS = { size: 1, logger: SILENT_LOGGER };
+const OPTIONS = { size: 1, logger: SILENT_LOGGER, compaction: { entriesMax: 8, keepEntries: 0 } };
 
 function fail(): never {
   throw Object.assign(new RangeError("no seat is left"), { code: "SOLD_OUT" });
@@ -42,10 +42,11 @@ const CLUSTERS = {
 };
 
 for (const [kind, openCluster] of Object.entries(CLUSTERS)) {
-  const withNode = async (run: (node: TypedNode, restart: () => Promise<TypedNode>) => unknown) => {
+  type Cluster = Awaited<ReturnType<typeof openCluster>>;
+  const withNode = async (run: (node: TypedNode, cluster: Cluster) => unknown) => {
     const cluster = await openCluster();
     try {
-      await run(cluster.member(1).node, async () => (await cluster.restart(1)).node);
+      await run(cluster.member(1).node, cluster);
     } finally {
       await cluster.close();
     }
@@ -71,8 +72,8 @@ for (const [kind, openCluster] of Object.entries(CLUSTERS)) {
       await assert.rejects(proposed, { ...invalid, message: /a function at \$\.value\[0\]/ });
     }));
 
-  test(`${kind}: a retry has the outcome of the first call, also after a restart`, () =>
-    withNode(async (node, restart) => {
+  test(`${kind}: a retry has the outcome of the first call, also after a restart or snapshot`, () =>
+    withNode(async (node, cluster) => {
       const id = await node.openSessionId();
       const at = (sequence: number) => ({ session: { id, sequence, acknowledged: 0 } });
       const check = async (node: TypedNode) => {
@@ -88,7 +89,14 @@ for (const [kind, openCluster] of Object.entries(CLUSTERS)) {
       };
       await check(node);
       await check(node);
-      await check(await restart());
+      const restarted = (await cluster.restart(1)).node;
+      await check(restarted);
+      // Once the session's entries are compacted, a new member can only get them in a snapshot.
+      const { index } = await restarted.read();
+      while (restarted.status().firstIndex <= index) {
+        await restarted.propose({ type: "echo", value: 1 });
+      }
+      await check((await cluster.add()).node);
     }));
 }
 
