@@ -57,6 +57,7 @@ const MODULES = {
   },
   "embed/testing": { imports: ["raft", "base/option_names.ts", "transport", "node", "embed/open"] },
   "embed/sqlite_machine": { imports: ["raft", "base", "node"] },
+  "embed/drizzle": { imports: ["raft", "base", "embed/sqlite_machine"], packages: ["drizzle-orm"] },
   "embed/backup": {
     imports: ["raft", "proto", "base", "storage", "node", "embed/sqlite_machine/verify.ts"],
   },

@@ -13,7 +13,7 @@ import { basename, delimiter, dirname, join } from "node:path";
 import process from "node:process";
 import { createInterface } from "node:readline";
 import { reservePorts } from "../../tests/harness/reserved_ports.ts";
-import { builtFile, entryPoints, packages } from "./manifest.ts";
+import { builtFile, DRIZZLE_ENTRY_POINT, entryPoints, packages } from "./manifest.ts";
 import { measureCore } from "./size.ts";
 import {
   compileConsumer,
@@ -103,7 +103,8 @@ async function install(consumer: string, tarball: string): Promise<number> {
 }
 
 function importsOfLibrary(): string {
-  return entryPoints(packages()[0]).map(([specifier]) => `import "${specifier}";`).join("");
+  return entryPoints(packages()[0]).filter(([specifier]) => specifier !== DRIZZLE_ENTRY_POINT)
+    .map(([specifier]) => `import "${specifier}";`).join("");
 }
 
 async function serve(consumer: string, runtime: Runtime): Promise<void> {

@@ -9,7 +9,7 @@ import { copyFileSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import ts from "typescript";
 import { PROJECT_ROOT } from "../project_files.ts";
-import { entryPoints, packages } from "./manifest.ts";
+import { DRIZZLE_ENTRY_POINT, entryPoints, packages } from "./manifest.ts";
 
 /** Examples that import the package by name, relative to `examples/`. */
 export const EXAMPLES: readonly string[] = [
@@ -69,7 +69,7 @@ await Promise.all(nodes.map(({ node }) => node.stop()));
 /** Compile-time tests of the inferred command and result types, in `tests/embed/open/`. */
 const TYPE_TESTS = "typed_commands.ts";
 
-/** Module that imports every public entry point. */
+/** Module that imports every public entry point that needs no optional peer dependency. */
 const ALL_SUBPATHS = "all_subpaths.ts";
 
 /** Writes the sample project's files without installing dependencies. */
@@ -89,7 +89,8 @@ export function writeConsumer(directory: string): void {
 }
 
 function allSubpaths(): string {
-  const specifiers = packages().flatMap((it) => entryPoints(it)).map(([specifier]) => specifier);
+  const specifiers = packages().flatMap((it) => entryPoints(it)).map(([specifier]) => specifier)
+    .filter((specifier) => specifier !== DRIZZLE_ENTRY_POINT);
   const lines = specifiers.map((specifier, index) =>
     `import * as module${index} from "${specifier}";`
   );

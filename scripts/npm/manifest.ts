@@ -39,6 +39,12 @@ export const SERVER_TREE = "src/server/";
 
 const LIBRARY_DEPENDENCIES = ["@grpc/grpc-js", "asn1js", "protobufjs", "tinyqueue"];
 
+/** The library's optional peer dependency. The others are the server's. */
+const DRIZZLE = "drizzle-orm";
+
+/** The only entry point that needs an optional peer dependency to load. */
+export const DRIZZLE_ENTRY_POINT = "@flaredb/raft/drizzle";
+
 /** The server also imports the library's other dependencies itself. */
 const SIMULATOR_DEPENDENCY = "tinyqueue";
 
@@ -53,10 +59,16 @@ export function projectManifest(): Manifest {
 /** Returns `@flaredb/raft` and `flaredb`. */
 export function packages(): readonly [library: Package, server: Package] {
   const project = projectManifest();
-  const { name, version, license, bin, peerDependencies, peerDependenciesMeta } = project;
+  const { name, version, license, bin } = project;
   const imports: Manifest["exports"] = JSON.parse(readSource("deno.json")).imports;
-  const dependencies = (isUsed: (name: string) => boolean) =>
-    Object.fromEntries(Object.entries(project.dependencies).filter(([name]) => isUsed(name)));
+  type Filter = (name: string) => boolean;
+  const pick = <Value>(all: Readonly<Record<string, Value>>, isUsed: Filter) =>
+    Object.fromEntries(Object.entries(all).filter(([name]) => isUsed(name)));
+  const dependencies = (isUsed: Filter) => pick(project.dependencies, isUsed);
+  const peers = (isUsed: Filter) => ({
+    peerDependencies: pick(project.peerDependencies, isUsed),
+    peerDependenciesMeta: pick(project.peerDependenciesMeta, isUsed),
+  });
   return [{
     directory: "raft",
     name,
@@ -70,6 +82,7 @@ export function packages(): readonly [library: Package, server: Package] {
       "./internal/client": "./src/api/internal_client.ts",
     },
     dependencies: dependencies((name) => LIBRARY_DEPENDENCIES.includes(name)),
+    ...peers((name) => name === DRIZZLE),
   }, {
     directory: "flaredb",
     name: "flaredb",
@@ -83,8 +96,7 @@ export function packages(): readonly [library: Package, server: Package] {
     ),
     bin,
     dependencies: { [name]: version, ...dependencies((name) => name !== SIMULATOR_DEPENDENCY) },
-    peerDependencies,
-    peerDependenciesMeta,
+    ...peers((name) => name !== DRIZZLE),
   }];
 }
 

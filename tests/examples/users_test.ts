@@ -244,7 +244,7 @@ fullTest(
       assert.deepEqual((await service.call(4, "migrate", {})).body, { schemaVersion: 1 });
       await service.add(3, "after the migration");
       const migrated = await service.assertRows("migration");
-      assert.equal(migrated[0].updatedMs, null);
+      assert.ok(migrated[0].updatedMs! > 0, "a new cluster starts at the latest schema");
       assert.ok(migrated.at(-1)!.updatedMs! > 0);
 
       const backup = service.path("users.backup");

@@ -30,13 +30,16 @@ fullTest(
       const path = (name: string) => join(sandbox.directory, name);
       const ports = await reservePorts(3);
       const members = Object.fromEntries(NAMES.map((name, at) => [name, `127.0.0.1:${ports[at]}`]));
-      const startAll = (prefix: string) =>
+      const startAll = (prefix: string, isUpgraded = true) =>
         NAMES.map((id) => {
-          const options = JSON.stringify({ id, data: path(prefix + id), members });
+          const options = JSON.stringify({ id, data: path(prefix + id), members, isUpgraded });
           return sandbox.spawn(execPath, [...RUN, SERVICE, options]);
         });
+      const first = startAll("old-", false);
+      await send(first[0], INSERT);
+      await Promise.all(first.map((member) => member.stop("SIGKILL")));
       const old = startAll("old-");
-      for (const line of [INSERT, "backup", INSERT, "migrate", INSERT]) await send(old[0], line);
+      for (const line of ["backup", INSERT, "migrate", INSERT]) await send(old[0], line);
       const rows = await send(old[1], "UPDATE items SET tag = random()");
       assert.equal(
         new Set(rows.flatMap(({ token, created, tag }) => [token, created, tag])).size,

@@ -8,22 +8,27 @@ import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { open, RequestError } from "../../mod.ts";
 import { adminPort } from "../../src/server/admin/mod.ts";
-import { SqliteMachine } from "../../src/embed/sqlite_machine/mod.ts";
+import {
+  type SqliteEntry,
+  SqliteMachine,
+  type SqlWriter,
+} from "../../src/embed/sqlite_machine/mod.ts";
 
 const { id, data, client, members, version } = JSON.parse(process.argv[2]);
+function apply(db: SqlWriter, { type, key }: { type: string; key: string }, entry: SqliteEntry) {
+  if (version >= 2 && type === "tag") {
+    db.run("INSERT INTO items (key, price) VALUES (?, 0)", key);
+    if (entry.schemaVersion >= 1) db.run("UPDATE items SET tag = 'new' WHERE key = ?", key);
+    return;
+  }
+  const price = version >= 2 && entry.version >= 2 ? 20 : 10;
+  db.run("INSERT INTO items (key, price) VALUES (?, ?)", key, price);
+}
 const machine = new SqliteMachine({
   path: `${data}/app.db`,
   schema: "CREATE TABLE items (key TEXT PRIMARY KEY, price INTEGER)",
-  migrations: version >= 2 ? ["ALTER TABLE items ADD tag TEXT"] : [],
-  apply(db, { type, key }: { type: string; key: string }, entry) {
-    if (version >= 2 && type === "tag") {
-      db.run("INSERT INTO items (key, price) VALUES (?, 0)", key);
-      if (entry.schemaVersion >= 1) db.run("UPDATE items SET tag = 'new' WHERE key = ?", key);
-      return;
-    }
-    const price = version >= 2 && entry.version >= 2 ? 20 : 10;
-    db.run("INSERT INTO items (key, price) VALUES (?, ?)", key, price);
-  },
+  apply,
+  ...version >= 2 && { migrations: ["ALTER TABLE items ADD tag TEXT"], previous: { 0: apply } },
 });
 const admin = adminPort({ address: client });
 const node = await open({ id, cluster: "shop", data, members, machine, version, admin });

@@ -44,16 +44,29 @@ export interface SqliteMachineOptions<Command, Result> {
   /** SQL script that creates the initial tables. Must be equal on all members and never change. */
   readonly schema: string;
   /**
-   * SQL scripts that `SqliteMachine.migrate` applies in order. Append only.
+   * SQL scripts that `SqliteMachine.migrate` applies in order. Append only. The schema version is
+   * the number of those applied. A new cluster starts with all of them.
    *
    * @default []
    */
   readonly migrations?: readonly string[] | undefined;
   /**
-   * Applies one command synchronously and deterministically. An exception rolls back this command
-   * alone and fails it with `ApplyError`. `sqlHandlers` builds it from one function per command type.
+   * Applies one command synchronously and deterministically, at the latest schema only. An
+   * exception rolls back this command alone and fails it with `ApplyError`. `sqlHandlers` builds it
+   * from one function per command type.
    */
   readonly apply: (db: SqlWriter, command: Command, entry: SqliteEntry) => Result;
+  /**
+   * The unchanged `apply` of earlier releases, by their schema version. Each applies the commands at
+   * that version: during a rolling upgrade until `migrate`, and whenever the log is replayed. With
+   * Drizzle, it must use its own copy of the table definitions. A member stops, rather than diverge,
+   * if the function that it needs is missing or fails on an unknown table or column.
+   *
+   * @default {}
+   */
+  readonly previous?:
+    | Readonly<Record<number, (db: SqlWriter, command: never, entry: SqliteEntry) => unknown>>
+    | undefined;
   /**
    * Command codec.
    *

@@ -105,20 +105,23 @@ export class Executor {
     return result;
   }
 
-  /** Runs a script atomically. It may change the schema. */
-  script(entry: Entry, script: string): ApplyError | undefined {
-    const error = this.command(entry, () =>
-      this.#attempt((): undefined => {
-        const rebuilds = new TableRebuilds(this.#connection);
-        try {
-          this.#runScript(script, rebuilds);
-          rebuilds.finish();
-        } finally {
-          rebuilds.close();
-        }
-        // A schema that cannot be loaded must fail the script, not the member.
-        this.#loadSchema();
-      }));
+  /** Runs all scripts or none. They may change the schema. */
+  scripts(entry: Entry, scripts: readonly string[]): ApplyError | undefined {
+    const error = this.command(entry, (): undefined => {
+      for (const script of scripts) {
+        this.#attempt(() => {
+          const rebuilds = new TableRebuilds(this.#connection);
+          try {
+            this.#runScript(script, rebuilds);
+            rebuilds.finish();
+          } finally {
+            rebuilds.close();
+          }
+          // A schema that cannot be loaded must fail the script, not the member.
+          this.#loadSchema();
+        });
+      }
+    });
     if (error !== undefined) this.#loadSchema();
     return error;
   }

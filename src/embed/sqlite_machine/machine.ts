@@ -14,7 +14,7 @@ import { makePrivateDirectory } from "../../base/files.ts";
 import { connect, type Connection, failureOf } from "../../base/sqlite.ts";
 import {
   type ApplyBatch,
-  type ApplyError,
+  ApplyError,
   type Codec,
   CodecWithErrors,
   decodeCommand,
@@ -34,9 +34,10 @@ import { localBuild } from "./build.ts";
 import { SqlError, type SqliteMachineOptions, type SqlReader } from "./contract.ts";
 import { DatabaseFile, removeDatabase, writeSnapshot } from "./database_file.ts";
 import { contentOf, digestOf } from "./digest.ts";
-import { entryCodec, fingerprint, isCommand, Migration, originOf } from "./entries.ts";
+import { entryCodec, fingerprint, isCommand, Migration, type Origin, originOf } from "./entries.ts";
 import { Executor } from "./executor.ts";
 import { type Metadata, METADATA_SCHEMA, MetadataTables } from "./metadata.ts";
+import { INITIAL_ENTRY, Preview } from "./preview.ts";
 import { classify, type Query, QueryCache, sqlReader } from "./queries.ts";
 import { checkQuery } from "./statements.ts";
 
@@ -53,11 +54,15 @@ const MIGRATE_TIMEOUT_MS_DEFAULT = 5_000;
 /** Interval at which `migrate` checks whether all members are upgraded. */
 const MIGRATE_POLL_MS = 50;
 
+/** SQLite's messages for a statement that was written for another schema. */
+const SCHEMA_MISMATCH = /^no such (column|table)|has no column named/;
+
 const OPTION_NAMES: OptionNames<SqliteMachineOptions<never, never>> = {
   path: true,
   schema: true,
   migrations: true,
   apply: true,
+  previous: true,
   commands: true,
   results: true,
   compatibleBuilds: true,
@@ -112,6 +117,8 @@ export class SqliteMachine<Command = unknown, Result = unknown>
   readonly #scripts: readonly string[];
   readonly #lock: Connection;
   #database: OpenDatabase | undefined;
+  /** Serves reads until the first entry, if there are migrations. */
+  #preview: Preview | undefined;
   #metadata: Metadata;
   #durableIndex = 0;
   #failure: unknown;
@@ -120,24 +127,25 @@ export class SqliteMachine<Command = unknown, Result = unknown>
    * Opens the database, or creates it from `schema`. A database with another schema is recreated if
    * it has applied no entry.
    *
-   * @throws ConfigError if an option is invalid or `schema` fails.
+   * @throws ConfigError if an option is invalid or a script fails on a new database.
    * @throws StateMachineError if the database is in use or unreadable, or has another schema,
-   * migration history or SQLite build.
+   * migration history or SQLite build, or if `previous` lacks its schema version.
    */
   constructor(options: SqliteMachineOptions<Command, Result>) {
     checkOptionNames(options, OPTION_NAMES);
     checkOptions(options);
     const { schema, migrations = [], commands = json(), results = json() } = options;
-    const origin = { build: this.build, schema: fingerprint(schema) };
     this.#options = options;
     this.#path = resolve(options.path);
     this.descriptor = { format: "sqlite", path: this.#path };
     this.#scripts = [schema, ...migrations];
+    const version = migrations.length;
+    const origin = { build: this.build, schema: fingerprint(...this.#scripts), version };
     const canMigrate = migrations.length > 0 || options.compatibleBuilds !== undefined;
     // A failed migration may be edited, so equal counts do not imply equal scripts.
     const build = canMigrate ? `${this.build} ${fingerprint(JSON.stringify(migrations))}` : "";
-    this.release = { version: migrations.length, build };
-    const initial = this.#metadata = { lastApplied: 0, timeMs: 0, scripts: [origin.schema] };
+    this.release = { version, build };
+    const initial = this.#metadata = { lastApplied: 0, timeMs: 0, scripts: [fingerprint(schema)] };
     this.commandCodec = entryCodec(handledOnly(commands, options.apply), origin) as Codec<Command>;
     this.resultCodec = new CodecWithErrors(results) as Codec<Result>;
     makePrivateDirectory(dirname(this.#path));
@@ -147,7 +155,7 @@ export class SqliteMachine<Command = unknown, Result = unknown>
       this.#lock.run("BEGIN EXCLUSIVE");
       removeDatabase(`${this.#path}-restore`);
       this.#open();
-      if (this.lastApplied() === 0 && this.#metadata.scripts[0] !== origin.schema) {
+      if (this.lastApplied() === 0 && this.#metadata.scripts[0] !== initial.scripts[0]) {
         // Nothing was applied, so the database holds only what the earlier schema created.
         this.#closeDatabase();
         removeDatabase(this.#path);
@@ -155,6 +163,8 @@ export class SqliteMachine<Command = unknown, Result = unknown>
         this.#open();
       }
       this.#checkCompatible(this.#metadata);
+      if (this.#hasStarted) this.#applyAt(this.schemaVersion);
+      else if (version > 0) this.#preview = new Preview(`${this.#path}-preview`, this.#scripts);
       this.#reindex();
     } catch (cause) {
       this.close();
@@ -164,14 +174,15 @@ export class SqliteMachine<Command = unknown, Result = unknown>
     }
   }
 
-  /** Number of migrations that this member has applied. */
+  /** Number of migrations that this member has applied. Before the first command, all of them. */
   get schemaVersion(): number {
-    return this.#metadata.scripts.length - 1;
+    return (this.#hasStarted ? this.#metadata.scripts : this.#scripts).length - 1;
   }
 
   /**
-   * Waits until all members have this member's migrations and SQLite build. Then proposes the
-   * pending migrations in order, and makes the build the cluster's. Idempotent, and safe at any time.
+   * Waits until all members have this member's migrations and SQLite build. Then applies the
+   * pending migrations atomically, and makes the build the cluster's. Idempotent, and safe at any
+   * time. Call it at every start, in the background: `migrate(node, { timeoutMs: Infinity })`.
    *
    * @param options `timeoutMs` limits each step. For the wait it defaults to 5000, and may be
    * `Infinity`.
@@ -201,9 +212,9 @@ export class SqliteMachine<Command = unknown, Result = unknown>
       }
       await sleep(MIGRATE_POLL_MS);
     }
-    for (let version = Math.min(this.schemaVersion + 1, latest); version <= latest; version++) {
-      await node.propose(new Migration(version, this.#scripts[version]) as Command, options);
-    }
+    const version = this.#metadata.scripts.length - 1;
+    const migration = new Migration(version, this.#scripts.slice(version + 1));
+    await node.propose(migration as Command, options);
     return this.schemaVersion;
   }
 
@@ -238,6 +249,7 @@ export class SqliteMachine<Command = unknown, Result = unknown>
         file.reader.exec("SELECT count(*) FROM sqlite_schema");
       }
       this.#metadata = next;
+      if (this.#hasStarted) this.#closePreview();
       if (file.isCheckpointDue) this.flush();
       return results as Result[];
     });
@@ -300,6 +312,7 @@ export class SqliteMachine<Command = unknown, Result = unknown>
         renameSync(staged, this.#path);
         this.#open();
       });
+      if (this.#hasStarted) this.#closePreview();
       this.#reindex();
     } finally {
       removeDatabase(staged);
@@ -309,13 +322,24 @@ export class SqliteMachine<Command = unknown, Result = unknown>
   /** Closes the database. Called by the node when it stops. Idempotent. */
   close(): void {
     this.#closeDatabase();
+    this.#closePreview();
     this.#lock.close();
+  }
+
+  /** Whether an entry has decided the cluster's SQLite build and initial schema version. */
+  get #hasStarted(): boolean {
+    return this.#metadata.build !== undefined;
+  }
+
+  #closePreview(): void {
+    this.#preview?.close();
+    this.#preview = undefined;
   }
 
   /** Whether `migrate` would change nothing, or all members have the same release. */
   #mayMigrate(agreedBuild: string): boolean {
-    const { build = this.build } = this.#metadata;
-    const isCurrent = this.schemaVersion === this.release.version && build === this.build;
+    const { build = this.build, scripts } = this.#metadata;
+    const isCurrent = scripts.length === this.#scripts.length && build === this.build;
     return isCurrent || agreedBuild === this.release.build;
   }
 
@@ -372,7 +396,7 @@ export class SqliteMachine<Command = unknown, Result = unknown>
   #create(file: DatabaseFile, executor: Executor): void {
     file.run("BEGIN IMMEDIATE");
     for (const sql of METADATA_SCHEMA) file.run(sql);
-    const error = executor.script({ index: 0, timeMs: 0 }, this.#scripts[0]);
+    const error = executor.scripts(INITIAL_ENTRY, [this.#scripts[0]]);
     if (error !== undefined) throw new ConfigError(`invalid schema: ${errorMessage(error.cause)}`);
     new MetadataTables(file.writer).save({ ...this.#metadata, indexBuild: this.build });
     file.run("COMMIT");
@@ -410,7 +434,7 @@ export class SqliteMachine<Command = unknown, Result = unknown>
       throw new SqlError("machine.db cannot be used during apply: use the db passed to apply");
     }
     try {
-      return read(reads.get(sql));
+      return read((this.#preview?.reads ?? reads).get(sql));
     } catch (error) {
       throw classify(error);
     }
@@ -420,24 +444,56 @@ export class SqliteMachine<Command = unknown, Result = unknown>
     const { index, term, timeMs, version, bytes } = entry;
     const command = decodeCommand(this.commandCodec, bytes, index);
     next.timeMs = timeMs;
-    if (next.build === undefined) {
-      const { build, schema } = originOf(bytes);
-      this.#checkCompatible({ build, scripts: [schema] });
-      next.build = build;
-    }
+    if (next.build === undefined) this.#start(originOf(bytes), next);
     if (command instanceof Migration) return this.#applyMigration(entry, command, next);
-    const context = { index, term, timeMs, version, schemaVersion: next.scripts.length - 1 };
-    return this.#live.executor.command(entry, (db) => this.#options.apply(db, command, context));
+    const schemaVersion = next.scripts.length - 1;
+    const apply = this.#applyAt(schemaVersion);
+    const context = { index, term, timeMs, version, schemaVersion };
+    const result = this.#live.executor.command(entry, (db) => apply(db, command as never, context));
+    if (schemaVersion < this.release.version) checkFitsSchema(result, schemaVersion);
+    return result;
+  }
+
+  /** Returns the function that was written for a schema version. */
+  #applyAt(schemaVersion: number) {
+    const { apply, previous } = this.#options;
+    const found = schemaVersion === this.release.version ? apply : previous?.[schemaVersion];
+    if (found !== undefined) return found;
+    throw new StateMachineError(
+      `the database is at schema version ${schemaVersion}, but apply is for version ` +
+        `${this.release.version}: pass the earlier release's apply as previous[${schemaVersion}]`,
+    );
+  }
+
+  /** Starts the cluster with the SQLite build and the latest schema of its first proposer. */
+  #start({ build, schema, version }: Origin, next: Metadata): void {
+    const scripts = this.#scripts.slice(0, version + 1);
+    next.build = build;
+    this.#checkCompatible(next);
+    if (version > this.release.version) throw unknownMigration(scripts.length);
+    if (fingerprint(...scripts) !== schema) {
+      throw new StateMachineError(
+        `the schema differs from the one that the cluster started with, at version ${version}: ` +
+          "restore the text of the scripts, and make changes in a new migration",
+      );
+    }
+    for (const script of scripts.slice(1)) {
+      // The proposer has run the script in the same way, for its preview.
+      const error = this.#live.executor.scripts(INITIAL_ENTRY, [script]);
+      if (error !== undefined) throw error;
+      next.scripts = [...next.scripts, fingerprint(script)];
+    }
   }
 
   #applyMigration(entry: LogCommand, migration: Migration, next: Metadata): ApplyError | undefined {
     // Check the SQLite build first, because it can decide whether the script succeeds.
     next.build = originOf(entry.bytes).build;
     this.#checkCompatible(next);
-    if (migration.version !== next.scripts.length) return;
-    const error = this.#live.executor.script(entry, migration.script);
+    const scripts = migration.scripts.slice(next.scripts.length - 1 - migration.version);
+    if (scripts.length === 0) return;
+    const error = this.#live.executor.scripts(entry, scripts);
     if (error !== undefined) return error;
-    next.scripts = [...next.scripts, fingerprint(migration.script)];
+    next.scripts = [...next.scripts, ...scripts.map((script) => fingerprint(script))];
     this.#checkCompatible(next);
   }
 
@@ -451,9 +507,7 @@ export class SqliteMachine<Command = unknown, Result = unknown>
     }
     for (const [version, applied] of scripts.entries()) {
       const script = this.#scripts[version];
-      if (script === undefined) {
-        throw new StateMachineError(`migration ${version} is unknown: upgrade this application`);
-      }
+      if (script === undefined) throw unknownMigration(version);
       if (fingerprint(script) === applied) continue;
       throw new StateMachineError(
         `${version === 0 ? "the schema" : `migration ${version}`} differs from the one that was ` +
@@ -463,8 +517,30 @@ export class SqliteMachine<Command = unknown, Result = unknown>
   }
 }
 
+function unknownMigration(version: number): StateMachineError {
+  return new StateMachineError(`migration ${version} is unknown: upgrade this application`);
+}
+
+/**
+ * Throws if a function in `previous` was written for another schema. Members that still run the
+ * earlier release have applied the command, so rejecting it would diverge.
+ */
+function checkFitsSchema(result: unknown, schemaVersion: number): void {
+  if (!(result instanceof ApplyError)) return;
+  // Drizzle wraps some errors.
+  const cause = [result.cause, Object(result.cause).cause].find((it) => it instanceof SqlError);
+  if (cause === undefined || !SCHEMA_MISMATCH.test(cause.message)) return;
+  throw new StateMachineError(
+    `previous[${schemaVersion}] does not fit schema version ${schemaVersion} (${cause.message}): ` +
+      "use that release's apply and table definitions, unchanged",
+  );
+}
+
 function checkOptions(options: object): void {
-  const { path, schema, apply, migrations = [] } = options as Record<string, unknown>;
+  const { path, schema, apply, migrations = [], previous = {} } = options as Record<
+    string,
+    unknown
+  >;
   const check = (isValid: boolean, rule: string, value: unknown): void => {
     if (!isValid) throw new ConfigError(`${rule}: current value is ${String(value)}`);
   };
@@ -474,4 +550,10 @@ function checkOptions(options: object): void {
   check(typeof apply === "function", "apply must be a function", apply);
   const isList = Array.isArray(migrations) && migrations.every(isText);
   check(isList, "migrations must be an array of strings", migrations);
+  const latest = (migrations as string[]).length;
+  for (const [version, older] of Object.entries(previous as object)) {
+    const isOlder = /^\d+$/.test(version) && Number(version) < latest;
+    check(isOlder, `a key of previous must be a schema version below ${latest}`, version);
+    check(typeof older === "function", `previous[${version}] must be a function`, older);
+  }
 }

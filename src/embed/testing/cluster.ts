@@ -24,6 +24,7 @@ import {
   MembershipError,
   type Node,
   type StateMachine,
+  StateMachineError,
   type StopOptions,
   StoppedError,
   TimedOutError,
@@ -34,6 +35,7 @@ import { MemoryNetwork } from "../../transport/mod.ts";
 const TICK_MS_DEFAULT = 20;
 const TIMEOUT_MS_DEFAULT = 30_000;
 const POLL_MS = 5;
+const HANDOVER_MS = 1_000;
 
 /**
  * A state machine that `open` accepts.
@@ -140,12 +142,13 @@ export class TestCluster<Machine extends TestMachine> implements AsyncDisposable
   /** The members' network, for one-way cuts, message loss, delay and duplication. */
   readonly network: MemoryNetwork = new MemoryNetwork();
 
-  readonly #options: TestClusterOptions<Machine>;
+  #options: TestClusterOptions<Machine>;
   readonly #directory = mkdtempSync(join(tmpdir(), "flaredb-test-"));
   readonly #timeoutMs: number;
   readonly #size: number;
+  /** The options in which a member differs from the cluster's. */
+  readonly #releases = new Map<number, Partial<TestClusterOptions<Machine>>>();
   /** The latest incarnation of each member, running or not. */
-  readonly #releases = new Map<number, Pick<OpenNodeOptions, "version" | "holdVersion">>();
   readonly #members = new Map<number, TestMember<Machine>>();
   /** The errors that stopped members, by incarnation. */
   readonly #failures = new WeakMap<TestMember<Machine>, RaftError>();
@@ -235,6 +238,70 @@ export class TestCluster<Machine extends TestMachine> implements AsyncDisposable
   ): Promise<TestMember<Machine>> {
     await this.stop(id);
     return await this.#start(id, release);
+  }
+
+  /**
+   * Rehearses a rolling upgrade: restarts one member at a time with the next release, and then calls
+   * `migrate` if the machine is a `SqliteMachine`. Runs `workload` before the first step and after
+   * each one, and then compares the members with `Node.checkReplicas`. All members must be running.
+   *
+   * @param release The options that change. They also apply to later calls of `restart` and `add`.
+   * @param workload Proposes every kind of command of the current release. `step` counts from 0.
+   * @returns This cluster, with the types of the next release.
+   * @throws StateMachineError if the members differ. The error that stops a member is passed on, as
+   * are those of `workload` and `migrate`.
+   *
+   * @example
+   * ```ts ignore
+   * await using cluster = await TestCluster.open({ machine: v1.createMachine });
+   * await cluster.upgrade({ machine: createMachine }, ({ node }, step) => node.propose(`${step}`));
+   * ```
+   */
+  async upgrade<Next extends TestMachine>(
+    release: Pick<
+      TestClusterOptions<Next>,
+      "machine" | "version" | "commands" | "results" | "onStart"
+    >,
+    workload: (member: TestMember<Machine>, step: number) => unknown,
+  ): Promise<TestCluster<Next>> {
+    const names = { machine: true, version: true, commands: true, results: true, onStart: true };
+    checkOptionNames(release, names as OptionNames<typeof release>);
+    const changes = release as unknown as Partial<TestClusterOptions<Machine>>;
+    let step = 0;
+    const verify = (member: TestMember<Machine>) => this.#verify(() => workload(member, step++));
+    await verify(await this.leader());
+    for (const id of this.#members.keys()) {
+      await this.stop(id, { handoverMs: HANDOVER_MS });
+      this.#releases.set(id, changes);
+      await verify(await this.#start(id));
+    }
+    this.#options = { ...this.#options, ...changes };
+    const leader = await this.leader();
+    const machine = leader.machine as { migrate?(node: unknown, options: object): unknown };
+    await machine.migrate?.(leader.node, { timeoutMs: this.#timeoutMs });
+    await verify(leader);
+    return this as unknown as TestCluster<Next>;
+  }
+
+  /** Runs a workload, and throws if a member has stopped or differs afterwards. */
+  async #verify(workload: () => unknown): Promise<void> {
+    const options = { timeoutMs: this.#timeoutMs };
+    const members = [...this.#members.values()];
+    try {
+      await this.leader();
+      await workload();
+      await Promise.all(members.map(({ node }) => node.read(options)));
+      const { divergences } = await (await this.leader()).node.checkReplicas(options);
+      if (divergences.length > 0) {
+        throw new StateMachineError(
+          `the releases apply the same commands differently (${JSON.stringify(divergences)}): ` +
+            "keep the earlier behavior until the cluster's version or schema has changed",
+        );
+      }
+    } finally {
+      // A member's failure is the cause of any other error.
+      for (const member of members) await throwIfStopped(member);
+    }
   }
 
   /**
@@ -335,8 +402,12 @@ export class TestCluster<Machine extends TestMachine> implements AsyncDisposable
     this.#opening.add(opening);
     const member = await opening.finally(() => this.#opening.delete(opening));
     this.#checkOpen();
-    await this.#options.onStart?.(member);
+    await this.#optionsOf(id).onStart?.(member);
     return member;
+  }
+
+  #optionsOf(id: number): TestClusterOptions<Machine> {
+    return { ...this.#options, ...this.#releases.get(id) };
   }
 
   #checkOpen(): void {
@@ -344,7 +415,7 @@ export class TestCluster<Machine extends TestMachine> implements AsyncDisposable
   }
 
   async #open(id: number): Promise<TestMember<Machine>> {
-    const options = this.#options;
+    const options = this.#optionsOf(id);
     const { machine: create, seed } = options;
     // A joining member must contact a running member, and all initial members may have stopped.
     const seedIds = idsUpTo(Math.max(this.#size, id - 1));
@@ -353,7 +424,6 @@ export class TestCluster<Machine extends TestMachine> implements AsyncDisposable
     const machine = create({ id, data });
     const node = await openWith(() => this.network.transport(id), {
       ...pickOptions(options, OPEN_OPTIONS),
-      ...this.#releases.get(id),
       id,
       data,
       machine,

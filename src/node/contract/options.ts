@@ -350,10 +350,13 @@ export interface ProposalOptions extends RequestOptions {
   readonly session?: SessionPosition | undefined;
   /**
    * Rejects the command without effect, with `VERSION_UNSUPPORTED`, unless the cluster has reached
-   * this application version.
+   * this application version. An object can also name the `schemaVersion` of a `SqliteMachine`.
    * @default 0
    */
-  readonly requires?: number | undefined;
+  readonly requires?:
+    | number
+    | { readonly version?: number | undefined; readonly schemaVersion?: number | undefined }
+    | undefined;
 }
 
 /** Options for opening a client session. */

@@ -207,6 +207,12 @@ export interface DurableStateMachine<Command = unknown, Result = unknown> extend
    */
   readonly release?: { readonly version: number; readonly build: string } | undefined;
   /**
+   * The version of the applied state's schema, for `ProposalOptions.requires`. It must not decrease
+   * once `lastTimeMs` is positive.
+   * @default 0
+   */
+  readonly schemaVersion?: number | undefined;
+  /**
    * Description for backups and offline tools.
    * @default { format: "custom" }
    */

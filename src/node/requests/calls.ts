@@ -5,9 +5,15 @@
  * @module
  */
 
+import { checkOptionNames } from "../../base/option_names.ts";
 import { checkInteger, ConfigError, type PeerId } from "../../raft/mod.ts";
 import { CHECK_COMMAND } from "../common/envelope.ts";
-import { SessionError, StoppedError, UnknownRegionError } from "../contract/errors.ts";
+import {
+  SessionError,
+  StoppedError,
+  UnknownRegionError,
+  VersionError,
+} from "../contract/errors.ts";
 import {
   type MemberChange,
   type MemberChangeResult,
@@ -99,12 +105,13 @@ export class Calls {
         ? region.encode(command)
         : NO_COMMAND;
       const session = operation && encodeSessionOperation(operation);
-      const { regionId, signal, requires = 0 } = options;
+      const { regionId, signal } = options;
+      const { version, schemaVersion } = requiredVersions(options);
       const enqueue = ({ inbox }: Region) =>
         inbox.request<ProposalResult<Result>>("proposal", signal, (caller) => {
           const untypedCaller = caller as WaitingCaller<ProposalResult>;
           const proposal = new ProposalRequest(bytes, deadline, session, untypedCaller);
-          proposal.requires = requires;
+          proposal.requires = version;
           inbox.propose(proposal);
           return proposal;
         });
@@ -113,11 +120,17 @@ export class Calls {
         target.sessions?.checkResult(applied.result);
         return applied;
       };
-      if (requires === 0) return submit(region);
-      checkInteger("requires", requires, 0);
-      if (requires <= region.peer.agreedVersions.version) return submit(region);
-      // The version may have risen without this member having applied that yet.
-      return this.read(options).then(() => submit(this.region(regionId)));
+      if (hasReached(region, version, schemaVersion)) return submit(region);
+      // The versions may have risen without this member having applied that yet.
+      return this.read(options).then(() => {
+        const current = this.region(regionId);
+        const found = current.stateMachine.schemaVersion ?? 0;
+        if (schemaVersion <= found) return submit(current);
+        throw new VersionError(
+          `the command requires schema version ${schemaVersion}, but the cluster is at ${found}: ` +
+            "retry once all members are upgraded and migrate() has finished",
+        );
+      });
     });
   }
 
@@ -173,4 +186,22 @@ export class Calls {
       return Promise.reject(error);
     }
   }
+}
+
+/** Validates `requires`, and fills in its defaults. */
+function requiredVersions({ requires = 0 }: ProposalOptions) {
+  const isObject = typeof requires === "object";
+  if (isObject) checkOptionNames(requires, { version: true, schemaVersion: true });
+  const { version = 0, schemaVersion = 0 } = isObject ? requires : { version: requires };
+  checkInteger("requires", version, 0);
+  checkInteger("requires.schemaVersion", schemaVersion, 0);
+  return { version, schemaVersion };
+}
+
+/** Returns whether a member's own state shows that its region has reached both versions. */
+function hasReached({ peer, stateMachine }: Region, version: number, schema: number): boolean {
+  if (version > 0 && version > peer.agreedVersions.version) return false;
+  if (schema === 0) return true;
+  // A state machine that has applied no command yet may belong to an older cluster.
+  return (stateMachine.lastTimeMs?.() ?? 0) > 0 && schema <= (stateMachine.schemaVersion ?? 0);
 }

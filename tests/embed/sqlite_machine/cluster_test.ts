@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
 import { json, type LogCommand, type Node, type RegionOptions } from "../../../src/node/mod.ts";
-import { SqliteMachine } from "../../../src/embed/sqlite_machine/mod.ts";
+import { SqliteMachine, type SqlWriter } from "../../../src/embed/sqlite_machine/mod.ts";
 import { ManualCluster } from "../../harness/manual_cluster.ts";
 import { withResource } from "../../harness/with_resource.ts";
 import { withDirectory } from "../../harness/temporary_directory.ts";
@@ -29,6 +29,9 @@ async function compact(cluster: ManualCluster, id: number): Promise<void> {
 }
 
 fullTest("rows, migrations and cached results reach a member by snapshot", async () => {
+  const apply = (db: SqlWriter, name: string) =>
+    db.run("INSERT INTO users (name) VALUES (?)", name);
+  let upgrade = {};
   const opened = await TestCluster.open({
     ...node,
     electionTick: 150,
@@ -38,11 +41,21 @@ fullTest("rows, migrations and cached results reach a member by snapshot", async
       new SqliteMachine({
         path: join(data, "app.db"),
         schema: "CREATE TABLE users (name UNIQUE)",
-        migrations: ["ALTER TABLE users ADD age DEFAULT 7"],
-        apply: (db, name: string) => db.run("INSERT INTO users (name) VALUES (?)", name),
+        apply,
+        ...upgrade,
       }),
   });
   await withResource(opened, async (cluster) => {
+    await assert.rejects(cluster.member(1).node.propose({} as never), { code: "APPLY" });
+    upgrade = { migrations: ["ALTER TABLE users ADD age DEFAULT 7"], previous: { 0: apply } };
+    for (const id of IDS) {
+      await cluster.stop(id, { handoverMs: TIMEOUT_MS });
+      await cluster.restart(id);
+    }
+    await until(
+      "the members agree on the release",
+      () => cluster.members.every(({ node }) => node.status().machineRelease.version === 1),
+    );
     const leader = await cluster.leader();
     const [follower, behind] = cluster.members.filter(({ id }) => id !== leader.id);
     const id = await leader.node.openSessionId();

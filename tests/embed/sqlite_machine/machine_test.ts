@@ -32,7 +32,7 @@ test(
 test(
   "a failed migration is rolled back and can be corrected",
   withReplicas(async (create) => {
-    const replica = create(TABLE, { migrations: [`${ADD_COLUMN}; DROP TABLE missing`] });
+    const replica = create(TABLE, { migrations: [ADD_COLUMN, "DROP TABLE missing"] });
     const before = replica.machine.digest();
     await assert.rejects(replica.migrate(), rejected(/no such table: missing$/));
     assert.deepEqual([replica.machine.digest(), replica.machine.schemaVersion], [before, 0]);
@@ -54,6 +54,37 @@ test(
     assert.throws(() => old.restart(), /migration 1 is unknown/);
     assert.throws(() => old.restart({ migrations: ["DROP TABLE t"] }), /migration 1 differs/);
     assert.throws(() => old.restart({ schema: "" }), /the schema differs/);
+  }),
+);
+
+test(
+  "the first entry decides the initial schema version, and reads see the latest until then",
+  withReplicas((create) => {
+    const [fresh, joining, edited, old] = [0, 1, 2, 3].map(() => create(TABLE));
+    const open = (replica: Replica, migration: string) => {
+      replica.machine.close();
+      const { options } = replica;
+      const previous = { 0: options.apply };
+      replica.machine = new SqliteMachine({ ...options, migrations: [migration], previous });
+    };
+    const state = (
+      { machine }: Replica,
+    ) => [machine.schemaVersion, machine.db.get("SELECT * FROM t")];
+    assert.throws(() => open(fresh, "DROP TABLE missing"), /invalid migration 1: no such table/);
+    for (const replica of [fresh, joining]) open(replica, ADD_COLUMN);
+    assert.deepEqual(state(fresh), [1, { a: 1, b: 2 }]);
+    assert.equal(fresh.machine.digest(), old.machine.digest());
+
+    const first = fresh.encode((db) => db.run("UPDATE t SET b = 3"));
+    fresh.run(first);
+    assert.deepEqual(state(fresh), [1, { a: 1, b: 3 }]);
+    assert.equal(existsSync(`${fresh.path}-preview`), false);
+    joining.run(old.encode(() => {}));
+    assert.deepEqual(state(joining), [0, { a: 1 }]);
+
+    open(edited, "ALTER TABLE t ADD b");
+    assert.throws(() => edited.apply(first), /the schema differs/);
+    assert.throws(() => old.apply(first), /migration 1 is unknown/);
   }),
 );
 

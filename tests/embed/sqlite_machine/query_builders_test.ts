@@ -1,17 +1,17 @@
 /** Runs the guide's recipes with the real packages, and drizzle-kit's output as generated. */
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
-import { readdirSync, readFileSync } from "node:fs";
 import { test } from "node:test";
 import { eq, sql } from "drizzle-orm";
-import { orm } from "../../../examples/query_builders/drizzle.ts";
 import { kysely, run } from "../../../examples/query_builders/kysely.ts";
-import { comments, posts, users } from "../../../examples/query_builders/schema.ts";
+import * as schema from "../../../examples/query_builders/schema.ts";
+import { createOrm, readMigrations } from "../../../src/embed/drizzle/mod.ts";
 import { rejected, withReplicas } from "./support.ts";
 
 const FOLDER = new URL("../../../examples/query_builders/drizzle/", import.meta.url);
-const [SCHEMA, ...migrations] = readdirSync(FOLDER).sort()
-  .map((name) => readFileSync(new URL(name, FOLDER), "utf8"));
+const { schema: SCHEMA, migrations } = readMigrations(FOLDER);
+const { comments, posts, users } = schema;
+const orm = createOrm({ schema });
 
 test(
   "drizzle-kit's table rebuilds keep child rows and AUTOINCREMENT counters",

@@ -36,7 +36,18 @@ export class Replica {
 
   restart(options: Options = {}): void {
     this.machine?.close();
-    this.machine = new SqliteMachine({ ...this.options, ...options });
+    const all = { ...this.options, ...options };
+    const { migrations = [], apply } = all;
+    if (migrations.length > 0 && (this.machine?.lastApplied() ?? 0) === 0) {
+      // Start the cluster with an earlier release, so that the migrations are pending.
+      const first = new SqliteMachine({ ...all, migrations: [], apply() {} });
+      const bytes = first.commandCodec.encode(0);
+      const commands = [{ index: 0, term: 1, timeMs: TIME_MS, version: 0, bytes }];
+      first.apply({ commands, lastApplied: 0 });
+      first.close();
+    }
+    const previous = Object.fromEntries(migrations.map((_, version) => [version, apply]));
+    this.machine = new SqliteMachine({ previous, ...all });
   }
 
   encode(work: Work): Uint8Array {

@@ -13,7 +13,7 @@ import { openWith } from "../../../src/embed/open/mod.ts";
 import { json, type LogCommand } from "../../../src/node/mod.ts";
 import { decodeChangeContext } from "../../../src/node/common/member_list.ts";
 import { decodeConfChange, type RaftLogEntry } from "../../../src/raft/mod.ts";
-import { SqliteMachine } from "../../../src/embed/sqlite_machine/mod.ts";
+import { SqliteMachine, type SqlWriter } from "../../../src/embed/sqlite_machine/mod.ts";
 import { TestCluster, type TestClusterOptions } from "../../../src/embed/testing/mod.ts";
 import { MemoryNetwork } from "../../../src/transport/mod.ts";
 import { fullTest } from "../../harness/tiers.ts";
@@ -324,6 +324,7 @@ fullTest("a cluster that is restored from a backup without a version is new", as
 
 fullTest("migrate() waits for all members, although the application sets no version", async () => {
   let migrations: string[] = [];
+  const apply = (db: SqlWriter, value: number) => db.run("INSERT INTO t (v) VALUES (?)", value);
   const cluster = await TestCluster.open({
     requestTimeoutMs: 30_000,
     machine: ({ data }) =>
@@ -331,7 +332,8 @@ fullTest("migrate() waits for all members, although the application sets no vers
         path: `${data}/app.db`,
         schema: "CREATE TABLE t (v)",
         migrations,
-        apply: (db, value: number) => db.run("INSERT INTO t (v) VALUES (?)", value),
+        apply,
+        previous: migrations.length > 0 ? { 0: apply } : {},
       }),
   });
   try {
