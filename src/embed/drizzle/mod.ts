@@ -36,12 +36,9 @@ import type { SqlArgument, SqlReader } from "../sqlite_machine/mod.ts";
 export function createOrm<Schema extends Record<string, unknown> = Record<string, never>>(
   config: Pick<DrizzleConfig<Schema>, "schema" | "casing" | "logger"> = {},
 ): (db: SqlReader) => DrizzleSqliteDODatabase<Schema> {
-  // Drizzle analyzes the whole schema for each database that it creates.
-  const databases = new WeakMap<SqlReader, DrizzleSqliteDODatabase<Schema>>();
-  return (db) => {
-    if (!databases.has(db)) databases.set(db, drizzle(durableObjectStorage(db), config));
-    return databases.get(db)!;
-  };
+  // A Drizzle database caches columns by table name, so one that is reused across schema versions
+  // fails on a new column, and only on the members that have not restarted since the migration.
+  return (db) => drizzle(durableObjectStorage(db), config);
 }
 
 /** Returns the part of a Durable Object's storage that Drizzle's driver uses. */

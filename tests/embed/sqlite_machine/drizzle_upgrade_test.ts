@@ -40,7 +40,7 @@ const newRelease = (previous: Record<number, typeof apply>) => ({ data }: Member
 
 type Cluster = TestCluster<ReturnType<typeof oldRelease>>;
 
-async function withOldCluster(body: (cluster: Cluster) => Promise<unknown>): Promise<void> {
+async function withOldCluster(body: (cluster: Cluster) => Promise<void>): Promise<void> {
   await withResource(await TestCluster.open({ ...OPTIONS, machine: oldRelease }), body);
 }
 
