@@ -146,7 +146,8 @@ export class SqliteMachine<Command = unknown, Result = unknown>
     const build = canMigrate ? `${this.build} ${fingerprint(JSON.stringify(migrations))}` : "";
     this.release = { version, build };
     const initial = this.#metadata = { lastApplied: 0, timeMs: 0, scripts: [fingerprint(schema)] };
-    this.commandCodec = entryCodec(handledOnly(commands, options.apply), origin) as Codec<Command>;
+    const handled = handledOnly(commands, options.apply, Object.values(options.previous ?? {}));
+    this.commandCodec = entryCodec(handled, origin) as Codec<Command>;
     this.resultCodec = new CodecWithErrors(results) as Codec<Result>;
     makePrivateDirectory(dirname(this.#path));
     this.#lock = connect(`${this.#path}-lock`);

@@ -76,8 +76,8 @@ export type ResultFor<Command, Result, Type> = [Type] extends [never] ? Result
 
 type Handler = (...args: never[]) => unknown;
 
-/** The handler lookup of each function that `dispatcher` has returned. */
-const LOOKUPS = new WeakMap<object, (command: unknown) => Handler>();
+/** The handlers of each function that `dispatcher` has returned. */
+const TABLES = new WeakMap<object, ReadonlyMap<unknown, Handler>>();
 
 /**
  * Builds the `apply` of an in-memory state machine from one handler per command type. For a
@@ -136,29 +136,33 @@ export function dispatcher<Result>(
     if (typeof handler === "function") continue;
     throw new ConfigError(`handler ${type} must be a function: current value is ${handler}`);
   }
-  const lookUp = (command: unknown): Handler => {
-    const { type } = Object(command);
-    const handler = table.get(type);
-    if (handler !== undefined) return handler;
-    throw new TypeError(`no handler for the command type ${JSON.stringify(type)}`);
-  };
-  const apply = (...args: unknown[]) => Reflect.apply(lookUp(args[at]), byType, args);
-  LOOKUPS.set(apply, lookUp);
+  const apply = (...args: unknown[]) => Reflect.apply(lookUp(table, args[at]), byType, args);
+  TABLES.set(apply, table);
   return apply;
+}
+
+function lookUp(table: ReadonlyMap<unknown, Handler>, command: unknown): Handler {
+  const { type } = Object(command);
+  const handler = table.get(type);
+  if (handler !== undefined) return handler;
+  throw new TypeError(`no handler for the command type ${JSON.stringify(type)}`);
 }
 
 /**
  * Restricts a codec to the commands that `apply` has handlers for. Others are then rejected before
  * they are proposed, and stop a member that would otherwise diverge from upgraded ones.
+ *
+ * @param previous Functions of earlier releases, whose commands the log may still hold.
  */
-export function handledOnly(codec: Codec, apply: object): Codec {
-  const lookUp = LOOKUPS.get(apply);
-  if (lookUp === undefined) return codec;
+export function handledOnly(codec: Codec, apply: object, previous: object[] = []): Codec {
+  const table = TABLES.get(apply);
+  if (table === undefined) return codec;
   return {
     encode: (command) => codec.encode(command),
     decode(bytes) {
       const command = codec.decode(bytes);
-      lookUp(command);
+      const { type } = Object(command);
+      if (!previous.some((older) => TABLES.get(older)?.has(type))) lookUp(table, command);
       return command;
     },
   };

@@ -8,7 +8,11 @@ import { fileURLToPath } from "node:url";
 import { integer, sqliteTable, text } from "drizzle-orm/sqlite-core";
 import { users } from "../../../examples/query_builders/schema.ts";
 import { createOrm, readMigrations } from "../../../src/embed/drizzle/mod.ts";
-import { SqliteMachine, type SqlWriter } from "../../../src/embed/sqlite_machine/mod.ts";
+import {
+  sqlHandlers,
+  SqliteMachine,
+  type SqlWriter,
+} from "../../../src/embed/sqlite_machine/mod.ts";
 import { type MemberContext, TestCluster } from "../../../src/embed/testing/mod.ts";
 import { withDirectory } from "../../harness/temporary_directory.ts";
 import { fullTest } from "../../harness/tiers.ts";
@@ -108,6 +112,34 @@ fullTest("a new cluster starts at the latest schema, without migrate or previous
     const restarted = await cluster.restart(2);
     await restarted.node.read();
     assert.equal(orm(restarted.machine.db).select().from(users).get()?.avatar?.[0], 1);
+  });
+});
+
+fullTest("a release may replace a command type that only its previous apply handles", async () => {
+  const v0 = sqlHandlers({ add: (db, { name }: { name: string }) => applyV0(db, name) });
+  const v2 = sqlHandlers({ invite: (db, { name }: { name: string }) => apply(db, name) });
+  const opened = await TestCluster.open({
+    ...OPTIONS,
+    machine: ({ data }) =>
+      new SqliteMachine({ path: join(data, "app.db"), schema: SCRIPTS.schema, apply: v0 }),
+  });
+  await withResource(opened, async (old) => {
+    const cluster = await old.upgrade(
+      {
+        machine: ({ data }) =>
+          new SqliteMachine({
+            path: join(data, "app.db"),
+            ...SCRIPTS,
+            apply: v2,
+            previous: { 0: v0 },
+          }),
+      },
+      ({ node, machine }, step) =>
+        machine.schemaVersion === 0 && node.propose({ type: "add", name: `user ${step}` }),
+    );
+    const { node } = await cluster.leader();
+    const id: number = (await node.propose({ type: "invite", name: "ada" })).result;
+    assert.equal(id, 5);
   });
 });
 
