@@ -4,13 +4,15 @@
  * @module
  */
 
+import { Histogram } from "../base/histogram.ts";
 import { NO_PEER, type PeerId, type RaftError } from "../raft/mod.ts";
 import { Calls } from "./requests/calls.ts";
 import type { CheckedNodeOptions } from "./context/resolved_options.ts";
 import { inRootContext } from "./common/async_context.ts";
 import { ClusterClock, frozenTimeProblem } from "./common/cluster_clock.ts";
+import { MemberNames } from "./common/member_names.ts";
 import { PeerDirectory } from "./common/peer_directory.ts";
-import { NodeRequestError, StoppedError } from "./contract/errors.ts";
+import { BootstrapError, NodeRequestError, StoppedError } from "./contract/errors.ts";
 import { readBootstrapReport } from "./bootstrap/codec.ts";
 import { BootstrapCoordinator } from "./bootstrap/coordinator.ts";
 import { Admission } from "./join/admission.ts";
@@ -57,14 +59,21 @@ export function createComponents(
   checked: CheckedNodeOptions,
   fail: (error: RaftError) => void,
 ) {
-  const { nodeId, logger, clock, snapshots } = checked;
+  const { nodeId, clock, snapshots } = checked;
   const { transport, replicas } = options;
   const directory = new PeerDirectory();
   const counters = new NodeCounters();
   const regions = new Map<number, Region>();
   const members = new NodeMembers(nodeId, directory, transport);
+  const soleRegionId = replicas || checked.regions.length > 1
+    ? undefined
+    : checked.regions[0]?.regionId;
+  const names = new MemberNames((id) => members.names(id), soleRegionId, checked.logger);
+  const logger = names.logger();
   const context: NodeContext = {
     ...checked,
+    logger,
+    names,
     options,
     checked,
     regions,
@@ -73,15 +82,16 @@ export function createComponents(
     clusterClock: new ClusterClock(nodeId, clock, logger),
     transport,
     transfers: new Waiters(true),
-    notifier: new Notifier(nodeId, logger, options.observer ?? {}, counters),
+    notifier: new Notifier(nodeId, names, options.observer ?? {}, counters),
     counters,
+    proposalDurations: new Histogram(),
     shutdown: { hasBegun: false },
-    fail,
+    fail: (error) => fail(error instanceof BootstrapError ? names.inError(error) : error),
   };
   const nodeOf = (regionId: number, peerId: PeerId) => directory.nodeOf(regionId, peerId);
   const sender = new SnapshotSender(transport, nodeOf, checked.snapshotSendsMax, logger);
   const receiver = new SnapshotReceiver(snapshots, logger);
-  const tasks = new LeaderTasks(clock, options.logger);
+  const tasks = new LeaderTasks(clock, options.logger && logger);
   const forwarding = new MemberForwarding(context);
   const begin = (): Promise<void> => lifecycle.openAll(true);
   const bootstrap = new BootstrapCoordinator({ ...context, begin });
@@ -181,7 +191,8 @@ export async function startTicking(components: NodeComponents): Promise<() => vo
     unknownPeers.updateAdmissions();
     sessions.tick();
     components.divergence.tick(now);
-    if (++ticks % electionTick === 0) clusterClock.check((id) => directory.hosts(id), leads);
+    if (++ticks % electionTick !== 0) return;
+    components.counters.clocksSkewedNow = clusterClock.check((id) => directory.hosts(id), leads);
   };
   return clock.every(tickMs, () => inRootContext(tick));
 }
@@ -210,18 +221,23 @@ export async function handOver(components: NodeComponents, handoverMs?: number):
 
 /** Returns the status of a region, with the node's counters. */
 export function statusOf(components: NodeComponents, region: Region): NodeStatus {
-  const { sender, receiver, bootstrap, counters } = components;
+  const { sender, receiver, bootstrap, counters, members, names } = components;
   const peer = region.peer.status();
   const sessions = region.sessions?.status() ?? NO_SESSIONS;
   const { findings = [], rebuilds = [] } = region.peer.members.repairs ?? {};
   const dispute = findings.find(({ isStopped }) => !isStopped);
+  const problem = peer.problem ?? (dispute && disputeProblem(dispute.index, dispute.cause)) ??
+    region.snapshotProblem ?? clockProblem(components, region);
+  const known = members.names(region.regionId);
+  const nameOf = (peerId: PeerId) => known.find((it) => it.peerId === peerId)?.name;
   return {
     ...peer,
     ...sessions,
     counters: { ...peer.counters, ...sessions.counters },
-    problem: peer.problem ?? (dispute && disputeProblem(dispute.index, dispute.cause)) ??
-      region.snapshotProblem ?? clockProblem(components, region),
-    divergences: findings,
+    name: nameOf(peer.peerId),
+    leaderName: nameOf(peer.leaderPeerId),
+    problem: problem && names.inText(problem, region.regionId),
+    divergences: components.divergence.findings(region),
     rebuilds,
     upgradeBlockers: upgradeBlockers(region.peer, components.members),
     outgoingSnapshots: sender.status(region.regionId),

@@ -145,15 +145,19 @@ export class EventLoop {
 
   /** Settles completed requests and notifies the observer. */
   #notifyCallers(region: Region, effects: PeerEffects): void {
-    const { sender, members, notifier, tasks } = this.#deps;
+    const { sender, members, notifier, tasks, clock, counters, proposalDurations } = this.#deps;
     tasks.update(region.peer);
+    const now = effects.applied.length === 0 ? 0 : clock.now();
     for (const applied of effects.applied) {
-      const { caller } = applied.proposal;
+      const { caller, startedAt } = applied.proposal;
+      proposalDurations.observe((now - startedAt) / 1000);
       const { index, term, result } = applied.result instanceof DuplicateResult
         ? applied.result.outcome()
         : applied;
-      if (result instanceof RequestError) reject(caller, result);
-      else resolve(caller, { index, term, result });
+      if (result instanceof RequestError) {
+        counters.commandsRejected++;
+        reject(caller, result);
+      } else resolve(caller, { index, term, result });
     }
     for (const { read, index } of effects.readable) resolve(read.caller, { index });
     rejectEnded(effects);

@@ -11,6 +11,7 @@
  * @module
  */
 
+import type { Histogram } from "../base/histogram.ts";
 import { checkOptionNames } from "../base/option_names.ts";
 import { PeerRequest } from "../proto/generated/raft.ts";
 import {
@@ -329,6 +330,11 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
     return members.list(calls.region(regionId).peer);
   }
 
+  /** @internal Seconds from each local proposal until this member applied it. */
+  get proposalDurations(): Histogram {
+    return this.#components.proposalDurations;
+  }
+
   /** @internal Member names by node ID that other members reported, which the log may lack. */
   get learnedNames(): ReadonlyMap<number, string> {
     return this.#components.members.learnedNames;
@@ -408,16 +414,17 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
 
   /**
    * Updates a member's addresses or its name, which has up to 253 characters. Omitted fields are
-   * unchanged. The new addresses immediately override those in the other members' options. See
+   * unchanged. Without `peerId`, `name` selects the member. The new addresses immediately override those in the other members' options. See
    * `addLearner` for errors.
    */
   async updateMember(
-    member: Pick<Member, "peerId" | "address" | "clientAddress" | "name">,
+    member: Partial<Pick<Member, "peerId" | "address" | "clientAddress" | "name">>,
     options: RequestOptions = {},
   ): Promise<MemberChangeResult> {
     checkOptionNames(options, names.REQUEST_OPTIONS);
     const { calls, members } = this.#components;
-    const { peerId, address, clientAddress, name } = member;
+    const { address, clientAddress, name } = member;
+    const { peerId = name ? (await this.#named(name, options)).at(-1)! : undefined! } = member;
     checkInteger("peerId", peerId, 1);
     checkMemberAddresses("", member, this.#components.options.localOnly);
     const nodeId = members.nodeOf(calls.region(options.regionId).peer, peerId) || peerId;
@@ -469,16 +476,15 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
   }
 
   /**
-   * Transfers leadership to a peer. Resolves once this member sees that peer as the leader.
+   * Transfers leadership to a member, given by ID or name. Resolves once this member sees it lead.
    *
    * @throws MembershipError `UNKNOWN_PEER`, or `CANNOT_LEAD` if the peer is a learner, lags or does
    * not respond. Writes are not paused in these cases.
    * @throws TimedOutError or CancelledError. A transfer that has begun may still complete.
    */
-  async transferLeader(to: PeerId, options: RequestOptions = {}): Promise<void> {
+  async transferLeader(to: PeerId | string, options: RequestOptions = {}): Promise<void> {
     checkOptionNames(options, names.REQUEST_OPTIONS);
-    checkInteger("to", to, 1);
-    await this.#components.calls.transferLeader(to, options);
+    await this.#components.calls.transferLeader(this.#idOf("to", to, options), options);
   }
 
   /**
@@ -494,7 +500,8 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
   }
 
   /**
-   * Replaces a member's state with that of `source`, and resolves once it is restored. The member
+   * Replaces a member's state with that of `source`, both given by ID or name, and resolves once it is
+   * restored. The member
    * first saves its own state as a backup, whose path is the result's `keptAt`. Can be called on any
    * member. The log records the rebuild, so it survives restarts, and only one runs at a time.
    *
@@ -502,11 +509,11 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
    * lacks the disk space. `CHANGE_IN_PROGRESS` during another rebuild. See `addLearner` for others.
    * @throws TimedOutError or CancelledError. A rebuild that has begun continues: repeat the call.
    */
-  async rebuild(peerId: PeerId, options: RebuildOptions = {}): Promise<Rebuild> {
+  async rebuild(member: PeerId | string, options: RebuildOptions = {}): Promise<Rebuild> {
     checkOptionNames(options, { ...names.REQUEST_OPTIONS, source: true });
-    checkInteger("peerId", peerId, 1);
-    checkInteger("source", options.source ?? 1, 1);
-    return await this.#components.divergence.rebuild(peerId, options);
+    const peerId = this.#idOf("peerId", member, options);
+    const source = options.source === undefined ? 0 : this.#idOf("source", options.source, options);
+    return await this.#components.divergence.rebuild(peerId, source, options);
   }
 
   /**
@@ -646,6 +653,20 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
   async #named(name: string, options: RequestOptions): Promise<PeerId[]> {
     // A stale member list could lack the name's latest ID.
     await this.#components.calls.read(options);
+    return this.#namedLocally(name, options);
+  }
+
+  /**
+   * Resolves a member without a read, which a diverged member cannot serve. A stale ID is harmless
+   * to a transfer or rebuild: IDs are never reused, so the leader rejects it.
+   */
+  #idOf(argument: string, member: PeerId | string, options: RequestOptions): PeerId {
+    if (typeof member === "string") return this.#namedLocally(member, options)[0];
+    checkInteger(argument, member, 1);
+    return member;
+  }
+
+  #namedLocally(name: string, options: RequestOptions): PeerId[] {
     const found = this.members(options.regionId).filter((member) => member.name === name);
     if (found.length > 0) return found.map(({ peerId }) => peerId);
     throw new MembershipError("UNKNOWN_PEER", `no member has the name "${name}"`, false);

@@ -179,6 +179,11 @@ export class Router implements TransportHandler {
     return this.#deps.admission.describe(request, mayClaim);
   }
 
+  /** Replaces node IDs in a log line of the transport with names. */
+  withNames(text: string): string {
+    return this.#deps.names.inText(text);
+  }
+
   /** Whether a node hosts a known peer, or was added by the application. */
   isMember(nodeId: number): boolean {
     return this.#deps.members.isKnown(nodeId);

@@ -23,3 +23,10 @@ export const SILENT_LOGGER: Logger = {
   warn() {},
   error() {},
 };
+
+/** Returns a logger that rewrites each message before it passes it on. */
+export function mapLogger(logger: Logger, rewrite: (text: string) => string): Logger {
+  if (logger === SILENT_LOGGER) return logger;
+  const at = (level: keyof Logger) => (text: string) => logger[level](rewrite(text));
+  return { debug: at("debug"), info: at("info"), warn: at("warn"), error: at("error") };
+}

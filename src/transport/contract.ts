@@ -67,6 +67,8 @@ export interface TransportHandler {
    * @default every node is a member
    */
   isMember?(nodeId: number): boolean;
+  /** Returns a log line with each `node N` replaced by that member's name, if it has one. */
+  withNames?(text: string): string;
 }
 
 /** A snapshot that is streamed to another node. */

@@ -50,8 +50,8 @@ export class ThrottledLog {
     this.#logger.warn(text + again);
   }
 
-  /** Clears the warning for `key`, and logs `text` if the warning was active. */
-  resolve(key: string, text: string): void {
-    if (this.#episodes.delete(key)) this.#logger.info(text);
+  /** Clears the warning for `key`. Returns whether it was active. */
+  resolve(key: string): boolean {
+    return this.#episodes.delete(key);
   }
 }

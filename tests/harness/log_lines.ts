@@ -48,7 +48,7 @@ function isLogCall(callee: ts.Expression): boolean {
   if (!ts.isPropertyAccessExpression(callee)) return false;
   const level = callee.name.text;
   const target = callee.expression.getText();
-  return /log(ger)?$/i.test(target) && (LEVELS.includes(level) || level === "resolve");
+  return /log(ger)?(\(.*\))?$/i.test(target) && LEVELS.includes(level);
 }
 
 /** Returns the literal fragments of a string, template, concatenation or conditional. */

@@ -15,7 +15,7 @@ import {
   type RegionOptions,
   SYSTEM_CLOCK,
 } from "../../src/node/mod.ts";
-import type { Logger } from "../../src/raft/mod.ts";
+import { type Logger, mapLogger } from "../../src/raft/mod.ts";
 import { MemoryDisk, MemoryNodeStorage } from "../../src/storage/memory.ts";
 import type { NodeStorage } from "../../src/storage/contract.ts";
 import { identityOf } from "../../src/node/bootstrap/protocol.ts";
@@ -194,7 +194,7 @@ export class ManualCluster implements AsyncDisposable {
       })),
       seed: nodeId,
       clock: this.clock,
-      logger: this.logger,
+      logger: mapLogger(this.logger, (text) => `node ${nodeId}: ${text}`),
       observer: this.#options.observer,
       ...this.#options.node,
       ...more,

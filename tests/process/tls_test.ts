@@ -185,12 +185,12 @@ fullTest(
       assert.equal((await byName(30_000)).code, 0);
       const key = certificateFile(sandbox, "node-1.key");
       writeFileSync(key, renewed.privateKey.slice(0, 100));
-      await until("the warning", () => node.standardError.includes("Keeping the old certificates"));
+      await until("the warning", () => node.standardError.includes("keeping the old certificates"));
       await put(sandbox, cluster, "meanwhile");
       writeFileSync(key, renewed.privateKey);
       writeFileSync(certificateFile(sandbox, "new.pem"), renewed.certificate);
       renameSync(certificateFile(sandbox, "new.pem"), certificateFile(sandbox, "node-1.pem"));
-      const taken = /Reloaded certificates/g;
+      const taken = /reloaded certificates/g;
       await until("the renewal", () => (node.standardError.match(taken) ?? []).length === 2);
       await put(sandbox, cluster, "after");
       assert.equal((await byName(2_000)).code, 3, "the old name is gone");

@@ -20,9 +20,7 @@ test("ThrottledLog repeats a warning only after it is resolved or a quiet period
   now += QUIET_PERIOD_MS;
   log.warn("a", "A");
   assert.deepEqual(lines.warnings.slice(2), ["A (6 similar warnings suppressed)"]);
-  log.resolve("a", "A is over");
-  log.resolve("a", "A is over");
-  assert.deepEqual(lines.infos, ["A is over"]);
+  assert.deepEqual([log.resolve("a"), log.resolve("a")], [true, false]);
   log.warn("a", "A");
   assert.deepEqual(lines.warnings.slice(3), ["A"]);
 });

@@ -155,6 +155,14 @@ function addStatus(metrics: Metrics, status: Status): void {
     metrics.addAs("gauge", `etcd_server_proposals_${what}_total`, help, index);
   }
   metrics.add("etcd_server_proposals_pending", "Proposals in flight.", status.pendingProposals);
+  const versions = [
+    ["member", "Application version that this member supports.", status.version],
+    ["cluster", "Agreed application version.", status.clusterVersion],
+    ["schema", "Agreed schema version of the state machine.", status.machineRelease?.version],
+  ] as const;
+  for (const [what, help, version] of versions) {
+    metrics.add(`flaredb_${what}_version`, help, version);
+  }
   if (firstIndex === undefined || lastIndex === undefined) return;
   metrics.add("flaredb_log_entries", "Entries in the Raft log.", lastIndex - firstIndex + 1);
 }
@@ -190,6 +198,8 @@ const ETCD_COUNTERS: readonly (readonly [string, string, ...string[]])[] = [
 const DURATIONS = {
   etcd_disk_wal_fsync_duration_seconds: "Time to write and fsync the Raft log, in seconds.",
   etcd_disk_backend_commit_duration_seconds: "Time to commit store changes, in seconds.",
+  flaredb_proposal_duration_seconds:
+    "Time from a proposal until this member applied it, in seconds.",
 };
 
 /** Adds FlareDB's counters: `transport.bytesSent` becomes `flaredb_transport_sent_bytes_total`. */

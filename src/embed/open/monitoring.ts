@@ -71,6 +71,7 @@ export interface AdminPort {
 
 /** The options of `open` that monitoring uses. */
 interface MonitoringOptions extends Partial<Pick<AdminTarget, "tls" | "insecure" | "logger">> {
+  readonly id: number | string;
   readonly cluster: string;
   readonly data: string;
   readonly metrics?: MetricsRegistry;
@@ -120,13 +121,16 @@ export class Monitoring {
   }
 
   async #start(components: Components): Promise<void> {
-    const { cluster, data, tls, metrics, admin } = this.#options;
+    const { id, cluster, data, tls, metrics, admin } = this.#options;
     const { node, storage, isMultiRegion } = components;
     const status = () => isMultiRegion ? node.summary() : node.status();
     const sources = { ...components, node: { status }, ...this.#monitorHost() };
-    const durations = () => ({ etcd_disk_wal_fsync_duration_seconds: storage.commitDurations() });
+    const durations = () => ({
+      etcd_disk_wal_fsync_duration_seconds: storage.commitDurations(),
+      flaredb_proposal_duration_seconds: node.proposalDurations,
+    });
     if (metrics !== undefined) {
-      const labels = { raft_cluster: cluster, raft_node: String(node.nodeId) };
+      const labels = { raft_cluster: cluster, raft_node: String(id) };
       this.#cleanups.push(registerMetrics(metrics, labels, () => {
         try {
           const state = { ...status(), divergences: allDivergences(node) };

@@ -20,7 +20,7 @@ import {
   type ReplicaId,
   type StateMachine,
 } from "../../node/mod.ts";
-import { checkInteger, ConfigError, type Logger } from "../../raft/mod.ts";
+import { checkInteger, ConfigError, type Logger, mapLogger } from "../../raft/mod.ts";
 import { SqliteNodeStorage } from "../../storage/sqlite/mod.ts";
 import { isLocal } from "../../transport/address.ts";
 import type { Transport } from "../../transport/contract.ts";
@@ -98,7 +98,7 @@ export interface OpenNodeOptions extends
   readonly insecure?: boolean;
   /**
    * prom-client registry that exports the node's metrics until it stops, with the labels
-   * `raft_cluster` and `raft_node`.
+   * `raft_cluster` and `raft_node`, which is `id`.
    * @default no metrics
    */
   readonly metrics?: MetricsRegistry | undefined;
@@ -373,14 +373,20 @@ async function start(
  */
 async function prepare(
   createTransport: TransportFactory,
-  options: OpenNodeOptions,
+  given: OpenNodeOptions,
   names: object,
   hosted: (
     members: readonly Member[],
     join: boolean,
   ) => Pick<NodeOptions, "regions" | "replicas" | "nodes" | "initialNodes">,
 ) {
-  checkOptionNames(options, names);
+  checkOptionNames(given, names);
+  const name = typeof given.id === "string" && /\D/.test(given.id) ? given.id : undefined;
+  const prefix = `${name ?? `node ${given.id}`}: `;
+  const options = {
+    ...given,
+    logger: given.logger && mapLogger(given.logger, (text) => prefix + text),
+  };
   const { cluster, data, tls, insecure, listen, logger, admin } = options;
   const { commandBytesMax = COMMAND_BYTES_BOUND } = options.limits ?? {};
   checkInteger("limits.commandBytesMax", commandBytesMax, 1, COMMAND_BYTES_BOUND);
@@ -391,9 +397,7 @@ async function prepare(
         `${listen}; set tls, or set insecure to allow plaintext`,
     );
   }
-  const replica = typeof options.id === "string" && /\D/.test(options.id)
-    ? namedReplica(options.id, options, localOnly)
-    : undefined;
+  const replica = name === undefined ? undefined : namedReplica(name, options, localOnly);
   const numbered = replica ? undefined : placeById(options);
   const bindsNames = tls !== undefined && (tls.trust ?? "flaredb") === "flaredb";
   if (options.autoJoin && !bindsNames && !insecure) {

@@ -76,7 +76,7 @@ export class BootstrapCoordinator {
   get waitsFor(): string | undefined {
     if (this.#isComplete) return undefined;
     const failures = [...this.#failures].sort(([a], [b]) => a - b).map(([, text]) => text);
-    return [this.#waitsFor, ...failures].join(". ");
+    return this.#deps.names.inText([this.#waitsFor, ...failures].join(". "));
   }
 
   /**
@@ -257,8 +257,7 @@ export class BootstrapCoordinator {
 
   #complete(): void {
     this.#isComplete = true;
-    const { logger, nodeId } = this.#deps;
-    if (this.#lastReason !== "") logger.info(`node ${nodeId} completed bootstrap`);
+    if (this.#lastReason !== "") this.#deps.logger.info("completed bootstrap");
     this.#deps.transport.identify(this.#bootstrap!.identity);
     this.#waiters.settle();
   }
@@ -274,7 +273,6 @@ export class BootstrapCoordinator {
     const line = this.waitsFor!;
     if (this.#rounds === 0 || this.#warnings.has(line)) return;
     this.#warnings.add(line);
-    const { logger, nodeId } = this.#deps;
-    logger.warn(`node ${nodeId} is not bootstrapped yet: ${line}`);
+    this.#deps.logger.warn(`is not bootstrapped yet: ${line}`);
   }
 }

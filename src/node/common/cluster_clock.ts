@@ -89,8 +89,9 @@ export class ClusterClock {
    *
    * @param isKnown Returns whether a node still shares a region with this one.
    * @param leads Returns whether this node leads. A follower hears too few clocks to judge them.
+   * @returns The number of skewed clocks.
    */
-  check(isKnown: (nodeId: number) => boolean, leads: () => boolean): void {
+  check(isKnown: (nodeId: number) => boolean, leads: () => boolean): number {
     const { now } = this.#readLocal();
     for (const nodeId of this.#samples.keys()) {
       if (nodeId !== this.#nodeId && !isKnown(nodeId)) this.#samples.delete(nodeId);
@@ -107,10 +108,11 @@ export class ClusterClock {
       if (sample.skewedChecks < 2) continue;
       const problem = `the clock of node ${nodeId} is ${describe(sample.offsetMs - medianMs)} ` +
         "the cluster's time: synchronize the clocks";
-      if (sample.skewedChecks === 2) this.#logger.warn(`node ${this.#nodeId}: ${problem}`);
+      if (sample.skewedChecks === 2) this.#logger.warn(problem);
       problems.push(problem);
     }
     this.#problem = problems.join("; ") || undefined;
+    return problems.length;
   }
 
   /**
@@ -136,10 +138,7 @@ export class ClusterClock {
       this.#steppedAt = undefined;
     } else if (this.#steppedAt === undefined) {
       this.#steppedAt = now;
-      this.#logger.warn(
-        `node ${this.#nodeId}: the clock has jumped to ${describe(wallMs - steadyMs)} ` +
-          "the expected time",
-      );
+      this.#logger.warn(`the clock has jumped to ${describe(wallMs - steadyMs)} the expected time`);
     }
     return { now, wallMs };
   }

@@ -5,18 +5,19 @@
  * @module
  */
 
-import type { Logger, RaftError, Role } from "../../raft/mod.ts";
+import type { RaftError, Role } from "../../raft/mod.ts";
 import type { LeaderState } from "../contract/events.ts";
 import type { Observer, Peer } from "../contract/observer.ts";
 import type { NodeCounters } from "../contract/status.ts";
 import type { ApplyBatch } from "../contract/state_machine.ts";
+import type { MemberNames } from "./member_names.ts";
 
 const ONCE_MAX = 1_024;
 
 /** Reports node events to the logger and the observer. */
 export class Notifier {
   readonly #nodeId: number;
-  readonly #logger: Logger;
+  readonly #names: MemberNames;
   readonly #observer: Observer;
   readonly #counters: NodeCounters;
   readonly #once = new Set<string>();
@@ -24,24 +25,25 @@ export class Notifier {
   readonly #roles = new Map<number, Role>();
   readonly #leaders = new Map<number, string>();
 
-  constructor(nodeId: number, logger: Logger, observer: Observer, counters: NodeCounters) {
+  constructor(nodeId: number, names: MemberNames, observer: Observer, counters: NodeCounters) {
     this.#nodeId = nodeId;
-    this.#logger = logger;
+    this.#names = names;
     this.#observer = observer;
     this.#counters = counters;
   }
 
   /** Logs a warning once per `key`, for up to 1,024 distinct keys. */
-  warnOnce(key: string, text: string): void {
+  warnOnce(key: string, text: string, regionId?: number): void {
     if (this.#once.has(key) || this.#once.size >= ONCE_MAX) return;
     this.#once.add(key);
-    this.#logger.warn(`node ${this.#nodeId}: ${text}`);
+    this.#names.logger(regionId).warn(text);
   }
 
   messageRejected(peer: Peer, error: RaftError): void {
     this.warnOnce(
       `rejected ${peer.regionId}/${error.code}`,
-      `region ${peer.regionId} peer ${peer.id} rejected a message: ${error.message}`,
+      `rejected a message: ${error.message}`,
+      peer.regionId,
     );
     this.#notify(() => this.#observer.messageRejected?.(observed(peer), error));
   }
@@ -61,10 +63,10 @@ export class Notifier {
     if (this.#leaders.get(peer.regionId) === leader) return;
     this.#leaders.set(peer.regionId, leader);
     if (leaderPeerId !== 0) this.#counters.leaderChanges++;
-    this.#logger.info(
+    this.#names.logger(peer.regionId).info(
       leaderPeerId === 0
-        ? `region ${peer.regionId} peer ${peer.id}: no leader is known in term ${term}`
-        : `region ${peer.regionId} peer ${peer.id}: peer ${leaderPeerId} is leader in term ${term}`,
+        ? `no leader is known in term ${term}`
+        : `peer ${leaderPeerId} is leader in term ${term}`,
     );
     this.#notify(() =>
       this.#observer.leaderChanged?.(observed(peer), { leaderPeerId, leaderNodeId, term })
@@ -72,9 +74,7 @@ export class Notifier {
   }
 
   removed(peer: Peer): void {
-    this.#logger.warn(
-      `region ${peer.regionId} peer ${peer.id}: was removed from its region and is now inactive`,
-    );
+    this.#names.logger(peer.regionId).warn("was removed and is now inactive");
     this.#notify(() => this.#observer.removed?.(observed(peer)));
   }
 
@@ -85,10 +85,9 @@ export class Notifier {
   }
 
   failed(error: RaftError): void {
-    const text = `node ${this.#nodeId} is stopping: ${error.code}: ${error.message}`;
+    const text = `is stopping: ${error.code}: ${error.message}`;
     // Removal is a deliberate operator action, so it is only a warning.
-    if (error.code === "REMOVED") this.#logger.warn(text);
-    else this.#logger.error(text);
+    this.#names.logger()[error.code === "REMOVED" ? "warn" : "error"](text);
   }
 
   stopped(error: RaftError | undefined): void {
@@ -99,7 +98,7 @@ export class Notifier {
     try {
       notify();
     } catch (error) {
-      this.#logger.error(`node ${this.#nodeId}: an observer threw: ${error}`);
+      this.#names.logger().error(`an observer threw: ${error}`);
     }
   }
 }

@@ -153,12 +153,12 @@ function sourceProblem(
       "member with the correct state, and name it as the source";
   }
   if (source === peerId) return "it cannot be its own source";
-  if (!voters.includes(source)) return `the source ${source} must be a voter`;
+  if (!voters.includes(source)) return `the source, peer ${source}, must be a voter`;
   const silent = [peerId, source].find((id) => !isAlive(id));
   if (silent !== undefined) return `peer ${silent} does not respond: start it`;
   if (!needsSnapshot(source)) return undefined;
-  return `the source ${source} is too far behind to catch up from the log: to keep its state, ` +
-    "recover the cluster from it";
+  return `the source, peer ${source}, is too far behind to catch up from the log: to keep its ` +
+    "state, recover the cluster from it";
 }
 
 /** Ends a rebuild. After a success, the target differs from the same members as its source. */

@@ -4,9 +4,11 @@
  * @module
  */
 
+import type { Histogram } from "../../base/histogram.ts";
 import type { PeerId, RaftError } from "../../raft/mod.ts";
 import type { Transport } from "../../transport/contract.ts";
 import type { ClusterClock } from "../common/cluster_clock.ts";
+import type { MemberNames } from "../common/member_names.ts";
 import type { PeerDirectory } from "../common/peer_directory.ts";
 import type { Notifier } from "../common/notifier.ts";
 import type { TimedCall, Waiters } from "../common/waiters.ts";
@@ -31,12 +33,15 @@ export interface NodeContext extends Omit<CheckedNodeOptions, "regions"> {
   /** Hosted regions by ID. */
   readonly regions: Map<number, Region>;
   readonly members: NodeMembers;
+  readonly names: MemberNames;
   readonly directory: PeerDirectory;
   readonly clusterClock: ClusterClock;
   readonly transport: Transport;
   readonly transfers: Waiters<Transfer>;
   readonly notifier: Notifier;
   readonly counters: NodeCounters;
+  /** Seconds from a local proposal until its entry is applied here. */
+  readonly proposalDurations: Histogram;
   /** Once shutdown has begun, the node sends, accepts and retries nothing. */
   readonly shutdown: { hasBegun: boolean; cause?: RaftError };
   /** Stops the node with a fatal error. */

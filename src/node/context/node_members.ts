@@ -127,6 +127,16 @@ export class NodeMembers {
     });
   }
 
+  /** Returns the IDs and names of a region's known members. Works before its replica is open. */
+  names(regionId: number): Pick<MemberRecord, "peerId" | "nodeId" | "name">[] {
+    return this.#directory.peers(regionId).map((peerId) => {
+      const nodeId = this.#directory.nodeOf(regionId, peerId);
+      const name = this.#lists.get(regionId)?.records.find((it) => it.peerId === peerId)?.name ??
+        this.#configured.get(regionId)?.get(peerId)?.name ?? this.learnedNames.get(nodeId);
+      return { peerId, nodeId, name };
+    });
+  }
+
   /** Returns the member records to replicate with a change, and connects to a new learner. */
   prepare(peer: Peer, change: MemberChange): MemberRecord[] {
     const members = this.#recordsWith(peer, change);

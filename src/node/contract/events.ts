@@ -83,6 +83,8 @@ export class ProposalRequest {
   term = 0;
   /** The cluster version below which the proposal is rejected. */
   requires = 0;
+  /** Time of the call on the monotonic clock, in milliseconds. */
+  startedAt = 0;
 
   /** Creates a proposal. `command` is empty for operations that only manage a session. */
   constructor(

@@ -415,11 +415,11 @@ export interface RemovalOptions extends RequestOptions {
  */
 export interface RebuildOptions extends RequestOptions {
   /**
-   * Peer ID of the voter that has the correct state. It becomes the leader and, if it was stopped,
-   * serves again.
+   * Name or peer ID of the voter that has the correct state. It becomes the leader and, if it was
+   * stopped, serves again.
    * @default a member of the majority that stopped the target. Required for any other target.
    */
-  readonly source?: PeerId | undefined;
+  readonly source?: PeerId | string | undefined;
 }
 
 /** The options of `Node.stop`. */

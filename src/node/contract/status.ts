@@ -205,6 +205,10 @@ export class NodeCounters {
   messagesOverflowed = 0;
   /** Messages to peers whose node is not known. */
   messagesUndeliverable = 0;
+  /** Local proposals that were committed and then rejected, as when `apply` throws. */
+  commandsRejected = 0;
+  /** Members whose clock is more than 2 s from the cluster's time. 0 unless this node leads. */
+  clocksSkewedNow = 0;
 }
 
 /**
@@ -240,7 +244,10 @@ export interface IncomingSnapshotStatus {
 }
 
 /** A member whose state differs from that of other members. */
-export type Divergence = Finding;
+export interface Divergence extends Finding {
+  /** The member's name, if it has one. */
+  readonly name?: string;
+}
 
 /** The result of `Node.checkReplicas`. */
 export interface ReplicaCheck {
@@ -254,6 +261,10 @@ export interface ReplicaCheck {
 
 /** The state of a node's replica of one region, with the counters of the node. */
 export interface NodeStatus extends PeerStatus, Omit<SessionStatus, "counters"> {
+  /** This member's name, if it has one. */
+  readonly name: string | undefined;
+  /** The leader's name, if there is a leader and it has one. */
+  readonly leaderName: string | undefined;
   /** Replica counters since startup. */
   readonly counters: Readonly<PeerCounters & SessionCounters>;
   /** The members known to differ, including this one. See `docs/guides/divergence.md`. */

@@ -143,15 +143,14 @@ export class Comparison {
   }
 
   #startDigest(index: number): void {
-    const { peer, machine, clock, logger, changed } = this.#deps;
+    const { machine, clock, logger, changed } = this.#deps;
     this.hasNewCommands = false;
     this.checkIndex = index;
     const running = this.#digests.filter((digest) => digest.isRunning).length;
     if (!this.hasDigest || running >= DIGESTS_RUNNING_MAX) return;
     const digest = new Digest(index, clock, (error) => {
       if (error === undefined) return changed(true);
-      const name = `region ${peer.regionId} peer ${peer.id}:`;
-      logger.warn(`${name} skipped the digest at index ${index}: ${errorMessage(error)}`);
+      logger.warn(`skipped the digest at index ${index}: ${errorMessage(error)}`);
     });
     this.#digests = [...this.#digests, digest]
       .filter((kept, at, all) => kept.isRunning || at >= all.length - DIGESTS_KEPT);

@@ -186,9 +186,7 @@ export class Replacement {
         await writer.write(bytes);
       }
       const path = await writer.keep(prefix + index);
-      logger.warn(
-        `region ${regionId} peer ${id}: the state that a snapshot will replace is kept in ${path}`,
-      );
+      logger.warn(`the state that a snapshot will replace is kept in ${path}`);
       return path;
     } catch (error) {
       await writer.discard();

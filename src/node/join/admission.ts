@@ -168,8 +168,8 @@ export class Admission {
     await forwarding.change({ region, deadline }, { ...decision, precondition });
     const { nodeId, replaces } = decision.member;
     logger.info(
-      `admitted member "${name}" at ${address} as node ${nodeId}` +
-        (replaces === undefined ? "" : `, to replace node ${replaces}`),
+      `admitted ${name} at ${address} with ID ${nodeId}` +
+        (replaces === undefined ? "" : `, to replace ID ${replaces}`),
     );
   }
 
@@ -187,7 +187,9 @@ export class Admission {
       const refusal = isAutomatic ? refuseAutomatic(peer, all, join) : refuseManual(all, join);
       if (refusal !== undefined) return refusal;
     } else if (voter?.name === name && learner.replaces !== voter.peerId) {
-      return { refusal: `node ${voter.nodeId} has the name "${name}": choose another` };
+      return {
+        refusal: `the member with ID ${voter.nodeId} has the name "${name}": choose another`,
+      };
     }
     if (join.version < version) return { version };
     const record = learner && peer.recordOf(learner.peerId);
@@ -200,7 +202,7 @@ export class Admission {
     const isSuperseded = learner === undefined && sharesEndpoint(address, voter?.address);
     if (former !== undefined && !peer.isSilent(former.peerId, isSuperseded)) {
       return {
-        refusal: `node ${former.nodeId} has the name "${name}" and still responds: ` +
+        refusal: `the member with ID ${former.nodeId} has the name "${name}" and still responds: ` +
           "stop it, or give this replica another name",
       };
     }

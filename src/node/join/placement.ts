@@ -329,17 +329,17 @@ class Search {
     const others = members.filter((member) => member.name !== name && member.nodeId !== nodeId)
       .map(({ peerId, nodeId, name, address }) => ({ peerId, nodeId, name, address }));
     this.stop();
-    logger?.info(`member "${name}" joins the cluster as node ${nodeId}`);
+    logger?.info(`joins the cluster with ID ${nodeId}`);
     const self = { peerId: nodeId, nodeId, name, address };
     this.result.resolve({ cluster, nodeId, members: [self, ...others], join: true });
   }
 
   #warn(): void {
-    const { logger, name } = this.#options;
+    const { logger } = this.#options;
     const reason = this.#conflict() ?? this.#reason();
     if (reason === this.#loggedReason) return;
     this.#loggedReason = reason;
-    logger?.warn(`member "${name}" has no data and is waiting: ${reason}`);
+    logger?.warn(`has no data and is waiting: ${reason}`);
   }
 
   #reason(): string {

@@ -268,8 +268,8 @@ export class RegionLifecycle {
       if (checked !== undefined && isStorageError) throw error;
       const failure = error instanceof Error ? error : new Error(errorMessage(error));
       this.failures.set(regionId, failure);
-      this.#deps.logger.error(
-        `region ${regionId} peer ${peerId}: failed to open, and keeps its data: ` +
+      this.#deps.names.logger(regionId).error(
+        `failed to open, and keeps its data: ` +
           `${failure.message}; to retry, repeat createRegion or restart the node`,
       );
       this.#deps.regions.get(regionId)?.feed.stop(new UnknownRegionError(regionId));
@@ -285,7 +285,7 @@ export class RegionLifecycle {
     this.#release(region);
     await region.idle;
     await this.#write(this.#deps.options.storage.destroyRegion(regionId));
-    this.#deps.logger.info(`region ${regionId} peer ${peerId}: was destroyed`);
+    this.#deps.names.logger(regionId).info(`peer ${peerId} was destroyed`);
     await region.removeSnapshots();
     await this.#closeMachine(regionId);
     await this.#deleteData({ regionId, peerId });

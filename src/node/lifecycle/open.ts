@@ -5,9 +5,10 @@
  * @module
  */
 
-import type { Logger, RaftError } from "../../raft/mod.ts";
+import type { RaftError } from "../../raft/mod.ts";
 import type { CheckedNodeOptions, CheckedRegion } from "../context/resolved_options.ts";
 import { type ClusterClock, frozenTimeProblem } from "../common/cluster_clock.ts";
+import type { MemberNames } from "../common/member_names.ts";
 import type { Notifier } from "../common/notifier.ts";
 import type { PeerDirectory } from "../common/peer_directory.ts";
 import { EPOCH_BOUND } from "../common/integers.ts";
@@ -41,6 +42,7 @@ export interface HostRegionOptions {
   readonly checked: CheckedNodeOptions;
   readonly directory: PeerDirectory;
   readonly clusterClock: ClusterClock;
+  readonly names: MemberNames;
   readonly notifier: Notifier;
   readonly snapshots: SnapshotStore;
   readonly regions: ReadonlyMap<number, Region>;
@@ -68,7 +70,7 @@ export async function hostRegion(
   const storage = isBootstrapped
     ? await openRegion(options.storage, region)
     : options.storage.region(regionId) ?? placeholderLog(regionInitOf(region));
-  const logger: Logger = checked.logger;
+  const logger = deps.names.logger(regionId);
   const appliedBefore = stateMachine.lastApplied();
   const versions = {
     version: options.version ?? 0,
@@ -106,7 +108,7 @@ export async function hostRegion(
     const lastTimeMs = peer.lacksState ? 0 : stateMachine.lastTimeMs?.() ?? 0;
     const timeMs = deps.clusterClock.timeMs(voterNodes, lastTimeMs);
     const problem = peer.establishedTerm !== 0 && frozenTimeProblem(lastTimeMs, timeMs);
-    if (problem) deps.notifier.warnOnce(`time ${regionId}`, `region ${regionId}: ${problem}`);
+    if (problem) deps.notifier.warnOnce(`time ${regionId}`, problem, regionId);
     return timeMs;
   };
   const peer = checked.createPeer({

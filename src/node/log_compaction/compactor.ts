@@ -109,9 +109,7 @@ export class Compactor {
     }
     this.#busy = true;
     this.#meter.discard(index);
-    this.#logger.debug(
-      `region ${this.#peer.regionId}: compacting the log up to ${index} (${discarded} entries)`,
-    );
+    this.#logger.debug(`compacting the log up to ${index} (${discarded} entries)`);
     return index;
   }
 

@@ -155,10 +155,10 @@ export class MemberMonitor {
   #reportRemoval(region: Region, monitored: MonitorState): void {
     if (monitored.removalReported) return;
     monitored.removalReported = true;
-    const { regions, notifier, nodeId, fail, destroy, logger } = this.#deps;
+    const { regions, notifier, nodeId, fail, destroy, names } = this.#deps;
     notifier.removed(region.peer);
     if (destroy !== undefined) {
-      destroy(region).catch((error) => logger.warn(`region ${region.regionId}: ${error.message}`));
+      destroy(region).catch((error) => names.logger(region.regionId).warn(error.message));
       return;
     }
     if (![...regions.values()].every((hosted) => this.#of(hosted).removalReported)) return;
@@ -169,14 +169,16 @@ export class MemberMonitor {
   }
 
   #change(region: Region, monitored: MonitorState, change: MemberChange): void {
-    const { forwarding, clock, logger, notifier } = this.#deps;
+    const { forwarding, clock, names, notifier } = this.#deps;
+    const { regionId } = region;
+    const logger = names.logger(regionId);
     monitored.busy = true;
     forwarding.change({ region, deadline: clock.now() + CHANGE_MS }, change).then(
-      () => logger.info(`region ${region.regionId} peer ${region.peerId}: ${describe(change)}`),
+      () => logger.info(describe(change)),
       ({ code, message }) => {
-        const line = `region ${region.regionId}: ${message}`;
-        if (code === "QUORUM_AT_RISK") notifier.warnOnce(line, line);
-        else logger.debug(line);
+        if (code === "QUORUM_AT_RISK") {
+          notifier.warnOnce(`${regionId} ${message}`, message, regionId);
+        } else logger.debug(message);
       },
     ).finally(() => monitored.busy = false);
   }
@@ -186,7 +188,7 @@ export class MemberMonitor {
    * because its member may have been rolled back since.
    */
   async #upgrade(region: Region, ask: Ask): Promise<void> {
-    const { forwarding, members, regions, clock, logger } = this.#deps;
+    const { forwarding, members, regions, clock, names } = this.#deps;
     const { peer, regionId, peerId } = region;
     const { confStateIndex, awaitsVersion, leader, term } = peer;
     const query = (id: PeerId) =>
@@ -206,7 +208,7 @@ export class MemberMonitor {
     const precondition = () => peer.awaitsVersion === awaitsVersion;
     const change = { kind: "upgrade", ...step, confStateIndex, precondition } as const;
     await forwarding.change({ region, deadline: clock.now() + CHANGE_MS }, change);
-    if (step.isFinal) logger.info(`region ${regionId} peer ${peerId}: ${describe(change)}`);
+    if (step.isFinal) names.logger(regionId).info(describe(change));
   }
 
   /**
@@ -214,7 +216,7 @@ export class MemberMonitor {
    * carries this node's address, because a leader with a stale address could never reach it.
    */
   async #queryRole(region: Region, monitored: MonitorState, ask: Ask): Promise<void> {
-    const { members, logger } = this.#deps;
+    const { members, names } = this.#deps;
     const nodes = members.otherNodes(region.peer);
     if (nodes.length === 0) return;
     const nodeId = nodes[monitored.queryCount++ % nodes.length];
@@ -225,15 +227,14 @@ export class MemberMonitor {
     if (role === "voter" && region.peer.status().lastIndex === 0) {
       const { message } = lostVoterError(peerId, `node ${nodeId} lists it as a voter`);
       // One replica that was created by mistake must not stop all other regions.
-      if (this.#deps.destroy !== undefined) logger.error(`region ${regionId}: ${message}`);
+      if (this.#deps.destroy !== undefined) names.logger(regionId).error(message);
       else this.#deps.fail(new BootstrapError("DISK_LOST", message));
     }
     // A replica that has only lost its state is still a member, whatever an empty one responds.
     if (role !== "none" || region.peer.status().lastIndex > 0 || monitored.waitLogged) return;
     monitored.waitLogged = true;
-    logger.info(
-      `region ${regionId} peer ${peerId}: not yet a member according to node ${nodeId}: ` +
-        "waiting to be added",
+    names.logger(regionId).info(
+      `not yet a member according to node ${nodeId}: waiting to be added`,
     );
   }
 

@@ -111,7 +111,7 @@ export class UnknownPeers {
   }
 
   async #verify(region: Region, peerId: PeerId, nodeId: number, ask: Ask): Promise<void> {
-    const { members, directory, logger } = this.#deps;
+    const { members, directory, names } = this.#deps;
     const { regionId, peer } = region;
     const known = members.otherNodes(peer).filter((other) => other !== nodeId);
     const answers = await Promise.allSettled(known.map((other) => ask(other, { region, peerId })));
@@ -126,8 +126,8 @@ export class UnknownPeers {
     directory.admit(regionId, peerId, nodeId);
     this.#admitting.add(region);
     this.updateAdmissions();
-    logger.warn(
-      `region ${regionId} peer ${peer.id}: no known member has a leader: accepting votes and ` +
+    names.logger(regionId).warn(
+      `no known member has a leader: accepting votes and ` +
         `entries from unknown peer ${peerId} on node ${nodeId}`,
     );
   }

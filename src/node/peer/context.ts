@@ -35,8 +35,6 @@ type Settings = "electionTick" | "heartbeatTick" | "wallMs" | "logger";
 /** Shared dependencies. A component declares only the other components that it also needs. */
 export interface PeerContext extends Required<Pick<PeerOptions, Identity | Settings>> {
   readonly peer: PeerView;
-  /** Prefix for log lines. */
-  readonly name: string;
   readonly core: RawNode;
   readonly state: ReplicaState;
   readonly appends: AppendQueue;

@@ -66,16 +66,16 @@ export class DiskWatchdog {
 
   /** Updates the stall state, and transfers leadership during a stall if that helps. */
   check(): void {
-    const { core, appends: { oldestTicks }, electionTick, counters, logger, name } = this.#deps;
+    const { core, appends: { oldestTicks }, electionTick, counters, logger } = this.#deps;
     const wasStalled = this.#isStalled;
     this.#isStalled = oldestTicks >= electionTick;
     if (!this.#isStalled) {
-      if (wasStalled) logger.info(`${name} the disk has recovered from a stall`);
+      if (wasStalled) logger.info("the disk has recovered from a stall");
       this.#isHandingOver = false;
       return;
     }
     if (!wasStalled) {
-      logger.warn(`${name} disk stall: a write has been in flight for ${oldestTicks} ticks`);
+      logger.warn(`disk stall: a write has been in flight for ${oldestTicks} ticks`);
       counters.diskStalls++;
     }
     if (core.basicStatus().leadTransferee !== NO_PEER) return;

@@ -16,8 +16,7 @@ import type { PeerContext } from "./context.ts";
 /** Ticks of repeated rejections before the leader warns. A few may be network duplicates. */
 const REJECTIONS_BEFORE_WARNING = 5;
 
-const ADVICE =
-  "Remove it from its region and add a new member with an unused ID and an empty data directory";
+const ADVICE = "Remove it and add a new member with an unused ID and an empty data directory";
 
 /** Log and status message of a replica that lost acknowledged entries. */
 const PROBLEM = `the replica has lost acknowledged log entries and cannot catch up. ${ADVICE}`;
@@ -44,7 +43,7 @@ export class LogLossDetector {
   constructor(deps: PeerContext) {
     this.#deps = deps;
     this.#lostTerm = deps.storage.facts().lostTerm;
-    if (this.#isLost) deps.logger.error(`${deps.name} ${PROBLEM}`);
+    if (this.#isLost) deps.logger.error(PROBLEM);
   }
 
   /** If this replica cannot catch up, the reason and the fix. */
@@ -85,7 +84,6 @@ export class LogLossDetector {
 
   /** Returns the deferred append rejections, at most one per follower. */
   tick(): Message[] {
-    const { logger, name } = this.#deps;
     const due: Message[] = [];
     for (const [peerId, follower] of this.#followers) {
       const { deferred } = follower;
@@ -93,8 +91,8 @@ export class LogLossDetector {
       follower.deferred = undefined;
       due.push(deferred);
       if (++follower.rejections !== REJECTIONS_BEFORE_WARNING) continue;
-      logger.warn(
-        `${name} peer ${peerId} has lost acknowledged log entries up to ${deferred.index} ` +
+      this.#deps.logger.warn(
+        `peer ${peerId} has lost acknowledged log entries up to ${deferred.index} ` +
           `and cannot catch up. ${ADVICE}`,
       );
     }
@@ -113,7 +111,7 @@ export class LogLossDetector {
    */
   lost(term: number, effects: PeerEffects): void {
     if (term <= this.#lostTerm) return;
-    if (!this.#isLost) this.#deps.logger.error(`${this.#deps.name} ${PROBLEM}`);
+    if (!this.#isLost) this.#deps.logger.error(PROBLEM);
     this.#lostTerm = term;
     effects.appends.push(this.#deps.appends.saveLostTerm(term));
   }

@@ -454,7 +454,7 @@ export class MemberChanges {
     );
     if (silent === undefined) return undefined;
     if (peer.isAlive(silent) && catchUp!.ticks < electionTick) return "wait";
-    const text = `peer ${catchUp!.peerId} cannot be promoted while the voter ${silent} does not ` +
+    const text = `peer ${catchUp!.peerId} cannot be promoted while peer ${silent} does not ` +
       "respond: start, remove or replace that voter";
     return new MembershipError("QUORUM_AT_RISK", text, false);
   }
@@ -528,7 +528,7 @@ function rejectNamesake(
   );
   if (namesake === undefined) return undefined;
   const shared = name && namesake.name ? `name "${name}"` : `address ${namesake.address}`;
-  const text = `peer ${namesake.peerId} already has the ${shared}`;
+  const text = `the member with ID ${namesake.peerId} already has the ${shared}`;
   return new MembershipError("ALREADY_MEMBER", text, false);
 }
 

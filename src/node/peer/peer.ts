@@ -165,10 +165,9 @@ export class Peer {
     const applies = this.#applies = new ApplyQueue(applied, counters);
     const describe = () => this.snapshotMetadata(this.lastApplied);
     const core = this.#core = createCore({ ...options, lastApplied }, limits, describe);
-    const name = `region ${this.regionId} peer ${id}:`;
     const settings = { id, epoch, electionTick, heartbeatTick, limits, nodeOf, wallMs, logger };
     const parts = { core, state, storage, appends, followers: this.#followers };
-    const context = { peer: this, name, counters, ...parts, ...settings };
+    const context = { peer: this, counters, ...parts, ...settings };
     this.#context = context;
     this.#logProblem();
     const history = new CommittedHistory(context);
@@ -354,9 +353,8 @@ export class Peer {
 
   #logProblem(): void {
     const { problem, phase } = this.#state;
-    const { logger, name } = this.#context;
     const level = phase === "rebuilding" ? "info" : "error";
-    if (problem && problem !== this.#loggedProblem) logger[level](`${name} ${problem}`);
+    if (problem && problem !== this.#loggedProblem) this.#context.logger[level](problem);
     this.#loggedProblem = problem;
   }
 
@@ -391,7 +389,7 @@ export class Peer {
       this.#proposals.submit(this.term);
     } catch (error) {
       if (!(error instanceof ProposalDroppedError)) throw error;
-      this.#context.logger.debug(`${this.#context.name} proposals are delayed: ${error.reason}`);
+      this.#context.logger.debug(`proposals are delayed: ${error.reason}`);
     }
   }
 
@@ -775,11 +773,12 @@ export class Peer {
 
   /** Stops the peer after a fatal error. */
   #fail(error: unknown, rest: readonly PeerEvent[], effects: PeerEffects): void {
-    const { logger, name } = this.#context;
     const failure = error instanceof RaftError
       ? error
-      : new InternalError(`unexpected error in ${name} ${error}`, { cause: error });
-    logger.error(`${name} failed: ${failure.message}`);
+      : new InternalError(`unexpected error in region ${this.regionId}: ${error}`, {
+        cause: error,
+      });
+    this.#context.logger.error(`failed: ${failure.message}`);
     turnIntoFailure(effects, failure);
     this.#stop(failure, effects);
     for (const event of rest) this.#rejectLate(event, effects);

@@ -133,7 +133,7 @@ export async function finishInstallation(
     const location = corrupt.find((file) => file.index === index)?.location;
     if (location === undefined) return true;
     if (!hasOnlyCopy(storage)) {
-      logger.error(`region ${storage.regionId}: ${location} is corrupt: invalid footer`);
+      logger.error(`${location} is corrupt: invalid footer`);
       return false;
     }
     throw new SnapshotStoreError(
@@ -141,16 +141,14 @@ export async function finishInstallation(
     );
   }
   if (stored.metadata.term !== storage.term(index)) return true;
-  logger.info(
-    `region ${storage.regionId}: resuming the installation of the snapshot at index ${index}`,
-  );
+  logger.info(`resuming the installation of the snapshot at index ${index}`);
   const failure = await restoreReceived(stateMachine, stored, snapshots);
   if (failure === undefined) {
     await stored.remove();
     return true;
   }
   if (hasOnlyCopy(storage)) throw restorationError(stored, failure);
-  logger.error(`region ${storage.regionId}: cannot restore from ${stored.location}: ${failure}`);
+  logger.error(`cannot restore from ${stored.location}: ${failure}`);
   return false;
 }
 
@@ -211,11 +209,10 @@ export async function recoverMemory(
   logger: Logger,
 ): Promise<RecoveredMemory> {
   const { regionId } = storage;
-  const name = `region ${regionId}:`;
   const base = storage.firstIndex() - 1;
   const { valid, corrupt } = await snapshots.list(regionId);
   for (const { location } of corrupt) {
-    logger.error(`${name} ${location} is corrupt: invalid footer`);
+    logger.error(`${location} is corrupt: invalid footer`);
   }
   for (const newest of valid) {
     const { index, term, confState, members } = newest.metadata;
@@ -235,12 +232,12 @@ export async function recoverMemory(
         : hasOnlyCopy(storage) && await corruptionOf(newest) === undefined;
       if (isFatal) {
         throw new StateMachineError(
-          `${name} cannot restore from ${newest.location}: ${errorMessage(error)}; run an ` +
+          `cannot restore from ${newest.location}: ${errorMessage(error)}; run an ` +
             "application version that can read this snapshot",
           { cause: error },
         );
       }
-      logger.error(`${name} cannot restore from ${newest.location}: ${error}`);
+      logger.error(`cannot restore from ${newest.location}: ${error}`);
       continue;
     }
     // After a crash, a received snapshot may exist without its configuration having been saved.

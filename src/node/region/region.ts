@@ -344,11 +344,10 @@ export class Region implements ReceivingRegion, SendingRegion {
     this.#repairs = this.peer.members.repairs;
     for (const { peerId, index, isStopped, cause } of this.#repairs?.findings ?? []) {
       if (known.some((it) => it.peerId === peerId && it.isStopped === isStopped)) continue;
-      const name = `region ${this.regionId} peer ${this.peerId}:`;
       if (isStopped) {
-        this.#deps.logger.warn(`${name} peer ${peerId} has diverged at index ${index}: ${cause}`);
+        this.#deps.logger.warn(`peer ${peerId} has diverged at index ${index}: ${cause}`);
       } else if (peerId === this.peerId) {
-        this.#deps.logger.error(`${name} ${disputeProblem(index, cause)}`);
+        this.#deps.logger.error(disputeProblem(index, cause));
       }
     }
     this.#comparisonDeps.changed(true);
@@ -396,9 +395,7 @@ export class Region implements ReceivingRegion, SendingRegion {
     this.replacement.replaced(stored.metadata.index, isRestored);
     this.comparison = new Comparison(this.#comparisonDeps, stored.metadata.index);
     if (isRestored && this.replacement.isRebuilding) {
-      this.#deps.logger.info(
-        `region ${this.regionId} peer ${this.peerId}: was rebuilt from a snapshot`,
-      );
+      this.#deps.logger.info("was rebuilt from a snapshot");
     }
     if (!isRestored) this.inbox.push({ type: "state-lost" });
     else if (this.retention === undefined) void stored.remove();
@@ -542,9 +539,7 @@ export class Region implements ReceivingRegion, SendingRegion {
     }
     checkRunning();
     this.receiveFailures.failed(failure);
-    this.#deps.logger.error(
-      `region ${this.regionId}: cannot restore from ${stored.location}: ${failure}`,
-    );
+    this.#deps.logger.error(`cannot restore from ${stored.location}: ${failure}`);
     return false;
   }
 

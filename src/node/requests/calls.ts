@@ -9,6 +9,7 @@ import { checkOptionNames } from "../../base/option_names.ts";
 import { checkInteger, ConfigError, type PeerId } from "../../raft/mod.ts";
 import { CHECK_COMMAND } from "../common/envelope.ts";
 import {
+  MembershipError,
   SessionError,
   StoppedError,
   UnknownRegionError,
@@ -112,6 +113,7 @@ export class Calls {
           const untypedCaller = caller as WaitingCaller<ProposalResult>;
           const proposal = new ProposalRequest(bytes, deadline, session, untypedCaller);
           proposal.requires = version;
+          proposal.startedAt = this.now();
           inbox.propose(proposal);
           return proposal;
         });
@@ -169,6 +171,10 @@ export class Calls {
     return this.#run(name, options, (region, deadline) => {
       this.#deps.scheduler.prioritize(region);
       return begin({ operation: name, region, deadline, signal: options.signal });
+    }).catch((error) => {
+      throw error instanceof MembershipError
+        ? this.#deps.names.inError(error, options.regionId)
+        : error;
     });
   }
 

@@ -19,8 +19,8 @@ import { CHECK_COMMAND } from "../common/envelope.ts";
 import { decodePayload } from "../common/payloads.ts";
 import { findingOf, runningRebuild } from "../common/repairs.ts";
 import { InternalError, MembershipError, RequestError, TimedOutError } from "../contract/errors.ts";
-import type { RebuildOptions, RequestOptions } from "../contract/options.ts";
-import type { ReplicaCheck } from "../contract/status.ts";
+import type { RequestOptions } from "../contract/options.ts";
+import type { Divergence, ReplicaCheck } from "../contract/status.ts";
 import type { NodeMembers } from "../context/node_members.ts";
 import type { NodeContext } from "../context/node_context.ts";
 import type { Region } from "../region/region.ts";
@@ -57,7 +57,7 @@ const SILENT_TIMEOUTS = 10;
 
 /** Dependencies of a `DivergenceMonitor`. */
 export interface DivergenceMonitorDeps
-  extends Pick<NodeContext, "transport" | "clock" | "logger" | "fail"> {
+  extends Pick<NodeContext, "transport" | "clock" | "names" | "members" | "fail"> {
   readonly regions: ReadonlyMap<number, Region>;
   readonly members: NodeMembers;
   readonly calls: Calls;
@@ -184,7 +184,7 @@ export class DivergenceMonitor {
         (comparedIndex >= index || findingOf(members, peerId!)?.isStopped)
       );
       if (!isDone && now - progressAt < STALL_TIMEOUTS * timeoutMs) continue;
-      const { findings: divergences = [] } = members.repairs ?? {};
+      const divergences = this.findings(region);
       const decided = [
         ...divergences,
         ...all.filter(({ verifiedIndex = 0 }) => verifiedIndex >= index),
@@ -198,10 +198,18 @@ export class DivergenceMonitor {
     }
   }
 
-  /** Implements `Node.rebuild`. */
-  async rebuild(peerId: PeerId, options: RebuildOptions): Promise<Rebuild> {
-    const { calls } = this.#deps;
-    const { source = 0 } = options;
+  /** Returns the findings of a region, with the names of their members. */
+  findings({ regionId, peer }: Region): Divergence[] {
+    const { members, names } = this.#deps;
+    return (peer.members.repairs?.findings ?? []).map((finding) => {
+      const name = members.names(regionId).find((it) => it.peerId === finding.peerId)?.name;
+      return { ...finding, cause: names.inText(finding.cause, regionId), ...(name && { name }) };
+    });
+  }
+
+  /** Implements `Node.rebuild`. `source` is 0 for the default. */
+  async rebuild(peerId: PeerId, source: PeerId, options: RequestOptions): Promise<Rebuild> {
+    const { calls, names } = this.#deps;
     const deadline = calls.deadline(options);
     if (source !== 0) await this.#checkSource(calls.region(options.regionId), source);
     const request = { start: { peerId, source } };
@@ -215,7 +223,7 @@ export class DivergenceMonitor {
           const failure = isSuperseded ? "a later change superseded it" : rebuild.failure;
           if (failure === "") return rebuild!;
           const text = `the rebuild of peer ${peerId} has failed: ${failure}`;
-          throw new MembershipError("CANNOT_REBUILD", text, true);
+          throw new MembershipError("CANNOT_REBUILD", names.inText(text, options.regionId), true);
         }
         if (calls.now() >= deadline) throw new TimedOutError("rebuild", true, "it continues");
       }
@@ -233,7 +241,11 @@ export class DivergenceMonitor {
     if (!report?.isReplaced) return;
     const text = `peer ${source} cannot be the source: the quorum needed it, so it has taken the ` +
       "leader's state. To use its former state, restore the backup in its `replaced` directory";
-    throw new MembershipError("CANNOT_REBUILD", text, false);
+    throw new MembershipError(
+      "CANNOT_REBUILD",
+      this.#deps.names.inText(text, region.regionId),
+      false,
+    );
   }
 
   /** Does this replica's part in a rebuild: as its target, as its source, or as the leader. */
@@ -271,7 +283,7 @@ export class DivergenceMonitor {
   #request(region: Region, send: () => Promise<unknown>): void {
     if (this.#requesting.has(region)) return;
     this.#requesting.add(region);
-    send().catch((error) => this.#deps.logger.debug(`region ${region.regionId}: ${error.message}`))
+    send().catch((error) => this.#deps.names.logger(region.regionId).debug(error.message))
       .finally(() => this.#requesting.delete(region));
   }
 
@@ -294,7 +306,7 @@ export class DivergenceMonitor {
   /** Starts at most one check per tick, and none while this node's previous one is hashing. */
   #startPeriodicCheck(now: number): void {
     if (this.#checking?.comparison.isHashing) return;
-    const { calls, logger, checkIntervalMs } = this.#deps;
+    const { calls, names, checkIntervalMs } = this.#deps;
     // The map is ordered by due time.
     for (const [region, { dueAt, after }] of this.#unchecked) {
       if (dueAt > now) return;
@@ -306,7 +318,7 @@ export class DivergenceMonitor {
       if (otherMembers(region).length === 0) continue;
       this.#checking = region;
       calls.propose(CHECK_COMMAND, { regionId: region.regionId }).catch((error) =>
-        logger.debug(`region ${region.regionId}: skipped a periodic check: ${error.message}`)
+        names.logger(region.regionId).debug(`skipped a periodic check: ${error.message}`)
       );
       return;
     }

@@ -145,7 +145,7 @@ class ReceivedSnapshot implements SnapshotSink {
   }
 
   get name(): string {
-    return `region ${this.#region.regionId}: the snapshot of index ${this.#index}`;
+    return `the snapshot of index ${this.#index} of region ${this.#region.regionId}`;
   }
 
   get #index(): number {

@@ -122,8 +122,7 @@ export class SnapshotRetention {
 
   #readFailed(stored: StoredSnapshot, error: unknown): void {
     if (stored !== this.#newest || this.#isCorrupt || this.#stopped) return;
-    const { regionId, logger } = this.#deps;
-    logger.error(`region ${regionId}: replacing a corrupt snapshot: ${error}`);
+    this.#deps.logger.error(`replacing a corrupt snapshot: ${error}`);
     this.#isCorrupt = true;
     // An idle region is not ticked.
     this.#make();
@@ -138,8 +137,8 @@ export class SnapshotRetention {
 
   /** Stores a snapshot in the background. Requires that none is `saving`. */
   save(metadata: SnapshotMetadata, chunks: SnapshotChunks): void {
-    const { regionId, failures, logger } = this.#deps;
-    const name = `region ${regionId}: the snapshot of index ${metadata.index}`;
+    const { failures, logger } = this.#deps;
+    const name = `the snapshot of index ${metadata.index}`;
     this.#making = this.#write(metadata, chunks).then(
       () => {
         failures.succeeded();

@@ -257,7 +257,7 @@ export class SnapshotSender {
   }
 
   #failed(queued: QueuedSnapshot, reason: string): void {
-    this.#logger.warn(`${nameOf(queued)} has failed: ${reason}`);
+    if (!this.#stopped) this.#logger.warn(`${nameOf(queued)} has failed: ${reason}`);
     if (!this.#forget(queued)) return;
     const { region, index, message } = queued;
     const key = keyOf(region, message.to);
@@ -320,7 +320,6 @@ function keyOf(region: SendingRegion, peerId: PeerId): string {
   return `${region.regionId}/${peerId}`;
 }
 
-function nameOf({ region, message, nodeId, index }: QueuedSnapshot): string {
-  return `region ${region.regionId}: the snapshot of index ${index} for peer ${message.to} on node ` +
-    `${nodeId}`;
+function nameOf({ region, nodeId, index }: QueuedSnapshot): string {
+  return `the snapshot of index ${index} of region ${region.regionId} for node ${nodeId}`;
 }

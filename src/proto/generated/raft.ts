@@ -65,7 +65,7 @@ const codec = /* @__PURE__ */ bundle(() => ({
   "flaredb.raft.v1.AskRequest": {"fields":{"hello":{"id":1,"type":".flaredb.raft.v1.Hello"},"body":{"id":2,"type":"bytes"},"probe":{"id":3,"type":"bool"}}},
   "flaredb.raft.v1.AskResponse": {"fields":{"body":{"id":1,"type":"bytes"},"process":{"id":2,"type":"string"}}},
   "flaredb.raft.v1.Frame": {"fields":{"hello":{"id":1,"type":".flaredb.raft.v1.Hello"},"messages":{"id":2,"type":".flaredb.raft.v1.RegionMessage","rule":"repeated","options":{"lazy":true}}}},
-  "flaredb.raft.v1.Reply": {"fields":{"welcome":{"id":1,"type":".flaredb.raft.v1.Welcome"},"receivedBytes":{"id":2,"type":"uint64","options":{"protoName":"received_bytes"}},"probe":{"id":3,"type":"bool"}}},
+  "flaredb.raft.v1.Reply": {"fields":{"welcome":{"id":1,"type":".flaredb.raft.v1.Welcome"},"receivedBytes":{"id":2,"type":"uint64","options":{"protoName":"received_bytes"}},"probe":{"id":3,"type":"bool"},"stopping":{"id":4,"type":"bool"}}},
   "flaredb.raft.v1.Hello": {"fields":{"protocolVersion":{"id":1,"type":"uint32","options":{"protoName":"protocol_version"}},"clusterId":{"id":2,"type":"string","options":{"protoName":"cluster_id"}},"fromNode":{"id":3,"type":"uint64","options":{"protoName":"from_node"}},"toNode":{"id":4,"type":"uint64","options":{"protoName":"to_node"}},"features":{"id":5,"type":"string","rule":"repeated"},"identity":{"id":6,"type":"string"},"process":{"id":7,"type":"string"}}},
   "flaredb.raft.v1.Welcome": {"fields":{"protocolVersion":{"id":1,"type":"uint32","options":{"protoName":"protocol_version"}},"node":{"id":2,"type":"uint64"},"features":{"id":3,"type":"string","rule":"repeated"},"messageBytesMax":{"id":4,"type":"uint64","options":{"protoName":"message_bytes_max"}},"windowBytes":{"id":5,"type":"uint64","options":{"protoName":"window_bytes"}},"process":{"id":6,"type":"string"}}},
   "flaredb.raft.v1.RegionMessage": {"fields":{"regionId":{"id":1,"type":"uint64","options":{"protoName":"region_id"}},"message":{"id":2,"type":".eraftpb.Message","options":{"lazy":true}},"noWaiters":{"id":3,"type":"bool","options":{"protoName":"no_waiters"}},"wallMs":{"id":7,"type":"double","options":{"protoName":"wall_ms"}},"writeTicks":{"id":8,"type":"uint64","options":{"protoName":"write_ticks"}},"wakeUp":{"id":4,"type":"bool","options":{"protoName":"wake_up"}},"quiesceIncarnation":{"id":5,"type":"uint64","options":{"protoName":"quiesce_incarnation"}},"nodeHeartbeat":{"id":6,"type":".flaredb.raft.v1.NodeHeartbeat","options":{"protoName":"node_heartbeat"}}}},
@@ -899,6 +899,8 @@ export interface Reply {
   readonly receivedBytes: number;
   /** Asks the dialer to show that it is running, by sending one empty Frame. Sent only to a dialer with a process ID. */
   readonly probe: boolean;
+  /** The listener is shutting down, so the dialer need not report an outage. Affects only logging. */
+  readonly stopping: boolean;
 }
 /** @ignore */
 export const Reply: Codec<Reply> = /* @__PURE__ */ codec(".flaredb.raft.v1.Reply");

@@ -50,6 +50,6 @@ export function leaveJointAutomatically(raft: Raft): void {
   const index = raft.log.lastIndex() + 1;
   if (!raft.appendEntries([createEntry({ type: "conf-change-v2" })])) return;
   raft.pendingConfIndex = index;
-  raft.config.logger.info(`${raft.id} is leaving the joint configuration`);
+  raft.config.logger.info(`is leaving the joint configuration`);
   broadcastAppend(raft);
 }

@@ -31,10 +31,11 @@ export function applyConfChange(raft: Raft, change: ConfChangeV2): ConfState {
 function switchTo(raft: Raft, { confState, progress }: Membership): void {
   raft.tracker.use(confState, progress);
   raft.emit("ApplyConfChange");
+  const list = (ids: readonly number[]) => ids.length === 0 ? "none" : `peers ${ids.join(", ")}`;
   raft.config.logger.info(
-    `${raft.id} switched to voters ${confState.voters}` +
-      (raft.tracker.isJoint() ? ` and ${confState.votersOutgoing}` : "") +
-      `, learners ${confState.learners}`,
+    `switched to voters (${list(confState.voters)})` +
+      (raft.tracker.isJoint() ? ` and (${list(confState.votersOutgoing)})` : "") +
+      `, learners (${list(confState.learners)})`,
   );
   if (raft.role !== "leader") return;
   const self = raft.self();

@@ -32,15 +32,15 @@ const TRANSFER_CONTEXT = Uint8Array.from("CampaignTransfer", (char) => char.char
 export function startCampaign(raft: Raft, reason: CampaignReason): void {
   const { logger } = raft.config;
   if (raft.role === "leader") {
-    logger.debug(`${raft.id} cannot campaign: already the leader`);
+    logger.debug(`cannot campaign: already the leader`);
   } else if (!raft.isPromotable()) {
-    logger.warn(`${raft.id} is unpromotable and cannot campaign`);
+    logger.warn(`is unpromotable and cannot campaign`);
   } else if (hasUnappliedConfChange(raft, raft.log.applied)) {
-    logger.warn(`${raft.id} cannot campaign: configuration changes are still to be applied`);
+    logger.warn(`cannot campaign: configuration changes are still to be applied`);
   } else if (raft.term >= TERM_MAX || raft.log.lastIndex() >= INDEX_MAX) {
-    logger.error(`${raft.id} cannot campaign: terms or indices are exhausted`);
+    logger.error(`cannot campaign: terms or indices are exhausted`);
   } else {
-    logger.info(`${raft.id} is starting a campaign (${reason}) at term ${raft.term}`);
+    logger.info(`is starting a campaign (${reason}) at term ${raft.term}`);
     campaign(raft, reason);
   }
 }
@@ -74,7 +74,7 @@ export function handleVoteRequest(raft: Raft, message: Message): void {
     return;
   }
   raft.config.logger.info(
-    `${raft.id} rejected ${message.type} from ${message.from} at term ${raft.term}`,
+    `rejected ${message.type} from peer ${message.from} at term ${raft.term}`,
   );
   const { commit, commitTerm } = commitInfo(raft);
   raft.send({ type, to: message.from, term: raft.term, reject: true, commit, commitTerm });

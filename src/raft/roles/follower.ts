@@ -53,7 +53,7 @@ export function handleLeaderMessage(raft: Raft, message: Message): void {
 export function forgetLeader(raft: Raft): void {
   if (raft.role !== "follower") return;
   if (raft.config.readOnly === "lease-based") {
-    raft.config.logger.error(`${raft.id} ignored forgetLeader: unsafe with lease-based reads`);
+    raft.config.logger.error(`ignored forgetLeader: unsafe with lease-based reads`);
     return;
   }
   raft.leader = NO_PEER;
@@ -94,7 +94,7 @@ function handleAppend(raft: Raft, message: Message): void {
   // Local entries after the hint have higher terms than the leader's, so they cannot match.
   const hint = log.findConflictByTerm(Math.min(index, log.lastIndex()), logTerm);
   raft.config.logger.debug(
-    `${raft.id} rejected append (term ${logTerm}, index ${index}) from ${to}`,
+    `rejected append (term ${logTerm}, index ${index}) from ${to}`,
   );
   raft.send({
     type: "append-response",
@@ -130,7 +130,7 @@ function forwardProposal(raft: Raft, message: Message): RaftError | undefined {
  */
 function forward(raft: Raft, message: Message): void {
   if (raft.leader === NO_PEER) {
-    raft.config.logger.info(`${raft.id} dropped ${message.type}: no leader at term ${raft.term}`);
+    raft.config.logger.info(`dropped ${message.type}: no leader at term ${raft.term}`);
     return;
   }
   raft.forward(message, raft.leader);

@@ -29,7 +29,7 @@ function install(raft: Raft, snapshot: Snapshot): boolean {
   const requested = raft.pendingRequestSnapshot !== 0 && index >= raft.pendingRequestSnapshot;
   if (index < log.committed || (index === log.committed && !requested)) return false;
   if (!includes(confState, raft.id)) {
-    raft.config.logger.warn(`${raft.id} rejected a snapshot: not in the snapshot's configuration`);
+    raft.config.logger.warn(`rejected a snapshot: not in the snapshot's configuration`);
     return false;
   }
   if (!requested && log.matchesTerm(index, term)) {
@@ -47,7 +47,7 @@ function install(raft: Raft, snapshot: Snapshot): boolean {
   const { confState: restored, progress } = restoreMembership(confState, raft.newPeers());
   raft.tracker.use(restored, progress);
   raft.emit("ApplyConfChange");
-  raft.config.logger.info(`${raft.id} restored snapshot (term ${term}, index ${index})`);
+  raft.config.logger.info(`restored snapshot (term ${term}, index ${index})`);
   return true;
 }
 

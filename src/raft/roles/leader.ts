@@ -45,7 +45,7 @@ export function stepLeader(raft: Raft, message: Message): RaftError | undefined 
 /** Steps down unless a quorum was heard from since the last check (thesis §6.2). */
 export function checkQuorum(raft: Raft): void {
   if (!raft.tracker.isQuorumActive()) {
-    raft.config.logger.warn(`${raft.id} stepped down: the quorum is not active`);
+    raft.config.logger.warn(`stepped down: the quorum is not active`);
     becomeFollower(raft, raft.term, NO_PEER);
   }
   for (const peer of raft.tracker.peers) {
@@ -87,7 +87,7 @@ function handleRejection(raft: Raft, peer: ReplicationState, message: Message): 
       : message.rejectHint;
     if (!peer.maybeDecreaseTo(message.index, hint)) return;
   }
-  raft.config.logger.debug(`${raft.id} decreased next index of ${peer.id} to ${peer.nextIndex}`);
+  raft.config.logger.debug(`decreased next index of peer ${peer.id} to ${peer.nextIndex}`);
   if (peer.state === "replicate") peer.becomeProbe();
   sendAppend(raft, peer, true);
 }
@@ -144,7 +144,7 @@ function transferLeadership(raft: Raft, target: ReplicationState): void {
   if (target.isLearner || target.id === raft.leadTransferee) return;
   if (target.id === raft.id) return endTransfer(raft);
   raft.config.logger.info(
-    `${raft.id} is transferring leadership to ${target.id} at term ${raft.term}`,
+    `is transferring leadership to peer ${target.id} at term ${raft.term}`,
   );
   raft.electionElapsed = 0;
   raft.leadTransferee = target.id;

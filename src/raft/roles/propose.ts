@@ -35,7 +35,7 @@ export function handleProposal(raft: Raft, message: Message): RaftError | undefi
       pendingConfIndex = raft.log.lastIndex() + 1 + i;
       accepted.push(change);
     } else {
-      raft.config.logger.info(`${raft.id} ignored a configuration change: ${rejection}`);
+      raft.config.logger.info(`ignored a configuration change: ${rejection}`);
       entries = entries.with(i, createEntry({}));
     }
   }

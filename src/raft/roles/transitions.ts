@@ -13,7 +13,7 @@ export function becomeFollower(raft: Raft, term: number, leader: PeerId): void {
   raft.startTerm(term);
   raft.role = "follower";
   raft.leader = leader;
-  raft.config.logger.info(`${raft.id} became follower at term ${raft.term}`);
+  raft.config.logger.info(`became follower at term ${raft.term}`);
   raft.emit("BecomeFollower");
 }
 
@@ -23,7 +23,7 @@ export function becomePreCandidate(raft: Raft): void {
   raft.role = "precandidate";
   raft.tracker.resetVotes();
   raft.leader = NO_PEER;
-  raft.config.logger.info(`${raft.id} became pre-candidate at term ${raft.term}`);
+  raft.config.logger.info(`became pre-candidate at term ${raft.term}`);
   raft.emit("BecomePreCandidate");
 }
 
@@ -34,7 +34,7 @@ export function becomeCandidate(raft: Raft): void {
   raft.role = "candidate";
   raft.vote = raft.id;
   raft.pendingRequestSnapshot = 0;
-  raft.config.logger.info(`${raft.id} became candidate at term ${raft.term}`);
+  raft.config.logger.info(`became candidate at term ${raft.term}`);
   raft.emit("BecomeCandidate");
 }
 
@@ -60,7 +60,7 @@ export function becomeLeader(raft: Raft): void {
   if (!raft.appendEntries([createEntry({})])) {
     throw new RaftInvariantError("a new leader's empty entry was rejected");
   }
-  raft.config.logger.info(`${raft.id} became leader at term ${raft.term}`);
+  raft.config.logger.info(`became leader at term ${raft.term}`);
 }
 
 function assertNotLeader(raft: Raft, next: string): void {

@@ -12,6 +12,7 @@ import {
   type Method,
   SMALL_REQUEST_BYTES,
 } from "../client_port/mod.ts";
+import { VERSION } from "../base/version.ts";
 import { EMBEDDED_SUFFIX } from "./protocol/embedded.ts";
 import { METHODS } from "./protocol/methods.ts";
 import { API_METHODS } from "./protocol/services.ts";
@@ -21,7 +22,7 @@ import { MemberMethods } from "./rpc/async_methods.ts";
 import { unimplementedMethod } from "./rpc/grpc_methods.ts";
 import { MemberHandlers } from "./member/handlers.ts";
 import { listenOn, serverTls } from "./rpc/listener.ts";
-import { type MemberOptions, SERVER_VERSION, TIMEOUT_DEFAULTS } from "./options.ts";
+import { type MemberOptions, TIMEOUT_DEFAULTS } from "./options.ts";
 import { addClusterMethods } from "./services/cluster.ts";
 import { HEALTH_METHODS } from "./services/health.ts";
 import { addMemberMethods } from "./services/maintenance.ts";
@@ -45,7 +46,7 @@ export interface AdminServerOptions
  * @throws ListenError if the address cannot be bound.
  */
 export async function serveAdmin(given: AdminServerOptions): Promise<() => Promise<void>> {
-  const options = { ...given, ...TIMEOUT_DEFAULTS, version: SERVER_VERSION + EMBEDDED_SUFFIX };
+  const options = { ...given, ...TIMEOUT_DEFAULTS, version: VERSION + EMBEDDED_SUFFIX };
   const size = () => {
     const bytes = options.dataBytes();
     return { bytes, inUseBytes: bytes };

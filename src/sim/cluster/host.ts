@@ -313,8 +313,11 @@ export class Host {
       logger: {
         ...SILENT_LOGGER,
         error: (text) => {
-          const regionId = Number(/^region (\d+) .*the replicas differ/.exec(text)?.[1]);
-          const replica = this.replicas.get(regionId);
+          const found = /^(?:region (\d+): )?the replicas differ/.exec(text);
+          if (found === null) return;
+          const replica = found[1]
+            ? this.replicas.get(Number(found[1]))
+            : [...this.replicas.values()][0];
           if (replica === undefined || replica.oracle.divergence !== undefined) return;
           this.#world.fail(new InvariantViolation("equal-state", `false alarm: ${text}`));
         },

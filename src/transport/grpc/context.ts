@@ -7,6 +7,7 @@
 
 import { randomUUID } from "node:crypto";
 import { setImmediate } from "node:timers";
+import { type Logger, mapLogger } from "../../raft/mod.ts";
 import type { RegionMessage, TransportHandler } from "../contract.ts";
 import { TransportCounters } from "../counters.ts";
 import { NO_PROCESS, type Processes } from "../processes.ts";
@@ -38,6 +39,7 @@ export class NodeTraffic {
 export class Context {
   readonly options: CheckedOptions;
   readonly counters: TransportCounters = new TransportCounters();
+  readonly logger: Logger;
   readonly log: ThrottledLog;
   /** Inbound peer connections. */
   readonly slots: ConnectionSlots;
@@ -69,7 +71,8 @@ export class Context {
       identifyMs: 2 * options.connectTimeoutMs,
       isKnown,
     });
-    this.log = new ThrottledLog(options.logger, options.nowMs);
+    this.logger = mapLogger(options.logger, (text) => this.handler?.withNames?.(text) ?? text);
+    this.log = new ThrottledLog(this.logger, options.nowMs);
   }
 
   /** Optional protocol features that this node supports. */
@@ -116,7 +119,7 @@ export class Context {
   /** Counts and logs rejected inbound traffic. */
   recordRejection(counter: keyof TransportCounters, sender: string, reason: string): void {
     this.counters[counter]++;
-    this.log.warn(`${counter}:${sender}`, `Rejected peer traffic from ${sender}: ${reason}`);
+    this.log.warn(`${counter}:${sender}`, `rejected peer traffic from ${sender}: ${reason}`);
   }
 
   /** Schedules a flush of `link`. Requests in the same event loop iteration are coalesced. */
@@ -182,7 +185,7 @@ export class Context {
     } catch (error) {
       this.counters.handlerErrors++;
       const text = error instanceof Error ? error.stack ?? error.message : String(error);
-      this.log.warn("handler", `A transport handler callback threw an error: ${text}`);
+      this.log.warn("handler", `a transport handler callback threw an error: ${text}`);
     }
   }
 }

@@ -64,6 +64,11 @@ export class IncomingStreams {
     this.#waiting.clear();
   }
 
+  /** Tells all peers that this node is stopping, so that they do not report an outage. */
+  announceStop(): void {
+    for (const stream of this.#streams.values()) stream.announceStop();
+  }
+
   /** Probes the process that has a stream open. Returns undefined if there is none. */
   probe(nodeId: number): Promise<string> | undefined {
     return this.#streams.get(nodeId)?.probe();
@@ -139,6 +144,10 @@ class IncomingStream {
     if (!this.#call.writable || this.#process === NO_PROCESS) return undefined;
     this.#call.write(encodeReply({ probe: true }));
     return new Promise((resolve) => this.#probes.push(resolve));
+  }
+
+  announceStop(): void {
+    if (this.#call.writable) this.#call.write(encodeReply({ stopping: true }));
   }
 
   /** Ends the stream because the same node opened a newer stream. */

@@ -35,6 +35,9 @@ import { RAFT_SERVICE } from "./service.ts";
  */
 const STALE_ATTEMPT_MS = 500;
 
+/** Time in milliseconds for which a peer that announced its stop may be down without a warning. */
+const RESTART_MS = 60_000;
+
 type State = "idle" | "connecting" | "connected" | "backoff" | "draining" | "closed";
 type Timer = ReturnType<typeof setTimeout>;
 
@@ -69,6 +72,8 @@ export class OutgoingLink {
   /** Whether the current outage has been reported to the handler. */
   #downReported = false;
   #fullReported = false;
+  /** When the peer announced its stop, unless it has been up since. */
+  #stoppedAtMs: number | undefined;
   #onDrained: (() => void) | undefined;
   /** Whether the latest completed connection attempt failed. */
   isRefused = false;
@@ -189,7 +194,7 @@ export class OutgoingLink {
     this.#context.reportUnsent(this.#nodeId, [item]);
     this.#context.log.warn(
       `${counter}:${this.#nodeId}`,
-      `Dropped ${item.message.type} message for node ${this.#nodeId} ` +
+      `dropped ${item.message.type} message for node ${this.#nodeId} ` +
         `in region ${item.regionId}: ${reason}`,
     );
   }
@@ -212,10 +217,14 @@ export class OutgoingLink {
 
   #reply(bytes: Uint8Array): void {
     try {
-      const { welcome, receivedBytes, probe } = decodeReply(bytes);
+      const { welcome, receivedBytes, probe, stopping } = decodeReply(bytes);
       if (welcome !== undefined && this.#state === "connecting") this.#checkWelcome(welcome);
       if (probe && this.#state !== "draining") this.#call?.write(new Uint8Array());
       if (receivedBytes > 0) this.#confirm(receivedBytes);
+      if (stopping) {
+        this.#stoppedAtMs = this.#context.options.nowMs();
+        this.#context.logger.info(`node ${this.#nodeId} is shutting down`);
+      }
     } catch (error) {
       this.#fail(`cannot decode the peer's response: ${(error as Error).message}`);
     }
@@ -249,10 +258,10 @@ export class OutgoingLink {
     this.#downReported = false;
     this.isRefused = false;
     counters.connectionsOpened++;
-    log.resolve(
-      `down:${this.#nodeId}`,
-      `Node ${this.#nodeId} at ${this.#address} is reachable again`,
-    );
+    if (log.resolve(`down:${this.#nodeId}`) || this.#stoppedAtMs !== undefined) {
+      this.#context.logger.info(`node ${this.#nodeId} at ${this.#address} is reachable again`);
+    }
+    this.#stoppedAtMs = undefined;
     this.#context.flushLater(this);
   }
 
@@ -266,7 +275,7 @@ export class OutgoingLink {
       this.#context.reportUnsent(this.#nodeId, frame.items);
       log.warn(
         `write:${this.#nodeId}`,
-        `Dropped a batch of Raft messages: ${(error as Error).message}`,
+        `dropped a batch of Raft messages: ${(error as Error).message}`,
       );
       return;
     }
@@ -319,12 +328,15 @@ export class OutgoingLink {
       this.isRefused = true;
       this.#onRefused();
     }
-    log.warn(
-      // An earlier outage must not suppress a rejection that only the operator can resolve.
-      `${reason === SECOND_PROCESS ? "rejected" : "down"}:${this.#nodeId}`,
-      `Node ${this.#nodeId} at ${this.#address} ` +
-        `${lost ? "is no longer reachable" : "cannot be reached"}: ${reason}`,
-    );
+    const isRestarting = options.nowMs() - (this.#stoppedAtMs ?? -Infinity) < RESTART_MS;
+    if (!isRestarting || reason === SECOND_PROCESS) {
+      log.warn(
+        // An earlier outage must not suppress a rejection that only the operator can resolve.
+        `${reason === SECOND_PROCESS ? "rejected" : "down"}:${this.#nodeId}`,
+        `node ${this.#nodeId} at ${this.#address} ` +
+          `${lost ? "is no longer reachable" : "cannot be reached"}: ${reason}`,
+      );
+    }
     // Failover waits for the outcome of the next attempt.
     this.#timer = setTimeout(() => this.#connect(), wasStable ? 0 : this.#backoff.next());
   }

@@ -214,7 +214,7 @@ async function respond(context: Context, call: AskCall): Promise<Uint8Array> {
   } catch (error) {
     counters.handlerErrors++;
     const text = errorMessage(error);
-    log.warn("respond", `Failed to handle a request from node ${hello.fromNode}: ${text}`);
+    log.warn("respond", `failed to handle a request from node ${hello.fromNode}: ${text}`);
     throw rejection(GrpcStatus.UNKNOWN, text);
   }
 }

@@ -116,7 +116,7 @@ export class IncomingSnapshots {
         "the receiver does not accept snapshots";
     } catch (error) {
       counters.handlerErrors++;
-      log.warn("handler", `The transport handler's receiveSnapshot threw an error: ${error}`);
+      log.warn("handler", `the transport handler's receiveSnapshot threw an error: ${error}`);
       return "the receiver's snapshot handler failed";
     }
   }
@@ -245,7 +245,7 @@ class SnapshotStream {
   #fail(transfer: Transfer, reason: string): void {
     this.#context.log.warn(
       `snapshot:${this.#name}`,
-      `Failed to receive a snapshot from ${this.#name}: ${reason}`,
+      `failed to receive a snapshot from ${this.#name}: ${reason}`,
     );
     this.#receiver.drop(transfer, reason);
   }

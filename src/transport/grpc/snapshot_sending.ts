@@ -234,7 +234,7 @@ export class GrpcSnapshotTransfer implements SnapshotTransfer {
     const { log } = this.#context;
     log.warn(
       `snapshot:${this.#nodeId}`,
-      `Snapshot to node ${this.#nodeId} interrupted at ${this.#window.storedBytes} bytes: ${reason}`,
+      `snapshot to node ${this.#nodeId} interrupted at ${this.#window.storedBytes} bytes: ${reason}`,
     );
     this.#timer = setTimeout(() => this.#connect(), this.#backoff.next());
   }

@@ -185,7 +185,7 @@ export class GrpcTransport implements Transport {
     if (this.#closing !== undefined) return;
     this.#context.log.warn(
       `unknown:${nodeId}`,
-      `Dropped messages for node ${nodeId}: its address is not known`,
+      `dropped messages for node ${nodeId}: its address is not known`,
     );
   }
 
@@ -282,6 +282,7 @@ export class GrpcTransport implements Transport {
   async #shutDown(): Promise<void> {
     const links = [...this.#links.values()];
     this.#links.clear();
+    this.#incoming.announceStop();
     for (const sender of this.#senders) sender.close();
     this.#snapshots.close();
     this.#requestClient.close();

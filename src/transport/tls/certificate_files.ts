@@ -182,7 +182,7 @@ export class CertificateFiles implements CertificateSource {
     this.#used = contents;
     this.#expiry.renew(certificateExpiryMs(this.#certificates));
     this.#lastFailure = "";
-    this.#logger.info(`Reloaded certificates from ${this.#options.certificate}`);
+    this.#logger.info(`reloaded certificates from ${this.#options.certificate}`);
     this.#notify();
   }
 
@@ -214,7 +214,7 @@ export class CertificateFiles implements CertificateSource {
   #keepOld(reason: string): void {
     if (reason === this.#lastFailure) return;
     this.#lastFailure = reason;
-    this.#logger.warn(`Keeping the old certificates: ${reason}`);
+    this.#logger.warn(`keeping the old certificates: ${reason}`);
   }
 }
 

@@ -44,7 +44,7 @@ export class RevocationFile {
     const number = BigInt(`0x${serialNumber.replace("-", "")}`);
     if (!this.#serialNumbers.has(number)) return false;
     if (!this.#logged.has(number)) {
-      this.#logger.warn(`Rejected the certificate ${serialNumber}: revoked in ${this.#path}`);
+      this.#logger.warn(`rejected the certificate ${serialNumber}: revoked in ${this.#path}`);
     }
     this.#logged.add(number);
     return true;
@@ -58,7 +58,7 @@ export class RevocationFile {
     try {
       this.#serialNumbers = readSerialNumbers(this.#path);
     } catch (error) {
-      return this.#logger.warn(`Keeping the old revocation list: ${errorMessage(error)}`);
+      return this.#logger.warn(`keeping the old revocation list: ${errorMessage(error)}`);
     }
     this.#onChange();
   }

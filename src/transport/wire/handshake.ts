@@ -56,6 +56,8 @@ export interface Reply {
   readonly receivedBytes: number;
   /** Whether the dialer must respond with an empty frame. */
   readonly probe: boolean;
+  /** Whether the listener is shutting down. */
+  readonly stopping: boolean;
 }
 
 const HELLO_FRAME = pb.Frame.with({ elementsMax: FEATURES_MAX });
@@ -98,8 +100,8 @@ export function encodeReply(reply: Partial<Reply>): Uint8Array {
  * @throws WireError if the reply is malformed.
  */
 export function decodeReply(bytes: Uint8Array): Reply {
-  const { welcome, receivedBytes, probe } = REPLY.decode(bytes);
-  return { welcome: welcome && checkNames(welcome), receivedBytes, probe };
+  const { welcome, receivedBytes, probe, stopping } = REPLY.decode(bytes);
+  return { welcome: welcome && checkNames(welcome), receivedBytes, probe, stopping };
 }
 
 /** Validates the feature count and name lengths of a handshake message, and returns the message. */

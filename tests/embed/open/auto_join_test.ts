@@ -191,7 +191,7 @@ fullTest(
         for (const host of "abc") await replicas.expect(host, "abc");
       }
       assert.deepEqual(
-        replicas.warnings.filter((line) => /mismatch|Rejected peer|Failed to/.test(line)),
+        replicas.warnings.filter((line) => /mismatch|rejected peer|failed to/.test(line)),
         [],
       );
       await replicas.nodes.get("b")!.stop();
@@ -207,7 +207,7 @@ fullTest(
     withReplicas("abc", async (replicas) => {
       const [a, , c] = await replicas.bootstrap();
       const second = replicas.start("spare", { id: "c" });
-      await replicas.logged(/spare: .*node 3 has the name "c" and still responds/);
+      await replicas.logged(/spare: .*ID 3 has the name "c" and still responds/);
       assert.equal(a.members().length, 3);
       await c.stop();
       await second;
@@ -375,7 +375,7 @@ fullTest(
       await c.stop();
       await a.read(LONG);
       await replicas.start("d");
-      await replicas.logged(/cannot be promoted while the voter 3 does not respond/);
+      await replicas.logged(/cannot be promoted while c does not respond/);
       await assert.rejects(a.promote("d", LONG), { code: "QUORUM_AT_RISK" });
       await replicas.start("c");
       await replicas.expect("d", "abcd");

@@ -143,8 +143,8 @@ export const ELECTION_MUTANTS: readonly Mutant[] = [
     ],
     [
       "keeps its leader as a pre-candidate",
-      "raft.leader = NO_PEER;\n  raft.config.logger.info(`${raft.id} became pre-candidate",
-      "raft.config.logger.info(`${raft.id} became pre-candidate",
+      "raft.leader = NO_PEER;\n  raft.config.logger.info(`became pre-candidate",
+      "raft.config.logger.info(`became pre-candidate",
     ],
     [
       "requests a snapshot as a candidate",

@@ -36,11 +36,11 @@ test("log loss is reported by the member and its leader, without a busy loop", (
     await cluster.until("the leader detects the loss", () => lines().length === 2);
     assert.match(
       lines()[0],
-      new RegExp(`^error region 1 peer ${victim}: the replica has lost acknowledged`),
+      new RegExp(`^error node ${victim}: the replica has lost acknowledged`),
     );
     assert.match(
       lines()[1],
-      new RegExp(`^warn region 1 peer ${leader}: peer ${victim} has lost acknowledged`),
+      new RegExp(`^warn node ${leader}: peer ${victim} has lost acknowledged`),
     );
 
     cluster.batches = [];

@@ -480,7 +480,7 @@ fullTest(
       await call(a.endpoints, (client) => client.memberAdd(url("c")));
       const abort = new AbortController();
       const impostor = joinAs("b", "c", "impostor", { logger, signal: abort.signal });
-      await until("the refusal", () => /node 2 has the name "b"/.test(logger.warnings.join()));
+      await until("the refusal", () => /ID 2 has the name "b"/.test(logger.warnings.join()));
       abort.abort(new Error("interrupted"));
       await assert.rejects(impostor, /interrupted/);
       const c = await joinAs("c", "c", "c");

@@ -151,7 +151,7 @@ test("a lost connection and its unsent proposals are reported once", () =>
     assert.deepEqual(recorder.unreachableNodes, [2]);
     assert.equal(transport.counters().connectionsLost, 1);
     assert.equal(logger.warnings.length, 1);
-    assert.match(logger.warnings[0]!, /Node 2 .* is no longer reachable/);
+    assert.match(logger.warnings[0]!, /node 2 .* is no longer reachable/);
   }));
 
 test("a small flow-control window loses no messages", () =>
@@ -325,7 +325,7 @@ test("a node that is reachable again is logged", () =>
     await until("the failure", () => logger.warnings.length === 1);
     await start(2, { listen: address });
     await until("the log line", () => logger.infos.length === 1);
-    assert.match(logger.infos[0]!, /Node 2 .* is reachable again/);
+    assert.match(logger.infos[0]!, /node 2 .* is reachable again/);
     assert.equal(logger.warnings.length, 1);
   }));
 

@@ -279,7 +279,7 @@ test("a rejected dialer reports and logs the failure once and keeps retrying", (
     assert.deepEqual(a.recorder.unreachableNodes, [2]);
     assert.equal(a.recorder.unsent.length, 1);
     assert.equal(logger.warnings.length, 1);
-    assert.match(logger.warnings[0]!, /Node 2 .* cannot be reached: cluster must be "other"/);
+    assert.match(logger.warnings[0]!, /node 2 .* cannot be reached: cluster must be "other"/);
     assert.ok(b.transport.counters().rejectedCluster >= 3);
     assert.deepEqual(b.recorder.items, []);
   }));

@@ -163,7 +163,7 @@ test("a failed request names the fault of a certificate, and the listener logs i
   for (const [certificates, cause] of callers) {
     const [failure, warning] = (await dial(etcd(certificates), etcd(LOCAL))).split("\n");
     assert.match(failure, cause);
-    assert.match(warning, /^Rejected peer traffic from 127\.0\.0\.1: its certificate/);
+    assert.match(warning, /^rejected peer traffic from 127\.0\.0\.1: its certificate/);
   }
   const callees: [Issued, RegExp][] = [
     [

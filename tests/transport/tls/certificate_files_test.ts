@@ -72,7 +72,7 @@ test("certificate files are reloaded when they change", () =>
     await until("the change", () => changes() === 1);
     assert.equal(text(files.current().certificate), second.certificate);
     assert.equal(text(files.current().privateKey), second.privateKey);
-    assert.match(log.infos.join("\n"), /Reloaded certificates from .*node\.pem/);
+    assert.match(log.infos.join("\n"), /reloaded certificates from .*node\.pem/);
   }));
 
 test("mismatched files keep the old certificates in use and log one warning", () =>
@@ -81,7 +81,7 @@ test("mismatched files keep the old certificates in use and log one warning", ()
     await until("the warning", () => log.warnings.length === 1);
     assert.match(
       log.warnings[0],
-      /Keeping the old certificates: .*key does not match the certificate/,
+      /keeping the old certificates: .*key does not match the certificate/,
     );
     assert.equal(text(files.current().certificate), first.certificate);
     write({ privateKey: second.privateKey.slice(0, 60) });

@@ -9,6 +9,7 @@ import {
   type EtcdClient,
   EtcdError,
   formatMemberId,
+  givenName,
   isEmbedded,
   type Member,
 } from "../../etcd/client/mod.ts";
@@ -192,8 +193,9 @@ function rebuild(memberArg: string, from: string | undefined, regionId: number |
     const source = from === undefined ? undefined : requireMember(members, from).nodeId;
     const options = { source, regionId, timeoutMs: REBUILD_MS };
     const replicas = await client.rebuild(member!.nodeId, options);
+    const nameOf = (id: number) => givenName(members.find(({ nodeId }) => nodeId === id)) ?? id;
     const lines = replicas.map(({ regionId, sourceNodeId, keptAt }) =>
-      `Member ${memberName(member!)} was rebuilt from member ${sourceNodeId}` +
+      `Member ${memberName(member!)} was rebuilt from member ${nameOf(sourceNodeId)}` +
       (regionId === 0 ? ". " : ` in region ${regionId}. `) +
       (keptAt === "" ? "It had no state to keep." : `Its former state is on its host at ${keptAt}`)
     );
@@ -229,9 +231,7 @@ function startCommandOf(added: Member, members: readonly Member[]): string {
 
 /** Returns the call that starts a new member of an embedded cluster. */
 function openCallOf({ nodeId, peerUrls }: Member, members: readonly Member[]): string {
-  // The admin port calls a member without a name `node-ID`.
-  const hasNames = members.some(({ name, nodeId }) => name !== "" && name !== `node-${nodeId}`);
-  const id = hasNames ? '"NAME"' : nodeId;
+  const id = members.some(givenName) ? '"NAME"' : nodeId;
   return `  open({ ...options, id: ${id}, address: "${withoutScheme(peerUrls[0])}" })\n` +
     "Use an empty data directory, and do not add the new member to `members`.";
 }

@@ -5,7 +5,7 @@
  */
 
 import type { Command } from "@commander-js/extra-typings";
-import { EtcdClient, EtcdError, formatMemberId } from "../../etcd/client/mod.ts";
+import { EtcdClient, EtcdError, formatMemberId, isEmbedded } from "../../etcd/client/mod.ts";
 import { jsonOption, type OutputFlags } from "../common/actions.ts";
 import { examples, type SetExitCode } from "../common/command.ts";
 import { addCallOptions, type CallFlags, connectionOf, explain } from "../common/endpoints.ts";
@@ -60,6 +60,7 @@ async function fetchStatus(endpoint: string, client: EtcdClient) {
     const { header, leader, ...status } = await client.status();
     return {
       endpoint,
+      name: status.name || undefined,
       nodeId: status.nodeId,
       memberId: formatMemberId(header.memberId),
       isLeader: leader !== 0n && leader === header.memberId,
@@ -73,7 +74,7 @@ async function fetchStatus(endpoint: string, client: EtcdClient) {
       },
       upgradeBlockers: status.upgradeBlockers,
       dbSizeBytes: status.dbSizeBytes,
-      revision: header.revision,
+      revision: isEmbedded(status) ? undefined : header.revision,
       raftTerm: status.raftTerm,
       raftIndex: status.raftIndex,
       raftAppliedIndex: status.raftAppliedIndex,
@@ -106,7 +107,11 @@ function rows(reports: readonly EndpointReport[]): string[][] {
     ),
     column("UPGRADE BLOCKERS", reports, ({ upgradeBlockers }) => upgradeBlockers.join(", ")),
   ].filter((cells) => cells.slice(1).some((text) => text !== "-"));
+  // Only a key-value store has revisions.
+  const isStore = !reports.some((report) => !("error" in report) && report.revision === undefined);
+  const revisionAt = heading.split(",").indexOf("REVISION");
   return [heading.split(","), ...reports.map(row)]
+    .map((cells) => isStore ? cells : cells.toSpliced(revisionAt, 1))
     .map((cells, at) => cells.toSpliced(5, 0, ...optional.map((column) => column[at])));
 }
 
@@ -127,7 +132,7 @@ function row(report: EndpointReport): string[] {
   const position = [report.revision, report.raftTerm, report.raftIndex, report.raftAppliedIndex];
   return [
     report.endpoint,
-    report.nodeId ? String(report.nodeId) : "-",
+    report.name ?? String(report.nodeId || "-"),
     report.memberId,
     regions
       ? `leads ${regions.led} of ${regions.open} regions, ${regions.quiesced} quiesced`
@@ -138,7 +143,7 @@ function row(report: EndpointReport): string[] {
       : "follower",
     report.version || "-",
     byteSize(report.dbSizeBytes),
-    ...position.map((value) => regions ? "-" : String(value)),
+    ...position.map((value) => regions ? "-" : String(value ?? "-")),
     report.errors.join("; ") || "-",
   ];
 }

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { formatMemberId, type Member } from "../../etcd/client/mod.ts";
+import { formatMemberId, givenName, type Member } from "../../etcd/client/mod.ts";
 import { CommandFailedError } from "./errors.ts";
 
 /**
@@ -21,12 +21,17 @@ export function findMember(members: readonly Member[], text: string): Member | u
   if (found.length <= 1) return found[0];
   throw new CommandFailedError(
     `${text} matches members ${
-      found.map(memberName).join(" and ")
+      found.map(memberNumber).join(" and ")
     }: use an ID that only one of them has`,
   );
 }
 
-/** Returns a member's display name: its node ID if the server reports one, else its member ID. */
-export function memberName({ id, nodeId }: Member): string {
+/** Returns a member's name or, without one, its number. */
+export function memberName(member: Member): string {
+  return givenName(member) ?? memberNumber(member);
+}
+
+/** Returns a member's node ID if the server reports one, else its member ID. */
+function memberNumber({ id, nodeId }: Member): string {
   return nodeId === 0 ? formatMemberId(id) : String(nodeId);
 }

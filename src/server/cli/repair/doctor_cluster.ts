@@ -37,7 +37,7 @@ const CLOCK_MS_MAX = 1_000;
 const CHECK_MS = 24 * 3_600_000;
 
 /** Matches a divergence finding, which every member lists in its status errors. */
-const FINDING = /^flaredb: member \d+ (has diverged|differs from) /;
+const FINDING = /^flaredb: member .+? (has diverged|differs from) /;
 
 /** Diagnostic data collected from one member. */
 export interface MemberReport {
@@ -116,7 +116,7 @@ async function compareMembers(
 
 /** Returns whether a member reports that a majority has stopped it. */
 function hasDiverged({ member, status }: MemberReport): boolean {
-  const prefix = `flaredb: member ${member.nodeId} has diverged `;
+  const prefix = `flaredb: member ${memberName(member)} has diverged `;
   return status?.errors.some((text) => text.startsWith(prefix)) ?? false;
 }
 

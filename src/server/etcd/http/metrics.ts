@@ -13,6 +13,7 @@ import { type Labels, type Metrics, raftMetrics } from "../../../api/internal.ts
 import { API_METHODS } from "../protocol/services.ts";
 import type { EtcdHandlers } from "../services/kv.ts";
 import { formatMemberId, memberIdOf } from "../protocol/member_id.ts";
+import { isEmbedded } from "../protocol/embedded.ts";
 import { METHODS } from "../protocol/methods.ts";
 import type { Lessor } from "../lease/lessor.ts";
 import {
@@ -48,8 +49,11 @@ export function memberMetrics(options: MemberOptions, counts: ServerCounts): Met
   const id = formatMemberId(memberIdOf(clusterId, status.nodeId));
   const minor = STORAGE_VERSION.split(".").slice(0, 2).join(".");
   metrics.add("etcd_server_id", "Member ID in hexadecimal.", [{ server_id: id }, 1]);
-  metrics.add("etcd_server_version", "Server version.", [{ server_version: version }, 1]);
-  metrics.add("etcd_cluster_version", "etcd API version.", [{ cluster_version: minor }, 1]);
+  if (isEmbedded(options)) metrics.add("flaredb_build_info", "FlareDB version.", [{ version }, 1]);
+  else {
+    metrics.add("etcd_server_version", "Server version.", [{ server_version: version }, 1]);
+    metrics.add("etcd_cluster_version", "etcd API version.", [{ cluster_version: minor }, 1]);
+  }
   addCalls(metrics, counts);
   addProcess(metrics);
   return metrics;

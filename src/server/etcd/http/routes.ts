@@ -14,6 +14,7 @@ import {
   type ServerCounts,
   textResponse,
 } from "../../client_port/mod.ts";
+import { isEmbedded } from "../protocol/embedded.ts";
 import { MEMBER, rangeRequest } from "../../kv/mod.ts";
 import { alarmName, type EtcdHandlers } from "../services/kv.ts";
 import { isJsonPath, JsonGateway } from "./json_gateway.ts";
@@ -233,7 +234,9 @@ async function report(
 function versionOf(reported: string): HttpResponse {
   const [version] = reported.split("+");
   const minor = `${version.split(".").slice(0, 2).join(".")}.0`;
-  const versions = { etcdserver: version, etcdcluster: minor, storage: minor };
+  const versions = isEmbedded({ version: reported })
+    ? { flaredb: version }
+    : { etcdserver: version, etcdcluster: minor, storage: minor };
   return {
     status: 200,
     headers: { "content-type": "application/json" },

@@ -25,19 +25,19 @@ export function ownStop(
 /**
  * Describes a finding, its fix and its cause.
  *
- * @param nameOf Returns the CLI's name for a peer.
+ * @param nameOf Returns the name of a peer, if it has one.
  * @param flags Further flags that the rebuild of a disputed member needs.
  */
 export function describeFinding(
   { peerId, index, isStopped, differsFrom, cause }: Divergence,
-  nameOf: (peerId: number) => string = String,
+  nameOf: (peerId: number) => string | undefined,
   flags = "",
 ): string {
-  const name = nameOf(peerId);
+  const [name, ...others] = [peerId, ...differsFrom].map((id) => nameOf(id) ?? id);
   const text = isStopped
     ? `has diverged at index ${index} and stopped serving: fix the cause, then run ` +
       `\`flaredb member rebuild ${name}\``
-    : `differs from member ${differsFrom.map(nameOf).join(" and ")} at index ${index}, and no ` +
+    : `differs from member ${others.join(" and ")} at index ${index}, and no ` +
       "majority agrees: start any voter that is down, or choose the correct member and run " +
       `\`flaredb member rebuild WRONG --from CORRECT${flags}\``;
   return `member ${name} ${text}. The cause: ${cause}`;

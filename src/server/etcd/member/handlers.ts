@@ -7,7 +7,8 @@
 import { createHash } from "node:crypto";
 import { type Call, CallRejection, type StatusError } from "../../client_port/mod.ts";
 import type { NodeSummary } from "../../../api/node.ts";
-import { memberIdOf } from "../protocol/member_id.ts";
+import { givenName, memberIdOf } from "../protocol/member_id.ts";
+import { isEmbedded } from "../protocol/embedded.ts";
 import type { Member, ResponseHeader, StatusResponse } from "../protocol/messages.ts";
 import { EtcdStatus } from "../protocol/statuses.ts";
 import { describeFinding, otherProblem } from "./divergence.ts";
@@ -64,12 +65,13 @@ export class MemberHandlers {
       raftIndex: status.commitIndex,
       raftTerm: status.term,
       raftAppliedIndex: status.lastApplied,
-      errors: errorsOf(status, regions),
+      errors: errorsOf(status, this.#options),
       isLearner: status.learners.includes(status.peerId),
-      storageVersion: STORAGE_VERSION,
+      storageVersion: isEmbedded(this.#options) ? "" : STORAGE_VERSION,
       // Clients expect this field even when no downgrade is in progress.
       downgradeInfo: { enabled: false, targetVersion: "" },
       nodeId: status.nodeId,
+      name: regions ? "" : nameOf(this.#options, status.nodeId) ?? "",
       leaderNodeId: status.leaderNodeId,
       appVersion: status.version ?? 0,
       clusterAppVersion: status.clusterVersion ?? 0,
@@ -127,6 +129,11 @@ export function listMembers({ clusterId, members }: MemberOptions): Member[] {
   return members().map((member) => toMember(clusterId, member)).sort((a, b) => a.nodeId - b.nodeId);
 }
 
+/** Returns the name of the member on a node, if it has one. */
+export function nameOf({ members }: MemberOptions, nodeId: number): string | undefined {
+  return givenName(members().find((member) => member.nodeId === nodeId));
+}
+
 function toMember(clusterId: string, member: ClusterMember): Member {
   return {
     id: memberIdOf(clusterId, member.nodeId),
@@ -140,7 +147,8 @@ function toMember(clusterId: string, member: ClusterMember): Member {
 }
 
 /** Lists the problems that prevent a member from serving requests, and the cluster's findings. */
-function errorsOf(status: ReplicatedNodeStatus, regions: MemberOptions["regions"]) {
+function errorsOf(status: ReplicatedNodeStatus, options: MemberOptions) {
+  const { regions } = options;
   const { waitsFor, leaderNodeId, divergences = [] } = status;
   const problem = otherProblem(status);
   if (waitsFor !== undefined) return [`flaredb: the cluster is not bootstrapped: ${waitsFor}`];
@@ -148,7 +156,9 @@ function errorsOf(status: ReplicatedNodeStatus, regions: MemberOptions["regions"
   return [
     ...(leaderNodeId === 0 ? [EtcdStatus.noLeader.details] : []),
     ...(problem === undefined ? [] : [`flaredb: ${problem}`]),
-    ...divergences.map((finding) => `flaredb: ${describeFinding(finding)}`),
+    ...divergences.map((finding) =>
+      `flaredb: ${describeFinding(finding, (id) => nameOf(options, id))}`
+    ),
   ];
 }
 

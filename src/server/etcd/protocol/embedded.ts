@@ -4,8 +4,8 @@
  * @module
  */
 
-/** Suffix of the build metadata in the version that an embedded node reports. */
-export const EMBEDDED_SUFFIX = ".embedded";
+/** Build metadata of the version that an embedded node reports: FlareDB's, not etcd's. */
+export const EMBEDDED_SUFFIX = "+embedded";
 
 /** Whether a `Maintenance.Status` response comes from an embedded node. */
 export function isEmbedded({ version }: { readonly version: string }): boolean {

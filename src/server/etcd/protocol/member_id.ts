@@ -27,3 +27,10 @@ export function memberIdOf(clusterId: string, nodeId: number): bigint {
 export function formatMemberId(id: bigint): string {
   return id.toString(16);
 }
+
+/** Returns a member's name. Undefined if it has none, or only the placeholder `node-ID`. */
+export function givenName(
+  member: { readonly nodeId: number; readonly name: string } | undefined,
+): string | undefined {
+  return member?.name === `node-${member?.nodeId}` ? undefined : member?.name || undefined;
+}

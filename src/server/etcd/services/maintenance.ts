@@ -11,7 +11,7 @@ import { ALARMS_MAX } from "../capacity/command_limits.ts";
 import { EtcdStatus } from "../protocol/statuses.ts";
 import { memberIdOf } from "../protocol/member_id.ts";
 import { describeFinding, ownStop } from "../member/divergence.ts";
-import { listMembers } from "../member/handlers.ts";
+import { listMembers, nameOf } from "../member/handlers.ts";
 import type { AlarmResponse } from "../protocol/messages.ts";
 import { METHODS, type RequestOf } from "../protocol/methods.ts";
 import type { AsyncMethods, MemberMethods } from "../rpc/async_methods.ts";
@@ -139,10 +139,11 @@ function checkDowngrade(action: number, version: string): string {
 
 async function handleAlarm(
   methods: AsyncMethods,
-  { store, node, clusterId }: CheckedServerOptions,
+  options: CheckedServerOptions,
   { action, memberId, type }: RequestOf<"alarm">,
   call: Call,
 ): Promise<AlarmResponse> {
+  const { store, node, clusterId } = options;
   const isStored = (memberId: bigint, type: number) =>
     store.alarms.some((alarm) => alarm.memberId === memberId && alarm.type === type);
   // A stopped member has a CORRUPT alarm that is not stored, and so blocks no writes. The others do
@@ -164,7 +165,7 @@ async function handleAlarm(
     type === AlarmType.corrupt
   ) {
     const details = "flaredb: this CORRUPT alarm blocks no writes, and ends only when its member " +
-      `is rebuilt or removed: ${describeFinding(finding!)}`;
+      `is rebuilt or removed: ${describeFinding(finding!, (id) => nameOf(options, id))}`;
     throw new CallRejection({ code: GrpcStatus.FAILED_PRECONDITION, details });
   }
   // As in etcd, an unknown alarm type or clearing an inactive alarm is a silent no-op.

@@ -86,7 +86,7 @@ async function serveSnapshot(
 ): Promise<void> {
   const monitor = new SnapshotMonitor(logBytes, performance.now(), logLimit);
   const abort = (reason: string): never => {
-    logger.warn(`Aborted the snapshot for ${call.peer} after ${sentBytes} bytes: ${reason}`);
+    logger.warn(`aborted the snapshot for ${call.peer} after ${sentBytes} bytes: ${reason}`);
     const details = `snapshot aborted: ${reason}`;
     throw new CallRejection({ code: GrpcStatus.ABORTED, details });
   };

@@ -271,7 +271,7 @@ fullTest(
         ...["--listen-peer-urls", peer, "--listen-client-urls", client],
         ...["--cert-file", file("node-1.pem"), "--key-file", file("node-1.key")],
       ]);
-      await until(() => node.transcript(), () => /peer 1 is leader/.test(node.standardError));
+      await until(() => node.transcript(), () => / is leader in term/.test(node.standardError));
       const connection = ["--endpoints", `https://${client}`, "--cacert", file("ca.pem")];
       await run(["put", "secret", "42", ...connection]);
       await run(["user", "add", "root", ...connection], "flame\n");
