@@ -329,6 +329,27 @@ test("a node that is reachable again is logged", () =>
     assert.equal(logger.warnings.length, 1);
   }));
 
+test("a node that stops cleanly causes no warning, unless it stays down", () =>
+  withTransports(async (start) => {
+    let now = 0;
+    const logger = new Lines();
+    const a = await start(1, { logger, nowMs: () => now });
+    const b = await start(2);
+    a.transport.addNode(2, b.transport.address());
+    b.transport.addNode(1, a.transport.address());
+    a.transport.send(2, [heartbeat(1)]);
+    b.transport.send(1, [heartbeat(1)]);
+    await until(
+      "the connections",
+      () => a.transport.connectedMs(2) !== undefined && b.transport.connectedMs(1) !== undefined,
+    );
+    await b.transport.close();
+    await until("a redial", () => a.transport.counters().connectionsFailed > 0);
+    assert.deepEqual([logger.infos, logger.warnings], [["node 2 is shutting down"], []]);
+    now += 60_000;
+    await until("the warning", () => logger.warnings.length === 1);
+  }));
+
 test("messages go to a node's new address after an update", () =>
   withTransports(async (start) => {
     const a = await start(1);
