@@ -49,7 +49,7 @@ fullTest(
       const { process } = nodes.run(old, members);
       nodes.running.delete(returning);
       const rejection = new RegExp(
-        `node ${returning} belongs to another cluster named "${nodes.clusterId}"`,
+        `node ID ${returning} belongs to another cluster named "${nodes.clusterId}"`,
       );
       await until(
         () => `the rejection\n${process.transcript()}\n${nodes.transcripts()}`,

@@ -171,7 +171,7 @@ export class Replacement {
   }
 
   async #write({ snapshot }: Message, prefix: string): Promise<string> {
-    const { peer: { regionId, id, members }, stateMachine, snapshots, logger } = this.#deps;
+    const { peer: { regionId, members }, stateMachine, snapshots, logger } = this.#deps;
     const writer = await snapshots.create(regionId, snapshot!.metadata);
     try {
       const index = stateMachine.lastApplied();

@@ -256,7 +256,7 @@ export class RegionLifecycle {
 
   /** Opens a stored replica. Any error except that of the shared storage is added to `failures`. */
   async #openStored(placement: Placement, isBootstrapped: boolean): Promise<Region> {
-    const { regionId, peerId } = placement;
+    const { regionId } = placement;
     let checked: CheckedRegion | undefined;
     try {
       checked = await this.#openMachine(placement);

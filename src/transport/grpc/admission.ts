@@ -104,9 +104,8 @@ function identityRejection(hello: Hello, identity: string): StreamRejection | un
     ? "this node has not bootstrapped or joined a cluster yet"
     : hello.identity === ""
     ? `node ${hello.fromNode} has not bootstrapped or joined a cluster yet`
-    : `the caller with node ID ${hello.fromNode} belongs to another cluster named ${
-      quoted(hello.clusterId)
-    }: ` +
+    : `the caller with node ID ${hello.fromNode} belongs to another cluster ` +
+      `named ${quoted(hello.clusterId)}: ` +
       `its identity is ${hello.identity}`;
   const expected = identity !== "" && hello.identity !== "" ? `, expected ${identity}` : "";
   // Members finish bootstrapping or joining at different times.

@@ -263,7 +263,9 @@ test("a replica that fails to open keeps its state, and the other regions start"
     const { failures } = node.summary();
     assert.deepEqual([node.regionIds(), [...failures.keys()].sort()], [[3], [1, 2]]);
     assert.match(failures.get(2)!.message, /has applied index 99/);
-    assert.ok(cluster.logger.lines.some((line) => /^error region 1 .*is corrupt/.test(line)));
+    assert.ok(
+      cluster.logger.lines.some((line) => /^error node \d: region 1: .*is corrupt/.test(line)),
+    );
     assert.equal(app.machines.filter(({ closed }) => !closed).length, 1);
     await assert.rejects(node.read({ regionId: 1 }), { code: "UNKNOWN_REGION" });
 

@@ -138,7 +138,7 @@ test("handshake messages round-trip and match the schema", async () => {
         windowBytes: from,
         process: id,
       };
-      const reply = { welcome, receivedBytes: to, probe: v % 2 === 0 };
+      const reply = { welcome, receivedBytes: to, probe: v % 2 === 0, stopping: v % 3 === 0 };
       assert.deepEqual(decodeReply(encodeReply(reply)), reply);
       assert.deepEqual(encodeReply(reply), encodeBySchema("flaredb.raft.v1.Reply", reply));
     }),

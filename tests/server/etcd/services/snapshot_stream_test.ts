@@ -89,7 +89,7 @@ test("a stalled snapshot stream is aborted and releases the store", () => {
         const warning = await until("a warning", () => warnings[0]);
         assert.match(
           warning,
-          /^Aborted the snapshot for \S+ after \d+ bytes: the client read nothing for 500 ms$/,
+          /^aborted the snapshot for \S+ after \d+ bytes: the client read nothing for 500 ms$/,
         );
         store.flush();
         assert.equal(store.durableIndex(), store.lastApplied(), "a checkpoint is complete");
