@@ -414,8 +414,8 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
 
   /**
    * Updates a member's addresses or its name, which has up to 253 characters. Omitted fields are
-   * unchanged. Without `peerId`, `name` selects the member. The new addresses immediately override those in the other members' options. See
-   * `addLearner` for errors.
+   * unchanged. Without `peerId`, `name` selects the member. The new addresses immediately override
+   * those in the other members' options. See `addLearner` for errors.
    */
   async updateMember(
     member: Partial<Pick<Member, "peerId" | "address" | "clientAddress" | "name">>,
@@ -500,10 +500,10 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
   }
 
   /**
-   * Replaces a member's state with that of `source`, both given by ID or name, and resolves once it is
-   * restored. The member
-   * first saves its own state as a backup, whose path is the result's `keptAt`. Can be called on any
-   * member. The log records the rebuild, so it survives restarts, and only one runs at a time.
+   * Replaces a member's state with that of `source`, and resolves once it is restored. Each is given
+   * by ID or name. The member first saves its own state as a backup, whose path is the result's
+   * `keptAt`. Can be called on any member. The log records the rebuild, so it survives restarts, and
+   * only one runs at a time.
    *
    * @throws MembershipError `CANNOT_REBUILD` if the source is missing or unusable, or the member
    * lacks the disk space. `CHANGE_IN_PROGRESS` during another rebuild. See `addLearner` for others.

@@ -86,7 +86,12 @@ fullTest(
 
       await cluster.restart(id);
       await assert.rejects(cluster.member(id).node.read(), error);
-      await other.node.rebuild(id, { timeoutMs: 60_000 });
+      // The leader rejects a rebuild until it has heard from the restarted member.
+      await until("the rebuild", () =>
+        other.node.rebuild(id, { timeoutMs: 60_000 }).catch((error) => {
+          assert.match(error.message, /none of that majority is available/);
+          return false;
+        }));
       await cluster.member(id).node.read();
       assert.equal(cluster.member(id).machine.sum, 0);
       await cluster.member(id).node.changes().return!();
