@@ -41,8 +41,10 @@ test(
       assert.doesNotMatch(status.text, /REVISION|3\.7\./);
 
       await c.stop();
-      const doctor = await flaredb("doctor", admin(1), "--timeout-ms", "30000");
-      assert.match(doctor.text, /Member c does not respond/);
+      await until("the diagnosis", async () => {
+        const { text } = await flaredb("doctor", admin(1), "--timeout-ms", "1000");
+        return text.includes("Member c does not respond");
+      });
       assert.ok(logger.lines.includes("info b: a is leader in term " + b.status().term));
       for (const line of logger.lines) {
         assert.match(line, /^\w+ [abc]: /);
