@@ -588,8 +588,7 @@ for (const fix of ["rebuild", "remove"]) {
           body: JSON.stringify({ create_request: { key: btoa("k") } }),
           signal: AbortSignal.timeout(60_000),
         });
-        const finding =
-          /ember (\d+) has diverged at index \d+.*rebuild \1`\. The cause: .*"history"/;
+        const finding = /ember (c) has diverged at index \d+.*rebuild \1`\. The cause: .*"history"/;
         const [, id] = finding.exec(await run("doctor", first.endpoints[0])) ??
           assert.fail("not found");
         assert.match(await watch.text(), /"created":true[^]*diverged/);
