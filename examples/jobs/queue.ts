@@ -31,7 +31,8 @@ export const eventsAfter = ({ db }: Queue, id: number) =>
 
 export const hasDueJob = ({ db }: Queue) =>
   orm(db).select(job).from(jobs)
-    .where(and(eq(jobs.state, "scheduled"), lte(jobs.runAtMs, Date.now()))).limit(1).all().length > 0;
+    .where(and(eq(jobs.state, "scheduled"), lte(jobs.runAtMs, Date.now()))).limit(1).all().length >
+    0;
 
 export const jobsToSend = ({ db }: Queue) =>
   orm(db).select(job).from(outbox).innerJoin(jobs, eq(jobs.id, outbox.jobId))

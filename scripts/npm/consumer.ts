@@ -17,13 +17,12 @@ export const EXAMPLES: readonly string[] = [
   "core.ts",
   "custom_storage/journal_storage.ts",
   "embed.ts",
-  "job_queue/client.ts",
-  "job_queue/http.ts",
-  "job_queue/main.ts",
-  "job_queue/queue.ts",
-  "users/http.ts",
-  "users/main.ts",
-  "users/replica.ts",
+  "jobs/commands.ts",
+  "jobs/http.ts",
+  "jobs/main.ts",
+  "jobs/queue.ts",
+  "jobs/schema.ts",
+  "jobs/tasks.ts",
 ];
 
 /** Program that runs three nodes in one process, at the addresses in its arguments. */

@@ -9,13 +9,9 @@ import { reservePorts } from "../harness/reserved_ports.ts";
 import { PROJECT_ROOT, readSource, sourceFiles } from "../../scripts/project_files.ts";
 import { withSandbox } from "../process/support.ts";
 import type { TestProcess } from "../harness/process.ts";
+import { RUN_FLAGS } from "../harness/runnable_example.ts";
 import { fullTest } from "../harness/tiers.ts";
 import { until } from "../harness/wait.ts";
-
-/** Runtime flags for a program outside the project. */
-const OUTSIDE_FLAGS = process.versions.deno === undefined
-  ? []
-  : ["run", "-A", "--no-check", "--config", join(PROJECT_ROOT, "deno.json")];
 
 async function outputOf(example: string, args: readonly string[] = []): Promise<string[]> {
   let output = "";
@@ -67,7 +63,7 @@ fullTest(
         const program = join(sandbox.directory, "assemble.ts");
         const resolve = (specifier: string) => import.meta.resolve(specifier);
         writeFileSync(program, text.replaceAll(/@flaredb\/raft[\w/]*/g, resolve));
-        const outcome = await sandbox.runProgram(process.execPath, [...OUTSIDE_FLAGS, program]);
+        const outcome = await sandbox.runProgram(process.execPath, [...RUN_FLAGS, program]);
         assert.equal(outcome.code, 0, outcome.stderr);
         return outcome.stdout;
       };
@@ -104,7 +100,7 @@ test("the README example recovers from SIGKILL, including on an added member", (
     );
     writeFileSync(newcomer, edited(text, [["  machine:", `  address: "${address}",\n  machine:`]]));
     const start = (file: string, ...args: string[]): TestProcess =>
-      sandbox.spawn(process.execPath, [...OUTSIDE_FLAGS, file, ...args]);
+      sandbox.spawn(process.execPath, [...RUN_FLAGS, file, ...args]);
     const line = (child: TestProcess, at = 0): Promise<string> =>
       until(`line ${at} of ${child.name}`, () => {
         if (!child.isRunning) throw new Error(child.transcript());

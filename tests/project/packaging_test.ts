@@ -37,12 +37,17 @@ const SERVICES: readonly Service[] = [{
     (await set.call(pod, "/v3/kv/range", { key: btoa("\0"), range_end: btoa("\0") }))
       ?.kvs?.map(({ key, mod_revision }: Json) => [atob(key), Number(mod_revision)]),
 }, {
-  manifest: "examples/users/kubernetes.yaml",
-  data: "/data/users",
-  admin: { port: 7021 },
-  write: async (set, pod, name) => (await set.call(pod, "/add", { name }))?.id,
-  read: async (set, pod) =>
-    (await set.call(pod, "/users"))?.map(({ name, id }: Json) => [name, id]),
+  manifest: "examples/jobs/kubernetes.yaml",
+  data: "/data/jobs",
+  admin: { port: 9000 },
+  write: async (set, pod, key) => (await set.call(pod, "/jobs", { key, payload: "" }))?.id,
+  async read(set, pod) {
+    for (const jobs: [string, number][] = [];;) {
+      const page = await set.call(pod, `/jobs?after=${jobs.at(-1)?.[1] ?? 0}`);
+      if (!page?.length) return page && jobs;
+      jobs.push(...page.map(({ key, id }: Json) => [key, id]));
+    }
+  },
 }];
 
 /** Writes through every running pod until it is stopped. */

@@ -39,8 +39,9 @@ test("partial example snippets appear verbatim in their source files", () => {
     ...text.matchAll(/<!-- part of (examples\/\S+) -->\n\n```ts ignore\n([^]*?)```\n/g),
   ]);
   assert.ok(marked.length > 0);
+  const unindented = (text: string) => text.replaceAll(/^ +/gm, "");
   for (const [, path, snippet] of marked) {
-    assert.ok(readSource(path).includes(snippet), `${path}:\n${snippet}`);
+    assert.ok(unindented(readSource(path)).includes(unindented(snippet)), `${path}:\n${snippet}`);
   }
 });
 

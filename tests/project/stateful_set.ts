@@ -11,7 +11,7 @@ import { selfCommand } from "../../src/server/cli/common/self_command.ts";
 import type { Json } from "../harness/compat/kubernetes/api_server.ts";
 import type { TestProcess } from "../harness/process.ts";
 import { reservePorts } from "../harness/reserved_ports.ts";
-import { runnableExample } from "../harness/runnable_example.ts";
+import { RUN_FLAGS, runnableExample } from "../harness/runnable_example.ts";
 import { until } from "../harness/wait.ts";
 import type { Sandbox } from "../process/support.ts";
 
@@ -89,12 +89,11 @@ export class StatefulSet {
       copyFileSync(join(this.#sandbox.directory, "secret", subPath ?? expand(subPathExpr)), path);
     }
     const args = this.#localize(pod, this.#container.args.map(expand));
-    const example = this.#container.command?.[1].replace("/flaredb/", "");
+    const example = this.#container.command?.[1].replace("/app/", "examples/");
     const main = example && runnableExample(example, this.#sandbox.directory);
-    const runtime = process.versions.deno === undefined ? [] : ["run", "-A", "--no-check"];
     const started = main === undefined
       ? this.#sandbox.flaredb(args)
-      : this.#sandbox.spawn(process.execPath, [...runtime, main, ...args]);
+      : this.#sandbox.spawn(process.execPath, [...RUN_FLAGS, main, ...args]);
     this.running.set(pod, started);
     return started;
   }

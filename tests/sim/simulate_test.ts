@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { runOfSeed } from "../harness/sim/arguments.ts";
 import { emptySummary } from "../harness/sim/seeds.ts";
 import { fullReport, missedEvents } from "../harness/sim/report.ts";
-import type { ApplyBatch } from "../../src/node/mod.ts";
+import { type ApplyBatch, json } from "../../src/node/mod.ts";
 import { ConfigError } from "../../src/raft/mod.ts";
 import {
   Coverage,
@@ -15,6 +15,7 @@ import {
   RARE_EVENTS,
   type SimStateMachine,
   simulate,
+  simulated,
   type Workload,
 } from "../../src/sim/mod.ts";
 import { fullTest } from "../harness/tiers.ts";
@@ -115,6 +116,30 @@ test("a state machine that loses its state is detected", async () => {
     found.add(violation?.invariant);
   }
   assert.ok(found.has("equal-state"));
+});
+
+test("`simulated` detects a nondeterministic apply and an incomplete snapshot", async () => {
+  const sum = (fault?: "clock" | "snapshot") =>
+    simulated({
+      commands: json<number>(),
+      next: (random) => random.between(1, 9),
+      machine() {
+        let total = 0;
+        return {
+          apply: (amount: number) => total += fault === "clock" ? performance.now() : amount,
+          snapshot: () => json().encode(fault === "snapshot" ? total % 2 : total),
+          restore: (state: Uint8Array) => total = json<number>().decode(state),
+        };
+      },
+    });
+  assert.equal((await simulate({ seed: 0, ...sum() })).violation, undefined);
+  for (const fault of ["clock", "snapshot"] as const) {
+    let isFound = false;
+    for (let seed = 0; seed < 20 && !isFound; seed++) {
+      isFound = (await simulate({ seed, ...sum(fault) })).violation?.invariant === "equal-state";
+    }
+    assert.ok(isFound, fault);
+  }
 });
 
 /** A faulty state machine whose results depend on batch sizes, which differ between replicas. */

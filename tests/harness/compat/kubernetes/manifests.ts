@@ -18,7 +18,7 @@ export async function applyManifests(kubectl: Kubectl): Promise<string> {
   const overlay = join(PROJECT_ROOT, "packaging/cert-manager");
   const manifests = {
     store: readSource("packaging/kubernetes.yaml"),
-    users: readSource("examples/users/kubernetes.yaml"),
+    jobs: readSource("examples/jobs/kubernetes.yaml"),
     "cert-manager": await kubectl(["kustomize", "--load-restrictor=LoadRestrictionsNone", overlay]),
   };
   let count = 0;

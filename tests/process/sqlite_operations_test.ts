@@ -1,21 +1,17 @@
-/** Runs the operations of the embedding guide on `examples/users`, in real processes. */
+/** Operates a service with SQLite tables and numeric IDs through the CLI, in real processes. */
 import assert from "node:assert/strict";
-import { once } from "node:events";
 import { rmSync } from "node:fs";
-import { connect } from "node:net";
 import { join } from "node:path";
 import process from "node:process";
-import { test } from "node:test";
-import { serve } from "../../examples/users/http.ts";
-import { readSource } from "../../scripts/project_files.ts";
+import { PROJECT_ROOT } from "../../scripts/project_files.ts";
 import type { TestProcess } from "../harness/process.ts";
 import { reservePorts } from "../harness/reserved_ports.ts";
-import { runnableExample } from "../harness/runnable_example.ts";
+import { RUN_FLAGS } from "../harness/runnable_example.ts";
 import { fullTest } from "../harness/tiers.ts";
 import { until } from "../harness/wait.ts";
-import { type Sandbox, withSandbox } from "../process/support.ts";
+import { type Sandbox, withSandbox } from "./support.ts";
 
-const MAIN = "examples/users/main.ts";
+const MAIN = join(PROJECT_ROOT, "tests/process/sqlite_service.ts");
 
 /** Enough edits of this size to pass the default compaction threshold of 64 MiB. */
 const [LARGE_EDITS, LARGE_BIO_LENGTH] = [72, 990_000];
@@ -27,18 +23,16 @@ interface User {
   updatedMs?: number | null;
 }
 
-/** The example's processes, and the rows that they have acknowledged. */
+/** The service's processes, and the rows that they have acknowledged. */
 class Service {
   readonly running = new Map<number, TestProcess>();
   users: User[] = [];
   readonly #sandbox: Sandbox;
   readonly #port: number;
-  readonly #main: string;
 
   constructor(sandbox: Sandbox, port: number) {
     this.#sandbox = sandbox;
     this.#port = port;
-    this.#main = runnableExample(MAIN, sandbox.directory);
   }
 
   path = (name: string): string => join(this.#sandbox.directory, name);
@@ -46,10 +40,9 @@ class Service {
   admin = (id: number): string => this.peer(id + 20);
 
   start(id: number, options: Record<string, string> = {}): void {
-    const runtime = process.versions.deno === undefined ? [] : ["run", "-A", "--no-check"];
     const flags = Object.entries({ id, port: this.#port, data: this.path(`${id}`), ...options })
       .map(([name, value]) => `--${name}=${value}`);
-    this.running.set(id, this.#sandbox.spawn(process.execPath, [...runtime, this.#main, ...flags]));
+    this.running.set(id, this.#sandbox.spawn(process.execPath, [...RUN_FLAGS, MAIN, ...flags]));
   }
 
   async stop(signal: "SIGKILL" | "SIGTERM", ...ids: number[]): Promise<void> {
@@ -130,85 +123,8 @@ class Service {
   }
 }
 
-test("the SQLite example has at most 40 lines apart from its HTTP handler", () => {
-  assert.ok(readSource(MAIN).trimEnd().split("\n").length <= 40);
-});
-
-/** Yields the server-sent events of a response as `[event, data]`. */
-async function* eventsOf(response: Response): AsyncGenerator<[string, unknown], void> {
-  let text = "";
-  for await (const chunk of response.body!.pipeThrough(new TextDecoderStream())) {
-    const events = (text + chunk).split("\n\n");
-    text = events.pop()!;
-    for (const [event, data] of events.map((lines) => lines.split("\n"))) {
-      yield [event.slice("event: ".length), JSON.parse(data.slice("data: ".length))];
-    }
-  }
-}
-
 fullTest(
-  "every member pushes its rows and then each change as server-sent events",
-  { timeout: 120_000 },
-  () =>
-    withSandbox(async (sandbox) => {
-      const service = new Service(sandbox, (await reservePorts(25))[0] - 1);
-      for (const id of [1, 2]) service.start(id, { members: "1,2" });
-      await service.add(1, "ada");
-      const rows = await service.assertRows("bootstrap");
-      const [first, second] = await Promise.all([1, 2].map(async (id) => {
-        const response = await fetch(`http://${service.peer(id + 10)}/changes`);
-        assert.equal(response.headers.get("content-type"), "text/event-stream");
-        return eventsOf(response);
-      }));
-      for (const events of [first, second]) {
-        assert.deepEqual((await events.next()).value, ["users", rows]);
-      }
-      await first.return();
-      assert.equal((await service.call(1, "add", { name: "ada" })).status, 409);
-      // Larger than the response's buffer, so that the second change waits for it to drain.
-      const bios = ["long".padEnd(LARGE_BIO_LENGTH), "short"];
-      for (const bio of bios) await service.edit(1, service.users[0], bio);
-      for (const bio of bios) {
-        const change = { command: { type: "edit", name: "ada", bio }, result: { id: 1 } };
-        assert.deepEqual((await second.next()).value, ["change", change]);
-      }
-      await second.return();
-      await service.stop("SIGTERM", 1, 2);
-    }),
-);
-
-test("the event stream pauses for a stalled client, and ends when it disconnects", async () => {
-  const [port] = await reservePorts(1);
-  const change = { type: "command", command: "".padEnd(LARGE_BIO_LENGTH) };
-  const offered = 200;
-  let [pulled, isReleased] = [0, false];
-  const node = {
-    async *changes() {
-      try {
-        while (pulled++ < offered) yield change;
-      } finally {
-        isReleased = true;
-      }
-    },
-  };
-  const server = serve(`127.0.0.1:${port}`, node as never, { db: { all: () => [] } } as never);
-  await once(server, "listening");
-  const client = connect(port, "127.0.0.1").pause();
-  try {
-    client.write("GET /changes HTTP/1.1\r\nhost: users\r\n\r\n");
-    await until("the first change", () => pulled > 0);
-    assert.equal(isReleased, false);
-    client.destroy();
-    await until("the reader to be released", () => isReleased);
-    assert.ok(pulled < offered / 2, `${pulled} changes were read`);
-  } finally {
-    client.destroy();
-    server.close();
-  }
-});
-
-fullTest(
-  "rows stay equal through compaction, crashes, growth, migration, recovery and restore",
+  "rows stay equal through compaction, crashes, growth, recovery and restore",
   { timeout: 600_000 },
   () =>
     withSandbox(async (sandbox) => {
@@ -241,12 +157,7 @@ fullTest(
 
       await service.join(4, 1);
 
-      assert.deepEqual((await service.call(4, "migrate", {})).body, { schemaVersion: 1 });
-      await service.add(3, "after the migration");
-      const migrated = await service.assertRows("migration");
-      assert.ok(migrated[0].updatedMs! > 0, "a new cluster starts at the latest schema");
-      assert.ok(migrated.at(-1)!.updatedMs! > 0);
-
+      const saved = await service.assertRows("growth");
       const backup = service.path("users.backup");
       await service.flaredb("snapshot", "save", backup, "--endpoints", service.admin(4));
       const backedUp = structuredClone(service.users);
@@ -283,7 +194,7 @@ fullTest(
         service.start(id);
       }
       service.users = backedUp;
-      assert.deepEqual(await service.assertRows("restore"), migrated);
+      assert.deepEqual(await service.assertRows("restore"), saved);
       await service.add(2, "after the restore");
       assert.ok((await service.assertRows("a write after restore")).at(-1)!.updatedMs! > 0);
       await service.stop("SIGTERM", ...initial);
