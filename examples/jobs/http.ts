@@ -40,8 +40,8 @@ export function createApi(node: QueueNode, queue: Queue): Server {
     const disconnect = new AbortController();
     const { signal } = disconnect;
     response.once("close", () => disconnect.abort());
-    const changes = node.changes({ signal });
     response.writeHead(200, { "content-type": "text/event-stream" }).flushHeaders();
+    const changes = node.changes({ signal });
     for (;;) {
       const page = eventsAfter(queue, after);
       for (const { id, ...event } of page) {
@@ -56,7 +56,7 @@ export function createApi(node: QueueNode, queue: Queue): Server {
 
   return createServer((request, response) =>
     route(request, response).catch((error) => {
-      if (response.headersSent) response.destroy(); // an EventSource reconnects
+      if (response.headersSent) response.destroy(); // EventSource retries this, but not a 503
       else reply(response, statusOf(error), { message: error.message });
     })
   );

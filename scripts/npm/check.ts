@@ -13,7 +13,13 @@ import { basename, delimiter, dirname, join } from "node:path";
 import process from "node:process";
 import { createInterface } from "node:readline";
 import { reservePorts } from "../../tests/harness/reserved_ports.ts";
-import { builtFile, DRIZZLE_ENTRY_POINT, entryPoints, packages } from "./manifest.ts";
+import {
+  builtFile,
+  DRIZZLE_ENTRY_POINT,
+  entryPoints,
+  packages,
+  projectManifest,
+} from "./manifest.ts";
 import { measureCore } from "./size.ts";
 import {
   compileConsumer,
@@ -63,6 +69,7 @@ export async function checkPackages(directory: string): Promise<void> {
     // The library must work without the server and its dependencies.
     await run(node, ["--input-type=module", "-e", importsOfLibrary()], { cwd: consumer });
     await install(consumer, server);
+    await install(consumer, `drizzle-orm@${projectManifest().peerDependencies["drizzle-orm"]}`);
     for (const resolution of ["bundler", "nodenext"] as const) {
       const errors = compileConsumer(consumer, resolution);
       if (errors.length > 0) throw new Error(`under ${resolution}:\n${errors.join("\n")}`);
@@ -89,7 +96,7 @@ async function lint(tarball: string, node: string): Promise<void> {
   reportPassed("are-the-types-wrong passes");
 }
 
-/** Adds a tarball to the project, and returns the size of `node_modules` in bytes. */
+/** Adds a package to the project, and returns the size of `node_modules` in bytes. */
 async function install(consumer: string, tarball: string): Promise<number> {
   await run("npm", ["install", "--ignore-scripts", "--no-audit", "--no-fund", tarball], {
     cwd: consumer,

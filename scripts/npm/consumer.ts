@@ -98,8 +98,8 @@ function allSubpaths(): string {
 }
 
 /**
- * Symlinks the built packages into the sample project. `built` must be under this repository's
- * `node_modules`, so that its dependencies resolve.
+ * Symlinks the built packages and Drizzle into the sample project. `built` must be under this
+ * repository's `node_modules`, so that its dependencies resolve.
  */
 export function linkPackages(directory: string, built: string): void {
   for (const it of packages()) {
@@ -107,6 +107,8 @@ export function linkPackages(directory: string, built: string): void {
     mkdirSync(dirname(path), { recursive: true });
     symlinkSync(join(built, it.directory), path, "dir");
   }
+  const drizzle = "node_modules/drizzle-orm";
+  symlinkSync(join(PROJECT_ROOT, drizzle), join(directory, drizzle), "dir");
 }
 
 /** TypeScript `moduleResolution` setting. */
