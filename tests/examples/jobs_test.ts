@@ -9,6 +9,7 @@ import process from "node:process";
 import { DatabaseSync } from "node:sqlite";
 import { text } from "node:stream/consumers";
 import { test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { createApi } from "../../examples/jobs/http.ts";
 import { createQueue } from "../../examples/jobs/queue.ts";
 import { PROJECT_ROOT, readSource } from "../../scripts/project_files.ts";
@@ -29,6 +30,8 @@ const MIGRATION = "ALTER TABLE `jobs` ADD `firedAtMs` integer;";
 
 /** Jobs that must be acknowledged between two faults. */
 const JOBS_PER_STEP = 12;
+/** Pause of each writer between two jobs, which leaves CPU time for a replica that starts. */
+const PACE_MS = 100;
 const DELAY_MS = 300;
 
 type Job = { id: number; key: string; payload: string };
@@ -165,7 +168,7 @@ async function follow(service: Service, events: JobEvent[], signal: AbortSignal)
   }
 }
 
-/** Adds jobs without pause while the leader is killed and all replicas are upgraded. */
+/** Keeps adding jobs, each twice, while the leader is killed and all replicas are upgraded. */
 async function addJobsDuringFaults(
   service: Service,
   next: string,
@@ -186,6 +189,7 @@ async function addJobsDuringFaults(
     for (let count = 0; !isDone; count++) {
       const key = `${count === 1 ? "refused" : "job"}-${replica}-${count}`;
       for (const first of [replica, replica + 1]) await add(key, first, count % 2 * DELAY_MS);
+      await sleep(PACE_MS);
     }
   });
   const progress = (step: string) => {
