@@ -14,6 +14,21 @@ import { ConfigError } from "../../raft/mod.ts";
 import type { SqlArgument, SqlReader } from "../sqlite_machine/mod.ts";
 
 /**
+ * The options of Drizzle that apply to a `SqliteMachine`.
+ * @ignore
+ */
+export type OrmConfig<Schema extends Record<string, unknown>> = Pick<
+  DrizzleConfig<Schema>,
+  "schema" | "casing" | "logger"
+>;
+
+/**
+ * A synchronous Drizzle database.
+ * @ignore
+ */
+export type Orm<Schema extends Record<string, unknown>> = DrizzleSqliteDODatabase<Schema>;
+
+/**
  * Returns a function that wraps the `db` of `apply`, or `machine.db`, in a synchronous Drizzle
  * database. In `apply`, end every query with `run()`, `get()`, `all()` or `sync()`.
  *
@@ -34,8 +49,8 @@ import type { SqlArgument, SqlReader } from "../sqlite_machine/mod.ts";
  * ```
  */
 export function createOrm<Schema extends Record<string, unknown> = Record<string, never>>(
-  config: Pick<DrizzleConfig<Schema>, "schema" | "casing" | "logger"> = {},
-): (db: SqlReader) => DrizzleSqliteDODatabase<Schema> {
+  config: OrmConfig<Schema> = {},
+): (db: SqlReader) => Orm<Schema> {
   // A Drizzle database caches columns by table name, so one that is reused across schema versions
   // fails on a new column, and only on the members that have not restarted since the migration.
   return (db) => drizzle(durableObjectStorage(db), config);
