@@ -16,7 +16,7 @@
 #     --cacert=/certs/ca.pem --cert=/certs/node.pem --key=/certs/node.key
 #
 # Any client that can reach the flaredb-client service has full access until authentication is
-# enabled. See docs/operations/security.md, and docs/operations/deployment.md for scaling.
+# enabled. See docs/server/security.md, and docs/server/deployment.md for scaling.
 apiVersion: v1
 kind: Service
 metadata:

@@ -60,7 +60,7 @@ export const TASKS: Readonly<Record<string, Task>> = {
       ],
       settings: [
         run("scripts/generate/settings.ts"),
-        ["fmt", "--quiet", "docs/reference/configuration.md"],
+        ["fmt", "--quiet", "docs/server/configuration.md"],
       ],
       dashboard: [run("scripts/generate/dashboard.ts")],
       workers: [run("scripts/generate/workers.ts")],

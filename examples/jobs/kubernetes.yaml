@@ -12,7 +12,7 @@
 #   kubectl exec jobs-0 -- node /app/node_modules/flaredb/src/server/cli/main.js init https://127.0.0.1:7000 \
 #     --cacert=/certs/ca.pem --cert=/certs/node.pem --key=/certs/node.key
 #
-# The HTTP API has no authentication. See docs/operations/deployment.md for scaling.
+# The HTTP API has no authentication. See docs/server/deployment.md for scaling.
 apiVersion: v1
 kind: Service
 metadata:

@@ -1,4 +1,4 @@
-/** One replica of a job queue. `docs/guides/embedding.md` builds and runs it step by step. */
+/** One replica of a job queue. `docs/library/embedding.md` builds and runs it step by step. */
 import process from "node:process";
 import { parseArgs } from "node:util";
 import { CertificateFiles, open } from "@flaredb/raft";

@@ -1,4 +1,4 @@
-/** The tables. After a change, run `drizzle-kit generate`; see `docs/guides/embedding.md`. */
+/** The tables. After a change, run `drizzle-kit generate`; see `docs/library/embedding.md`. */
 import { index, integer, sqliteTable, text } from "drizzle-orm/sqlite-core";
 
 export const jobs = sqliteTable("jobs", {

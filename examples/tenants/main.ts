@@ -1,6 +1,6 @@
 /**
  * A service with one region per tenant on four nodes, which moves a region under load. See
- * `docs/guides/regions.md`. For brevity, all nodes run in this process.
+ * `docs/library/regions.md`. For brevity, all nodes run in this process.
  *
  * @module
  */

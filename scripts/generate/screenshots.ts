@@ -1,5 +1,5 @@
 /**
- * Takes dashboard screenshots for `docs/images` during a scripted minute on `flaredb dev`.
+ * Takes dashboard screenshots for `docs/server/images` during a scripted minute on `flaredb dev`.
  *
  * @module
  */
@@ -11,7 +11,7 @@ import { openBrowser } from "../../tests/harness/chromium.ts";
 import { withSandbox } from "../../tests/process/support.ts";
 import { PROJECT_ROOT } from "../project_files.ts";
 
-const DIRECTORY = join(PROJECT_ROOT, "docs/images");
+const DIRECTORY = join(PROJECT_ROOT, "docs/server/images");
 const WIDE = { width: 1180, height: 640 };
 const PHONE = { width: 360, height: 740 };
 const CHART_MS = 40_000;

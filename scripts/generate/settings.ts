@@ -1,5 +1,5 @@
 /**
- * Generates the tables in `docs/reference/configuration.md` from the option table of
+ * Generates the tables in `docs/server/configuration.md` from the option table of
  * `flaredb start`.
  *
  * @module
@@ -12,7 +12,7 @@ import { SECTIONS, type Setting, UNSUPPORTED } from "../../src/server/cli/start/
 import { PROJECT_ROOT, readSource } from "../project_files.ts";
 
 /** Path of the page that contains the tables. */
-export const SETTINGS_PAGE = "docs/reference/configuration.md";
+export const SETTINGS_PAGE = "docs/server/configuration.md";
 
 const BEGIN = "<!-- `deno task generate settings` writes the rest of this page -->";
 

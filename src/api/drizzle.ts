@@ -1,6 +1,6 @@
 /**
  * Drizzle ORM and drizzle-kit migrations for a `SqliteMachine`. Needs the optional peer dependency
- * `drizzle-orm`. See `docs/guides/sqlite.md`.
+ * `drizzle-orm`. See `docs/library/sqlite.md`.
  *
  * @module
  */

@@ -1,6 +1,6 @@
 /**
  * A replicated state machine whose state is the application's own SQLite tables. See
- * `docs/guides/sqlite.md`.
+ * `docs/library/sqlite.md`.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * An in-process cluster for testing applications. See `docs/guides/testing.md`.
+ * An in-process cluster for testing applications. See `docs/library/testing.md`.
  *
  * @module
  */

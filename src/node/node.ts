@@ -207,7 +207,7 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
   /**
    * Yields each command that this member applies after the call, with its result, once the state
    * machine has committed it. Omits rejected commands, session duplicates and migrations. Works on
-   * any member; see `docs/guides/changes.md`.
+   * any member; see `docs/library/changes.md`.
    *
    * A `reload` event replaces the commands that a snapshot covers, or that exceed the reader's queue
    * of 10,000 commands or 16 MiB. Read the state right after this call and after each `reload`,
@@ -234,7 +234,7 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
    * `retryMs`; one that returns does not run again in the same term.
    *
    * A partitioned or paused leader notices late that it was replaced, so runs on different members
-   * can overlap. Use `term` as a fencing token; see `docs/guides/leader-tasks.md`.
+   * can overlap. Use `term` as a fencing token; see `docs/library/leader-tasks.md`.
    *
    * @throws ConfigError if an argument is invalid. See `status` for other errors.
    */
@@ -490,7 +490,7 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
   /**
    * Compares all members now: the outcomes of their commands and, if the state machine has one, its
    * digest at one log index. `timeoutMs` limits the wait for that index to commit. The call then
-   * waits for as long as members are hashing or catching up. See `docs/guides/divergence.md`.
+   * waits for as long as members are hashing or catching up. See `docs/library/divergence.md`.
    *
    * @throws The errors of `propose`.
    */
@@ -529,7 +529,7 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
    * Creates this node's replica of a region. Resolves once it is durable, after which every start
    * reopens it. Call it on each initial member with the same `members`, or with `join` on a node
    * that is to be added to a running region. Does nothing if the replica is open, and reopens one
-   * that failed to open, so a failed call can be repeated. See `docs/guides/regions.md`.
+   * that failed to open, so a failed call can be repeated. See `docs/library/regions.md`.
    *
    * @throws ConfigError if an option is invalid, `NodeOptions.replicas` is not set, the node hosts
    * another or a removed replica of the region, or `peerId` is not above that of a destroyed one.

@@ -1,6 +1,6 @@
 /**
  * Accepts one process per node ID, so that a copy of a member's data cannot take part beside the
- * original. See "One process per member" in `docs/internals/membership.md`.
+ * original. See "One process per member" in `docs/contributing/membership.md`.
  *
  * @module
  */
@@ -14,7 +14,7 @@ export const NO_ID = Number.MAX_SAFE_INTEGER;
 /** Reason for rejecting a second process. */
 export const SECOND_PROCESS: string =
   "two processes ran under one node ID, and this is the rejected one. If it runs on a copy of a " +
-  'member\'s data, stop it: see "Moving a node" in docs/operations/membership.md';
+  'member\'s data, stop it: see "Moving a node" in docs/server/membership.md';
 
 /** Reason for not using a connection that a second process has accepted. */
 export const SECOND_PROCESS_DIALED =

@@ -84,7 +84,7 @@ test("holdLock() reports a lock whose key is gone", () =>
 
 test("documentedMib() sums the tuning guide's memory list", () => {
   assert.equal(documentedMib("- 1,000 MiB for clients\n- 8 MiB for each slow peer\n"), 1_016);
-  assert.ok(documentedMib(readSource("docs/operations/tuning.md")) > 0);
+  assert.ok(documentedMib(readSource("docs/server/tuning.md")) > 0);
 });
 
 test("violationsOf() reports each failed criterion", () => {

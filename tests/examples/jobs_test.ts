@@ -22,7 +22,7 @@ import { fullTest } from "../harness/tiers.ts";
 import { until } from "../harness/wait.ts";
 import { type Sandbox, withSandbox } from "../process/support.ts";
 
-const GUIDE = readSource("docs/guides/embedding.md");
+const GUIDE = readSource("docs/library/embedding.md");
 const REPLICAS = [0, 1, 2];
 
 /** What drizzle-kit 0.31 generates for the guide's change to the schema. */

@@ -162,7 +162,7 @@ fullTest("the type declarations leave out what no entry point needs", () => {
 });
 
 fullTest("every relative link and image resolves within the package", () => {
-  assert.match(read("raft/README.md"), /\]\(docs\/guides\/embedding\.md\)/);
+  assert.match(read("raft/README.md"), /\]\(docs\/library\/embedding\.md\)/);
   for (const path of files.filter((item) => item.endsWith(".md"))) {
     for (const [, link] of read(path).matchAll(/(?:\]\(| src(?:set)?=")(?!https?:)([^)"#\s]+)/g)) {
       assert.ok(existsSync(join(directory, dirname(path), link)), `${path}: ${link}`);

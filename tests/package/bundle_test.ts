@@ -1,5 +1,5 @@
 /**
- * Bundles a program with the built package, as `docs/guides/bundling.md` describes, and runs it
+ * Bundles a program with the built package, as `docs/library/bundling.md` describes, and runs it
  * without `node_modules`.
  */
 import assert from "node:assert/strict";
@@ -81,7 +81,7 @@ async function assertRuns(sandbox: Sandbox, program: string, args: string[]): Pr
   assert.equal(stdout.match(/^etcd_server_has_leader [01]$/gm)?.length, 2, stdout);
 }
 
-const banner = { js: /--banner:js='(.*)'/.exec(readSource("docs/guides/bundling.md"))![1] };
+const banner = { js: /--banner:js='(.*)'/.exec(readSource("docs/library/bundling.md"))![1] };
 
 const VARIANTS: Readonly<Record<string, BuildOptions>> = {
   "CommonJS": { format: "cjs" },

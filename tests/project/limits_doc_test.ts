@@ -1,4 +1,4 @@
-/** Checks that `docs/limits.md` lists every limit in the sources. */
+/** Checks that `docs/reference/limits.md` lists every limit in the sources. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { RESPONSE_BYTES_DEFAULT } from "../../src/server/etcd/options.ts";
@@ -27,7 +27,7 @@ function limitsOf(path: string): string[] {
   );
 }
 
-const DOCUMENT = readSource("docs/limits.md");
+const DOCUMENT = readSource("docs/reference/limits.md");
 const ROWS = DOCUMENT.split("\n").filter((line) => /^\| `/.test(line))
   .map((line) => line.split("|").slice(1, -1).map((cell) => cell.trim()));
 
@@ -37,7 +37,7 @@ test("every limit has a row", () => {
   );
   for (const path of sourceFiles("src").filter((path) => !EXCLUDED.test(path))) {
     for (const name of limitsOf(path)) {
-      assert.ok(named.has(name), `${path}: ${name} is missing in docs/limits.md`);
+      assert.ok(named.has(name), `${path}: ${name} is missing in docs/reference/limits.md`);
     }
   }
 });
@@ -68,5 +68,5 @@ test("the documented client memory total matches the default limits", () => {
     assert.equal(sum, count! * each!);
   }
   assert.equal(all, SUMS.reduce((total, [, , sum]) => total + sum!, 0));
-  assert.ok(readSource("docs/operations/tuning.md").includes(`${all} MiB for clients`));
+  assert.ok(readSource("docs/server/tuning.md").includes(`${all} MiB for clients`));
 });

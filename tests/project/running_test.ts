@@ -13,7 +13,7 @@ const NODES = [1, 2, 3];
 /** The arguments of each `flaredb` command in the block that starts with `flaredb cert ca`. */
 function commands(): string[][] {
   const [, block] = /```sh\n(flaredb cert ca[^]*?)```/.exec(
-    readSource("docs/operations/deployment.md"),
+    readSource("docs/server/deployment.md"),
   )!;
   const lines = block!.replaceAll("\\\n", " ").split("\n").map((line) => line.replace(/ # .*/, ""));
   const words = lines.filter((line) => line !== "").map((line) => line.trim().split(/\s+/));

@@ -1,7 +1,7 @@
 /**
  * `deno task bench cluster`: compares three-process clusters of FlareDB, on each runtime, with
  * etcd. Every write is synced and every response is verified. Run it on an idle machine;
- * `docs/performance.md` explains the results.
+ * `docs/reference/performance.md` explains the results.
  *
  * @module
  */
@@ -17,8 +17,8 @@ import { benchmark } from "./benchmark.ts";
 import { chart } from "./chart.ts";
 import { findSystems, temporaryDirectory } from "./systems.ts";
 
-const PAGE = join(PROJECT_ROOT, "docs/performance.md");
-const PICTURE = join(PROJECT_ROOT, "docs/performance.svg");
+const PAGE = join(PROJECT_ROOT, "docs/reference/performance.md");
+const PICTURE = join(PROJECT_ROOT, "docs/reference/performance.svg");
 const FIGURES = /(?<=<!-- figures of deno task bench cluster --docs -->\n).*?(?=<!-- end of)/s;
 
 const options = comparisonTask("bench cluster", 10)
@@ -29,7 +29,7 @@ const options = comparisonTask("bench cluster", 10)
   .option("--clients <list>", "client counts", list(integer(1, 4096)), [1, 64])
   .option("--value-bytes <n>", "value size", integer(16, 1 << 20), 256)
   .option("--no-etcd", "do not measure etcd")
-  .option("--docs", "update docs/performance.md and its chart")
+  .option("--docs", "update docs/reference/performance.md and its chart")
   .parse().opts();
 const { runtime: runtimes, runtimeFlags, baseline, seconds, warmupSeconds } = options;
 const directory = temporaryDirectory(options.directory);

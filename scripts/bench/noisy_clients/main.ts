@@ -47,7 +47,7 @@ async function highestTerm(clients: readonly EtcdClient[]): Promise<number> {
 async function measure({ endpoints, members }: Cluster, options: RunOptions): Promise<Report> {
   const { seconds, keys, bulkKeys, only: names } = options;
   const runtimeMib = Math.round(Math.min(...members.pids.map(residentMib)));
-  const boundMib = runtimeMib + documentedMib(readSource("docs/operations/tuning.md"));
+  const boundMib = runtimeMib + documentedMib(readSource("docs/server/tuning.md"));
   await withClient(endpoints, async (client) => {
     await fill(client, "key-", keys, 2_048);
     if (names.includes("deletions")) await fill(client, BULK_PREFIX, bulkKeys);

@@ -32,7 +32,7 @@ export interface Report {
 }
 
 /**
- * Sums the memory budgets listed in `docs/operations/tuning.md`, for a member with two peers.
+ * Sums the memory budgets listed in `docs/server/tuning.md`, for a member with two peers.
  * Excludes the runtime.
  */
 export function documentedMib(guide: string): number {

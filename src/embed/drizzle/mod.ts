@@ -1,5 +1,5 @@
 /**
- * Drizzle ORM and drizzle-kit migrations for a `SqliteMachine`. See `docs/guides/sqlite.md`.
+ * Drizzle ORM and drizzle-kit migrations for a `SqliteMachine`. See `docs/library/sqlite.md`.
  *
  * @module
  */

@@ -69,7 +69,7 @@ export interface OpenNodeOptions extends
    * Automatic membership: a node without data waits in `open` until it can join the cluster or
    * replace its former self. Only `initCluster` creates the cluster. Requires names, and either
    * `tls` with the `"flaredb"` trust model or `insecure`. Must be set on all nodes. See
-   * `docs/operations/membership.md`.
+   * `docs/server/membership.md`.
    * @default false
    */
   readonly autoJoin?: boolean | undefined;
@@ -291,7 +291,7 @@ export interface OpenMultiRegionOptions<
 /**
  * Opens a node that hosts many regions (Raft groups), at first none. Add them with
  * `Node.createRegion`, and pass `regionId` with each request. Idle regions send no messages. See
- * `docs/guides/regions.md`, and `open` for errors and warnings.
+ * `docs/library/regions.md`, and `open` for errors and warnings.
  *
  * @example
  * ```ts

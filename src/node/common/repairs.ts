@@ -1,6 +1,6 @@
 /**
  * The findings and rebuilds of a region. They are part of its replicated member list, so they are
- * decided in the log and survive restarts. See `docs/internals/divergence.md`.
+ * decided in the log and survive restarts. See `docs/contributing/divergence.md`.
  *
  * @module
  */

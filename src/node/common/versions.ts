@@ -1,5 +1,5 @@
 /**
- * Rules for a region's agreed version. See `docs/internals/membership.md`.
+ * Rules for a region's agreed version. See `docs/contributing/membership.md`.
  *
  * @module
  */

@@ -176,7 +176,7 @@ export interface NodeOptions {
   /**
    * The highest application version that this node supports, a non-negative integer. A region's
    * version rises once all its members are running and support a higher one, and never falls. A
-   * node with a lower one stops with `VERSION_UNSUPPORTED`. See `docs/guides/upgrades.md`.
+   * node with a lower one stops with `VERSION_UNSUPPORTED`. See `docs/library/upgrades.md`.
    * @default 0
    */
   readonly version?: number | undefined;

@@ -101,7 +101,7 @@ export interface PeerOptions {
   readonly nodeOf?: (peerId: PeerId) => number;
   /**
    * Enables quiescence. The driver must then send `leader-lost` and `unquiesce` events; see
-   * `docs/internals/regions.md`.
+   * `docs/contributing/regions.md`.
    * @default the replica never quiesces
    */
   readonly liveness?: NodeLiveness | undefined;

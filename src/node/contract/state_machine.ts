@@ -74,7 +74,7 @@ export type DigestChunk = Uint8Array | string | { readonly table: string };
 /**
  * Optional methods with which members compare their state at the same log index. A member whose
  * digest differs from the majority's stops serving, so it must depend on the applied commands alone:
- * not on batching, restarts, snapshots or the runtime. See `docs/guides/divergence.md`.
+ * not on batching, restarts, snapshots or the runtime. See `docs/library/divergence.md`.
  */
 export interface Digestible {
   /**

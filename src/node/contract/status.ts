@@ -267,7 +267,7 @@ export interface NodeStatus extends PeerStatus, Omit<SessionStatus, "counters"> 
   readonly leaderName: string | undefined;
   /** Replica counters since startup. */
   readonly counters: Readonly<PeerCounters & SessionCounters>;
-  /** The members known to differ, including this one. See `docs/guides/divergence.md`. */
+  /** The members known to differ, including this one. See `docs/library/divergence.md`. */
   readonly divergences: readonly Divergence[];
   /** The latest rebuild of each member that has had one. At most one is running. */
   readonly rebuilds: readonly Rebuild[];

@@ -1,7 +1,7 @@
 /**
  * Compares one replica with the other members of its region. Each replica judges only itself, from
  * reports that `DivergenceMonitor` fetches. It judges a difference again in every round until the
- * log has recorded the finding. See `docs/internals/divergence.md`.
+ * log has recorded the finding. See `docs/contributing/divergence.md`.
  *
  * @module
  */

@@ -1,6 +1,6 @@
 /**
  * Records durably where a replica's state comes from, because only independent replicas are
- * evidence against another. See `docs/internals/divergence.md`.
+ * evidence against another. See `docs/contributing/divergence.md`.
  *
  * @module
  */

@@ -1,6 +1,6 @@
 /**
  * Decides whether an offered snapshot may replace a replica's state, and first saves a state that
- * could be the last correct one. See `docs/internals/divergence.md`.
+ * could be the last correct one. See `docs/contributing/divergence.md`.
  *
  * @module
  */

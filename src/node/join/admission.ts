@@ -3,7 +3,7 @@
  *
  * Any member forwards a join request to the leader, which decides it from the replicated member
  * list and records the decision in one membership change. Only a replica that is admitted learns
- * who the members are. See `docs/internals/membership.md`.
+ * who the members are. See `docs/contributing/membership.md`.
  *
  * @module
  */

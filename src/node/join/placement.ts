@@ -1,6 +1,6 @@
 /**
  * Determines the node ID of a named replica before its node opens: it resumes, bootstraps, joins or
- * waits. See `docs/internals/membership.md` for the safety argument.
+ * waits. See `docs/contributing/membership.md` for the safety argument.
  *
  * The IDs found here never admit a voter that lost its data. If it bootstraps again, the bootstrap
  * protocol rejects its new disk. If it joins, it does so as a learner with another ID.

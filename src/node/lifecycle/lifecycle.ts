@@ -1,6 +1,6 @@
 /**
  * Opens a node's regions at startup, and creates and destroys them while it runs. See
- * `docs/internals/regions.md` for crash safety.
+ * `docs/contributing/regions.md` for crash safety.
  *
  * @module
  */

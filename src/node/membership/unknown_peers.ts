@@ -1,6 +1,6 @@
 /**
  * Handles senders that a replica's member list lacks, such as a member that was added while the
- * replica was offline. See `docs/internals/membership.md` for the safety argument.
+ * replica was offline. See `docs/contributing/membership.md` for the safety argument.
  *
  * The replica asks its known members about the sender. If one lists it, it is a member. If none
  * can tell and none has a leader, the replica admits the sender provisionally: as a candidate or

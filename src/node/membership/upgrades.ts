@@ -1,5 +1,5 @@
 /**
- * Decides a region's next version from its members' responses. See `docs/internals/membership.md`.
+ * Decides a region's next version from its members' responses. See `docs/contributing/membership.md`.
  *
  * @module
  */

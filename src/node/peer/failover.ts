@@ -1,7 +1,7 @@
 /**
  * Replaces a leader whose node is gone without waiting for an election timeout. A follower forgets
  * the leader, so that it can vote, and the voters campaign in turn. A pre-vote succeeds only if a
- * majority has lost the leader. See `docs/internals/failover.md`.
+ * majority has lost the leader. See `docs/contributing/failover.md`.
  *
  * @module
  */

@@ -1,6 +1,6 @@
 /**
  * Decides when a replica stops ticking its Raft core, and when it resumes. Two variants of existing
- * messages carry the protocol; see `docs/internals/regions.md`, and `wire/signals.ts` for their encoding.
+ * messages carry the protocol; see `docs/contributing/regions.md`, and `wire/signals.ts` for their encoding.
  *
  * - A *quiesce* message is a heartbeat whose `index` is the incarnation of the leader's node.
  * - A *wake-up* is a heartbeat response with `reject` set. It never reaches the core.

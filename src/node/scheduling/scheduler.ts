@@ -1,6 +1,6 @@
 /**
  * Decides which regions are ticked. Without quiescence, all are. With it, a region is in one of
- * three states; see `docs/internals/regions.md`.
+ * three states; see `docs/contributing/regions.md`.
  *
  * - *Ticking*: it has work, or holds one of the slots for elections.
  * - *Queued*: it has no leader and waits for a slot. It still handles messages.

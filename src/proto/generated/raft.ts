@@ -647,7 +647,7 @@ export interface ConfChangeContext {
 /** @ignore */
 export const ConfChangeContext: Codec<ConfChangeContext> = /* @__PURE__ */ codec(".flaredb.raft.v1.ConfChangeContext");
 
-/** Carried in `Message.context` of a MsgSnapshot. See docs/internals/divergence.md. */
+/** Carried in `Message.context` of a MsgSnapshot. See docs/contributing/divergence.md. */
 export interface SnapshotContext {
   /** The sender's ComparisonReport.sources. */
   readonly sources: readonly number[];
@@ -687,7 +687,7 @@ export interface TraceHeader {
 /** @ignore */
 export const TraceHeader: Codec<TraceHeader> = /* @__PURE__ */ codec(".flaredb.raft.v1.TraceHeader");
 
-/** Asks for the outcomes and digests of replicas. See docs/internals/divergence.md. */
+/** Asks for the outcomes and digests of replicas. See docs/contributing/divergence.md. */
 export interface ComparisonRequest {
   /** At most 256, each for another region. */
   readonly queries: readonly ComparisonQuery[];

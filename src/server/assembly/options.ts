@@ -70,7 +70,7 @@ export interface EtcdOptions extends InitialClusterOptions, EtcdApiOptions {
    * Automatic membership: a member without data waits in `startEtcd` until it can join or replace
    * its former self, regardless of `initialClusterState`. Only `flaredb init` or `initCluster`
    * creates the cluster. Requires peer TLS with the `"flaredb"` trust model, or `insecureAutoJoin`.
-   * See `docs/operations/membership.md`.
+   * See `docs/server/membership.md`.
    *
    * @default {false}
    */

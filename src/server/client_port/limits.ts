@@ -1,5 +1,5 @@
 /**
- * Server limits on connections, streams, memory and time. See `docs/limits.md`.
+ * Server limits on connections, streams, memory and time. See `docs/reference/limits.md`.
  *
  * @module
  */
@@ -9,7 +9,7 @@ import { checkInteger } from "../../api/internal.ts";
 
 /**
  * Resource limits of the gRPC server. Each must be a positive integer. The defaults of the memory
- * budgets and of `streamsMax` shrink if the process has less than 2 GiB; see `docs/limits.md`.
+ * budgets and of `streamsMax` shrink if the process has less than 2 GiB; see `docs/reference/limits.md`.
  * @ignore
  */
 export interface GrpcServerLimits {

@@ -41,7 +41,7 @@ const TLS_HANDSHAKE = 0x16;
 
 const MIXED_TLS =
   "it uses TLS, but this listener does not. Nodes that differ in this cannot form " +
-  'a quorum: see "Turning on peer TLS" in docs/operations/security.md';
+  'a quorum: see "Turning on peer TLS" in docs/server/security.md';
 
 /**
  * Serves `RaftService`. Connections are accepted here and injected into grpc-js, which cannot limit

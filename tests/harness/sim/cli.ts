@@ -1,6 +1,6 @@
 /**
  * `deno task sim`: sweeps the simulator over seeds, replays one, shrinks a failing one. See
- * `docs/internals/simulation.md`, or `deno task sim --help`.
+ * `docs/contributing/simulation.md`, or `deno task sim --help`.
  *
  * @module
  */

@@ -1,6 +1,6 @@
 /**
  * `deno task torture`: three real processes under partitions, delays, pauses and kills, with
- * clients whose history is checked. See `docs/internals/fault-injection.md`, or `deno task torture
+ * clients whose history is checked. See `docs/contributing/fault-injection.md`, or `deno task torture
  * --help`.
  *
  * @module

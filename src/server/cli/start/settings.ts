@@ -1,6 +1,6 @@
 /**
  * The option table of `flaredb start`. It defines the flags, environment variables, configuration
- * file keys, help and `docs/reference/configuration.md`. Names and defaults follow etcd 3.7.
+ * file keys, help and `docs/server/configuration.md`. Names and defaults follow etcd 3.7.
  *
  * @module
  */

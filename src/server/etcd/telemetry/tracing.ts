@@ -4,7 +4,7 @@
  *
  * The node is unaware of tracing. A command keeps the same byte array from the caller to the
  * transport, and from the transport to the state machine, so spans are keyed by that array. Trace
- * contexts travel in message fields that Raft does not use; see `docs/reference/peer-protocol.md`.
+ * contexts travel in message fields that Raft does not use; see `docs/contributing/peer-protocol.md`.
  *
  * @module
  */

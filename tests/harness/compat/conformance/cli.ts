@@ -1,6 +1,6 @@
 /**
  * `deno task compat conformance DIRECTORY|FILE… [--storage=memory|sqlite] [--rewrite]`: runs
- * conformance traces and our own scenarios (see docs/internals/conformance.md).
+ * conformance traces and our own scenarios (see docs/contributing/conformance.md).
  *
  * @module
  */

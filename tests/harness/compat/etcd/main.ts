@@ -1,6 +1,6 @@
 /**
  * Differential test: sends the same random requests to etcd and to FlareDB, and prints the
- * responses that differ. `docs/reference/etcd-compatibility.md` lists the intended differences.
+ * responses that differ. `docs/server/etcd-compatibility.md` lists the intended differences.
  *
  * @module
  */

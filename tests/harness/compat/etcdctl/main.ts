@@ -1,7 +1,7 @@
 /**
  * Runs the same `etcdctl` 3.7.4 commands against three-member etcd and FlareDB clusters, and prints
  * the outputs that differ, ignoring IDs, addresses, times and sizes.
- * `docs/reference/etcd-compatibility.md` lists the intended differences.
+ * `docs/server/etcd-compatibility.md` lists the intended differences.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * Runs the steps of docs/operations/migration.md: moves the Kubernetes API server from etcd to
+ * Runs the steps of docs/server/migration.md: moves the Kubernetes API server from etcd to
  * FlareDB and back, with the same flags and certificates. Its clients keep writing and watching
  * throughout.
  *

@@ -35,9 +35,9 @@ test("every documented TLS start command is valid and requires client certificat
   withDirectory(async (directory) => {
     const texts = [
       ...[
-        "docs/operations/deployment.md",
-        "docs/operations/security.md",
-        "docs/operations/maintenance.md",
+        "docs/server/deployment.md",
+        "docs/server/security.md",
+        "docs/server/maintenance.md",
       ].map((path) => readFileSync(new URL(`../../../../${path}`, import.meta.url), "utf8")),
       (await helpOf("start")).replace(/^ +/gm, ""),
     ];

@@ -1,4 +1,4 @@
-//! The "Bootstrap" section of `docs/reference/peer-protocol.md`, for an initial node.
+//! The "Bootstrap" section of `docs/contributing/peer-protocol.md`, for an initial node.
 
 use crate::proto::{peer_request::Request, BootstrapDisk, BootstrapReport};
 use crate::{transport, Node, Result, TICK};

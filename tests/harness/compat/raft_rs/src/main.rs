@@ -1,4 +1,4 @@
-//! A cluster member on tikv/raft-rs and tonic that implements `docs/reference/peer-protocol.md`, for tests.
+//! A cluster member on tikv/raft-rs and tonic that implements `docs/contributing/peer-protocol.md`, for tests.
 //!
 //! Usage: `raft-rs-member CLUSTER ID DIRECTORY ADDRESS_1 ADDRESS_2 ...`
 //!
