@@ -4,7 +4,8 @@
  * @module
  */
 
-import { readdirSync, readFileSync } from "node:fs";
+import { execFileSync } from "node:child_process";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join, relative } from "node:path";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
@@ -27,6 +28,12 @@ export function sourceFiles(directory: string): string[] {
       relative(PROJECT_ROOT, join(entry.parentPath, entry.name)).replaceAll("\\", "/")
     )
     .sort();
+}
+
+/** Lists the existing files that git tracks, relative to the project root. */
+export function trackedFiles(): string[] {
+  return execFileSync("git", ["ls-files"], { cwd: PROJECT_ROOT, encoding: "utf8" })
+    .trimEnd().split("\n").filter((path) => existsSync(join(PROJECT_ROOT, path)));
 }
 
 /** Reads a file relative to the project root. */

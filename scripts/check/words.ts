@@ -4,10 +4,7 @@
  * @module
  */
 
-import { execFileSync } from "node:child_process";
-import { existsSync } from "node:fs";
-import { join } from "node:path";
-import { conclude, PROJECT_ROOT, readSource } from "../project_files.ts";
+import { conclude, readSource, trackedFiles } from "../project_files.ts";
 
 const BANNED: readonly (readonly [pattern: RegExp, advice: string])[] = [
   [/\b(whoever|nobody|somebody|everybody)\b/i, "name the subject, such as the caller"],
@@ -35,9 +32,6 @@ export function wordViolations(path: string, text: string): string[] {
 }
 
 if (import.meta.main) {
-  const paths = execFileSync("git", ["ls-files"], { cwd: PROJECT_ROOT, encoding: "utf8" })
-    .split("\n")
-    .filter((path) => CHECKED.test(path) && !EXEMPT.includes(path))
-    .filter((path) => existsSync(join(PROJECT_ROOT, path)));
+  const paths = trackedFiles().filter((path) => CHECKED.test(path) && !EXEMPT.includes(path));
   conclude("words", paths.flatMap((path) => wordViolations(path, readSource(path))));
 }

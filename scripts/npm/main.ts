@@ -10,7 +10,6 @@ import { dirname, join, resolve } from "node:path";
 import { task } from "../options.ts";
 import { PROJECT_ROOT } from "../project_files.ts";
 import { bundleCommand } from "./bundle.ts";
-import { checkPackages } from "./check.ts";
 import { compile } from "./compile.ts";
 import { copyDocuments } from "./documents.ts";
 import { builtFile, builtManifest, packages, SERVER_TREE } from "./manifest.ts";
@@ -48,5 +47,6 @@ if (import.meta.main) {
   const directory = resolve(command.processedArgs[0]);
   buildPackages(directory);
   for (const built of packages()) console.log(`${built.name}: ${join(directory, built.directory)}`);
-  if (command.opts().check) await checkPackages(directory);
+  // The checks import test helpers, which are not in the context of a Docker build.
+  if (command.opts().check) await (await import("./check.ts")).checkPackages(directory);
 }
