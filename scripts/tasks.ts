@@ -31,9 +31,20 @@ const run = (...args: string[]): Step => ["run", "-A", ...args];
 export const TASKS: Readonly<Record<string, Task>> = {
   test: { main: run("scripts/test.ts"), subcommands: { coverage: [run("scripts/coverage.ts")] } },
   check: {
-    defaults: ["words", "messages", "types", "docs", "exports", "purity", "imports", "audit"],
+    defaults: [
+      "words",
+      "messages",
+      "types",
+      "docs",
+      "exports",
+      "purity",
+      "imports",
+      "versions",
+      "audit",
+    ],
     subcommands: {
       audit: [run("scripts/check/audit.ts")],
+      versions: [run("scripts/check/versions.ts")],
       words: [run("scripts/check/words.ts")],
       messages: [run("scripts/check/messages.ts")],
       types: [["check", "--quiet", "."]],
@@ -70,7 +81,7 @@ export const TASKS: Readonly<Record<string, Task>> = {
   },
   "build:npm": {
     main: run("scripts/npm/main.ts", "--check"),
-    subcommands: { size: [run("scripts/npm/size.ts")] },
+    subcommands: { size: [run("scripts/npm/size.ts")], images: [run("scripts/images/main.ts")] },
   },
   bench: {
     subcommands: {
@@ -113,6 +124,7 @@ export const TASKS: Readonly<Record<string, Task>> = {
       kubernetes: [run("tests/harness/compat/kubernetes/main.ts")],
       snapshots: [run("tests/harness/compat/snapshots/main.ts")],
       "raft-rs": [["test", "-A", "--no-check", "tests/harness/compat/raft_rs/scenarios.ts"]],
+      windows: [run("tests/harness/compat/windows/main.ts")],
     },
   },
 };

@@ -30,12 +30,11 @@ async function inMemory() {
   let items: string[] = [];
   const state = json<string[]>();
   const machine = {
-    commands: json<string>(),
     apply: (item: string) => void items.push(item),
     snapshot: () => state.encode(items),
     restore: (bytes: Uint8Array) => void (items = state.decode(bytes)),
   };
-  return { node: await open({ ...options, machine }), list: () => items };
+  return { node: await open({ ...options, machine, commands: json<string>() }), list: () => items };
 }
 
 async function inSqlite() {
