@@ -39,6 +39,7 @@ export * from "./contract/events.ts";
 export type * from "./contract/leader_task.ts";
 export { CodecWithErrors, decodeCommand, toApplyError } from "./common/apply_errors.ts";
 export { timeOf } from "./common/envelope.ts";
+export { checkApplicationVersion } from "./common/versions.ts";
 export { carriesCommand } from "./peer/apply_queue.ts";
 export { EPOCH_BOUND } from "./common/integers.ts";
 export * from "./bootstrap/protocol.ts";

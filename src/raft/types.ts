@@ -99,6 +99,8 @@ export interface Versions {
   readonly version: number;
   /** The state machine's own version. */
   readonly machineVersion: number;
+  /** Version of the library's own formats. */
+  readonly libraryVersion: number;
   /** The state machine's build, or the empty string. Agreed only while equal on all members. */
   readonly build: string;
   /** Whether the member holds back changes of the agreed versions. */

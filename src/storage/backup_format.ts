@@ -47,7 +47,7 @@ export interface BackupDescription {
 export const MAGIC: Buffer = Buffer.from("flarebak");
 
 /** Version of the format. */
-export const VERSION = 2;
+export const VERSION = 3;
 
 /** The content is padded to a multiple of this size. */
 export const BLOCK_BYTES = 512;

@@ -87,7 +87,11 @@ export interface SnapshotStore {
    * @throws SnapshotStoreError if they cannot be read.
    */
   list(regionId: number): Promise<StoredSnapshots>;
-  /** Deletes all snapshots except those in `kept`, and those of the regions in `keptRegions`. */
+  /**
+   * Deletes all snapshots except those in `kept`, and those of the regions in `keptRegions`.
+   *
+   * @throws SnapshotStoreError if one cannot be read or has an unsupported version.
+   */
   clean(kept: readonly StoredSnapshot[], keptRegions?: ReadonlySet<number>): Promise<void>;
   /**
    * Durably deletes the sealed snapshots of a region, even those that are being read.

@@ -227,7 +227,13 @@ test("a snapshot that is too new stops a replica only if its known leader offers
     const term = cluster.node(to).status().term + 5;
     const offer = async (transport: Transport, from: number, term: number) => {
       const { snapshot, ...fields } = snapshotMessage({ from, to, index: 90, term });
-      const versions = { version: 9, machineVersion: 0, build: "", isHeld: false };
+      const versions = {
+        version: 9,
+        machineVersion: 0,
+        libraryVersion: 0,
+        build: "",
+        isHeld: false,
+      };
       const members = { records: [], removed: [], upgrades: [{ index: 5, versions }] };
       const metadata = { ...snapshot!.metadata, members };
       const message = createMessage({ ...fields, snapshot: { ...snapshot!, metadata } });

@@ -354,7 +354,9 @@ export async function writeSnapshot(path: string, chunks: SnapshotChunks): Promi
       while (offset < HEADER_BYTES && at < chunk.length) header[offset++] = chunk[at++];
       if (offset === HEADER_BYTES) {
         if (view.getUint32(0) !== MAGIC) {
-          throw new StateMachineError("the snapshot was not created by a SqliteMachine");
+          throw new StateMachineError(
+            "the snapshot was not created by a SqliteMachine, or by a newer one",
+          );
         }
         mainEnd = HEADER_BYTES + Number(view.getBigUint64(4));
         end = mainEnd + Number(view.getBigUint64(12));

@@ -20,6 +20,9 @@ export interface Metadata {
   scripts: readonly string[];
 }
 
+/** Version of the internal tables. `_flaredb_state.format` is the same in all future versions. */
+export const METADATA_VERSION = 1;
+
 /** Statements that create the internal tables. */
 export const METADATA_SCHEMA: readonly string[] = [
   "CREATE TABLE _flaredb_state (format INTEGER PRIMARY KEY, json TEXT NOT NULL) WITHOUT ROWID",
@@ -35,14 +38,14 @@ export class MetadataTables {
 
   constructor(connection: DatabaseSync) {
     this.#connection = connection;
-    this.#save = connection.prepare("REPLACE INTO _flaredb_state VALUES (1, ?)");
+    this.#save = connection.prepare(`REPLACE INTO _flaredb_state VALUES (${METADATA_VERSION}, ?)`);
     this.#putSession = connection.prepare("REPLACE INTO _flaredb_sessions VALUES (?, ?)");
     this.#deleteSession = connection.prepare("DELETE FROM _flaredb_sessions WHERE key = ?");
   }
 
   load(): Metadata {
     const [row] = this.#connection.prepare("SELECT * FROM _flaredb_state").all();
-    if (row?.format === 1) return JSON.parse(String(row.json));
+    if (row?.format === METADATA_VERSION) return JSON.parse(String(row.json));
     throw new StateMachineError(`unsupported database format ${row?.format}: upgrade this node`);
   }
 

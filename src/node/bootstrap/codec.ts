@@ -18,7 +18,9 @@ import { decodePayload, isId } from "../common/payloads.ts";
 import { unpredictableSeed } from "../common/random.ts";
 
 const DISK = /^[0-9a-f]{32}$/;
-const RECORD_VERSION = 1;
+
+/** Version of the stored record. */
+export const RECORD_VERSION = 1;
 
 /** A bootstrap record with the fields that are not sent to other nodes. */
 export interface StoredBootstrap extends BootstrapRecord {
@@ -99,7 +101,8 @@ export function decodeBootstrapRecord(text: string): StoredBootstrap {
     return { disk, origin, disks, isBootstrapped, ...local };
   }
   throw new RecoveryError(
-    "cannot read the bootstrap record: its format is unknown; use the newer version that wrote it",
+    `cannot read the bootstrap record: its format is unknown (version ${version}); ` +
+      "use the newer version that wrote it",
   );
 }
 

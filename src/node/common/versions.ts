@@ -11,9 +11,18 @@ import { VersionError } from "../contract/errors.ts";
 export const NO_VERSIONS: Versions = Object.freeze({
   version: 0,
   machineVersion: 0,
+  libraryVersion: 0,
   build: "",
   isHeld: false,
 });
+
+/** The numbers that members agree on, with their names in error messages. */
+const NAMES = {
+  version: "version",
+  machineVersion: "schema version",
+  libraryVersion: "library version",
+} as const;
+const NUMBERS = Object.keys(NAMES) as (keyof typeof NAMES)[];
 
 /** Returns the versions in effect for the entry at `index`, by default the latest. */
 export function agreedVersions({ upgrades }: MemberList, index = Infinity): Versions {
@@ -22,13 +31,13 @@ export function agreedVersions({ upgrades }: MemberList, index = Infinity): Vers
 
 /** Returns whether two values are equal in all fields. */
 export function isSame(a: Versions, b: Versions): boolean {
-  return a.version === b.version && a.machineVersion === b.machineVersion && a.build === b.build &&
-    a.isHeld === b.isHeld;
+  return supports(a, b) && supports(b, a) && a.build === b.build && a.isHeld === b.isHeld;
 }
 
 /** Returns whether a member can apply the entries of a region at the `agreed` versions. */
 export function supports(member: Versions, agreed: Versions): boolean {
-  return member.version >= agreed.version && member.machineVersion >= agreed.machineVersion;
+  return member.version >= agreed.version && member.machineVersion >= agreed.machineVersion &&
+    member.libraryVersion >= agreed.libraryVersion;
 }
 
 /** Returns the versions that all of `members` support. */
@@ -37,6 +46,7 @@ export function commonVersions(members: readonly Versions[]): Versions {
   return {
     version: Math.min(...members.map(({ version }) => version)),
     machineVersion: Math.min(...members.map(({ machineVersion }) => machineVersion)),
+    libraryVersion: Math.min(...members.map(({ libraryVersion }) => libraryVersion)),
     build: members.every((member) => member.build === build) ? build : "",
     isHeld: false,
   };
@@ -49,7 +59,7 @@ export function nextVersions(agreed: Versions, members: readonly Versions[]): Ve
   return supports(common, agreed) && !isSame(common, agreed) ? common : undefined;
 }
 
-/** Returns whether a member has neither an application version nor a state machine release. */
+/** Returns whether a member has no state machine build, and all its versions are 0. */
 export function isUnversioned(member: Versions): boolean {
   return isSame({ ...member, isHeld: false }, NO_VERSIONS);
 }
@@ -57,13 +67,16 @@ export function isUnversioned(member: Versions): boolean {
 /** Returns the error that stops a member that is too old for a member list's versions. */
 export function tooOldError(own: Versions, list: MemberList | undefined): VersionError | undefined {
   const agreed = list === undefined ? NO_VERSIONS : agreedVersions(list);
-  if (supports(own, agreed)) return undefined;
-  const [name, needed, found] = own.version < agreed.version
-    ? ["version", agreed.version, own.version]
-    : ["schema version", agreed.machineVersion, own.machineVersion];
-  return new VersionError(
-    `the cluster is at ${name} ${needed}, but this member supports only ${found}: upgrade it`,
+  const key = NUMBERS.find((key) => own[key] < agreed[key]);
+  return key && new VersionError(
+    `the cluster is at ${NAMES[key]} ${agreed[key]}, but this member supports only ${own[key]}: ` +
+      "upgrade it",
   );
+}
+
+/** Throws `VersionError` if an application version is too old for a member list. */
+export function checkApplicationVersion(version: number, list: MemberList): void {
+  checkSupported({ ...agreedVersions(list), version }, list);
 }
 
 /** Throws the result of `tooOldError`, if any. */

@@ -128,10 +128,15 @@ export interface PeerStatus {
   /** The agreed `DurableStateMachine.release`. `build` is empty unless all members have the same. */
   readonly machineRelease: { readonly version: number; readonly build: string };
   /**
-   * The lowest `version` and `DurableStateMachine.release.version` to which this member can be
-   * rolled back. They rise before the agreed ones do.
+   * The lowest `version`, `DurableStateMachine.release.version` and library version (see
+   * `docs/reference/formats.md`) to which this member can be rolled back. They rise before the agreed
+   * ones do.
    */
-  readonly rollbackLimit: { readonly version: number; readonly machineVersion: number };
+  readonly rollbackLimit: {
+    readonly version: number;
+    readonly machineVersion: number;
+    readonly libraryVersion: number;
+  };
   /** Voter IDs, ascending. */
   readonly voters: readonly PeerId[];
   /** Learner IDs, ascending. */

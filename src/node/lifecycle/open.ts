@@ -5,6 +5,7 @@
  * @module
  */
 
+import { LIBRARY_VERSION } from "../../base/library_version.ts";
 import type { RaftError } from "../../raft/mod.ts";
 import type { CheckedNodeOptions, CheckedRegion } from "../context/resolved_options.ts";
 import { type ClusterClock, frozenTimeProblem } from "../common/cluster_clock.ts";
@@ -75,6 +76,7 @@ export async function hostRegion(
   const versions = {
     version: options.version ?? 0,
     machineVersion: stateMachine.release?.version ?? 0,
+    libraryVersion: LIBRARY_VERSION,
     build: stateMachine.release?.build ?? "",
     isHeld: options.holdVersion ?? false,
   };

@@ -276,7 +276,8 @@ function describe(change: MemberChange): string {
       return `removed peer ${change.peerId}, which is silent while the voter of its name responds`;
     case "upgrade":
       return `the cluster is at version ${change.versions.version} ` +
-        `and schema version ${change.versions.machineVersion}`;
+        `and schema version ${change.versions.machineVersion}, ` +
+        `with library version ${change.versions.libraryVersion}`;
     default:
       return "published its addresses and version to the cluster";
   }

@@ -48,12 +48,17 @@ export function firstUpgrade(peer: Peer, reports: Reports, regions: Iterable<Reg
   const all = [...reports.values()].flatMap((report) => report?.versions ?? []);
   const common = commonVersions(all);
   // A silent member may be older, and a held one may be rolled back: stay with the other regions.
-  let inUse = 0;
-  if (silent.length > 0 || all.some(({ isHeld }) => isHeld)) {
-    for (const other of regions) inUse = Math.max(inUse, other.peer.agreedVersions.version);
+  if (silent.length === 0 && !all.some(({ isHeld }) => isHeld)) {
+    return { versions: common, isFinal: true };
   }
-  const version = Math.min(common.version, inUse || Infinity);
-  return { versions: { ...common, version }, isFinal: true };
+  const inUse = { version: 0, libraryVersion: 0 };
+  for (const { peer: { agreedVersions } } of regions) {
+    inUse.version = Math.max(inUse.version, agreedVersions.version);
+    inUse.libraryVersion = Math.max(inUse.libraryVersion, agreedVersions.libraryVersion);
+  }
+  const version = Math.min(common.version, inUse.version || Infinity);
+  const libraryVersion = Math.min(common.libraryVersion, inUse.libraryVersion);
+  return { versions: { ...common, version, libraryVersion }, isFinal: true };
 }
 
 /** Returns the next step of an upgrade. It is final once all members have stored its announcement. */

@@ -559,7 +559,11 @@ export class Peer {
       version: this.versions.version,
       clusterVersion: version,
       machineRelease: { version: machineVersion, build },
-      rollbackLimit: { version: limit.version, machineVersion: limit.machineVersion },
+      rollbackLimit: {
+        version: limit.version,
+        machineVersion: limit.machineVersion,
+        libraryVersion: limit.libraryVersion,
+      },
       pendingProposals: this.#proposals.count,
       pendingProposalBytes: this.#proposals.bytes,
       pendingReads: this.#reads.count,

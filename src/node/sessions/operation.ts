@@ -1,6 +1,6 @@
 /**
  * Client session operations (Raft thesis §6.3) and session IDs. An operation is encoded as a
- * `SessionEntry` (`proto/session_state.proto`) after the proposal ID in an entry's context.
+ * `SessionEntry` (`proto/session_state.proto`) in a field of an entry's envelope.
  *
  * Only `command` operations carry bytes for the state machine. Clock entries come from the leader,
  * have no caller, and use an all-zero proposal ID.

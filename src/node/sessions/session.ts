@@ -38,7 +38,7 @@ export interface Session {
 }
 
 /** The version of the record that this build writes, and the only one that it reads. */
-const VERSION = 1;
+export const SESSION_RECORD_VERSION = 1;
 
 const RECORD = pb.SessionRecord.with({ copyBytes: true });
 
@@ -47,7 +47,7 @@ export function encodeSession(session: Session): Uint8Array {
   const results = [...session.results].sort(([a], [b]) => a - b).map(([sequence, result]) => {
     return { ...result, sequence, isKept: result.bytes !== undefined };
   });
-  return RECORD.encode({ ...session, version: VERSION, results });
+  return RECORD.encode({ ...session, version: SESSION_RECORD_VERSION, results });
 }
 
 /**
@@ -58,7 +58,7 @@ export function encodeSession(session: Session): Uint8Array {
  */
 export function decodeSession(index: number, record: Uint8Array): Session {
   const { version, results, ...session } = RECORD.decode(record);
-  if (version !== VERSION) {
+  if (version !== SESSION_RECORD_VERSION) {
     throw new EnvelopeError(
       `session ${index} has a ${record.length}-byte record of unsupported version ${version}: ` +
         "upgrade this node",

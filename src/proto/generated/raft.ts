@@ -16,7 +16,7 @@ const codec = /* @__PURE__ */ bundle(() => ({
   "eraftpb.Finding": {"fields":{"peerId":{"id":1,"type":"uint64","options":{"protoName":"peer_id"}},"index":{"id":2,"type":"uint64"},"isStopped":{"id":3,"type":"bool","options":{"protoName":"is_stopped"}},"differsFrom":{"id":4,"type":"uint64","rule":"repeated","options":{"protoName":"differs_from"}},"cause":{"id":5,"type":"string"},"recordedAt":{"id":6,"type":"uint64","options":{"protoName":"recorded_at"}}}},
   "eraftpb.Rebuild": {"fields":{"peerId":{"id":1,"type":"uint64","options":{"protoName":"peer_id"}},"source":{"id":2,"type":"uint64"},"index":{"id":3,"type":"uint64"},"isRunning":{"id":4,"type":"bool","options":{"protoName":"is_running"}},"failure":{"id":5,"type":"string"},"keptAt":{"id":6,"type":"string","options":{"protoName":"kept_at"}}}},
   "eraftpb.Member": {"fields":{"peerId":{"id":1,"type":"uint64","options":{"protoName":"id"}},"nodeId":{"id":2,"type":"uint64","options":{"protoName":"node_id"}},"address":{"id":3,"type":"string"},"clientAddress":{"id":4,"type":"string","options":{"protoName":"client_address"}},"becomesVoter":{"id":5,"type":"bool","options":{"protoName":"becomes_voter"}},"replaces":{"id":6,"type":"uint64"},"name":{"id":7,"type":"string"},"joinToken":{"id":8,"type":"string","options":{"protoName":"join_token"}},"isSelfAdded":{"id":9,"type":"bool","options":{"protoName":"is_self_added"}},"versions":{"id":15,"type":".eraftpb.Versions"}}},
-  "eraftpb.Versions": {"fields":{"version":{"id":1,"type":"uint64"},"machineVersion":{"id":2,"type":"uint64","options":{"protoName":"machine_version"}},"build":{"id":3,"type":"string"},"isHeld":{"id":4,"type":"bool","options":{"protoName":"is_held"}}}},
+  "eraftpb.Versions": {"fields":{"version":{"id":1,"type":"uint64"},"machineVersion":{"id":2,"type":"uint64","options":{"protoName":"machine_version"}},"build":{"id":3,"type":"string"},"isHeld":{"id":4,"type":"bool","options":{"protoName":"is_held"}},"libraryVersion":{"id":5,"type":"uint64","options":{"protoName":"library_version"}}}},
   "eraftpb.Upgrade": {"fields":{"index":{"id":1,"type":"uint64"},"versions":{"id":2,"type":".eraftpb.Versions"}}},
   "eraftpb.Snapshot": {"fields":{"data":{"id":1,"type":"bytes"},"metadata":{"id":2,"type":".eraftpb.SnapshotMetadata","options":{"always":true}}}},
   "eraftpb.MessageType": {"values":{"MsgHup":0,"MsgBeat":1,"MsgPropose":2,"MsgAppend":3,"MsgAppendResponse":4,"MsgRequestVote":5,"MsgRequestVoteResponse":6,"MsgSnapshot":7,"MsgHeartbeat":8,"MsgHeartbeatResponse":9,"MsgUnreachable":10,"MsgSnapStatus":11,"MsgCheckQuorum":12,"MsgTransferLeader":13,"MsgTimeoutNow":14,"MsgReadIndex":15,"MsgReadIndexResp":16,"MsgRequestPreVote":17,"MsgRequestPreVoteResponse":18}},
@@ -47,6 +47,7 @@ const codec = /* @__PURE__ */ bundle(() => ({
   "flaredb.raft.v1.MemberChangeResponse": {"fields":{"result":{"id":1,"type":".flaredb.raft.v1.MemberChangeResult"},"error":{"id":2,"type":".flaredb.raft.v1.MemberChangeError"}},"oneofs":{"outcome":{"oneof":["result","error"]}}},
   "flaredb.raft.v1.MemberChangeResult": {"fields":{"index":{"id":1,"type":"uint64"},"voters":{"id":2,"type":"uint64","rule":"repeated"},"learners":{"id":3,"type":"uint64","rule":"repeated"}}},
   "flaredb.raft.v1.MemberChangeError": {"fields":{"code":{"id":1,"type":"string"},"message":{"id":2,"type":"string"},"noEffect":{"id":3,"type":"bool","options":{"protoName":"no_effect"}},"leaderPeerId":{"id":4,"type":"uint64","options":{"protoName":"leader_peer_id"}},"leaderNodeId":{"id":5,"type":"uint64","options":{"protoName":"leader_node_id"}}}},
+  "flaredb.raft.v1.EntryFields": {"fields":{"session":{"id":1,"type":"bytes"}},"oneofs":{"_session":{"oneof":["session"]}}},
   "flaredb.raft.v1.ConfChangeContext": {"fields":{"proposer":{"id":1,"type":"uint64"},"epoch":{"id":2,"type":"uint64"},"sequence":{"id":3,"type":"uint64"},"members":{"id":4,"type":".eraftpb.Member","rule":"repeated"},"versions":{"id":5,"type":".eraftpb.Versions"},"isFinal":{"id":6,"type":"bool","options":{"protoName":"is_final"}},"repairs":{"id":7,"type":".eraftpb.Repairs"}}},
   "flaredb.raft.v1.SnapshotContext": {"fields":{"sources":{"id":1,"type":"uint64","rule":"repeated"},"isDisputed":{"id":2,"type":"bool","options":{"protoName":"is_disputed"}},"isNeeded":{"id":3,"type":"bool","options":{"protoName":"is_needed"}}}},
   "flaredb.raft.v1.TraceContexts": {"fields":{"contexts":{"id":1,"type":".flaredb.raft.v1.TraceContext","rule":"repeated"}}},
@@ -66,7 +67,7 @@ const codec = /* @__PURE__ */ bundle(() => ({
   "flaredb.raft.v1.AskResponse": {"fields":{"body":{"id":1,"type":"bytes"},"process":{"id":2,"type":"string"}}},
   "flaredb.raft.v1.Frame": {"fields":{"hello":{"id":1,"type":".flaredb.raft.v1.Hello"},"messages":{"id":2,"type":".flaredb.raft.v1.RegionMessage","rule":"repeated","options":{"lazy":true}}}},
   "flaredb.raft.v1.Reply": {"fields":{"welcome":{"id":1,"type":".flaredb.raft.v1.Welcome"},"receivedBytes":{"id":2,"type":"uint64","options":{"protoName":"received_bytes"}},"probe":{"id":3,"type":"bool"},"stopping":{"id":4,"type":"bool"}}},
-  "flaredb.raft.v1.Hello": {"fields":{"protocolVersion":{"id":1,"type":"uint32","options":{"protoName":"protocol_version"}},"clusterId":{"id":2,"type":"string","options":{"protoName":"cluster_id"}},"fromNode":{"id":3,"type":"uint64","options":{"protoName":"from_node"}},"toNode":{"id":4,"type":"uint64","options":{"protoName":"to_node"}},"features":{"id":5,"type":"string","rule":"repeated"},"identity":{"id":6,"type":"string"},"process":{"id":7,"type":"string"}}},
+  "flaredb.raft.v1.Hello": {"fields":{"protocolVersion":{"id":1,"type":"uint32","options":{"protoName":"protocol_version"}},"clusterId":{"id":2,"type":"string","options":{"protoName":"cluster_id"}},"fromNode":{"id":3,"type":"uint64","options":{"protoName":"from_node"}},"toNode":{"id":4,"type":"uint64","options":{"protoName":"to_node"}},"features":{"id":5,"type":"string","rule":"repeated"},"identity":{"id":6,"type":"string"},"process":{"id":7,"type":"string"},"protocolVersionMax":{"id":8,"type":"uint32","options":{"protoName":"protocol_version_max"}}},"oneofs":{"_protocolVersionMax":{"oneof":["protocolVersionMax"]}}},
   "flaredb.raft.v1.Welcome": {"fields":{"protocolVersion":{"id":1,"type":"uint32","options":{"protoName":"protocol_version"}},"node":{"id":2,"type":"uint64"},"features":{"id":3,"type":"string","rule":"repeated"},"messageBytesMax":{"id":4,"type":"uint64","options":{"protoName":"message_bytes_max"}},"windowBytes":{"id":5,"type":"uint64","options":{"protoName":"window_bytes"}},"process":{"id":6,"type":"string"}}},
   "flaredb.raft.v1.RegionMessage": {"fields":{"regionId":{"id":1,"type":"uint64","options":{"protoName":"region_id"}},"message":{"id":2,"type":".eraftpb.Message","options":{"lazy":true}},"noWaiters":{"id":3,"type":"bool","options":{"protoName":"no_waiters"}},"wallMs":{"id":7,"type":"double","options":{"protoName":"wall_ms"}},"writeTicks":{"id":8,"type":"uint64","options":{"protoName":"write_ticks"}},"wakeUp":{"id":4,"type":"bool","options":{"protoName":"wake_up"}},"quiesceIncarnation":{"id":5,"type":"uint64","options":{"protoName":"quiesce_incarnation"}},"nodeHeartbeat":{"id":6,"type":".flaredb.raft.v1.NodeHeartbeat","options":{"protoName":"node_heartbeat"}}}},
   "flaredb.raft.v1.NodeHeartbeat": {"fields":{"incarnation":{"id":1,"type":"uint64"},"outages":{"id":2,"type":"uint64"}}},
@@ -217,6 +218,8 @@ export interface Versions {
   readonly build: string;
   /** Whether the member holds back changes of the agreed versions. */
   readonly isHeld: boolean;
+  /** Version of the library's formats. See docs/reference/formats.md. */
+  readonly libraryVersion: number;
 }
 /** @ignore */
 export const Versions: Codec<Versions> = /* @__PURE__ */ codec(".eraftpb.Versions");
@@ -627,6 +630,16 @@ export interface MemberChangeError {
 /** @ignore */
 export const MemberChangeError: Codec<MemberChangeError> = /* @__PURE__ */ codec(".flaredb.raft.v1.MemberChangeError");
 
+/** Follows the proposal ID in `Entry.context`. A replica stops at an unknown field. */
+export interface EntryFields {
+  /** An encoded SessionEntry (session_state.proto). */
+  readonly session?: Uint8Array;
+  /** Name of the field that is set. Ignored when encoding. */
+  readonly _session?: "session";
+}
+/** @ignore */
+export const EntryFields: Codec<EntryFields> = /* @__PURE__ */ codec(".flaredb.raft.v1.EntryFields");
+
 /** Request ID and member addresses, carried in `ConfChange.context` and `ConfChangeV2.context`. */
 export interface ConfChangeContext {
   /** The request ID: the proposing peer, a random number chosen at its startup, and a counter. All may be 0. */
@@ -907,7 +920,7 @@ export const Reply: Codec<Reply> = /* @__PURE__ */ codec(".flaredb.raft.v1.Reply
 
 /** Handshake request that identifies the sender and the intended receiver. */
 export interface Hello {
-  /** Must be 1. Other versions are rejected. */
+  /** The lowest version that the dialer supports. The body of an Ask must be valid in this version. */
   readonly protocolVersion: number;
   /** Cluster name, equal on all nodes. At most 128 bytes of UTF-8. */
   readonly clusterId: string;
@@ -921,13 +934,17 @@ export interface Hello {
   readonly identity: string;
   /** Process ID: random, new at each start, and at most 128 bytes. A node accepts one process per node ID, and rejects another while that one responds to a probe. Empty while `identity` is, or if the node does not respond to probes; such a process is not checked. */
   readonly process: string;
+  /** The highest version that the dialer supports. Defaults to `protocol_version`. */
+  readonly protocolVersionMax?: number;
+  /** Name of the field that is set. Ignored when encoding. */
+  readonly _protocolVersionMax?: "protocolVersionMax";
 }
 /** @ignore */
 export const Hello: Codec<Hello> = /* @__PURE__ */ codec(".flaredb.raft.v1.Hello");
 
 /** Handshake response that accepts the stream. */
 export interface Welcome {
-  /** `flaredb.raft.v1.Welcome.protocol_version`. */
+  /** The version of this stream: the highest that both sides support. */
   readonly protocolVersion: number;
   /** `flaredb.raft.v1.Welcome.node`. */
   readonly node: number;
@@ -1039,7 +1056,7 @@ export interface SnapshotReply {
 /** @ignore */
 export const SnapshotReply: Codec<SnapshotReply> = /* @__PURE__ */ codec(".flaredb.raft.v1.SnapshotReply");
 
-/** A session operation. Follows the proposal ID in an entry context of version 128. A replica stops at an unknown field instead of skipping it, because its state could diverge. */
+/** A session operation. Carried in `EntryFields.session` (peer.proto). A replica stops at an unknown field instead of skipping it, because its state could diverge. */
 export interface SessionEntry {
   /** `flaredb.raft.v1.SessionEntry.open`. */
   readonly open?: SessionOpen;

@@ -13,6 +13,7 @@
 
 import {
   type AutoJoin,
+  checkApplicationVersion,
   discardUnusedStorage,
   endpointsOf,
   holdsMember,
@@ -28,6 +29,7 @@ import {
 } from "../../api/internal.ts";
 import { ConfigError } from "../../api/raft.ts";
 import { GrpcTransport } from "../../api/transport_grpc.ts";
+import { STORE_VERSION } from "../kv/mod.ts";
 import { advertised } from "./advertised.ts";
 import { type OpenCertificates, openCertificates } from "./certificates.ts";
 import { SERVER_DEFAULTS } from "./defaults.ts";
@@ -52,6 +54,7 @@ type IdentityOptions = EtcdOptions & { readonly data: string };
  * @throws ConfigError if the settings are needed and invalid.
  * @throws ServerError if this member cannot join its cluster.
  * @throws StorageError if the data directory is locked or corrupt.
+ * @throws VersionError if this release is too old for the cluster.
  */
 export async function resolveIdentity(options: IdentityOptions): Promise<Identity> {
   const { initialClusterState: state = "new" } = options;
@@ -59,8 +62,12 @@ export async function resolveIdentity(options: IdentityOptions): Promise<Identit
     throw new ConfigError(`initialClusterState must be "new" or "existing": got "${state}"`);
   }
   requireRestored(options.data);
-  if (options.autoJoin) return await place(automaticReplica(options), options);
   const stored = readStoredNode(options.data);
+  // Opening the log and the store would checkpoint them.
+  for (const { state } of stored?.regions ?? []) {
+    checkApplicationVersion(STORE_VERSION, state.members);
+  }
+  if (options.autoJoin) return await place(automaticReplica(options), options);
   const isMember = holdsMember(stored);
   const resumed = isMember ? fromRecords(stored!, options) : undefined;
   if (resumed !== undefined) return resumed;
@@ -147,7 +154,14 @@ async function place(replica: NamedReplica, options: IdentityOptions): Promise<I
   let certificates: OpenCertificates | undefined;
   const placement = await placeByName(
     replica,
-    { ...options, tickMs, electionTick, onRefusal, hasTls: hasPeerTls(options) },
+    {
+      ...options,
+      version: STORE_VERSION,
+      tickMs,
+      electionTick,
+      onRefusal,
+      hasTls: hasPeerTls(options),
+    },
     async ({ cluster, nodeId: id }) => {
       const members = [{ nodeId: id, name: replica.name, peer: replica.address }];
       const placeholder = { clusterId: cluster || "unknown", nodeId: id, members };

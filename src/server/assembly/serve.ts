@@ -18,7 +18,7 @@ import {
 } from "../../api/internal.ts";
 import { type ClusterMember, EtcdServer, RequestLatency, Tracing } from "../etcd/mod.ts";
 import { membershipOf, membersOf } from "../etcd/member/node_membership.ts";
-import { KV_FILE, type KvOutcome, KvStore } from "../kv/mod.ts";
+import { KV_FILE, type KvOutcome, KvStore, STORE_VERSION } from "../kv/mod.ts";
 import { Node } from "../../api/node.ts";
 import type { Logger, RaftError } from "../../api/raft.ts";
 import { SqliteNodeStorage } from "../../api/storage_sqlite.ts";
@@ -247,6 +247,7 @@ async function openNode(
     storage,
     transport: tracing?.transport(transport) ?? transport,
     regions: [{ machine: store, members, join: options.join }],
+    version: STORE_VERSION,
     autoJoin: options.autoJoin ? autoJoinOf(options) : undefined,
     tickMs: options.tickMs,
     electionTick: options.electionTick,

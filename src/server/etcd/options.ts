@@ -46,7 +46,11 @@ export interface ReplicatedNodeStatus {
   /** Agreed application version. */
   readonly clusterVersion?: number;
   /** The lowest versions to which the member can be rolled back. */
-  readonly rollbackLimit?: { readonly version: number; readonly machineVersion: number };
+  readonly rollbackLimit?: {
+    readonly version: number;
+    readonly machineVersion: number;
+    readonly libraryVersion: number;
+  };
   /** The members that hold back an upgrade. */
   readonly upgradeBlockers?: readonly UpgradeBlocker[];
   /** Current Raft term. */

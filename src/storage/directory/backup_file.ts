@@ -7,6 +7,7 @@
 import { Buffer } from "node:buffer";
 import { createHash } from "node:crypto";
 import { type FileHandle, open } from "node:fs/promises";
+import { LIBRARY_VERSION } from "../../base/library_version.ts";
 import { isName } from "../../base/member_name.ts";
 import { BackupError } from "../backup_error.ts";
 import { BLOCK_BYTES, LENGTH_BYTES, MAGIC, type OpenBackup, VERSION } from "../backup_format.ts";
@@ -58,7 +59,8 @@ async function readBackup(
   if (description.version !== VERSION) {
     throw new BackupError(
       "BACKUP",
-      `cannot read ${path} as its version must be ${VERSION}: found ${description.version}`,
+      `cannot read ${path} as its version must be ${VERSION}: found ${description.version}; ` +
+        "run the release that wrote it",
     );
   }
   const length = await readAt(path, handle, size - SHA256_BYTES - LENGTH_BYTES, LENGTH_BYTES);
@@ -74,7 +76,9 @@ async function readBackup(
     format: typeof format === "string" && format !== "",
     hasSessions: typeof hasSessions === "boolean",
     versions: versions === undefined || (typeof versions?.build === "string" &&
-      [versions.version, versions.machineVersion].every((n) => Number.isSafeInteger(n) && n >= 0)),
+      [versions.version, versions.machineVersion, versions.libraryVersion].every((n) =>
+        Number.isSafeInteger(n) && n >= 0
+      )),
     removedNames: removedNames === undefined ||
       Array.isArray(removedNames) && removedNames.every(isName),
   };
@@ -82,6 +86,13 @@ async function readBackup(
     if (isValid) continue;
     const found = JSON.stringify(description[field])?.slice(0, 64);
     throw new BackupError("BACKUP", `cannot read ${path}: its ${field} is invalid: found ${found}`);
+  }
+  if (versions?.libraryVersion > LIBRARY_VERSION) {
+    throw new BackupError(
+      "BACKUP",
+      `cannot read ${path}: it is at library version ${versions.libraryVersion}, but this release ` +
+        `supports only ${LIBRARY_VERSION}; run the release that wrote it`,
+    );
   }
   if (index === 0) {
     throw new BackupError(

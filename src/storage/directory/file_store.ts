@@ -167,7 +167,10 @@ export class FileSnapshotStore implements SnapshotStore {
     for (const name of await this.#names()) {
       if (keptRegions?.has(regionIdOf(name))) continue;
       const path = join(this.#directory, name);
-      if (!locations.has(path)) await this.#changes.remove(path);
+      if (locations.has(path)) continue;
+      // This throws for the file of a newer release, which may not be obsolete.
+      if (name.endsWith(SEALED)) footerOf(path);
+      await this.#changes.remove(path);
     }
   }
 

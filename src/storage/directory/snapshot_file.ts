@@ -13,6 +13,9 @@
  * | 4 | CRC-32 of the state |
  * | 4 | CRC-32 of the metadata and the preceding footer fields |
  *
+ * The metadata is `{ version, metadata }`, and a reader ignores other fields. The footer is the same
+ * in all future versions, so that a newer file is never mistaken for a corrupt one.
+ *
  * @module
  */
 
@@ -30,6 +33,9 @@ export const SEALED = ".snapshot";
 
 /** Extension of a snapshot file that is still being written. */
 export const ARRIVING = ".arriving";
+
+/** Version of the format. */
+export const SNAPSHOT_FILE_VERSION = 1;
 
 const FOOTER_BYTES = 48;
 
@@ -75,7 +81,8 @@ export function sealedNames(names: readonly string[], regionId: number): string[
 
 /** Encodes the metadata and footer that end a snapshot file. */
 export function encodeFooter({ regionId, metadata, bytes, checksum }: Footer): Uint8Array {
-  const text = new TextEncoder().encode(JSON.stringify(metadata));
+  const version = SNAPSHOT_FILE_VERSION;
+  const text = new TextEncoder().encode(JSON.stringify({ version, metadata }));
   const end = new Uint8Array(text.length + FOOTER_BYTES);
   end.set(text);
   end.set(MAGIC, text.length);
@@ -89,7 +96,10 @@ export function encodeFooter({ regionId, metadata, bytes, checksum }: Footer): U
   return end;
 }
 
-/** Reads a file's footer. Returns undefined if it is corrupt, and throws on I/O errors. */
+/**
+ * Reads a file's footer. Returns undefined if it is corrupt. Throws on an I/O error or an unsupported
+ * version.
+ */
 export function readFooter(path: string): Footer | undefined {
   const file = openSync(path, "r");
   try {
@@ -115,9 +125,18 @@ function readEnd(file: number, size: number, length: number): Uint8Array | undef
 function decodeEnd(end: Uint8Array, bytes: number): Footer | undefined {
   const view = new DataView(end.buffer, end.length - FOOTER_BYTES);
   if (view.getUint32(44, true) !== crc32(end.subarray(0, -4))) return undefined;
+  const { version, metadata } = JSON.parse(
+    new TextDecoder().decode(end.subarray(0, -FOOTER_BYTES)),
+  );
+  if (version !== SNAPSHOT_FILE_VERSION) {
+    throw new SnapshotStoreError(
+      `it has format version ${version}, but only version ${SNAPSHOT_FILE_VERSION} is supported: ` +
+        "run the release that wrote it",
+    );
+  }
   return {
     regionId: Number(view.getBigUint64(8, true)),
-    metadata: JSON.parse(new TextDecoder().decode(end.subarray(0, -FOOTER_BYTES))),
+    metadata,
     bytes,
     checksum: view.getUint32(40, true),
   };

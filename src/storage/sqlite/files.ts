@@ -17,6 +17,7 @@ import {
 import { dirname, join } from "node:path";
 import type { NodeIdentity } from "../contract.ts";
 import { StorageError } from "../errors.ts";
+import { LIBRARY_VERSION } from "../../base/library_version.ts";
 import { makePrivateDirectory, rewriteFile, syncDirectory } from "../../base/files.ts";
 import {
   checkJournal,
@@ -202,7 +203,26 @@ export function readVersion(database: Connection, path: string): number {
         "replace this member with a new one that has an empty data directory",
     );
   }
+  const agreed = agreedLibraryVersion(database);
+  if (agreed > LIBRARY_VERSION) {
+    throw new StorageError(
+      "STORAGE_FORMAT",
+      `${path} is at library version ${agreed}, but this release supports only ` +
+        `${LIBRARY_VERSION}: run the release that wrote it`,
+    );
+  }
   return version;
+}
+
+/** Returns the highest library version that a region has agreed on. Any stored data may use it. */
+function agreedLibraryVersion(database: Connection): number {
+  const sql = "SELECT max(members ->> '$.upgrades[#-1].versions.libraryVersion') FROM raft_state";
+  try {
+    return Number(database.prepare(sql).first()?.[0]);
+  } catch {
+    // Loading the rows reports their corruption.
+    return 0;
+  }
 }
 
 /**

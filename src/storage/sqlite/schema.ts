@@ -31,10 +31,10 @@ export const KEY_INDEX_SQL = `(key & ${INDEX_MAX})`;
 export const APPLICATION_ID = 0x666c7264;
 
 /**
- * On-disk format version. Databases with any other version are rejected. Increment it when the
- * tables or the encoding of log entries change.
+ * On-disk format version. Databases with any other version are rejected. See
+ * `docs/reference/formats.md` before changing it.
  */
-export const FORMAT_VERSION = 4;
+export const FORMAT_VERSION = 5;
 
 /** The statements that create the tables. */
 export const TABLES: readonly string[] = [

@@ -9,7 +9,7 @@ import { encodeReply, type Hello } from "../wire/mod.ts";
 import type { TransportCounters } from "../counters.ts";
 import { NO_ID, SECOND_PROCESS } from "../processes.ts";
 import { ANY_NODE, type Context } from "./context.ts";
-import { type CheckedOptions, PROTOCOL_VERSION } from "./options.ts";
+import { type CheckedOptions, commonProtocol, PROTOCOL_VERSIONS } from "./options.ts";
 import { failStream, type ServerStream } from "./server.ts";
 
 /** Reason for rejecting a stream, and the counter to increment. */
@@ -75,10 +75,12 @@ export function callerRejection(
   options: CheckedOptions,
   certificate: Uint8Array | undefined,
 ): StreamRejection | undefined {
-  if (hello.protocolVersion !== PROTOCOL_VERSION) {
+  const { protocolVersion: min, protocolVersionMax: max = min } = hello;
+  if (commonProtocol(min, max) === undefined) {
     return {
       counter: "rejectedHandshake",
-      reason: `protocol version must be ${PROTOCOL_VERSION}: found ${hello.protocolVersion}`,
+      reason: `no common protocol version: the listener supports ${PROTOCOL_VERSIONS.min} to ` +
+        `${PROTOCOL_VERSIONS.max}, the dialer ${min} to ${max}. Upgrade the older node`,
     };
   }
   // A member that discovers its cluster has a name, but no node ID yet.
@@ -177,9 +179,9 @@ export function recordRejection(
 }
 
 /** Accepts the stream of a node. Sending the welcome lifts the limits of `call_limits.ts`. */
-export function acceptStream(context: Context, call: ServerStream, nodeId: number): void {
-  context.slots.identify(call.getPeer(), nodeId);
-  call.write(encodeReply({ welcome: context.welcome() }));
+export function acceptStream(context: Context, call: ServerStream, hello: Hello): void {
+  context.slots.identify(call.getPeer(), hello.fromNode);
+  call.write(encodeReply({ welcome: context.welcome(hello) }));
 }
 
 /**

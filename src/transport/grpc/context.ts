@@ -14,7 +14,7 @@ import { NO_PROCESS, type Processes } from "../processes.ts";
 import { ThrottledLog } from "../throttled_log.ts";
 import type { Hello, Welcome } from "../wire/mod.ts";
 import { ConnectionSlots } from "./connections.ts";
-import { type CheckedOptions, PROTOCOL_VERSION } from "./options.ts";
+import { type CheckedOptions, commonProtocol, PROTOCOL_VERSIONS } from "./options.ts";
 
 /** Destination node ID in a discovery request, whose sender knows no IDs yet. */
 export const ANY_NODE = 0;
@@ -94,14 +94,15 @@ export class Context {
   hello(toNode: number): Hello {
     const { options: { cluster: clusterId, id: fromNode }, identity, features, process } = this;
     const sender = toNode === ANY_NODE ? ANONYMOUS : { clusterId, fromNode, identity };
-    return { protocolVersion: PROTOCOL_VERSION, ...sender, toNode, features, process };
+    const { min: protocolVersion, max: protocolVersionMax } = PROTOCOL_VERSIONS;
+    return { protocolVersion, protocolVersionMax, ...sender, toNode, features, process };
   }
 
-  /** Builds the handshake response for an inbound stream. */
-  welcome(): Welcome {
+  /** Builds the handshake response for an accepted inbound stream. */
+  welcome(hello: Hello): Welcome {
     const { id: nodeId, messageBytesMax, windowBytes } = this.options;
     return {
-      protocolVersion: PROTOCOL_VERSION,
+      protocolVersion: commonProtocol(hello.protocolVersion, hello.protocolVersionMax)!,
       node: nodeId,
       features: this.features,
       messageBytesMax,

@@ -194,11 +194,12 @@ class IncomingStream {
     this.#owner.wait(this, () => this.#checkHello(hello));
   }
 
-  #accept({ fromNode: nodeId, process }: Hello): void {
+  #accept(hello: Hello): void {
+    const { fromNode: nodeId, process } = hello;
     clearTimeout(this.#timer);
     this.#process = process;
     this.#nodeId = nodeId;
-    acceptStream(this.#context, this.#call, nodeId);
+    acceptStream(this.#context, this.#call, hello);
     this.#owner.accepted(this, nodeId, this.#peer);
   }
 

@@ -157,8 +157,14 @@ export type CheckedOptions = Required<Omit<GrpcTransportOptions, "tls" | "insecu
   readonly tls: PeerTrust | undefined;
 };
 
-/** The version of the protocol in `proto/raft_service.proto`. */
-export const PROTOCOL_VERSION = 1;
+/** The supported versions of the protocol in `proto/raft_service.proto`. */
+export const PROTOCOL_VERSIONS = { min: 1, max: 1 };
+
+/** Returns the highest supported protocol version from `min` to `max`, if there is one. */
+export function commonProtocol(min: number, max: number = min): number | undefined {
+  const version = Math.min(max, PROTOCOL_VERSIONS.max);
+  return version >= Math.max(min, PROTOCOL_VERSIONS.min) ? version : undefined;
+}
 
 /** Maximum framing overhead of a single-message frame, in bytes. */
 export const FRAME_OVERHEAD_BYTES = 64;

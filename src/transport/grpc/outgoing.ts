@@ -25,7 +25,7 @@ import { type OutgoingFrame, SendQueue } from "../send_queue.ts";
 import { Backoff } from "./backoff.ts";
 import { type ClientStream, PeerClient } from "./client.ts";
 import type { Context } from "./context.ts";
-import { PROTOCOL_VERSION } from "./options.ts";
+import { commonProtocol } from "./options.ts";
 import { SYSTEM_RESOLVER } from "./resolver.ts";
 import { RAFT_SERVICE } from "./service.ts";
 
@@ -231,7 +231,7 @@ export class OutgoingLink {
   }
 
   #checkWelcome(welcome: Welcome): void {
-    if (welcome.protocolVersion !== PROTOCOL_VERSION || welcome.node !== this.#nodeId) {
+    if (!commonProtocol(welcome.protocolVersion) || welcome.node !== this.#nodeId) {
       const found = `node ${welcome.node} with protocol version ${welcome.protocolVersion}`;
       this.#fail(`unexpected handshake response from ${found}`);
       return;

@@ -179,7 +179,7 @@ class SnapshotStream {
     checkProcess(this.#context, this.#call, hello, () => {
       this.#nodeId = hello.fromNode;
       this.#process = hello.process;
-      acceptStream(this.#context, this.#call, this.#nodeId);
+      acceptStream(this.#context, this.#call, hello);
     });
   }
 

@@ -29,7 +29,7 @@ import { Backoff } from "./backoff.ts";
 import { GrpcStatus } from "../net/status.ts";
 import { type ClientStream, PeerClient } from "./client.ts";
 import type { Context } from "./context.ts";
-import { PROTOCOL_VERSION } from "./options.ts";
+import { commonProtocol } from "./options.ts";
 import { RAFT_SERVICE } from "./service.ts";
 import { errorMessage } from "../../base/error_message.ts";
 
@@ -160,7 +160,7 @@ export class GrpcSnapshotTransfer implements SnapshotTransfer {
 
   #welcome(attempt: Attempt, bytes: Uint8Array): void {
     const { welcome } = decodeReply(bytes);
-    if (welcome?.protocolVersion !== PROTOCOL_VERSION || welcome.node !== this.#nodeId) {
+    if (welcome?.node !== this.#nodeId || !commonProtocol(welcome.protocolVersion)) {
       this.#lost(attempt, `unexpected handshake response from node ${welcome?.node}`, undefined);
       return;
     }

@@ -16,8 +16,10 @@ export const FEATURES_MAX = 64;
 
 /** Handshake request that identifies the sender and the intended receiver. */
 export interface Hello {
-  /** The dialer's protocol version. */
+  /** The lowest protocol version that the dialer supports. */
   readonly protocolVersion: number;
+  /** The highest protocol version that the dialer supports. Defaults to `protocolVersion`. */
+  readonly protocolVersionMax?: number | undefined;
   /** The dialer's cluster name. */
   readonly clusterId: string;
   /** The dialer's node ID. */
@@ -34,7 +36,7 @@ export interface Hello {
 
 /** Handshake response that accepts a stream. */
 export interface Welcome {
-  /** The listener's protocol version. */
+  /** The protocol version of the stream: the highest that both sides support. */
   readonly protocolVersion: number;
   /** The listener's node ID. */
   readonly node: number;

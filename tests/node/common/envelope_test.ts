@@ -8,8 +8,10 @@ import {
   decodeReadRound,
   encodeProposalId,
   encodeReadRound,
+  isCheck,
   sessionPartOf,
   setTime,
+  timeOf,
 } from "../../../src/node/common/envelope.ts";
 import { EnvelopeError, EPOCH_BOUND, Random, unpredictableSeed } from "../../../src/node/mod.ts";
 import { ConfigError } from "../../../src/raft/mod.ts";
@@ -38,15 +40,32 @@ test("decodeProposalId() returns undefined for other bytes", () => {
   const bytes = encodeProposalId(1, 2, 3, 4);
   assert.equal(decodeProposalId(undefined), undefined);
   assert.equal(decodeProposalId(bytes.subarray(1)), undefined);
-  assert.equal(decodeProposalId(new Uint8Array([3, ...bytes.subarray(1)])), undefined);
 });
 
-test("an unknown envelope version throws only if its top bit is set", () => {
+test("a context that is shorter than an envelope is ignored", () => {
   for (const context of [undefined, new Uint8Array(0), new Uint8Array([127, 9])]) {
     assert.equal(sessionPartOf(1, context), undefined);
   }
   assert.equal(sessionPartOf(1, encodeProposalId(1, 2, 3, 4)), undefined);
-  assert.throws(() => sessionPartOf(1, new Uint8Array([129])), EnvelopeError);
+});
+
+test("an envelope with an unknown kind or field is not applied, but keeps its ID and time", () => {
+  const [, ...id] = encodeProposalId(1, 2, 3, 4);
+  const field = [0x78, 1];
+  const withSession = encodeProposalId(1, 2, 3, 4, Uint8Array.of(5));
+  for (
+    const bytes of [[3, ...id], [1, ...id, ...field], [2, ...id, ...field], [
+      ...withSession,
+      ...field,
+    ]]
+  ) {
+    const context = Uint8Array.from(bytes);
+    assert.throws(() => sessionPartOf(1, context), EnvelopeError);
+    assert.equal(isCheck(context), false);
+    assert.deepEqual(decodeProposalId(context), { origin: 1, epoch: 2, sequence: 3, term: 4 });
+    setTime(context, 7);
+    assert.equal(timeOf(context), 7);
+  }
 });
 
 test("a session operation follows the proposal ID", () => {

@@ -5,6 +5,7 @@ import protobuf from "protobufjs/minimal.js";
 import { createMessage } from "../../../src/raft/mod.ts";
 import { NO_ID } from "../../../src/transport/processes.ts";
 import {
+  decodeReply,
   encodeFrame,
   encodeHello,
   encodeMessage,
@@ -87,8 +88,18 @@ rejectsHello(
   "uses another protocol version",
   { protocolVersion: 2 },
   "rejectedHandshake",
-  /version must be 1: found 2/,
+  /no common protocol version: the listener supports 1 to 1, the dialer 2 to 2/,
 );
+test("a dialer that also supports newer protocol versions gets the highest common one", () =>
+  withTransports(async (start) => {
+    const { transport } = await start(1);
+    const client = new RawClient(transport.address());
+    client.send(encodeHello({ ...HELLO, protocolVersionMax: 9 }));
+    const reply = await until("the welcome", () => client.replies[0]);
+    assert.equal(decodeReply(reply).welcome?.protocolVersion, 1);
+    client.close();
+  }));
+
 rejectsHello("comes from node 0", { fromNode: 0 }, "rejectedHandshake", /sender node ID 0/);
 rejectsHello("claims the receiver's ID", { fromNode: 1 }, "rejectedHandshake", /sender node ID 1/);
 

@@ -63,7 +63,7 @@ export const TABLES: readonly string[] = [
 ];
 
 /** Schema version that this build reads and writes, stored in SQLite's `user_version`. */
-export const SCHEMA_VERSION = 1;
+export const SCHEMA_VERSION = 2;
 
 /**
  * Creates the tables if the database is new.

@@ -1,8 +1,7 @@
 /**
  * Encodes store commands as log entries: a versioned envelope (`proto/etcd/command.proto`) around
- * one request. A new or changed command may be proposed only once all members support it. A member
- * that does not recognize a command returns a failure result and continues. Requests are
- * re-encoded, so fields unknown to the proposer never reach the log.
+ * one request. Requests are re-encoded, so fields unknown to the proposer never reach the log. See
+ * `docs/reference/formats.md` before adding or changing a command.
  *
  * @module
  */
@@ -15,8 +14,11 @@ import { ANONYMOUS, type Caller } from "./caller.ts";
 import { TXN_MESSAGE_DEPTH, txnFromProto, txnToProto } from "./request_codec.ts";
 import type { KvCommand, KvFailureReason, KvRequests } from "./types.ts";
 
-/** Command envelope version that this build writes and applies. */
-export const COMMAND_VERSION = 1;
+/** The highest store version that this release supports. It is the `version` of the server's node. */
+export const STORE_VERSION = 1;
+
+/** The store version that a command needs, which is that of its newest field. */
+const COMMAND_VERSION = 1;
 
 type RequestField = NonNullable<pb.Command["request"]>;
 
@@ -101,7 +103,7 @@ export function withCaller(command: Uint8Array, caller: Caller): Uint8Array {
   return joinBytes([command, ENVELOPE.encode({ caller })]);
 }
 
-/** A malformed or unsupported command. All members of the same version reject it identically. */
+/** A malformed command, which all members reject identically, or one that is too new. */
 export interface CommandRejection {
   /** Union discriminant. */
   readonly kind: "rejected";
@@ -142,16 +144,16 @@ function decodeEnvelope(bytes: Uint8Array): CommandWithCaller | CommandRejection
   } catch (error) {
     // Decoding may have failed because the command uses another version's schema.
     const { version } = pb.CommandVersion.decode(bytes);
-    if (version === COMMAND_VERSION) throw error;
+    if (version <= STORE_VERSION) throw error;
     return unknownVersion(version);
   }
   const { version, caller, ignoreValueLimit, limit, request: field } = envelope;
-  if (version !== COMMAND_VERSION) return unknownVersion(version);
-  if (field === undefined) {
+  if (version > STORE_VERSION) return unknownVersion(version);
+  if (version === 0 || field === undefined) {
     return {
       kind: "rejected",
       reason: "unknown-command",
-      message: "cannot apply command: its request type is missing or unknown to this version",
+      message: "cannot apply command: its version or request is missing",
     };
   }
   const command = fromEnvelope(envelope, field, bytes);
@@ -179,6 +181,7 @@ function unknownVersion(version: number): CommandRejection {
   return {
     kind: "rejected",
     reason: "unknown-command-version",
-    message: `cannot apply command: expected version ${COMMAND_VERSION}, found ${version}`,
+    message: `the command needs store version ${version}, but this release supports only ` +
+      `${STORE_VERSION}: upgrade this member`,
   };
 }

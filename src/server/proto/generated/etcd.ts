@@ -343,7 +343,7 @@ export const SessionTxnRequest: Codec<SessionTxnRequest> = /* @__PURE__ */ codec
 
 /** `flaredb.kv.Command`. */
 export interface Command {
-  /** Envelope format version. Always 1. */
+  /** The store version that the command needs. An older member stops at it. */
   readonly version: number;
   /** Absent for an unauthenticated request. */
   readonly caller?: Caller;

@@ -206,11 +206,10 @@ test("a put with an unknown lease is rejected", () =>
 test("malformed and unknown commands yield failures and change nothing", () =>
   withStore((store) => {
     const command = encodeCommand("put", putRequest({ key: bytes("a") }));
-    const newer = command.slice();
-    newer[1] = 2;
+    const unversioned = command.subarray(2);
     const results = applyAll(
       store,
-      newer,
+      unversioned,
       command.subarray(0, command.length - 1),
       bytes("hello"),
       Uint8Array.of(),
@@ -218,15 +217,22 @@ test("malformed and unknown commands yield failures and change nothing", () =>
       encodeCommand("put", putRequest({ key: bytes("") })),
     );
     assert.deepEqual(results.map((result) => (result as { reason?: string }).reason), [
-      "unknown-command-version",
+      "unknown-command",
       "malformed-command",
       "malformed-command",
-      "unknown-command-version",
+      "unknown-command",
       "unknown-command",
       "key-not-provided",
     ]);
     assert.equal(store.revision, 1);
     assert.equal(store.lastApplied(), 6);
+  }));
+
+test("a command of a newer store version stops the store instead of being skipped", () =>
+  withStore((store) => {
+    const newer = encodeCommand("put", putRequest({ key: bytes("a") })).slice();
+    newer[1] = 99;
+    assert.throws(() => applyAll(store, newer), /needs store version 99, but this release/);
   }));
 
 test("an already applied batch is rejected and changes nothing", () =>

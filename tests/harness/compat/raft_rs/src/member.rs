@@ -192,8 +192,8 @@ impl Member {
     }
 
     fn apply(&mut self, entry: &Entry) -> Result<()> {
-        if let Some(version @ 128..) = entry.context.first() {
-            return Err(format!("entry {} has unsupported version {version}", entry.index).into());
+        if entry.context.len() > TIME.end || (entry.context.len() == TIME.end && entry.context[0] > 2) {
+            return Err(format!("entry {} has an unsupported envelope", entry.index).into());
         }
         let change = match entry.entry_type {
             EntryType::EntryNormal => {

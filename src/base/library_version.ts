@@ -1,0 +1,6 @@
+/**
+ * The highest version of the library's own formats that this release supports. Members agree on it
+ * like on the application's version, and write a new format only from the agreed version on. See
+ * `docs/reference/formats.md`.
+ */
+export const LIBRARY_VERSION = 0;
