@@ -48,7 +48,7 @@ test("storage verify reports valid data as text and JSON", () =>
   withData(2, async (data) => {
     const { code, output, errors } = await run("verify", data);
     assert.equal(code, 0, output + errors);
-    assert.match(output, /node 3 of cluster "tests", format 4/);
+    assert.match(output, /node 3 of cluster "tests", format 5/);
     assert.match(output, /REGION +PEER +TERM +VOTE +LOG .*APPLIED/);
     assert.match(output, /1 +3 +4 +3 +1\.\.2 +1 +2 +2 /);
     assert.match(output, /\nOK: no problems found\n$/);
@@ -194,7 +194,7 @@ test("storage verify and dump check the key-value store", () =>
     const dumped = await run("dump", data);
     assert.equal(dumped.code, 1);
     assert.match(dumped.errors, /row of meta is missing/);
-    assert.equal(JSON.parse((await run("verify", data, "--json")).output).store.layout, 1);
+    assert.equal(JSON.parse((await run("verify", data, "--json")).output).store.layout, 2);
   }));
 
 test("storage dump masks password hashes", () =>

@@ -199,7 +199,7 @@ test("dump emits the node, its regions and the entries that match its filters", 
   withDirectory(async (directory) => {
     await makeStorage(directory);
     const all = dump({ directory });
-    assert.deepEqual(all[0], { kind: "node", formatVersion: 4, ...identity });
+    assert.deepEqual(all[0], { kind: "node", formatVersion: 5, ...identity });
     const entriesIn = (records: DumpRecord[], id: number) =>
       records.flatMap((record) => {
         if (record.kind !== "entry" || record.regionId !== id) return [];

@@ -1,0 +1,100 @@
+/** The state machines of the fixtures. Each is a list of the words that were proposed. */
+import { cpSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { json, type Node, open, type OpenNodeOptions } from "../../mod.ts";
+import { SqliteMachine } from "../../src/api/sqlite.ts";
+import { startEtcd } from "../../src/server/api/server.ts";
+import { reservePorts } from "../harness/reserved_ports.ts";
+
+/** The directory with one subdirectory per release. */
+export const FIXTURES: string = fileURLToPath(new URL("./fixtures", import.meta.url));
+
+/** The words in each backup. */
+export const SAVED: string[] = Array.from({ length: 12 }, (_, at) => `word ${at + 10}`);
+
+/** The words that only the log of each data directory has. The first was sent in a session. */
+export const TAIL: string[] = ["word 30", "word 31 ✓"];
+
+/** What a release recorded about its fixtures. */
+export interface Manifest {
+  readonly sqliteBuild: string;
+  /** ID of the session of each embedded machine. */
+  readonly sessions: Record<string, string>;
+}
+
+/** A recorded gRPC call, with messages in hexadecimal. */
+export interface RecordedCall {
+  readonly path: string;
+  readonly sent: string[];
+  readonly received: string[];
+}
+
+/** A running node, whose commands return the length of its list. */
+export interface Opened extends AsyncDisposable {
+  readonly node: Node<string, number>;
+  readonly build?: string;
+  words(): string[];
+}
+
+type Options = Partial<OpenNodeOptions> & { readonly compatibleBuilds?: string[] };
+
+/** Reads a JSON file of a release. */
+export function readFixture<Content>(release: string, name: string): Content {
+  return JSON.parse(readFileSync(join(FIXTURES, release, name), "utf8"));
+}
+
+/** Copies a file or directory of a release into `directory`, and returns the copy's path. */
+export function copyFixture(release: string, name: string, directory: string): string {
+  cpSync(join(FIXTURES, release, name), join(directory, name), { recursive: true });
+  return join(directory, name);
+}
+
+async function nodeOptions(data: string, { compatibleBuilds: _, ...options }: Options) {
+  const [port] = await reservePorts(1);
+  const members = { 1: `127.0.0.1:${port}` };
+  return { id: 1, cluster: "words", data, members, tickMs: 20, version: 1, ...options };
+}
+
+/** Opens a node with the in-memory machine. */
+export async function openMemory(data: string, options: Options = {}): Promise<Opened> {
+  let words: string[] = [];
+  const node = await open({
+    ...await nodeOptions(data, options),
+    commands: json<string>(),
+    results: json<number>(),
+    machine: {
+      apply: (word: string) => words.push(word),
+      snapshot: () => json().encode(words),
+      restore: (state: Uint8Array) => void (words = json<string[]>().decode(state)),
+    },
+  });
+  return { node, words: () => words, [Symbol.asyncDispose]: () => node.stop() };
+}
+
+/** Opens a node with the SQLite machine. */
+export async function openSqlite(data: string, options: Options = {}): Promise<Opened> {
+  const machine = new SqliteMachine<string, number>({
+    path: join(data, "app.db"),
+    schema: "CREATE TABLE words (id INTEGER PRIMARY KEY, word TEXT)",
+    migrations: ["CREATE INDEX by_word ON words (word)"],
+    compatibleBuilds: options.compatibleBuilds,
+    apply(db, word) {
+      db.run("INSERT INTO words (word) VALUES (?)", word);
+      return db.all("SELECT id FROM words").length;
+    },
+  });
+  const node = await open({ ...await nodeOptions(data, options), machine });
+  const words = () =>
+    machine.db.all("SELECT word FROM words ORDER BY id").map((it) => `${it.word}`);
+  return { node, words, build: machine.build, [Symbol.asyncDispose]: () => node.stop() };
+}
+
+/** The embedded machines by fixture name. */
+export const EMBEDDED = { memory: openMemory, sqlite: openSqlite };
+
+/** Starts a server on free ports. */
+export function openStore(data: string, compaction?: OpenNodeOptions["compaction"]) {
+  const listen = "127.0.0.1:0";
+  return startEtcd({ data, peerListen: listen, clientListen: listen, tickMs: 20, compaction });
+}

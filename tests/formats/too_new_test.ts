@@ -1,0 +1,128 @@
+/** Data of a newer release is reported and left unchanged, also with a WAL that a crash left. */
+import assert from "node:assert/strict";
+import { Buffer } from "node:buffer";
+import { createHash } from "node:crypto";
+import { cpSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { DatabaseSync } from "node:sqlite";
+import { test } from "node:test";
+import { crc32 } from "node:zlib";
+import { restoreBackup } from "../../src/api/backup.ts";
+import { SqliteNodeStorage } from "../../src/api/storage_sqlite.ts";
+import { closeBeforeReader } from "../../src/base/sqlite.ts";
+import { NO_VERSIONS } from "../../src/node/common/versions.ts";
+import { readStoredNode } from "../../src/storage/sqlite/mod.ts";
+import { withDirectory } from "../harness/temporary_directory.ts";
+import { checksumsOf } from "./checksums.ts";
+import { copyFixture, EMBEDDED, openStore } from "./machines.ts";
+
+const RELEASE = "0.1.0";
+const OPEN = { ...EMBEDDED, store: openStore };
+
+/** Commits a statement to the WAL only. */
+function execute(path: string, sql: string): void {
+  const database = new DatabaseSync(path);
+  database.exec(sql);
+  closeBeforeReader(database, path);
+}
+
+/** Asserts that a start fails, and changes no file whose name begins with `prefix`. */
+async function assertRejected(name: keyof typeof OPEN, data: string, error: RegExp, prefix = "") {
+  const sums = () => Object.entries(checksumsOf(data)).filter(([file]) => file.startsWith(prefix));
+  const before = sums();
+  assert.notDeepEqual(before, []);
+  await assert.rejects(async () => await (await OPEN[name](data))[Symbol.asyncDispose](), error);
+  assert.deepEqual(sums(), before);
+}
+
+for (
+  const [name, file, sql, error, prefix] of [
+    ["memory", "raft.db", "PRAGMA user_version = 99", /format version 99/, ""],
+    ["store", "raft.db", "PRAGMA user_version = 99", /format version 99/, ""],
+    ["store", "kv.db", "PRAGMA user_version = 99", /schema version \d+, found 99/, "kv.db"],
+    ["sqlite", "app.db", "UPDATE _flaredb_state SET format = 99", /database format 99/, ""],
+  ] as const
+) {
+  test(`a newer ${file} of the ${name} machine is left unchanged`, () =>
+    withDirectory(async (directory) => {
+      const data = copyFixture(RELEASE, name, directory);
+      execute(join(data, file), sql);
+      await assertRejected(name, data, error, prefix);
+    }));
+}
+
+for (
+  const [name, versions, error] of [
+    ["memory", { libraryVersion: 99 }, /is at library version 99/],
+    ["store", { libraryVersion: 99 }, /is at library version 99/],
+    ["store", { version: 99 }, /cluster is at version 99/],
+  ] as const
+) {
+  test(`the ${name} machine's directory at ${JSON.stringify(versions)} is left unchanged`, () =>
+    withDirectory(async (directory) => {
+      const data = copyFixture(RELEASE, name, directory);
+      const storage = await SqliteNodeStorage.open({ data, ...readStoredNode(data)!.identity });
+      const region = storage.region(1)!;
+      const index = region.confStateIndex() + 1;
+      const upgrades = [{ index, versions: { ...NO_VERSIONS, ...versions } }];
+      const members = { ...region.members(), upgrades };
+      await region.saveConfState(region.initialState().confState, region.lastIndex(), members);
+      // A copy of open files has the WAL of a crash.
+      const crashed = join(directory, "crashed");
+      cpSync(data, crashed, { recursive: true });
+      await storage.close();
+      await assertRejected(name, crashed, error);
+    }));
+}
+
+/** Replaces text in the metadata of a snapshot file, and corrects its checksum. */
+function editSnapshot(path: string, from: string, to: string): Buffer {
+  const file = readFileSync(path);
+  const stateBytes = Number(file.readBigUInt64LE(file.length - 16));
+  const end = Buffer.from(file.toString("latin1", stateBytes).replace(from, to), "latin1");
+  end.writeUInt32LE(crc32(end.subarray(0, -4)), end.length - 4);
+  return Buffer.concat([file.subarray(0, stateBytes), end]);
+}
+
+// A durable machine would delete the file as obsolete.
+for (const name of ["memory", "store"] as const) {
+  test(`a newer snapshot file is not deleted by the ${name} machine`, () =>
+    withDirectory(async (directory) => {
+      const source = join(copyFixture(RELEASE, "memory", join(directory, "source")), "snapshots");
+      const [file] = readdirSync(source);
+      const data = copyFixture(RELEASE, name, directory);
+      mkdirSync(join(data, "snapshots"), { recursive: true });
+      const newer = editSnapshot(join(source, file), '{"version":1,', '{"version":99,');
+      writeFileSync(join(data, "snapshots", file), newer);
+      await assertRejected(name, data, /format version 99/, "snapshots");
+    }));
+}
+
+test("an unknown field of a snapshot file is ignored", () =>
+  withDirectory(async (directory) => {
+    const data = copyFixture(RELEASE, "memory", directory);
+    const path = join(data, "snapshots", readdirSync(join(data, "snapshots"))[0]);
+    writeFileSync(path, editSnapshot(path, "{", '{"unknown":true,'));
+    const { node, words } = await OPEN.memory(data);
+    await node.stop();
+    assert.ok(words().length > 0);
+  }));
+
+for (
+  const [from, to, error] of [
+    ['{"version":3,', '{"version":9,', /version must be \d+: found 9/],
+    ['"libraryVersion":0', '"libraryVersion":9', /is at library version 9/],
+  ] as const
+) {
+  test(`a backup with ${to} is not restored`, () =>
+    withDirectory(async (directory) => {
+      const file = copyFixture(RELEASE, "memory.backup", directory);
+      const text = readFileSync(file).subarray(0, -32).toString("latin1").replace(from, to);
+      const content = Buffer.from(text, "latin1");
+      writeFileSync(file, Buffer.concat([content, createHash("sha256").update(content).digest()]));
+      const before = checksumsOf(directory);
+      const data = join(directory, "data");
+      await assert.rejects(restoreBackup({ file, data, id: 1, voters: [1] }), error);
+      assert.deepEqual(checksumsOf(directory), before);
+    }));
+}
