@@ -26,6 +26,8 @@ export const PAGE = "docs/reference/error-codes.md";
 const BEGIN = "<!-- error codes: `deno task generate error-codes` writes this table -->";
 const END = "<!-- end of error codes -->";
 const CODE = /^[A-Z][A-Z0-9]*(_[A-Z0-9]+)*$/;
+/** Names of union types that list error codes. */
+const ERROR_CODE_TYPE = /(Error|Rejection)Code$/;
 
 /** Returns all error codes, sorted by module and name. */
 export function errorCodes(): ErrorCode[] {
@@ -47,7 +49,7 @@ function moduleOf(path: string): string {
 function codesIn(file: ts.SourceFile): Omit<ErrorCode, "module">[] {
   const found: Omit<ErrorCode, "module">[] = [];
   const visit = (node: ts.Node, owner: ts.ClassDeclaration | undefined): void => {
-    if (ts.isTypeAliasDeclaration(node) && node.name.text.endsWith("Code")) {
+    if (ts.isTypeAliasDeclaration(node) && ERROR_CODE_TYPE.test(node.name.text)) {
       found.push(...membersOf(node));
     }
     const inside = ts.isClassDeclaration(node) ? node : owner;
@@ -103,12 +105,16 @@ function commentOf(node: ts.Node): string {
   return /^(.*?[.!?])(?: |$)/.exec(flat)?.[1] ?? flat;
 }
 
+function packageOf(module: string): string {
+  return module.startsWith("server/") ? "server" : "library";
+}
+
 /** Formats the error codes as a Markdown table. */
 export function errorCodeTable(): string {
   const rows = errorCodes().map(({ code, owner, module, meaning }) =>
-    `| \`${code}\` | \`${owner}\` | ${module} | ${meaning.replaceAll("|", "\\|")} |`
+    `| \`${code}\` | \`${owner}\` | ${packageOf(module)} | ${meaning.replaceAll("|", "\\|")} |`
   );
-  return ["| Code | Error | Module | Meaning |", "| --- | --- | --- | --- |", ...rows].join("\n");
+  return ["| Code | Error | From | Meaning |", "| --- | --- | --- | --- |", ...rows].join("\n");
 }
 
 /** Returns the text between the page's table markers. */

@@ -13,7 +13,6 @@ import { PROJECT_ROOT } from "../project_files.ts";
 
 const DIRECTORY = join(PROJECT_ROOT, "docs/server/images");
 const WIDE = { width: 1180, height: 640 };
-const PHONE = { width: 360, height: 740 };
 const CHART_MS = 40_000;
 
 async function take(page: Page, name: string): Promise<void> {
@@ -37,9 +36,6 @@ async function play(page: Page, leader: number): Promise<void> {
     await page.emulateMedia({ colorScheme });
     await take(page, `overview-${colorScheme}`);
   }
-  await page.setViewportSize(PHONE);
-  await take(page, "phone");
-  await page.setViewportSize(WIDE);
   await page.emulateMedia({ colorScheme: "light" });
   await page.getByRole("link", { name: "Keys" }).click();
   await page.getByRole("treeitem", { name: "demo/" }).click();

@@ -1,6 +1,6 @@
 /**
- * Generates the tables in `docs/server/configuration.md` from the option table of
- * `flaredb start`.
+ * Generates the end of `docs/server/configuration.md`, which lists how the options of
+ * `flaredb start` differ from those of etcd.
  *
  * @module
  */
@@ -8,7 +8,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { markdownTable } from "markdown-table";
-import { SECTIONS, type Setting, UNSUPPORTED } from "../../src/server/cli/start/settings.ts";
+import { SECTIONS, UNSUPPORTED } from "../../src/server/cli/start/settings.ts";
 import { PROJECT_ROOT, readSource } from "../project_files.ts";
 
 /** Path of the page that contains the tables. */
@@ -16,39 +16,26 @@ export const SETTINGS_PAGE = "docs/server/configuration.md";
 
 const BEGIN = "<!-- `deno task generate settings` writes the rest of this page -->";
 
-function rowOf([name, setting]: [string, Setting]): string[] {
-  const { type, help, key, own, experimental } = setting;
-  const notes = [
-    setting.default && `Default: \`${setting.default}\`.`,
-    experimental && "Also with `experimental-`.",
-    key && `In the file: \`${key}\`.`,
-  ];
-  const text = `${help.replaceAll("*", "\\*")}.`;
-  return [
-    `\`--${name} ${type.placeholder}\`${own ? " †" : ""}`,
-    [text, ...notes].filter(Boolean).join(" "),
-  ];
+function ownSettings(): string {
+  return Object.values(SECTIONS).flatMap((settings) => Object.entries(settings))
+    .filter(([, { own }]) => own).map(([name]) => `\`--${name}\``).join(", ") + ".";
 }
 
-function unsupportedTable(isError: boolean): string {
-  const rows = UNSUPPORTED.filter((group) => Boolean(group.isError) === isError)
+function rejectedTable(): string {
+  const rows = UNSUPPORTED.filter(({ isError }) => isError)
     .map(({ flags, reason }) => [flags.map((flag) => `\`--${flag}\``).join(", "), reason]);
   return markdownTable([["Flags", "Reason"], ...rows]);
 }
 
-/** Returns the page with up-to-date tables. */
+/** Returns the page with its generated part up to date. */
 export function withTables(page: string): string {
-  const sections = Object.entries(SECTIONS).flatMap(([title, settings]) => [
-    `## ${title} settings`,
-    markdownTable([["Flag", "Description"], ...Object.entries(settings).map(rowOf)]),
-  ]);
   return [
     page.split(BEGIN)[0] + BEGIN,
-    ...sections,
+    "## Settings that etcd lacks",
+    ownSettings(),
     "## Rejected flags",
-    unsupportedTable(true),
-    "## Ignored flags",
-    unsupportedTable(false),
+    "Where a value is shown, only that value is accepted.",
+    rejectedTable(),
   ].join("\n\n") + "\n";
 }
 

@@ -1,72 +1,97 @@
-/** Checks that `docs/reference/limits.md` lists every limit in the sources. */
+/** Checks the figures of `docs/reference/limits.md` against the sources. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { RESPONSE_BYTES_DEFAULT } from "../../src/server/etcd/options.ts";
+import { readSource } from "../../scripts/project_files.ts";
+import { checkLimits } from "../../src/node/contract/limits.ts";
+import { checkCompaction } from "../../src/node/log_compaction/policy.ts";
+import { QUEUE_BYTES_MAX, QUEUE_ENTRIES_MAX } from "../../src/node/region/change_feed.ts";
+import * as sessions from "../../src/node/sessions/limits.ts";
+import { SERVER_DEFAULTS } from "../../src/server/assembly/defaults.ts";
+import { MEMBERS_MAX } from "../../src/server/assembly/initial_cluster.ts";
+import { SECTIONS } from "../../src/server/cli/start/settings.ts";
 import {
   CONNECTION_BYTES,
   REFUSAL_BYTES,
   REFUSED_CALLS_MAX,
   SLOT_BYTES,
 } from "../../src/server/client_port/admission.ts";
-import { RESERVE_FRACTION } from "../../src/server/client_port/response_budget.ts";
-import { LONG_READS_MAX } from "../../src/server/etcd/reads/read_scheduler.ts";
 import { GRPC_SERVER_LIMITS } from "../../src/server/client_port/mod.ts";
-import { readSource, sourceFiles } from "../../scripts/project_files.ts";
-
-/** The simulator's limits do not affect production and are not documented. */
-const EXCLUDED = /^src\/sim\//;
-
-/** Returns the options and exported constants in a file that are named like limits. */
-function limitsOf(path: string): string[] {
-  const text = readSource(path);
-  const options = text.matchAll(/^ {2}readonly ((?:\w+Max|max[A-Z]\w+|windowBytes))\?:/gm);
-  const constants = text.matchAll(/^export const (\w+_MAX)\b/gm);
-  // The highest TLS version is a protocol choice, not a resource limit.
-  return [...options, ...constants].map(([, name]) => name!).filter((name) =>
-    name !== "maxVersion"
-  );
-}
+import { RESERVE_FRACTION } from "../../src/server/client_port/response_budget.ts";
+import { PASSWORD_BYTES_MAX } from "../../src/server/etcd/auth/passwords.ts";
+import * as commands from "../../src/server/etcd/capacity/command_limits.ts";
+import { QUOTA_BYTES_DEFAULT } from "../../src/server/etcd/capacity/quota.ts";
+import { RESPONSE_BYTES_DEFAULT } from "../../src/server/etcd/options.ts";
+import { LONG_READS_MAX } from "../../src/server/etcd/reads/read_scheduler.ts";
+import { USER_NAME_BYTES_MAX } from "../../src/server/etcd/services/auth.ts";
+import { SNAPSHOT_LOG_BYTES_DEFAULT } from "../../src/server/etcd/services/snapshot_deadline.ts";
+import { IGNORE_VALUE_BYTES_DEFAULT } from "../../src/server/kv/store/executor.ts";
+import { SLOT_MAX } from "../../src/storage/sqlite/schema.ts";
 
 const DOCUMENT = readSource("docs/reference/limits.md");
-const ROWS = DOCUMENT.split("\n").filter((line) => /^\| `/.test(line))
-  .map((line) => line.split("|").slice(1, -1).map((cell) => cell.trim()));
+const UNITS: Record<string, number> = { "": 1, KiB: 2 ** 10, MiB: 2 ** 20, GiB: 2 ** 30 };
+const SETTINGS = new Map(Object.values(SECTIONS).flatMap((section) => Object.entries(section)));
 
-test("every limit has a row", () => {
-  const named = new Set(
-    ROWS.flatMap(([name]) => [...name!.matchAll(/`([^`]+)`/g)].map((m) => m[1])),
-  );
-  for (const path of sourceFiles("src").filter((path) => !EXCLUDED.test(path))) {
-    for (const name of limitsOf(path)) {
-      assert.ok(named.has(name), `${path}: ${name} is missing in docs/reference/limits.md`);
-    }
+/** The documented defaults, by option or flag, or else by description. */
+const DOCUMENTED = new Map(
+  DOCUMENT.split("\n").filter((line) => /^\| (?!Limit |-)/.test(line)).map((line) => {
+    const [, description, option, value] = line.split("|").map((cell) => cell.trim());
+    const [number, unit = ""] = value.replaceAll(",", "").split(" ");
+    return [option.replaceAll("`", "") || description, Number(number) * UNITS[unit]];
+  }),
+);
+
+function prefixed(prefix: string, defaults: object): Record<string, number> {
+  return Object.fromEntries(Object.entries(defaults).map(([key, value]) => [prefix + key, value]));
+}
+
+const ACTUAL: Record<string, number> = {
+  ...prefixed("limits.", checkLimits()),
+  ...prefixed("compaction.", checkCompaction()),
+  "Commands queued in `changes()`": QUEUE_ENTRIES_MAX,
+  "Size queued in `changes()`": QUEUE_BYTES_MAX,
+  "Open [sessions](../library/sessions.md)": sessions.SESSIONS_MAX,
+  "Unacknowledged commands per session": sessions.SESSION_WINDOW,
+  "Cached results per session": sessions.SESSION_RESULT_BYTES_MAX,
+  "Cached results per region": sessions.SESSIONS_RESULT_BYTES_MAX,
+  "Regions per node": SLOT_MAX,
+  "--max-request-bytes": SERVER_DEFAULTS.requestBytesMax,
+  "--max-txn-ops": Number(SETTINGS.get("max-txn-ops")!.default),
+  "--max-response-bytes": RESPONSE_BYTES_DEFAULT,
+  "--max-ignore-value-bytes": IGNORE_VALUE_BYTES_DEFAULT,
+  "Data compared by a transaction": commands.COMPARED_BYTES_MAX,
+  "--quota-backend-bytes": QUOTA_BYTES_DEFAULT,
+  "--max-backup-wal-bytes": SNAPSHOT_LOG_BYTES_DEFAULT,
+  "--max-connections": GRPC_SERVER_LIMITS.connectionsMax,
+  "--max-calls": GRPC_SERVER_LIMITS.streamsMax,
+  "Watches, at 1 KiB plus twice their keys": GRPC_SERVER_LIMITS.watchesBytesMax,
+  "Leases": commands.LEASES_MAX,
+  "Users, roles and permissions": commands.AUTH_BYTES_MAX,
+  "Bytes in a user name": USER_NAME_BYTES_MAX,
+  "Bytes in a password": PASSWORD_BYTES_MAX,
+  "Initial members": MEMBERS_MAX,
+};
+
+test("every documented limit has its actual default", () => {
+  assert.ok(DOCUMENTED.size > 20);
+  for (const [name, value] of DOCUMENTED) assert.equal(value, ACTUAL[name], name);
+});
+
+test("every --max flag has a row", () => {
+  for (const name of SETTINGS.keys()) {
+    if (name.startsWith("max-")) assert.ok(DOCUMENTED.has(`--${name}`), name);
   }
 });
 
-/** Rows of the client memory table: count, MiB each and total MiB. */
-const SUMS = DOCUMENT.split("\n").filter((line) => /MiB(\*\*)? +\|$/.test(line))
-  .map((line) => line.split("|").slice(2, -1).map(mebibytes));
-
-function mebibytes(cell: string): number {
-  const number = Number(cell.replaceAll(/[^\d]/g, ""));
-  return cell.includes("KiB") ? number / 1024 : number;
-}
-
 test("the documented client memory total matches the default limits", () => {
   const limits = GRPC_SERVER_LIMITS;
-  assert.equal(SUMS.length, 9);
-  const all = SUMS.pop()![2]!;
-  const [connections, streams, refused, requests, responses, reserve, watches, reads] = SUMS;
-  assert.deepEqual(connections!.slice(0, 2), [limits.connectionsMax, CONNECTION_BYTES / 2 ** 20]);
-  assert.deepEqual(streams!.slice(0, 2), [limits.streamsMax, SLOT_BYTES / 2 ** 20]);
-  assert.deepEqual(refused!.slice(0, 2), [REFUSED_CALLS_MAX, REFUSAL_BYTES / 2 ** 20]);
-  assert.equal(requests![2], 2 * limits.requestsBytesMax / 2 ** 20);
-  assert.equal(responses![2], limits.responsesBytesMax / 2 ** 20);
-  assert.equal(reserve![2], responses![2]! * RESERVE_FRACTION);
-  assert.equal(watches![2], limits.watchesBytesMax / 2 ** 20);
-  assert.deepEqual(reads!.slice(0, 2), [LONG_READS_MAX, RESPONSE_BYTES_DEFAULT / 2 ** 20]);
-  for (const [count, each, sum] of [connections!, streams!, refused!, reads!]) {
-    assert.equal(sum, count! * each!);
-  }
-  assert.equal(all, SUMS.reduce((total, [, , sum]) => total + sum!, 0));
-  assert.ok(readSource("docs/server/tuning.md").includes(`${all} MiB for clients`));
+  const bytes = limits.connectionsMax * CONNECTION_BYTES +
+    limits.streamsMax * SLOT_BYTES +
+    REFUSED_CALLS_MAX * REFUSAL_BYTES +
+    2 * limits.requestsBytesMax + // Requests being handled, and requests that wait.
+    limits.responsesBytesMax * (1 + RESERVE_FRACTION) +
+    limits.watchesBytesMax +
+    LONG_READS_MAX * RESPONSE_BYTES_DEFAULT;
+  const total = `${bytes / UNITS.MiB} MiB`;
+  assert.ok(DOCUMENT.includes(`up to ${total}`), total);
+  assert.ok(readSource("docs/server/tuning.md").includes(`${total} for clients`), total);
 });
