@@ -25,7 +25,7 @@ import { type Sandbox, withSandbox } from "../process/support.ts";
 const GUIDE = readSource("docs/library/embedding.md");
 const REPLICAS = [0, 1, 2];
 
-/** What drizzle-kit 0.31 generates for the guide's change to the schema. */
+/** The output of drizzle-kit 0.31 for the guide's change to the schema. */
 const MIGRATION = "ALTER TABLE `jobs` ADD `firedAtMs` integer;";
 
 /** Jobs that must be acknowledged between two faults. */
