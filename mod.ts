@@ -4,7 +4,7 @@
  *
  * Other entry points of `@flaredb/raft`:
  *
- * - `/sqlite`: a state machine on your own SQLite tables.
+ * - `/sqlite`, `/drizzle`: a state machine on your own SQLite tables, and Drizzle ORM for it.
  * - `/node`: `Node`, for use with a custom storage or transport.
  * - `/storage`, `/storage/sqlite`, `/transport`, `/transport/grpc`: their interfaces and
  *   implementations.

@@ -1,6 +1,6 @@
 /**
- * The Raft storage contract and its in-memory implementation. See `sqlite/mod.ts` for durable
- * storage, and `conformance/mod.ts` for testing a custom implementation.
+ * The Raft storage contract and its in-memory implementation. See `/storage/sqlite` for durable
+ * storage, and `/storage/conformance` for testing a custom implementation.
  *
  * @module
  */

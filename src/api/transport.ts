@@ -1,6 +1,6 @@
 /**
  * The transport interface between nodes, and an in-memory implementation for tests and simulations.
- * The gRPC implementation is in `src/transport/grpc`.
+ * The gRPC implementation is in `@flaredb/raft/transport/grpc`.
  *
  * @module
  */

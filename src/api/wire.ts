@@ -6,7 +6,7 @@
  * negative. Decoding is bounds-checked, skips unknown fields and throws only {@linkcode WireError}.
  * Decoded byte arrays are views of the input; see {@linkcode decodeFrame}.
  *
- * Configuration changes are opaque entry payloads here; `src/raft/membership` encodes them.
+ * Configuration changes are opaque entry payloads here; the Raft core encodes them.
  *
  * @example
  * ```ts

@@ -7,7 +7,7 @@
 import type { HardState, Message, RaftLogEntry, ReadState, Snapshot, SoftState } from "./types.ts";
 
 /**
- * A replica's pending work. See `src/raft/mod.ts` for the order in which the host must process it.
+ * A replica's pending work. The documentation of `@flaredb/raft/raft` gives the processing order.
  */
 export interface Ready {
   /** Leader and role, when either changed. */
