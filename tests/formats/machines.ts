@@ -16,7 +16,7 @@ export const SAVED: string[] = Array.from({ length: 12 }, (_, at) => `word ${at 
 /** The words that only the log of each data directory has. The first was sent in a session. */
 export const TAIL: string[] = ["word 30", "word 31 ✓"];
 
-/** What a release recorded about its fixtures. */
+/** The values that a test needs to open the fixtures of a release. */
 export interface Manifest {
   readonly sqliteBuild: string;
   /** ID of the session of each embedded machine. */

@@ -192,7 +192,9 @@ impl Member {
     }
 
     fn apply(&mut self, entry: &Entry) -> Result<()> {
-        if entry.context.len() > TIME.end || (entry.context.len() == TIME.end && entry.context[0] > 2) {
+        if entry.context.len() > TIME.end
+            || (entry.context.len() == TIME.end && entry.context[0] > 2)
+        {
             return Err(format!("entry {} has an unsupported envelope", entry.index).into());
         }
         let change = match entry.entry_type {
