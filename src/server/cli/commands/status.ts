@@ -91,7 +91,10 @@ async function fetchStatus(endpoint: string, client: EtcdClient) {
 
 function rows(reports: readonly EndpointReport[]): string[][] {
   const heading = "ENDPOINT,NODE,MEMBER,ROLE,VERSION,DB SIZE,REVISION,TERM,INDEX,APPLIED,ERRORS";
-  // Only embedded nodes have an application version.
+  // Only a key-value store has revisions. Its version matters only during an upgrade.
+  const statuses = reports.flatMap((report) => "error" in report ? [] : [report]);
+  const isStore = statuses.every(({ revision }) => revision !== undefined);
+  const hasVersions = !isStore || statuses.some((it) => it.appVersion !== it.clusterAppVersion);
   const optional = [
     column(
       "APP VERSION",
@@ -106,9 +109,7 @@ function rows(reports: readonly EndpointReport[]): string[][] {
         machineVersion === 0 ? `${version || ""}` : `${version} (machine ${machineVersion})`,
     ),
     column("UPGRADE BLOCKERS", reports, ({ upgradeBlockers }) => upgradeBlockers.join(", ")),
-  ].filter((cells) => cells.slice(1).some((text) => text !== "-"));
-  // Only a key-value store has revisions.
-  const isStore = !reports.some((report) => !("error" in report) && report.revision === undefined);
+  ].filter((cells) => hasVersions && cells.slice(1).some((text) => text !== "-"));
   const revisionAt = heading.split(",").indexOf("REVISION");
   return [heading.split(","), ...reports.map(row)]
     .map((cells) => isStore ? cells : cells.toSpliced(revisionAt, 1))
