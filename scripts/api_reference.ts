@@ -2,7 +2,7 @@
  * `deno task doc`: builds the API reference of both packages into `api-reference/`.
  *
  * `deno doc` names a module after its key in `exports`, and prints that name in import statements.
- * It therefore runs beside a temporary `deno.json` whose keys are the full import paths.
+ * It therefore runs on a copy, with a `deno.json` whose keys are the full import paths.
  *
  * @module
  */
@@ -10,10 +10,10 @@
 import { execFileSync } from "node:child_process";
 import * as fs from "node:fs";
 import { tmpdir } from "node:os";
-import { join, relative } from "node:path";
+import { dirname, join } from "node:path";
 import process from "node:process";
 import { entryPoints, packages } from "./npm/manifest.ts";
-import { PROJECT_ROOT, readSource } from "./project_files.ts";
+import { PROJECT_ROOT, readSource, sourceFiles } from "./project_files.ts";
 
 const OUTPUT = join(PROJECT_ROOT, "api-reference");
 
@@ -21,7 +21,7 @@ const OUTPUT = join(PROJECT_ROOT, "api-reference");
 const SCOPE = "@flaredb";
 const PLACEHOLDER = "_at_flaredb";
 
-/** A link to a source file, which would work on this machine only. */
+/** A link to a source file in the temporary copy. */
 const SOURCE_LINK = /<a\s[^>]*href="file:[^>]*>.*?<\/a>/gs;
 
 /** Returns the first sentence of a file's module comment. */
@@ -44,11 +44,18 @@ function frontPage(): string {
   return `/**\n${comment.map((line) => ` * ${line}\n`).join("")} */`;
 }
 
+/** Copies the sources. `deno doc` would list `@internal` members as API, but omits `@ignore`. */
+function copySources(directory: string): void {
+  for (const path of ["mod.ts", ...sourceFiles("src")]) {
+    fs.mkdirSync(dirname(join(directory, path)), { recursive: true });
+    fs.writeFileSync(join(directory, path), readSource(path).replaceAll("@internal", "@ignore"));
+  }
+}
+
 function runDenoDoc(directory: string): void {
   const exports: Record<string, string> = { ".": "./index.ts" };
   for (const [specifier, source] of packages().flatMap((built) => entryPoints(built))) {
-    const path = relative(directory, join(PROJECT_ROOT, source));
-    exports[`./${specifier.replace(SCOPE, PLACEHOLDER)}`] = `./${path}`;
+    exports[`./${specifier.replace(SCOPE, PLACEHOLDER)}`] = source;
   }
   fs.writeFileSync(join(directory, "deno.json"), JSON.stringify({ exports }));
   fs.writeFileSync(join(directory, "index.ts"), frontPage());
@@ -67,9 +74,10 @@ function finishPages(): void {
   }
 }
 
-const directory = fs.realpathSync(fs.mkdtempSync(join(tmpdir(), "api-reference-")));
+const directory = fs.mkdtempSync(join(tmpdir(), "api-reference-"));
 try {
   fs.rmSync(OUTPUT, { recursive: true, force: true });
+  copySources(directory);
   runDenoDoc(directory);
   finishPages();
   console.log(join(OUTPUT, "index.html"));
