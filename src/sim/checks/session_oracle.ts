@@ -12,7 +12,7 @@ import {
   type SessionLimits,
   type SessionOperation,
 } from "../../node/mod.ts";
-import { SessionEntry } from "../../proto/generated/raft.ts";
+import { EntryFields, SessionEntry } from "../../proto/generated/raft.ts";
 import type { RaftLogEntry } from "../../raft/mod.ts";
 import type { Coverage } from "../world/coverage.ts";
 import { violated } from "../errors.ts";
@@ -39,9 +39,8 @@ interface KnownSession {
   readonly applied: Map<number, number>;
 }
 
-/** Offset of the session operation in an entry's context. */
-const OPERATION_BYTE = 33;
-const SESSION_ENVELOPE = 128;
+/** Offset of the `EntryFields` in an entry's context. */
+const FIELDS_OFFSET = 33;
 const APPLIED: SessionOutcome = { type: "applied" };
 const DONE: SessionOutcome = { type: "done" };
 
@@ -73,10 +72,9 @@ export class SessionOracle {
     if (command.length > 0) {
       return operation?.kind === "command" ? this.#command(index, operation) : APPLIED;
     }
-    if (context?.[0] !== SESSION_ENVELOPE) return DONE;
-    const { open, keepAlive, close, elapsedMs } = SessionEntry.decode(
-      context.subarray(OPERATION_BYTE),
-    );
+    const session = context && EntryFields.decode(context.subarray(FIELDS_OFFSET)).session;
+    if (session === undefined) return DONE;
+    const { open, keepAlive, close, elapsedMs } = SessionEntry.decode(session);
     if (open) this.#open(index, open.nonce, open.timeoutMs);
     if (keepAlive && this.#use(keepAlive, index)) this.#coverage.add("sessions kept alive");
     if (close && this.#use(close, index)) this.#end(close.index);
