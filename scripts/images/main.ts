@@ -7,7 +7,7 @@
 
 import assert from "node:assert/strict";
 import process from "node:process";
-import { load } from "js-yaml";
+import { load, YAML11_SCHEMA } from "js-yaml";
 import { reservePorts } from "../../tests/harness/reserved_ports.ts";
 import { until } from "../../tests/harness/wait.ts";
 import { type Sandbox, withSandbox } from "../../tests/process/support.ts";
@@ -47,7 +47,8 @@ const CHECKS: Readonly<Record<string, (image: Image, sandbox: Sandbox) => Promis
 
   /** Runs the services of the Compose file. */
   async "examples/jobs/Dockerfile"(image, sandbox) {
-    const { services } = load(readSource(COMPOSE_FILE)) as Compose;
+    // Merge keys are a feature of YAML 1.1.
+    const { services } = load(readSource(COMPOSE_FILE), { schema: YAML11_SCHEMA }) as Compose;
     const names = Object.keys(services);
     const containerPorts = ["7000", "8000", "9000"];
     const ports = await reservePorts(names.length * containerPorts.length);
