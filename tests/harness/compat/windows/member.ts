@@ -52,7 +52,10 @@ const { node, list } = await (kind === "sqlite" ? inSqlite() : inMemory());
 const requests: Record<string, (argument: string) => Promise<unknown>> = {
   add: (item) => node.propose(item),
   list: () => node.read().then(list),
-  role: () => Promise.resolve(node.status().role),
+  status() {
+    const { role, firstIndex, lastIndex } = node.status();
+    return Promise.resolve({ role, firstIndex, lastIndex });
+  },
   backup: (file) => saveBackup(node, file),
   stop: () => node.stop(),
 };

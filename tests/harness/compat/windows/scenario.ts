@@ -15,6 +15,7 @@ import { get } from "node:http";
 import { join } from "node:path";
 import process from "node:process";
 import { text } from "node:stream/consumers";
+import type { NodeStatus } from "../../../../mod.ts";
 import { restoreBackup } from "../../../../src/api/backup.ts";
 import { withDirectory } from "../../temporary_directory.ts";
 import { until } from "../../wait.ts";
@@ -22,8 +23,10 @@ import { until } from "../../wait.ts";
 const IDS = [1, 2, 3];
 const HTTP_PORTS = process.argv.slice(2, 5);
 const PEER_PORTS = process.argv.slice(5, 8);
-/** Large enough that a few hundred writes cause WAL checkpoints. */
+/** Makes the logs and snapshots span many pages. */
 const PADDING = "x".repeat(8_000);
+
+type Status = Pick<NodeStatus, "role" | "firstIndex" | "lastIndex">;
 
 /** One run of `member.ts`. Its output goes to a file. */
 class Member {
@@ -100,6 +103,7 @@ async function scenario(kind: string, directory: string, started: Member[]): Pro
   const members = new Map(IDS.map((id) => [id, start(id)]));
   const onAll = <T>(action: (member: Member) => Promise<T>) =>
     Promise.all([...members.values()].map(action));
+  const statuses = () => onAll((member) => member.call<Status>("status"));
   const acknowledged: string[] = [];
   let writes = 0;
   const write = (count: number) =>
@@ -119,7 +123,7 @@ async function scenario(kind: string, directory: string, started: Member[]): Pro
     console.log(`ok: ${kind}: ${step} (${acknowledged.length} writes)`);
   };
 
-  await write(100);
+  await write(20);
   await check("three members replicate writes");
 
   const second = start(1);
@@ -128,18 +132,21 @@ async function scenario(kind: string, directory: string, started: Member[]): Pro
   await check("a second process cannot open a data directory");
 
   const leader = await until("a leader", async () => {
-    const roles = await onAll((member) => member.call("role"));
-    return IDS[roles.indexOf("leader")];
+    return IDS[(await statuses()).findIndex(({ role }) => role === "leader")];
   });
+  const { lastIndex } = await members.get(leader)!.call<Status>("status");
   await members.get(leader)!.kill();
   members.delete(leader);
-  await write(30);
+  await until("the compaction of entries that the killed member lacks", async () => {
+    await write(10);
+    return (await statuses()).every(({ firstIndex }) => firstIndex > lastIndex + 10);
+  });
   await check("writes continue after the leader is killed");
 
   members.set(leader, start(leader));
   await write(5);
-  await check("the killed member restarts and installs a snapshot");
   assert.match(members.get(leader)!.log, /restored snapshot/);
+  await check("the killed member restarts and installs a snapshot");
 
   await onAll((member) => member.kill());
   for (const id of IDS) members.set(id, start(id));
@@ -160,7 +167,7 @@ async function scenario(kind: string, directory: string, started: Member[]): Pro
 }
 
 console.log(`Node ${process.version} on ${process.platform}`);
-for (const kind of ["memory", "sqlite"]) {
+for (const kind of ["sqlite", "memory"]) {
   await withDirectory(async (directory) => {
     const started: Member[] = [];
     await scenario(kind, directory, started)
