@@ -43,6 +43,7 @@ import {
 import { LeaderTasks } from "./requests/leader_tasks.ts";
 import { EventLoop, rejectEnded } from "./event_loop.ts";
 import { Waiters } from "./common/waiters.ts";
+import { verbatim } from "../base/verbatim.ts";
 
 const NO_SESSIONS = { sessions: 0, sessionResultBytes: 0, counters: new SessionCounters() };
 
@@ -227,7 +228,8 @@ export function statusOf(components: NodeComponents, region: Region): NodeStatus
   const { findings = [], rebuilds = [] } = region.peer.members.repairs ?? {};
   const dispute = findings.find(({ isStopped }) => !isStopped);
   const problem = peer.problem ?? (dispute && disputeProblem(dispute.index, dispute.cause)) ??
-    region.snapshotProblem ?? clockProblem(components, region);
+    (region.snapshotProblem && verbatim(region.snapshotProblem)) ??
+    clockProblem(components, region);
   const known = members.names(region.regionId);
   const nameOf = (peerId: PeerId) => known.find((it) => it.peerId === peerId)?.name;
   return {
@@ -298,7 +300,7 @@ export async function stopComponents(
     try {
       await close();
     } catch (error) {
-      notifier.warnOnce(`close ${name}`, `failed to close ${name}: ${error}`);
+      notifier.warnOnce(`close ${name}`, verbatim(`failed to close ${name}: ${error}`));
     }
   };
   await closeOrWarn("the transport", () => options.transport.close());

@@ -3,12 +3,15 @@
  *
  * The Raft core, the transport and the components of a node know only IDs. They write `node 3`,
  * `peer 3` or `peers 1, 2`, and the names are filled in here. A text whose subject is the number
- * itself writes `ID 3`.
+ * itself writes `ID 3`, and one that quotes an exception or a path passes it through `verbatim`.
  *
  * @module
  */
 
+import { errorMessage } from "../../base/error_message.ts";
+import { unmarked, verbatim } from "../../base/verbatim.ts";
 import { type Logger, mapLogger, type MemberRecord } from "../../raft/mod.ts";
+import { StorageError } from "../../storage/mod.ts";
 
 const MEMBERS = /\b(node|peer)(?: (\d+)|s (\d+(?:(?:, | and )\d+)*))\b/g;
 
@@ -16,6 +19,17 @@ const REGION = / (?:of|for|in) region (\d+)\b/g;
 
 /** Returns the known members of a region, or none. */
 type MembersOf = (regionId: number) => readonly Pick<MemberRecord, "peerId" | "nodeId" | "name">[];
+
+/** Returns a failure's message, with its cause or a storage error's paths marked `verbatim`. */
+export function markedFailure(error: Error): string {
+  if (error instanceof StorageError) return verbatim(error.message);
+  return error.message.replace(errorMessage(error.cause), verbatim);
+}
+
+/** Returns the cause of a divergence, with its exception or table names marked `verbatim`. */
+export function markedCause(cause: string): string {
+  return cause.replace(/[:"].*/s, verbatim);
+}
 
 /** Rewrites the texts that leave a node. */
 export class MemberNames {
@@ -32,7 +46,7 @@ export class MemberNames {
 
   /** Replaces IDs with names. A member and its replacement share a name, so they keep their IDs. */
   inText(text: string, regionId: number | undefined = this.#soleRegionId): string {
-    if (regionId === undefined) return text;
+    if (regionId === undefined) return unmarked(text);
     const named = text.replace(MEMBERS, (found, kind: string, one?: string, several?: string) => {
       const members = this.#membersOf(regionId);
       const ids = one ?? several!;
@@ -45,7 +59,9 @@ export class MemberNames {
         return members.filter((it) => it.name === name).length > 1 ? `${name} (ID ${id})` : name;
       });
     });
-    return named.replace(REGION, (found, id) => Number(id) === this.#soleRegionId ? "" : found);
+    return unmarked(
+      named.replace(REGION, (found, id) => Number(id) === this.#soleRegionId ? "" : found),
+    );
   }
 
   /** Applies `inText` to an error's message and to its copy in the stack trace. */

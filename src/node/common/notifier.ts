@@ -10,7 +10,8 @@ import type { LeaderState } from "../contract/events.ts";
 import type { Observer, Peer } from "../contract/observer.ts";
 import type { NodeCounters } from "../contract/status.ts";
 import type { ApplyBatch } from "../contract/state_machine.ts";
-import type { MemberNames } from "./member_names.ts";
+import { markedFailure, type MemberNames } from "./member_names.ts";
+import { verbatim } from "../../base/verbatim.ts";
 
 const ONCE_MAX = 1_024;
 
@@ -85,7 +86,7 @@ export class Notifier {
   }
 
   failed(error: RaftError): void {
-    const text = `is stopping: ${error.code}: ${error.message}`;
+    const text = `is stopping: ${error.code}: ${markedFailure(error)}`;
     // Removal is a deliberate operator action, so it is only a warning.
     this.#names.logger()[error.code === "REMOVED" ? "warn" : "error"](text);
   }
@@ -98,7 +99,7 @@ export class Notifier {
     try {
       notify();
     } catch (error) {
-      this.#names.logger().error(`an observer threw: ${error}`);
+      this.#names.logger().error(verbatim(`an observer threw: ${error}`));
     }
   }
 }

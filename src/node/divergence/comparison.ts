@@ -25,6 +25,7 @@ import {
 } from "./verdict.ts";
 import { isMajority } from "../common/quorum.ts";
 import type { RepairRequest } from "../contract/events.ts";
+import { verbatim } from "../../base/verbatim.ts";
 
 /** Digests kept for members that finish theirs later. */
 const DIGESTS_KEPT = 8;
@@ -150,7 +151,7 @@ export class Comparison {
     if (!this.hasDigest || running >= DIGESTS_RUNNING_MAX) return;
     const digest = new Digest(index, clock, (error) => {
       if (error === undefined) return changed(true);
-      logger.warn(`skipped the digest at index ${index}: ${errorMessage(error)}`);
+      logger.warn(`skipped the digest at index ${index}: ${verbatim(errorMessage(error))}`);
     });
     this.#digests = [...this.#digests, digest]
       .filter((kept, at, all) => kept.isRunning || at >= all.length - DIGESTS_KEPT);

@@ -21,6 +21,7 @@ import type { Provenance } from "./provenance.ts";
 import { isMajority } from "../common/quorum.ts";
 import { INITIAL_INDEX } from "../common/initial_position.ts";
 import type { RepairRequest } from "../contract/events.ts";
+import { verbatim } from "../../base/verbatim.ts";
 
 const DISPUTED = "the leader's state is disputed: this replica keeps its own until the members " +
   "that differ are rebuilt, or the quorum needs it";
@@ -186,7 +187,7 @@ export class Replacement {
         await writer.write(bytes);
       }
       const path = await writer.keep(prefix + index);
-      logger.warn(`the state that a snapshot will replace is kept in ${path}`);
+      logger.warn(`the state that a snapshot will replace is kept in ${verbatim(path)}`);
       return path;
     } catch (error) {
       await writer.discard();

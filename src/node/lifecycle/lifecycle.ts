@@ -42,6 +42,7 @@ import {
   type Placement,
 } from "../context/resolved_options.ts";
 import type { NodeStorage } from "../../storage/contract.ts";
+import { verbatim } from "../../base/verbatim.ts";
 
 /** Regions opened concurrently at startup, so that they share transactions. */
 const OPEN_BATCH = 500;
@@ -270,7 +271,7 @@ export class RegionLifecycle {
       this.failures.set(regionId, failure);
       this.#deps.names.logger(regionId).error(
         `failed to open, and keeps its data: ` +
-          `${failure.message}; to retry, repeat createRegion or restart the node`,
+          `${verbatim(failure.message)}; to retry, repeat createRegion or restart the node`,
       );
       this.#deps.regions.get(regionId)?.feed.stop(new UnknownRegionError(regionId));
       this.#dropPlaceholder(regionId);
@@ -324,7 +325,9 @@ export class RegionLifecycle {
     }
     for (const [regionId, peerId] of storage.tombstones()) {
       if (storage.region(regionId) !== undefined) continue;
-      await this.#deleteData({ regionId, peerId }).catch((error) => logger.error(error.message));
+      await this.#deleteData({ regionId, peerId }).catch((error) =>
+        logger.error(verbatim(error.message))
+      );
     }
     return configured.filter((region) => !this.#isDestroyed(region));
   }
@@ -408,7 +411,9 @@ export class RegionLifecycle {
     try {
       await machine?.stateMachine.close?.();
     } catch (error) {
-      this.#deps.logger.warn(`failed to close the state machine of region ${regionId}: ${error}`);
+      this.#deps.logger.warn(
+        `failed to close the state machine of region ${regionId}: ${verbatim(String(error))}`,
+      );
     }
   }
 

@@ -15,6 +15,7 @@ import type { Ask, StatusExchange } from "./status_exchange.ts";
 import type { Region } from "../region/region.ts";
 import type { NodeContext } from "../context/node_context.ts";
 import type { MemberForwarding } from "./forwarding.ts";
+import { verbatim } from "../../base/verbatim.ts";
 
 /** Election timeouts without a leader before a replica queries another node for its own role. */
 const LEADERLESS_TIMEOUTS = 2;
@@ -158,7 +159,7 @@ export class MemberMonitor {
     const { regions, notifier, nodeId, fail, destroy, names } = this.#deps;
     notifier.removed(region.peer);
     if (destroy !== undefined) {
-      destroy(region).catch((error) => names.logger(region.regionId).warn(error.message));
+      destroy(region).catch((error) => names.logger(region.regionId).warn(verbatim(error.message)));
       return;
     }
     if (![...regions.values()].every((hosted) => this.#of(hosted).removalReported)) return;

@@ -60,6 +60,7 @@ import { ReadQueue } from "./reads.ts";
 import { type Phase, ReplicaState } from "./replica_state.ts";
 import { SnapshotRequests } from "./snapshot_request.ts";
 import { describeCore, PeerCounters, type PeerStatus } from "../contract/status.ts";
+import { markedFailure } from "../common/member_names.ts";
 
 /** Events that wake a quiesced replica, apart from messages. */
 const WAKING_EVENTS: ReadonlySet<PeerEvent["type"]> = new Set<PeerEvent["type"]>([
@@ -782,7 +783,7 @@ export class Peer {
       : new InternalError(`unexpected error in region ${this.regionId}: ${error}`, {
         cause: error,
       });
-    this.#context.logger.error(`failed: ${failure.message}`);
+    this.#context.logger.error(`failed: ${markedFailure(failure)}`);
     turnIntoFailure(effects, failure);
     this.#stop(failure, effects);
     for (const event of rest) this.#rejectLate(event, effects);

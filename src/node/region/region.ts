@@ -53,6 +53,8 @@ import type {
 } from "../contract/state_machine.ts";
 import { applyInTimeOrder } from "../common/timestamps.ts";
 import { errorMessage } from "../../base/error_message.ts";
+import { verbatim } from "../../base/verbatim.ts";
+import { markedCause } from "../common/member_names.ts";
 
 /** Dependencies of a `Region`. */
 export interface RegionDeps {
@@ -345,7 +347,9 @@ export class Region implements ReceivingRegion, SendingRegion {
     for (const { peerId, index, isStopped, cause } of this.#repairs?.findings ?? []) {
       if (known.some((it) => it.peerId === peerId && it.isStopped === isStopped)) continue;
       if (isStopped) {
-        this.#deps.logger.warn(`peer ${peerId} has diverged at index ${index}: ${cause}`);
+        this.#deps.logger.warn(
+          `peer ${peerId} has diverged at index ${index}: ${markedCause(cause)}`,
+        );
       } else if (peerId === this.peerId) {
         this.#deps.logger.error(disputeProblem(index, cause));
       }
@@ -539,7 +543,7 @@ export class Region implements ReceivingRegion, SendingRegion {
     }
     checkRunning();
     this.receiveFailures.failed(failure);
-    this.#deps.logger.error(`cannot restore from ${stored.location}: ${failure}`);
+    this.#deps.logger.error(verbatim(`cannot restore from ${stored.location}: ${failure}`));
     return false;
   }
 
@@ -625,7 +629,7 @@ export class Region implements ReceivingRegion, SendingRegion {
 export function disputeProblem(index: number, cause: string): string {
   return `the replicas differ at index ${index}, and no independent majority of the voters agrees: ` +
     "all keep serving. Start any voter that is down, or choose the correct member and rebuild " +
-    `the others from it. The cause: ${cause}`;
+    `the others from it. The cause: ${markedCause(cause)}`;
 }
 
 /**

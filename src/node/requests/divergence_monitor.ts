@@ -27,6 +27,8 @@ import type { Region } from "../region/region.ts";
 import type { Calls } from "./calls.ts";
 import type { Reports } from "../divergence/comparison.ts";
 import type { RepairRequest } from "../contract/events.ts";
+import { verbatim } from "../../base/verbatim.ts";
+import { markedCause } from "../common/member_names.ts";
 
 /** Timeout of a request for reports. */
 const REQUEST_MS = 2_000;
@@ -203,7 +205,11 @@ export class DivergenceMonitor {
     const { members, names } = this.#deps;
     return (peer.members.repairs?.findings ?? []).map((finding) => {
       const name = members.names(regionId).find((it) => it.peerId === finding.peerId)?.name;
-      return { ...finding, cause: names.inText(finding.cause, regionId), ...(name && { name }) };
+      return {
+        ...finding,
+        cause: names.inText(markedCause(finding.cause), regionId),
+        ...(name && { name }),
+      };
     });
   }
 
@@ -222,7 +228,7 @@ export class DivergenceMonitor {
         if (confStateIndex >= index && (isSuperseded || !rebuild.isRunning)) {
           const failure = isSuperseded ? "a later change superseded it" : rebuild.failure;
           if (failure === "") return rebuild!;
-          const text = `the rebuild of peer ${peerId} has failed: ${failure}`;
+          const text = `the rebuild of peer ${peerId} has failed: ${verbatim(failure)}`;
           throw new MembershipError("CANNOT_REBUILD", names.inText(text, options.regionId), true);
         }
         if (calls.now() >= deadline) throw new TimedOutError("rebuild", true, "it continues");

@@ -12,6 +12,7 @@ import { inRootContext } from "../common/async_context.ts";
 import type { Clock } from "../contract/clock.ts";
 import { CancelledError, StoppedError, UnknownRegionError } from "../contract/errors.ts";
 import type { Leadership, LeaderTask, LeaderTaskOptions } from "../contract/leader_task.ts";
+import { verbatim } from "../../base/verbatim.ts";
 
 const RETRY_MS_DEFAULT = 1_000;
 
@@ -46,9 +47,9 @@ export class LeaderTasks {
     checkInteger("retryMs", retryMs, 1, LONGEST_TIMER_MS);
     const runner = new Runner(work, this.#clock, retryMs, (error, term) => {
       const failed = `a leader task of region ${regionId} failed in term ${term}`;
-      if (onError === undefined) return this.#report(`${failed}: ${errorMessage(error)}`);
+      if (onError === undefined) return this.#report(failed, error);
       new Promise((resolve) => resolve(onError(error)))
-        .catch((thrown) => this.#report(`${failed}, and onError threw: ${errorMessage(thrown)}`));
+        .catch((thrown) => this.#report(`${failed}, and onError threw`, thrown));
     });
     if (this.#isStopped) runner.stop();
     runner.setTerm(term);
@@ -94,9 +95,10 @@ export class LeaderTasks {
     });
   }
 
-  #report(text: string): void {
-    if (this.#logger === undefined) process.emitWarning(text, "FlareDBWarning");
-    else this.#logger.error(text);
+  #report(failed: string, error: unknown): void {
+    const message = errorMessage(error);
+    if (this.#logger === undefined) process.emitWarning(`${failed}: ${message}`, "FlareDBWarning");
+    else this.#logger.error(`${failed}: ${verbatim(message)}`);
   }
 }
 

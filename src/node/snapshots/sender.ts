@@ -13,6 +13,7 @@ import type { SnapshotMetadata } from "../../raft/mod.ts";
 import type { SnapshotChunks, SnapshotTransfer, Transport } from "../../transport/contract.ts";
 import type { OutgoingSnapshotStatus } from "../contract/status.ts";
 import { errorMessage } from "../../base/error_message.ts";
+import { verbatim } from "../../base/verbatim.ts";
 
 /** The subset of `Region` that the snapshot sender needs. */
 export interface SendingRegion {
@@ -257,7 +258,7 @@ export class SnapshotSender {
   }
 
   #failed(queued: QueuedSnapshot, reason: string): void {
-    if (!this.#stopped) this.#logger.warn(`${nameOf(queued)} has failed: ${reason}`);
+    if (!this.#stopped) this.#logger.warn(`${nameOf(queued)} has failed: ${verbatim(reason)}`);
     if (!this.#forget(queued)) return;
     const { region, index, message } = queued;
     const key = keyOf(region, message.to);

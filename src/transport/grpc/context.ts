@@ -15,6 +15,7 @@ import { ThrottledLog } from "../throttled_log.ts";
 import type { Hello, Welcome } from "../wire/mod.ts";
 import { ConnectionSlots } from "./connections.ts";
 import { type CheckedOptions, commonProtocol, PROTOCOL_VERSIONS } from "./options.ts";
+import { unmarked } from "../../base/verbatim.ts";
 
 /** Destination node ID in a discovery request, whose sender knows no IDs yet. */
 export const ANY_NODE = 0;
@@ -71,7 +72,10 @@ export class Context {
       identifyMs: 2 * options.connectTimeoutMs,
       isKnown,
     });
-    this.logger = mapLogger(options.logger, (text) => this.handler?.withNames?.(text) ?? text);
+    this.logger = mapLogger(
+      options.logger,
+      (text) => this.handler?.withNames?.(text) ?? unmarked(text),
+    );
     this.log = new ThrottledLog(this.logger, options.nowMs);
   }
 

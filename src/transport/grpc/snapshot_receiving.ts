@@ -23,6 +23,7 @@ import { SnapshotIntake } from "../snapshot_intake.ts";
 import { acceptStream, checkProcess, nameOf, rejectionOf, rejectStream } from "./admission.ts";
 import type { Context } from "./context.ts";
 import { failStream, peerCertificate, type ServerStream } from "./server.ts";
+import { verbatim } from "../../base/verbatim.ts";
 
 type Timer = ReturnType<typeof setTimeout>;
 
@@ -245,7 +246,7 @@ class SnapshotStream {
   #fail(transfer: Transfer, reason: string): void {
     this.#context.log.warn(
       `snapshot:${this.#name}`,
-      `failed to receive a snapshot from ${this.#name}: ${reason}`,
+      `failed to receive a snapshot from ${this.#name}: ${verbatim(reason)}`,
     );
     this.#receiver.drop(transfer, reason);
   }

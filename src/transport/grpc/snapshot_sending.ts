@@ -32,6 +32,7 @@ import type { Context } from "./context.ts";
 import { commonProtocol } from "./options.ts";
 import { RAFT_SERVICE } from "./service.ts";
 import { errorMessage } from "../../base/error_message.ts";
+import { verbatim } from "../../base/verbatim.ts";
 
 type Timer = ReturnType<typeof setTimeout>;
 
@@ -234,7 +235,9 @@ export class GrpcSnapshotTransfer implements SnapshotTransfer {
     const { log } = this.#context;
     log.warn(
       `snapshot:${this.#nodeId}`,
-      `snapshot to node ${this.#nodeId} interrupted at ${this.#window.storedBytes} bytes: ${reason}`,
+      `snapshot to node ${this.#nodeId} interrupted at ${this.#window.storedBytes} bytes: ${
+        verbatim(reason)
+      }`,
     );
     this.#timer = setTimeout(() => this.#connect(), this.#backoff.next());
   }

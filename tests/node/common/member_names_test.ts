@@ -1,8 +1,13 @@
 /** Tests how texts that leave a node name members and regions. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MemberNames } from "../../../src/node/common/member_names.ts";
+import { TestCluster } from "../../../src/embed/testing/mod.ts";
+import { markedCause, markedFailure, MemberNames } from "../../../src/node/common/member_names.ts";
+import { StateMachineError } from "../../../src/node/mod.ts";
+import { StorageError } from "../../../src/storage/mod.ts";
 import { RecordingLogger } from "../../harness/manual_cluster.ts";
+import { until } from "../../harness/wait.ts";
+import { withResource } from "../../harness/with_resource.ts";
 
 const MEMBERS = [
   { peerId: 1, nodeId: 2, name: "a" },
@@ -39,4 +44,41 @@ test("log lines mention a region only on a node that has several", () => {
     "info region 7: a leads",
     "info the inbox of region 7 is full",
   ]);
+});
+
+const FOREIGN = "no route from node 2 to peers 1, 2 in region 1";
+
+test("exceptions, table names and paths are not rewritten", () => {
+  const names = new MemberNames(() => MEMBERS, 1, new RecordingLogger());
+  const inCause = (cause: string) => names.inText(markedCause(cause));
+  assert.equal(
+    inCause(`the command threw on peer 1: ${FOREIGN}`),
+    `the command threw on a: ${FOREIGN}`,
+  );
+  assert.equal(inCause('the rows differ in table "node 2"'), 'the rows differ in table "node 2"');
+  const failure = new StorageError("STORAGE_CORRUPT", "node 2/raft.db is corrupt");
+  assert.equal(names.inText(markedFailure(failure)), failure.message);
+  const withoutRegion = new MemberNames(() => MEMBERS, undefined, new RecordingLogger());
+  assert.equal(withoutRegion.inText(markedFailure(failure)), failure.message);
+});
+
+test("a node logs the application's exceptions unchanged", async () => {
+  const logger = new RecordingLogger();
+  const machine = () => ({
+    apply() {
+      throw new StateMachineError(FOREIGN);
+    },
+    snapshot: () => new Uint8Array(),
+    restore() {},
+  });
+  await withResource(await TestCluster.open({ size: 1, machine, logger }), async (cluster) => {
+    const { node } = await cluster.leader();
+    node.whileLeader(() => Promise.reject(new Error(FOREIGN)));
+    await until("the task fails", () => logger.lines.some((line) => line.includes("leader task")));
+    await assert.rejects(node.propose(Uint8Array.of(1), { timeoutMs: 60_000 }));
+    await node.stopped;
+    const lines = logger.lines.filter((line) => line.includes("no route"));
+    assert.ok(lines.some((line) => line.includes("is stopping")));
+    for (const line of lines) assert.ok(line.endsWith(FOREIGN), line);
+  });
 });
