@@ -8,7 +8,8 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { DrizzleConfig } from "drizzle-orm";
-import { drizzle, type DrizzleSqliteDODatabase } from "drizzle-orm/durable-sqlite";
+import { drizzle } from "drizzle-orm/durable-sqlite";
+import type { BaseSQLiteDatabase } from "drizzle-orm/sqlite-core";
 import { errorMessage } from "../../base/error_message.ts";
 import { ConfigError } from "../../raft/mod.ts";
 import type { SqlArgument, SqlReader } from "../sqlite_machine/mod.ts";
@@ -23,10 +24,11 @@ export type OrmConfig<Schema extends Record<string, unknown>> = Pick<
 >;
 
 /**
- * A synchronous Drizzle database.
+ * A synchronous Drizzle database, whose `run()` returns nothing. The driver's own type names a
+ * global of Cloudflare Workers instead.
  * @ignore
  */
-export type Orm<Schema extends Record<string, unknown>> = DrizzleSqliteDODatabase<Schema>;
+export type Orm<Schema extends Record<string, unknown>> = BaseSQLiteDatabase<"sync", void, Schema>;
 
 /**
  * Returns a function that wraps the `db` of `apply`, or `machine.db`, in a synchronous Drizzle

@@ -6,12 +6,16 @@ import { eq, sql } from "drizzle-orm";
 import { kysely, run } from "../../../examples/query_builders/kysely.ts";
 import * as schema from "../../../examples/query_builders/schema.ts";
 import { createOrm, readMigrations } from "../../../src/embed/drizzle/mod.ts";
+import { sqlHandlers } from "../../../src/embed/sqlite_machine/mod.ts";
 import { rejected, withReplicas } from "./support.ts";
 
 const FOLDER = new URL("../../../examples/query_builders/drizzle/", import.meta.url);
 const { schema: SCHEMA, migrations } = readMigrations(FOLDER);
 const { comments, posts, users } = schema;
 const orm = createOrm({ schema });
+
+// Must compile: a handler may return what `run()` returns.
+sqlHandlers({ clear: (db) => orm(db).delete(users).run() });
 
 test(
   "drizzle-kit's table rebuilds keep child rows and AUTOINCREMENT counters",
