@@ -60,7 +60,7 @@ export {
 export { warnOfOpenPaths } from "../embed/monitor/warnings.ts";
 export { type AdminTarget, type InitOptions, placeByName } from "../embed/open/mod.ts";
 export { type BackupChunk, backupChunks, type OpenBackup } from "../storage/backup_format.ts";
-export { checkApplicationVersion } from "../node/mod.ts";
+export { checkApplicationVersion, recordedMachine } from "../node/mod.ts";
 export { BACKUP_OPTIONS } from "../node/contract/option_names.ts";
 export type { DigestChunk } from "../node/contract/state_machine.ts";
 export {

@@ -22,6 +22,7 @@ import {
   type NamedReplica,
   placeByName,
   readStoredNode,
+  recordedMachine,
   requireRestored,
   SILENT_LOGGER,
   type StoredNode,
@@ -51,7 +52,7 @@ type IdentityOptions = EtcdOptions & { readonly data: string };
 /**
  * Returns the IDs and members to start with.
  *
- * @throws ConfigError if the settings are needed and invalid.
+ * @throws ConfigError if the settings are needed and invalid, or the data is an application's.
  * @throws ServerError if this member cannot join its cluster.
  * @throws StorageError if the data directory is locked or corrupt.
  * @throws VersionError if this release is too old for the cluster.
@@ -63,6 +64,7 @@ export async function resolveIdentity(options: IdentityOptions): Promise<Identit
   }
   requireRestored(options.data);
   const stored = readStoredNode(options.data);
+  requireKeyValueStore(options.data, stored);
   // Opening the log and the store would checkpoint them.
   for (const { state } of stored?.regions ?? []) {
     checkApplicationVersion(STORE_VERSION, state.members);
@@ -87,6 +89,16 @@ export async function resolveIdentity(options: IdentityOptions): Promise<Identit
   }
   discardUnusedStorage(options.data);
   return { clusterId, nodeId, members, join: false };
+}
+
+/** The server adopts a directory's IDs, so it would also take over the log of an embedded node. */
+function requireKeyValueStore(data: string, stored: StoredNode | undefined): void {
+  const format = recordedMachine(stored?.bootstrap)?.format;
+  if (format === undefined || format === "kv") return;
+  throw new ConfigError(
+    `${data} holds a state machine of format "${format}", not the key-value store: start the ` +
+      "application that created it, or choose another data directory",
+  );
 }
 
 /**

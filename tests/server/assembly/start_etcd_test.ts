@@ -4,6 +4,7 @@ import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { saveBackup } from "../../../src/embed/backup/mod.ts";
+import { open } from "../../../src/embed/open/mod.ts";
 import {
   exportEtcdSnapshot,
   inspectSurvivor,
@@ -625,3 +626,17 @@ for (const fix of ["rebuild", "remove"]) {
       }),
   );
 }
+
+test("startEtcd() does not take over the data directory of an embedded node", () =>
+  withDirectory(async (directory) => {
+    const data = join(directory, "data");
+    const [port] = await reservePorts(1);
+    const machine = { apply() {}, snapshot: () => new Uint8Array(), restore() {} };
+    const members = { 1: `127.0.0.1:${port}` };
+    await (await open({ id: 1, cluster: "a", data, members, machine })).stop();
+    await assert.rejects(startEtcd({ data }).then((etcd) => etcd.stop()), {
+      code: "INVALID_CONFIG",
+      message: /format "memory", not the key-value store/,
+    });
+    assert.equal(existsSync(join(data, "kv.db")), false);
+  }));
