@@ -10,8 +10,7 @@
 
 import { errorMessage } from "../../base/error_message.ts";
 import { unmarked, verbatim } from "../../base/verbatim.ts";
-import { type Logger, mapLogger, type MemberRecord } from "../../raft/mod.ts";
-import { StorageError } from "../../storage/mod.ts";
+import { type Logger, mapLogger, type MemberRecord, type RaftError } from "../../raft/mod.ts";
 
 const MEMBERS = /\b(node|peer)(?: (\d+)|s (\d+(?:(?:, | and )\d+)*))\b/g;
 
@@ -21,8 +20,8 @@ const REGION = / (?:of|for|in) region (\d+)\b/g;
 type MembersOf = (regionId: number) => readonly Pick<MemberRecord, "peerId" | "nodeId" | "name">[];
 
 /** Returns a failure's message, with its cause or a storage error's paths marked `verbatim`. */
-export function markedFailure(error: Error): string {
-  if (error instanceof StorageError) return verbatim(error.message);
+export function markedFailure(error: RaftError): string {
+  if (error.code.startsWith("STORAGE_")) return verbatim(error.message);
   return error.message.replace(errorMessage(error.cause), verbatim);
 }
 

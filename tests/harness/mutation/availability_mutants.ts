@@ -52,7 +52,11 @@ export const AVAILABILITY_MUTANTS: readonly Mutant[] = [
     ["a corrupt snapshot is never replaced", "this.#isCorrupt = true;", "return;"],
   ]),
   ...mutantsOf("node/assembly.ts", [
-    ["the status hides a failed snapshot", "region.snapshotProblem ??", ""],
+    [
+      "the status hides a failed snapshot",
+      "(region.snapshotProblem && verbatim(region.snapshotProblem)) ??",
+      "",
+    ],
   ]),
   ...mutantsOf("node/region/recovery.ts", [
     [
