@@ -345,6 +345,7 @@ export class EnvelopeError extends RaftError {
  * - `SENDER_IS_RECEIVER`: a response from the network names the receiver as its sender.
  * - `NOT_LEADING`: a proposal was forwarded to a member that is not the leader.
  * - `STALE_PROPOSAL`: a forwarded proposal is a duplicate or belongs to another term.
+ * - `ENVELOPE_UNKNOWN`: a forwarded proposal has a malformed or unknown envelope.
  * - `PEER_ID_USED`: a forwarded change would reuse the ID of a removed member.
  * - `SNAPSHOT_UNSUPPORTED`: a snapshot arrived as a plain message instead of on a snapshot stream.
  * - `VOTER_WITHOUT_LOG`: other members treat this replica as a voter, but it has no log. New
@@ -355,6 +356,7 @@ export type MessageRejectionCode =
   | "SENDER_IS_RECEIVER"
   | "NOT_LEADING"
   | "STALE_PROPOSAL"
+  | "ENVELOPE_UNKNOWN"
   | "PEER_ID_USED"
   | "SNAPSHOT_UNSUPPORTED"
   | "VOTER_WITHOUT_LOG";

@@ -2,7 +2,8 @@
  * Validates incoming messages before they reach the Raft core. Rejected messages are counted and
  * reported, and change no state. In addition to the core's own checks, this module rejects:
  *
- * - Forwarded proposals that could be applied twice or would reuse a removed member's ID.
+ * - Forwarded proposals that could be applied twice, would stop the members that apply them, or
+ *   would reuse a removed member's ID.
  * - Snapshot messages that did not arrive with their data on a snapshot stream.
  * - Responses with no term or with the receiver as sender, which the core would mistake for its own
  *   storage acknowledgements.
@@ -26,12 +27,13 @@ import {
   type RaftLogEntry,
   toConfChangeV2,
 } from "../../raft/mod.ts";
-import { PeerMessageError } from "../contract/errors.ts";
+import { EnvelopeError, PeerMessageError } from "../contract/errors.ts";
 import type { PeerEffects } from "../contract/events.ts";
 import { ForwardedProposals } from "./forwarded_proposals.ts";
 import type { CommittedHistory } from "./history.ts";
 import type { LogLossDetector } from "./log_loss.ts";
-import { setTime } from "../common/envelope.ts";
+import { sessionPartOf, setTime } from "../common/envelope.ts";
+import { decodeSessionEntry } from "../sessions/operation.ts";
 import { reusedId } from "../common/member_list.ts";
 import type { PeerContext } from "./context.ts";
 
@@ -173,6 +175,10 @@ export class CoreInput {
       const text = `the membership change reuses ID ${reused} of a removed member`;
       return this.#reject(new PeerMessageError("PEER_ID_USED", text), effects);
     }
+    if (!message.entries.every(hasKnownEnvelope)) {
+      const text = "a forwarded proposal has a malformed or unknown envelope";
+      return this.#reject(new PeerMessageError("ENVELOPE_UNKNOWN", text), effects);
+    }
     const fresh = this.#forwarded.filter(message, hardState.currentTerm);
     if (fresh !== message) {
       const text = "a forwarded proposal is a duplicate or belongs to another term";
@@ -216,6 +222,21 @@ function reusedBy(entry: RaftLogEntry, members: MemberList): PeerId | undefined 
   } catch (error) {
     // The Raft core rejects malformed changes.
     if (error instanceof ConfChangeError) return undefined;
+    throw error;
+  }
+}
+
+/**
+ * Returns whether this release can apply an entry's envelope. A leader supports the agreed version,
+ * so no correct member sends it another one. Once committed, it would stop every member for good.
+ */
+function hasKnownEnvelope({ index, context }: RaftLogEntry): boolean {
+  try {
+    const session = sessionPartOf(index, context);
+    if (session !== undefined) decodeSessionEntry(index, session);
+    return true;
+  } catch (error) {
+    if (error instanceof EnvelopeError) return false;
     throw error;
   }
 }
