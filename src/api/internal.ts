@@ -19,6 +19,7 @@ export {
 export { freeBytes, freeWritten } from "../base/free_bytes.ts";
 export { Histogram } from "../base/histogram.ts";
 export { joinBytes } from "../base/join_bytes.ts";
+export { TOO_NEW_ADVICE } from "../base/library_version.ts";
 export type { OptionNames } from "../base/option_names.ts";
 export { runtimeWarning } from "../base/runtime.ts";
 export {

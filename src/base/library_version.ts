@@ -4,3 +4,6 @@
  * `docs/reference/formats.md`.
  */
 export const LIBRARY_VERSION = 0;
+
+/** Ends every error about stored data that is too new, which must never be treated as corrupt. */
+export const TOO_NEW_ADVICE = "run the release that wrote it";

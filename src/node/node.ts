@@ -263,12 +263,14 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
   }
 
   /**
-   * Describes the cluster for a backup that the key-value store streams itself.
+   * Describes the cluster at `index`, for a backup that the key-value store streams itself.
    * @internal
    */
-  lineage(): object {
-    const { fingerprint, removedNames } = this.#components.calls.region(undefined).describeBackup();
-    return { fingerprint, removedNames };
+  lineage(index: number): object {
+    const region = this.#components.calls.region(undefined);
+    const { fingerprint, removedNames } = region.describeBackup();
+    const upgrade = region.peer.members.upgrades?.findLast((it) => it.index <= index);
+    return { fingerprint, removedNames, versions: upgrade?.versions };
   }
 
   /**

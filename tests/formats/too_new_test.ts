@@ -7,11 +7,14 @@ import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { test } from "node:test";
 import { crc32 } from "node:zlib";
-import { restoreBackup } from "../../src/api/backup.ts";
+import { restoreBackup, saveBackup } from "../../src/api/backup.ts";
 import { SqliteNodeStorage } from "../../src/api/storage_sqlite.ts";
 import { closeBeforeReader } from "../../src/base/sqlite.ts";
 import { NO_VERSIONS } from "../../src/node/common/versions.ts";
 import { readStoredNode } from "../../src/storage/sqlite/mod.ts";
+import { exportEtcdSnapshot } from "../../src/server/backup/mod.ts";
+import { EtcdClient } from "../../src/server/etcd/client/client.ts";
+import { flaredb } from "../embed/open/support.ts";
 import { withDirectory } from "../harness/temporary_directory.ts";
 import { checksumsOf } from "./checksums.ts";
 import { copyFixture, EMBEDDED, openStore } from "./machines.ts";
@@ -35,6 +38,22 @@ async function assertRejected(name: keyof typeof OPEN, data: string, error: RegE
   assert.deepEqual(sums(), before);
 }
 
+/** Asserts that a command fails, changes no file, and advises only to run the newer release. */
+async function assertRefused(directory: string, ...args: string[]): Promise<void> {
+  const before = checksumsOf(directory);
+  const { code, text } = await flaredb(...args);
+  assert.equal(code, 1, args.join(" "));
+  assert.match(text, /run the release that wrote it/);
+  assert.doesNotMatch(text, /corrupt|replace|empty|delete|another member/i);
+  assert.deepEqual(checksumsOf(directory), before);
+}
+
+async function assertToolsRefuse(directory: string, data: string): Promise<void> {
+  await assertRefused(directory, "doctor", data);
+  await assertRefused(directory, "storage", "verify", data);
+  await assertRefused(directory, "recover", data, "--data-dir", join(directory, "new"), "--yes");
+}
+
 for (
   const [name, file, sql, error, prefix] of [
     ["memory", "raft.db", "PRAGMA user_version = 99", /format version 99/, ""],
@@ -47,6 +66,7 @@ for (
     withDirectory(async (directory) => {
       const data = copyFixture(RELEASE, name, directory);
       execute(join(data, file), sql);
+      await assertToolsRefuse(directory, data);
       await assertRejected(name, data, error, prefix);
     }));
 }
@@ -72,6 +92,7 @@ for (
       cpSync(data, crashed, { recursive: true });
       await storage.close();
       await assertRejected(name, crashed, error);
+      await assertToolsRefuse(directory, crashed);
     }));
 }
 
@@ -94,6 +115,7 @@ for (const name of ["memory", "store"] as const) {
       mkdirSync(join(data, "snapshots"), { recursive: true });
       const newer = editSnapshot(join(source, file), '{"version":1,', '{"version":99,');
       writeFileSync(join(data, "snapshots", file), newer);
+      if (name === "memory") await assertToolsRefuse(directory, data);
       await assertRejected(name, data, /format version 99/, "snapshots");
     }));
 }
@@ -108,6 +130,13 @@ test("an unknown field of a snapshot file is ignored", () =>
     assert.ok(words().length > 0);
   }));
 
+/** Replaces text in a backup, and corrects its checksum. */
+function editBackup(file: string, from: string, to: string): void {
+  const text = readFileSync(file).subarray(0, -32).toString("latin1").replace(from, to);
+  const content = Buffer.from(text, "latin1");
+  writeFileSync(file, Buffer.concat([content, createHash("sha256").update(content).digest()]));
+}
+
 for (
   const [from, to, error] of [
     ['{"version":3,', '{"version":9,', /version must be \d+: found 9/],
@@ -117,12 +146,35 @@ for (
   test(`a backup with ${to} is not restored`, () =>
     withDirectory(async (directory) => {
       const file = copyFixture(RELEASE, "memory.backup", directory);
-      const text = readFileSync(file).subarray(0, -32).toString("latin1").replace(from, to);
-      const content = Buffer.from(text, "latin1");
-      writeFileSync(file, Buffer.concat([content, createHash("sha256").update(content).digest()]));
+      editBackup(file, from, to);
       const before = checksumsOf(directory);
       const data = join(directory, "data");
       await assert.rejects(restoreBackup({ file, data, id: 1, voters: [1] }), error);
       assert.deepEqual(checksumsOf(directory), before);
+    }));
+}
+
+for (
+  const [from, to] of [
+    ['"versions":{"version":1', '"versions":{"version":9'],
+    ['"libraryVersion":0', '"libraryVersion":9'],
+  ]
+) {
+  test(`a server's backup has its versions, and with ${to} is neither restored nor exported`, () =>
+    withDirectory(async (directory) => {
+      const file = join(directory, "backup");
+      const server = await openStore(copyFixture(RELEASE, "store", directory));
+      const client = new EtcdClient({ endpoints: server.endpoints });
+      try {
+        await server.ready;
+        await saveBackup(client, file);
+      } finally {
+        client.close();
+        await server[Symbol.asyncDispose]();
+      }
+      editBackup(file, from, to);
+      const target = join(directory, "new");
+      await assertRefused(directory, "snapshot", "restore", file, "--data-dir", target);
+      await assert.rejects(exportEtcdSnapshot(file, target), /version 9, but this release/);
     }));
 }

@@ -8,6 +8,7 @@
  * @module
  */
 
+import { TOO_NEW_ADVICE } from "../../base/library_version.ts";
 import {
   ConfigError,
   type ConfState,
@@ -74,10 +75,11 @@ export function verifySurvivor(directory: string, scratchDirectory?: string): Da
 
 function requireValid(directory: string, report: DataDirectoryReport): DataDirectoryReport {
   if (report.valid) return report;
-  const [problem] = report.problems;
+  const tooNew = report.problems.find((problem) => problem.includes(TOO_NEW_ADVICE));
+  const problem = tooNew ?? report.problems[0];
   throw new BackupError(
     "SURVIVOR_UNUSABLE",
-    report.locked
+    report.locked || tooNew
       ? problem
       : `${directory} failed verification: ${problem}. If it is corrupted, use the ` +
         "directory of another member or restore a backup",

@@ -5,6 +5,7 @@
  * @module
  */
 
+import { TOO_NEW_ADVICE } from "../../base/library_version.ts";
 import { BackupError } from "../../storage/backup_error.ts";
 import type { OpenBackup } from "../../storage/backup_format.ts";
 import {
@@ -120,7 +121,8 @@ function readLog(
   dumpStorage({ directory, regionId, onBootstrapRecord }, (record) => {
     if (record.kind === "problem" || record.kind === "corrupt") {
       const problem = record.kind === "problem" ? record.problem : "a row is corrupt";
-      throw unusable(directory, `${problem}: use another member`);
+      const advice = problem.includes(TOO_NEW_ADVICE) ? "" : ": use another member";
+      throw unusable(directory, problem + advice);
     }
     if (record.kind === "region") found.state = withKnownCommit(record.state, record.peerId);
     if (record.kind === "entry") all.push(createEntry(record));

@@ -81,6 +81,8 @@ export interface RestoreHooks {
     /** Writes the state as of log index `index`, and returns the file's SHA-256 in hexadecimal. */
     write(directory: string, index: number): Promise<string>;
   };
+  /** Throws if the application version of the restored state is not supported. */
+  checkVersion?(format: string, version: number | undefined): void;
   /** Returns a command to append to the restored log, and a phrase that identifies it. */
   firstCommand?(format: string): { data: Uint8Array; description: string } | undefined;
 }
@@ -121,7 +123,7 @@ export async function restoreBackup(options: RestoreOptions): Promise<RestoredBa
 /** Like {@linkcode restoreBackup}, with the hooks of a state machine. */
 export async function restoreWith(
   options: RestoreOptions,
-  { importer, firstCommand }: RestoreHooks,
+  { importer, checkVersion, firstCommand }: RestoreHooks,
 ): Promise<RestoredBackup> {
   const { file, signal } = options;
   signal?.throwIfAborted();
@@ -132,6 +134,7 @@ export async function restoreWith(
   const replay = readReplay(backup, options);
   const machine = importer?.machine ?? { format: backup!.format };
   const { format } = machine;
+  checkVersion?.(format, (replay?.upgrades?.at(-1) ?? backup)?.versions?.version);
   const command = firstCommand?.(format);
   return await createDataDirectory(options.data, async (directory) => {
     const sha256 = await importer?.write(directory, IMPORT_INDEX) ?? backup!.sha256;

@@ -5,6 +5,7 @@
  */
 
 import type { DatabaseSync, StatementSync } from "node:sqlite";
+import { TOO_NEW_ADVICE } from "../../base/library_version.ts";
 import { EMPTY_BLOB } from "../../base/sqlite.ts";
 import { type SessionRowChanges, StateMachineError } from "../../node/mod.ts";
 
@@ -46,7 +47,7 @@ export class MetadataTables {
   load(): Metadata {
     const [row] = this.#connection.prepare("SELECT * FROM _flaredb_state").all();
     if (row?.format === METADATA_VERSION) return JSON.parse(String(row.json));
-    throw new StateMachineError(`unsupported database format ${row?.format}: upgrade this node`);
+    throw new StateMachineError(`unsupported database format ${row?.format}: ${TOO_NEW_ADVICE}`);
   }
 
   save(metadata: Metadata, sessions: SessionRowChanges = []): void {

@@ -15,6 +15,7 @@ import {
   identityOf,
 } from "./protocol.ts";
 import { decodePayload, isId } from "../common/payloads.ts";
+import { TOO_NEW_ADVICE } from "../../base/library_version.ts";
 import { unpredictableSeed } from "../common/random.ts";
 
 const DISK = /^[0-9a-f]{32}$/;
@@ -102,7 +103,7 @@ export function decodeBootstrapRecord(text: string): StoredBootstrap {
   }
   throw new RecoveryError(
     `cannot read the bootstrap record: its format is unknown (version ${version}); ` +
-      "use the newer version that wrote it",
+      TOO_NEW_ADVICE,
   );
 }
 

@@ -17,7 +17,7 @@ import type { RestoredBackup, RestoreOptions, Survivor } from "../../api/backup.
 import type { Alarm } from "../kv/mod.ts";
 import { type ImportOptions, importSnapshot, isEtcdSnapshot } from "./etcd_snapshot/import.ts";
 import { bumpCommand, type BumpOptions } from "./revision_bump.ts";
-import { KEY_VALUE_STORE, verifyDataDirectory } from "./verify.ts";
+import { checkStoreVersion, KEY_VALUE_STORE, verifyDataDirectory } from "./verify.ts";
 
 /**
  * Options for {@linkcode restoreBackup}.
@@ -59,6 +59,7 @@ export async function restoreBackup(
   };
   const restored = await restoreWith(options, {
     importer: await isEtcdSnapshot(options.file) ? importer : undefined,
+    checkVersion: checkStoreVersion,
     firstCommand(format) {
       const data = bumpCommand(options, format);
       return data && { data, description: `revision bump ${options.bumpRevision}` };

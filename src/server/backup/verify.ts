@@ -7,13 +7,18 @@
 import {
   checkWal,
   type MachineVerifier,
+  TOO_NEW_ADVICE,
   verifyWith,
   withReadOnlyPath,
 } from "../../api/internal.ts";
-import type { DataDirectoryOptions, DataDirectoryReport } from "../../api/backup.ts";
+import {
+  BackupError,
+  type DataDirectoryOptions,
+  type DataDirectoryReport,
+} from "../../api/backup.ts";
 import type { MachineDescriptor } from "../../api/node.ts";
 import { StorageError } from "../../api/storage.ts";
-import { KV_FILE, type StoreReport, verifyStore } from "../kv/mod.ts";
+import { KV_FILE, STORE_VERSION, type StoreReport, verifyStore } from "../kv/mod.ts";
 
 /** The key-value store, as a data directory records it. */
 export const KEY_VALUE_STORE: MachineDescriptor = { format: "kv", path: KV_FILE };
@@ -41,7 +46,23 @@ export function verifyDataDirectory(
   options: DataDirectoryOptions = {},
 ): DataDirectoryReport & { readonly store: VerifiedStore | undefined } {
   const verifier = new StoreVerifier(options.scratchDirectory);
-  return { ...verifyWith(directory, options, verifier), store: verifier.store };
+  const report = { ...verifyWith(directory, options, verifier), store: verifier.store };
+  const agreed = report.regions.at(0)?.members.upgrades?.at(-1)?.versions;
+  const tooNew = storeVersionProblem(report.machine?.format, agreed?.version);
+  return tooNew ? { ...report, valid: false, problems: [tooNew], problemsOmitted: 0 } : report;
+}
+
+/** Describes the problem if data of this format and application version is a newer store's. */
+function storeVersionProblem(format: string | undefined, version = 0): string | undefined {
+  if (format !== KEY_VALUE_STORE.format || version <= STORE_VERSION) return undefined;
+  return `the data is at store version ${version}, but this release supports only ` +
+    `${STORE_VERSION}: ${TOO_NEW_ADVICE}`;
+}
+
+/** Throws the result of `storeVersionProblem`, if any, as a `BackupError`. */
+export function checkStoreVersion(format: string, version: number | undefined): void {
+  const problem = storeVersionProblem(format, version);
+  if (problem !== undefined) throw new BackupError("BACKUP", problem);
 }
 
 /** Verifies `kv.db`, and keeps the result. */

@@ -105,8 +105,8 @@ export interface ReplicatedNode {
   ): Promise<Rebuild>;
   /** Returns the node's current status. */
   status(): ReplicatedNodeStatus;
-  /** Returns further fields for the description of a backup. If absent, no log can be replayed onto it. */
-  lineage?(): object;
+  /** Returns further fields for the description of a backup at `index`. If absent, no log can be replayed onto it. */
+  lineage?(index: number): object;
   /** Opens a client session for `owner`. If absent, the Sessions service is disabled. */
   openSessionId?(
     options?: ReplicatedNodeCall & { readonly idleTimeoutMs?: number; readonly owner?: number },

@@ -7,7 +7,7 @@
 import { Buffer } from "node:buffer";
 import { createHash } from "node:crypto";
 import { type FileHandle, open } from "node:fs/promises";
-import { LIBRARY_VERSION } from "../../base/library_version.ts";
+import { LIBRARY_VERSION, TOO_NEW_ADVICE } from "../../base/library_version.ts";
 import { isName } from "../../base/member_name.ts";
 import { BackupError } from "../backup_error.ts";
 import { BLOCK_BYTES, LENGTH_BYTES, MAGIC, type OpenBackup, VERSION } from "../backup_format.ts";
@@ -60,7 +60,7 @@ async function readBackup(
     throw new BackupError(
       "BACKUP",
       `cannot read ${path} as its version must be ${VERSION}: found ${description.version}; ` +
-        "run the release that wrote it",
+        TOO_NEW_ADVICE,
     );
   }
   const length = await readAt(path, handle, size - SHA256_BYTES - LENGTH_BYTES, LENGTH_BYTES);
@@ -91,7 +91,7 @@ async function readBackup(
     throw new BackupError(
       "BACKUP",
       `cannot read ${path}: it is at library version ${versions.libraryVersion}, but this release ` +
-        `supports only ${LIBRARY_VERSION}; run the release that wrote it`,
+        `supports only ${LIBRARY_VERSION}; ${TOO_NEW_ADVICE}`,
     );
   }
   if (index === 0) {

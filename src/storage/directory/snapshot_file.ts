@@ -21,6 +21,7 @@
 
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
 import { crc32 } from "node:zlib";
+import { TOO_NEW_ADVICE } from "../../base/library_version.ts";
 import { errorMessage } from "../../base/error_message.ts";
 import type { SnapshotMetadata } from "../../raft/mod.ts";
 import { SnapshotStoreError } from "../snapshot_store.ts";
@@ -131,7 +132,7 @@ function decodeEnd(end: Uint8Array, bytes: number): Footer | undefined {
   if (version !== SNAPSHOT_FILE_VERSION) {
     throw new SnapshotStoreError(
       `it has format version ${version}, but only version ${SNAPSHOT_FILE_VERSION} is supported: ` +
-        "run the release that wrote it",
+        TOO_NEW_ADVICE,
     );
   }
   return {

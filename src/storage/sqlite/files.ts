@@ -17,7 +17,7 @@ import {
 import { dirname, join } from "node:path";
 import type { NodeIdentity } from "../contract.ts";
 import { StorageError } from "../errors.ts";
-import { LIBRARY_VERSION } from "../../base/library_version.ts";
+import { LIBRARY_VERSION, TOO_NEW_ADVICE } from "../../base/library_version.ts";
 import { makePrivateDirectory, rewriteFile, syncDirectory } from "../../base/files.ts";
 import {
   checkJournal,
@@ -199,8 +199,7 @@ export function readVersion(database: Connection, path: string): number {
     throw new StorageError(
       "STORAGE_FORMAT",
       `${path} has format version ${version}, but only version ${FORMAT_VERSION} is supported: ` +
-        "run the release that wrote it, save a snapshot with that release and restore it, or " +
-        "replace this member with a new one that has an empty data directory",
+        TOO_NEW_ADVICE,
     );
   }
   const agreed = agreedLibraryVersion(database);
@@ -208,7 +207,7 @@ export function readVersion(database: Connection, path: string): number {
     throw new StorageError(
       "STORAGE_FORMAT",
       `${path} is at library version ${agreed}, but this release supports only ` +
-        `${LIBRARY_VERSION}: run the release that wrote it`,
+        `${LIBRARY_VERSION}: ${TOO_NEW_ADVICE}`,
     );
   }
   return version;

@@ -263,7 +263,7 @@ test("older and newer format versions are rejected with advice and left unchange
       assert.equal(error.code, "STORAGE_FORMAT");
       assert.match(
         error.message,
-        new RegExp(`format version ${version},.*save a snapshot .*replace this member`),
+        new RegExp(`format version ${version},.*: run the release that wrote it$`),
       );
     }
   }));

@@ -14,6 +14,7 @@ import {
   replaceFile,
 } from "../../../api/internal.ts";
 import { type KeyValue, readStore, type StoreState } from "../../kv/mod.ts";
+import { checkStoreVersion } from "../verify.ts";
 import { BackupError, saveBackup } from "../../../api/backup.ts";
 import type { BackupOptions } from "../../../api/node.ts";
 import * as pb from "../../proto/generated/etcd.ts";
@@ -60,6 +61,7 @@ export async function exportEtcdSnapshot(
           `cannot export a backup of format "${backup.format}": etcd reads only the key-value store`,
         );
       }
+      checkStoreVersion(backup.format, backup.versions?.version);
       const output = await open(partial, "wx+", 0o600);
       return await writeSnapshot(backup, output, options.signal).finally(() => output.close());
     } finally {

@@ -11,6 +11,7 @@ import {
   isOpenToOthers,
   readSpace,
   runtimeWarning,
+  TOO_NEW_ADVICE,
 } from "../../../api/internal.ts";
 import type { DataDirectoryReport } from "../../../api/backup.ts";
 import { verifyDataDirectory } from "../../backup/mod.ts";
@@ -111,6 +112,9 @@ function checkData({ locked, problems, regions, machine }: DirectoryReport["data
   if (locked) {
     return ["The directory is in use by a node: run `flaredb doctor HOST:PORT`, or stop the node."];
   }
+  // Data of a newer release can cause further problems without being corrupt.
+  const tooNew = problems.find((problem) => problem.includes(TOO_NEW_ADVICE));
+  if (tooNew !== undefined) return [`${tooNew}.`];
   if (problems.length > 0) {
     return [
       ...problems.map((problem) => `${problem}.`),

@@ -45,7 +45,7 @@ export function storeBackup(
     regionId: 1,
     format: "kv",
     hasSessions: true,
-    ...node.lineage?.(),
+    ...node.lineage?.(store.lastApplied()),
   };
   const snapshot = view.snapshot();
   return {

@@ -14,6 +14,7 @@
  * @module
  */
 
+import { TOO_NEW_ADVICE } from "../../../api/internal.ts";
 import { Buffer } from "node:buffer";
 import { type Database, reasonOf } from "./database.ts";
 import { KvCorruptError, KvStorageError } from "../model/errors.ts";
@@ -97,7 +98,7 @@ export function isEmpty(database: Database): boolean {
   if (found === 0 || found === SCHEMA_VERSION) return found === 0;
   throw new KvStorageError(
     `cannot open ${database.path}: expected schema version ${SCHEMA_VERSION}, found ${found}; ` +
-      "run the release that wrote it",
+      TOO_NEW_ADVICE,
   );
 }
 
