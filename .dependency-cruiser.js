@@ -145,8 +145,8 @@ const ENTRY_POINTS = [
 const NODE_PARTS = [
   "contract",
   "common",
-  "peer",
   "sessions",
+  "peer",
   "snapshots",
   "log_compaction",
   "divergence",

@@ -21,8 +21,8 @@
  * | `divergence/` | Compares and rebuilds a replica's state |
  * | `log_compaction/` | When and how far to compact |
  * | `snapshots/` | Sends, receives and retains snapshots |
- * | `sessions/` | The replicated session table |
  * | `peer/` | Drives the Raft core, without I/O |
+ * | `sessions/` | The replicated session table |
  * | `common/` | Shared encodings and helpers |
  * | `contract/` | Options, events, errors and status |
  *
