@@ -9,6 +9,8 @@
  * | 25-28 | the proposer's number of migrations, in decimal, padded with spaces |
  * | 29- | the encoded command, or a `Migration` as JSON |
  *
+ * A command whose type only an earlier release handles has that release's fingerprint and number.
+ *
  * @module
  */
 

@@ -21,6 +21,7 @@ import {
   type DurableStateMachine,
   handledOnly,
   json,
+  lacksHandler,
   type LogCommand,
   type MachineDescriptor,
   type RequestOptions,
@@ -140,14 +141,12 @@ export class SqliteMachine<Command = unknown, Result = unknown>
     this.descriptor = { format: "sqlite", path: this.#path };
     this.#scripts = [schema, ...migrations];
     const version = migrations.length;
-    const origin = { build: this.build, schema: fingerprint(...this.#scripts), version };
     const canMigrate = migrations.length > 0 || options.compatibleBuilds !== undefined;
     // A failed migration may be edited, so equal counts do not imply equal scripts.
     const build = canMigrate ? `${this.build} ${fingerprint(JSON.stringify(migrations))}` : "";
     this.release = { version, build };
     const initial = this.#metadata = { lastApplied: 0, timeMs: 0, scripts: [fingerprint(schema)] };
-    const handled = handledOnly(commands, options.apply, Object.values(options.previous ?? {}));
-    this.commandCodec = entryCodec(handled, origin) as Codec<Command>;
+    this.commandCodec = this.#entryCodec(commands as Codec) as Codec<Command>;
     this.resultCodec = new CodecWithErrors(results) as Codec<Result>;
     makePrivateDirectory(dirname(this.#path));
     this.#lock = connect(`${this.#path}-lock`);
@@ -327,6 +326,26 @@ export class SqliteMachine<Command = unknown, Result = unknown>
     this.#lock.close();
   }
 
+  /** Returns a codec that gives each command the latest schema version with a handler for it. */
+  #entryCodec(commands: Codec): Codec {
+    const { apply, previous = {} } = this.#options;
+    const handled = handledOnly(commands, apply, Object.values(previous));
+    const codecAt = (version: number) => {
+      const schema = fingerprint(...this.#scripts.slice(0, version + 1));
+      return entryCodec(handled, { build: this.build, schema, version });
+    };
+    const latest = codecAt(this.release.version);
+    const earlier = Object.entries(previous).map(([at, it]) => [it, codecAt(Number(at))] as const);
+    return {
+      encode(command) {
+        const isRemoved = !(command instanceof Migration) && lacksHandler(apply, command);
+        const found = isRemoved && earlier.findLast(([older]) => !lacksHandler(older, command));
+        return (found ? found[1] : latest).encode(command);
+      },
+      decode: latest.decode,
+    };
+  }
+
   /** Whether an entry has decided the cluster's SQLite build and initial schema version. */
   get #hasStarted(): boolean {
     return this.#metadata.build !== undefined;
@@ -449,6 +468,13 @@ export class SqliteMachine<Command = unknown, Result = unknown>
     if (command instanceof Migration) return this.#applyMigration(entry, command, next);
     const schemaVersion = next.scripts.length - 1;
     const apply = this.#applyAt(schemaVersion);
+    if (lacksHandler(apply, command) && originOf(bytes).version === schemaVersion) {
+      // Its proposer has a handler at this schema version, so rejecting it would diverge.
+      throw new StateMachineError(
+        `no handler for the command type "${Object(command).type}" at schema version ` +
+          `${schemaVersion}: restore the handler, and remove it only together with a migration`,
+      );
+    }
     const context = { index, term, timeMs, version, schemaVersion };
     const result = this.#live.executor.command(entry, (db) => apply(db, command as never, context));
     if (schemaVersion < this.release.version) checkFitsSchema(result, schemaVersion);

@@ -167,3 +167,8 @@ export function handledOnly(codec: Codec, apply: object, previous: object[] = []
     },
   };
 }
+
+/** Returns whether `apply` was built from handlers, of which none is for `command`. */
+export function lacksHandler(apply: object, command: unknown): boolean {
+  return TABLES.get(apply)?.has(Object(command).type) === false;
+}

@@ -140,8 +140,37 @@ fullTest("a release may replace a command type that only its previous apply hand
     const { node } = await cluster.leader();
     const id: number = (await node.propose({ type: "invite", name: "ada" })).result;
     assert.equal(id, 5);
+    const late = node.propose({ type: "add", name: "late" } as never);
+    await assert.rejects(late, { code: "APPLY", message: /no handler/ });
+    await Promise.all(cluster.members.map(({ node }) => node.read()));
   });
 });
+
+test("a release that removes a handler without a migration stops instead of diverging", () =>
+  withDirectory((directory) => {
+    const add = (db: SqlWriter, { name }: { name: string }) => apply(db, name);
+    const common = { ...SCRIPTS, previous: { 0: sqlHandlers({ add }) } };
+    const before = new SqliteMachine({
+      ...common,
+      path: join(directory, "before.db"),
+      apply: sqlHandlers({ add }),
+    });
+    const after = new SqliteMachine({
+      ...common,
+      path: join(directory, "after.db"),
+      apply: sqlHandlers({ invite: add }),
+    });
+    try {
+      const command = { type: "add", name: "ada" } as const;
+      const bytes = before.commandCodec.encode(command);
+      const commands = [{ index: 1, term: 1, timeMs: 0, version: 0, bytes }];
+      assert.deepEqual(before.apply({ commands, lastApplied: 1 }), [1]);
+      assert.throws(() => after.apply({ commands, lastApplied: 1 }), /restore the handler/);
+    } finally {
+      before.close();
+      after.close();
+    }
+  }));
 
 test("readMigrations() follows the journal and ignores line endings", () =>
   withDirectory((directory) => {
