@@ -127,7 +127,7 @@ function shutdownRequested(signal: AbortSignal, withStandardInput: boolean): Pro
   });
 }
 
-/** Stops the server with a deadline, so that a hung disk cannot block process exit. */
+/** Stops the server with a deadline. The process still waits for a sync that hangs in the kernel. */
 async function stopWithin(server: RunningEtcd, timeoutMs: number): Promise<void> {
   let timer: ReturnType<typeof setTimeout> | undefined;
   const timeout = new Promise<never>((_, reject) => {
