@@ -1,4 +1,10 @@
 /**
+ * The version of the library's own formats.
+ *
+ * @module
+ */
+
+/**
  * The highest version of the library's own formats that this release supports. Members agree on it
  * like on the application's version, and write a new format only from the agreed version on. See
  * `docs/reference/formats.md`.
