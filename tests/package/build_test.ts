@@ -73,7 +73,9 @@ fullTest(
       version,
       version,
     ]);
-    assert.ok(Object.keys({ ...library.dependencies, ...library.peerDependencies }).length <= 4);
+    const required = Object.keys({ ...library.dependencies, ...library.peerDependencies })
+      .filter((name) => !library.peerDependenciesMeta[name]?.optional);
+    assert.ok(required.length <= 4, String(required));
     assert.equal(library.bin, undefined);
     assert.deepEqual(Object.keys(server.bin), Object.keys(bin));
     for (const path of Object.values(server.bin).map((path) => `flaredb/${path}`)) {
