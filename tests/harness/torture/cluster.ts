@@ -51,7 +51,10 @@ interface Slot {
 
 /** A member that is running or will be restarted. */
 export interface Member {
+  /** The node ID with which the member was added. */
   readonly id: number;
+  /** The current node ID. A member that restarts before its first snapshot gets a new one. */
+  nodeId: number;
   readonly slot: Slot;
   /** Advertised peer address, which is one of the slot's proxies. */
   readonly peer: Address;
@@ -142,7 +145,12 @@ export class TortureCluster {
 
   /** Returns a node's member ID in the etcd API. */
   memberId(id: number): bigint {
-    return memberIdOf(this.#clusterId, id);
+    return memberIdOf(this.#clusterId, this.nodeId(id));
+  }
+
+  /** Returns a member's current node ID. Any other ID is returned unchanged. */
+  nodeId(id: number): number {
+    return this.#members.get(id)?.nodeId ?? id;
   }
 
   /** Client addresses, which stay fixed across membership changes. */
@@ -285,6 +293,7 @@ export class TortureCluster {
     const data = join(this.#directory, `node-${id}`);
     this.#members.set(id, {
       ...{ id, slot, peer, data, joins },
+      nodeId: id,
       knownMembers: "",
       hasLog: !joins,
       expectedExit: "never",
@@ -301,7 +310,9 @@ export class TortureCluster {
     const [, level, text = ""] = /^\S+ (\w+) +(.*)$/.exec(line) ?? [];
     if (level === "error") this.problems.push(`node ${member.id} logged an error: ${text}`);
     if (text.startsWith("serving clients on ")) member.onServing();
-    if (/ restored snapshot \(term \d+, index \d+\)$/.test(text)) {
+    const joined = /joins the cluster with ID (\d+)$/.exec(text);
+    if (joined !== null) this.network.aliases.set(member.nodeId = Number(joined[1]), member.id);
+    if (/\brestored snapshot \(term \d+, index \d+\)$/.test(text)) {
       if (member.hasLog) this.snapshotsToLagging++;
       else this.snapshotsToNew++;
       member.hasLog = true;
@@ -309,7 +320,7 @@ export class TortureCluster {
     if (/resuming the installation of the snapshot at index \d+$/.test(text)) {
       this.snapshotsResumed++;
     }
-    const term = Number(/ became leader at term (\d+)/.exec(text)?.[1] ?? 0);
+    const term = Number(/\bbecame leader at term (\d+)/.exec(text)?.[1] ?? 0);
     if (term === 0) return;
     this.elections++;
     if (term < this.#leaderTerm) return;

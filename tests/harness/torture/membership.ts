@@ -30,9 +30,10 @@ export async function replaceLost(cluster: TortureCluster, lost: Member): Promis
   let id = 0;
   await retry(cluster, async (client) => {
     const members = await listMembers(client);
-    id ||= await ensureMember(client, members, url, { replaces: cluster.memberId(lost.id) });
+    id ||= await ensureMember(client, members, url, { replaces: cluster.memberId(lost.nodeId) });
     if (!cluster.ids.includes(id)) void cluster.join(id, slot, peer);
-    return hasVote(members, id) && !members.some((member) => member.nodeId === lost.id);
+    return hasVote(members, cluster.nodeId(id)) &&
+      !members.some((member) => member.nodeId === lost.nodeId);
   });
 }
 
@@ -40,7 +41,9 @@ export async function replaceLost(cluster: TortureCluster, lost: Member): Promis
 export async function removeAndAdd(cluster: TortureCluster, id: number): Promise<void> {
   cluster.expectRemoval(id);
   await retry(cluster, async (client) => {
-    if (!(await listMembers(client)).some((member) => member.nodeId === id)) return true;
+    if (!(await listMembers(client)).some(({ nodeId }) => nodeId === cluster.nodeId(id))) {
+      return true;
+    }
     await client.memberRemove(cluster.memberId(id));
     return true;
   });
@@ -51,7 +54,7 @@ export async function removeAndAdd(cluster: TortureCluster, id: number): Promise
     const members = await listMembers(client);
     next ||= await ensureMember(client, members, url, { isLearner: true });
     if (!cluster.ids.includes(next)) void cluster.join(next, slot, peer);
-    if (hasVote(members, next)) return true;
+    if (hasVote(members, cluster.nodeId(next))) return true;
     await client.memberPromote(cluster.memberId(next));
     return false;
   });
@@ -62,7 +65,8 @@ export async function removeAndAdd(cluster: TortureCluster, id: number): Promise
  * Resolves when the member list matches the running nodes and all are voters.
  */
 export async function settleMembers(cluster: TortureCluster, wait: Wait): Promise<void> {
-  const { ids, endpoints, credentials } = cluster;
+  const { endpoints, credentials } = cluster;
+  const ids = cluster.ids.map((id) => cluster.nodeId(id));
   const client = new EtcdClient({ endpoints, credentials, timeoutMs: CALL_TIMEOUT_MS });
   try {
     await untilDone(wait, () => `the membership is not exactly the voters ${ids}`, async () => {

@@ -37,6 +37,8 @@ interface Connection {
 
 /** The paths between nodes. */
 export class TortureNetwork {
+  /** For a node ID that replaced another, the original ID, by which faults name the node. */
+  readonly aliases = new Map<number, number>();
   readonly #servers: Server[] = [];
   readonly #paths = new Map<string, Direction>();
   readonly #faults = new Set<PathFault>();
@@ -92,13 +94,14 @@ export class TortureNetwork {
     const passBack = (chunk: Buffer): void => void opener.write(chunk);
     const pass = (chunk: Buffer): void => {
       handshake = Buffer.concat([handshake, chunk]);
-      const ends = readHandshake(handshake);
-      if (ends === undefined) return void target.write(chunk);
-      connection.ends = ends;
+      const ids = readHandshake(handshake);
+      if (ids === undefined) return void target.write(chunk);
+      const [from, to] = [ids.from, ids.to].map((id) => this.aliases.get(id) ?? id);
+      connection.ends = { from, to };
       opener.off("data", pass).off("close", endBoth);
       target.off("data", passBack).off("close", endBoth);
-      new Pipe(this.#path(ends.from, ends.to), opener, target).take(chunk);
-      new Pipe(this.#path(ends.to, ends.from), target, opener);
+      new Pipe(this.#path(from, to), opener, target).take(chunk);
+      new Pipe(this.#path(to, from), target, opener);
     };
     opener.on("data", pass);
     target.on("data", passBack);
