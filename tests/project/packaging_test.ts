@@ -223,7 +223,11 @@ async function operate(
   rmSync(old, { recursive: true });
   renameSync(data, old);
   const target = ["--name", set.name(survivor), "--data-dir", data, "--replay-from", old];
-  const restored = await sandbox.run(["snapshot", "restore", backup, ...target]);
+  const restore = ["snapshot", "restore", backup, ...target];
+  let restored = await sandbox.run(restore);
+  // A leader task may have proposed after the loss of quorum. The error then names the last commit.
+  const [committed] = /(?<=known to be committed up to index )\d+/.exec(restored.stderr) ?? [];
+  if (committed !== undefined) restored = await sandbox.run([...restore, "--to-index", committed]);
   assert.equal(restored.code, 0, restored.stderr);
   for (const pod of wiped) rmSync(set.path(pod, "/data"), { recursive: true });
   for (const pod of order) set.start(pod);
