@@ -211,7 +211,8 @@ test("a burst of cancellations is allowed, but exceeding resetsMax closes the co
   const never = unary(() => {});
   return withMethods({ "/test/Never": never, ...ECHO }, async ({ client, connect, warnings }) => {
     const cancelCalls = async (count: number): Promise<void> => {
-      for (let done = 0; done < count && !client.session.destroyed; done++) {
+      const { session } = client;
+      for (let done = 0; done < count && !session.closed && !session.destroyed; done++) {
         const stream = client.open("/test/Never");
         stream.end(framed(new Uint8Array(0)));
         await new Promise((resolve) => setImmediate(resolve));
