@@ -443,7 +443,7 @@ export class Connection {
     const session = this.#session;
     if (session === undefined) return void this.#socket.destroy();
     this.#isDestroyed = true;
-    // On Node 22, a session must not be destroyed while it is processing received data.
+    // Deferred to avoid an abort in `node:http2` on Node 22.
     setImmediate(() => {
       session.destroy();
       this.#socket.destroy();

@@ -82,7 +82,7 @@ export class BareClient {
     this.closed = new Promise((resolve) => this.session.once("close", resolve));
   }
 
-  /** Drops the connection, outside the session's callbacks as Node 22 requires. */
+  /** Drops the connection. Deferred to avoid an abort in `node:http2` on Node 22. */
   async destroy(): Promise<void> {
     await setImmediate();
     this.session.destroy();
