@@ -77,7 +77,7 @@ function trialEntries(data: string): number[] {
 }
 
 fullTest(
-  "a rolling upgrade to new formats under load can be rolled back until all members have it",
+  "a rolling upgrade to new formats under load can be rolled back until no member holds it",
   () =>
     withSandbox(async (sandbox) => {
       const trial = join(sandbox.directory, "trial/");
@@ -89,7 +89,8 @@ fullTest(
       };
       const cluster = new ProcessCluster(
         configs,
-        (member, [root = ROOT]) => launch(flaredbArguments(member, configs), root),
+        (member, [root = ROOT, ...flags]) =>
+          launch([...flaredbArguments(member, configs), ...flags], root),
       );
 
       // One writer per member, so that each release proposes, forwards and applies.
@@ -121,18 +122,35 @@ fullTest(
         cluster.run(await cluster.kill(id, signal), [root]);
         await progress();
       };
+      const status = async (...flags: string[]) =>
+        (await sandbox.run(["status", "--endpoints", configs[0].client, ...flags])).stdout;
 
       try {
         await progress();
         for (const id of [1, 2]) await deploy(id, trial);
         await deploy(2, ROOT, "SIGKILL");
         await deploy(3, trial);
-        for (const { data } of configs) assert.deepEqual(trialEntries(data), [0, 0]);
+        cluster.run(await cluster.kill(2), [trial, "--hold-version"]);
+        await progress();
+        await until("the hold", async () =>
+          /UPGRADE BLOCKERS[^]* is held/.test(await status()), WAIT_MS);
+        await deploy(3, ROOT);
+        await deploy(3, trial);
+        for (const { data } of configs) {
+          assert.deepEqual(trialEntries(data), [0, 0]);
+        }
 
         await deploy(2, trial);
         await waitFor(
           "new formats",
-          () => configs.every(({ data }) => trialEntries(data).every(Boolean)),
+          () =>
+            configs.every(({ data }) =>
+              trialEntries(data).every(Boolean)
+            ),
+        );
+        assert.deepEqual(
+          JSON.parse(await status("--json"))[0].rollbackLimit,
+          { version: 2, machineVersion: 0, libraryVersion: 1 },
         );
 
         const { data } = await cluster.kill(3);

@@ -25,6 +25,7 @@ const ETCD_OPTIONS: OptionNames<EtcdOptions> = {
   clientHttpListen: true,
   metricsListen: true,
   strictReconfigCheck: true,
+  holdVersion: true,
   tickMs: true,
   electionTick: true,
   heartbeatTick: true,

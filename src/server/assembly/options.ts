@@ -136,6 +136,12 @@ export interface EtcdOptions extends InitialClusterOptions, EtcdApiOptions {
    */
   readonly strictReconfigCheck?: boolean;
   /**
+   * Keeps the cluster on its current formats, so that an upgrade can be rolled back.
+   *
+   * @default {false}
+   */
+  readonly holdVersion?: boolean;
+  /**
    * Raft tick interval in milliseconds.
    *
    * @default {100}

@@ -248,6 +248,7 @@ async function openNode(
     transport: tracing?.transport(transport) ?? transport,
     regions: [{ machine: store, members, join: options.join }],
     version: STORE_VERSION,
+    holdVersion: options.holdVersion,
     autoJoin: options.autoJoin ? autoJoinOf(options) : undefined,
     tickMs: options.tickMs,
     electionTick: options.electionTick,

@@ -71,6 +71,7 @@ async function fetchStatus(endpoint: string, client: EtcdClient) {
       rollbackLimit: {
         version: status.rollbackAppVersion,
         machineVersion: status.rollbackMachineVersion,
+        libraryVersion: status.rollbackLibraryVersion,
       },
       upgradeBlockers: status.upgradeBlockers,
       dbSizeBytes: status.dbSizeBytes,
@@ -94,7 +95,8 @@ function rows(reports: readonly EndpointReport[]): string[][] {
   // Only a key-value store has revisions. Its version matters only during an upgrade.
   const statuses = reports.flatMap((report) => "error" in report ? [] : [report]);
   const isStore = statuses.every(({ revision }) => revision !== undefined);
-  const hasVersions = !isStore || statuses.some((it) => it.appVersion !== it.clusterAppVersion);
+  const hasVersions = !isStore ||
+    statuses.some((it) => it.appVersion !== it.clusterAppVersion || it.upgradeBlockers.length > 0);
   const optional = [
     column(
       "APP VERSION",
@@ -105,8 +107,9 @@ function rows(reports: readonly EndpointReport[]): string[][] {
     column(
       "ROLLBACK LIMIT",
       reports,
-      ({ rollbackLimit: { version, machineVersion } }) =>
-        machineVersion === 0 ? `${version || ""}` : `${version} (machine ${machineVersion})`,
+      ({ rollbackLimit: { version, machineVersion: machine, libraryVersion: library } }) =>
+        [version, machine && `machine ${machine}`, library && `library ${library}`]
+          .filter(Boolean).join(", "),
     ),
     column("UPGRADE BLOCKERS", reports, ({ upgradeBlockers }) => upgradeBlockers.join(", ")),
   ].filter((cells) => hasVersions && cells.slice(1).some((text) => text !== "-"));

@@ -48,6 +48,7 @@ export function etcdOptions(settings: Settings): EtcdOptions & { readonly data: 
     tls: tlsOptions(settings, { members: [], ...listen }),
     ...timing(settings),
     strictReconfigCheck: settings["strict-reconfig-check"],
+    holdVersion: settings["hold-version"],
     compaction: {
       entriesMax: settings["snapshot-count"] || undefined,
       keepEntries: settings["snapshot-catchup-entries"],

@@ -111,6 +111,11 @@ const CLUSTER = {
     default: "true",
     help: "reject a membership change unless the quorum after it has been connected for 5 seconds",
   },
+  "hold-version": {
+    type: BOOLEAN,
+    own: true,
+    help: "keep the cluster on its current formats, so that an upgrade can be rolled back",
+  },
 } as const satisfies Table;
 
 const RAFT = {

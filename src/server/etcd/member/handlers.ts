@@ -77,6 +77,7 @@ export class MemberHandlers {
       clusterAppVersion: status.clusterVersion ?? 0,
       rollbackAppVersion: status.rollbackLimit?.version ?? 0,
       rollbackMachineVersion: status.rollbackLimit?.machineVersion ?? 0,
+      rollbackLibraryVersion: status.rollbackLimit?.libraryVersion ?? 0,
       upgradeBlockers: (status.upgradeBlockers ?? [])
         .map(({ peerId, name, reason }) => `${name ?? peerId} is ${reason}`),
       ...(regions && { regions: countsOf(regions.summary()) }),
