@@ -8,8 +8,7 @@
 import type { Buffer } from "node:buffer";
 import { clearTimeout, setImmediate, setTimeout } from "node:timers";
 import type { ConnectionOptions } from "node:tls";
-import { type ClientUnaryCall, Metadata } from "@grpc/grpc-js";
-import { LONGEST_TIMER_MS } from "../../api/internal_client.ts";
+import { type ClientUnaryCall, Metadata, type StatusObject } from "@grpc/grpc-js";
 import { writeTimeoutMs } from "../client_port/metadata.ts";
 import { asBuffer, ClientConnection } from "./connection.ts";
 import {
@@ -21,7 +20,7 @@ import {
   pendingProblem,
   TIMED_OUT,
 } from "./failures.ts";
-import { steadyNow } from "./steady_now.ts";
+import { atDeadline, steadyNow } from "./steady_now.ts";
 
 /** Deadlines of a call, on the clock of `steadyNow()`. */
 export interface CallLimits {
@@ -111,31 +110,17 @@ export class Channel {
     limits: CallLimits,
     done: (failure: CallFailure | undefined, response?: Buffer) => void,
   ): void {
-    const { signal } = limits;
-    if (signal?.aborted) return done({ ...CANCELLED, notProcessed: true });
+    if (limits.signal?.aborted) return done({ ...CANCELLED, notProcessed: true });
     if (!this.isReady) return done(NOT_SENT);
-    const connection = this.#connection!;
-    const metadata = requestMetadata(this.metadata, limits);
-    let timeout: CallFailure | undefined;
-    const call = connection.client.makeUnaryRequest(
+    const call = this.#connection!.client.makeUnaryRequest(
       path,
       asBuffer,
       asBuffer,
       request,
-      metadata,
-      (error, response) => {
-        signal?.removeEventListener("abort", cancel);
-        if (!error) done(undefined, response);
-        else done(signal?.aborted ? CANCELLED : timeout ?? callFailure(error));
-      },
+      requestMetadata(this.metadata, limits),
+      (error, response) => done(error ? failureOf(error) : undefined, response),
     );
-    const cancel = () => cancelSoon(call);
-    signal?.addEventListener("abort", cancel);
-    connection.track(call);
-    this.#onDeadline(call, limits, () => {
-      timeout = TIMED_OUT;
-      call.cancel();
-    });
+    const { failureOf } = this.#enforce(call, limits);
   }
 
   /** Makes a server-streaming call. Returns the failure, if the stream ended with one. */
@@ -155,18 +140,10 @@ export class Channel {
       request,
       metadata,
     );
-    let timeout: CallFailure | undefined;
+    const { expire, failureOf } = this.#enforce(call, limits);
     const ended = new Promise<CallFailure | undefined>((resolve) => {
-      call.on("error", () => {}).on("status", (status) => resolve(timeout ?? callFailure(status)));
+      call.on("error", () => {}).on("status", (status) => resolve(failureOf(status)));
     });
-    const cancel = () => cancelSoon(call);
-    const expire = (): void => {
-      timeout = TIMED_OUT;
-      call.cancel();
-    };
-    connection.track(call);
-    this.#onDeadline(call, limits, expire);
-    limits.signal?.addEventListener("abort", cancel);
     try {
       const messages = call[Symbol.asyncIterator]();
       for (;;) {
@@ -177,36 +154,42 @@ export class Channel {
         if (limits.signal?.aborted) return CANCELLED;
       }
     } finally {
-      limits.signal?.removeEventListener("abort", cancel);
       call.cancel();
     }
   }
 
-  /** Enforces the deadlines on a monotonic clock; those of grpc-js use the wall clock. */
-  #onDeadline(
-    call: ClientUnaryCall,
-    { deadline, headersDeadline = deadline }: CallLimits,
-    expire: () => void,
-  ): void {
+  /**
+   * Ends a call when its signal aborts or a deadline passes. Deadlines use a monotonic clock; those
+   * of grpc-js use the wall clock.
+   */
+  #enforce(call: ClientUnaryCall, { deadline, headersDeadline = deadline, signal }: CallLimits) {
     const connection = this.#connection!;
     let hasHeaders = false;
-    const leftMs = () =>
-      (hasHeaders ? deadline : Math.min(headersDeadline, deadline)) - steadyNow();
-    const wait = () => setTimeout(check, Math.min(Math.max(0, leftMs()), LONGEST_TIMER_MS));
+    let timeout: CallFailure | undefined;
+    const expire = (): void => {
+      timeout = TIMED_OUT;
+      call.cancel();
+    };
+    // grpc-js opens the stream asynchronously and cannot reset it before that.
+    const cancel = () => setImmediate(() => call.cancel());
+    const due = () => hasHeaders ? deadline : Math.min(headersDeadline, deadline);
     const check = (): void => {
-      if (leftMs() > 0) return void (timer = wait());
+      if (steadyNow() < due()) return void (timer = atDeadline(due(), check));
       expire();
       // The server may hang, so later calls must complete a new handshake first.
       if (!hasHeaders) connection.drain();
     };
-    let timer = wait();
-    call.on("metadata", () => hasHeaders = true).on("status", () => clearTimeout(timer));
+    let timer = atDeadline(due(), check);
+    signal?.addEventListener("abort", cancel);
+    connection.track(call);
+    call.on("metadata", () => hasHeaders = true).on("status", () => {
+      clearTimeout(timer);
+      signal?.removeEventListener("abort", cancel);
+    });
+    const failureOf = (status: StatusObject) =>
+      signal?.aborted ? CANCELLED : timeout ?? callFailure(status);
+    return { expire, failureOf };
   }
-}
-
-/** Cancels a call later: grpc-js opens the stream asynchronously and cannot reset it before that. */
-function cancelSoon(call: Pick<ClientUnaryCall, "cancel">): void {
-  setImmediate(() => call.cancel());
 }
 
 /**

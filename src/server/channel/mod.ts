@@ -11,4 +11,4 @@ export {
   type ConnectionProblemKind,
   malformedResponse,
 } from "./failures.ts";
-export { steadyNow } from "./steady_now.ts";
+export { atDeadline, steadyNow } from "./steady_now.ts";

@@ -6,7 +6,6 @@
 
 import type { AuthMethod, AuthRequests, AuthState, Permission } from "../../kv/model/mod.ts";
 import type { ClientCalls } from "./calls.ts";
-import { checkCall } from "./option_names.ts";
 import type { CallOptions } from "./options.ts";
 import { type ApiMethod, METHODS } from "../protocol/methods.ts";
 
@@ -44,11 +43,7 @@ export class EtcdAuth {
    * @throws EtcdError if the call fails.
    */
   async status(options: CallOptions = {}): Promise<Pick<AuthState, "isEnabled" | "revision">> {
-    const { enabled, authRevision } = await this.#calls.call(
-      METHODS.authStatus,
-      {},
-      checkCall(options),
-    );
+    const { enabled, authRevision } = await this.#calls.call(METHODS.authStatus, {}, options);
     return { isEnabled: enabled, revision: authRevision };
   }
 
@@ -91,7 +86,7 @@ export class EtcdAuth {
    * @throws EtcdError if the call fails.
    */
   async rolesOf(user: string, options: CallOptions = {}): Promise<readonly string[]> {
-    return (await this.#calls.call(METHODS.userGet, { name: user }, checkCall(options))).roles;
+    return (await this.#calls.call(METHODS.userGet, { name: user }, options)).roles;
   }
 
   /**
@@ -100,7 +95,7 @@ export class EtcdAuth {
    * @throws EtcdError if the call fails.
    */
   async users(options: CallOptions = {}): Promise<readonly string[]> {
-    return (await this.#calls.call(METHODS.userList, {}, checkCall(options))).users;
+    return (await this.#calls.call(METHODS.userList, {}, options)).users;
   }
 
   /**
@@ -145,7 +140,7 @@ export class EtcdAuth {
    * @throws EtcdError if the call fails.
    */
   async permissionsOf(role: string, options: CallOptions = {}): Promise<readonly Permission[]> {
-    return (await this.#calls.call(METHODS.roleGet, { role }, checkCall(options))).permissions;
+    return (await this.#calls.call(METHODS.roleGet, { role }, options)).permissions;
   }
 
   /**
@@ -154,7 +149,7 @@ export class EtcdAuth {
    * @throws EtcdError if the call fails.
    */
   async roles(options: CallOptions = {}): Promise<readonly string[]> {
-    return (await this.#calls.call(METHODS.roleList, {}, checkCall(options))).roles;
+    return (await this.#calls.call(METHODS.roleList, {}, options)).roles;
   }
 
   /**
@@ -184,10 +179,7 @@ export class EtcdAuth {
     request: AuthRequests[Name],
     options: CallOptions,
   ): Promise<void> {
-    await this.#calls.call(
-      METHODS.auth[name] as ApiMethod<AuthRequests[Name], unknown>,
-      request,
-      checkCall(options),
-    );
+    const method = METHODS.auth[name] as ApiMethod<AuthRequests[Name], unknown>;
+    await this.#calls.call(method, request, options);
   }
 }

@@ -6,13 +6,15 @@
  */
 
 import { steadyNow } from "../../channel/mod.ts";
-import { ConfigError, GrpcStatus } from "../../../api/internal_client.ts";
+import { checkOptionNames, ConfigError, GrpcStatus } from "../../../api/internal_client.ts";
+import type { SessionPosition } from "../../../api/node.ts";
 import type { CallOptions, EtcdClientOptions, WriteOptions } from "./options.ts";
-import { pause, throwIfCancelled, unlessCancelled } from "./deadline.ts";
-import { attemptCall } from "./endpoint.ts";
+import { awaitShared, pause, throwIfCancelled, unlessCancelled } from "./deadline.ts";
+import { attemptCall, isTransient } from "./endpoint.ts";
 import { closedError, type EndpointPool } from "./endpoint_pool.ts";
 import { EtcdError, mostInformativeError } from "../protocol/errors.ts";
-import { isTransient, writeExactlyOnce } from "./exactly_once.ts";
+import { EtcdStatus } from "../protocol/statuses.ts";
+import { CALL_OPTIONS } from "./option_names.ts";
 import { type ApiMethod, METHODS, type Positioned } from "../protocol/methods.ts";
 import type { EtcdSession, SessionWrite } from "./session.ts";
 
@@ -20,6 +22,12 @@ import type { EtcdSession, SessionWrite } from "./session.ts";
 const RETRY_WAIT_MS_MIN = 50;
 const RETRY_WAIT_MS_MAX = 500;
 const TIMEOUT_MS_DEFAULT = 5_000;
+
+/** Initial backoff between the attempts of a session write. */
+const SESSION_WAIT_MS_MIN = 20;
+
+/** Maximum duration of one attempt before a session write fails over to another endpoint. */
+const ATTEMPT_MS_MAX = 3_000;
 
 /** Executes the unary calls of one client. */
 export class ClientCalls {
@@ -59,9 +67,10 @@ export class ClientCalls {
   }
 
   /**
-   * Sends a write, with exactly-once semantics if the client has a session.
+   * Sends a write. In a session, it is retried across endpoints until it gets a response or times
+   * out, which is safe because the servers deduplicate the writes of a session.
    *
-   * @throws EtcdError if the call fails.
+   * @throws EtcdError whose `mayHaveTakenEffect` covers all attempts.
    */
   async write<Request, Response>(
     plain: ApiMethod<Request, Response>,
@@ -70,38 +79,85 @@ export class ClientCalls {
     options: WriteOptions,
   ): Promise<Response> {
     const session = this.#session;
-    if (session === undefined) return await this.call(plain, request, options);
-    const { signal } = options;
-    const write = options.write ?? await beginWrite(session, signal);
+    if (session === undefined) return await this.#retry(plain, request, options);
+    const write = options.write ?? await beginWrite(session, options.signal);
     try {
-      return await writeExactlyOnce(write, this.deadlineOf(options), {
-        open: async (timeoutMs) => {
-          // Other writes wait for the same session, so this one must not cancel it.
-          const opening = { endpoint: options.endpoint, timeoutMs };
-          return (await this.call(METHODS.sessionOpen, { timeoutMs: 0 }, opening)).id;
-        },
-        plain: (timeoutMs) => this.call(plain, request, { ...options, timeoutMs }),
-        attempt: (position, until) =>
-          this.#attempt(once, { position, request }, options, until, until),
-        hasLoggedInAgain: ({ reason }) => this.#endpoints.login?.mayHelp(reason) === true,
-        signal,
-      });
+      const deadline = this.deadlineOf(options);
+      let reportedError: EtcdError | undefined;
+      let wasLoggedOut = false;
+      for (let waitMs = SESSION_WAIT_MS_MIN;; waitMs = Math.min(waitMs * 2, RETRY_WAIT_MS_MAX)) {
+        try {
+          const position = await this.#positionOf(write, options, deadline);
+          if (position === undefined) break;
+          // Leave time for another attempt.
+          const until = steadyNow() + Math.min(ATTEMPT_MS_MAX, (deadline - steadyNow()) / 2);
+          return await this.#attempt(once, { position, request }, options, until, until);
+        } catch (error) {
+          if (!(error instanceof EtcdError)) throw error;
+          write.isInDoubt ||= error.mayHaveTakenEffect;
+          reportedError = mostInformativeError(reportedError, error);
+          // The session caches an auth rejection and would replay it even after a new login.
+          const isCached: boolean = !wasLoggedOut && this.#endpoints.needsLogin(error.reason);
+          wasLoggedOut ||= isCached;
+          const isExpired = error.reason === EtcdStatus.sessionExpired.details;
+          const isMoved = (isExpired || isCached && !write.isInDoubt) && write.leaveSession();
+          if (!isMoved && !isTransient(error) || steadyNow() + waitMs >= deadline) {
+            throw new EtcdError({ ...reportedError, mayHaveTakenEffect: write.isInDoubt });
+          }
+          await pause(waitMs, options.signal);
+        }
+      }
+      // Without sessions, a write with an unknown outcome must not be retried.
+      return await this.#retry(plain, request, options, deadline);
     } finally {
       if (options.write === undefined) write.end();
     }
+  }
+
+  /** Returns a write's position, or undefined if the server, like etcd, has no sessions. */
+  #positionOf(
+    write: SessionWrite,
+    { endpoint, signal }: CallOptions,
+    deadline: number,
+  ): Promise<SessionPosition | undefined> {
+    throwIfCancelled(signal);
+    let isOpening = false;
+    const pending = write.position(() => {
+      isOpening = true;
+      // Other writes wait for the same session, so this one must not cancel it.
+      const opening = this.#retry(METHODS.sessionOpen, { timeoutMs: 0 }, { endpoint }, deadline);
+      return opening.then(({ id }) => id, (error) => {
+        if (error instanceof EtcdError && error.status === GrpcStatus.UNIMPLEMENTED) {
+          return undefined;
+        }
+        throw error;
+      });
+    });
+    const opened = isOpening ? pending : awaitShared(pending, deadline, "the session");
+    return unlessCancelled(opened, signal);
   }
 
   /**
    * Calls a method, failing over to other endpoints on retryable errors.
    *
    * @throws EtcdError if the call fails.
+   * @throws ConfigError if an option is unknown.
    */
   async call<Request, Response>(
     method: ApiMethod<Request, Response>,
     request: Request,
     options: CallOptions,
   ): Promise<Response> {
-    const deadline = this.deadlineOf(options);
+    checkOptionNames(options, CALL_OPTIONS);
+    return await this.#retry(method, request, options);
+  }
+
+  async #retry<Request, Response>(
+    method: ApiMethod<Request, Response>,
+    request: Request,
+    options: CallOptions,
+    deadline = this.deadlineOf(options),
+  ): Promise<Response> {
     const count = this.#endpoints.countFor(options.endpoint);
     let waitMs = RETRY_WAIT_MS_MIN;
     let reportedError: EtcdError | undefined;
@@ -137,14 +193,13 @@ export class ClientCalls {
     const endpoint = current.channel.isReady
       ? current
       : await this.#endpoints.connected(name, deadline, signal);
-    const { login, token } = this.#endpoints;
+    const { token } = this.#endpoints;
     const attempt = () =>
       attemptCall(endpoint, method, request, { deadline, headersDeadline, signal });
     try {
       return await attempt().catch(async (error) => {
-        const isLoggedOut = error instanceof EtcdError && login?.mayHelp(error.reason);
-        if (!isLoggedOut) throw error;
-        await unlessCancelled(login!.renew(token, deadline), signal);
+        if (!(error instanceof EtcdError && this.#endpoints.needsLogin(error.reason))) throw error;
+        await unlessCancelled(this.#endpoints.logIn(token, deadline), signal);
         return await attempt();
       });
     } catch (error) {

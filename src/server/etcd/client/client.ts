@@ -59,8 +59,9 @@ import {
   EtcdLock,
   type LockOptions,
   observeLeaders,
-  readLeader,
+  queueStore,
 } from "./lock.ts";
+import { readFirst } from "../protocol/lock_queue.ts";
 import * as names from "./option_names.ts";
 import { EtcdWatch } from "./watch.ts";
 
@@ -126,7 +127,7 @@ export class EtcdClient {
    * @throws EtcdError if the call fails.
    */
   async range(request: RangeRequest, options: CallOptions = {}): Promise<RangeResponse> {
-    return await this.#calls.call(METHODS.range, request, names.checkCall(options));
+    return await this.#calls.call(METHODS.range, request, options);
   }
 
   /**
@@ -138,12 +139,8 @@ export class EtcdClient {
     checkOptionNames(options, names.PUT_OPTIONS);
     const { timeoutMs, endpoint, signal, write, ...rest } = options;
     const request = putRequest({ ...rest, key: toBytes(key), value: toBytes(value) });
-    return await this.#calls.write(METHODS.put, METHODS.sessionPut, request, {
-      timeoutMs,
-      endpoint,
-      signal,
-      write,
-    });
+    const call = { timeoutMs, endpoint, signal, write };
+    return await this.#calls.write(METHODS.put, METHODS.sessionPut, request, call);
   }
 
   /**
@@ -185,7 +182,7 @@ export class EtcdClient {
    * @throws EtcdError if the call fails.
    */
   async status(options: CallOptions = {}): Promise<StatusResponse> {
-    return await this.#calls.call(METHODS.status, {}, names.checkCall(options));
+    return await this.#calls.call(METHODS.status, {}, options);
   }
 
   /**
@@ -195,7 +192,7 @@ export class EtcdClient {
    * @throws EtcdError with code `UNIMPLEMENTED` if the server is not FlareDB.
    */
   async counters(options: CallOptions = {}): Promise<Counters> {
-    const { counters } = await this.#calls.call(METHODS.counters, {}, names.checkCall(options));
+    const { counters } = await this.#calls.call(METHODS.counters, {}, options);
     return Object.fromEntries(counters.map(({ name, value }) => [name, value]));
   }
 
@@ -271,7 +268,7 @@ export class EtcdClient {
    * @throws EtcdError if the call fails.
    */
   async memberPromote(id: bigint, options: CallOptions = {}): Promise<MemberListResponse> {
-    return await this.#calls.call(METHODS.memberPromote, { id }, names.checkCall(options));
+    return await this.#calls.call(METHODS.memberPromote, { id }, options);
   }
 
   /**
@@ -280,7 +277,7 @@ export class EtcdClient {
    * @throws EtcdError if the call fails.
    */
   async memberRemove(id: bigint, options: CallOptions = {}): Promise<MemberListResponse> {
-    return await this.#calls.call(METHODS.memberRemove, { id }, names.checkCall(options));
+    return await this.#calls.call(METHODS.memberRemove, { id }, options);
   }
 
   /**
@@ -293,11 +290,7 @@ export class EtcdClient {
     peerUrl: string,
     options: CallOptions = {},
   ): Promise<MemberListResponse> {
-    return await this.#calls.call(
-      METHODS.memberUpdate,
-      { id, peerUrls: [peerUrl] },
-      names.checkCall(options),
-    );
+    return await this.#calls.call(METHODS.memberUpdate, { id, peerUrls: [peerUrl] }, options);
   }
 
   /**
@@ -307,7 +300,7 @@ export class EtcdClient {
    * @throws EtcdError if the call fails. After a timeout, the transfer may still complete.
    */
   async moveLeader(id: bigint, options: CallOptions = {}): Promise<void> {
-    await this.#calls.call(METHODS.moveLeader, { id }, names.checkCall(options));
+    await this.#calls.call(METHODS.moveLeader, { id }, options);
   }
 
   /**
@@ -330,7 +323,7 @@ export class EtcdClient {
    * @throws EtcdError if the call fails.
    */
   async defragment(options: CallOptions = {}): Promise<void> {
-    await this.#calls.call(METHODS.defragment, {}, names.checkCall(options));
+    await this.#calls.call(METHODS.defragment, {}, options);
   }
 
   /**
@@ -340,7 +333,7 @@ export class EtcdClient {
    */
   async alarms(options: CallOptions = {}): Promise<AlarmResponse["alarms"]> {
     const request = { action: AlarmAction.get, memberId: 0n, type: AlarmType.none };
-    return (await this.#calls.call(METHODS.alarm, request, names.checkCall(options))).alarms;
+    return (await this.#calls.call(METHODS.alarm, request, options)).alarms;
   }
 
   /**
@@ -349,11 +342,8 @@ export class EtcdClient {
    * @throws EtcdError if the call fails.
    */
   async clearAlarm(alarm: Alarm, options: CallOptions = {}): Promise<AlarmResponse["alarms"]> {
-    return (await this.#calls.call(
-      METHODS.alarm,
-      { action: AlarmAction.deactivate, ...alarm },
-      names.checkCall(options),
-    )).alarms;
+    const request = { action: AlarmAction.deactivate, ...alarm };
+    return (await this.#calls.call(METHODS.alarm, request, options)).alarms;
   }
 
   /**
@@ -362,7 +352,7 @@ export class EtcdClient {
    * @throws EtcdError if the call fails.
    */
   async hashKv(revision = 0, options: CallOptions = {}): Promise<HashKvResponse> {
-    return await this.#calls.call(METHODS.hashKv, { revision }, names.checkCall(options));
+    return await this.#calls.call(METHODS.hashKv, { revision }, options);
   }
 
   /**
@@ -381,7 +371,7 @@ export class EtcdClient {
    * @throws EtcdError if the call fails.
    */
   async leaseRevoke(id: bigint, options: CallOptions = {}): Promise<void> {
-    await this.#calls.call(METHODS.leaseRevoke, { id }, names.checkCall(options));
+    await this.#calls.call(METHODS.leaseRevoke, { id }, options);
   }
 
   /**
@@ -390,7 +380,7 @@ export class EtcdClient {
    * @throws EtcdError if the call fails.
    */
   async leaseKeepAlive(id: bigint, options: CallOptions = {}): Promise<number> {
-    return (await this.#calls.call(METHODS.leaseKeepAlive, { id }, names.checkCall(options))).ttl;
+    return (await this.#calls.call(METHODS.leaseKeepAlive, { id }, options)).ttl;
   }
 
   /**
@@ -413,9 +403,7 @@ export class EtcdClient {
    * @throws EtcdError if the call fails.
    */
   async leases(options: CallOptions = {}): Promise<bigint[]> {
-    return (await this.#calls.call(METHODS.leases, {}, names.checkCall(options))).leases.map((
-      { id },
-    ) => id);
+    return (await this.#calls.call(METHODS.leases, {}, options)).leases.map(({ id }) => id);
   }
 
   /**
@@ -488,8 +476,8 @@ export class EtcdClient {
    *
    * @throws EtcdError if the call fails.
    */
-  leader(name: Bytes): Promise<KeyValue | undefined> {
-    return readLeader(this, toBytes(name));
+  async leader(name: Bytes): Promise<KeyValue | undefined> {
+    return (await readFirst(queueStore(this), toBytes(name))).kvs[0];
   }
 
   /**
@@ -519,7 +507,7 @@ export class EtcdClient {
     const deadline = this.#calls.deadlineOf(options);
     for (let isRetry = false;; isRetry = true) {
       const endpoint = await this.#endpoints.connected(options.endpoint, deadline, signal);
-      const { login, token } = this.#endpoints;
+      const { token } = this.#endpoints;
       const failure = yield* endpoint.channel.stream(
         METHODS.snapshot.path,
         METHODS.snapshot.request.encode({ regionId }),
@@ -528,12 +516,12 @@ export class EtcdClient {
       );
       throwIfCancelled(signal);
       if (failure === undefined) return;
-      if (isRetry || !login?.mayHelp(failure.details)) {
+      if (isRetry || !this.#endpoints.needsLogin(failure.details)) {
         // Make a retry use a different endpoint.
         this.#endpoints.leave(endpoint);
         throw this.#calls.errorOf(toEtcdError(failure, endpoint.name, false));
       }
-      await unlessCancelled(login.renew(token, deadline), signal);
+      await unlessCancelled(this.#endpoints.logIn(token, deadline), signal);
     }
   }
 

@@ -4,10 +4,10 @@
  * @module
  */
 
-import { clearTimeout, setTimeout } from "node:timers";
+import { clearTimeout } from "node:timers";
 import { setTimeout as sleep } from "node:timers/promises";
-import { abortable, GrpcStatus, LONGEST_TIMER_MS } from "../../../api/internal_client.ts";
-import { steadyNow } from "../../channel/mod.ts";
+import { abortable, GrpcStatus } from "../../../api/internal_client.ts";
+import { atDeadline } from "../../channel/mod.ts";
 import { EtcdError } from "../protocol/errors.ts";
 
 /**
@@ -23,20 +23,10 @@ export function awaitShared<Result>(
   name: string,
 ): Promise<Result> {
   return new Promise((resolve, reject) => {
-    const expire = (): void =>
-      reject(
-        new EtcdError({
-          status: GrpcStatus.DEADLINE_EXCEEDED,
-          reason: `timed out waiting for ${name}`,
-          endpoint: "the cluster",
-          mayHaveTakenEffect: false,
-          retryable: true,
-        }),
-      );
-    const timer = setTimeout(
-      expire,
-      Math.max(0, Math.min(deadline - steadyNow(), LONGEST_TIMER_MS)),
-    );
+    const timer = atDeadline(deadline, () => {
+      const reason = `timed out waiting for ${name}`;
+      reject(new EtcdError({ status: GrpcStatus.DEADLINE_EXCEEDED, reason, retryable: true }));
+    });
     operation.finally(() => clearTimeout(timer)).then(resolve, reject);
   });
 }
@@ -64,11 +54,5 @@ export function throwIfCancelled(signal: AbortSignal | undefined): void {
 }
 
 function cancelledError(): EtcdError {
-  return new EtcdError({
-    status: GrpcStatus.CANCELLED,
-    reason: "the call was cancelled",
-    endpoint: "the cluster",
-    mayHaveTakenEffect: false,
-    retryable: false,
-  });
+  return new EtcdError({ status: GrpcStatus.CANCELLED, reason: "the call was cancelled" });
 }

@@ -62,15 +62,30 @@ export function attemptCall<Request, Response>(
 export function toEtcdError(failure: CallFailure, endpoint: string, write: boolean): EtcdError {
   const { status, details } = failure;
   const notProcessed = failure.notProcessed || failure.isResponse && isRejection(status, details);
-  const isTransient = status === GrpcStatus.UNAVAILABLE || status === GrpcStatus.DEADLINE_EXCEEDED;
+  const isUnavailable = status === GrpcStatus.UNAVAILABLE ||
+    status === GrpcStatus.DEADLINE_EXCEEDED;
   return new EtcdError({
     status,
     reason: details,
     endpoint,
     mayHaveTakenEffect: write && !notProcessed,
-    retryable: isTransient && (!write || notProcessed),
+    retryable: isUnavailable && (!write || notProcessed),
   });
 }
+
+/** Whether an error is transient, so that a retry or another endpoint may succeed. */
+export function isTransient({ status }: EtcdError): boolean {
+  return TRANSIENT_STATUSES.includes(status);
+}
+
+const { UNAVAILABLE, DEADLINE_EXCEEDED, UNKNOWN, INTERNAL, ABORTED } = GrpcStatus;
+const TRANSIENT_STATUSES: readonly number[] = [
+  UNAVAILABLE,
+  DEADLINE_EXCEEDED,
+  UNKNOWN,
+  INTERNAL,
+  ABORTED,
+];
 
 /** `UNAVAILABLE` messages that etcd returns only for requests that it did not accept. */
 const REJECTION_MESSAGES: readonly string[] = [

@@ -4,12 +4,12 @@
  * @module
  */
 
-import { clearTimeout, setTimeout } from "node:timers";
 import { GrpcStatus, LONGEST_TIMER_MS } from "../../../api/internal_client.ts";
 import type { CallOptions } from "./options.ts";
 import { EtcdError } from "../protocol/errors.ts";
 import { EtcdStatus } from "../protocol/statuses.ts";
-import { isTransient } from "./exactly_once.ts";
+import { pause } from "./deadline.ts";
+import { isTransient } from "./endpoint.ts";
 import type { LeaseGrantResponse } from "../protocol/messages.ts";
 
 /** Delay before a failed lease renewal is retried. */
@@ -31,25 +31,11 @@ export class HeldLease {
   readonly id: bigint;
   readonly #client: LeaseCalls;
   readonly #lost = new AbortController();
-  /** Earliest time, on the local monotonic clock, at which the lease can expire. */
-  #validUntil: number;
-  #timer: ReturnType<typeof setTimeout> | undefined;
-  #isRevoked = false;
+  readonly #revoked = new AbortController();
 
-  /** Error of the last renewal, if it failed. */
-  #failure: unknown;
-  readonly #monotonicMs: () => number;
-
-  private constructor(
-    client: LeaseCalls,
-    id: bigint,
-    validUntil: number,
-    monotonicMs: () => number,
-  ) {
+  private constructor(client: LeaseCalls, id: bigint) {
     this.#client = client;
     this.id = id;
-    this.#validUntil = validUntil;
-    this.#monotonicMs = monotonicMs;
   }
 
   /**
@@ -67,8 +53,10 @@ export class HeldLease {
   ): Promise<HeldLease> {
     const requestedAt = monotonicMs();
     const granted = await client.leaseGrant(ttl, { signal });
-    const lease = new HeldLease(client, granted.id, requestedAt + granted.ttl * 1000, monotonicMs);
-    lease.#renewIn(granted.ttl * 1000 / 3);
+    const lease = new HeldLease(client, granted.id);
+    lease.#keepAlive(granted.ttl, requestedAt, monotonicMs).catch((error) => {
+      if (!lease.#revoked.signal.aborted) lease.#lost.abort(error);
+    });
     return lease;
   }
 
@@ -83,8 +71,7 @@ export class HeldLease {
    * @throws EtcdError if the call fails. The lease then expires after its TTL.
    */
   async revoke(): Promise<void> {
-    this.#isRevoked = true;
-    clearTimeout(this.#timer);
+    this.#revoked.abort();
     try {
       await this.#client.leaseRevoke(this.id);
     } catch (error) {
@@ -92,40 +79,34 @@ export class HeldLease {
     }
   }
 
-  #renewIn(ms: number): void {
-    if (this.#isRevoked) return;
-    this.#timer = setTimeout(() => void this.#renew(), Math.min(ms, LONGEST_TIMER_MS));
-  }
-
-  async #renew(): Promise<void> {
-    const requestedAt = this.#monotonicMs();
-    const timeoutMs = Math.ceil(this.#validUntil - requestedAt);
-    if (timeoutMs <= 0) {
-      return this.#lose(this.#failure ?? lostError("the lease was not renewed in time"));
-    }
-    try {
-      const ttl = await this.#client.leaseKeepAlive(this.id, { timeoutMs });
-      if (ttl === 0) return this.#lose(lostError(EtcdStatus.leaseNotFound.details));
-      this.#validUntil = requestedAt + ttl * 1000;
-      this.#failure = undefined;
-      this.#renewIn(ttl * 1000 / 3);
-    } catch (error) {
-      if (!(error instanceof EtcdError && isTransient(error))) return this.#lose(error);
-      this.#failure = error;
+  /** Renews the lease until it is revoked. Rejects as soon as it may have expired. */
+  async #keepAlive(ttl: number, grantedAt: number, monotonicMs: () => number): Promise<void> {
+    /** Earliest time, on the local monotonic clock, at which the lease can expire. */
+    let validUntil = grantedAt + ttl * 1000;
+    /** Error of the last renewal, if it failed. */
+    let failure: EtcdError | undefined;
+    for (;;) {
       // Never wait past the expiry: another client may acquire the lock immediately afterwards.
-      const leftMs = this.#validUntil - this.#monotonicMs();
-      if (leftMs <= 0) this.#lose(error);
-      else this.#renewIn(Math.min(RETRY_WAIT_MS, leftMs));
+      const waitMs = failure ? Math.min(RETRY_WAIT_MS, validUntil - monotonicMs()) : ttl * 1000 / 3;
+      if (waitMs > 0) await pause(Math.min(waitMs, LONGEST_TIMER_MS), this.#revoked.signal);
+      if (this.#revoked.signal.aborted) return;
+      const requestedAt = monotonicMs();
+      const timeoutMs = Math.ceil(validUntil - requestedAt);
+      if (timeoutMs <= 0) throw failure ?? lostError("the lease was not renewed in time");
+      try {
+        ttl = await this.#client.leaseKeepAlive(this.id, { timeoutMs });
+        if (ttl === 0) throw lostError(EtcdStatus.leaseNotFound.details);
+        validUntil = requestedAt + ttl * 1000;
+        failure = undefined;
+      } catch (error) {
+        if (!(error instanceof EtcdError && isTransient(error))) throw error;
+        failure = error;
+      }
     }
-  }
-
-  #lose(reason: unknown): void {
-    if (!this.#isRevoked) this.#lost.abort(reason);
   }
 }
 
 /** Creates the error for a lost lease, lock or election leadership. */
 export function lostError(reason: string): EtcdError {
-  const init = { endpoint: "the cluster", mayHaveTakenEffect: false, retryable: false };
-  return new EtcdError({ status: GrpcStatus.NOT_FOUND, reason, ...init });
+  return new EtcdError({ status: GrpcStatus.NOT_FOUND, reason });
 }

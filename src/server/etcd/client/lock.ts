@@ -20,7 +20,6 @@ import {
   proclaim,
   type QueueSlot,
   type QueueStore,
-  readFirst,
 } from "../protocol/lock_queue.ts";
 import type { RangeResponse, TxnResponse } from "../protocol/messages.ts";
 
@@ -153,18 +152,6 @@ export async function acquire(
 }
 
 /**
- * Returns the key and value of an election's leader.
- *
- * @throws EtcdError if the call fails.
- */
-export async function readLeader(
-  client: LockCalls,
-  name: Uint8Array,
-): Promise<KeyValue | undefined> {
-  return (await readFirst(queueStore(client), name)).kvs[0];
-}
-
-/**
  * Yields each leader of an election and each value that it proclaims, until `signal` aborts.
  *
  * @throws EtcdError if the call fails.
@@ -187,7 +174,7 @@ export async function* observeLeaders(
  * @param signal if given, transient failures are retried until it aborts. All queue operations are
  * idempotent.
  */
-function queueStore(client: LockCalls, signal?: AbortSignal): QueueStore {
+export function queueStore(client: LockCalls, signal?: AbortSignal): QueueStore {
   return {
     txn: (request) => withRetries(() => client.txn(request, { signal }), signal),
     range: (request) => withRetries(() => client.range(request, { signal }), signal),

@@ -129,19 +129,7 @@ export interface GetOptions extends CallOptions, Partial<Omit<RangeRequest, "key
 export interface PutOptions extends WriteOptions, Partial<Omit<PutRequest, "key" | "value">> {}
 
 /** Options of {@linkcode EtcdClient.delete}. */
-export interface DeleteOptions extends WriteOptions {
-  /**
-   * Treats the key as a prefix. An empty prefix matches all keys.
-   *
-   * @default false
-   */
-  readonly prefix?: boolean;
-  /**
-   * Exclusive end of the key range.
-   *
-   * @default only the given key
-   */
-  readonly rangeEnd?: Bytes;
+export interface DeleteOptions extends WriteOptions, Pick<GetOptions, "prefix" | "rangeEnd"> {
   /**
    * Returns the deleted pairs.
    *
@@ -168,19 +156,7 @@ export interface MemberAddOptions extends CallOptions {
 }
 
 /** Options of {@linkcode EtcdClient.watch}. */
-export interface WatchOptions {
-  /**
-   * Treats the key as a prefix. An empty prefix matches all keys.
-   *
-   * @default false
-   */
-  readonly prefix?: boolean;
-  /**
-   * Exclusive end of the key range.
-   *
-   * @default only the given key
-   */
-  readonly rangeEnd?: Bytes;
+export interface WatchOptions extends Pick<GetOptions, "prefix" | "rangeEnd"> {
   /**
    * First revision to deliver events for.
    *

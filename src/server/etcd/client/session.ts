@@ -8,26 +8,6 @@
 import { SequenceNumbers } from "../../../api/internal_client.ts";
 import type { SessionPosition } from "../../../api/node.ts";
 
-/** One logical write of a session, shared by all of its attempts. */
-export interface SessionWrite {
-  /** Whether an attempt may have taken effect; set by the client that attempts it. */
-  isInDoubt: boolean;
-  /**
-   * Returns the write's session ID and sequence number, opening the session if necessary. Resolves
-   * with undefined if the servers do not support sessions.
-   *
-   * @param open opens a session and returns its ID, or undefined if sessions are unsupported. If it
-   * fails, the error propagates and the next call tries again.
-   */
-  position(open: () => Promise<string | undefined>): Promise<SessionPosition | undefined>;
-  /** Moves the write from its expired session to a new one. No attempt may have been applied. */
-  renew(): void;
-  /** Marks the write's session as expired, leaving the write's outcome unknown. */
-  expire(): void;
-  /** Marks the write as completed or abandoned. It must not be attempted again. Idempotent. */
-  end(): void;
-}
-
 /**
  * A session that applies each write exactly once. Clients of the same cluster and user may share
  * it. The session opens on the first write and reopens after it expires.
@@ -46,7 +26,7 @@ export class EtcdSession {
     const lifetimes = this.#lifetimes;
     // Recheck after each wakeup: another waiter may have taken the free sequence number.
     while (!lifetimes.current.numbers.hasNext) await lifetimes.change();
-    return new Write(lifetimes);
+    return new SessionWrite(lifetimes);
   }
 
   /**
@@ -96,7 +76,9 @@ class Lifetimes {
   }
 }
 
-class Write implements SessionWrite {
+/** One logical write of a session, shared by all of its attempts. */
+export class SessionWrite {
+  /** Whether an attempt may have taken effect; set by the client that attempts it. */
   isInDoubt = false;
   readonly #lifetimes: Lifetimes;
   #lifetime: Lifetime;
@@ -109,6 +91,13 @@ class Write implements SessionWrite {
     this.#sequence = this.#lifetime.numbers.begin();
   }
 
+  /**
+   * Returns the write's session ID and sequence number, opening the session if necessary. Resolves
+   * with undefined if the servers do not support sessions.
+   *
+   * @param open opens a session and returns its ID, or undefined if sessions are unsupported. If it
+   * fails, the error propagates and the next call tries again.
+   */
   async position(open: () => Promise<string | undefined>): Promise<SessionPosition | undefined> {
     const lifetime = this.#lifetime;
     const opening = lifetime.id ??= open();
@@ -123,17 +112,20 @@ class Write implements SessionWrite {
     return id === undefined ? undefined : { id, sequence: this.#sequence, acknowledged };
   }
 
-  renew(): void {
-    this.#lifetimes.leave(this.#lifetime, this.#sequence);
+  /**
+   * Marks the write's session as expired. Moves the write to a new session and returns true, unless
+   * an attempt may have been applied.
+   */
+  leaveSession(): boolean {
     this.#lifetimes.expire(this.#lifetime);
+    if (this.isInDoubt) return false;
+    this.#lifetimes.leave(this.#lifetime, this.#sequence);
     this.#lifetime = this.#lifetimes.current;
     this.#sequence = this.#lifetime.numbers.begin();
+    return true;
   }
 
-  expire(): void {
-    this.#lifetimes.expire(this.#lifetime);
-  }
-
+  /** Marks the write as completed or abandoned. It must not be attempted again. Idempotent. */
   end(): void {
     if (this.#ended) return;
     this.#ended = true;

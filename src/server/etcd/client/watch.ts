@@ -4,15 +4,13 @@
  * @module
  */
 
-import { clearTimeout, setTimeout } from "node:timers";
 import { type CallFailure, steadyNow } from "../../channel/mod.ts";
 import { GrpcStatus } from "../../../api/internal_client.ts";
-import { type Endpoint, toEtcdError } from "./endpoint.ts";
+import { isTransient, toEtcdError } from "./endpoint.ts";
 import type { EndpointPool } from "./endpoint_pool.ts";
 import { EtcdError } from "../protocol/errors.ts";
 import { EtcdStatus } from "../protocol/statuses.ts";
-import { unlessCancelled } from "./deadline.ts";
-import { isTransient } from "./exactly_once.ts";
+import { pause, unlessCancelled } from "./deadline.ts";
 import {
   encodeWatchCreate,
   readWatchResponse,
@@ -45,9 +43,8 @@ export class EtcdWatch implements AsyncIterable<WatchEvent> {
   readonly #timeoutMs: number;
   readonly #ended = new AbortController();
   readonly #events: AsyncGenerator<WatchEvent>;
-  readonly #created: Promise<number>;
-  #resolveCreated!: (revision: number) => void;
-  #rejectCreated!: (error: unknown) => void;
+  readonly #created = Promise.withResolvers<number>();
+  #isCreated = false;
   /** Revision from which a new stream would resume, or 0 if not yet known. */
   #next: number;
 
@@ -67,20 +64,22 @@ export class EtcdWatch implements AsyncIterable<WatchEvent> {
     this.#keys = keys;
     this.#timeoutMs = timeoutMs;
     this.#next = keys.startRevision;
-    this.#created = new Promise((resolve, reject) => {
-      this.#resolveCreated = resolve;
-      this.#rejectCreated = reject;
-    });
     // Avoid an unhandled rejection: the event iterator reports the same error.
-    this.#created.catch(() => {});
+    this.#created.promise.catch(() => {});
     const end = (): void => this.end();
     this.#ended.signal.addEventListener("abort", () => {
       signal?.removeEventListener("abort", end);
-      this.#rejectCreated(endedError("the cluster", 0, "the watch was cancelled"));
+      const reason = "the watch was cancelled";
+      this.#created.reject(new EtcdError({ status: GrpcStatus.CANCELLED, reason }));
     });
     if (signal?.aborted) end();
     else signal?.addEventListener("abort", end);
-    this.#events = this.#read();
+    // Open the first stream immediately, without waiting for iteration to start.
+    const responses = this.#responses();
+    const first = responses.next();
+    // Avoid an unhandled rejection if the iteration never starts.
+    first.catch(() => {});
+    this.#events = eventsOf(first, responses);
   }
 
   /**
@@ -89,7 +88,7 @@ export class EtcdWatch implements AsyncIterable<WatchEvent> {
    * first.
    */
   get created(): Promise<number> {
-    return this.#created;
+    return this.#created.promise;
   }
 
   /** Cancels the watch and ends the iteration. Idempotent. */
@@ -113,126 +112,81 @@ export class EtcdWatch implements AsyncIterable<WatchEvent> {
     };
   }
 
-  /** Opens the first stream immediately, without waiting for iteration to start. */
-  #read(): AsyncGenerator<WatchEvent> {
-    const responses = this.#responsesUntilEnd();
-    const first = responses.next();
-    // Avoid an unhandled rejection if the iteration never starts.
-    first.catch(() => {});
-    return eventsOf(first, responses);
-  }
-
-  /** Ends the watch when it fails. Errors after a cancellation are ignored. */
-  async *#responsesUntilEnd(): AsyncGenerator<WatchResponse> {
+  /** Yields the responses of successive streams, until the watch fails or is cancelled. */
+  async *#responses(): AsyncGenerator<WatchResponse> {
+    const { signal } = this.#ended;
+    const startBy = steadyNow() + this.#timeoutMs;
     try {
-      yield* this.#responses();
+      while (!signal.aborted) {
+        const { token } = this.#endpoints;
+        try {
+          yield* this.#stream(this.#isCreated ? steadyNow() + this.#timeoutMs : startBy);
+        } catch (error) {
+          await this.#recover(error, token);
+          if (!this.#isCreated && steadyNow() + RETRY_WAIT_MS > startBy) throw error;
+          await pause(RETRY_WAIT_MS, signal);
+        }
+      }
     } catch (error) {
-      if (this.#ended.signal.aborted) return;
-      this.#rejectCreated(error);
+      // Errors after a cancellation are ignored.
+      if (signal.aborted) return;
+      this.#created.reject(error);
       this.end();
       throw error;
     }
   }
 
-  /** Yields the responses of successive streams until the watch is cancelled. */
-  async *#responses(): AsyncGenerator<WatchResponse> {
-    let isCreated = false;
-    const startBy = steadyNow() + this.#timeoutMs;
-    while (!this.#ended.signal.aborted) {
-      const { login, token } = this.#endpoints;
-      try {
-        const deadline = isCreated ? steadyNow() + this.#timeoutMs : startBy;
-        const endpoint = await this.#endpoints.connected(undefined, deadline, this.#ended.signal);
-        for await (const response of this.#stream(endpoint)) {
-          isCreated = true;
-          yield response;
-        }
-      } catch (error) {
-        if (!(error instanceof EtcdError)) throw error;
-        if (login?.mayHelp(error.reason)) {
-          const renewed = login.renew(token, steadyNow() + this.#timeoutMs);
-          await unlessCancelled(renewed, this.#ended.signal).catch((failed) => {
-            // After a transient failure, the next stream is rejected too and triggers a new login.
-            if (!(failed instanceof EtcdError && isTransient(failed))) throw failed;
-          });
-        } else if (!isTransient(error) && error.status !== GrpcStatus.RESOURCE_EXHAUSTED) {
-          throw error;
-        }
-        if (!isCreated && steadyNow() + RETRY_WAIT_MS > startBy) throw error;
-        await this.#backOff();
-      }
-    }
+  /** Logs in again if `token` was rejected. Rethrows an error that a new stream would repeat. */
+  async #recover(error: unknown, token: string | undefined): Promise<void> {
+    if (!(error instanceof EtcdError)) throw error;
+    if (this.#endpoints.needsLogin(error.reason)) {
+      const renewed = this.#endpoints.logIn(token, steadyNow() + this.#timeoutMs);
+      await unlessCancelled(renewed, this.#ended.signal).catch((failed) => {
+        // After a transient failure, the next stream is rejected too and triggers a new login.
+        if (!(failed instanceof EtcdError && isTransient(failed))) throw failed;
+      });
+    } else if (!isTransient(error) && error.status !== GrpcStatus.RESOURCE_EXHAUSTED) throw error;
   }
 
   /** Yields the responses of one watch stream until it ends. */
-  async *#stream(endpoint: Endpoint): AsyncGenerator<WatchResponse> {
+  async *#stream(connectBy: number): AsyncGenerator<WatchResponse> {
     const { signal } = this.#ended;
-    const failure = yield* this.#trackResponses(
-      endpoint.channel.stream(
-        "/etcdserverpb.Watch/Watch",
-        encodeRequest({ ...this.#keys, startRevision: this.#next }),
-        readWatchResponse,
-        {
-          deadline: Infinity,
-          headersDeadline: steadyNow() + this.#timeoutMs,
-          silenceMs: IDLE_MS,
-          mayIdle: true,
-          // A partitioned member then ends the stream, and the watch resumes on the next endpoint.
-          metadata: { hasleader: "true" },
-          signal,
-        },
-      ),
-      endpoint.name,
+    const endpoint = await this.#endpoints.connected(undefined, connectBy, signal);
+    const failure = yield* endpoint.channel.stream(
+      "/etcdserverpb.Watch/Watch",
+      encodeRequest({ ...this.#keys, startRevision: this.#next }),
+      (bytes) => this.#track(readWatchResponse(bytes), endpoint.name),
+      {
+        deadline: Infinity,
+        headersDeadline: steadyNow() + this.#timeoutMs,
+        silenceMs: IDLE_MS,
+        mayIdle: true,
+        // A partitioned member then ends the stream, and the watch resumes on the next endpoint.
+        metadata: { hasleader: "true" },
+        signal,
+      },
     );
     if (signal.aborted) return;
     this.#endpoints.leave(endpoint);
     throw toEtcdError(failure ?? STREAM_ENDED, endpoint.name, false);
   }
 
-  async *#trackResponses<End>(
-    responses: AsyncGenerator<WatchResponse, End>,
-    endpoint: string,
-  ): AsyncGenerator<WatchResponse, End> {
-    try {
-      for (;;) {
-        const next = await responses.next();
-        if (next.done === true) return next.value;
-        this.#trackRevision(next.value, endpoint);
-        yield next.value;
-      }
-    } finally {
-      await responses.return(undefined as End);
-    }
-  }
-
   /**
-   * Updates the resume revision from a response.
+   * Updates the resume revision from a response, and returns the response.
    *
    * @throws EtcdError if the server cancelled the watch.
    */
-  #trackRevision(
-    { header, created, canceled, compactRevision, cancelReason, events }: WatchResponse,
-    endpoint: string,
-  ): void {
+  #track(response: WatchResponse, endpoint: string): WatchResponse {
+    const { header, created, canceled, compactRevision, cancelReason, events } = response;
     if (canceled) throw endedError(endpoint, compactRevision, cancelReason);
     const revision = header?.revision ?? 0;
     if (created) {
       this.#next ||= revision + 1;
-      this.#resolveCreated(this.#next - 1);
+      this.#isCreated = true;
+      this.#created.resolve(this.#next - 1);
     } else if (events.length > 0) this.#next = events[events.length - 1].kv.modRevision + 1;
     else this.#next = Math.max(this.#next, revision + 1);
-  }
-
-  #backOff(): Promise<void> {
-    return new Promise((resolve) => {
-      const end = (): void => {
-        clearTimeout(timer);
-        this.#ended.signal.removeEventListener("abort", end);
-        resolve();
-      };
-      const timer = setTimeout(end, RETRY_WAIT_MS);
-      this.#ended.signal.addEventListener("abort", end, { once: true });
-    });
+    return response;
   }
 }
 
@@ -262,7 +216,5 @@ function endedError(endpoint: string, compactRevision: number, cancelReason: str
       ? `${EtcdStatus.compacted.details}: the oldest available revision is ${compactRevision}`
       : cancelReason || "the server cancelled the watch",
     endpoint,
-    mayHaveTakenEffect: false,
-    retryable: false,
   });
 }

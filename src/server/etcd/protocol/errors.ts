@@ -16,26 +16,6 @@ export interface UnreachableEndpoint extends ConnectionProblem {
   readonly endpoint: string;
 }
 
-/** Constructor arguments of {@linkcode EtcdError}. */
-export interface EtcdErrorInit {
-  /** Numeric gRPC status code. */
-  readonly status: number;
-  /** Error message from the server or the connection. */
-  readonly reason: string;
-  /** The endpoint that was called. */
-  readonly endpoint: string;
-  /** Whether the write may have been applied, or may be applied later. */
-  readonly mayHaveTakenEffect: boolean;
-  /** Whether a retry, possibly on another endpoint, is safe and may succeed. */
-  readonly retryable: boolean;
-  /**
-   * Connection failure of each endpoint, if no endpoint was reachable.
-   *
-   * @default []
-   */
-  readonly unreachable?: readonly UnreachableEndpoint[];
-}
-
 /** Thrown when a call fails. `code` is the gRPC status name, such as `"UNAVAILABLE"`. */
 export class EtcdError extends RaftError {
   /** Numeric gRPC status code. */
@@ -52,17 +32,19 @@ export class EtcdError extends RaftError {
   readonly unreachable: readonly UnreachableEndpoint[];
 
   /**
-   * Creates an error whose message names the endpoint and the reason.
+   * Creates an error whose message names the endpoint and the reason. By default, it concerns no
+   * particular endpoint, had no effect and is not retryable.
    * @internal
    */
-  constructor(init: EtcdErrorInit) {
-    const outcome = init.mayHaveTakenEffect ? " (the write may have taken effect)" : "";
-    super(grpcStatusName(init.status), `${init.endpoint}: ${init.reason}${outcome}`);
-    this.status = init.status;
-    this.reason = init.reason;
-    this.endpoint = init.endpoint;
-    this.mayHaveTakenEffect = init.mayHaveTakenEffect;
-    this.retryable = init.retryable;
+  constructor(init: Pick<EtcdError, "status" | "reason"> & Partial<EtcdError>) {
+    const { status, reason, endpoint = "the cluster", mayHaveTakenEffect = false } = init;
+    const outcome = mayHaveTakenEffect ? " (the write may have taken effect)" : "";
+    super(grpcStatusName(status), `${endpoint}: ${reason}${outcome}`);
+    this.status = status;
+    this.reason = reason;
+    this.endpoint = endpoint;
+    this.mayHaveTakenEffect = mayHaveTakenEffect;
+    this.retryable = init.retryable ?? false;
     this.unreachable = init.unreachable ?? [];
   }
 }

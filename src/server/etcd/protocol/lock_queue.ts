@@ -26,14 +26,10 @@ import {
   type TxnRequest,
 } from "../../kv/model/mod.ts";
 import type { RangeResponse, ResponseHeader, TxnResponse } from "./messages.ts";
+import type { WatchEvent } from "./watch_codec.ts";
 
 /** A watch event for one key. */
-export interface KeyChange {
-  /** Kind of change. */
-  readonly type: "put" | "delete";
-  /** The new key-value pair. For a deletion, only `key` and `modRevision` are set. */
-  readonly kv: KeyValue;
-}
+export type KeyChange = Pick<WatchEvent, "type" | "kv">;
 
 /** Store operations that the lock queue needs. Reads must be linearizable. */
 export interface QueueStore {
