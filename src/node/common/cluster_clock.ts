@@ -3,8 +3,8 @@
  * that is a day ahead would freeze them for a day.
  *
  * Every message carries its sender's wall clock. The leader uses its own unless it is far from the
- * median of the voters' clocks, which includes at least those that elected it. A sole voter can
- * compare only with its monotonic clock, and ignores a step until it has lasted.
+ * median of the voters' clocks, which includes those that elected it unless they were removed. A
+ * sole voter can compare only with its monotonic clock, and ignores a step until it has lasted.
  *
  * @module
  */
@@ -39,6 +39,8 @@ export class ClusterClock {
   #steadyOffsetMs: number;
   /** Monotonic time of the unconfirmed step, if any. */
   #steppedAt: number | undefined;
+  /** The median offset when this node last knew another clock. */
+  #sharedOffsetMs: number | undefined;
   /** The `lastTimeMs` of the latest call of `timeMs`. */
   #lastTimeMs = 0;
   #problem: string | undefined;
@@ -69,18 +71,16 @@ export class ClusterClock {
   /**
    * Returns the time for new commands in Unix milliseconds.
    *
-   * @param voterNodes Returns the nodes of the region's voters. Called only if clocks disagree.
+   * @param voterNodes Returns the nodes of the region's voters. Called only if in doubt.
    * @param lastTimeMs The time of the region's last applied command, or 0.
    */
   timeMs(voterNodes: () => readonly number[], lastTimeMs: number): number {
     this.#lastTimeMs = lastTimeMs;
     const { now, wallMs } = this.#readLocal();
     const isNear = ({ offsetMs }: Sample) => agree(now + offsetMs, wallMs);
-    if (this.#steppedAt === undefined && [...this.#samples.values()].every(isNear)) return wallMs;
-    const samples = [...new Set([this.#nodeId, ...voterNodes()])]
-      .flatMap((nodeId) => this.#samples.get(nodeId) ?? []);
-    const agreedMs = now +
-      (samples.length > 1 ? this.#medianOffset(samples, now) : this.#steadyOffsetMs);
+    const isConfirmed = this.#samples.size > 1 && [...this.#samples.values()].every(isNear);
+    if (isConfirmed && this.#steppedAt === undefined) return wallMs;
+    const agreedMs = now + this.#votersOffset(new Set([this.#nodeId, ...voterNodes()]), now);
     return agree(agreedMs, wallMs) ? wallMs : agreedMs;
   }
 
@@ -93,6 +93,7 @@ export class ClusterClock {
    */
   check(isKnown: (nodeId: number) => boolean, leads: () => boolean): number {
     const { now } = this.#readLocal();
+    this.#updateSharedOffset(now);
     for (const nodeId of this.#samples.keys()) {
       if (nodeId !== this.#nodeId && !isKnown(nodeId)) this.#samples.delete(nodeId);
     }
@@ -113,6 +114,20 @@ export class ClusterClock {
     }
     this.#problem = problems.join("; ") || undefined;
     return problems.length;
+  }
+
+  /** Returns the voters' median offset, or that of other nodes if no other voter was heard. */
+  #votersOffset(voters: ReadonlySet<number>, now: number): number {
+    if (voters.size === 1) return this.#steadyOffsetMs;
+    const samples = [...voters].flatMap((nodeId) => this.#samples.get(nodeId) ?? []);
+    if (samples.length > 1) return this.#medianOffset(samples, now);
+    this.#updateSharedOffset(now);
+    return this.#sharedOffsetMs ?? this.#steadyOffsetMs;
+  }
+
+  #updateSharedOffset(now: number): void {
+    const samples = [...this.#samples.values()];
+    if (samples.length > 1) this.#sharedOffsetMs = this.#medianOffset(samples, now);
   }
 
   /**

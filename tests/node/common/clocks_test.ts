@@ -2,8 +2,14 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { ClusterClock } from "../../../src/node/common/cluster_clock.ts";
 import type { LogCommand } from "../../../src/node/mod.ts";
-import { ManualCluster } from "../../harness/manual_cluster.ts";
+import {
+  ManualClock,
+  ManualCluster,
+  RecordingLogger,
+  settle,
+} from "../../harness/manual_cluster.ts";
 import { withResource } from "../../harness/with_resource.ts";
 
 const DAY_MS = 86_400_000;
@@ -161,6 +167,33 @@ test(
     await clocks.expect(1);
   }),
 );
+
+test(
+  "a leader distrusts its clock after it has removed the only voter that it has heard",
+  withClocks(3, async (clocks, cluster) => {
+    await clocks.start(1, 2, 3);
+    await clocks.expect(1);
+    for (const id of [1, 2, 3]) await cluster.crash(id);
+    clocks.errorsMs[1] = DAY_MS;
+    await clocks.start(1, 2);
+    await clocks.lead(1);
+    await cluster.complete(cluster.node(1).remove(2, { force: true }));
+    await cluster.crash(2);
+    assert.equal(cluster.node(1).status().role, "leader");
+    const proposal = clocks.expect(1);
+    await settle();
+    await clocks.start(3);
+    await proposal;
+  }),
+);
+
+test("the cluster's time outlasts the sample of a removed voter", () => {
+  const local = Object.assign(new ManualClock(), { wallMs: () => EPOCH_MS + DAY_MS });
+  const clock = new ClusterClock(1, local, new RecordingLogger());
+  clock.observe(2, EPOCH_MS);
+  clock.check(() => false, () => true);
+  assert.equal(clock.timeMs(() => [1, 3], 0), EPOCH_MS);
+});
 
 test(
   "a sole voter follows a step that lasts a minute, and reports a timeMs in the future",
