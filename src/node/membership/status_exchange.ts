@@ -11,7 +11,7 @@
 
 import { MemberStatusResponse, PeerRequest } from "../../proto/generated/raft.ts";
 import type { MemberStatusRequest } from "../../proto/generated/raft.ts";
-import type { PeerId } from "../../raft/mod.ts";
+import { NO_PEER, type PeerId } from "../../raft/mod.ts";
 import { isAddress } from "../../transport/address.ts";
 import { BootstrapError, NodeRequestError } from "../contract/errors.ts";
 import type { NodeContext } from "../context/node_context.ts";
@@ -170,11 +170,12 @@ export class StatusExchange {
     return decodeStatus(await this.#deps.transport.request(nodeId, request, REQUEST_MS));
   }
 
-  /** Returns this node's address for a node from which a leader or candidate needs responses. */
+  /** Returns this node's address for a silent node that a leader or a leaderless replica needs. */
   #introductionTo(nodeId: number): Query | undefined {
     const { regions, directory, members } = this.#deps;
     const region = [...regions.values()].find(({ regionId, peer }) =>
-      peer.state !== "follower" && directory.peersOn(regionId, nodeId).length > 0
+      (peer.state === "leader" || peer.activeLeader === NO_PEER) &&
+      directory.peersOn(regionId, nodeId).length > 0
     );
     const own = region && members.list(region.peer).find(({ peerId }) => peerId === region.peerId);
     return region && { address: own?.address };

@@ -49,6 +49,22 @@ test("a leader sends its address to a silent node once per election timeout", as
   });
 });
 
+test("a follower sends its address to a silent leader without waiting to campaign", async () => {
+  await withResource(await ManualCluster.open({ nodes: 1 }), async (cluster) => {
+    const learner = { peerId: 2, address: "memory:1" };
+    await cluster.complete(cluster.node(await cluster.leader()).addLearner(learner));
+    await join(cluster, learner, "follower/2");
+    await cluster.complete(cluster.node(2).read());
+    await cluster.crash(1);
+    const respond = () => Promise.resolve(MemberStatusResponse.encode({}));
+    const { requests, transport } = await listenAs(cluster, 1, respond);
+    await cluster.ticks(2 * ELECTION_TICKS);
+    await transport.close();
+    const toNode = requests.filter(({ request }) => request.memberStatus?.regionId === 0);
+    assert.equal(toNode[0]?.request.memberStatus?.address, "memory:1");
+  });
+});
+
 test("certificates are bound to the name of a member that a replica has only learned of", async () => {
   await withResource(await ManualCluster.open(), async (cluster) => {
     const leader = await cluster.leader();
