@@ -24,15 +24,14 @@ export type { OptionNames } from "../base/option_names.ts";
 export { runtimeWarning } from "../base/runtime.ts";
 export {
   changedTables,
-  checkJournal,
   connect,
   type Connection,
   failureOf,
-  journalSql,
   PAGE_BYTES,
   RowWriter,
   type SqlParameter,
   type Statement,
+  useJournal,
   writeSettings,
 } from "../base/sqlite.ts";
 export { startWorker } from "../base/worker.ts";

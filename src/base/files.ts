@@ -13,19 +13,47 @@ const CHUNK_BYTES = 1024 * 1024;
 /** Resolution of the coarsest file timestamps, which are FAT's. */
 const TIMESTAMP_RESOLUTION_MS = 2_000;
 
+/** Opens a file, calls `use` with its descriptor and closes the file. */
+export function withFile<T>(path: string, flags: "r" | "r+", use: (file: number) => T): T {
+  const file = openSync(path, flags);
+  try {
+    return use(file);
+  } finally {
+    closeSync(file);
+  }
+}
+
+/** Fills `buffer` from `position`. Returns the filled part, which is shorter if the file ends. */
+export function readInto(file: number, buffer: Uint8Array, position: number): Uint8Array {
+  for (let done = 0; done < buffer.length;) {
+    const read = readSync(file, buffer, done, buffer.length - done, position + done);
+    if (read === 0) return buffer.subarray(0, done);
+    done += read;
+  }
+  return buffer;
+}
+
+/** Fills `buffer` from `position`. Throws if the file ends first. */
+export async function readExactly<Bytes extends Uint8Array>(
+  handle: FileHandle,
+  buffer: Bytes,
+  position: number,
+): Promise<Bytes> {
+  for (let done = 0; done < buffer.length;) {
+    const { bytesRead } = await handle.read(buffer, done, buffer.length - done, position + done);
+    if (bytesRead === 0) throw new Error("the file is truncated");
+    done += bytesRead;
+  }
+  return buffer;
+}
+
 /**
  * Syncs a directory, so that its entries survive a power failure. Does nothing on Windows.
  *
  * @throws The system error if the directory cannot be opened or synced.
  */
 export function syncDirectory(directory: string): void {
-  if (process.platform === "win32") return;
-  const handle = openSync(directory, "r");
-  try {
-    fsyncSync(handle);
-  } finally {
-    closeSync(handle);
-  }
+  if (process.platform !== "win32") withFile(directory, "r", fsyncSync);
 }
 
 /**
@@ -39,8 +67,7 @@ export function syncDirectory(directory: string): void {
  * @throws The system error if the file cannot be opened, read, written or synced.
  */
 export function rewriteFile(path: string): void {
-  const file = openSync(path, "r+");
-  try {
+  withFile(path, "r+", (file) => {
     const buffer = new Uint8Array(CHUNK_BYTES);
     for (let offset = 0;;) {
       const read = readSync(file, buffer, 0, buffer.length, offset);
@@ -51,9 +78,7 @@ export function rewriteFile(path: string): void {
       offset += read;
     }
     fsyncSync(file);
-  } finally {
-    closeSync(file);
-  }
+  });
 }
 
 /** Read and write access for the owner only. */

@@ -38,6 +38,8 @@ export interface Statement {
 
 /** A SQLite connection. Must not be shared between threads. */
 export interface Connection {
+  /** The driver's connection, for the features that this interface lacks. */
+  readonly driver: DatabaseSync;
   /**
    * Prepares a reusable statement.
    *
@@ -85,6 +87,7 @@ export function connect(path: string | URL, options: ConnectionOptions = {}): Co
   let open = true;
   let keepsLog = false;
   return {
+    driver: connection,
     prepare: (sql) => prepare(connection, sql),
     run: (sql) => void connection.prepare(sql).all(),
     keepLog: () => void (keepsLog = true),
@@ -124,6 +127,16 @@ export function changedTables(database: Connection, created: readonly string[]):
     const names = new Set([...expected.keys(), ...found.keys()]);
     return [...names].filter((name) => expected.get(name) !== found.get(name)).map(String);
   });
+}
+
+/** Maximum number of errors requested from SQLite's `integrity_check`. */
+const PAGE_PROBLEMS_MAX = 20;
+
+/** Runs SQLite's integrity check, and describes the problems that it finds. */
+export function integrityProblems(database: Connection): string[] {
+  return database.prepare(`PRAGMA integrity_check(${PAGE_PROBLEMS_MAX})`).all()
+    .filter(([found]) => found !== "ok")
+    .map(([found]) => `SQLite's integrity check reports: ${String(found).replaceAll("\n", " ")}`);
 }
 
 /** Connections that stay open until the process ends. */
@@ -298,17 +311,14 @@ export function sizeLimit(bytesMax: number): string {
   return `PRAGMA max_page_count = ${Math.max(1, Math.floor(bytesMax / PAGE_BYTES))}`;
 }
 
-/** Returns the pragma that selects a WAL or an in-memory rollback journal. */
-export function journalSql(mode: "wal" | "memory"): string {
-  return `PRAGMA journal_mode = ${mode}`;
-}
-
 /**
- * Verifies the result of {@linkcode journalSql}. SQLite silently falls back from an unsupported
- * journal mode, which would weaken durability.
+ * Selects a WAL or an in-memory rollback journal, and verifies the result. SQLite silently falls
+ * back from an unsupported journal mode, which would weaken durability.
  */
-export function checkJournal(rows: readonly (readonly unknown[])[], mode: "wal" | "memory"): void {
-  const found = rows[0]?.[0];
+export function useJournal(database: Connection, mode: "wal" | "memory"): void {
+  // Read all rows: SQLite commits the journal mode change after returning the first row, so
+  // stopping there would hide a failure.
+  const found = database.prepare(`PRAGMA journal_mode = ${mode}`).all()[0]?.[0];
   // An in-memory database has no WAL.
   if (found === mode || found === "memory") return;
   throw new Error(

@@ -27,8 +27,9 @@ import { closedError, destroyedError, StorageError } from "./errors.ts";
 import {
   checkBootstrapRecord,
   checkIdentity,
+  checkNewRegion,
+  checkOwner,
   checkRegionInit,
-  checkTombstone,
   snapshotMetadata,
 } from "./region_state.ts";
 
@@ -211,14 +212,7 @@ export class MemoryNodeStorage implements NodeStorage {
       );
     }
     const owner = disk.identity ?? identity;
-    if (owner.cluster !== identity.cluster || owner.id !== identity.id) {
-      throw new StorageError(
-        "STORAGE_IDENTITY",
-        `cannot open the memory disk as node ${identity.id} of cluster ` +
-          `${JSON.stringify(identity.cluster)}: it belongs to node ${owner.id} of cluster ` +
-          JSON.stringify(owner.cluster),
-      );
-    }
+    checkOwner("the memory disk", owner, identity);
     this.identity = { cluster: owner.cluster, id: owner.id };
     this.#disk = disk;
     disk.identity = this.identity;
@@ -257,15 +251,8 @@ export class MemoryNodeStorage implements NodeStorage {
   /** Creates a region and returns its storage. */
   createRegion(init: RegionInit): Promise<RaftStorage> {
     return this.#write(() => {
-      checkRegionInit(init);
       const { regionId } = init;
-      if (this.#regions.has(regionId)) {
-        throw new StorageError(
-          "STORAGE_REGION_EXISTS",
-          `cannot create region ${regionId}: it already exists`,
-        );
-      }
-      checkTombstone(init, this.#disk.tombstones);
+      checkNewRegion(init, this.#regions.has(regionId), this.#disk.tombstones);
       const region = createMemoryRegion(init);
       this.#disk.regions.set(regionId, region);
       const storage = new MemoryStorage(init, this, region);

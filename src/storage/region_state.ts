@@ -92,7 +92,7 @@ export function afterAppend(state: RegionState, write: LogWrite, termAt: TermLoo
 }
 
 function afterInstall(state: RegionState, metadata: SnapshotMetadata): RegionState {
-  const { index, term, confState } = metadata;
+  const { index } = metadata;
   checkMetadata(metadata);
   if (index < state.hardState.commitIndex) {
     fail(
@@ -102,15 +102,9 @@ function afterInstall(state: RegionState, metadata: SnapshotMetadata): RegionSta
     );
   }
   return {
+    ...createRegionState(metadata),
     hardState: withCommit(state.hardState, index),
-    confState,
-    confStateIndex: index,
     members: metadata.members ?? state.members,
-    truncatedIndex: index,
-    truncatedTerm: term,
-    lastIndex: index,
-    lastTerm: term,
-    snapshot: metadata,
     facts: state.facts,
   };
 }
@@ -307,6 +301,17 @@ export function checkIdentity(identity: NodeIdentity): void {
   checkStorageInteger("id", id, 1);
 }
 
+/** Throws `STORAGE_IDENTITY` unless `identity` is the `owner` of the data at `location`. */
+export function checkOwner(location: string, owner: NodeIdentity, identity: NodeIdentity): void {
+  if (owner.cluster === identity.cluster && owner.id === identity.id) return;
+  fail(
+    "STORAGE_IDENTITY",
+    `${location} belongs to node ${owner.id} of cluster ${JSON.stringify(owner.cluster)}, ` +
+      `not to node ${identity.id} of cluster ${JSON.stringify(identity.cluster)}: choose ` +
+      "this node's data directory, or correct the configured IDs",
+  );
+}
+
 /** Maximum length of the cluster bootstrap record, in characters. */
 const BOOTSTRAP_LENGTH_MAX = 65_536;
 
@@ -326,11 +331,15 @@ export function checkRegionInit(init: RegionInit): void {
   if (init.initial !== undefined) checkMetadata(init.initial);
 }
 
-/** Throws `STORAGE_REGION_DESTROYED` unless the new replica's peer ID is above its tombstone. */
-export function checkTombstone(
-  { regionId, peerId }: RegionInit,
+/** Throws unless a region is valid, does not exist and has a peer ID above its tombstone. */
+export function checkNewRegion(
+  init: RegionInit,
+  exists: boolean,
   tombstones: ReadonlyMap<number, number>,
 ): void {
+  checkRegionInit(init);
+  const { regionId, peerId } = init;
+  if (exists) fail("STORAGE_REGION_EXISTS", `cannot create region ${regionId}: it already exists`);
   const destroyed = tombstones.get(regionId) ?? 0;
   if (peerId > destroyed) return;
   fail(

@@ -25,7 +25,7 @@ import {
   type RaftLogEntry,
   toConfChangeV2,
 } from "../../raft/mod.ts";
-import { dumpStorage, type RegionState } from "../../storage/sqlite/mod.ts";
+import { dumpStorage, type LogContents, type RegionState } from "../../storage/sqlite/mod.ts";
 
 /** The part of a member's log that continues a backup. */
 export interface Replay extends Pick<MemberList, "removedNames" | "upgrades"> {
@@ -117,8 +117,11 @@ function readLog(
   const { regionId } = backup;
   const found: { bootstrap?: string | undefined; state?: RegionState } = {};
   const all: RaftLogEntry[] = [];
-  const onBootstrapRecord = (text: string | undefined) => void (found.bootstrap = text);
-  dumpStorage({ directory, regionId, onBootstrapRecord }, (record) => {
+  const checkMachines = ({ bootstrap }: LogContents) => {
+    found.bootstrap = bootstrap;
+    return [];
+  };
+  dumpStorage({ directory, regionId, checkMachines }, (record) => {
     if (record.kind === "problem" || record.kind === "corrupt") {
       const problem = record.kind === "problem" ? record.problem : "a row is corrupt";
       const advice = problem.includes(TOO_NEW_ADVICE) ? "" : ": use another member";

@@ -5,18 +5,9 @@
  * @module
  */
 
-import {
-  closeSync,
-  constants,
-  copyFileSync,
-  fsyncSync,
-  openSync,
-  readdirSync,
-  realpathSync,
-  statSync,
-} from "node:fs";
+import { constants, copyFileSync, fsyncSync, readdirSync, realpathSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { makePrivateDirectory, syncDirectory } from "../../base/files.ts";
+import { makePrivateDirectory, syncDirectory, withFile } from "../../base/files.ts";
 import { afterChange, recordedMachine, soleBootstrap } from "../../node/mod.ts";
 import {
   createConfState,
@@ -27,8 +18,8 @@ import {
   toConfChangeV2,
 } from "../../raft/mod.ts";
 import type { NodeIdentity, RaftStorage } from "../../storage/mod.ts";
-import { SqliteNodeStorage, withDirectoryLock } from "../../storage/sqlite/mod.ts";
-import { createDataDirectory, LOCK_FILE } from "./staging.ts";
+import { LOCK_FILE, SqliteNodeStorage, withDirectoryLock } from "../../storage/sqlite/mod.ts";
+import { createDataDirectory } from "./staging.ts";
 import { STAGING } from "../../storage/directory/mod.ts";
 
 const READ_BYTES = 4 * 1024 * 1024;
@@ -51,8 +42,17 @@ export async function copyAsSingleMember(
   command: Uint8Array | undefined,
 ): Promise<void> {
   await createDataDirectory(to, async (staging) => {
-    withDirectoryLock(from, () => copyAll(from, staging, realpathSync(to)));
-    await becomeSoleMember(staging, identity, regionId, command);
+    withDirectoryLock(from, "shared", () => copyAll(from, staging, realpathSync(to)));
+    const storage = await SqliteNodeStorage.open({ data: staging, ...identity });
+    try {
+      const region = storage.region(regionId)!;
+      await appendInNewTerm(region, command);
+      await saveSoleMember(region);
+      const machine = recordedMachine(storage.bootstrapRecord());
+      await storage.saveBootstrapRecord(soleBootstrap(identity.id, machine));
+    } finally {
+      await storage.close();
+    }
   });
 }
 
@@ -68,9 +68,7 @@ function copyAll(from: string, to: string, excluded: string): void {
     } else if (stats?.isFile()) {
       copyFileSync(source, target, constants.COPYFILE_FICLONE);
       // Windows can sync only through a writable descriptor, which a read-only file cannot have.
-      const file = openSync(target, stats.mode & constants.S_IWUSR ? "r+" : "r");
-      fsyncSync(file);
-      closeSync(file);
+      withFile(target, stats.mode & constants.S_IWUSR ? "r+" : "r", fsyncSync);
     }
   }
   syncDirectory(to);
@@ -89,27 +87,6 @@ export function membersAtEnd(region: RaftStorage): MemberList {
     }
   }
   return list;
-}
-
-async function becomeSoleMember(
-  directory: string,
-  identity: NodeIdentity,
-  regionId: number,
-  command: Uint8Array | undefined,
-): Promise<void> {
-  const storage = await SqliteNodeStorage.open({
-    data: directory,
-    ...identity,
-  });
-  try {
-    const region = storage.region(regionId)!;
-    await appendInNewTerm(region, command);
-    await saveSoleMember(region);
-    const machine = recordedMachine(storage.bootstrapRecord());
-    await storage.saveBootstrapRecord(soleBootstrap(identity.id, machine));
-  } finally {
-    await storage.close();
-  }
 }
 
 /** Appends an entry in a new term, as a new leader would. */

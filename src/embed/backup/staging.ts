@@ -9,9 +9,7 @@ import { dirname, join, resolve } from "node:path";
 import { makePrivateDirectory, syncDirectory } from "../../base/files.ts";
 import { BackupError } from "../../storage/backup_error.ts";
 import { ETCD_PATHS, LOG_FILE, STAGING } from "../../storage/directory/mod.ts";
-
-/** The storage's lock file, which holds no data. */
-export const LOCK_FILE = "lock.db";
+import { LOCK_FILE } from "../../storage/sqlite/mod.ts";
 
 /**
  * Runs `build` on a staging directory and moves its files into `path`. On failure, removes the

@@ -12,13 +12,16 @@ import { errorMessage } from "../../base/error_message.ts";
 import { INITIAL_INDEX, type MachineDescriptor, recordedMachine } from "../../node/mod.ts";
 import { verifyDatabase } from "../sqlite_machine/verify.ts";
 import {
+  type LogContents,
+  type Problems,
   type RegionReport,
+  type RegionRow,
   type StorageReport,
   type VerifyOptions,
   verifyStorage,
   withReadOnlyConnection,
 } from "../../storage/sqlite/mod.ts";
-import { checkStoredSnapshot, newestStoredSnapshot } from "../../storage/directory/mod.ts";
+import { newestStoredSnapshot } from "../../storage/directory/mod.ts";
 
 /** Verifies a durable state machine whose format the library does not know. */
 export interface MachineVerifier {
@@ -103,13 +106,10 @@ export function storageChecks(
 /** Maximum number of notes in a report. */
 const NOTES_MAX = 20;
 
-type LogBounds = Pick<RegionReport, "firstIndex" | "lastIndex" | "lastTerm">;
-
 /** Verifies the state machines that a directory's bootstrap record or replicas describe. */
 class MachineCheck {
   machine: MachineDescriptor | undefined;
   readonly notes = new Set<string>();
-  readonly #problems: string[] = [];
   readonly #directory: string;
   readonly #options: DataDirectoryOptions;
   readonly #verifier: MachineVerifier | undefined;
@@ -121,58 +121,65 @@ class MachineCheck {
   }
 
   storageOptions(): VerifyOptions {
-    const directory = this.#directory;
     const { logOnly, scratchDirectory } = this.#options;
-    if (logOnly) return { directory, scratchDirectory };
-    let durable: { index: number | undefined } | undefined;
-    const durableIndex = () =>
-      (durable ??= { index: this.#verifyDurable(this.machine ?? this.#verifier?.machine) }).index;
-    const inMemory = new Set<number>();
-    return {
-      directory,
-      scratchDirectory,
-      onBootstrapRecord: (record) => void (this.machine = recordedMachine(record)),
-      appliedIndex: (regionId, log, facts) => {
-        const isMultiRegion = this.machine?.format === "multi-region";
-        const machine = isMultiRegion ? facts.machine : this.machine;
+    const checkMachines = logOnly ? undefined : this.#check.bind(this);
+    return { directory: this.#directory, scratchDirectory, checkMachines };
+  }
+
+  #check({ bootstrap, regions }: LogContents, problems: Problems): (number | undefined)[] {
+    this.machine = problems.attempt(() => recordedMachine(bootstrap));
+    const durableIndex = this.#verifyDurable(this.machine ?? this.#verifier?.machine, problems);
+    if (regions?.length === 0 && (durableIndex ?? 0) > INITIAL_INDEX) {
+      problems.add(`the state machine has applied index ${durableIndex}, but has no log`);
+    }
+    const isMultiRegion = this.machine?.format === "multi-region";
+    return (regions ?? []).map((region) =>
+      problems.attempt(() => {
+        const machine = isMultiRegion ? region.state.facts.machine : this.machine;
         if (isMultiRegion && machine === undefined) {
-          this.notes.add(`Only the log of region ${regionId} was verified: its format is unknown`);
+          this.notes.add(
+            `Only the log of region ${region.regionId} was verified: its format is unknown`,
+          );
           return undefined;
         }
         if (machine?.format === "memory") {
-          inMemory.add(regionId);
-          return this.#verifyMemory(regionId, log);
+          return checkApplied(region, this.#verifyMemory(region, problems), problems, () => false);
         }
-        return isMultiRegion ? this.#verifyDurable(machine) : durableIndex();
-      },
-      hasReceivedSnapshot: (regionId, index, term) =>
-        !inMemory.has(regionId) &&
-        checkStoredSnapshot(directory, regionId, index, term),
-      checkOtherFiles: (report, regions) => {
-        const applied = durableIndex() ?? 0;
-        for (const problem of this.#problems) report(problem);
-        if (regions?.length !== 0 || applied <= INITIAL_INDEX) return;
-        report(`the state machine has applied index ${applied}, but has no log`);
-      },
-    };
+        const applied = isMultiRegion ? this.#verifyDurable(machine, problems) : durableIndex;
+        return checkApplied(region, applied, problems, () => this.#hasReceived(region, problems));
+      })
+    );
   }
 
   /** Returns the index of the snapshot that the next start will restore, or 0. */
-  #verifyMemory(regionId: number, log: LogBounds): number {
+  #verifyMemory({ regionId, state }: RegionRow, problems: Problems): number {
+    const { truncatedIndex, lastIndex, lastTerm } = state;
     const corrupt: string[] = [];
-    const index = newestStoredSnapshot(
+    const newest = newestStoredSnapshot(
       this.#directory,
       regionId,
-      log,
+      ({ index, term }) => index >= truncatedIndex && index <= lastIndex && term <= lastTerm,
       (text) => corrupt.push(text),
     );
-    if (index === 0 && log.firstIndex - 1 > INITIAL_INDEX) this.#problems.push(...corrupt);
-    else for (const text of corrupt) this.notes.add(`${text}: the log can rebuild its state`);
-    return index;
+    for (const text of corrupt) {
+      if (newest === 0 && truncatedIndex > INITIAL_INDEX) problems.add(text);
+      else this.notes.add(`${text}: the log can rebuild its state`);
+    }
+    return newest;
+  }
+
+  /** Whether the next start can finish an installation of a snapshot that a crash interrupted. */
+  #hasReceived({ regionId, state }: RegionRow, problems: Problems): boolean {
+    return newestStoredSnapshot(
+      this.#directory,
+      regionId,
+      ({ index, term }) => index === state.truncatedIndex && term === state.truncatedTerm,
+      (text, index) => index === state.truncatedIndex && problems.add(text),
+    ) > 0;
   }
 
   /** Returns a durable state machine's applied index: 0 if it has no data, undefined if unknown. */
-  #verifyDurable(machine: MachineDescriptor | undefined): number | undefined {
+  #verifyDurable(machine: MachineDescriptor | undefined, problems: Problems): number | undefined {
     if (machine === undefined) return 0;
     const { format, path } = machine;
     if (format === "memory" || format === "multi-region") return undefined;
@@ -191,7 +198,7 @@ class MachineCheck {
     }
     // A restored node records its path at its first start.
     if (file === undefined) return 0;
-    const report = (found: string): void => void this.#problems.push(`in ${file}, ${found}`);
+    const report = (found: string): void => problems.add(`in ${file}, ${found}`);
     const { scratchDirectory } = this.#options;
     try {
       if (verifier !== undefined) return verifier.verify(file, report);
@@ -201,4 +208,21 @@ class MachineCheck {
       return undefined;
     }
   }
+}
+
+/** Checks that the log continues a state machine at index `applied`, and returns that index. */
+function checkApplied(
+  { regionId, state: { truncatedIndex, lastIndex } }: RegionRow,
+  applied: number | undefined,
+  problems: Problems,
+  hasReceivedSnapshot: () => boolean,
+): number | undefined {
+  if (applied === undefined) return undefined;
+  const found = `the state machine of region ${regionId} has applied index ${applied}, but its log`;
+  if (applied > lastIndex) problems.add(`${found} ends at ${lastIndex}`);
+  // A new replica starts at index 1, before its state machine has applied anything.
+  if (applied < truncatedIndex && truncatedIndex > INITIAL_INDEX && !hasReceivedSnapshot()) {
+    problems.add(`${found} begins at ${truncatedIndex + 1}: the entries in between are missing`);
+  }
+  return applied;
 }

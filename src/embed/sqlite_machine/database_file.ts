@@ -25,10 +25,10 @@ import {
   syncDirectory,
 } from "../../base/files.ts";
 import {
-  checkJournal,
-  closeBeforeReader,
-  journalSql,
+  connect,
+  type Connection,
   PAGE_BYTES,
+  useJournal,
   writeSettings,
 } from "../../base/sqlite.ts";
 import { type SnapshotChunks, StateMachineError } from "../../node/mod.ts";
@@ -65,6 +65,8 @@ export class DatabaseFile {
   readonly writer: DatabaseSync;
   readonly reader: DatabaseSync;
   readonly #path: string;
+  /** Owns `writer`. Undefined if it could not be opened. */
+  readonly #connection: Connection | undefined;
   /** Holds the read transaction while snapshots are open. */
   readonly #pin: DatabaseSync;
   /** Closed last, because closing a descriptor releases the process's POSIX locks on the file. */
@@ -80,7 +82,6 @@ export class DatabaseFile {
   #failure: unknown;
   /** Size of the WAL when it was last synced during the open snapshots. */
   #syncedWalBytes = 0;
-  #keepsWal = false;
 
   /** Opens or creates the database, and makes its content durable. */
   constructor(path: string) {
@@ -89,11 +90,11 @@ export class DatabaseFile {
     if (existsSync(`${path}-wal`)) rewriteFile(`${path}-wal`);
     try {
       this.#main = this.#openDescriptor(path, "r");
-      const writer = this.writer = new DatabaseSync(path);
-      this.#closers.push(() => this.#keepsWal ? closeBeforeReader(writer, path) : writer.close());
-      this.run("PRAGMA busy_timeout = 0");
+      const connection = this.#connection = connect(path);
+      this.#closers.push(connection.close);
+      this.writer = connection.driver;
       this.run(`PRAGMA page_size = ${PAGE_BYTES}`);
-      checkJournal(this.run(journalSql("wal")).map(Object.values), "wal");
+      useJournal(connection, "wal");
       for (const sql of SETTINGS) this.run(sql);
       this.run(`PRAGMA journal_size_limit = ${WAL_BYTES_MAX}`);
       this.run("SELECT count(*) FROM sqlite_schema");
@@ -273,13 +274,13 @@ export class DatabaseFile {
   /** Closes the database. Open snapshots fail at their next chunk. Idempotent. */
   close(): void {
     this.#thread?.close();
-    this.#keepsWal ||= this.#failure !== undefined || this.#thread?.hasFailed === true;
+    if (this.#failure !== undefined || this.#thread?.hasFailed) this.#connection?.keepLog();
     while (this.#closers.length > 0) this.#closers.pop()!();
   }
 
   /** Closes the database after a failure, without a checkpoint. See `Connection.keepLog`. */
   abandon(): void {
-    this.#keepsWal = true;
+    this.#connection?.keepLog();
     this.close();
   }
 

@@ -7,14 +7,25 @@
 import { Buffer } from "node:buffer";
 import { createHash } from "node:crypto";
 import { type FileHandle, open } from "node:fs/promises";
+import { errorMessage } from "../../base/error_message.ts";
+import { readExactly } from "../../base/files.ts";
 import { LIBRARY_VERSION, TOO_NEW_ADVICE } from "../../base/library_version.ts";
 import { isName } from "../../base/member_name.ts";
+import { pickOptions } from "../../base/option_names.ts";
 import { BackupError } from "../backup_error.ts";
-import { BLOCK_BYTES, LENGTH_BYTES, MAGIC, type OpenBackup, VERSION } from "../backup_format.ts";
+import {
+  type BackupDescription,
+  BLOCK_BYTES,
+  LENGTH_BYTES,
+  MAGIC,
+  type OpenBackup,
+  VERSION,
+} from "../backup_format.ts";
 
 const SHA256_BYTES = 32;
 const READ_BYTES = 256 * 1024;
 const DESCRIPTION_BYTES_MAX = 16 * 1024 * 1024;
+const CORRUPT = "the file is corrupt (checksum or length mismatch)";
 
 /**
  * Opens a backup and verifies its checksum.
@@ -28,10 +39,7 @@ export async function openBackup(path: string, signal?: AbortSignal): Promise<Op
     handle = await open(path, "r");
     return await readBackup(path, handle, signal);
   } catch (cause) {
-    signal?.throwIfAborted();
-    if (cause instanceof BackupError) throw cause;
-    const reason = cause instanceof Error ? cause.message : String(cause);
-    throw new BackupError("BACKUP", `cannot read ${path}: ${reason}`, { cause });
+    throw readError(path, cause, signal);
   } finally {
     await handle?.close();
   }
@@ -43,30 +51,62 @@ async function readBackup(
   signal: AbortSignal | undefined,
 ): Promise<OpenBackup> {
   const { size } = await handle.stat();
-  const head = await readAt(path, handle, 0, MAGIC.length + 4);
-  if (!head.subarray(0, MAGIC.length).equals(MAGIC)) {
-    throw new BackupError(
-      "BACKUP",
-      `cannot read ${path}: not a FlareDB snapshot`,
-    );
+  const readAt = (at: number, length: number) => readExactly(handle, Buffer.alloc(length), at);
+  const head = await readAt(0, MAGIC.length + 4);
+  if (!head.subarray(0, MAGIC.length).equals(MAGIC)) throw new Error("not a FlareDB snapshot");
+  if (size % BLOCK_BYTES !== SHA256_BYTES) {
+    throw new Error(`the file is truncated at ${size} bytes`);
   }
-  const sha256 = await verifyChecksum(path, handle, size, signal);
+  const end = size - SHA256_BYTES;
+  const sha256 = (await readAt(end, SHA256_BYTES)).toString("hex");
+
+  /** Streams the content of the file, and then throws `mismatch` unless it has the checksum. */
+  async function* verified(file: FileHandle, mismatch: string) {
+    const hash = createHash("sha256");
+    for (let at = 0; at < end; at += READ_BYTES) {
+      signal?.throwIfAborted();
+      const chunk = await readExactly(file, Buffer.alloc(Math.min(READ_BYTES, end - at)), at);
+      hash.update(chunk);
+      yield { at, chunk };
+    }
+    if (hash.digest("hex") !== sha256) throw new Error(mismatch);
+  }
+
+  for await (const _ of verified(handle, CORRUPT));
   const descriptionBytes = head.readUInt32BE(MAGIC.length);
-  if (descriptionBytes > DESCRIPTION_BYTES_MAX) throw corruptionError(path);
-  const description = JSON.parse(
-    (await readAt(path, handle, head.length, descriptionBytes)).toString(),
-  );
+  if (descriptionBytes > DESCRIPTION_BYTES_MAX) throw new Error(CORRUPT);
+  const description = parseDescription((await readAt(head.length, descriptionBytes)).toString());
+  const stateStart = head.length + descriptionBytes;
+  const stateEnd = stateStart +
+    Number((await readAt(end - LENGTH_BYTES, LENGTH_BYTES)).readBigUInt64BE());
+  if (stateEnd + LENGTH_BYTES > end) throw new Error(CORRUPT);
+
+  /** Verifies the checksum again, in case a newer backup replaced the file. */
+  async function* state(): AsyncGenerator<Uint8Array> {
+    const file = await open(path, "r");
+    try {
+      for await (const { at, chunk } of verified(file, "the file changed while it was read")) {
+        const part = chunk.subarray(Math.max(0, stateStart - at), Math.max(0, stateEnd - at));
+        if (part.length > 0) yield part;
+      }
+    } catch (cause) {
+      throw readError(path, cause, signal);
+    } finally {
+      await file.close();
+    }
+  }
+
+  return { ...description, sha256, state };
+}
+
+/** Validates a description, and returns its known fields. */
+function parseDescription(text: string): BackupDescription {
+  const description = JSON.parse(text);
   if (description.version !== VERSION) {
-    throw new BackupError(
-      "BACKUP",
-      `cannot read ${path} as its version must be ${VERSION}: found ${description.version}; ` +
-        TOO_NEW_ADVICE,
+    throw new Error(
+      `its version must be ${VERSION}: found ${description.version}; ${TOO_NEW_ADVICE}`,
     );
   }
-  const length = await readAt(path, handle, size - SHA256_BYTES - LENGTH_BYTES, LENGTH_BYTES);
-  const stateBytes = Number(length.readBigUInt64BE());
-  const start = head.length + descriptionBytes;
-  if (start + stateBytes + LENGTH_BYTES + SHA256_BYTES > size) throw corruptionError(path);
   const { clusterId, index, regionId, format, hasSessions, versions } = description;
   const { term, fingerprint, removedNames } = description;
   const validity = {
@@ -85,13 +125,12 @@ async function readBackup(
   for (const [field, isValid] of Object.entries(validity)) {
     if (isValid) continue;
     const found = JSON.stringify(description[field])?.slice(0, 64);
-    throw new BackupError("BACKUP", `cannot read ${path}: its ${field} is invalid: found ${found}`);
+    throw new Error(`its ${field} is invalid: found ${found}`);
   }
   if (versions?.libraryVersion > LIBRARY_VERSION) {
-    throw new BackupError(
-      "BACKUP",
-      `cannot read ${path}: it is at library version ${versions.libraryVersion}, but this release ` +
-        `supports only ${LIBRARY_VERSION}; ${TOO_NEW_ADVICE}`,
+    throw new Error(
+      `it is at library version ${versions.libraryVersion}, but this release supports only ` +
+        `${LIBRARY_VERSION}; ${TOO_NEW_ADVICE}`,
     );
   }
   if (index === 0) {
@@ -100,89 +139,12 @@ async function readBackup(
       "the backup is empty because its member had not caught up: retry, or back up another member",
     );
   }
-  const state = () => readState(path, { size, sha256 }, start, start + stateBytes, signal);
-  return {
-    clusterId,
-    index,
-    regionId,
-    format,
-    hasSessions,
-    ...(versions && { versions }),
-    term,
-    fingerprint,
-    removedNames,
-    sha256,
-    state,
-  };
+  return { ...pickOptions(description, validity), term, fingerprint } as BackupDescription;
 }
 
-/** Verifies the file's checksum and returns it in hexadecimal. */
-async function verifyChecksum(
-  path: string,
-  handle: FileHandle,
-  size: number,
-  signal: AbortSignal | undefined,
-): Promise<string> {
-  if (size % BLOCK_BYTES !== SHA256_BYTES) {
-    throw new BackupError("BACKUP", `cannot read ${path}: the file is truncated at ${size} bytes`);
-  }
-  const hash = createHash("sha256");
-  const end = size - SHA256_BYTES;
-  for (let position = 0; position < end; position += READ_BYTES) {
-    signal?.throwIfAborted();
-    hash.update(await readAt(path, handle, position, Math.min(READ_BYTES, end - position)));
-  }
-  const digest = hash.digest();
-  if (!digest.equals(await readAt(path, handle, end, SHA256_BYTES))) throw corruptionError(path);
-  return digest.toString("hex");
-}
-
-/** Streams a byte range. Verifies the checksum again, in case a newer backup replaced the file. */
-async function* readState(
-  path: string,
-  expected: { size: number; sha256: string },
-  start: number,
-  end: number,
-  signal: AbortSignal | undefined,
-): AsyncGenerator<Uint8Array> {
-  const handle = await open(path, "r");
-  try {
-    const hash = createHash("sha256").update(await readAt(path, handle, 0, start));
-    for (let at = start; at < end; at += READ_BYTES) {
-      signal?.throwIfAborted();
-      const chunk = await readAt(path, handle, at, Math.min(READ_BYTES, end - at));
-      hash.update(chunk);
-      yield chunk;
-    }
-    hash.update(await readAt(path, handle, end, expected.size - SHA256_BYTES - end));
-    if (hash.digest("hex") !== expected.sha256) {
-      throw new BackupError("BACKUP", `cannot read ${path}: the file changed while it was read`);
-    }
-  } finally {
-    await handle.close();
-  }
-}
-
-async function readAt(
-  path: string,
-  handle: FileHandle,
-  position: number,
-  length: number,
-): Promise<Buffer> {
-  const bytes = Buffer.alloc(Math.max(0, length));
-  for (let done = 0; done < length;) {
-    const { bytesRead } = await handle.read(bytes, done, length - done, position + done);
-    if (bytesRead === 0) {
-      throw new BackupError("BACKUP", `cannot read ${path}: the file is truncated`);
-    }
-    done += bytesRead;
-  }
-  return bytes;
-}
-
-function corruptionError(path: string): BackupError {
-  return new BackupError(
-    "BACKUP",
-    `cannot read ${path}: the file is corrupt (checksum or length mismatch)`,
-  );
+/** Returns the reason of an aborted `signal`, or else `cause` as a `BackupError`. */
+function readError(path: string, cause: unknown, signal: AbortSignal | undefined): unknown {
+  if (signal?.aborted) return signal.reason;
+  if (cause instanceof BackupError) return cause;
+  return new BackupError("BACKUP", `cannot read ${path}: ${errorMessage(cause)}`, { cause });
 }

@@ -25,27 +25,30 @@ import { promisify } from "node:util";
 import { crc32 } from "node:zlib";
 import type { SnapshotMetadata } from "../../raft/mod.ts";
 import { DiskThread } from "../../base/disk_thread.ts";
-import { makePrivateDirectory, PRIVATE_FILE_MODE, syncDirectory } from "../../base/files.ts";
-import { createSpaceGuard, type DiskSpace, diskSpaceOf } from "./space_guard.ts";
 import {
-  type SnapshotStore,
-  SnapshotStoreError,
-  type SnapshotWriter,
-  type SpaceGuard,
-  type StoredSnapshot,
-  type StoredSnapshots,
+  makePrivateDirectory,
+  PRIVATE_FILE_MODE,
+  readExactly,
+  syncDirectory,
+} from "../../base/files.ts";
+import { createSpaceGuard, type DiskSpace, diskSpaceOf } from "./space_guard.ts";
+import type {
+  SnapshotStore,
+  SnapshotWriter,
+  SpaceGuard,
+  StoredSnapshot,
+  StoredSnapshots,
 } from "../snapshot_store.ts";
 import {
   ARRIVING,
   encodeFooter,
   fileError,
   type Footer,
-  isSnapshotName,
+  parseNames,
   readFooter,
-  regionIdOf,
   SEALED,
   sealedNames,
-  serialOf,
+  type SnapshotName,
 } from "./snapshot_file.ts";
 import type { SnapshotChunks } from "../../base/snapshot_chunks.ts";
 
@@ -102,7 +105,7 @@ export class FileSnapshotStore implements SnapshotStore {
   readonly #space: DiskSpace;
   readonly #changes = new DirectoryChanges();
   #serial = 0;
-  #listing: Promise<string[]> | undefined;
+  #listing: Promise<SnapshotName[]> | undefined;
   /** Whether the directory's creation has been synced. */
   #directoryIsDurable = false;
 
@@ -151,25 +154,25 @@ export class FileSnapshotStore implements SnapshotStore {
   async list(regionId: number): Promise<StoredSnapshots> {
     const valid: StoredSnapshot[] = [];
     const corrupt: { index: number; location: string }[] = [];
-    for (const name of sealedNames(await this.#sharedNames(), regionId)) {
+    for (const { name, index } of sealedNames(await this.#sharedNames(), regionId)) {
       const location = join(this.#directory, name);
       const footer = footerOf(location);
       if (footer === "gone") continue;
       if (footer?.regionId === regionId) {
         valid.push(new FileSnapshot(location, footer, this.#changes));
-      } else corrupt.push({ index: Number(name.split("-")[2]), location });
+      } else corrupt.push({ index, location });
     }
     return { valid, corrupt };
   }
 
   async clean(kept: readonly StoredSnapshot[], keptRegions?: ReadonlySet<number>): Promise<void> {
     const locations = new Set(kept.map(({ location }) => location));
-    for (const name of await this.#names()) {
-      if (keptRegions?.has(regionIdOf(name))) continue;
+    for (const { name, regionId, isSealed } of await this.#names()) {
+      if (keptRegions?.has(regionId)) continue;
       const path = join(this.#directory, name);
       if (locations.has(path)) continue;
       // This throws for the file of a newer release, which may not be obsolete.
-      if (name.endsWith(SEALED)) footerOf(path);
+      if (isSealed) footerOf(path);
       await this.#changes.remove(path);
     }
   }
@@ -177,7 +180,7 @@ export class FileSnapshotStore implements SnapshotStore {
   async purge(regionId: number): Promise<void> {
     const names = sealedNames(await this.#names(), regionId);
     try {
-      for (const name of names) {
+      for (const { name } of names) {
         await this.#changes.track(rm(join(this.#directory, name), { force: true }));
       }
       // Earlier deletions were not synced either.
@@ -192,15 +195,15 @@ export class FileSnapshotStore implements SnapshotStore {
   }
 
   /** Lists the directory once for all regions that are being opened concurrently. */
-  #sharedNames(): Promise<string[]> {
+  #sharedNames(): Promise<SnapshotName[]> {
     return this.#listing ??= this.#names().finally(() => this.#listing = undefined);
   }
 
-  async #names(): Promise<string[]> {
+  async #names(): Promise<SnapshotName[]> {
     try {
-      const names = (await readdir(this.#directory)).filter(isSnapshotName);
+      const names = parseNames(await readdir(this.#directory));
       // Never reuse an existing name: a pending deletion could remove the new file.
-      for (const name of names) this.#serial = Math.max(this.#serial, serialOf(name));
+      for (const { serial } of names) this.#serial = Math.max(this.#serial, serial);
       return names;
     } catch (cause) {
       if ((cause as { code?: string }).code === "ENOENT") return [];
@@ -353,23 +356,21 @@ class FileSnapshot implements StoredSnapshot {
     let handle: FileHandle | undefined;
     this.#readers++;
     try {
-      handle = await open(this.location, "r").catch((cause) => {
-        throw fileError(`open ${this.location}`, cause);
-      });
+      handle = await open(this.location, "r");
       let checksum = 0;
       for (let position = 0; position < this.bytes;) {
         const bytes = Math.min(READ_BYTES, this.bytes - position);
         const chunk = (bytes === READ_BYTES ? spare.pop() : undefined) ?? new Uint8Array(bytes);
-        await this.#fill(handle, chunk, position);
+        await readExactly(handle, chunk, position);
         checksum = crc32(chunk, checksum);
         position += chunk.length;
         if (position === this.bytes && checksum !== this.#checksum) {
-          throw new SnapshotStoreError(
-            `cannot read ${this.location} as its checksum does not match`,
-          );
+          throw new Error("its checksum does not match");
         }
         yield chunk;
       }
+    } catch (cause) {
+      throw fileError(`read ${this.location}`, cause);
     } finally {
       await handle?.close();
       if (--this.#readers === 0 && this.#isRemoved) await this.#changes.remove(this.location);
@@ -379,15 +380,6 @@ class FileSnapshot implements StoredSnapshot {
   async remove(): Promise<void> {
     this.#isRemoved = true;
     if (this.#readers === 0) await this.#changes.remove(this.location);
-  }
-
-  async #fill(handle: FileHandle, into: Uint8Array, position: number): Promise<void> {
-    try {
-      if (await readAll(handle, into, position)) return;
-    } catch (cause) {
-      throw fileError(`read ${this.location}`, cause);
-    }
-    throw new SnapshotStoreError(`cannot read ${this.location} as it is truncated`);
   }
 }
 
@@ -399,14 +391,4 @@ function footerOf(path: string): Footer | "gone" | undefined {
     if ((cause as { code?: string }).code === "ENOENT") return "gone";
     throw fileError(`read ${path}`, cause);
   }
-}
-
-/** Fills `into`. Returns false on a premature end of file. */
-async function readAll(handle: FileHandle, into: Uint8Array, position: number): Promise<boolean> {
-  for (let start = 0; start < into.length;) {
-    const { bytesRead } = await handle.read(into, start, into.length - start, position + start);
-    if (bytesRead === 0) return false;
-    start += bytesRead;
-  }
-  return true;
 }

@@ -7,4 +7,4 @@
 export { openBackup } from "./backup_file.ts";
 export { DataDirectory } from "./data_directory.ts";
 export { ETCD_PATHS, LOG_FILE, requireRestored, STAGING } from "./startup_check.ts";
-export { checkStoredSnapshot, newestStoredSnapshot } from "./store_check.ts";
+export { newestStoredSnapshot } from "./store_check.ts";

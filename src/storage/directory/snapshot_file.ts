@@ -19,10 +19,11 @@
  * @module
  */
 
-import { closeSync, fstatSync, openSync, readSync } from "node:fs";
+import { fstatSync } from "node:fs";
 import { crc32 } from "node:zlib";
 import { TOO_NEW_ADVICE } from "../../base/library_version.ts";
 import { errorMessage } from "../../base/error_message.ts";
+import { readInto, withFile } from "../../base/files.ts";
 import type { SnapshotMetadata } from "../../raft/mod.ts";
 import { SnapshotStoreError } from "../snapshot_store.ts";
 
@@ -55,29 +56,30 @@ export interface Footer {
   readonly checksum: number;
 }
 
-/** Returns whether a file name belongs to a snapshot, sealed or not. */
-export function isSnapshotName(name: string): boolean {
-  return /^region-\d+-\d+-\d+\.(snapshot|arriving)$/.test(name);
+/** The parts of a snapshot's file name. */
+export interface SnapshotName {
+  readonly name: string;
+  readonly regionId: number;
+  readonly index: number;
+  /** Distinguishes snapshot files with the same index. */
+  readonly serial: number;
+  readonly isSealed: boolean;
 }
 
-/** Returns the ID of the region that a snapshot file belongs to. */
-export function regionIdOf(name: string): number {
-  return Number(name.split("-")[1]);
+/** Parses the file names that belong to snapshots, sealed or not, and skips the others. */
+export function parseNames(names: readonly string[]): SnapshotName[] {
+  return names.flatMap((name) => {
+    const match = /^region-(\d+)-(\d+)-(\d+)\.(?:snapshot|arriving)$/.exec(name);
+    if (match === null) return [];
+    const [regionId, index, serial] = match.slice(1).map(Number);
+    return { name, regionId, index, serial, isSealed: name.endsWith(SEALED) };
+  });
 }
 
-/** Returns the serial number that distinguishes snapshot files with the same index. */
-export function serialOf(name: string): number {
-  return parseInt(name.split("-")[3]);
-}
-
-/** Selects the file names of a region's sealed snapshots, newest first. */
-export function sealedNames(names: readonly string[], regionId: number): string[] {
-  const indexOf = (name: string): number => Number(name.split("-")[2]);
-  return names
-    .filter((name) =>
-      isSnapshotName(name) && name.startsWith(`region-${regionId}-`) && name.endsWith(SEALED)
-    )
-    .sort((a, b) => indexOf(b) - indexOf(a) || (a < b ? -1 : 1));
+/** Selects the sealed snapshots of a region, newest first. */
+export function sealedNames(names: readonly SnapshotName[], regionId: number): SnapshotName[] {
+  return names.filter((it) => it.isSealed && it.regionId === regionId)
+    .sort((a, b) => b.index - a.index || (a.name < b.name ? -1 : 1));
 }
 
 /** Encodes the metadata and footer that end a snapshot file. */
@@ -102,8 +104,7 @@ export function encodeFooter({ regionId, metadata, bytes, checksum }: Footer): U
  * version.
  */
 export function readFooter(path: string): Footer | undefined {
-  const file = openSync(path, "r");
-  try {
+  return withFile(path, "r", (file) => {
     const { size } = fstatSync(file);
     const footer = readEnd(file, size, FOOTER_BYTES);
     if (footer === undefined || !MAGIC.every((byte, at) => footer[at] === byte)) return undefined;
@@ -112,15 +113,13 @@ export function readFooter(path: string): Footer | undefined {
     if (metadataBytes < 0 || metadataBytes > METADATA_BYTES_MAX) return undefined;
     const end = readEnd(file, size, metadataBytes + FOOTER_BYTES);
     return end && decodeEnd(end, stateBytes);
-  } finally {
-    closeSync(file);
-  }
+  });
 }
 
 function readEnd(file: number, size: number, length: number): Uint8Array | undefined {
-  const bytes = new Uint8Array(length);
-  if (size < length || readSync(file, bytes, 0, length, size - length) < length) return undefined;
-  return bytes;
+  if (size < length) return undefined;
+  const bytes = readInto(file, new Uint8Array(length), size - length);
+  return bytes.length < length ? undefined : bytes;
 }
 
 function decodeEnd(end: Uint8Array, bytes: number): Footer | undefined {

@@ -8,25 +8,17 @@ import { errorMessage } from "../../base/error_message.ts";
 import { type Failure, failureOf } from "../../base/sqlite.ts";
 import { StorageError, type StorageErrorCode } from "../errors.ts";
 
-const CODES: Readonly<Record<Failure, StorageErrorCode>> = {
-  corrupt: "STORAGE_CORRUPT",
-  full: "STORAGE_FULL",
-  locked: "STORAGE_LOCKED",
-  "read-only": "STORAGE_READ_ONLY",
-  io: "STORAGE_IO",
-};
-
-const ADVICE: Readonly<Partial<Record<StorageErrorCode, string>>> = {
-  STORAGE_IO: "check the disk, its free space and the system log, then restart the node",
-  STORAGE_FULL: "free some space, then restart the node; no acknowledged write is lost",
-  STORAGE_CORRUPT: "restore the directory from a backup, or remove the node from the cluster and " +
-    "add it again with an empty directory",
-  STORAGE_READ_ONLY: "make the directory and its files writable for this process",
-  STORAGE_LOCKED: "stop the other process that has the database open",
-};
-
 /** Recovery advice appended to `STORAGE_CORRUPT` messages. */
-export const CORRUPT_ADVICE: string = ADVICE.STORAGE_CORRUPT as string;
+export const CORRUPT_ADVICE: string = "restore the directory from a backup, or remove the node " +
+  "from the cluster and add it again with an empty directory";
+
+const FAILURES: Readonly<Record<Failure, readonly [code: StorageErrorCode, advice: string]>> = {
+  io: ["STORAGE_IO", "check the disk, its free space and the system log, then restart the node"],
+  full: ["STORAGE_FULL", "free some space, then restart the node; no acknowledged write is lost"],
+  corrupt: ["STORAGE_CORRUPT", CORRUPT_ADVICE],
+  "read-only": ["STORAGE_READ_ONLY", "make the directory and its files writable for this process"],
+  locked: ["STORAGE_LOCKED", "stop the other process that has the database open"],
+};
 
 /** Creates a `STORAGE_CORRUPT` error that includes recovery advice. */
 export function corruptError(found: string): StorageError {
@@ -39,11 +31,11 @@ export function corruptError(found: string): StorageError {
  */
 export function toStorageError(error: unknown, action: string): StorageError {
   if (error instanceof StorageError) return error;
-  const code = CODES[failureOf(error)];
+  const [code, advice] = FAILURES[failureOf(error)];
   const number = (error as { errcode?: number }).errcode;
   const found = errorMessage(error) +
     (number === undefined ? "" : ` (SQLite result code ${number})`);
-  return new StorageError(code, `cannot ${action}: ${found}; ${ADVICE[code]}`, { cause: error });
+  return new StorageError(code, `cannot ${action}: ${found}; ${advice}`, { cause: error });
 }
 
 /** Runs `work` and converts any error with {@linkcode toStorageError}. */

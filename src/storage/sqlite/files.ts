@@ -5,35 +5,31 @@
  * @module
  */
 
-import {
-  accessSync,
-  closeSync,
-  constants,
-  existsSync,
-  openSync,
-  readSync,
-  statSync,
-} from "node:fs";
+import { accessSync, constants, existsSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type { NodeIdentity } from "../contract.ts";
 import { StorageError } from "../errors.ts";
 import { LIBRARY_VERSION, TOO_NEW_ADVICE } from "../../base/library_version.ts";
-import { makePrivateDirectory, rewriteFile, syncDirectory } from "../../base/files.ts";
 import {
-  checkJournal,
+  makePrivateDirectory,
+  readInto,
+  rewriteFile,
+  syncDirectory,
+  withFile,
+} from "../../base/files.ts";
+import {
   connect,
   type Connection,
-  journalSql,
+  useJournal,
   whileConnected,
   writeSettings,
 } from "../../base/sqlite.ts";
+import { LOG_FILE } from "../directory/mod.ts";
+import { checkOwner } from "../region_state.ts";
 import { corruptError, toStorageError, withStorageErrors } from "./disk_errors.ts";
 import { bootstrapChecksum, identityChecksum } from "./rows.ts";
-import { APPLICATION_ID, createTables, FORMAT_VERSION } from "./schema.ts";
+import { APPLICATION_ID, FORMAT_VERSION, TABLES } from "./schema.ts";
 import { scanWal, type WalScan } from "./wal.ts";
-
-/** File name of the Raft log database in the data directory. */
-export const DATABASE_FILE = "raft.db";
 
 /** SQLite busy timeout, in milliseconds. Only external tools take competing locks. */
 const BUSY_TIMEOUT_MS = 1000;
@@ -44,20 +40,17 @@ const BUSY_TIMEOUT_MS = 1000;
  * @throws StorageError if the directory is unusable.
  */
 export function prepareDirectory(directory: string): void {
-  try {
+  withStorageErrors(`use the directory ${directory}`, () => {
     if (!existsSync(directory)) {
       makePrivateDirectory(directory);
       syncParent(directory);
     }
-    if (!statSync(directory).isDirectory()) {
-      throw new StorageError(
-        "STORAGE_IO",
-        `cannot open the storage in ${directory}: not a directory`,
-      );
-    }
-  } catch (error) {
-    throw toStorageError(error, `use the directory ${directory}`);
-  }
+    if (statSync(directory).isDirectory()) return;
+    throw new StorageError(
+      "STORAGE_IO",
+      `cannot open the storage in ${directory}: not a directory`,
+    );
+  });
 }
 
 /**
@@ -92,25 +85,24 @@ function isWritable(directory: string): boolean {
  * @throws StorageError such as `STORAGE_CORRUPT`, `STORAGE_FORMAT`, `STORAGE_IDENTITY` or
  * `STORAGE_READ_ONLY`.
  */
-export function openDatabaseFile(
-  directory: string,
-  identity: NodeIdentity,
-): { database: Connection; walScan: WalScan } {
-  const path = join(directory, DATABASE_FILE);
+export function openDatabaseFile(directory: string, identity: NodeIdentity): Connection {
+  const path = join(directory, LOG_FILE);
   return withStorageErrors(`open ${path}`, () => {
-    const walScan = checkWal(path);
-    const version = inspect(path, identity);
+    const { frames } = checkWal(path);
+    const owner = readExisting(path, (database) => readIdentity(database, path));
+    if (owner !== undefined) checkOwner(path, owner, identity);
     // WAL frames may exist only in the OS page cache. Rewrite them, or a power failure could lose
     // acknowledged transactions appended after them.
-    if (walScan.frames > 0) rewriteFile(`${path}-wal`);
+    if (frames > 0) rewriteFile(`${path}-wal`);
     const database = connect(path, { busyTimeoutMs: BUSY_TIMEOUT_MS });
     try {
       // Incremental vacuum lets the file shrink. It must be enabled before creating any table.
-      if (version === 0) database.prepare("PRAGMA auto_vacuum = INCREMENTAL").all();
-      configure(database);
+      if (owner === undefined) database.run("PRAGMA auto_vacuum = INCREMENTAL");
+      useJournal(database, "wal");
+      for (const sql of SETTINGS) database.run(sql);
       prepareTables(database, identity);
       syncDirectory(directory);
-      return { database, walScan };
+      return database;
     } catch (error) {
       database.close();
       throw error;
@@ -137,39 +129,21 @@ export function checkWal(path: string): WalScan {
 }
 
 /** Returns the page count from the database header, or 0 if there is no database. */
-export function databasePages(path: string): number {
+function databasePages(path: string): number {
   if (!existsSync(path)) return 0;
-  const header = new Uint8Array(32);
-  const file = openSync(path, "r");
-  try {
-    if (readSync(file, header, 0, header.length, 0) < header.length) return 0;
-  } finally {
-    closeSync(file);
-  }
-  return new DataView(header.buffer).getUint32(28);
-}
-
-/**
- * Checks the database's owner over a read-only connection. Returns the format version, or 0 for a
- * new database.
- */
-function inspect(path: string, identity: NodeIdentity): number {
-  return readExisting(path, (database, version) => {
-    checkOwner(database, version, identity, path);
-    return version;
-  }) ?? 0;
+  const header = withFile(path, "r", (file) => readInto(file, new Uint8Array(32), 0));
+  return header.length < 32 ? 0 : new DataView(header.buffer).getUint32(28);
 }
 
 /** Runs `read` over a read-only connection. Returns undefined if the database has no tables yet. */
 export function readExisting<T>(
   path: string,
-  read: (database: Connection, version: number) => T,
+  read: (database: Connection) => T,
 ): T | undefined {
   if (databasePages(path) === 0) return undefined;
   rollBack(path);
   return whileConnected(path, { readOnly: true }, (database) => {
-    const version = readVersion(database, path);
-    return version === 0 ? undefined : read(database, version);
+    return readVersion(database, path) === 0 ? undefined : read(database);
   });
 }
 
@@ -229,12 +203,12 @@ function agreedLibraryVersion(database: Connection): number {
  *
  * @throws StorageError `STORAGE_CORRUPT` if the row is missing or corrupt.
  */
-export function readIdentity(database: Connection, version: number, path: string): NodeIdentity {
+export function readIdentity(database: Connection, path: string): NodeIdentity {
   const row = database
     .prepare("SELECT cluster_id, node_id, format_version, checksum FROM node_identity")
     .first();
   const found = { cluster: String(row?.[0]), id: Number(row?.[1]) };
-  if (row === undefined || row[2] !== version || row[3] !== identityChecksum(found, version)) {
+  if (row?.[2] !== FORMAT_VERSION || row[3] !== identityChecksum(found, FORMAT_VERSION)) {
     throw corruptError(`in ${path}, the row of node_identity is missing or fails its checksum`);
   }
   return found;
@@ -253,66 +227,35 @@ export function readBootstrapRecord(database: Connection, path: string): string 
   throw corruptError(`in ${path}, the row of node_bootstrap fails its checksum`);
 }
 
-function checkOwner(
-  database: Connection,
-  version: number,
-  identity: NodeIdentity,
-  path: string,
-): void {
-  const found = readIdentity(database, version, path);
-  if (found.cluster !== identity.cluster || found.id !== identity.id) {
-    throw new StorageError(
-      "STORAGE_IDENTITY",
-      `${path} belongs to node ${found.id} of cluster ${JSON.stringify(found.cluster)}, ` +
-        `not to node ${identity.id} of cluster ${JSON.stringify(identity.cluster)}: choose ` +
-        "this node's data directory, or correct the configured IDs",
-    );
-  }
-}
-
-const JOURNAL_SQL = journalSql("wal");
-
 /** Pragmas of a writable connection to the log database. */
 export const SETTINGS: readonly string[] = writeSettings({
   synchronous: "full",
   cacheBytes: 8 * 1024 * 1024,
 });
 
-function configure(database: Connection): void {
-  // Read all rows: SQLite commits the journal mode change after returning the first row, so
-  // stopping there would hide a failure.
-  checkJournal(database.prepare(JOURNAL_SQL).all(), "wal");
-  for (const sql of SETTINGS) database.run(sql);
-}
-
-/** Creates the tables of a new database, or checks that an existing database is writable. */
+/**
+ * Creates the tables of a new database, or checks that an existing database is writable. After a
+ * failure, closing the connection rolls the transaction back.
+ */
 function prepareTables(database: Connection, identity: NodeIdentity): void {
   database.run("BEGIN IMMEDIATE");
-  try {
-    const version = database.prepare("PRAGMA user_version").first()?.[0] as number;
-    if (version === 0) {
-      createTables(database);
-      database
-        .prepare("REPLACE INTO node_identity VALUES (1, ?, ?, ?, ?)")
-        .run(
-          identity.cluster,
-          identity.id,
-          FORMAT_VERSION,
-          identityChecksum(identity, FORMAT_VERSION),
-        );
-    } else {
-      // BEGIN IMMEDIATE succeeds on a read-only file, so test write access with a no-op write.
-      database.run("DELETE FROM node_identity WHERE false");
-    }
-    database.run("COMMIT");
-  } catch (error) {
-    try {
-      database.run("ROLLBACK");
-    } catch {
-      // SQLite already rolled back. Report the original error.
-    }
-    throw error;
+  if (database.prepare("PRAGMA user_version").first()?.[0] === 0) {
+    for (const sql of TABLES) database.run(sql);
+    database.run(`PRAGMA application_id = ${APPLICATION_ID}`);
+    database.run(`PRAGMA user_version = ${FORMAT_VERSION}`);
+    database
+      .prepare("REPLACE INTO node_identity VALUES (1, ?, ?, ?, ?)")
+      .run(
+        identity.cluster,
+        identity.id,
+        FORMAT_VERSION,
+        identityChecksum(identity, FORMAT_VERSION),
+      );
+  } else {
+    // BEGIN IMMEDIATE succeeds on a read-only file, so test write access with a no-op write.
+    database.run("DELETE FROM node_identity WHERE false");
   }
+  database.run("COMMIT");
 }
 
 /** Syncs the parent of a new directory, if permitted, to make the directory entry durable. */

@@ -6,7 +6,7 @@
  * @module
  */
 
-import type { PeerId, RaftLogEntry } from "../../raft/mod.ts";
+import type { PeerId } from "../../raft/mod.ts";
 import type { RegionState } from "../region_state.ts";
 import { changedTables, type Connection, type SqlValue } from "../../base/sqlite.ts";
 import { corruptError } from "./disk_errors.ts";
@@ -16,11 +16,12 @@ import {
   decodeEntry,
   decodeRegion,
   REGION_COLUMNS,
+  type RegionKey,
   type RegionRow,
   snapshotChecksum,
   tombstoneChecksum,
 } from "./rows.ts";
-import { RowPager, type RowPosition } from "./row_pager.ts";
+import { RowPager } from "./row_pager.ts";
 import { INDEX_MAX, SLOT_MAX, TABLES } from "./schema.ts";
 
 /** Lowest region slot that a row key can encode. Only corrupt keys have a negative slot. */
@@ -32,15 +33,10 @@ export interface LoadedRegion extends RegionRow {
   readonly cache: LogCache;
   /** Rows that still await deletion after a compaction or snapshot. */
   readonly leftover: RowRange[];
-  /** True if the stored snapshot is absent or has no data, so it never needs to be read. */
-  readonly snapshotEmpty: boolean;
 }
 
 /** State of a region whose rows are still being loaded. */
-interface LoadingRegion extends RegionRow {
-  readonly cache: LogCache;
-  readonly leftover: RowRange[];
-  snapshotEmpty: boolean;
+interface LoadingRegion extends LoadedRegion {
   lastIndex: number;
   lastTerm: number;
 }
@@ -51,25 +47,17 @@ interface LoadingRegion extends RegionRow {
  */
 export type ReportCorruption = (found: string) => void;
 
-/**
- * Loads and validates all regions. `path` is used in error messages.
- *
- * @throws StorageError `STORAGE_CORRUPT`, naming the first invalid row.
- */
-export function loadRegions(
-  database: Connection,
-  cacheBytesMax: number,
-  path: string,
-): LoadedRegion[] {
-  return checkRegions(database, cacheBytesMax, (found) => {
+/** Returns a {@linkcode ReportCorruption} that throws `STORAGE_CORRUPT` for the file `path`. */
+export function throwingReport(path: string): (found: string) => never {
+  return (found) => {
     throw corruptError(`in ${path}, ${found}`);
-  });
+  };
 }
 
 /**
  * Loads all regions and reports any corruption. The result is valid only if nothing was reported.
  */
-export function checkRegions(
+export function loadRegions(
   database: Connection,
   cacheBytesMax: number,
   report: ReportCorruption,
@@ -84,7 +72,7 @@ export function checkRegions(
     if (region === undefined) corruptedSlots.add(row[0] as number);
     else regions.set(region.slot, region);
   }
-  for (const row of allRows(new RowPager(database))) {
+  for (const row of new RowPager(database).rows([SLOT_MIN, 0], [SLOT_MAX, INDEX_MAX])) {
     const [index, slot] = [row[0] as number, row[6] as number];
     const region = regions.get(slot);
     if (region !== undefined) checkRow(region, index, row, cacheBytesMax, report);
@@ -92,8 +80,11 @@ export function checkRegions(
       report(`raft_log has a row of index ${index} for the unknown slot ${slot}`);
     }
   }
-  checkSnapshots(database, regions, report);
-  for (const region of regions.values()) checkEnd(region, report);
+  for (const region of regions.values()) {
+    const { snapshot } = region.state;
+    if (snapshot !== undefined) readSnapshotData(database, region, snapshot.index, report);
+    checkEnd(region, report);
+  }
   return [...regions.values()];
 }
 
@@ -114,19 +105,20 @@ export function loadTombstones(database: Connection, path: string): Map<number, 
   }));
 }
 
+/** Describes a row of `raft_state` that `decodeRegion` rejects. */
+export function corruptRegion(row: SqlValue[]): string {
+  return `the row of region ${row[1]} (slot ${row[0]}) in raft_state fails its checksum`;
+}
+
 function checkRegion(row: SqlValue[], report: ReportCorruption): LoadingRegion | undefined {
   const decoded = decodeRegion(row);
-  if (decoded === undefined) {
-    report(`the row of region ${row[1]} (slot ${row[0]}) in raft_state fails its checksum`);
-    return undefined;
-  }
+  if (decoded === undefined) return void report(corruptRegion(row));
   const { regionId, state } = decoded;
   checkState(regionId, state, report);
   return {
     ...decoded,
     cache: new LogCache(state.truncatedIndex + 1),
     leftover: [],
-    snapshotEmpty: true,
     lastIndex: state.truncatedIndex,
     lastTerm: state.truncatedTerm,
   };
@@ -157,29 +149,6 @@ function checkRow(
   report: ReportCorruption,
 ): void {
   if (index <= region.state.truncatedIndex) return addRow(region.leftover, index);
-  checkEntry(region, index, decodeEntry(region.regionId, row), report);
-  region.cache.evict(cacheBytesMax, index);
-}
-
-function* allRows(pager: RowPager): Generator<SqlValue[]> {
-  let low: RowPosition = [SLOT_MIN, 0];
-  for (;;) {
-    const page = pager.page(low, [SLOT_MAX, INDEX_MAX]);
-    yield* page;
-    const last = page.at(-1);
-    if (last === undefined) return;
-    const [index, slot] = [last[0] as number, last[6] as number];
-    if (index === INDEX_MAX && slot === SLOT_MAX) return;
-    low = index === INDEX_MAX ? [slot + 1, 0] : [slot, index + 1];
-  }
-}
-
-function checkEntry(
-  region: LoadingRegion,
-  index: number,
-  entry: RaftLogEntry | undefined,
-  report: ReportCorruption,
-): void {
   const { regionId, lastIndex, lastTerm } = region;
   if (index !== lastIndex + 1) {
     report(
@@ -187,6 +156,7 @@ function checkEntry(
     );
   }
   region.lastIndex = index;
+  const entry = decodeEntry(regionId, row);
   if (entry === undefined) {
     return report(`the row of region ${regionId}, index ${index} in raft_log fails its checksum`);
   }
@@ -197,29 +167,24 @@ function checkEntry(
     );
   }
   region.cache.push(entry);
+  region.cache.evict(cacheBytesMax, index);
   region.lastTerm = entry.term;
 }
 
-function checkSnapshots(
+/** Returns the data of a region's snapshot at `index`, which is valid if nothing is reported. */
+export function readSnapshotData(
   database: Connection,
-  regions: Map<number, LoadingRegion>,
+  { slot, regionId }: RegionKey,
+  index: number,
   report: ReportCorruption,
-): void {
-  const row = database.prepare('SELECT "index", data, checksum FROM raft_snapshot WHERE slot = ?');
-  for (const region of regions.values()) {
-    const { slot, regionId, state: { snapshot } } = region;
-    if (snapshot === undefined) continue;
-    const found = row.first(slot);
-    if (found === undefined || found[0] !== snapshot.index) {
-      report(`the snapshot of region ${regionId}, index ${snapshot.index}, is missing`);
-      continue;
-    }
-    const data = found[1] as Uint8Array;
-    if (snapshotChecksum(regionId, snapshot.index, data) !== found[2]) {
-      report(`the snapshot of region ${regionId}, index ${snapshot.index}, fails its checksum`);
-    }
-    region.snapshotEmpty = data.length === 0;
-  }
+): Uint8Array {
+  const sql = 'SELECT data, checksum FROM raft_snapshot WHERE slot = ? AND "index" = ?';
+  const row = database.prepare(sql).first(slot, index);
+  const data = row?.[0] as Uint8Array;
+  const name = `the snapshot of region ${regionId}, index ${index},`;
+  if (row === undefined) report(`${name} is missing`);
+  else if (snapshotChecksum(regionId, index, data) !== row[1]) report(`${name} fails its checksum`);
+  return data;
 }
 
 function checkEnd(region: LoadingRegion, report: ReportCorruption): void {

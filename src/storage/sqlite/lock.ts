@@ -19,53 +19,52 @@ import { toStorageError, withStorageErrors } from "./disk_errors.ts";
 /** Name of the lock file in the data directory. */
 export const LOCK_FILE = "lock.db";
 
-/** An exclusive lock on a data directory. */
-export class DirectoryLock {
-  #held: { readonly database: Connection; readonly unlock: () => void } | undefined;
+/** The statements that lock the file. */
+const LOCK_SQL: Readonly<Record<LockMode, readonly string[]>> = {
+  // On a read-only file, BEGIN EXCLUSIVE silently takes a shared lock. The write, which is never
+  // committed, requires the exclusive lock.
+  exclusive: ["PRAGMA journal_mode = MEMORY", "BEGIN EXCLUSIVE", "CREATE TABLE held (id INTEGER)"],
+  // The lock file is empty. Reading it only serves to take a shared lock.
+  shared: ["BEGIN", "SELECT count(*) FROM sqlite_schema"],
+};
 
-  private constructor(database: Connection, unlock: () => void) {
-    this.#held = { database, unlock };
-  }
-
-  /**
-   * Acquires the lock without waiting.
-   *
-   * @throws StorageError `STORAGE_LOCKED` if the lock is held, or a disk error.
-   */
-  static acquire(directory: string): DirectoryLock {
-    const unlock = flock(directory, "exclusive");
-    let database: Connection | undefined;
-    try {
-      database = connect(join(directory, LOCK_FILE));
-      database.prepare("PRAGMA journal_mode = MEMORY").all();
-      database.run("BEGIN EXCLUSIVE");
-      // On a read-only file, BEGIN EXCLUSIVE silently takes a shared lock. This write, which is
-      // never committed, requires the exclusive lock.
-      database.run("CREATE TABLE held (id INTEGER)");
-      return new DirectoryLock(database, unlock);
-    } catch (error) {
-      unlock();
-      database?.close();
-      const failure = toStorageError(error, `lock ${join(directory, LOCK_FILE)}`);
-      if (failure.code === "STORAGE_CORRUPT") throw corruptedLock(directory, error);
-      throw failure.code === "STORAGE_LOCKED" ? lockedError(directory, "exclusive") : failure;
-    }
-  }
-
-  /** Releases the lock. Idempotent. */
-  release(): void {
-    const held = this.#held;
-    this.#held = undefined;
-    held?.unlock();
-    held?.database.close();
+/**
+ * Locks a data directory without waiting. A shared lock prevents a node from opening the directory,
+ * and modifies no files.
+ *
+ * @returns A function to call once to release the lock.
+ * @throws StorageError `STORAGE_LOCKED` if a conflicting lock is held, or a disk error.
+ */
+export function lockDirectory(directory: string, mode: LockMode): () => void {
+  const path = join(directory, LOCK_FILE);
+  if (mode === "shared" && !existsSync(path)) return () => {};
+  const unlock = withStorageErrors(`lock ${directory}`, () => tryFlock(directory, mode));
+  if (unlock === undefined) throw lockedError(directory, mode);
+  let database: Connection | undefined;
+  const release = (): void => {
+    unlock();
+    database?.close();
+  };
+  try {
+    database = connect(path, { readOnly: mode === "shared" });
+    for (const sql of LOCK_SQL[mode]) database.run(sql);
+    return release;
+  } catch (error) {
+    release();
+    const failure = toStorageError(error, `lock ${path}`);
+    if (failure.code === "STORAGE_CORRUPT") throw corruptedLock(path, error);
+    throw failure.code === "STORAGE_LOCKED" ? lockedError(directory, mode) : failure;
   }
 }
 
-/** Locks the directory itself, and returns the function that unlocks it. */
-function flock(directory: string, mode: LockMode): () => void {
-  const unlock = withStorageErrors(`lock ${directory}`, () => tryFlock(directory, mode));
-  if (unlock === undefined) throw lockedError(directory, mode);
-  return unlock;
+/** Runs `work` under {@linkcode lockDirectory}. */
+export function withDirectoryLock<T>(directory: string, mode: LockMode, work: () => T): T {
+  const release = lockDirectory(directory, mode);
+  try {
+    return work();
+  } finally {
+    release();
+  }
 }
 
 function lockedError(directory: string, mode: LockMode): StorageError {
@@ -79,38 +78,11 @@ function lockedError(directory: string, mode: LockMode): StorageError {
 }
 
 /** Creates the error for a corrupt lock file, which holds no data and can simply be removed. */
-function corruptedLock(directory: string, cause: unknown): StorageError {
+function corruptedLock(path: string, cause: unknown): StorageError {
   return new StorageError(
     "STORAGE_CORRUPT",
-    `cannot lock ${join(directory, LOCK_FILE)} as it is corrupt: it holds no data; remove it ` +
+    `cannot lock ${path} as it is corrupt: it holds no data; remove it ` +
       "while the node is stopped, then restart the node",
     { cause },
   );
-}
-
-/**
- * Runs `work` under a shared lock that prevents a node from opening `directory`. Modifies no files.
- *
- * @throws StorageError `STORAGE_LOCKED` if the storage is already open.
- */
-export function withDirectoryLock<T>(directory: string, work: () => T): T {
-  const path = join(directory, LOCK_FILE);
-  if (!existsSync(path)) return work();
-  const unlock = flock(directory, "shared");
-  let database: Connection | undefined;
-  try {
-    try {
-      database = connect(path, { readOnly: true });
-      // The lock file is empty. Reading it only serves to take a shared lock.
-      database.run("BEGIN");
-      database.prepare("SELECT count(*) FROM sqlite_schema").all();
-    } catch (error) {
-      const failure = toStorageError(error, `read ${path}`);
-      throw failure.code === "STORAGE_LOCKED" ? lockedError(directory, "shared") : failure;
-    }
-    return work();
-  } finally {
-    unlock();
-    database?.close();
-  }
 }

@@ -19,6 +19,7 @@ export class LogCache {
   #entries: (RaftLogEntry | undefined)[] = [];
   #start = 0;
   #first: number;
+  /** Approximate memory used by the cached entries. */
   #bytes = 0;
 
   /** Creates an empty cache whose next entry has index `first`. */
@@ -29,11 +30,6 @@ export class LogCache {
   /** First cached index, or the last log index + 1 if the cache is empty. */
   get firstIndex(): number {
     return this.#first;
-  }
-
-  /** Approximate memory used by the cached entries. */
-  get bytes(): number {
-    return this.#bytes;
   }
 
   /** The entry at `index`, which must be cached. */
@@ -65,29 +61,13 @@ export class LogCache {
     this.#bytes = 0;
   }
 
-  /** Evicts the oldest entries until the cache fits `bytesMax`, but none after `index`. */
+  /** Evicts the oldest entries until the cache fits `bytesMax` >= 0, but none after `index`. */
   evict(bytesMax: number, index: number): void {
     while (this.#bytes > bytesMax && this.#first <= index && this.#start < this.#entries.length) {
-      this.#dropFirst();
+      this.#bytes -= sizeOf(this.#entries[this.#start] as RaftLogEntry);
+      this.#entries[this.#start++] = undefined;
+      this.#first++;
     }
-    this.#trim();
-  }
-
-  /** Removes compacted entries, up to and including `index`. */
-  discard(index: number): void {
-    while (this.#first <= index && this.#start < this.#entries.length) this.#dropFirst();
-    if (this.#first <= index) this.reset(index + 1);
-    this.#trim();
-  }
-
-  #dropFirst(): void {
-    this.#bytes -= sizeOf(this.#entries[this.#start] as RaftLogEntry);
-    this.#entries[this.#start] = undefined;
-    this.#start++;
-    this.#first++;
-  }
-
-  #trim(): void {
     if (this.#start > 1024 && this.#start * 2 > this.#entries.length) {
       this.#entries.splice(0, this.#start);
       this.#start = 0;

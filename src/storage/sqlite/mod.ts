@@ -7,19 +7,21 @@
  * @module
  */
 
-export type { Connection } from "../../base/sqlite.ts";
 export { type DumpOptions, type DumpRecord, dumpStorage } from "./tools/dump.ts";
 export { SqliteNodeStorage, type SqliteStorageOptions } from "./node_storage.ts";
 export { VALUE_BYTES_MAX } from "./region_storage.ts";
 export { INDEX_MAX, SLOT_MAX } from "./schema.ts";
 export { checkWal } from "./files.ts";
-export { withDirectoryLock } from "./lock.ts";
+export { LOCK_FILE, withDirectoryLock } from "./lock.ts";
 export { discardUnusedStorage, readStoredNode, type StoredNode } from "./tools/stored_node.ts";
 export { withReadOnlyConnection, withReadOnlyPath } from "./tools/read_only.ts";
 export {
+  type LogContents,
+  type Problems,
   type RegionReport,
   type StorageReport,
   type VerifyOptions,
   verifyStorage,
 } from "./tools/verify.ts";
+export type { RegionRow } from "./rows.ts";
 export type { RegionState } from "../region_state.ts";

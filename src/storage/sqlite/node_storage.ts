@@ -14,30 +14,21 @@ import { closedError, StorageError } from "../errors.ts";
 import {
   checkBootstrapRecord,
   checkIdentity,
-  checkRegionInit,
+  checkNewRegion,
   checkStorageInteger,
-  checkTombstone,
   createRegionState,
 } from "../region_state.ts";
 import { type Connection, PAGE_BYTES, sizeLimit } from "../../base/sqlite.ts";
-import { withStorageErrors } from "./disk_errors.ts";
-import {
-  DATABASE_FILE,
-  openDatabaseFile,
-  openError,
-  prepareDirectory,
-  readBootstrapRecord,
-} from "./files.ts";
+import { openDatabaseFile, openError, prepareDirectory, readBootstrapRecord } from "./files.ts";
 import { type CommitCounters, GroupCommitter } from "./writer/group_commit.ts";
-import { DirectoryLock } from "./lock.ts";
+import { lockDirectory } from "./lock.ts";
 import { LogCache } from "./log_cache.ts";
 import { LogReader } from "./reader.ts";
 import { type SharedDatabase, SqliteRaftStorage } from "./region_storage.ts";
 import { INDEX_MAX, SLOT_MAX } from "./schema.ts";
-import { type LoadedRegion, loadRegions, loadTombstones } from "./load.ts";
-import type { WalScan } from "./wal.ts";
+import { type LoadedRegion, loadRegions, loadTombstones, throwingReport } from "./load.ts";
 import { LogWriter } from "./writer/writer.ts";
-import { DataDirectory } from "../directory/mod.ts";
+import { DataDirectory, LOG_FILE } from "../directory/mod.ts";
 
 /** The options of {@linkcode SqliteNodeStorage.open}. */
 export interface SqliteStorageOptions extends NodeIdentity {
@@ -86,34 +77,13 @@ const OPTION_NAMES: OptionNames<SqliteStorageOptions> = {
   databaseBytesMax: true,
 };
 
-/** Resources that `open` acquires and passes to the constructor. */
-interface OpenResources {
-  readonly directory: string;
-  readonly lock: DirectoryLock;
-  readonly database: Connection;
-  readonly walScan: WalScan;
-  readonly writer: LogWriter;
-}
-
-/** The verified contents of the database. */
-interface Contents {
-  readonly bootstrapRecord: string | undefined;
-  readonly regions: readonly LoadedRegion[];
-  readonly tombstones: Map<number, PeerId>;
-}
-
 /** Durable storage in SQLite (WAL mode, every transaction synced): one database, many regions. */
 export class SqliteNodeStorage implements NodeStorage {
   /** Cluster and node that own the data. */
   readonly identity: NodeIdentity;
   /** The data directory. Its path is absolute. */
   readonly directory: DataDirectory;
-  /**
-   * Result of the write-ahead log scan performed on open.
-   * @internal
-   */
-  readonly walScan: WalScan;
-  readonly #lock: DirectoryLock;
+  readonly #unlock: () => void;
   readonly #writer: LogWriter;
   readonly #committer: GroupCommitter;
   readonly #shared: SharedDatabase;
@@ -127,29 +97,26 @@ export class SqliteNodeStorage implements NodeStorage {
   #bootstrapRecord: string | undefined;
   #closed: Promise<void> | undefined = undefined;
 
-  private constructor(options: SqliteStorageOptions, resources: OpenResources, contents: Contents) {
-    const { cacheBytesMax = CACHE_BYTES } = options;
-    const { cluster, id } = options;
-    const { directory, database } = resources;
+  private constructor(
+    options: SqliteStorageOptions,
+    database: Connection,
+    writer: LogWriter,
+    unlock: () => void,
+  ) {
+    const { cluster, id, cacheBytesMax = CACHE_BYTES } = options;
     this.identity = { cluster, id };
-    this.directory = new DataDirectory(directory);
-    this.walScan = resources.walScan;
-    this.#lock = resources.lock;
-    this.#writer = resources.writer;
-    const path = join(directory, DATABASE_FILE);
-    this.#committer = new GroupCommitter(resources.writer, {
+    this.directory = new DataDirectory(resolve(options.data));
+    this.#unlock = unlock;
+    this.#writer = writer;
+    const path = join(this.directory.path, LOG_FILE);
+    this.#committer = new GroupCommitter(writer, {
       transactionBytesMax: options.transactionBytesMax ?? 8 * 1024 * 1024,
       checkpointBytes: options.checkpointBytes ?? 4 * 1024 * 1024,
     }, path);
     const reader = new LogReader(database, path);
     this.#shared = { committer: this.#committer, reader, cacheBytesMax };
-    this.#bootstrapRecord = contents.bootstrapRecord;
-    this.#tombstones = contents.tombstones;
-    for (const region of contents.regions) {
-      this.#slots.add(region.slot);
-      this.#regions.set(region.regionId, new SqliteRaftStorage(region, this.#shared));
-    }
-    this.#committer.reclaim();
+    this.#bootstrapRecord = readBootstrapRecord(database, path);
+    this.#tombstones = loadTombstones(database, path);
   }
 
   /**
@@ -173,22 +140,25 @@ export class SqliteNodeStorage implements NodeStorage {
     checkOptions(options);
     const directory = resolve(options.data);
     prepareDirectory(directory);
-    let lock: DirectoryLock | undefined;
+    const path = join(directory, LOG_FILE);
+    let unlock: (() => void) | undefined;
     let database: Connection | undefined;
     let writer: LogWriter | undefined;
     try {
-      lock = DirectoryLock.acquire(directory);
-      const opened = openDatabaseFile(directory, options);
-      database = opened.database;
+      unlock = lockDirectory(directory, "exclusive");
+      database = openDatabaseFile(directory, options);
       const { databaseBytesMax = Number.MAX_SAFE_INTEGER } = options;
       database.run(sizeLimit(databaseBytesMax));
-      writer = new LogWriter(database, join(directory, DATABASE_FILE));
-      const contents = loadContents(database, directory, options);
+      writer = new LogWriter(database, path);
+      const storage = new SqliteNodeStorage(options, database, writer, unlock);
+      const regions = loadRegions(database, storage.#shared.cacheBytesMax, throwingReport(path));
       // The first checkpoint blocks, so it runs before the node does.
       await writer.checkpoint();
-      return new SqliteNodeStorage(options, { directory, lock, writer, ...opened }, contents);
+      for (const region of regions) storage.#add(region);
+      storage.#committer.reclaim();
+      return storage;
     } catch (error) {
-      closeAll(writer ?? database, lock);
+      closeAll(writer ?? database, unlock);
       throw openError(error, directory);
     }
   }
@@ -240,15 +210,9 @@ export class SqliteNodeStorage implements NodeStorage {
   /** Creates a region and returns its storage. */
   async createRegion(init: RegionInit): Promise<RaftStorage> {
     if (this.#committer.failure !== undefined) throw this.#committer.failure;
-    checkRegionInit(init);
     const { regionId, peerId, initial } = init;
-    if (this.#regions.has(regionId) || this.#reserved.has(regionId)) {
-      throw new StorageError(
-        "STORAGE_REGION_EXISTS",
-        `cannot create region ${regionId} in ${this.directory.path}: it already exists`,
-      );
-    }
-    checkTombstone(init, this.#tombstones);
+    const exists = this.#regions.has(regionId) || this.#reserved.has(regionId);
+    checkNewRegion(init, exists, this.#tombstones);
     if (initial !== undefined) {
       checkStorageInteger("the index of a snapshot", initial.index, 0, INDEX_MAX);
     }
@@ -263,11 +227,8 @@ export class SqliteNodeStorage implements NodeStorage {
     }
     await group.promise;
     const cache = new LogCache(state.truncatedIndex + 1);
-    const region = { slot, regionId, peerId, state, cache, leftover: [], snapshotEmpty: true };
-    const storage = new SqliteRaftStorage(region, this.#shared);
-    this.#regions.set(regionId, storage);
     this.#reserved.delete(regionId);
-    return storage;
+    return this.#add({ slot, regionId, peerId, state, cache, leftover: [] });
   }
 
   /** Deletes a region, if it exists, and stores its tombstone in the same transaction. */
@@ -277,9 +238,9 @@ export class SqliteNodeStorage implements NodeStorage {
     const region = this.#regions.get(regionId);
     if (region !== undefined) {
       // Operations run in order, so the slot can be reused immediately.
-      const slot = region.destroy(group);
-      this.#slots.delete(slot);
-      this.#lowestFreeSlot = Math.min(this.#lowestFreeSlot, slot);
+      region.destroy(group);
+      this.#slots.delete(region.slot);
+      this.#lowestFreeSlot = Math.min(this.#lowestFreeSlot, region.slot);
       this.#regions.delete(regionId);
       this.#tombstones.set(regionId, region.peerId);
     }
@@ -294,13 +255,15 @@ export class SqliteNodeStorage implements NodeStorage {
 
   /** Waits for in-flight writes, then closes the files. Idempotent. */
   close(): Promise<void> {
-    this.#closed ??= this.#closeOnce();
+    this.#closed ??= this.#committer.close().then(() => closeAll(this.#writer, this.#unlock));
     return this.#closed;
   }
 
-  async #closeOnce(): Promise<void> {
-    await this.#committer.close();
-    closeAll(this.#writer, this.#lock);
+  #add(region: LoadedRegion): SqliteRaftStorage {
+    const storage = new SqliteRaftStorage(region, this.#shared);
+    this.#slots.add(region.slot);
+    this.#regions.set(region.regionId, storage);
+    return storage;
   }
 
   #takeSlot(): number {
@@ -319,19 +282,6 @@ export class SqliteNodeStorage implements NodeStorage {
   #checkOpen(): void {
     if (this.#committer.closing) throw closedError();
   }
-}
-
-function loadContents(
-  database: Connection,
-  directory: string,
-  { cacheBytesMax = CACHE_BYTES }: SqliteStorageOptions,
-): Contents {
-  const path = join(directory, DATABASE_FILE);
-  return withStorageErrors(`read ${path}`, () => ({
-    bootstrapRecord: readBootstrapRecord(database, path),
-    regions: loadRegions(database, cacheBytesMax, path),
-    tombstones: loadTombstones(database, path),
-  }));
 }
 
 function checkOptions(options: SqliteStorageOptions): void {
@@ -355,9 +305,9 @@ function checkOptions(options: SqliteStorageOptions): void {
  */
 function closeAll(
   database: LogWriter | Connection | undefined,
-  lock: DirectoryLock | undefined,
+  unlock: (() => void) | undefined,
 ): void {
-  for (const close of [() => database?.close(), () => lock?.release()]) {
+  for (const close of [() => database?.close(), () => unlock?.()]) {
     try {
       close();
     } catch {

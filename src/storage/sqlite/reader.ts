@@ -1,37 +1,34 @@
 /**
- * Reads uncached entries, terms and snapshot data from disk, verifying each row's checksum.
+ * Reads uncached entries and snapshot data from disk, verifying each row's checksum.
  *
  * @module
  */
 
 import { entrySize, type RaftLogEntry } from "../../raft/mod.ts";
 import { slabAllocator } from "../../base/slab_allocator.ts";
-import type { Connection, SqlValue, Statement } from "../../base/sqlite.ts";
-import { corruptError, withStorageErrors } from "./disk_errors.ts";
-import { decodeEntry, snapshotChecksum } from "./rows.ts";
+import type { Connection } from "../../base/sqlite.ts";
+import { withStorageErrors } from "./disk_errors.ts";
+import { readSnapshotData, throwingReport } from "./load.ts";
+import { decodeEntry, type RegionKey } from "./rows.ts";
 import { RowPager } from "./row_pager.ts";
 
 /** Size of the buffers that small entries share. */
 const SLAB_BYTES = 16 * 1024;
 
-interface RegionRef {
-  readonly regionId: number;
-}
-
 /** Reads rows of committed transactions through one connection. */
 export class LogReader {
-  readonly #path: string;
+  readonly #database: Connection;
+  readonly #action: string;
+  readonly #corrupt: (found: string) => never;
   readonly #pager: RowPager;
-  readonly #snapshot: Statement;
   readonly #allocate = slabAllocator(SLAB_BYTES);
 
   /** `path` identifies the database in error messages. */
   constructor(database: Connection, path: string) {
-    this.#path = path;
+    this.#database = database;
+    this.#action = `read ${path}`;
+    this.#corrupt = throwingReport(path);
     this.#pager = new RowPager(database);
-    this.#snapshot = database.prepare(
-      'SELECT data, checksum FROM raft_snapshot WHERE slot = ? AND "index" = ?',
-    );
   }
 
   /**
@@ -39,57 +36,39 @@ export class LogReader {
    * `LogStorage.entries`. A missing row is reported as corruption.
    */
   entries(
-    region: RegionRef,
-    slot: number,
+    { slot, regionId }: RegionKey,
     low: number,
     high: number,
     sizeMax: number,
   ): { entries: RaftLogEntry[]; bytes: number } {
-    return this.#read(() => {
+    return withStorageErrors(this.#action, () => {
       const entries: RaftLogEntry[] = [];
       let bytes = 0;
-      for (let next = low; next < high; next = low + entries.length) {
-        const page = this.#pager.page([slot, next], [slot, high - 1], sizeMax - bytes);
-        if (page.length === 0) this.#missing(region, next);
-        for (const row of page) {
-          const entry = this.#decode(region, low + entries.length, row);
-          const size = entrySize(entry);
-          if (bytes + size > sizeMax && entries.length > 0) return { entries, bytes };
-          bytes += size;
-          const { command, context } = entry;
-          entries.push({
-            ...entry,
-            command: this.#pack(command),
-            context: context && this.#pack(context),
-          });
-        }
+      const nextRow = () =>
+        `the row of region ${regionId}, index ${low + entries.length} in raft_log`;
+      for (const row of this.#pager.rows([slot, low], [slot, high - 1], sizeMax)) {
+        if (row[0] !== low + entries.length) break;
+        const entry = decodeEntry(regionId, row) ??
+          this.#corrupt(`${nextRow()} fails its checksum`);
+        const size = entrySize(entry);
+        if (bytes + size > sizeMax && entries.length > 0) return { entries, bytes };
+        bytes += size;
+        const { command, context } = entry;
+        entries.push({
+          ...entry,
+          command: this.#pack(command),
+          context: context && this.#pack(context),
+        });
       }
+      if (entries.length < high - low) this.#corrupt(`${nextRow()} is missing`);
       return { entries, bytes };
     });
   }
 
-  /** Returns the term at `index`, which must be in the log. */
-  term(region: RegionRef, slot: number, index: number): number {
-    return this.#read(() => {
-      const [row] = this.#pager.page([slot, index], [slot, index], 0);
-      if (row === undefined) this.#missing(region, index);
-      return this.#decode(region, index, row).term;
-    });
-  }
-
   /** Returns the data of the stored snapshot at `index`. */
-  snapshotData(region: RegionRef, slot: number, index: number): Uint8Array {
-    return this.#read(() => {
-      const row = this.#snapshot.first(slot, index);
-      const data = row?.[0] as Uint8Array | undefined;
-      if (
-        row === undefined || data === undefined ||
-        snapshotChecksum(region.regionId, index, data) !== row[1]
-      ) {
-        this.#corrupt(`the snapshot of region ${region.regionId}, index ${index}, is corrupt`);
-      }
-      return data;
-    });
+  snapshotData(region: RegionKey, index: number): Uint8Array {
+    const read = () => readSnapshotData(this.#database, region, index, this.#corrupt);
+    return withStorageErrors(this.#action, read);
   }
 
   /**
@@ -101,28 +80,5 @@ export class LogReader {
     const packed = this.#allocate(bytes.length);
     packed.set(bytes);
     return packed;
-  }
-
-  #decode(region: RegionRef, index: number, row: SqlValue[]): RaftLogEntry {
-    if (row[0] !== index) this.#missing(region, index);
-    const entry = decodeEntry(region.regionId, row);
-    if (entry === undefined) {
-      this.#corrupt(
-        `the row of region ${region.regionId}, index ${index} in raft_log fails its checksum`,
-      );
-    }
-    return entry;
-  }
-
-  #missing(region: RegionRef, index: number): never {
-    this.#corrupt(`the row of region ${region.regionId}, index ${index} in raft_log is missing`);
-  }
-
-  #corrupt(found: string): never {
-    throw corruptError(`in ${this.#path}, ${found}`);
-  }
-
-  #read<T>(work: () => T): T {
-    return withStorageErrors(`read ${this.#path}`, work);
   }
 }

@@ -76,12 +76,13 @@ export class SqliteRaftStorage implements RaftStorage, GroupMember {
   readonly regionId: number;
   /** ID of this replica within the region. */
   readonly peerId: PeerId;
-  readonly #slot: number;
+  /** Identifies the region in `raft_log` keys. */
+  readonly slot: number;
   readonly #shared: SharedDatabase;
   readonly #committer: GroupCommitter;
   readonly #cache: LogCache;
   #state: RegionState;
-  /** Data of the stored snapshot, or undefined if it must be read from the database. */
+  /** Data of the stored snapshot until it is durable. It is then read from the database. */
   #snapshotData: Uint8Array | undefined;
   /** Writes that are not durable yet, in order. */
   readonly #pending: RegionWrite[] = [];
@@ -103,12 +104,11 @@ export class SqliteRaftStorage implements RaftStorage, GroupMember {
   constructor(region: LoadedRegion, shared: SharedDatabase) {
     this.regionId = region.regionId;
     this.peerId = region.peerId;
-    this.#slot = region.slot;
+    this.slot = region.slot;
     this.#shared = shared;
     this.#committer = shared.committer;
     this.#cache = region.cache;
     this.#state = region.state;
-    this.#snapshotData = region.snapshotEmpty ? NO_BYTES : undefined;
     this.#leftover = new LeftoverRows(region.leftover, region.state.truncatedIndex + 1);
     this.#sweepTo = region.state.truncatedIndex;
     this.#sweep(this.#sweepTo);
@@ -162,20 +162,14 @@ export class SqliteRaftStorage implements RaftStorage, GroupMember {
     this.#checkOpen();
     if (low <= this.#state.truncatedIndex) throw new CompactedError();
     if (high > this.#state.lastIndex + 1) throw new UnavailableError();
-    const result: RaftLogEntry[] = [];
+    let result: RaftLogEntry[] = [];
     let size = 0;
-    let index = low;
     const cached = this.#cache.firstIndex;
     if (low < Math.min(cached, high)) {
-      const stored = this.#reading(() =>
-        this.#shared.reader.entries(this, this.#slot, low, Math.min(cached, high), sizeMax)
-      );
-      index += stored.entries.length;
-      if (index < cached || index === high) return stored.entries;
-      size = stored.bytes;
-      for (const entry of stored.entries) result.push(entry);
+      ({ entries: result, bytes: size } = this.#readEntries(low, Math.min(cached, high), sizeMax));
+      if (low + result.length < cached) return result;
     }
-    for (; index < high; index++) {
+    for (let index = low + result.length; index < high; index++) {
       const entry = this.#cache.get(index);
       size += entrySize(entry);
       if (size > sizeMax && result.length > 0) break;
@@ -188,8 +182,9 @@ export class SqliteRaftStorage implements RaftStorage, GroupMember {
   snapshot(): Snapshot {
     this.#checkOpen();
     const metadata = snapshotMetadata(this.#state, this.#termAt);
+    if (this.#state.snapshot === undefined) return { metadata, data: NO_BYTES };
     const data = this.#snapshotData ??
-      this.#reading(() => this.#shared.reader.snapshotData(this, this.#slot, metadata.index));
+      this.#reading(() => this.#shared.reader.snapshotData(this, metadata.index));
     return { metadata, data };
   }
 
@@ -225,7 +220,7 @@ export class SqliteRaftStorage implements RaftStorage, GroupMember {
       const group = this.#record(next);
       if (snapshot !== undefined) this.#saveSnapshot(group, snapshot.metadata.index, snapshot.data);
       else if (dropped) this.#saveSnapshot(group, 0, undefined);
-      this.#cache.discard(next.truncatedIndex);
+      this.#cache.evict(0, next.truncatedIndex);
       return group;
     });
   }
@@ -233,37 +228,29 @@ export class SqliteRaftStorage implements RaftStorage, GroupMember {
   /** Implements {@linkcode GroupMember}. Applications must not call this method. */
   saveOperation(state: RegionState): SaveRegionOperation {
     const { regionId, peerId } = this;
-    return { kind: "save-region", slot: this.#slot, regionId, peerId, state };
+    return { kind: "save-region", slot: this.slot, regionId, peerId, state };
   }
 
   /** Implements {@linkcode GroupMember}. Applications must not call this method. */
   committed(write: RegionWrite): void {
     this.#pending.shift();
-    if (write.state.snapshot === this.#state.snapshot && this.#snapshotData?.length !== 0) {
-      this.#snapshotData = undefined;
-    }
+    if (write.state.snapshot === this.#state.snapshot) this.#snapshotData = undefined;
     this.#evict(write.state);
     if (write.state.truncatedIndex > this.#sweepTo) this.#overdueTo = this.#sweepTo;
     this.#sweepTo = write.state.truncatedIndex;
     this.#sweep(write.appendedRows < LARGE_APPEND_ROWS ? this.#sweepTo : this.#overdueTo);
   }
 
-  /**
-   * Adds the deletion of all rows to `group`, and returns the slot that it frees. Applications must
-   * not call this method.
-   *
-   * @internal
-   */
-  destroy(group: WriteGroup): number {
+  /** Adds the deletion of all rows to `group`. Applications must not call this method. */
+  destroy(group: WriteGroup): void {
     const { regionId, peerId } = this;
     this.#isDestroyed = true;
     this.#failure = destroyedError(regionId);
     // A group saves its regions' rows last, when this one no longer exists.
     group.regions.delete(this);
-    group.operations.push({ kind: "destroy-region", slot: this.#slot, regionId, peerId });
+    group.operations.push({ kind: "destroy-region", slot: this.slot, regionId, peerId });
     group.bytes += (this.#state.lastIndex - this.#state.truncatedIndex) * SWEPT_ROW_BYTES;
     group.frees = true;
-    return this.#slot;
   }
 
   /** Runs `change`, which validates and queues a write, and returns its group commit's promise. */
@@ -314,22 +301,22 @@ export class SqliteRaftStorage implements RaftStorage, GroupMember {
     write.appendedRows += entries.length;
     if (write.appendedRows >= LARGE_APPEND_ROWS) {
       const rows = this.#leftover.take(this.#sweepTo, write.appendedRows - sweptRows);
-      if (rows !== undefined) group.operations.push({ kind: "delete", slot: this.#slot, ...rows });
+      if (rows !== undefined) group.operations.push({ kind: "delete", slot: this.slot, ...rows });
     }
     const { regionId } = this;
-    group.operations.push({ kind: "append", slot: this.#slot, regionId, entries: entries.slice() });
+    group.operations.push({ kind: "append", slot: this.slot, regionId, entries: entries.slice() });
   }
 
   #delete(group: WriteGroup, low: number, high: number): void {
-    group.operations.push({ kind: "delete", slot: this.#slot, low, high });
+    group.operations.push({ kind: "delete", slot: this.slot, low, high });
     group.frees = true;
   }
 
   #saveSnapshot(group: WriteGroup, index: number, data: Uint8Array | undefined): void {
     const { regionId } = this;
-    group.operations.push({ kind: "save-snapshot", slot: this.#slot, regionId, index, data });
+    group.operations.push({ kind: "save-snapshot", slot: this.slot, regionId, index, data });
     group.bytes += data?.length ?? 0;
-    this.#snapshotData = data ?? NO_BYTES;
+    this.#snapshotData = data;
   }
 
   /** Shrinks the cache to its limits, keeping entries that are not yet durable. */
@@ -360,7 +347,11 @@ export class SqliteRaftStorage implements RaftStorage, GroupMember {
     if (index === state.lastIndex) return state.lastTerm;
     if (index === state.truncatedIndex) return state.truncatedTerm;
     if (index >= this.#cache.firstIndex) return this.#cache.get(index).term;
-    return this.#reading(() => this.#shared.reader.term(this, this.#slot, index));
+    return this.#readEntries(index, index + 1, 0).entries[0].term;
+  }
+
+  #readEntries(low: number, high: number, sizeMax: number) {
+    return this.#reading(() => this.#shared.reader.entries(this, low, high, sizeMax));
   }
 
   /** Runs a database read. A storage error permanently fails later writes to the region. */

@@ -6,7 +6,7 @@
  */
 
 import type { Connection, SqlValue, Statement } from "../../base/sqlite.ts";
-import { KEY_INDEX_SQL, KEY_SLOT_SQL, KEY_SQL } from "./schema.ts";
+import { INDEX_MAX, KEY_INDEX_SQL, KEY_SLOT_SQL, KEY_SQL } from "./schema.ts";
 
 /** Maximum number of rows per page. */
 const PAGE_ROWS = 512;
@@ -35,16 +35,25 @@ export class RowPager {
   }
 
   /**
-   * Returns the first page of rows from `low` to `high` (inclusive). The page ends at the row limit
-   * or with the first row that exceeds the byte limit, so it is empty only if the range is.
+   * Yields the rows from `low` to `high` (inclusive). A page ends at the row limit or with the first
+   * row that exceeds the byte limit.
+   *
+   * @param wantedBytes Payload size after which the caller stops, so that no more is read ahead.
    */
-  page(low: RowPosition, high: RowPosition, bytesMax = PAGE_BYTES): SqlValue[][] {
-    const limit = Math.min(bytesMax, PAGE_BYTES);
-    const lengths = this.#lengths.all(...low, ...high, PAGE_ROWS);
-    if (lengths.length === 0) return [];
-    let count = 0;
-    let bytes = 0;
-    do bytes += lengths[count++][0] as number; while (count < lengths.length && bytes <= limit);
-    return this.#rows.all(...low, ...high, count);
+  *rows(low: RowPosition, high: RowPosition, wantedBytes = Infinity): Generator<SqlValue[]> {
+    for (;;) {
+      const limit = Math.min(wantedBytes, PAGE_BYTES);
+      const lengths = this.#lengths.all(...low, ...high, PAGE_ROWS);
+      if (lengths.length === 0) return;
+      let count = 0;
+      let bytes = 0;
+      do bytes += lengths[count++][0] as number; while (count < lengths.length && bytes <= limit);
+      wantedBytes -= bytes;
+      const page = this.#rows.all(...low, ...high, count);
+      yield* page;
+      const [index, slot] = [page.at(-1)![0] as number, page.at(-1)![6] as number];
+      if (slot === high[0] && index === high[1]) return;
+      low = index === INDEX_MAX ? [slot + 1, 0] : [slot, index + 1];
+    }
   }
 }

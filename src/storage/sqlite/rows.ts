@@ -99,12 +99,16 @@ function isBytes(value: SqlValue): boolean {
   return value instanceof Uint8Array;
 }
 
-/** A row of `raft_state`, decoded. */
-export interface RegionRow {
+/** The numbers that identify a region's rows. */
+export interface RegionKey {
   /** Small integer that identifies the region in `raft_log` keys. */
   readonly slot: number;
   /** ID of the region (Raft group). */
   readonly regionId: number;
+}
+
+/** A row of `raft_state`, decoded. */
+export interface RegionRow extends RegionKey {
   /** ID of this replica within the region. */
   readonly peerId: PeerId;
   /** Persistent state of the region. */

@@ -10,8 +10,6 @@
  * @module
  */
 
-import type { Connection } from "../../base/sqlite.ts";
-
 /** Largest log index that the SQLite storage supports: 2^46-1. */
 export const INDEX_MAX: number = 2 ** 46 - 1;
 
@@ -92,10 +90,3 @@ export const TABLES: readonly string[] = [
     SELECT region_id, ${KEY_INDEX_SQL} AS "index", term, type, command, context, raft_log.checksum
     FROM raft_log LEFT JOIN raft_state ON slot = ${KEY_SLOT_SQL}`,
 ];
-
-/** Creates the tables of an empty database, within the caller's transaction. */
-export function createTables(database: Connection): void {
-  for (const sql of TABLES) database.run(sql);
-  database.run(`PRAGMA application_id = ${APPLICATION_ID}`);
-  database.run(`PRAGMA user_version = ${FORMAT_VERSION}`);
-}

@@ -17,13 +17,13 @@
  * @module
  */
 
-import { closeSync, fstatSync, openSync, readSync } from "node:fs";
+import { statSync } from "node:fs";
+import { readInto, withFile } from "../../base/files.ts";
 import { StorageError } from "../errors.ts";
 import { corruptError } from "./disk_errors.ts";
 
 const HEADER_BYTES = 32;
 const FRAME_HEADER_BYTES = 24;
-const READ_BYTES = 1024 * 1024;
 
 /** WAL magic numbers. The lowest bit is set if checksums use big-endian words. */
 const MAGIC_LITTLE_ENDIAN = 0x377f0682;
@@ -43,7 +43,8 @@ export interface WalScan {
   readonly tornFrame: number;
 }
 
-const EMPTY_SCAN: WalScan = { frames: 0, transactions: 0, tornFrame: 0 };
+/** The two words of SQLite's WAL checksum. */
+type Checksum = readonly [number, number];
 
 /** A WAL frame's header and the result of verifying its checksum. */
 interface Frame {
@@ -67,189 +68,131 @@ interface Frame {
  * lost.
  */
 export function scanWal(path: string, databasePages: number): WalScan {
-  let file: number;
-  try {
-    file = openSync(path, "r");
-  } catch (error) {
-    if ((error as { code?: unknown }).code === "ENOENT") return EMPTY_SCAN;
-    throw error;
-  }
-  try {
-    return new WalReader(file, path).scan(databasePages);
-  } finally {
-    closeSync(file);
-  }
+  const size = statSync(path, { throwIfNoEntry: false })?.size ?? 0;
+  if (size < HEADER_BYTES + FRAME_HEADER_BYTES) return { frames: 0, transactions: 0, tornFrame: 0 };
+  return withFile(path, "r", (file) => scan(readFrames(file, path, size, databasePages), path));
 }
 
-class WalReader {
-  readonly #file: number;
-  readonly #path: string;
-  readonly #size: number;
-  readonly #buffer = new Uint8Array(READ_BYTES);
-  readonly #view = new DataView(this.#buffer.buffer);
-  #littleEndian = true;
-  #pageBytes = 0;
-  #salt1 = 0;
-  #salt2 = 0;
-  /** Stored checksum of the previous frame or the header, which seeds the next checksum. */
-  #seed0 = 0;
-  #seed1 = 0;
-  /** Whether the previous frame was written since the last WAL reset. Initially true. */
-  #previousCurrent = true;
-  /** The result of the last {@linkcode WalReader.#sum}. */
-  #sum0 = 0;
-  #sum1 = 0;
-
-  constructor(file: number, path: string) {
-    this.#file = file;
-    this.#path = path;
-    this.#size = fstatSync(file).size;
-  }
-
-  scan(databasePages: number): WalScan {
-    if (this.#size < HEADER_BYTES + FRAME_HEADER_BYTES) return EMPTY_SCAN;
-    this.#readHeader();
-    let frames = 0;
-    let transactions = 0;
-    let pages = databasePages;
-    let corrupt: Frame | undefined;
-    // Whether the transaction containing the corrupt frame has ended.
-    let ended = false;
-    // Pages seen in the current transaction. A repeated page implies a new transaction.
-    const written = new Set<number>();
-    for (const frame of this.#frames(() => pages)) {
-      if (corrupt !== undefined && frame.current) {
-        ended ||= written.has(frame.page);
-        written.add(frame.page);
-      }
-      if (corrupt === undefined && frame.intact) {
-        frames++;
-        written.add(frame.page);
-        if (frame.commit > 0) {
-          transactions++;
-          pages = frame.commit;
-          written.clear();
-        }
-      } else if (corrupt === undefined) {
-        corrupt = frame;
-        ended = frame.current && frame.commit > 0;
-      } else if (frame.intact && ended) {
-        this.#throwCorrupt(corrupt, frame);
-      } else if (frame.current && frame.commit > 0) {
-        ended = true;
-      }
+function scan(all: Iterable<Frame>, path: string): WalScan {
+  let frames = 0;
+  let transactions = 0;
+  let corrupt: Frame | undefined;
+  // Whether the transaction containing the corrupt frame has ended.
+  let ended = false;
+  // Pages seen in the current transaction. A repeated page implies a new transaction.
+  const written = new Set<number>();
+  for (const frame of all) {
+    if (corrupt !== undefined && frame.current) {
+      ended ||= written.has(frame.page);
+      written.add(frame.page);
     }
-    // Stale frames from before the last WAL reset are not corruption.
-    const torn = corrupt !== undefined && (corrupt.current || ended);
-    return { frames, transactions, tornFrame: torn ? (corrupt as Frame).number : 0 };
+    if (corrupt === undefined && frame.intact) {
+      frames++;
+      written.add(frame.page);
+      if (frame.commit > 0) {
+        transactions++;
+        written.clear();
+      }
+    } else if (corrupt === undefined) {
+      corrupt = frame;
+      ended = frame.current && frame.commit > 0;
+    } else if (frame.intact && ended) {
+      throw corruptError(
+        `frame ${corrupt.number} of the write-ahead log ${path} is corrupt (offset ` +
+          `${corrupt.offset}, page ${corrupt.page}), but frame ${frame.number} of a later ` +
+          "transaction is intact: SQLite would drop committed transactions",
+      );
+    } else if (frame.current && frame.commit > 0) {
+      ended = true;
+    }
   }
+  // Stale frames from before the last WAL reset are not corruption.
+  const torn = corrupt !== undefined && (corrupt.current || ended);
+  return { frames, transactions, tornFrame: torn ? (corrupt as Frame).number : 0 };
+}
 
-  #readHeader(): void {
-    this.#read(0, HEADER_BYTES);
-    const view = this.#view;
-    const magic = view.getUint32(0);
-    this.#littleEndian = magic === MAGIC_LITTLE_ENDIAN;
-    this.#pageBytes = view.getUint32(8) === 1 ? 65536 : view.getUint32(8);
-    this.#salt1 = view.getUint32(16);
-    this.#salt2 = view.getUint32(20);
-    this.#seed0 = view.getUint32(24) | 0;
-    this.#seed1 = view.getUint32(28) | 0;
-    this.#sum(0, 0, 0, 24);
-    const known = (magic === MAGIC_LITTLE_ENDIAN || magic === MAGIC_BIG_ENDIAN) &&
-      view.getUint32(4) === WAL_VERSION;
-    const intact = this.#sum0 === this.#seed0 && this.#sum1 === this.#seed1;
-    if (known && intact) return;
+/** Verifies the header, and yields the complete frames of a file of `size` bytes. */
+function* readFrames(file: number, path: string, size: number, pages: number): Generator<Frame> {
+  const read = (into: Uint8Array, offset: number): DataView => {
+    const { length } = readInto(file, into, offset);
+    if (length === into.length) return new DataView(into.buffer);
+    throw new StorageError(
+      "STORAGE_IO",
+      `cannot read ${path}: it ends at ${offset + length} but had ${size} bytes`,
+    );
+  };
+  const header = read(new Uint8Array(HEADER_BYTES), 0);
+  const magic = header.getUint32(0);
+  const littleEndian = magic === MAGIC_LITTLE_ENDIAN;
+  const known = (littleEndian || magic === MAGIC_BIG_ENDIAN) && header.getUint32(4) === WAL_VERSION;
+  if (!known || !isStored(header, 24, sum([0, 0], header, 0, 24, littleEndian))) {
     // This cannot be a torn write. A new file's header is synced before the first frame is written,
     // and a reset replaces it within one sector (see `writer/writer.ts`).
     throw corruptError(
-      `the header of the write-ahead log ${this.#path} is corrupt (offset 0) and ` +
-        `${this.#size - HEADER_BYTES} bytes follow it: SQLite would drop every transaction in it`,
+      `the header of the write-ahead log ${path} is corrupt (offset 0) and ` +
+        `${size - HEADER_BYTES} bytes follow it: SQLite would drop every transaction in it`,
     );
   }
-
-  *#frames(pages: () => number): Generator<Frame> {
-    const frameBytes = FRAME_HEADER_BYTES + this.#pageBytes;
-    const count = Math.floor((this.#size - HEADER_BYTES) / frameBytes);
-    const chunkFrames = Math.floor(READ_BYTES / frameBytes);
-    for (let chunk = 0; chunk < count; chunk += chunkFrames) {
-      const inChunk = Math.min(chunkFrames, count - chunk);
-      const chunkOffset = HEADER_BYTES + chunk * frameBytes;
-      this.#read(chunkOffset, inChunk * frameBytes);
-      for (let i = 0; i < inChunk; i++) {
-        yield this.#frame(i * frameBytes, chunk + i + 1, chunkOffset + i * frameBytes, pages());
-      }
-    }
-  }
-
-  #frame(at: number, number: number, offset: number, pages: number): Frame {
-    const view = this.#view;
-    const page = view.getUint32(at);
-    let commit = view.getUint32(at + 4);
-    const stored0 = view.getUint32(at + 16) | 0;
-    const stored1 = view.getUint32(at + 20) | 0;
+  const pageBytes = header.getUint32(8) === 1 ? 65536 : header.getUint32(8);
+  const buffer = new Uint8Array(FRAME_HEADER_BYTES + pageBytes);
+  // The stored checksum of the previous frame or the header, which seeds the next checksum.
+  let seed = storedAt(header, 24);
+  // Whether the previous frame was written since the last WAL reset.
+  let current = true;
+  for (let number = 1; HEADER_BYTES + number * buffer.length <= size; number++) {
+    const offset = HEADER_BYTES + (number - 1) * buffer.length;
+    const frame = read(buffer, offset);
     const matches = (): boolean => {
-      this.#sum(this.#seed0, this.#seed1, at, 8);
-      this.#sum(this.#sum0, this.#sum1, at + FRAME_HEADER_BYTES, this.#pageBytes);
-      return this.#sum0 === stored0 && this.#sum1 === stored1;
+      const start = sum(seed, frame, 0, 8, littleEndian);
+      return isStored(frame, 16, sum(start, frame, FRAME_HEADER_BYTES, pageBytes, littleEndian));
     };
-    const salted = view.getUint32(at + 8) === this.#salt1 &&
-      view.getUint32(at + 12) === this.#salt2;
+    const page = frame.getUint32(0);
+    let commit = frame.getUint32(4);
+    const salted = frame.getBigUint64(8) === header.getBigUint64(16);
     // The checksum does not cover the salts. If it chains from a current frame, mismatched salts
     // indicate corruption rather than a stale frame.
-    const summed = page > 0 && (salted || this.#previousCurrent) && matches();
+    const summed: boolean = page > 0 && (salted || current) && matches();
     const intact = salted && summed;
-    const current = salted || summed;
-    if (salted && !intact && commit === 0) commit = this.#lostCommit(at, pages, matches);
-    this.#seed0 = stored0;
-    this.#seed1 = stored1;
-    this.#previousCurrent = current;
-    return { number, offset, page, current, intact, commit };
+    if (intact && commit > 0) pages = commit;
+    if (salted && !intact && commit === 0) commit = lostCommit(frame, pages, matches);
+    current = salted || summed;
+    seed = storedAt(frame, 16);
+    yield { number, offset, page, current, intact, commit };
   }
+}
 
-  /**
-   * Detects a commit frame whose database size field was zeroed, by trying sizes near `pages`.
-   * Returns the size that makes the checksum match, or 0.
-   */
-  #lostCommit(at: number, pages: number, matches: () => boolean): number {
-    for (let size = Math.max(1, pages - 256); size <= pages + 256; size++) {
-      this.#view.setUint32(at + 4, size);
-      if (matches()) return size;
-    }
-    this.#view.setUint32(at + 4, 0);
-    return 0;
+/**
+ * Detects a commit frame whose database size field was zeroed, by trying sizes near `pages`.
+ * Returns the size that makes the checksum match, or 0.
+ */
+function lostCommit(frame: DataView, pages: number, matches: () => boolean): number {
+  for (let size = Math.max(1, pages - 256); size <= pages + 256; size++) {
+    frame.setUint32(4, size);
+    if (matches()) return size;
   }
+  return 0;
+}
 
-  /** Updates SQLite's WAL checksum with `length` bytes starting at offset `at`. */
-  #sum(sum0: number, sum1: number, at: number, length: number): void {
-    const view = this.#view;
-    const littleEndian = this.#littleEndian;
-    for (let i = at; i < at + length; i += 8) {
-      sum0 = (sum0 + view.getInt32(i, littleEndian) + sum1) | 0;
-      sum1 = (sum1 + view.getInt32(i + 4, littleEndian) + sum0) | 0;
-    }
-    this.#sum0 = sum0;
-    this.#sum1 = sum1;
+/** Updates SQLite's WAL checksum with `length` bytes starting at offset `at`. */
+function sum(
+  seed: Checksum,
+  view: DataView,
+  at: number,
+  length: number,
+  littleEndian: boolean,
+): Checksum {
+  let [sum0, sum1] = seed;
+  for (let i = at; i < at + length; i += 8) {
+    sum0 = (sum0 + view.getInt32(i, littleEndian) + sum1) | 0;
+    sum1 = (sum1 + view.getInt32(i + 4, littleEndian) + sum0) | 0;
   }
+  return [sum0, sum1];
+}
 
-  #read(offset: number, length: number): void {
-    let done = 0;
-    while (done < length) {
-      const bytes = readSync(this.#file, this.#buffer, done, length - done, offset + done);
-      if (bytes === 0) {
-        throw new StorageError(
-          "STORAGE_IO",
-          `cannot read ${this.#path}: it ends at ${offset + done} but had ${this.#size} bytes`,
-        );
-      }
-      done += bytes;
-    }
-  }
+function storedAt(view: DataView, at: number): Checksum {
+  return [view.getInt32(at), view.getInt32(at + 4)];
+}
 
-  #throwCorrupt(corrupt: Frame, intact: Frame): never {
-    throw corruptError(
-      `frame ${corrupt.number} of the write-ahead log ${this.#path} is corrupt (offset ` +
-        `${corrupt.offset}, page ${corrupt.page}), but frame ${intact.number} of a later ` +
-        "transaction is intact: SQLite would drop committed transactions",
-    );
-  }
+function isStored(view: DataView, at: number, [sum0, sum1]: Checksum): boolean {
+  return view.getInt32(at) === sum0 && view.getInt32(at + 4) === sum1;
 }

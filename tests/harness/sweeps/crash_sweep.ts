@@ -16,12 +16,9 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
+import { verifyDataDirectory } from "../../../src/server/backup/mod.ts";
 import type { HardState } from "../../../src/raft/mod.ts";
-import {
-  type RegionReport,
-  verifyStorage,
-  withReadOnlyConnection,
-} from "../../../src/storage/sqlite/mod.ts";
+import { type RegionReport, withReadOnlyConnection } from "../../../src/storage/sqlite/mod.ts";
 import { commandOf, runAsTask, SeededRandom, type SweepReport, tally } from "./sweep.ts";
 import { withDirectory } from "../temporary_directory.ts";
 
@@ -149,7 +146,7 @@ interface DiskState {
 /** Verifies the data directory and checks that the hard state has not regressed. */
 function checkData(directory: string, before: DiskState | undefined): DiskState | undefined {
   if (!existsSync(join(directory, "raft.db"))) return before;
-  const report = verifyStorage({ directory, appliedIndex: () => appliedIndex(directory) });
+  const report = verifyDataDirectory(directory);
   // A kill during database creation leaves a database without tables.
   if (before === undefined && report.regions.length === 0) return undefined;
   if (!report.valid) throw new Error(report.problems.join("\n"));
@@ -174,16 +171,6 @@ function leftoverRows(directory: string): number {
       'SELECT count(*) FROM raft_log_by_region WHERE "index" <= (SELECT truncated_index FROM raft_state)',
     );
     return rows.first()?.[0] as number;
-  });
-}
-
-function appliedIndex(directory: string): number | undefined {
-  const path = join(directory, "kv.db");
-  if (!existsSync(path)) return undefined;
-  return withReadOnlyConnection(path, (database) => {
-    const tables = database.prepare("SELECT count(*) FROM sqlite_schema WHERE name = 'meta'");
-    if (tables.first()?.[0] === 0) return undefined;
-    return database.prepare("SELECT last_applied FROM meta").first()?.[0] as number | undefined;
   });
 }
 

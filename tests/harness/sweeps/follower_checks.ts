@@ -6,15 +6,9 @@
  * @module
  */
 
-import { existsSync } from "node:fs";
-import { join } from "node:path";
-import { type KvStore, MEMBER, rangeRequest, verifyStore } from "../../../src/server/kv/mod.ts";
+import { verifyDataDirectory } from "../../../src/server/backup/mod.ts";
+import { type KvStore, MEMBER, rangeRequest } from "../../../src/server/kv/mod.ts";
 import type { RaftStorage } from "../../../src/storage/mod.ts";
-import {
-  verifyStorage,
-  withReadOnlyConnection,
-  withReadOnlyPath,
-} from "../../../src/storage/sqlite/mod.ts";
 import { Follower, FOLLOWER_IDENTITY, type FollowerOptions } from "./follower.ts";
 import {
   entryOf,
@@ -26,7 +20,6 @@ import {
   storeAt,
   valueText,
 } from "./follower_script.ts";
-import { checkStoredSnapshot } from "../../../src/storage/directory/mod.ts";
 
 /** The state that a follower recovered. */
 export interface Examination {
@@ -106,26 +99,7 @@ async function repeat(
 
 /** Returns the problems that `flaredb storage verify` would report. */
 export function problemsOf(directory: string): readonly string[] {
-  const store = join(directory, "kv.db");
-  return verifyStorage({
-    directory,
-    appliedIndex: () => appliedIndexOf(store),
-    hasReceivedSnapshot: (regionId, index, term) =>
-      checkStoredSnapshot(directory, regionId, index, term),
-    checkOtherFiles: (report) => {
-      if (existsSync(store)) withReadOnlyPath(store, (location) => verifyStore(location, report));
-    },
-  }).problems;
-}
-
-/** Returns the store's applied index, or 0 if the store or its table does not exist. */
-function appliedIndexOf(path: string): number {
-  if (!existsSync(path)) return 0;
-  return withReadOnlyConnection(path, (database) => {
-    const tables = database.prepare("SELECT count(*) FROM sqlite_schema WHERE name = 'meta'");
-    if (tables.first()?.[0] === 0) return 0;
-    return database.prepare("SELECT last_applied FROM meta").first()?.[0] as number;
-  });
+  return verifyDataDirectory(directory).problems;
 }
 
 /** Returns the step that the log matches, which must be the last acknowledged step or the next. */

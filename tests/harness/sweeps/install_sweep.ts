@@ -16,22 +16,16 @@ import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
 import { crc32 } from "node:zlib";
-import { encodeCommand, KvStore, putRequest, verifyStore } from "../../../src/server/kv/mod.ts";
+import { encodeCommand, KvStore, putRequest } from "../../../src/server/kv/mod.ts";
 import { decodeRecords } from "../../../src/server/kv/database/history_table.ts";
 import { Node } from "../../../src/node/mod.ts";
 import type { HardState } from "../../../src/raft/mod.ts";
-import {
-  type Connection,
-  SqliteNodeStorage,
-  verifyStorage,
-  withReadOnlyConnection,
-  withReadOnlyPath,
-} from "../../../src/storage/sqlite/mod.ts";
+import { SqliteNodeStorage, withReadOnlyConnection } from "../../../src/storage/sqlite/mod.ts";
 import { GrpcTransport } from "../../../src/transport/grpc/mod.ts";
 import { reservePorts } from "../reserved_ports.ts";
 import { commandOf, runAsTask, SeededRandom, type SweepReport, tally } from "./sweep.ts";
 import { withDirectory } from "../temporary_directory.ts";
-import { checkStoredSnapshot } from "../../../src/storage/directory/mod.ts";
+import { verifyDataDirectory } from "../../../src/server/backup/mod.ts";
 
 const KEYS = 32;
 const VALUE_BYTES = 4096;
@@ -120,28 +114,13 @@ function arrived(directory: string): boolean {
   return existsSync(snapshots) && readdirSync(snapshots).some((name) => name.endsWith(".snapshot"));
 }
 
-function appliedIndexOf(database: Connection): number {
-  return database.prepare("SELECT last_applied FROM meta").first()?.[0] as number;
-}
-
 /** Reads the on-disk state. Throws if it is corrupt, inconsistent or older than `before`. */
 function examine(directory: string, leader: Leader, before?: DiskState): DiskState {
   const path = join(directory, "kv.db");
-  const appliedInStore = () => withReadOnlyConnection(path, appliedIndexOf);
-  const hasReceivedSnapshot = (regionId: number, index: number, term: number) =>
-    checkStoredSnapshot(directory, regionId, index, term);
-  const { problems, regions } = verifyStorage({
-    directory,
-    appliedIndex: appliedInStore,
-    hasReceivedSnapshot,
-  });
+  const { problems, regions, store } = verifyDataDirectory(directory);
   if (problems.length > 0) throw new Error(problems.join("\n"));
-  const store = withReadOnlyPath(path, (location) =>
-    verifyStore(location, (problem) => {
-      throw new Error(problem);
-    }));
   const [{ hardState, firstIndex, lastIndex }] = regions;
-  const [revision, appliedIndex] = [store.revision as number, store.appliedIndex as number];
+  const [revision, appliedIndex] = [store!.revision as number, store!.appliedIndex as number];
   leader.checkState(pairsOf(path), revision, appliedIndex);
   const old = before?.hardState;
   if (

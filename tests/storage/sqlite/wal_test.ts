@@ -187,8 +187,8 @@ test("a torn last transaction is dropped and earlier transactions are kept", () 
     const frames = framesOf(wal);
     wal[frames[frames.length - 1].offset + 24 + 100] ^= 1;
     writeFileSync(path, wal);
+    assert.equal(scanWal(path, SOME_PAGES).tornFrame, frames.length);
     const storage = await SqliteNodeStorage.open({ data: image, ...identity });
-    assert.equal(storage.walScan.tornFrame, frames.length);
     assert.equal(storage.region(1)?.lastIndex(), TRANSACTIONS - 1);
     await storage.close();
   }));

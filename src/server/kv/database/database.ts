@@ -8,16 +8,15 @@
 import { RaftError } from "../../../api/raft.ts";
 import {
   changedTables,
-  checkJournal,
   connect,
   type Connection,
   databaseFilesCheck,
   failureOf,
-  journalSql,
   PAGE_BYTES,
   RowWriter,
   type SqlParameter,
   type Statement,
+  useJournal,
   writeSettings,
 } from "../../../api/internal.ts";
 import { checkRow, type ColumnType, type Row } from "./columns.ts";
@@ -57,12 +56,6 @@ export interface DatabaseOptions {
    * @default {false}
    */
   readonly readOnly?: boolean;
-}
-
-function useJournal(connection: Connection, mode: "wal" | "memory"): void {
-  // Read all rows: SQLite commits the journal mode change after returning the first row, so
-  // stopping there would hide a failure.
-  checkJournal(connection.prepare(journalSql(mode)).all(), mode);
 }
 
 /** One connection to a database file. */

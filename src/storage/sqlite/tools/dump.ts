@@ -5,19 +5,16 @@
  * @module
  */
 
-import { join, resolve } from "node:path";
 import type { RaftLogEntry } from "../../../raft/mod.ts";
 import type { NodeIdentity } from "../../contract.ts";
-import type { RegionState } from "../../region_state.ts";
 import type { Connection, SqlValue } from "../../../base/sqlite.ts";
 import { withStorageErrors } from "../disk_errors.ts";
-import { DATABASE_FILE, readIdentity, readVersion } from "../files.ts";
-import { withDirectoryLock } from "../lock.ts";
+import { readIdentity, readVersion } from "../files.ts";
 import { decodeEntry, decodeRegion, REGION_COLUMNS, type RegionRow } from "../rows.ts";
 import { RowPager } from "../row_pager.ts";
 import { INDEX_MAX } from "../schema.ts";
 import { withReadOnlyConnection } from "./read_only.ts";
-import { checkPresence, verifyClosed, type VerifyOptions } from "./verify.ts";
+import { verifyClosed, type VerifyOptions, whileStopped } from "./verify.ts";
 
 /**
  * Filters for {@linkcode dumpStorage}, plus options for the verification that precedes the dump.
@@ -57,7 +54,7 @@ export type DumpRecord =
    */
   | { readonly kind: "problem"; readonly problem: string; readonly omitted: number }
   | ({ readonly kind: "node"; readonly formatVersion: number } & NodeIdentity)
-  | ({ readonly kind: "region" } & Omit<RegionRow, "state"> & { readonly state: RegionState })
+  | ({ readonly kind: "region" } & RegionRow)
   | ({ readonly kind: "entry"; readonly regionId: number } & RaftLogEntry)
   /** A row that fails its checksum. Its values are unreliable. */
   | { readonly kind: "corrupt"; readonly table: string; readonly row: readonly SqlValue[] };
@@ -71,11 +68,8 @@ export type DumpRecord =
  * has no storage, or `STORAGE_CORRUPT` if the database is unreadable.
  */
 export function dumpStorage(options: DumpOptions, emit: (record: DumpRecord) => void): void {
-  const directory = resolve(options.directory);
-  const path = join(directory, DATABASE_FILE);
-  checkPresence(directory, path);
-  withDirectoryLock(directory, () => {
-    const { problems, problemsOmitted } = verifyClosed(directory, path, options);
+  whileStopped(options.directory, (path) => {
+    const { problems, problemsOmitted } = verifyClosed(path, options);
     for (const [i, problem] of problems.entries()) {
       const omitted = i === problems.length - 1 ? problemsOmitted : 0;
       emit({ kind: "problem", problem, omitted });
@@ -96,7 +90,7 @@ function dumpDatabase(
 ): void {
   const formatVersion = readVersion(database, path);
   if (formatVersion === 0) return;
-  emit({ kind: "node", formatVersion, ...readIdentity(database, formatVersion, path) });
+  emit({ kind: "node", formatVersion, ...readIdentity(database, path) });
   const pager = new RowPager(database);
   const sql = `SELECT ${REGION_COLUMNS} FROM raft_state ORDER BY region_id`;
   for (const row of database.prepare(sql).all()) {
@@ -117,17 +111,13 @@ function dumpEntries(
   emit: (record: DumpRecord) => void,
 ): void {
   const to = Math.min(options.to ?? INDEX_MAX, INDEX_MAX);
-  let from = Math.max(options.from ?? 0, state.truncatedIndex + 1);
+  const from = Math.max(options.from ?? 0, state.truncatedIndex + 1);
+  if (from > to) return;
   let left = options.limit ?? Infinity;
-  while (from <= to && left > 0) {
-    const page = pager.page([slot, from], [slot, to]);
-    if (page.length === 0) return;
-    for (const row of page.slice(0, left)) {
-      const entry = decodeEntry(regionId, row);
-      if (entry === undefined) emit({ kind: "corrupt", table: "raft_log", row });
-      else emit({ kind: "entry", regionId, ...entry });
-      from = (row[0] as number) + 1;
-      left--;
-    }
+  for (const row of pager.rows([slot, from], [slot, to])) {
+    if (left-- <= 0) return;
+    const entry = decodeEntry(regionId, row);
+    if (entry === undefined) emit({ kind: "corrupt", table: "raft_log", row });
+    else emit({ kind: "entry", regionId, ...entry });
   }
 }

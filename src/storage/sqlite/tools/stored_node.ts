@@ -8,15 +8,11 @@ import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { syncDirectory } from "../../../base/files.ts";
 import type { NodeIdentity } from "../../contract.ts";
-import { corruptError, withStorageErrors } from "../disk_errors.ts";
-import {
-  checkWal,
-  DATABASE_FILE,
-  readBootstrapRecord,
-  readExisting,
-  readIdentity,
-} from "../files.ts";
-import { DirectoryLock } from "../lock.ts";
+import { LOG_FILE } from "../../directory/mod.ts";
+import { withStorageErrors } from "../disk_errors.ts";
+import { checkWal, readBootstrapRecord, readExisting, readIdentity } from "../files.ts";
+import { corruptRegion, throwingReport } from "../load.ts";
+import { withDirectoryLock } from "../lock.ts";
 import { decodeRegion, REGION_COLUMNS, type RegionRow } from "../rows.ts";
 
 /** The owner and the regions of a log database. */
@@ -62,29 +58,18 @@ export function discardUnusedStorage(
 }
 
 function whileLocked<T>(directory: string, work: (path: string) => T): T | undefined {
-  const path = join(directory, DATABASE_FILE);
+  const path = join(directory, LOG_FILE);
   if (!existsSync(path)) return undefined;
-  const lock = DirectoryLock.acquire(directory);
-  try {
-    return withStorageErrors(`read ${path}`, () => work(path));
-  } finally {
-    lock.release();
-  }
+  const guarded = () => withStorageErrors(`read ${path}`, () => work(path));
+  return withDirectoryLock(directory, "exclusive", guarded);
 }
 
 function read(path: string): StoredNode | undefined {
   checkWal(path);
-  return readExisting(path, (database, version) => {
-    const identity = readIdentity(database, version, path);
-    const regions = database.prepare(`SELECT ${REGION_COLUMNS} FROM raft_state`).all().map(
-      (row) => {
-        const region = decodeRegion(row);
-        if (region !== undefined) return region;
-        throw corruptError(
-          `in ${path}, the row of region ${row[1]} in raft_state fails its checksum`,
-        );
-      },
-    );
+  return readExisting(path, (database) => {
+    const identity = readIdentity(database, path);
+    const regions = database.prepare(`SELECT ${REGION_COLUMNS} FROM raft_state`).all()
+      .map((row) => decodeRegion(row) ?? throwingReport(path)(corruptRegion(row)));
     const bootstrap = readBootstrapRecord(database, path);
     return { identity, isUsed: regions.length > 0 || bootstrap !== undefined, bootstrap, regions };
   });

@@ -1,13 +1,13 @@
 /**
  * Read-only verification of a stopped node's storage. Runs the checks performed on open, SQLite's
- * integrity check, and a check of each state machine's applied index. Reports all problems instead
- * of stopping at the first.
+ * integrity check, and the caller's check of the state machines. Reports all problems instead of
+ * stopping at the first.
  *
  * @module
  */
 
 import { existsSync, statSync } from "node:fs";
-import { join, resolve } from "node:path";
+import { dirname, resolve } from "node:path";
 import {
   type ConfState,
   type HardState,
@@ -15,58 +15,69 @@ import {
   type PeerId,
   RaftError,
 } from "../../../raft/mod.ts";
-import type { NodeIdentity, ReplicaFacts } from "../../contract.ts";
+import type { NodeIdentity } from "../../contract.ts";
+import { LOG_FILE } from "../../directory/mod.ts";
 import { StorageError } from "../../errors.ts";
-import type { Connection } from "../../../base/sqlite.ts";
+import { type Connection, integrityProblems } from "../../../base/sqlite.ts";
 import { CORRUPT_ADVICE, toStorageError } from "../disk_errors.ts";
-import {
-  checkWal,
-  DATABASE_FILE,
-  readBootstrapRecord,
-  readIdentity,
-  readVersion,
-} from "../files.ts";
-import { checkRegions, type LoadedRegion, loadTombstones } from "../load.ts";
+import { checkWal, readBootstrapRecord, readIdentity, readVersion } from "../files.ts";
+import { loadRegions, loadTombstones } from "../load.ts";
 import { withDirectoryLock } from "../lock.ts";
 import { withReadOnlyConnection } from "./read_only.ts";
+import type { RegionRow } from "../rows.ts";
 import type { WalScan } from "../wal.ts";
 
 /** Maximum number of problems listed in a report. Further problems are only counted. */
 const PROBLEMS_MAX = 100;
 
-/** Maximum number of errors requested from SQLite's `integrity_check`. */
-const PAGE_PROBLEMS_MAX = 20;
+/** Collects the problems of one verification. */
+export class Problems {
+  readonly listed: string[] = [];
+  omitted = 0;
+  readonly #path: string;
+
+  /** `path` identifies the log database in the messages of driver errors. */
+  constructor(path: string) {
+    this.#path = path;
+  }
+
+  add(problem: string): void {
+    if (this.listed.length < PROBLEMS_MAX) this.listed.push(problem);
+    else this.omitted++;
+  }
+
+  /** Runs a verification step and adds any thrown error as a problem. */
+  attempt<T>(step: () => T): T | undefined {
+    try {
+      return step();
+    } catch (error) {
+      const failure = error instanceof RaftError
+        ? error
+        : toStorageError(error, `read ${this.#path}`);
+      // Strip the recovery advice, which would be repeated for every problem.
+      this.add(failure.message.replace(`; ${CORRUPT_ADVICE}`, ""));
+      return undefined;
+    }
+  }
+}
+
+/** What was read from the log database. A field is undefined if it is missing or unreadable. */
+export interface LogContents
+  extends Partial<Pick<StorageReport, "identity" | "formatVersion" | "freeBytes">> {
+  readonly bootstrap?: string | undefined;
+  /** In ascending order. */
+  readonly regions?: readonly RegionRow[] | undefined;
+}
 
 /** Options for {@linkcode verifyStorage}. */
 export interface VerifyOptions {
   /** The directory of the storage. */
   readonly directory: string;
-  /** Receives the stored bootstrap record, if it is readable, before the other callbacks run. */
-  readonly onBootstrapRecord?: (record: string | undefined) => void;
   /**
-   * Returns the applied index of a region's state machine, if known. Called with the directory
-   * locked. A thrown error is reported as a problem.
+   * Checks the state machines against the log, with the directory locked. Returns the applied index
+   * of each of `regions`, if known. A thrown error is reported as a problem.
    */
-  readonly appliedIndex?: (
-    regionId: number,
-    log: Pick<RegionReport, "firstIndex" | "lastIndex" | "lastTerm">,
-    facts: ReplicaFacts,
-  ) => number | undefined;
-  /**
-   * Returns whether a received snapshot with this index and term is on disk, so that startup can
-   * finish an installation interrupted by a crash. See `checkStoredSnapshot`. Called if the state
-   * machine is behind the start of the log. A thrown error is reported as a problem.
-   */
-  readonly hasReceivedSnapshot?: (regionId: number, index: number, term: number) => boolean;
-  /**
-   * Checks other files in the data directory, such as state machine databases, and calls `report`
-   * for each problem. Called with the directory locked. `regions` is undefined if the log is
-   * unreadable. A thrown error is also reported as a problem.
-   */
-  readonly checkOtherFiles?: (
-    report: (problem: string) => void,
-    regions: readonly RegionReport[] | undefined,
-  ) => void;
+  readonly checkMachines?: (log: LogContents, problems: Problems) => (number | undefined)[];
   /**
    * Directory for the temporary copy needed to read a database that has a WAL.
    *
@@ -137,11 +148,6 @@ export interface StorageReport {
   readonly regions: readonly RegionReport[];
 }
 
-/** A mutable report under construction. */
-type Draft = { -readonly [Key in keyof StorageReport]: StorageReport[Key] } & {
-  problems: string[];
-};
-
 /**
  * Verifies the storage in a directory. If the node is running, the report only says so. A node
  * cannot start during verification.
@@ -152,58 +158,56 @@ type Draft = { -readonly [Key in keyof StorageReport]: StorageReport[Key] } & {
  * @throws StorageError if the directory has no storage or is unreadable.
  */
 export function verifyStorage(options: VerifyOptions): StorageReport {
-  const directory = resolve(options.directory);
-  const path = join(directory, DATABASE_FILE);
-  checkPresence(directory, path);
   try {
-    return withDirectoryLock(directory, () => verifyClosed(directory, path, options));
+    return whileStopped(options.directory, (path) => verifyClosed(path, options));
   } catch (error) {
     if (!(error instanceof StorageError && error.code === "STORAGE_LOCKED")) throw error;
-    return { ...emptyDraft(directory, path), locked: true, problems: [error.message] };
+    const path = resolve(options.directory, LOG_FILE);
+    return { ...emptyReport(path), locked: true, problems: [error.message] };
   }
 }
 
-/** Verifies a storage whose directory the caller has already locked. */
-export function verifyClosed(
-  directory: string,
-  path: string,
-  options: VerifyOptions,
-): StorageReport {
-  const draft = emptyDraft(directory, path);
-  const report = (problem: string): void => {
-    if (draft.problems.length < PROBLEMS_MAX) draft.problems.push(problem);
-    else draft.problemsOmitted++;
-  };
-  draft.wal = attempt(report, path, () => checkWal(path));
-  let regions: RegionReport[] | undefined;
-  // With a corrupt WAL, SQLite would return stale data, so skip the database checks.
-  if (draft.wal !== undefined) {
-    const read = (database: Connection) => inspect(database, path, options, draft, report);
-    regions = attempt(
-      report,
-      path,
-      () => withReadOnlyConnection(path, read, options.scratchDirectory),
-    );
+/**
+ * Calls `work` with the path of the log database, under a shared lock on its directory.
+ *
+ * @throws StorageError `STORAGE_LOCKED`, or `STORAGE_FORMAT` if neither database nor WAL exists.
+ */
+export function whileStopped<T>(directory: string, work: (path: string) => T): T {
+  const path = resolve(directory, LOG_FILE);
+  if (existsSync(path) || existsSync(`${path}-wal`)) {
+    return withDirectoryLock(dirname(path), "shared", () => work(path));
   }
-  draft.regions = regions ?? [];
-  attempt(report, path, () => options.checkOtherFiles?.(report, regions));
-  draft.valid = draft.problems.length === 0;
-  return draft;
-}
-
-/** Throws `STORAGE_FORMAT` if neither the database nor its WAL exists. */
-export function checkPresence(directory: string, path: string): void {
-  if (existsSync(path) || existsSync(`${path}-wal`)) return;
   throw new StorageError(
     "STORAGE_FORMAT",
-    `there is no storage in ${directory}: it has no ${DATABASE_FILE}`,
+    `there is no storage in ${dirname(path)}: it has no ${LOG_FILE}`,
   );
 }
 
-function emptyDraft(directory: string, path: string): Draft {
+/** Verifies a storage whose directory the caller has already locked. */
+export function verifyClosed(path: string, options: VerifyOptions): StorageReport {
+  const problems = new Problems(path);
+  const wal = problems.attempt(() => checkWal(path));
+  const read = () =>
+    withReadOnlyConnection(path, (it) => inspect(it, path, problems), options.scratchDirectory);
+  // With a corrupt WAL, SQLite would return stale data, so skip the database checks.
+  const log = (wal && problems.attempt(read)) ?? {};
+  const applied = problems.attempt(() => options.checkMachines?.(log, problems));
+  const { bootstrap: _, regions = [], ...found } = log;
+  return {
+    ...emptyReport(path),
+    ...found,
+    valid: problems.listed.length === 0,
+    problems: problems.listed,
+    problemsOmitted: problems.omitted,
+    wal,
+    regions: regions.map((region, at) => regionReport(region, applied?.[at])),
+  };
+}
+
+function emptyReport(path: string): StorageReport {
   const size = (file: string): number => existsSync(file) ? statSync(file).size : 0;
   return {
-    directory,
+    directory: dirname(path),
     valid: false,
     locked: false,
     problems: [],
@@ -218,99 +222,33 @@ function emptyDraft(directory: string, path: string): Draft {
   };
 }
 
-/** Runs a verification step and reports any thrown error as a problem. */
-function attempt<T>(report: (problem: string) => void, path: string, step: () => T): T | undefined {
-  try {
-    return step();
-  } catch (error) {
-    const failure = error instanceof RaftError ? error : toStorageError(error, `read ${path}`);
-    // Strip the recovery advice, which would be repeated for every problem.
-    report(failure.message.replace(`; ${CORRUPT_ADVICE}`, ""));
-    return undefined;
+/** Verifies the database. */
+function inspect(database: Connection, path: string, problems: Problems): LogContents {
+  const formatVersion = readVersion(database, path);
+  if (formatVersion === 0) {
+    problems.add(`${path} has no tables: its initialization did not complete`);
+    return { formatVersion };
   }
-}
-
-/** Verifies the database and returns its regions, or undefined if they are unreadable. */
-function inspect(
-  database: Connection,
-  path: string,
-  options: VerifyOptions,
-  draft: Draft,
-  report: (problem: string) => void,
-): RegionReport[] | undefined {
-  const version = attempt(report, path, () => readVersion(database, path));
-  draft.formatVersion = version;
-  if (version === undefined) return undefined;
-  if (version === 0) {
-    report(`${path} has no tables: its initialization did not complete`);
-    return undefined;
-  }
-  attempt(report, path, () => checkPages(database, path, draft, report));
-  draft.identity = attempt(report, path, () => readIdentity(database, version, path));
-  attempt(report, path, () => {
-    const record = readBootstrapRecord(database, path);
-    options.onBootstrapRecord?.(record);
-  });
-  attempt(report, path, () => loadTombstones(database, path));
-  const regions = attempt(
-    report,
-    path,
-    () => checkRegions(database, 0, (found) => report(`in ${path}, ${found}`)),
-  );
-  return regions
-    ?.map((region) => {
-      const guarded = <T>(callback: () => T): T | undefined => attempt(report, path, callback);
-      const { truncatedIndex: index, truncatedTerm: term, lastIndex, lastTerm } = region.state;
-      const log = { firstIndex: index + 1, lastIndex, lastTerm };
-      const applied = guarded(() =>
-        options.appliedIndex?.(region.regionId, log, region.state.facts)
-      );
-      const arrived = (): boolean =>
-        guarded(() => options.hasReceivedSnapshot?.(region.regionId, index, term)) === true;
-      return regionReport(region, applied, arrived, report);
-    })
-    .sort((a, b) => a.regionId - b.regionId);
-}
-
-function checkPages(
-  database: Connection,
-  path: string,
-  draft: Draft,
-  report: (problem: string) => void,
-): void {
+  const report = (found: string): void => problems.add(`in ${path}, ${found}`);
   const first = (sql: string): number => database.prepare(sql).first()?.[0] as number;
-  draft.freeBytes = first("PRAGMA freelist_count") * first("PRAGMA page_size");
-  for (const [found] of database.prepare(`PRAGMA integrity_check(${PAGE_PROBLEMS_MAX})`).all()) {
-    if (found !== "ok") {
-      report(
-        `in ${path}, SQLite's integrity check reports: ${String(found).replaceAll("\n", " ")}`,
-      );
-    }
-  }
+  const freeBytes = problems.attempt(() =>
+    first("PRAGMA freelist_count") * first("PRAGMA page_size")
+  );
+  problems.attempt(() => integrityProblems(database).forEach(report));
+  const identity = problems.attempt(() => readIdentity(database, path));
+  const bootstrap = problems.attempt(() => readBootstrapRecord(database, path));
+  problems.attempt(() => loadTombstones(database, path));
+  const regions = problems.attempt(() => loadRegions(database, 0, report))
+    ?.sort((a, b) => a.regionId - b.regionId);
+  return { formatVersion, freeBytes, identity, bootstrap, regions };
 }
 
 function regionReport(
-  { regionId, peerId, state }: LoadedRegion,
+  { regionId, peerId, state }: RegionRow,
   appliedIndex: number | undefined,
-  hasReceivedSnapshot: () => boolean,
-  report: (problem: string) => void,
 ): RegionReport {
   const { hardState, confState, confStateIndex, members } = state;
   const { truncatedIndex, lastIndex, lastTerm } = state;
-  if (appliedIndex !== undefined && appliedIndex > lastIndex) {
-    report(
-      `the state machine of region ${regionId} has applied index ${appliedIndex}, but its log ` +
-        `ends at ${lastIndex}`,
-    );
-  }
-  // A new replica starts at index 1, before its state machine has applied anything.
-  const behind = appliedIndex !== undefined && appliedIndex < truncatedIndex && truncatedIndex > 1;
-  if (behind && !hasReceivedSnapshot()) {
-    report(
-      `the state machine of region ${regionId} has applied index ${appliedIndex}, but its log ` +
-        `begins at ${truncatedIndex + 1}: the entries in between are missing`,
-    );
-  }
   return {
     regionId,
     peerId,

@@ -4,6 +4,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { test } from "node:test";
+import { verifyWith } from "../../../../src/embed/backup/mod.ts";
 import { createConfState, createEntry, type RaftLogEntry } from "../../../../src/raft/mod.ts";
 import {
   type DumpOptions,
@@ -65,6 +66,12 @@ function change(directory: string, sql: string): void {
   database.close();
 }
 
+/** Verifies the log together with a state machine that has applied `index`. */
+function verifyApplied(directory: string, index: number) {
+  const machine = { format: "test", path: "raft.db" };
+  return verifyWith(directory, {}, { machine, verify: () => index });
+}
+
 function dump(options: DumpOptions): DumpRecord[] {
   const records: DumpRecord[] = [];
   dumpStorage(options, (record) => void records.push(record));
@@ -76,7 +83,7 @@ test("verify accepts valid data and modifies nothing", () =>
     await makeStorage(directory);
     const before = stateOf(directory);
     const parent = statSync(directory).mtimeMs;
-    const report = verifyStorage({ directory, appliedIndex: (id) => id === 1 ? 8 : undefined });
+    const report = verifyStorage({ directory, checkMachines: () => [8, undefined] });
     assert.deepEqual(report.problems, []);
     assert.ok(report.valid && !report.locked);
     assert.deepEqual(report.identity, identity);
@@ -145,7 +152,7 @@ test("verify lists every problem, not only the first", () =>
     change(directory, "UPDATE raft_log SET command = x'00' WHERE key & 255 = 6");
     change(directory, "UPDATE raft_log SET term = 9 WHERE key & 255 = 22");
     change(directory, "UPDATE raft_snapshot SET data = x'00'");
-    const { problems, valid } = verifyStorage({ directory, appliedIndex: () => 30 });
+    const { problems, valid } = verifyApplied(directory, 30);
     assert.ok(!valid);
     const expected = [
       /region 1 has a gap: index 5 follows 3/,
@@ -179,7 +186,7 @@ test("verify detects a modified schema, state, identity or row key, and missing 
     }
     const copy = join(directory, "applied");
     await makeStorage(copy);
-    const report = verifyStorage({ directory: copy, appliedIndex: (id) => id === 2 ? 5 : 10 });
+    const report = verifyApplied(copy, 5);
     assert.match(report.problems.join(), /region 2 has applied index 5, but its log begins at 21/);
   }));
 

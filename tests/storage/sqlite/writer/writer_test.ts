@@ -96,7 +96,7 @@ test("close() waits for queued writes and leaves only the database and the lock"
 test("resetting the WAL changes only its two headers, which share a sector", () =>
   withDirectory(async (directory) => {
     const path = join(directory, "raft.db");
-    const writer = new LogWriter(openDatabaseFile(directory, identity).database, path);
+    const writer = new LogWriter(openDatabaseFile(directory, identity), path);
     try {
       await writer.checkpoint();
       for (let low = 1; low < 100; low += 30) {
