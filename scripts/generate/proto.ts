@@ -72,13 +72,81 @@ const TYPE_NAMES: Readonly<Record<string, string>> = {
 /** Files of the etcd bundle, which embedders do not load. All others form the raft bundle. */
 const ETCD_FILES = /^(etcd[\\/]|sessions\.|health\.|diagnostics\.)/;
 
-/** The generated files, and the specifier from which each imports the codec runtime. */
+/**
+ * The generated files. `runtime` is the specifier of the codec runtime. `codecs` lists the messages
+ * that are encoded or decoded on their own; those of a method are also in its service's table. A
+ * message that neither a codec nor a service needs is not generated.
+ */
 const BUNDLES = [
-  { isEtcd: false, path: "src/proto/generated/raft.ts", runtime: "../codec.ts" },
+  {
+    isEtcd: false,
+    path: "src/proto/generated/raft.ts",
+    runtime: "../codec.ts",
+    codecs: [
+      "AskRequest",
+      "AskResponse",
+      "BootstrapReport",
+      "ComparisonResponse",
+      "ConfChangeContext",
+      "DashboardReport",
+      "DiscoveryRequest",
+      "DiscoveryResponse",
+      "EntryFields",
+      "Frame",
+      "MemberChangeResponse",
+      "MemberStatusResponse",
+      "Message",
+      "PeerRequest",
+      "RegionMessage",
+      "Reply",
+      "SessionEntry",
+      "SessionRecord",
+      "SessionRows",
+      "Snapshot",
+      "SnapshotContext",
+      "SnapshotFrame",
+      "SnapshotReply",
+      "TraceContexts",
+      "Versions",
+    ],
+  },
   {
     isEtcd: true,
     path: "src/server/proto/generated/etcd.ts",
     runtime: "../../../api/internal_client.ts",
+    codecs: [
+      "AlarmMember",
+      "AuthState",
+      "AuthpbRole",
+      "AuthpbUser",
+      "Command",
+      "CommandVersion",
+      "DeleteRangeResponse",
+      "Event",
+      "HealthCheckRequest",
+      "HealthCheckResponse",
+      "HealthListRequest",
+      "HealthListResponse",
+      "KeyValue",
+      "LeaseCommand",
+      "LeaseLeasesResponse",
+      "LeaseQueries",
+      "LeaseReports",
+      "Outcome",
+      "PutResponse",
+      "RangeRequest",
+      "RangeResponse",
+      "RangeStreamResponse",
+      "ResponseOp",
+      "Role",
+      "SnapshotRecord",
+      "StoredLease",
+      "TxnResponse",
+      "User",
+      "Versions",
+      "WatchRequest",
+      "WatchResponse",
+    ],
   },
 ];
 
@@ -101,8 +169,8 @@ export function generateProto(): Map<string, string> {
     .filter((file) => file.endsWith(".proto")).sort();
   const unusedRules = new Set(Object.keys(FIELD_RULES));
   const generated = new Map<string, string>();
-  for (const { isEtcd, path, runtime } of BUNDLES) {
-    const paths = files.filter((file) => ETCD_FILES.test(file) === isEtcd)
+  for (const bundle of BUNDLES) {
+    const paths = files.filter((file) => ETCD_FILES.test(file) === bundle.isEtcd)
       .map((file) => join(directory, file));
     const root = new protobuf.Root().loadSync(paths, {
       keepCase: true,
@@ -110,7 +178,7 @@ export function generateProto(): Map<string, string> {
     });
     root.resolveAll();
     for (const rule of unusedRules) if (root.lookup(`.${rule}`)) unusedRules.delete(rule);
-    generated.set(path, bundleSource(definitions(root), runtime));
+    generated.set(bundle.path, bundleSource(neededDefinitions(root, bundle.codecs), bundle));
   }
   if (unusedRules.size > 0) throw new Error(`Unknown fields in FIELD_RULES: ${[...unusedRules]}`);
   return generated;
@@ -124,7 +192,30 @@ function definitions(space: protobuf.Namespace): Definition[] {
   );
 }
 
-function bundleSource(all: Definition[], runtime: string): string {
+/** Returns the services, the messages in `codecs`, and every type that they refer to. */
+function neededDefinitions(root: protobuf.Root, codecs: readonly string[]): Definition[] {
+  const all = definitions(root);
+  const messages = all.filter((definition) => definition instanceof protobuf.Type);
+  const needed = new Set<unknown>(codecs.map((name) => {
+    const type = messages.find((message) => typeName(message) === name);
+    if (type === undefined) throw new Error(`Unknown message in codecs: ${name}`);
+    return type;
+  }));
+  for (const service of all.filter((definition) => definition instanceof protobuf.Service)) {
+    needed.add(service);
+    for (const method of service.methodsArray) {
+      needed.add(method.resolvedRequestType).add(method.resolvedResponseType);
+    }
+  }
+  // The iteration also visits the types that it adds.
+  for (const type of needed) {
+    if (!(type instanceof protobuf.Type)) continue;
+    for (const { resolvedType } of type.fieldsArray) needed.add(resolvedType);
+  }
+  return all.filter((definition) => needed.has(definition));
+}
+
+function bundleSource(all: Definition[], bundle: (typeof BUNDLES)[number]): string {
   const services = all.filter((definition) => definition instanceof protobuf.Service);
   const descriptors = all.filter((definition) => !(definition instanceof protobuf.Service)).map(
     (definition) => {
@@ -135,9 +226,15 @@ function bundleSource(all: Definition[], runtime: string): string {
     },
   );
   const messages = all.filter((definition) => definition instanceof protobuf.Type).flatMap(
-    messageSource,
+    (type) => messageSource(type, bundle.codecs.includes(typeName(type))),
   );
-  const lazy = messages.some((line) => line.includes("Lazy<")) ? "type Lazy, " : "";
+  const registry = [
+    "/** Method tables by full service name. */",
+    "export const SERVICES: Readonly<Record<string, Readonly<Record<string, Method<object, object>>>>> = {",
+    ...services.map((service) => `  "${fullName(service)}": ${serviceName(service)},`),
+    "};",
+    "",
+  ];
   return [
     "/**",
     " * Generated from proto/ by `deno task generate`. Do not edit.",
@@ -146,7 +243,9 @@ function bundleSource(all: Definition[], runtime: string): string {
     " */",
     "// deno-lint-ignore-file",
     "",
-    `import { bundle, type Codec, ${lazy}type Method } from "${runtime}";`,
+    `import { bundle, type Codec, type ${
+      bundle.isEtcd ? "Method" : "Lazy"
+    } } from "${bundle.runtime}";`,
     "",
     "const codec = /* @__PURE__ */ bundle(() => ({",
     ...descriptors,
@@ -154,11 +253,7 @@ function bundleSource(all: Definition[], runtime: string): string {
     "",
     ...messages,
     ...services.flatMap(serviceSource),
-    "/** Method tables by full service name. */",
-    "export const SERVICES: Readonly<Record<string, Readonly<Record<string, Method<object, object>>>>> = {",
-    ...services.map((service) => `  "${fullName(service)}": ${serviceName(service)},`),
-    "};",
-    "",
+    ...(bundle.isEtcd ? registry : []),
   ].join("\n");
 }
 
@@ -189,21 +284,24 @@ function descriptor(type: protobuf.Type): object {
   };
 }
 
-function messageSource(type: protobuf.Type): string[] {
+function messageSource(type: protobuf.Type, hasCodec: boolean): string[] {
   const name = typeName(type);
+  const codec = [
+    // Public modules re-export the type only, but `deno doc` would list the codec with it.
+    "/** @ignore */",
+    `export const ${name}: Codec<${name}> = /* @__PURE__ */ codec("${type.fullName}");`,
+  ];
   return [
     docComment(type),
     `export interface ${name} {`,
     ...type.fieldsArray.flatMap((field) => [`  ${docComment(field)}`, propertySource(field)]),
-    ...type.oneofsArray.map((oneof) => {
+    ...type.oneofsArray.filter((oneof) => !oneof.isProto3Optional).map((oneof) => {
       const members = oneof.fieldsArray.map((field) => `"${propertyName(field)}"`);
       return `  /** Name of the field that is set. Ignored when encoding. */\n` +
         `  readonly ${propertyName(oneof)}?: ${members.join(" | ")};`;
     }),
     "}",
-    // Public modules re-export the type only, but `deno doc` would list the codec with it.
-    "/** @ignore */",
-    `export const ${name}: Codec<${name}> = /* @__PURE__ */ codec("${type.fullName}");`,
+    ...(hasCodec ? codec : []),
     "",
   ];
 }
@@ -223,24 +321,18 @@ function propertySource(field: protobuf.Field): string {
 }
 
 function serviceSource(service: protobuf.Service): string[] {
-  const types: string[] = [];
-  const values: string[] = [];
-  for (const method of service.methodsArray) {
-    const request = typeName(method.resolvedRequestType!);
-    const response = typeName(method.resolvedResponseType!);
-    types.push(`  readonly ${method.name}: Method<${request}, ${response}>;`);
-    values.push(
-      `  ${method.name}: { path: "/${fullName(service)}/${method.name}", request: ${request}, ` +
-        `response: ${response}, requestStream: ${method.requestStream === true}, ` +
-        `responseStream: ${method.responseStream === true} },`,
-    );
-  }
+  const codec = (type: protobuf.Type): string =>
+    `/* @__PURE__ */ codec<${typeName(type)}>("${type.fullName}")`;
   return [
     `/** Methods of \`${fullName(service)}\`. */`,
-    `export const ${serviceName(service)}: {`,
-    ...types,
-    "} = {",
-    ...values,
+    `export const ${serviceName(service)} = {`,
+    ...service.methodsArray.map((method) =>
+      `  ${method.name}: { path: "/${fullName(service)}/${method.name}", ` +
+      `request: ${codec(method.resolvedRequestType!)}, ` +
+      `response: ${codec(method.resolvedResponseType!)}, ` +
+      `requestStream: ${method.requestStream === true}, ` +
+      `responseStream: ${method.responseStream === true} },`
+    ),
     "};",
     "",
   ];

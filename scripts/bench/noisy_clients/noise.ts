@@ -127,7 +127,7 @@ async function logIn(session: ClientHttp2Session): Promise<string> {
   const stream = startCall(session, loginCall(ROOT.password));
   const outcome = await outcomeOf(stream);
   if (outcome !== "OK") throw new Error(`login failed with ${outcome}`);
-  return pb.AuthenticateResponse.decode((await buffer(stream)).subarray(5)).token;
+  return pb.AuthService.Authenticate.response.decode((await buffer(stream)).subarray(5)).token;
 }
 
 /** Starts many calls on one connection and never reads their responses. */

@@ -5,7 +5,7 @@
  */
 // deno-lint-ignore-file
 
-import { bundle, type Codec, type Lazy, type Method } from "../codec.ts";
+import { bundle, type Codec, type Lazy } from "../codec.ts";
 
 const codec = /* @__PURE__ */ bundle(() => ({
   "eraftpb.EntryType": {"values":{"EntryNormal":0,"EntryConfChange":1,"EntryConfChangeV2":2}},
@@ -21,13 +21,7 @@ const codec = /* @__PURE__ */ bundle(() => ({
   "eraftpb.Snapshot": {"fields":{"data":{"id":1,"type":"bytes"},"metadata":{"id":2,"type":".eraftpb.SnapshotMetadata","options":{"always":true}}}},
   "eraftpb.MessageType": {"values":{"MsgHup":0,"MsgBeat":1,"MsgPropose":2,"MsgAppend":3,"MsgAppendResponse":4,"MsgRequestVote":5,"MsgRequestVoteResponse":6,"MsgSnapshot":7,"MsgHeartbeat":8,"MsgHeartbeatResponse":9,"MsgUnreachable":10,"MsgSnapStatus":11,"MsgCheckQuorum":12,"MsgTransferLeader":13,"MsgTimeoutNow":14,"MsgReadIndex":15,"MsgReadIndexResp":16,"MsgRequestPreVote":17,"MsgRequestPreVoteResponse":18}},
   "eraftpb.Message": {"fields":{"type":{"id":1,"type":".eraftpb.MessageType","options":{"protoName":"msg_type"}},"to":{"id":2,"type":"uint64"},"from":{"id":3,"type":"uint64"},"term":{"id":4,"type":"uint64"},"logTerm":{"id":5,"type":"uint64","options":{"protoName":"log_term"}},"index":{"id":6,"type":"uint64"},"entries":{"id":7,"type":".eraftpb.Entry","rule":"repeated"},"commit":{"id":8,"type":"uint64"},"snapshot":{"id":9,"type":".eraftpb.Snapshot"},"reject":{"id":10,"type":"bool"},"rejectHint":{"id":11,"type":"uint64","options":{"protoName":"reject_hint"}},"context":{"id":12,"type":"bytes"},"requestSnapshot":{"id":13,"type":"uint64","options":{"protoName":"request_snapshot"}},"deprecatedPriority":{"id":14,"type":"uint64","options":{"protoName":"deprecated_priority"}},"commitTerm":{"id":15,"type":"uint64","options":{"protoName":"commit_term"}},"priority":{"id":16,"type":"int64","options":{"overflow":"reject"}}}},
-  "eraftpb.HardState": {"fields":{"term":{"id":1,"type":"uint64"},"vote":{"id":2,"type":"uint64"},"commit":{"id":3,"type":"uint64"}}},
-  "eraftpb.ConfChangeTransition": {"values":{"Auto":0,"Implicit":1,"Explicit":2}},
   "eraftpb.ConfState": {"fields":{"voters":{"id":1,"type":"uint64","rule":"repeated"},"learners":{"id":2,"type":"uint64","rule":"repeated"},"votersOutgoing":{"id":3,"type":"uint64","rule":"repeated","options":{"protoName":"voters_outgoing"}},"learnersNext":{"id":4,"type":"uint64","rule":"repeated","options":{"protoName":"learners_next"}},"autoLeave":{"id":5,"type":"bool","options":{"protoName":"auto_leave"}}}},
-  "eraftpb.ConfChangeType": {"values":{"AddNode":0,"RemoveNode":1,"AddLearnerNode":2}},
-  "eraftpb.ConfChange": {"fields":{"id":{"id":1,"type":"uint64"},"changeType":{"id":2,"type":".eraftpb.ConfChangeType","options":{"protoName":"change_type"}},"nodeId":{"id":3,"type":"uint64","options":{"protoName":"node_id"}},"context":{"id":4,"type":"bytes"}}},
-  "eraftpb.ConfChangeSingle": {"fields":{"changeType":{"id":1,"type":".eraftpb.ConfChangeType","options":{"protoName":"change_type"}},"nodeId":{"id":2,"type":"uint64","options":{"protoName":"node_id"}}}},
-  "eraftpb.ConfChangeV2": {"fields":{"transition":{"id":1,"type":".eraftpb.ConfChangeTransition"},"changes":{"id":2,"type":".eraftpb.ConfChangeSingle","rule":"repeated"},"context":{"id":3,"type":"bytes"}}},
   "flaredb.raft.v1.PeerRequest": {"fields":{"bootstrap":{"id":1,"type":".flaredb.raft.v1.BootstrapReport"},"memberStatus":{"id":2,"type":".flaredb.raft.v1.MemberStatusRequest","options":{"protoName":"member_status"}},"memberChange":{"id":3,"type":".flaredb.raft.v1.MemberChangeRequest","options":{"protoName":"member_change"}},"dashboard":{"id":4,"type":".flaredb.raft.v1.DashboardRequest"},"application":{"id":5,"type":"bytes"},"join":{"id":11,"type":".flaredb.raft.v1.JoinRequest"},"comparison":{"id":10,"type":".flaredb.raft.v1.ComparisonRequest"}},"oneofs":{"request":{"oneof":["bootstrap","memberStatus","memberChange","dashboard","application","join","comparison"]}}},
   "flaredb.raft.v1.DiscoveryRequest": {"fields":{"cluster":{"id":1,"type":"string"},"join":{"id":2,"type":".flaredb.raft.v1.JoinRequest"},"init":{"id":3,"type":".flaredb.raft.v1.InitRequest"},"permit":{"id":4,"type":"string"}},"oneofs":{"request":{"oneof":["join","init","permit"]}}},
   "flaredb.raft.v1.JoinRequest": {"fields":{"name":{"id":1,"type":"string"},"address":{"id":2,"type":"string"},"token":{"id":3,"type":"string"},"version":{"id":4,"type":"uint64"},"disk":{"id":5,"type":"string"},"isAutomatic":{"id":6,"type":"bool","options":{"protoName":"is_automatic"}}}},
@@ -101,8 +95,6 @@ export interface Entry {
   /** Opaque metadata that is replicated with the entry. */
   readonly context: Uint8Array;
 }
-/** @ignore */
-export const Entry: Codec<Entry> = /* @__PURE__ */ codec(".eraftpb.Entry");
 
 /** Log position and membership of a snapshot. */
 export interface SnapshotMetadata {
@@ -115,8 +107,6 @@ export interface SnapshotMetadata {
   /** Extension that tikv/raft-rs ignores. If absent, the receiver keeps its current member list. */
   readonly members?: MemberList;
 }
-/** @ignore */
-export const SnapshotMetadata: Codec<SnapshotMetadata> = /* @__PURE__ */ codec(".eraftpb.SnapshotMetadata");
 
 /** Membership metadata stored alongside the Raft configuration. */
 export interface MemberList {
@@ -133,8 +123,6 @@ export interface MemberList {
   /** Absent if there is no finding and no rebuild. */
   readonly repairs?: Repairs;
 }
-/** @ignore */
-export const MemberList: Codec<MemberList> = /* @__PURE__ */ codec(".eraftpb.MemberList");
 
 /** The members whose state differs, and their rebuilds, each ascending by peer ID. */
 export interface Repairs {
@@ -143,8 +131,6 @@ export interface Repairs {
   /** The latest of each member. At most one is running. */
   readonly rebuilds: readonly Rebuild[];
 }
-/** @ignore */
-export const Repairs: Codec<Repairs> = /* @__PURE__ */ codec(".eraftpb.Repairs");
 
 /** `eraftpb.Finding`. */
 export interface Finding {
@@ -161,8 +147,6 @@ export interface Finding {
   /** A stopped member applies no entry from this index on. */
   readonly recordedAt: number;
 }
-/** @ignore */
-export const Finding: Codec<Finding> = /* @__PURE__ */ codec(".eraftpb.Finding");
 
 /** `eraftpb.Rebuild`. */
 export interface Rebuild {
@@ -179,8 +163,6 @@ export interface Rebuild {
   /** Path of the backup of the replaced state. */
   readonly keptAt: string;
 }
-/** @ignore */
-export const Rebuild: Codec<Rebuild> = /* @__PURE__ */ codec(".eraftpb.Rebuild");
 
 /** A member's IDs, addresses and pending promotion. */
 export interface Member {
@@ -205,8 +187,6 @@ export interface Member {
   /** The versions that the member has published. Absent means all 0. */
   readonly versions?: Versions;
 }
-/** @ignore */
-export const Member: Codec<Member> = /* @__PURE__ */ codec(".eraftpb.Member");
 
 /** The versions that a member supports, or that a region has agreed on. */
 export interface Versions {
@@ -231,8 +211,6 @@ export interface Upgrade {
   /** `eraftpb.Upgrade.versions`. */
   readonly versions?: Versions;
 }
-/** @ignore */
-export const Upgrade: Codec<Upgrade> = /* @__PURE__ */ codec(".eraftpb.Upgrade");
 
 /** `eraftpb.Snapshot`. */
 export interface Snapshot {
@@ -282,18 +260,6 @@ export interface Message {
 /** @ignore */
 export const Message: Codec<Message> = /* @__PURE__ */ codec(".eraftpb.Message");
 
-/** `eraftpb.HardState`. */
-export interface HardState {
-  /** `eraftpb.HardState.term`. */
-  readonly term: number;
-  /** `eraftpb.HardState.vote`. */
-  readonly vote: number;
-  /** `eraftpb.HardState.commit`. */
-  readonly commit: number;
-}
-/** @ignore */
-export const HardState: Codec<HardState> = /* @__PURE__ */ codec(".eraftpb.HardState");
-
 /** `eraftpb.ConfState`. */
 export interface ConfState {
   /** `eraftpb.ConfState.voters`. */
@@ -307,44 +273,6 @@ export interface ConfState {
   /** `eraftpb.ConfState.auto_leave`. */
   readonly autoLeave: boolean;
 }
-/** @ignore */
-export const ConfState: Codec<ConfState> = /* @__PURE__ */ codec(".eraftpb.ConfState");
-
-/** A configuration change for one peer: the payload of an EntryConfChange. */
-export interface ConfChange {
-  /** `eraftpb.ConfChange.id`. */
-  readonly id: number;
-  /** `eraftpb.ConfChange.change_type`. */
-  readonly changeType: number;
-  /** `eraftpb.ConfChange.node_id`. */
-  readonly nodeId: number;
-  /** `eraftpb.ConfChange.context`. */
-  readonly context: Uint8Array;
-}
-/** @ignore */
-export const ConfChange: Codec<ConfChange> = /* @__PURE__ */ codec(".eraftpb.ConfChange");
-
-/** `eraftpb.ConfChangeSingle`. */
-export interface ConfChangeSingle {
-  /** `eraftpb.ConfChangeSingle.change_type`. */
-  readonly changeType: number;
-  /** `eraftpb.ConfChangeSingle.node_id`. */
-  readonly nodeId: number;
-}
-/** @ignore */
-export const ConfChangeSingle: Codec<ConfChangeSingle> = /* @__PURE__ */ codec(".eraftpb.ConfChangeSingle");
-
-/** A configuration change for any number of peers: the payload of an EntryConfChangeV2. */
-export interface ConfChangeV2 {
-  /** `eraftpb.ConfChangeV2.transition`. */
-  readonly transition: number;
-  /** `eraftpb.ConfChangeV2.changes`. */
-  readonly changes: readonly ConfChangeSingle[];
-  /** `eraftpb.ConfChangeV2.context`. */
-  readonly context: Uint8Array;
-}
-/** @ignore */
-export const ConfChangeV2: Codec<ConfChangeV2> = /* @__PURE__ */ codec(".eraftpb.ConfChangeV2");
 
 /** `AskRequest.body`. The kind of request determines the type of `AskResponse.body`. */
 export interface PeerRequest {
@@ -399,16 +327,12 @@ export interface JoinRequest {
   /** Whether the sender asks to be admitted even if the operator has added no learner for it. */
   readonly isAutomatic: boolean;
 }
-/** @ignore */
-export const JoinRequest: Codec<JoinRequest> = /* @__PURE__ */ codec(".flaredb.raft.v1.JoinRequest");
 
 /** Asks an initial member to bootstrap a cluster with automatic membership. Idempotent. */
 export interface InitRequest {
   /** Only checks that all initial members respond and know no cluster. */
   readonly isDryRun: boolean;
 }
-/** @ignore */
-export const InitRequest: Codec<InitRequest> = /* @__PURE__ */ codec(".flaredb.raft.v1.InitRequest");
 
 /** `flaredb.raft.v1.DiscoveryResponse`. */
 export interface DiscoveryResponse {
@@ -467,8 +391,6 @@ export interface InitialState {
   /** An opaque hash of the state machine's content. */
   readonly digest: string;
 }
-/** @ignore */
-export const InitialState: Codec<InitialState> = /* @__PURE__ */ codec(".flaredb.raft.v1.InitialState");
 
 /** `flaredb.raft.v1.BootstrapDisk`. */
 export interface BootstrapDisk {
@@ -477,8 +399,6 @@ export interface BootstrapDisk {
   /** `flaredb.raft.v1.BootstrapDisk.disk_id`. */
   readonly diskId: string;
 }
-/** @ignore */
-export const BootstrapDisk: Codec<BootstrapDisk> = /* @__PURE__ */ codec(".flaredb.raft.v1.BootstrapDisk");
 
 /** Asks what a node knows, from its applied state. An empty request serves as a ping. */
 export interface MemberStatusRequest {
@@ -489,8 +409,6 @@ export interface MemberStatusRequest {
   /** The sender's current host:port. Optional. With a region, the new address of `peer_id`, if that is the sender's peer. Without one, it lets a stranded receiver respond to an unknown sender. */
   readonly address: string;
 }
-/** @ignore */
-export const MemberStatusRequest: Codec<MemberStatusRequest> = /* @__PURE__ */ codec(".flaredb.raft.v1.MemberStatusRequest");
 
 /** `flaredb.raft.v1.MemberStatusResponse`. */
 export interface MemberStatusResponse {
@@ -537,8 +455,6 @@ export interface MemberChangeRequest {
   /** Name of the field that is set. Ignored when encoding. */
   readonly change?: "addLearner" | "update" | "promote" | "remove" | "swap" | "transfer" | "repair";
 }
-/** @ignore */
-export const MemberChangeRequest: Codec<MemberChangeRequest> = /* @__PURE__ */ codec(".flaredb.raft.v1.MemberChangeRequest");
 
 /** Changes the findings or rebuilds in the member list. */
 export interface RepairRequest {
@@ -551,24 +467,18 @@ export interface RepairRequest {
   /** Name of the field that is set. Ignored when encoding. */
   readonly request?: "report" | "start" | "end";
 }
-/** @ignore */
-export const RepairRequest: Codec<RepairRequest> = /* @__PURE__ */ codec(".flaredb.raft.v1.RepairRequest");
 
 /** Makes a voter the leader, once it has responded and caught up. */
 export interface LeadershipTransfer {
   /** `flaredb.raft.v1.LeadershipTransfer.peer_id`. */
   readonly peerId: number;
 }
-/** @ignore */
-export const LeadershipTransfer: Codec<LeadershipTransfer> = /* @__PURE__ */ codec(".flaredb.raft.v1.LeadershipTransfer");
 
 /** `flaredb.raft.v1.MemberPromotion`. */
 export interface MemberPromotion {
   /** `flaredb.raft.v1.MemberPromotion.peer_id`. */
   readonly peerId: number;
 }
-/** @ignore */
-export const MemberPromotion: Codec<MemberPromotion> = /* @__PURE__ */ codec(".flaredb.raft.v1.MemberPromotion");
 
 /** `flaredb.raft.v1.MemberRemoval`. */
 export interface MemberRemoval {
@@ -577,8 +487,6 @@ export interface MemberRemoval {
   /** Skips the check that a quorum of the remaining voters is active. */
   readonly force: boolean;
 }
-/** @ignore */
-export const MemberRemoval: Codec<MemberRemoval> = /* @__PURE__ */ codec(".flaredb.raft.v1.MemberRemoval");
 
 /** Replaces a voter with a learner through joint consensus. */
 export interface MemberSwap {
@@ -587,8 +495,6 @@ export interface MemberSwap {
   /** `flaredb.raft.v1.MemberSwap.promoted`. */
   readonly promoted: number;
 }
-/** @ignore */
-export const MemberSwap: Codec<MemberSwap> = /* @__PURE__ */ codec(".flaredb.raft.v1.MemberSwap");
 
 /** `flaredb.raft.v1.MemberChangeResponse`. */
 export interface MemberChangeResponse {
@@ -611,8 +517,6 @@ export interface MemberChangeResult {
   /** `flaredb.raft.v1.MemberChangeResult.learners`. */
   readonly learners: readonly number[];
 }
-/** @ignore */
-export const MemberChangeResult: Codec<MemberChangeResult> = /* @__PURE__ */ codec(".flaredb.raft.v1.MemberChangeResult");
 
 /** `flaredb.raft.v1.MemberChangeError`. */
 export interface MemberChangeError {
@@ -627,15 +531,11 @@ export interface MemberChangeError {
   /** `flaredb.raft.v1.MemberChangeError.leader_node_id`. */
   readonly leaderNodeId: number;
 }
-/** @ignore */
-export const MemberChangeError: Codec<MemberChangeError> = /* @__PURE__ */ codec(".flaredb.raft.v1.MemberChangeError");
 
 /** Follows the proposal ID in `Entry.context`. A replica stops at an unknown field. */
 export interface EntryFields {
   /** An encoded SessionEntry (session_state.proto). */
   readonly session?: Uint8Array;
-  /** Name of the field that is set. Ignored when encoding. */
-  readonly _session?: "session";
 }
 /** @ignore */
 export const EntryFields: Codec<EntryFields> = /* @__PURE__ */ codec(".flaredb.raft.v1.EntryFields");
@@ -687,8 +587,6 @@ export interface TraceContext {
   /** Propagation headers, such as `traceparent` of W3C Trace Context. */
   readonly headers: readonly TraceHeader[];
 }
-/** @ignore */
-export const TraceContext: Codec<TraceContext> = /* @__PURE__ */ codec(".flaredb.raft.v1.TraceContext");
 
 /** `flaredb.raft.v1.TraceHeader`. */
 export interface TraceHeader {
@@ -697,16 +595,12 @@ export interface TraceHeader {
   /** `flaredb.raft.v1.TraceHeader.value`. */
   readonly value: string;
 }
-/** @ignore */
-export const TraceHeader: Codec<TraceHeader> = /* @__PURE__ */ codec(".flaredb.raft.v1.TraceHeader");
 
 /** Asks for the outcomes and digests of replicas. See docs/contributing/divergence.md. */
 export interface ComparisonRequest {
   /** At most 256, each for another region. */
   readonly queries: readonly ComparisonQuery[];
 }
-/** @ignore */
-export const ComparisonRequest: Codec<ComparisonRequest> = /* @__PURE__ */ codec(".flaredb.raft.v1.ComparisonRequest");
 
 /** `flaredb.raft.v1.ComparisonQuery`. */
 export interface ComparisonQuery {
@@ -725,8 +619,6 @@ export interface ComparisonQuery {
   /** The entry for which `exception` or `tables` are requested, or 0. */
   readonly detailIndex: number;
 }
-/** @ignore */
-export const ComparisonQuery: Codec<ComparisonQuery> = /* @__PURE__ */ codec(".flaredb.raft.v1.ComparisonQuery");
 
 /** `flaredb.raft.v1.ComparisonResponse`. */
 export interface ComparisonResponse {
@@ -771,8 +663,6 @@ export interface ComparisonReport {
   /** Whether a stopped member's state has been replaced, because the quorum needed it. */
   readonly isReplaced: boolean;
 }
-/** @ignore */
-export const ComparisonReport: Codec<ComparisonReport> = /* @__PURE__ */ codec(".flaredb.raft.v1.ComparisonReport");
 
 /** `flaredb.raft.v1.TableDigest`. */
 export interface TableDigest {
@@ -781,14 +671,10 @@ export interface TableDigest {
   /** `flaredb.raft.v1.TableDigest.digest`. */
   readonly digest: string;
 }
-/** @ignore */
-export const TableDigest: Codec<TableDigest> = /* @__PURE__ */ codec(".flaredb.raft.v1.TableDigest");
 
 /** `flaredb.raft.v1.DashboardRequest`. */
 export interface DashboardRequest {
 }
-/** @ignore */
-export const DashboardRequest: Codec<DashboardRequest> = /* @__PURE__ */ codec(".flaredb.raft.v1.DashboardRequest");
 
 /** A member's status, for display only. */
 export interface DashboardReport {
@@ -845,8 +731,6 @@ export interface DashboardFollower {
   /** "probe", "replicate" or "snapshot". */
   readonly state: string;
 }
-/** @ignore */
-export const DashboardFollower: Codec<DashboardFollower> = /* @__PURE__ */ codec(".flaredb.raft.v1.DashboardFollower");
 
 /** A node's transition to "candidate" or "leader". */
 export interface DashboardElection {
@@ -859,8 +743,6 @@ export interface DashboardElection {
   /** `flaredb.raft.v1.DashboardElection.role`. */
   readonly role: string;
 }
-/** @ignore */
-export const DashboardElection: Codec<DashboardElection> = /* @__PURE__ */ codec(".flaredb.raft.v1.DashboardElection");
 
 /** Latencies since the process started. */
 export interface DashboardHistogram {
@@ -869,8 +751,6 @@ export interface DashboardHistogram {
   /** One count per bucket, then the count above the last bound. */
   readonly counts: readonly number[];
 }
-/** @ignore */
-export const DashboardHistogram: Codec<DashboardHistogram> = /* @__PURE__ */ codec(".flaredb.raft.v1.DashboardHistogram");
 
 /** A peer request with its handshake. */
 export interface AskRequest {
@@ -936,11 +816,7 @@ export interface Hello {
   readonly process: string;
   /** The highest version that the dialer supports. Defaults to `protocol_version`. */
   readonly protocolVersionMax?: number;
-  /** Name of the field that is set. Ignored when encoding. */
-  readonly _protocolVersionMax?: "protocolVersionMax";
 }
-/** @ignore */
-export const Hello: Codec<Hello> = /* @__PURE__ */ codec(".flaredb.raft.v1.Hello");
 
 /** Handshake response that accepts the stream. */
 export interface Welcome {
@@ -957,8 +833,6 @@ export interface Welcome {
   /** The listener's process ID. See Hello. */
   readonly process: string;
 }
-/** @ignore */
-export const Welcome: Codec<Welcome> = /* @__PURE__ */ codec(".flaredb.raft.v1.Welcome");
 
 /** A message between two peers (`message.from`, `message.to`) of a region, or a node heartbeat. */
 export interface RegionMessage {
@@ -989,8 +863,6 @@ export interface NodeHeartbeat {
   /** Number of times that the sender has considered the receiver down. */
   readonly outages: number;
 }
-/** @ignore */
-export const NodeHeartbeat: Codec<NodeHeartbeat> = /* @__PURE__ */ codec(".flaredb.raft.v1.NodeHeartbeat");
 
 /** A message from the snapshot sender. Exactly one field is set. */
 export interface SnapshotFrame {
@@ -1004,8 +876,6 @@ export interface SnapshotFrame {
   readonly end?: SnapshotEnd;
   /** Aborts the transfer with this reason. At most 512 bytes. */
   readonly abort?: string;
-  /** Name of the field that is set. Ignored when encoding. */
-  readonly _abort?: "abort";
 }
 /** @ignore */
 export const SnapshotFrame: Codec<SnapshotFrame> = /* @__PURE__ */ codec(".flaredb.raft.v1.SnapshotFrame");
@@ -1019,8 +889,6 @@ export interface SnapshotBegin {
   /** The MsgSnapshot, without data. The receiver processes it after all chunks have arrived. */
   readonly message?: Message;
 }
-/** @ignore */
-export const SnapshotBegin: Codec<SnapshotBegin> = /* @__PURE__ */ codec(".flaredb.raft.v1.SnapshotBegin");
 
 /** A chunk of snapshot data. */
 export interface SnapshotChunk {
@@ -1031,8 +899,6 @@ export interface SnapshotChunk {
   /** CRC-32 (ISO-HDLC) of `data`. */
   readonly crc32: number;
 }
-/** @ignore */
-export const SnapshotChunk: Codec<SnapshotChunk> = /* @__PURE__ */ codec(".flaredb.raft.v1.SnapshotChunk");
 
 /** Marks the end of the snapshot data. */
 export interface SnapshotEnd {
@@ -1041,8 +907,6 @@ export interface SnapshotEnd {
   /** SHA-256 of all snapshot data. */
   readonly sha256: Uint8Array;
 }
-/** @ignore */
-export const SnapshotEnd: Codec<SnapshotEnd> = /* @__PURE__ */ codec(".flaredb.raft.v1.SnapshotEnd");
 
 /** A message from the snapshot receiver. */
 export interface SnapshotReply {
@@ -1083,8 +947,6 @@ export interface SessionKey {
   /** 0 skips the owner check. */
   readonly owner: number;
 }
-/** @ignore */
-export const SessionKey: Codec<SessionKey> = /* @__PURE__ */ codec(".flaredb.raft.v1.SessionKey");
 
 /** `flaredb.raft.v1.SessionOpen`. */
 export interface SessionOpen {
@@ -1095,8 +957,6 @@ export interface SessionOpen {
   /** `flaredb.raft.v1.SessionOpen.owner`. */
   readonly owner: number;
 }
-/** @ignore */
-export const SessionOpen: Codec<SessionOpen> = /* @__PURE__ */ codec(".flaredb.raft.v1.SessionOpen");
 
 /** `flaredb.raft.v1.SessionCommand`. */
 export interface SessionCommand {
@@ -1107,8 +967,6 @@ export interface SessionCommand {
   /** Results up to this sequence number may be discarded. */
   readonly acknowledged: number;
 }
-/** @ignore */
-export const SessionCommand: Codec<SessionCommand> = /* @__PURE__ */ codec(".flaredb.raft.v1.SessionCommand");
 
 /** A session, stored in the state machine under the key `session/<index>`. */
 export interface SessionRecord {
@@ -1145,8 +1003,6 @@ export interface SessionResult {
   /** `flaredb.raft.v1.SessionResult.bytes`. */
   readonly bytes: Uint8Array;
 }
-/** @ignore */
-export const SessionResult: Codec<SessionResult> = /* @__PURE__ */ codec(".flaredb.raft.v1.SessionResult");
 
 /** Session state at the start of a snapshot of an in-memory state machine. */
 export interface SessionRows {
@@ -1165,21 +1021,10 @@ export interface SessionRow {
   /** `flaredb.raft.v1.SessionRow.value`. */
   readonly value: Uint8Array;
 }
-/** @ignore */
-export const SessionRow: Codec<SessionRow> = /* @__PURE__ */ codec(".flaredb.raft.v1.SessionRow");
 
 /** Methods of `flaredb.raft.v1.RaftService`. */
-export const RaftService: {
-  readonly Deliver: Method<Frame, Reply>;
-  readonly SendSnapshot: Method<SnapshotFrame, SnapshotReply>;
-  readonly Ask: Method<AskRequest, AskResponse>;
-} = {
-  Deliver: { path: "/flaredb.raft.v1.RaftService/Deliver", request: Frame, response: Reply, requestStream: true, responseStream: true },
-  SendSnapshot: { path: "/flaredb.raft.v1.RaftService/SendSnapshot", request: SnapshotFrame, response: SnapshotReply, requestStream: true, responseStream: true },
-  Ask: { path: "/flaredb.raft.v1.RaftService/Ask", request: AskRequest, response: AskResponse, requestStream: false, responseStream: false },
-};
-
-/** Method tables by full service name. */
-export const SERVICES: Readonly<Record<string, Readonly<Record<string, Method<object, object>>>>> = {
-  "flaredb.raft.v1.RaftService": RaftService,
+export const RaftService = {
+  Deliver: { path: "/flaredb.raft.v1.RaftService/Deliver", request: /* @__PURE__ */ codec<Frame>(".flaredb.raft.v1.Frame"), response: /* @__PURE__ */ codec<Reply>(".flaredb.raft.v1.Reply"), requestStream: true, responseStream: true },
+  SendSnapshot: { path: "/flaredb.raft.v1.RaftService/SendSnapshot", request: /* @__PURE__ */ codec<SnapshotFrame>(".flaredb.raft.v1.SnapshotFrame"), response: /* @__PURE__ */ codec<SnapshotReply>(".flaredb.raft.v1.SnapshotReply"), requestStream: true, responseStream: true },
+  Ask: { path: "/flaredb.raft.v1.RaftService/Ask", request: /* @__PURE__ */ codec<AskRequest>(".flaredb.raft.v1.AskRequest"), response: /* @__PURE__ */ codec<AskResponse>(".flaredb.raft.v1.AskResponse"), requestStream: false, responseStream: false },
 };

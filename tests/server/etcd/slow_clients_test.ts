@@ -72,7 +72,7 @@ class Fixture {
 
   /** Starts eight calls of an Election method for the election `e`. */
   election(method: string): ClientHttp2Stream[] {
-    const request = pb.LeaderRequest.encode({ name: Buffer.from("e") });
+    const request = pb.ElectionService.Leader.request.encode({ name: Buffer.from("e") });
     return Array.from(
       { length: 8 },
       () => this.open(`Election/${method}`, request, "v3electionpb"),
@@ -106,8 +106,7 @@ function withFixture(action: (f: Fixture) => Promise<void>, options?: Partial<Et
 }
 
 function createRequest(options: Partial<pb.WatchCreateRequest>): Uint8Array {
-  const defaults = pb.WatchCreateRequest.decode(new Uint8Array());
-  return pb.WatchRequest.encode({ createRequest: { ...defaults, ...KEYS, ...options } });
+  return pb.WatchRequest.encode({ createRequest: { ...KEYS, ...options } });
 }
 
 /** Starts reading a watch stream and returns the growing list of its responses. */

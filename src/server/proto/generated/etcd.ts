@@ -180,8 +180,6 @@ const codec = /* @__PURE__ */ bundle(() => ({
 /** `flaredb.v1.CountersRequest`. */
 export interface CountersRequest {
 }
-/** @ignore */
-export const CountersRequest: Codec<CountersRequest> = /* @__PURE__ */ codec(".flaredb.v1.CountersRequest");
 
 /** `flaredb.v1.Counter`. */
 export interface Counter {
@@ -190,22 +188,16 @@ export interface Counter {
   /** `flaredb.v1.Counter.value`. */
   readonly value: number;
 }
-/** @ignore */
-export const Counter: Codec<Counter> = /* @__PURE__ */ codec(".flaredb.v1.Counter");
 
 /** `flaredb.v1.CountersResponse`. */
 export interface CountersResponse {
   /** `flaredb.v1.CountersResponse.counters`. */
   readonly counters: readonly Counter[];
 }
-/** @ignore */
-export const CountersResponse: Codec<CountersResponse> = /* @__PURE__ */ codec(".flaredb.v1.CountersResponse");
 
 /** `flaredb.v1.CheckRequest`. */
 export interface CheckRequest {
 }
-/** @ignore */
-export const CheckRequest: Codec<CheckRequest> = /* @__PURE__ */ codec(".flaredb.v1.CheckRequest");
 
 /** `flaredb.v1.CheckResponse`. */
 export interface CheckResponse {
@@ -216,8 +208,6 @@ export interface CheckResponse {
   /** Node IDs of the members that could not be compared. */
   readonly unchecked: readonly number[];
 }
-/** @ignore */
-export const CheckResponse: Codec<CheckResponse> = /* @__PURE__ */ codec(".flaredb.v1.CheckResponse");
 
 /** `flaredb.v1.DivergedMember`. */
 export interface DivergedMember {
@@ -234,8 +224,6 @@ export interface DivergedMember {
   /** The log index of the finding. */
   readonly recordedAt: number;
 }
-/** @ignore */
-export const DivergedMember: Codec<DivergedMember> = /* @__PURE__ */ codec(".flaredb.v1.DivergedMember");
 
 /** `flaredb.v1.RebuildRequest`. */
 export interface RebuildRequest {
@@ -246,16 +234,12 @@ export interface RebuildRequest {
   /** 0 selects a member of the majority that stopped the target. */
   readonly sourceNodeId: number;
 }
-/** @ignore */
-export const RebuildRequest: Codec<RebuildRequest> = /* @__PURE__ */ codec(".flaredb.v1.RebuildRequest");
 
 /** `flaredb.v1.RebuildResponse`. */
 export interface RebuildResponse {
   /** `flaredb.v1.RebuildResponse.replicas`. */
   readonly replicas: readonly RebuiltReplica[];
 }
-/** @ignore */
-export const RebuildResponse: Codec<RebuildResponse> = /* @__PURE__ */ codec(".flaredb.v1.RebuildResponse");
 
 /** A replica whose state was replaced. */
 export interface RebuiltReplica {
@@ -266,38 +250,28 @@ export interface RebuiltReplica {
   /** Path, on its host, of the backup of its former state. Empty if it had none. */
   readonly keptAt: string;
 }
-/** @ignore */
-export const RebuiltReplica: Codec<RebuiltReplica> = /* @__PURE__ */ codec(".flaredb.v1.RebuiltReplica");
 
 /** `flaredb.v1.SessionOpenRequest`. */
 export interface SessionOpenRequest {
   /** Idle timeout; 0 for the server's default. */
   readonly timeoutMs: number;
 }
-/** @ignore */
-export const SessionOpenRequest: Codec<SessionOpenRequest> = /* @__PURE__ */ codec(".flaredb.v1.SessionOpenRequest");
 
 /** `flaredb.v1.SessionOpenResponse`. */
 export interface SessionOpenResponse {
   /** `flaredb.v1.SessionOpenResponse.session`. */
   readonly id: string;
 }
-/** @ignore */
-export const SessionOpenResponse: Codec<SessionOpenResponse> = /* @__PURE__ */ codec(".flaredb.v1.SessionOpenResponse");
 
 /** `flaredb.v1.SessionCloseRequest`. */
 export interface SessionCloseRequest {
   /** `flaredb.v1.SessionCloseRequest.session`. */
   readonly id: string;
 }
-/** @ignore */
-export const SessionCloseRequest: Codec<SessionCloseRequest> = /* @__PURE__ */ codec(".flaredb.v1.SessionCloseRequest");
 
 /** `flaredb.v1.SessionCloseResponse`. */
 export interface SessionCloseResponse {
 }
-/** @ignore */
-export const SessionCloseResponse: Codec<SessionCloseResponse> = /* @__PURE__ */ codec(".flaredb.v1.SessionCloseResponse");
 
 /** Identifies a write within a session. */
 export interface SessionPosition {
@@ -308,8 +282,6 @@ export interface SessionPosition {
   /** Responses up to this sequence number may be discarded. */
   readonly acknowledged: number;
 }
-/** @ignore */
-export const SessionPosition: Codec<SessionPosition> = /* @__PURE__ */ codec(".flaredb.v1.SessionPosition");
 
 /** `flaredb.v1.SessionPutRequest`. */
 export interface SessionPutRequest {
@@ -318,8 +290,6 @@ export interface SessionPutRequest {
   /** `flaredb.v1.SessionPutRequest.request`. */
   readonly request: PutRequest;
 }
-/** @ignore */
-export const SessionPutRequest: Codec<SessionPutRequest> = /* @__PURE__ */ codec(".flaredb.v1.SessionPutRequest");
 
 /** `flaredb.v1.SessionDeleteRangeRequest`. */
 export interface SessionDeleteRangeRequest {
@@ -328,8 +298,6 @@ export interface SessionDeleteRangeRequest {
   /** `flaredb.v1.SessionDeleteRangeRequest.request`. */
   readonly request: DeleteRangeRequest;
 }
-/** @ignore */
-export const SessionDeleteRangeRequest: Codec<SessionDeleteRangeRequest> = /* @__PURE__ */ codec(".flaredb.v1.SessionDeleteRangeRequest");
 
 /** `flaredb.v1.SessionTxnRequest`. */
 export interface SessionTxnRequest {
@@ -338,8 +306,6 @@ export interface SessionTxnRequest {
   /** `flaredb.v1.SessionTxnRequest.request`. */
   readonly request: TxnRequest;
 }
-/** @ignore */
-export const SessionTxnRequest: Codec<SessionTxnRequest> = /* @__PURE__ */ codec(".flaredb.v1.SessionTxnRequest");
 
 /** `flaredb.kv.Command`. */
 export interface Command {
@@ -394,10 +360,6 @@ export interface Command {
   /** `flaredb.kv.Command.auth_role_revoke_permission`. */
   readonly authRoleRevokePermission?: AuthRoleRevokePermissionRequest;
   /** Name of the field that is set. Ignored when encoding. */
-  readonly _ignoreValueLimit?: "ignoreValueLimit";
-  /** Name of the field that is set. Ignored when encoding. */
-  readonly _limit?: "limit";
-  /** Name of the field that is set. Ignored when encoding. */
   readonly request?: "put" | "deleteRange" | "txn" | "compaction" | "leaseGrant" | "leaseRevoke" | "alarm" | "leaseExpiry" | "revisionBump" | "authEnable" | "authDisable" | "login" | "authUserAdd" | "authUserDelete" | "authUserChangePassword" | "authUserGrantRole" | "authUserRevokeRole" | "authRoleAdd" | "authRoleDelete" | "authRoleGrantPermission" | "authRoleRevokePermission";
 }
 /** @ignore */
@@ -434,8 +396,6 @@ export interface Caller {
   /** True for a member's internal commands, which skip permission checks. */
   readonly isMember: boolean;
 }
-/** @ignore */
-export const Caller: Codec<Caller> = /* @__PURE__ */ codec(".flaredb.kv.Caller");
 
 /** Replicates a new auth token to all members. */
 export interface Login {
@@ -446,8 +406,6 @@ export interface Login {
   /** SHA-256 of the token, in base64. */
   readonly tokenHash: string;
 }
-/** @ignore */
-export const Login: Codec<Login> = /* @__PURE__ */ codec(".flaredb.kv.Login");
 
 /** Expires a lease. `term` and `index` are the leader's term and applied index when it detected the expiry. Ignored if the entry has another term, because a new leader resets all TTLs, or if the lease was granted again after `index`. */
 export interface LeaseExpiry {
@@ -458,16 +416,12 @@ export interface LeaseExpiry {
   /** `flaredb.kv.LeaseExpiry.index`. */
   readonly index: number;
 }
-/** @ignore */
-export const LeaseExpiry: Codec<LeaseExpiry> = /* @__PURE__ */ codec(".flaredb.kv.LeaseExpiry");
 
 /** Raises the store revision and compacts all earlier ones. Written only by a restore or recovery. */
 export interface RevisionBump {
   /** `flaredb.kv.RevisionBump.amount`. */
   readonly amount: number;
 }
-/** @ignore */
-export const RevisionBump: Codec<RevisionBump> = /* @__PURE__ */ codec(".flaredb.kv.RevisionBump");
 
 /** `flaredb.kv.LeaseQueries`. */
 export interface LeaseQueries {
@@ -484,8 +438,6 @@ export interface LeaseQuery {
   /** Whether to restart the TTL before reporting it. */
   readonly renew: boolean;
 }
-/** @ignore */
-export const LeaseQuery: Codec<LeaseQuery> = /* @__PURE__ */ codec(".flaredb.kv.LeaseQuery");
 
 /** `flaredb.kv.LeaseReports`. */
 export interface LeaseReports {
@@ -506,8 +458,6 @@ export interface LeaseReport {
   /** Set if the leader skipped the renewal because the expiry is pending. The sender retries. */
   readonly isExpiring: boolean;
 }
-/** @ignore */
-export const LeaseReport: Codec<LeaseReport> = /* @__PURE__ */ codec(".flaredb.kv.LeaseReport");
 
 /** Outcome of a command, or of one operation of a transaction. Unknown kinds are rejected. */
 export interface Outcome {
@@ -538,8 +488,6 @@ export interface PutOutcome {
   /** Row of `history` with the previous pair; 0 if absent or not requested. */
   readonly previous: number;
 }
-/** @ignore */
-export const PutOutcome: Codec<PutOutcome> = /* @__PURE__ */ codec(".flaredb.kv.PutOutcome");
 
 /** Outcome of a deletion. */
 export interface DeleteRangeOutcome {
@@ -550,8 +498,6 @@ export interface DeleteRangeOutcome {
   /** Number of deleted keys. */
   readonly deleted: number;
 }
-/** @ignore */
-export const DeleteRangeOutcome: Codec<DeleteRangeOutcome> = /* @__PURE__ */ codec(".flaredb.kv.DeleteRangeOutcome");
 
 /** A deferred read. */
 export interface RangeOutcome {
@@ -564,8 +510,6 @@ export interface RangeOutcome {
   /** Revision before the command. Compacting a later one invalidates the read. */
   readonly base: number;
 }
-/** @ignore */
-export const RangeOutcome: Codec<RangeOutcome> = /* @__PURE__ */ codec(".flaredb.kv.RangeOutcome");
 
 /** Outcome of a transaction. */
 export interface TxnOutcome {
@@ -576,14 +520,10 @@ export interface TxnOutcome {
   /** `flaredb.kv.TxnOutcome.succeeded`. */
   readonly succeeded: boolean;
 }
-/** @ignore */
-export const TxnOutcome: Codec<TxnOutcome> = /* @__PURE__ */ codec(".flaredb.kv.TxnOutcome");
 
 /** Outcome of an unknown operation, which has no effect. */
 export interface NoOutcome {
 }
-/** @ignore */
-export const NoOutcome: Codec<NoOutcome> = /* @__PURE__ */ codec(".flaredb.kv.NoOutcome");
 
 /** A rejected command. */
 export interface FailureOutcome {
@@ -594,16 +534,12 @@ export interface FailureOutcome {
   /** `flaredb.kv.FailureOutcome.message`. */
   readonly message: string;
 }
-/** @ignore */
-export const FailureOutcome: Codec<FailureOutcome> = /* @__PURE__ */ codec(".flaredb.kv.FailureOutcome");
 
 /** A successful command without a result. */
 export interface DoneOutcome {
   /** `flaredb.kv.DoneOutcome.revision`. */
   readonly revision: number;
 }
-/** @ignore */
-export const DoneOutcome: Codec<DoneOutcome> = /* @__PURE__ */ codec(".flaredb.kv.DoneOutcome");
 
 /** `flaredb.kv.SnapshotRecord`. */
 export interface SnapshotRecord {
@@ -640,8 +576,6 @@ export interface SnapshotHeader {
   /** Sequence number of the most recently written key version. */
   readonly sequence: number;
 }
-/** @ignore */
-export const SnapshotHeader: Codec<SnapshotHeader> = /* @__PURE__ */ codec(".flaredb.kv.SnapshotHeader");
 
 /** `flaredb.kv.Lease`. */
 export interface Lease {
@@ -654,8 +588,6 @@ export interface Lease {
   /** User whose share the lease counts against. Empty if it was granted with full access. */
   readonly owner: string;
 }
-/** @ignore */
-export const Lease: Codec<Lease> = /* @__PURE__ */ codec(".flaredb.kv.Lease");
 
 /** `flaredb.kv.Alarm`. */
 export interface Alarm {
@@ -664,8 +596,6 @@ export interface Alarm {
   /** `flaredb.kv.Alarm.type`. */
   readonly type: number;
 }
-/** @ignore */
-export const Alarm: Codec<Alarm> = /* @__PURE__ */ codec(".flaredb.kv.Alarm");
 
 /** `flaredb.kv.AuthState`. */
 export interface AuthState {
@@ -706,8 +636,6 @@ export interface NodeState {
   /** `flaredb.kv.NodeState.value`. */
   readonly value: Uint8Array;
 }
-/** @ignore */
-export const NodeState: Codec<NodeState> = /* @__PURE__ */ codec(".flaredb.kv.NodeState");
 
 /** Key versions in write order. A pair with version 0 is a tombstone. */
 export interface Versions {
@@ -726,16 +654,12 @@ export interface SnapshotEnd {
   /** CRC-32 of all bytes before this record's length prefix. */
   readonly crc32: number;
 }
-/** @ignore */
-export const SnapshotEnd: Codec<SnapshotEnd> = /* @__PURE__ */ codec(".flaredb.kv.SnapshotEnd");
 
 /** `authpb.UserAddOptions`. */
 export interface UserAddOptions {
   /** `authpb.UserAddOptions.no_password`. */
   readonly noPassword: boolean;
 }
-/** @ignore */
-export const UserAddOptions: Codec<UserAddOptions> = /* @__PURE__ */ codec(".authpb.UserAddOptions");
 
 /** `authpb.User`. */
 export interface AuthpbUser {
@@ -760,8 +684,6 @@ export interface Permission {
   /** Exclusive end. Empty: `key` only. One zero byte: all keys from `key`. */
   readonly rangeEnd: Uint8Array;
 }
-/** @ignore */
-export const Permission: Codec<Permission> = /* @__PURE__ */ codec(".authpb.Permission");
 
 /** `authpb.Role`. */
 export interface AuthpbRole {
@@ -784,8 +706,6 @@ export interface ResponseHeader {
   /** The member's Raft term. */
   readonly raftTerm: number;
 }
-/** @ignore */
-export const ResponseHeader: Codec<ResponseHeader> = /* @__PURE__ */ codec(".etcdserverpb.ResponseHeader");
 
 /** A read of one key or a range of keys. */
 export interface RangeRequest {
@@ -856,8 +776,6 @@ export interface PutRequest {
   /** Keeps the current lease. The key must exist. */
   readonly ignoreLease: boolean;
 }
-/** @ignore */
-export const PutRequest: Codec<PutRequest> = /* @__PURE__ */ codec(".etcdserverpb.PutRequest");
 
 /** Result of a put. */
 export interface PutResponse {
@@ -878,8 +796,6 @@ export interface DeleteRangeRequest {
   /** Returns the deleted pairs. */
   readonly prevKv: boolean;
 }
-/** @ignore */
-export const DeleteRangeRequest: Codec<DeleteRangeRequest> = /* @__PURE__ */ codec(".etcdserverpb.DeleteRangeRequest");
 
 /** Result of a deletion. */
 export interface DeleteRangeResponse {
@@ -906,8 +822,6 @@ export interface RequestOp {
   /** Name of the field that is set. Ignored when encoding. */
   readonly request?: "requestRange" | "requestPut" | "requestDeleteRange" | "requestTxn";
 }
-/** @ignore */
-export const RequestOp: Codec<RequestOp> = /* @__PURE__ */ codec(".etcdserverpb.RequestOp");
 
 /** `etcdserverpb.ResponseOp`. */
 export interface ResponseOp {
@@ -948,8 +862,6 @@ export interface Compare {
   /** Name of the field that is set. Ignored when encoding. */
   readonly targetUnion?: "version" | "createRevision" | "modRevision" | "value" | "lease";
 }
-/** @ignore */
-export const Compare: Codec<Compare> = /* @__PURE__ */ codec(".etcdserverpb.Compare");
 
 /** `etcdserverpb.TxnRequest`. */
 export interface TxnRequest {
@@ -960,8 +872,6 @@ export interface TxnRequest {
   /** `etcdserverpb.TxnRequest.failure`. */
   readonly failure: readonly RequestOp[];
 }
-/** @ignore */
-export const TxnRequest: Codec<TxnRequest> = /* @__PURE__ */ codec(".etcdserverpb.TxnRequest");
 
 /** `etcdserverpb.TxnResponse`. */
 export interface TxnResponse {
@@ -982,16 +892,12 @@ export interface CompactionRequest {
   /** `etcdserverpb.CompactionRequest.physical`. */
   readonly physical: boolean;
 }
-/** @ignore */
-export const CompactionRequest: Codec<CompactionRequest> = /* @__PURE__ */ codec(".etcdserverpb.CompactionRequest");
 
 /** `etcdserverpb.CompactionResponse`. */
 export interface CompactionResponse {
   /** `etcdserverpb.CompactionResponse.header`. */
   readonly header: ResponseHeader;
 }
-/** @ignore */
-export const CompactionResponse: Codec<CompactionResponse> = /* @__PURE__ */ codec(".etcdserverpb.CompactionResponse");
 
 /** `etcdserverpb.WatchRequest`. */
 export interface WatchRequest {
@@ -1026,22 +932,16 @@ export interface WatchCreateRequest {
   /** `etcdserverpb.WatchCreateRequest.fragment`. */
   readonly fragment: boolean;
 }
-/** @ignore */
-export const WatchCreateRequest: Codec<WatchCreateRequest> = /* @__PURE__ */ codec(".etcdserverpb.WatchCreateRequest");
 
 /** `etcdserverpb.WatchCancelRequest`. */
 export interface WatchCancelRequest {
   /** `etcdserverpb.WatchCancelRequest.watch_id`. */
   readonly watchId: bigint;
 }
-/** @ignore */
-export const WatchCancelRequest: Codec<WatchCancelRequest> = /* @__PURE__ */ codec(".etcdserverpb.WatchCancelRequest");
 
 /** `etcdserverpb.WatchProgressRequest`. */
 export interface WatchProgressRequest {
 }
-/** @ignore */
-export const WatchProgressRequest: Codec<WatchProgressRequest> = /* @__PURE__ */ codec(".etcdserverpb.WatchProgressRequest");
 
 /** `etcdserverpb.WatchResponse`. */
 export interface WatchResponse {
@@ -1072,8 +972,6 @@ export interface LeaseGrantRequest {
   /** If 0, the server chooses the lease ID. */
   readonly id: bigint;
 }
-/** @ignore */
-export const LeaseGrantRequest: Codec<LeaseGrantRequest> = /* @__PURE__ */ codec(".etcdserverpb.LeaseGrantRequest");
 
 /** A granted lease. */
 export interface LeaseGrantResponse {
@@ -1086,32 +984,24 @@ export interface LeaseGrantResponse {
   /** Unused; always empty. */
   readonly error: string;
 }
-/** @ignore */
-export const LeaseGrantResponse: Codec<LeaseGrantResponse> = /* @__PURE__ */ codec(".etcdserverpb.LeaseGrantResponse");
 
 /** `etcdserverpb.LeaseRevokeRequest`. */
 export interface LeaseRevokeRequest {
   /** `etcdserverpb.LeaseRevokeRequest.ID`. */
   readonly id: bigint;
 }
-/** @ignore */
-export const LeaseRevokeRequest: Codec<LeaseRevokeRequest> = /* @__PURE__ */ codec(".etcdserverpb.LeaseRevokeRequest");
 
 /** `etcdserverpb.LeaseRevokeResponse`. */
 export interface LeaseRevokeResponse {
   /** `etcdserverpb.LeaseRevokeResponse.header`. */
   readonly header: ResponseHeader;
 }
-/** @ignore */
-export const LeaseRevokeResponse: Codec<LeaseRevokeResponse> = /* @__PURE__ */ codec(".etcdserverpb.LeaseRevokeResponse");
 
 /** `etcdserverpb.LeaseKeepAliveRequest`. */
 export interface LeaseKeepAliveRequest {
   /** `etcdserverpb.LeaseKeepAliveRequest.ID`. */
   readonly id: bigint;
 }
-/** @ignore */
-export const LeaseKeepAliveRequest: Codec<LeaseKeepAliveRequest> = /* @__PURE__ */ codec(".etcdserverpb.LeaseKeepAliveRequest");
 
 /** `etcdserverpb.LeaseKeepAliveResponse`. */
 export interface LeaseKeepAliveResponse {
@@ -1122,8 +1012,6 @@ export interface LeaseKeepAliveResponse {
   /** `etcdserverpb.LeaseKeepAliveResponse.TTL`. */
   readonly ttl: number;
 }
-/** @ignore */
-export const LeaseKeepAliveResponse: Codec<LeaseKeepAliveResponse> = /* @__PURE__ */ codec(".etcdserverpb.LeaseKeepAliveResponse");
 
 /** `etcdserverpb.LeaseTimeToLiveRequest`. */
 export interface LeaseTimeToLiveRequest {
@@ -1132,8 +1020,6 @@ export interface LeaseTimeToLiveRequest {
   /** `etcdserverpb.LeaseTimeToLiveRequest.keys`. */
   readonly keys: boolean;
 }
-/** @ignore */
-export const LeaseTimeToLiveRequest: Codec<LeaseTimeToLiveRequest> = /* @__PURE__ */ codec(".etcdserverpb.LeaseTimeToLiveRequest");
 
 /** State of a lease. */
 export interface LeaseTimeToLiveResponse {
@@ -1148,22 +1034,16 @@ export interface LeaseTimeToLiveResponse {
   /** Attached keys in ascending order, if requested. */
   readonly keys: readonly Uint8Array[];
 }
-/** @ignore */
-export const LeaseTimeToLiveResponse: Codec<LeaseTimeToLiveResponse> = /* @__PURE__ */ codec(".etcdserverpb.LeaseTimeToLiveResponse");
 
 /** `etcdserverpb.LeaseLeasesRequest`. */
 export interface LeaseLeasesRequest {
 }
-/** @ignore */
-export const LeaseLeasesRequest: Codec<LeaseLeasesRequest> = /* @__PURE__ */ codec(".etcdserverpb.LeaseLeasesRequest");
 
 /** `etcdserverpb.LeaseStatus`. */
 export interface LeaseStatus {
   /** `etcdserverpb.LeaseStatus.ID`. */
   readonly id: bigint;
 }
-/** @ignore */
-export const LeaseStatus: Codec<LeaseStatus> = /* @__PURE__ */ codec(".etcdserverpb.LeaseStatus");
 
 /** `etcdserverpb.LeaseLeasesResponse`. */
 export interface LeaseLeasesResponse {
@@ -1192,8 +1072,6 @@ export interface Member {
   /** FlareDB extension: "old" or "new" if it votes in one half of a joint configuration, else empty. */
   readonly votesOnlyAmong: string;
 }
-/** @ignore */
-export const Member: Codec<Member> = /* @__PURE__ */ codec(".etcdserverpb.Member");
 
 /** `etcdserverpb.MemberAddRequest`. */
 export interface MemberAddRequest {
@@ -1204,8 +1082,6 @@ export interface MemberAddRequest {
   /** FlareDB extension: ID of the member to replace once the new member has caught up, or 0. */
   readonly replaces: bigint;
 }
-/** @ignore */
-export const MemberAddRequest: Codec<MemberAddRequest> = /* @__PURE__ */ codec(".etcdserverpb.MemberAddRequest");
 
 /** Result of adding a member. */
 export interface MemberAddResponse {
@@ -1216,16 +1092,12 @@ export interface MemberAddResponse {
   /** All members, by ascending node ID. */
   readonly members: readonly Member[];
 }
-/** @ignore */
-export const MemberAddResponse: Codec<MemberAddResponse> = /* @__PURE__ */ codec(".etcdserverpb.MemberAddResponse");
 
 /** `etcdserverpb.MemberRemoveRequest`. */
 export interface MemberRemoveRequest {
   /** `etcdserverpb.MemberRemoveRequest.ID`. */
   readonly id: bigint;
 }
-/** @ignore */
-export const MemberRemoveRequest: Codec<MemberRemoveRequest> = /* @__PURE__ */ codec(".etcdserverpb.MemberRemoveRequest");
 
 /** `etcdserverpb.MemberRemoveResponse`. */
 export interface MemberRemoveResponse {
@@ -1234,8 +1106,6 @@ export interface MemberRemoveResponse {
   /** `etcdserverpb.MemberRemoveResponse.members`. */
   readonly members: readonly Member[];
 }
-/** @ignore */
-export const MemberRemoveResponse: Codec<MemberRemoveResponse> = /* @__PURE__ */ codec(".etcdserverpb.MemberRemoveResponse");
 
 /** `etcdserverpb.MemberUpdateRequest`. */
 export interface MemberUpdateRequest {
@@ -1244,8 +1114,6 @@ export interface MemberUpdateRequest {
   /** `etcdserverpb.MemberUpdateRequest.peerURLs`. */
   readonly peerUrls: readonly string[];
 }
-/** @ignore */
-export const MemberUpdateRequest: Codec<MemberUpdateRequest> = /* @__PURE__ */ codec(".etcdserverpb.MemberUpdateRequest");
 
 /** `etcdserverpb.MemberUpdateResponse`. */
 export interface MemberUpdateResponse {
@@ -1254,16 +1122,12 @@ export interface MemberUpdateResponse {
   /** `etcdserverpb.MemberUpdateResponse.members`. */
   readonly members: readonly Member[];
 }
-/** @ignore */
-export const MemberUpdateResponse: Codec<MemberUpdateResponse> = /* @__PURE__ */ codec(".etcdserverpb.MemberUpdateResponse");
 
 /** `etcdserverpb.MemberListRequest`. */
 export interface MemberListRequest {
   /** `etcdserverpb.MemberListRequest.linearizable`. */
   readonly linearizable: boolean;
 }
-/** @ignore */
-export const MemberListRequest: Codec<MemberListRequest> = /* @__PURE__ */ codec(".etcdserverpb.MemberListRequest");
 
 /** Cluster membership. */
 export interface MemberListResponse {
@@ -1272,16 +1136,12 @@ export interface MemberListResponse {
   /** All members, by ascending node ID. */
   readonly members: readonly Member[];
 }
-/** @ignore */
-export const MemberListResponse: Codec<MemberListResponse> = /* @__PURE__ */ codec(".etcdserverpb.MemberListResponse");
 
 /** `etcdserverpb.MemberPromoteRequest`. */
 export interface MemberPromoteRequest {
   /** `etcdserverpb.MemberPromoteRequest.ID`. */
   readonly id: bigint;
 }
-/** @ignore */
-export const MemberPromoteRequest: Codec<MemberPromoteRequest> = /* @__PURE__ */ codec(".etcdserverpb.MemberPromoteRequest");
 
 /** `etcdserverpb.MemberPromoteResponse`. */
 export interface MemberPromoteResponse {
@@ -1290,8 +1150,6 @@ export interface MemberPromoteResponse {
   /** `etcdserverpb.MemberPromoteResponse.members`. */
   readonly members: readonly Member[];
 }
-/** @ignore */
-export const MemberPromoteResponse: Codec<MemberPromoteResponse> = /* @__PURE__ */ codec(".etcdserverpb.MemberPromoteResponse");
 
 /** `etcdserverpb.AlarmRequest`. */
 export interface AlarmRequest {
@@ -1302,8 +1160,6 @@ export interface AlarmRequest {
   /** `etcdserverpb.AlarmRequest.alarm`. */
   readonly type: number;
 }
-/** @ignore */
-export const AlarmRequest: Codec<AlarmRequest> = /* @__PURE__ */ codec(".etcdserverpb.AlarmRequest");
 
 /** An active alarm. */
 export interface AlarmMember {
@@ -1322,14 +1178,10 @@ export interface AlarmResponse {
   /** The alarms listed, raised or cleared. */
   readonly alarms: readonly AlarmMember[];
 }
-/** @ignore */
-export const AlarmResponse: Codec<AlarmResponse> = /* @__PURE__ */ codec(".etcdserverpb.AlarmResponse");
 
 /** `etcdserverpb.StatusRequest`. */
 export interface StatusRequest {
 }
-/** @ignore */
-export const StatusRequest: Codec<StatusRequest> = /* @__PURE__ */ codec(".etcdserverpb.StatusRequest");
 
 /** Status of one member. */
 export interface StatusResponse {
@@ -1380,8 +1232,6 @@ export interface StatusResponse {
   /** FlareDB extension: set only by a multi-region node. */
   readonly regions?: RegionCounts;
 }
-/** @ignore */
-export const StatusResponse: Codec<StatusResponse> = /* @__PURE__ */ codec(".etcdserverpb.StatusResponse");
 
 /** The replicas of a multi-region node, by state. */
 export interface RegionCounts {
@@ -1396,8 +1246,6 @@ export interface RegionCounts {
   /** Replicas that failed to open. */
   readonly failed: number;
 }
-/** @ignore */
-export const RegionCounts: Codec<RegionCounts> = /* @__PURE__ */ codec(".etcdserverpb.RegionCounts");
 
 /** `etcdserverpb.DowngradeInfo`. */
 export interface DowngradeInfo {
@@ -1406,28 +1254,20 @@ export interface DowngradeInfo {
   /** `etcdserverpb.DowngradeInfo.targetVersion`. */
   readonly targetVersion: string;
 }
-/** @ignore */
-export const DowngradeInfo: Codec<DowngradeInfo> = /* @__PURE__ */ codec(".etcdserverpb.DowngradeInfo");
 
 /** `etcdserverpb.DefragmentRequest`. */
 export interface DefragmentRequest {
 }
-/** @ignore */
-export const DefragmentRequest: Codec<DefragmentRequest> = /* @__PURE__ */ codec(".etcdserverpb.DefragmentRequest");
 
 /** `etcdserverpb.DefragmentResponse`. */
 export interface DefragmentResponse {
   /** `etcdserverpb.DefragmentResponse.header`. */
   readonly header?: ResponseHeader;
 }
-/** @ignore */
-export const DefragmentResponse: Codec<DefragmentResponse> = /* @__PURE__ */ codec(".etcdserverpb.DefragmentResponse");
 
 /** `etcdserverpb.HashRequest`. */
 export interface HashRequest {
 }
-/** @ignore */
-export const HashRequest: Codec<HashRequest> = /* @__PURE__ */ codec(".etcdserverpb.HashRequest");
 
 /** `etcdserverpb.HashResponse`. */
 export interface HashResponse {
@@ -1436,16 +1276,12 @@ export interface HashResponse {
   /** `etcdserverpb.HashResponse.hash`. */
   readonly hash: number;
 }
-/** @ignore */
-export const HashResponse: Codec<HashResponse> = /* @__PURE__ */ codec(".etcdserverpb.HashResponse");
 
 /** `etcdserverpb.HashKVRequest`. */
 export interface HashKVRequest {
   /** `etcdserverpb.HashKVRequest.revision`. */
   readonly revision: number;
 }
-/** @ignore */
-export const HashKVRequest: Codec<HashKVRequest> = /* @__PURE__ */ codec(".etcdserverpb.HashKVRequest");
 
 /** Hash of the key history. */
 export interface HashKVResponse {
@@ -1458,16 +1294,12 @@ export interface HashKVResponse {
   /** The requested revision, or the latest. */
   readonly hashRevision: number;
 }
-/** @ignore */
-export const HashKVResponse: Codec<HashKVResponse> = /* @__PURE__ */ codec(".etcdserverpb.HashKVResponse");
 
 /** `etcdserverpb.SnapshotRequest`. */
 export interface SnapshotRequest {
   /** FlareDB extension: the region to back up on a multi-region node. */
   readonly regionId: number;
 }
-/** @ignore */
-export const SnapshotRequest: Codec<SnapshotRequest> = /* @__PURE__ */ codec(".etcdserverpb.SnapshotRequest");
 
 /** `etcdserverpb.SnapshotResponse`. */
 export interface SnapshotResponse {
@@ -1480,24 +1312,18 @@ export interface SnapshotResponse {
   /** `etcdserverpb.SnapshotResponse.version`. */
   readonly version: string;
 }
-/** @ignore */
-export const SnapshotResponse: Codec<SnapshotResponse> = /* @__PURE__ */ codec(".etcdserverpb.SnapshotResponse");
 
 /** `etcdserverpb.MoveLeaderRequest`. */
 export interface MoveLeaderRequest {
   /** `etcdserverpb.MoveLeaderRequest.targetID`. */
   readonly id: bigint;
 }
-/** @ignore */
-export const MoveLeaderRequest: Codec<MoveLeaderRequest> = /* @__PURE__ */ codec(".etcdserverpb.MoveLeaderRequest");
 
 /** `etcdserverpb.MoveLeaderResponse`. */
 export interface MoveLeaderResponse {
   /** `etcdserverpb.MoveLeaderResponse.header`. */
   readonly header?: ResponseHeader;
 }
-/** @ignore */
-export const MoveLeaderResponse: Codec<MoveLeaderResponse> = /* @__PURE__ */ codec(".etcdserverpb.MoveLeaderResponse");
 
 /** `etcdserverpb.DowngradeRequest`. */
 export interface DowngradeRequest {
@@ -1506,8 +1332,6 @@ export interface DowngradeRequest {
   /** `etcdserverpb.DowngradeRequest.version`. */
   readonly version: string;
 }
-/** @ignore */
-export const DowngradeRequest: Codec<DowngradeRequest> = /* @__PURE__ */ codec(".etcdserverpb.DowngradeRequest");
 
 /** `etcdserverpb.DowngradeResponse`. */
 export interface DowngradeResponse {
@@ -1516,42 +1340,30 @@ export interface DowngradeResponse {
   /** `etcdserverpb.DowngradeResponse.version`. */
   readonly version: string;
 }
-/** @ignore */
-export const DowngradeResponse: Codec<DowngradeResponse> = /* @__PURE__ */ codec(".etcdserverpb.DowngradeResponse");
 
 /** `etcdserverpb.AuthEnableRequest`. */
 export interface AuthEnableRequest {
 }
-/** @ignore */
-export const AuthEnableRequest: Codec<AuthEnableRequest> = /* @__PURE__ */ codec(".etcdserverpb.AuthEnableRequest");
 
 /** `etcdserverpb.AuthEnableResponse`. */
 export interface AuthEnableResponse {
   /** `etcdserverpb.AuthEnableResponse.header`. */
   readonly header: ResponseHeader;
 }
-/** @ignore */
-export const AuthEnableResponse: Codec<AuthEnableResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthEnableResponse");
 
 /** `etcdserverpb.AuthDisableRequest`. */
 export interface AuthDisableRequest {
 }
-/** @ignore */
-export const AuthDisableRequest: Codec<AuthDisableRequest> = /* @__PURE__ */ codec(".etcdserverpb.AuthDisableRequest");
 
 /** `etcdserverpb.AuthDisableResponse`. */
 export interface AuthDisableResponse {
   /** `etcdserverpb.AuthDisableResponse.header`. */
   readonly header: ResponseHeader;
 }
-/** @ignore */
-export const AuthDisableResponse: Codec<AuthDisableResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthDisableResponse");
 
 /** `etcdserverpb.AuthStatusRequest`. */
 export interface AuthStatusRequest {
 }
-/** @ignore */
-export const AuthStatusRequest: Codec<AuthStatusRequest> = /* @__PURE__ */ codec(".etcdserverpb.AuthStatusRequest");
 
 /** `etcdserverpb.AuthStatusResponse`. */
 export interface AuthStatusResponse {
@@ -1562,8 +1374,6 @@ export interface AuthStatusResponse {
   /** `etcdserverpb.AuthStatusResponse.authRevision`. */
   readonly authRevision: number;
 }
-/** @ignore */
-export const AuthStatusResponse: Codec<AuthStatusResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthStatusResponse");
 
 /** `etcdserverpb.AuthenticateRequest`. */
 export interface AuthenticateRequest {
@@ -1572,8 +1382,6 @@ export interface AuthenticateRequest {
   /** `etcdserverpb.AuthenticateRequest.password`. */
   readonly password: string;
 }
-/** @ignore */
-export const AuthenticateRequest: Codec<AuthenticateRequest> = /* @__PURE__ */ codec(".etcdserverpb.AuthenticateRequest");
 
 /** `etcdserverpb.AuthenticateResponse`. */
 export interface AuthenticateResponse {
@@ -1582,8 +1390,6 @@ export interface AuthenticateResponse {
   /** `etcdserverpb.AuthenticateResponse.token`. */
   readonly token: string;
 }
-/** @ignore */
-export const AuthenticateResponse: Codec<AuthenticateResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthenticateResponse");
 
 /** `etcdserverpb.AuthUserAddRequest`. */
 export interface AuthUserAddRequest {
@@ -1596,24 +1402,18 @@ export interface AuthUserAddRequest {
   /** `etcdserverpb.AuthUserAddRequest.hashedPassword`. */
   readonly hashedPassword: string;
 }
-/** @ignore */
-export const AuthUserAddRequest: Codec<AuthUserAddRequest> = /* @__PURE__ */ codec(".etcdserverpb.AuthUserAddRequest");
 
 /** `etcdserverpb.AuthUserAddResponse`. */
 export interface AuthUserAddResponse {
   /** `etcdserverpb.AuthUserAddResponse.header`. */
   readonly header: ResponseHeader;
 }
-/** @ignore */
-export const AuthUserAddResponse: Codec<AuthUserAddResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthUserAddResponse");
 
 /** `etcdserverpb.AuthUserGetRequest`. */
 export interface AuthUserGetRequest {
   /** `etcdserverpb.AuthUserGetRequest.name`. */
   readonly name: string;
 }
-/** @ignore */
-export const AuthUserGetRequest: Codec<AuthUserGetRequest> = /* @__PURE__ */ codec(".etcdserverpb.AuthUserGetRequest");
 
 /** `etcdserverpb.AuthUserGetResponse`. */
 export interface AuthUserGetResponse {
@@ -1622,14 +1422,10 @@ export interface AuthUserGetResponse {
   /** `etcdserverpb.AuthUserGetResponse.roles`. */
   readonly roles: readonly string[];
 }
-/** @ignore */
-export const AuthUserGetResponse: Codec<AuthUserGetResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthUserGetResponse");
 
 /** `etcdserverpb.AuthUserListRequest`. */
 export interface AuthUserListRequest {
 }
-/** @ignore */
-export const AuthUserListRequest: Codec<AuthUserListRequest> = /* @__PURE__ */ codec(".etcdserverpb.AuthUserListRequest");
 
 /** `etcdserverpb.AuthUserListResponse`. */
 export interface AuthUserListResponse {
@@ -1638,24 +1434,18 @@ export interface AuthUserListResponse {
   /** `etcdserverpb.AuthUserListResponse.users`. */
   readonly users: readonly string[];
 }
-/** @ignore */
-export const AuthUserListResponse: Codec<AuthUserListResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthUserListResponse");
 
 /** `etcdserverpb.AuthUserDeleteRequest`. */
 export interface AuthUserDeleteRequest {
   /** `etcdserverpb.AuthUserDeleteRequest.name`. */
   readonly name: string;
 }
-/** @ignore */
-export const AuthUserDeleteRequest: Codec<AuthUserDeleteRequest> = /* @__PURE__ */ codec(".etcdserverpb.AuthUserDeleteRequest");
 
 /** `etcdserverpb.AuthUserDeleteResponse`. */
 export interface AuthUserDeleteResponse {
   /** `etcdserverpb.AuthUserDeleteResponse.header`. */
   readonly header: ResponseHeader;
 }
-/** @ignore */
-export const AuthUserDeleteResponse: Codec<AuthUserDeleteResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthUserDeleteResponse");
 
 /** `etcdserverpb.AuthUserChangePasswordRequest`. */
 export interface AuthUserChangePasswordRequest {
@@ -1666,16 +1456,12 @@ export interface AuthUserChangePasswordRequest {
   /** `etcdserverpb.AuthUserChangePasswordRequest.hashedPassword`. */
   readonly hashedPassword: string;
 }
-/** @ignore */
-export const AuthUserChangePasswordRequest: Codec<AuthUserChangePasswordRequest> = /* @__PURE__ */ codec(".etcdserverpb.AuthUserChangePasswordRequest");
 
 /** `etcdserverpb.AuthUserChangePasswordResponse`. */
 export interface AuthUserChangePasswordResponse {
   /** `etcdserverpb.AuthUserChangePasswordResponse.header`. */
   readonly header: ResponseHeader;
 }
-/** @ignore */
-export const AuthUserChangePasswordResponse: Codec<AuthUserChangePasswordResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthUserChangePasswordResponse");
 
 /** `etcdserverpb.AuthUserGrantRoleRequest`. */
 export interface AuthUserGrantRoleRequest {
@@ -1684,16 +1470,12 @@ export interface AuthUserGrantRoleRequest {
   /** `etcdserverpb.AuthUserGrantRoleRequest.role`. */
   readonly role: string;
 }
-/** @ignore */
-export const AuthUserGrantRoleRequest: Codec<AuthUserGrantRoleRequest> = /* @__PURE__ */ codec(".etcdserverpb.AuthUserGrantRoleRequest");
 
 /** `etcdserverpb.AuthUserGrantRoleResponse`. */
 export interface AuthUserGrantRoleResponse {
   /** `etcdserverpb.AuthUserGrantRoleResponse.header`. */
   readonly header: ResponseHeader;
 }
-/** @ignore */
-export const AuthUserGrantRoleResponse: Codec<AuthUserGrantRoleResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthUserGrantRoleResponse");
 
 /** `etcdserverpb.AuthUserRevokeRoleRequest`. */
 export interface AuthUserRevokeRoleRequest {
@@ -1702,40 +1484,30 @@ export interface AuthUserRevokeRoleRequest {
   /** `etcdserverpb.AuthUserRevokeRoleRequest.role`. */
   readonly role: string;
 }
-/** @ignore */
-export const AuthUserRevokeRoleRequest: Codec<AuthUserRevokeRoleRequest> = /* @__PURE__ */ codec(".etcdserverpb.AuthUserRevokeRoleRequest");
 
 /** `etcdserverpb.AuthUserRevokeRoleResponse`. */
 export interface AuthUserRevokeRoleResponse {
   /** `etcdserverpb.AuthUserRevokeRoleResponse.header`. */
   readonly header: ResponseHeader;
 }
-/** @ignore */
-export const AuthUserRevokeRoleResponse: Codec<AuthUserRevokeRoleResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthUserRevokeRoleResponse");
 
 /** `etcdserverpb.AuthRoleAddRequest`. */
 export interface AuthRoleAddRequest {
   /** `etcdserverpb.AuthRoleAddRequest.name`. */
   readonly name: string;
 }
-/** @ignore */
-export const AuthRoleAddRequest: Codec<AuthRoleAddRequest> = /* @__PURE__ */ codec(".etcdserverpb.AuthRoleAddRequest");
 
 /** `etcdserverpb.AuthRoleAddResponse`. */
 export interface AuthRoleAddResponse {
   /** `etcdserverpb.AuthRoleAddResponse.header`. */
   readonly header: ResponseHeader;
 }
-/** @ignore */
-export const AuthRoleAddResponse: Codec<AuthRoleAddResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthRoleAddResponse");
 
 /** `etcdserverpb.AuthRoleGetRequest`. */
 export interface AuthRoleGetRequest {
   /** `etcdserverpb.AuthRoleGetRequest.role`. */
   readonly role: string;
 }
-/** @ignore */
-export const AuthRoleGetRequest: Codec<AuthRoleGetRequest> = /* @__PURE__ */ codec(".etcdserverpb.AuthRoleGetRequest");
 
 /** `etcdserverpb.AuthRoleGetResponse`. */
 export interface AuthRoleGetResponse {
@@ -1744,14 +1516,10 @@ export interface AuthRoleGetResponse {
   /** `etcdserverpb.AuthRoleGetResponse.perm`. */
   readonly permissions: readonly Permission[];
 }
-/** @ignore */
-export const AuthRoleGetResponse: Codec<AuthRoleGetResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthRoleGetResponse");
 
 /** `etcdserverpb.AuthRoleListRequest`. */
 export interface AuthRoleListRequest {
 }
-/** @ignore */
-export const AuthRoleListRequest: Codec<AuthRoleListRequest> = /* @__PURE__ */ codec(".etcdserverpb.AuthRoleListRequest");
 
 /** `etcdserverpb.AuthRoleListResponse`. */
 export interface AuthRoleListResponse {
@@ -1760,24 +1528,18 @@ export interface AuthRoleListResponse {
   /** `etcdserverpb.AuthRoleListResponse.roles`. */
   readonly roles: readonly string[];
 }
-/** @ignore */
-export const AuthRoleListResponse: Codec<AuthRoleListResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthRoleListResponse");
 
 /** `etcdserverpb.AuthRoleDeleteRequest`. */
 export interface AuthRoleDeleteRequest {
   /** `etcdserverpb.AuthRoleDeleteRequest.role`. */
   readonly role: string;
 }
-/** @ignore */
-export const AuthRoleDeleteRequest: Codec<AuthRoleDeleteRequest> = /* @__PURE__ */ codec(".etcdserverpb.AuthRoleDeleteRequest");
 
 /** `etcdserverpb.AuthRoleDeleteResponse`. */
 export interface AuthRoleDeleteResponse {
   /** `etcdserverpb.AuthRoleDeleteResponse.header`. */
   readonly header: ResponseHeader;
 }
-/** @ignore */
-export const AuthRoleDeleteResponse: Codec<AuthRoleDeleteResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthRoleDeleteResponse");
 
 /** `etcdserverpb.AuthRoleGrantPermissionRequest`. */
 export interface AuthRoleGrantPermissionRequest {
@@ -1786,16 +1548,12 @@ export interface AuthRoleGrantPermissionRequest {
   /** `etcdserverpb.AuthRoleGrantPermissionRequest.perm`. */
   readonly permission?: Permission;
 }
-/** @ignore */
-export const AuthRoleGrantPermissionRequest: Codec<AuthRoleGrantPermissionRequest> = /* @__PURE__ */ codec(".etcdserverpb.AuthRoleGrantPermissionRequest");
 
 /** `etcdserverpb.AuthRoleGrantPermissionResponse`. */
 export interface AuthRoleGrantPermissionResponse {
   /** `etcdserverpb.AuthRoleGrantPermissionResponse.header`. */
   readonly header: ResponseHeader;
 }
-/** @ignore */
-export const AuthRoleGrantPermissionResponse: Codec<AuthRoleGrantPermissionResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthRoleGrantPermissionResponse");
 
 /** `etcdserverpb.AuthRoleRevokePermissionRequest`. */
 export interface AuthRoleRevokePermissionRequest {
@@ -1806,16 +1564,12 @@ export interface AuthRoleRevokePermissionRequest {
   /** `etcdserverpb.AuthRoleRevokePermissionRequest.range_end`. */
   readonly rangeEnd: Uint8Array;
 }
-/** @ignore */
-export const AuthRoleRevokePermissionRequest: Codec<AuthRoleRevokePermissionRequest> = /* @__PURE__ */ codec(".etcdserverpb.AuthRoleRevokePermissionRequest");
 
 /** `etcdserverpb.AuthRoleRevokePermissionResponse`. */
 export interface AuthRoleRevokePermissionResponse {
   /** `etcdserverpb.AuthRoleRevokePermissionResponse.header`. */
   readonly header: ResponseHeader;
 }
-/** @ignore */
-export const AuthRoleRevokePermissionResponse: Codec<AuthRoleRevokePermissionResponse> = /* @__PURE__ */ codec(".etcdserverpb.AuthRoleRevokePermissionResponse");
 
 /** One version of a key. */
 export interface KeyValue {
@@ -1856,8 +1610,6 @@ export interface CampaignRequest {
   /** `v3electionpb.CampaignRequest.value`. */
   readonly value: Uint8Array;
 }
-/** @ignore */
-export const CampaignRequest: Codec<CampaignRequest> = /* @__PURE__ */ codec(".v3electionpb.CampaignRequest");
 
 /** `v3electionpb.CampaignResponse`. */
 export interface CampaignResponse {
@@ -1866,8 +1618,6 @@ export interface CampaignResponse {
   /** `v3electionpb.CampaignResponse.leader`. */
   readonly leader?: LeaderKey;
 }
-/** @ignore */
-export const CampaignResponse: Codec<CampaignResponse> = /* @__PURE__ */ codec(".v3electionpb.CampaignResponse");
 
 /** Proof of election leadership, valid while the key exists. */
 export interface LeaderKey {
@@ -1880,16 +1630,12 @@ export interface LeaderKey {
   /** `v3electionpb.LeaderKey.lease`. */
   readonly lease: bigint;
 }
-/** @ignore */
-export const LeaderKey: Codec<LeaderKey> = /* @__PURE__ */ codec(".v3electionpb.LeaderKey");
 
 /** `v3electionpb.LeaderRequest`. */
 export interface LeaderRequest {
   /** `v3electionpb.LeaderRequest.name`. */
   readonly name: Uint8Array;
 }
-/** @ignore */
-export const LeaderRequest: Codec<LeaderRequest> = /* @__PURE__ */ codec(".v3electionpb.LeaderRequest");
 
 /** `v3electionpb.LeaderResponse`. */
 export interface LeaderResponse {
@@ -1898,24 +1644,18 @@ export interface LeaderResponse {
   /** The leader's key and proclaimed value. */
   readonly kv?: KeyValue;
 }
-/** @ignore */
-export const LeaderResponse: Codec<LeaderResponse> = /* @__PURE__ */ codec(".v3electionpb.LeaderResponse");
 
 /** `v3electionpb.ResignRequest`. */
 export interface ResignRequest {
   /** `v3electionpb.ResignRequest.leader`. */
   readonly leader?: LeaderKey;
 }
-/** @ignore */
-export const ResignRequest: Codec<ResignRequest> = /* @__PURE__ */ codec(".v3electionpb.ResignRequest");
 
 /** `v3electionpb.ResignResponse`. */
 export interface ResignResponse {
   /** `v3electionpb.ResignResponse.header`. */
   readonly header: ResponseHeader;
 }
-/** @ignore */
-export const ResignResponse: Codec<ResignResponse> = /* @__PURE__ */ codec(".v3electionpb.ResignResponse");
 
 /** `v3electionpb.ProclaimRequest`. */
 export interface ProclaimRequest {
@@ -1924,16 +1664,12 @@ export interface ProclaimRequest {
   /** `v3electionpb.ProclaimRequest.value`. */
   readonly value: Uint8Array;
 }
-/** @ignore */
-export const ProclaimRequest: Codec<ProclaimRequest> = /* @__PURE__ */ codec(".v3electionpb.ProclaimRequest");
 
 /** `v3electionpb.ProclaimResponse`. */
 export interface ProclaimResponse {
   /** `v3electionpb.ProclaimResponse.header`. */
   readonly header: ResponseHeader;
 }
-/** @ignore */
-export const ProclaimResponse: Codec<ProclaimResponse> = /* @__PURE__ */ codec(".v3electionpb.ProclaimResponse");
 
 /** `v3lockpb.LockRequest`. */
 export interface LockRequest {
@@ -1942,8 +1678,6 @@ export interface LockRequest {
   /** If 0, the server grants a 60-second lease. */
   readonly lease: bigint;
 }
-/** @ignore */
-export const LockRequest: Codec<LockRequest> = /* @__PURE__ */ codec(".v3lockpb.LockRequest");
 
 /** `v3lockpb.LockResponse`. */
 export interface LockResponse {
@@ -1952,24 +1686,18 @@ export interface LockResponse {
   /** Ownership key, which exists while the lock is held. */
   readonly key: Uint8Array;
 }
-/** @ignore */
-export const LockResponse: Codec<LockResponse> = /* @__PURE__ */ codec(".v3lockpb.LockResponse");
 
 /** `v3lockpb.UnlockRequest`. */
 export interface UnlockRequest {
   /** `v3lockpb.UnlockRequest.key`. */
   readonly key: Uint8Array;
 }
-/** @ignore */
-export const UnlockRequest: Codec<UnlockRequest> = /* @__PURE__ */ codec(".v3lockpb.UnlockRequest");
 
 /** `v3lockpb.UnlockResponse`. */
 export interface UnlockResponse {
   /** `v3lockpb.UnlockResponse.header`. */
   readonly header: ResponseHeader;
 }
-/** @ignore */
-export const UnlockResponse: Codec<UnlockResponse> = /* @__PURE__ */ codec(".v3lockpb.UnlockResponse");
 
 /** `leasepb.StoredLease`. */
 export interface StoredLease {
@@ -2018,182 +1746,109 @@ export interface HealthListEntry {
   /** `grpc.health.v1.HealthListEntry.value`. */
   readonly value?: HealthCheckResponse;
 }
-/** @ignore */
-export const HealthListEntry: Codec<HealthListEntry> = /* @__PURE__ */ codec(".grpc.health.v1.HealthListEntry");
 
 /** Methods of `flaredb.v1.Diagnostics`. */
-export const DiagnosticsService: {
-  readonly Counters: Method<CountersRequest, CountersResponse>;
-  readonly Check: Method<CheckRequest, CheckResponse>;
-  readonly Rebuild: Method<RebuildRequest, RebuildResponse>;
-} = {
-  Counters: { path: "/flaredb.v1.Diagnostics/Counters", request: CountersRequest, response: CountersResponse, requestStream: false, responseStream: false },
-  Check: { path: "/flaredb.v1.Diagnostics/Check", request: CheckRequest, response: CheckResponse, requestStream: false, responseStream: false },
-  Rebuild: { path: "/flaredb.v1.Diagnostics/Rebuild", request: RebuildRequest, response: RebuildResponse, requestStream: false, responseStream: false },
+export const DiagnosticsService = {
+  Counters: { path: "/flaredb.v1.Diagnostics/Counters", request: /* @__PURE__ */ codec<CountersRequest>(".flaredb.v1.CountersRequest"), response: /* @__PURE__ */ codec<CountersResponse>(".flaredb.v1.CountersResponse"), requestStream: false, responseStream: false },
+  Check: { path: "/flaredb.v1.Diagnostics/Check", request: /* @__PURE__ */ codec<CheckRequest>(".flaredb.v1.CheckRequest"), response: /* @__PURE__ */ codec<CheckResponse>(".flaredb.v1.CheckResponse"), requestStream: false, responseStream: false },
+  Rebuild: { path: "/flaredb.v1.Diagnostics/Rebuild", request: /* @__PURE__ */ codec<RebuildRequest>(".flaredb.v1.RebuildRequest"), response: /* @__PURE__ */ codec<RebuildResponse>(".flaredb.v1.RebuildResponse"), requestStream: false, responseStream: false },
 };
 
 /** Methods of `flaredb.v1.Sessions`. */
-export const SessionsService: {
-  readonly Open: Method<SessionOpenRequest, SessionOpenResponse>;
-  readonly Close: Method<SessionCloseRequest, SessionCloseResponse>;
-  readonly Put: Method<SessionPutRequest, PutResponse>;
-  readonly DeleteRange: Method<SessionDeleteRangeRequest, DeleteRangeResponse>;
-  readonly Txn: Method<SessionTxnRequest, TxnResponse>;
-} = {
-  Open: { path: "/flaredb.v1.Sessions/Open", request: SessionOpenRequest, response: SessionOpenResponse, requestStream: false, responseStream: false },
-  Close: { path: "/flaredb.v1.Sessions/Close", request: SessionCloseRequest, response: SessionCloseResponse, requestStream: false, responseStream: false },
-  Put: { path: "/flaredb.v1.Sessions/Put", request: SessionPutRequest, response: PutResponse, requestStream: false, responseStream: false },
-  DeleteRange: { path: "/flaredb.v1.Sessions/DeleteRange", request: SessionDeleteRangeRequest, response: DeleteRangeResponse, requestStream: false, responseStream: false },
-  Txn: { path: "/flaredb.v1.Sessions/Txn", request: SessionTxnRequest, response: TxnResponse, requestStream: false, responseStream: false },
+export const SessionsService = {
+  Open: { path: "/flaredb.v1.Sessions/Open", request: /* @__PURE__ */ codec<SessionOpenRequest>(".flaredb.v1.SessionOpenRequest"), response: /* @__PURE__ */ codec<SessionOpenResponse>(".flaredb.v1.SessionOpenResponse"), requestStream: false, responseStream: false },
+  Close: { path: "/flaredb.v1.Sessions/Close", request: /* @__PURE__ */ codec<SessionCloseRequest>(".flaredb.v1.SessionCloseRequest"), response: /* @__PURE__ */ codec<SessionCloseResponse>(".flaredb.v1.SessionCloseResponse"), requestStream: false, responseStream: false },
+  Put: { path: "/flaredb.v1.Sessions/Put", request: /* @__PURE__ */ codec<SessionPutRequest>(".flaredb.v1.SessionPutRequest"), response: /* @__PURE__ */ codec<PutResponse>(".etcdserverpb.PutResponse"), requestStream: false, responseStream: false },
+  DeleteRange: { path: "/flaredb.v1.Sessions/DeleteRange", request: /* @__PURE__ */ codec<SessionDeleteRangeRequest>(".flaredb.v1.SessionDeleteRangeRequest"), response: /* @__PURE__ */ codec<DeleteRangeResponse>(".etcdserverpb.DeleteRangeResponse"), requestStream: false, responseStream: false },
+  Txn: { path: "/flaredb.v1.Sessions/Txn", request: /* @__PURE__ */ codec<SessionTxnRequest>(".flaredb.v1.SessionTxnRequest"), response: /* @__PURE__ */ codec<TxnResponse>(".etcdserverpb.TxnResponse"), requestStream: false, responseStream: false },
 };
 
 /** Methods of `etcdserverpb.KV`. */
-export const KVService: {
-  readonly Range: Method<RangeRequest, RangeResponse>;
-  readonly RangeStream: Method<RangeRequest, RangeStreamResponse>;
-  readonly Put: Method<PutRequest, PutResponse>;
-  readonly DeleteRange: Method<DeleteRangeRequest, DeleteRangeResponse>;
-  readonly Txn: Method<TxnRequest, TxnResponse>;
-  readonly Compact: Method<CompactionRequest, CompactionResponse>;
-} = {
-  Range: { path: "/etcdserverpb.KV/Range", request: RangeRequest, response: RangeResponse, requestStream: false, responseStream: false },
-  RangeStream: { path: "/etcdserverpb.KV/RangeStream", request: RangeRequest, response: RangeStreamResponse, requestStream: false, responseStream: true },
-  Put: { path: "/etcdserverpb.KV/Put", request: PutRequest, response: PutResponse, requestStream: false, responseStream: false },
-  DeleteRange: { path: "/etcdserverpb.KV/DeleteRange", request: DeleteRangeRequest, response: DeleteRangeResponse, requestStream: false, responseStream: false },
-  Txn: { path: "/etcdserverpb.KV/Txn", request: TxnRequest, response: TxnResponse, requestStream: false, responseStream: false },
-  Compact: { path: "/etcdserverpb.KV/Compact", request: CompactionRequest, response: CompactionResponse, requestStream: false, responseStream: false },
+export const KVService = {
+  Range: { path: "/etcdserverpb.KV/Range", request: /* @__PURE__ */ codec<RangeRequest>(".etcdserverpb.RangeRequest"), response: /* @__PURE__ */ codec<RangeResponse>(".etcdserverpb.RangeResponse"), requestStream: false, responseStream: false },
+  RangeStream: { path: "/etcdserverpb.KV/RangeStream", request: /* @__PURE__ */ codec<RangeRequest>(".etcdserverpb.RangeRequest"), response: /* @__PURE__ */ codec<RangeStreamResponse>(".etcdserverpb.RangeStreamResponse"), requestStream: false, responseStream: true },
+  Put: { path: "/etcdserverpb.KV/Put", request: /* @__PURE__ */ codec<PutRequest>(".etcdserverpb.PutRequest"), response: /* @__PURE__ */ codec<PutResponse>(".etcdserverpb.PutResponse"), requestStream: false, responseStream: false },
+  DeleteRange: { path: "/etcdserverpb.KV/DeleteRange", request: /* @__PURE__ */ codec<DeleteRangeRequest>(".etcdserverpb.DeleteRangeRequest"), response: /* @__PURE__ */ codec<DeleteRangeResponse>(".etcdserverpb.DeleteRangeResponse"), requestStream: false, responseStream: false },
+  Txn: { path: "/etcdserverpb.KV/Txn", request: /* @__PURE__ */ codec<TxnRequest>(".etcdserverpb.TxnRequest"), response: /* @__PURE__ */ codec<TxnResponse>(".etcdserverpb.TxnResponse"), requestStream: false, responseStream: false },
+  Compact: { path: "/etcdserverpb.KV/Compact", request: /* @__PURE__ */ codec<CompactionRequest>(".etcdserverpb.CompactionRequest"), response: /* @__PURE__ */ codec<CompactionResponse>(".etcdserverpb.CompactionResponse"), requestStream: false, responseStream: false },
 };
 
 /** Methods of `etcdserverpb.Watch`. */
-export const WatchService: {
-  readonly Watch: Method<WatchRequest, WatchResponse>;
-} = {
-  Watch: { path: "/etcdserverpb.Watch/Watch", request: WatchRequest, response: WatchResponse, requestStream: true, responseStream: true },
+export const WatchService = {
+  Watch: { path: "/etcdserverpb.Watch/Watch", request: /* @__PURE__ */ codec<WatchRequest>(".etcdserverpb.WatchRequest"), response: /* @__PURE__ */ codec<WatchResponse>(".etcdserverpb.WatchResponse"), requestStream: true, responseStream: true },
 };
 
 /** Methods of `etcdserverpb.Lease`. */
-export const LeaseService: {
-  readonly LeaseGrant: Method<LeaseGrantRequest, LeaseGrantResponse>;
-  readonly LeaseRevoke: Method<LeaseRevokeRequest, LeaseRevokeResponse>;
-  readonly LeaseKeepAlive: Method<LeaseKeepAliveRequest, LeaseKeepAliveResponse>;
-  readonly LeaseTimeToLive: Method<LeaseTimeToLiveRequest, LeaseTimeToLiveResponse>;
-  readonly LeaseLeases: Method<LeaseLeasesRequest, LeaseLeasesResponse>;
-} = {
-  LeaseGrant: { path: "/etcdserverpb.Lease/LeaseGrant", request: LeaseGrantRequest, response: LeaseGrantResponse, requestStream: false, responseStream: false },
-  LeaseRevoke: { path: "/etcdserverpb.Lease/LeaseRevoke", request: LeaseRevokeRequest, response: LeaseRevokeResponse, requestStream: false, responseStream: false },
-  LeaseKeepAlive: { path: "/etcdserverpb.Lease/LeaseKeepAlive", request: LeaseKeepAliveRequest, response: LeaseKeepAliveResponse, requestStream: true, responseStream: true },
-  LeaseTimeToLive: { path: "/etcdserverpb.Lease/LeaseTimeToLive", request: LeaseTimeToLiveRequest, response: LeaseTimeToLiveResponse, requestStream: false, responseStream: false },
-  LeaseLeases: { path: "/etcdserverpb.Lease/LeaseLeases", request: LeaseLeasesRequest, response: LeaseLeasesResponse, requestStream: false, responseStream: false },
+export const LeaseService = {
+  LeaseGrant: { path: "/etcdserverpb.Lease/LeaseGrant", request: /* @__PURE__ */ codec<LeaseGrantRequest>(".etcdserverpb.LeaseGrantRequest"), response: /* @__PURE__ */ codec<LeaseGrantResponse>(".etcdserverpb.LeaseGrantResponse"), requestStream: false, responseStream: false },
+  LeaseRevoke: { path: "/etcdserverpb.Lease/LeaseRevoke", request: /* @__PURE__ */ codec<LeaseRevokeRequest>(".etcdserverpb.LeaseRevokeRequest"), response: /* @__PURE__ */ codec<LeaseRevokeResponse>(".etcdserverpb.LeaseRevokeResponse"), requestStream: false, responseStream: false },
+  LeaseKeepAlive: { path: "/etcdserverpb.Lease/LeaseKeepAlive", request: /* @__PURE__ */ codec<LeaseKeepAliveRequest>(".etcdserverpb.LeaseKeepAliveRequest"), response: /* @__PURE__ */ codec<LeaseKeepAliveResponse>(".etcdserverpb.LeaseKeepAliveResponse"), requestStream: true, responseStream: true },
+  LeaseTimeToLive: { path: "/etcdserverpb.Lease/LeaseTimeToLive", request: /* @__PURE__ */ codec<LeaseTimeToLiveRequest>(".etcdserverpb.LeaseTimeToLiveRequest"), response: /* @__PURE__ */ codec<LeaseTimeToLiveResponse>(".etcdserverpb.LeaseTimeToLiveResponse"), requestStream: false, responseStream: false },
+  LeaseLeases: { path: "/etcdserverpb.Lease/LeaseLeases", request: /* @__PURE__ */ codec<LeaseLeasesRequest>(".etcdserverpb.LeaseLeasesRequest"), response: /* @__PURE__ */ codec<LeaseLeasesResponse>(".etcdserverpb.LeaseLeasesResponse"), requestStream: false, responseStream: false },
 };
 
 /** Methods of `etcdserverpb.Cluster`. */
-export const ClusterService: {
-  readonly MemberAdd: Method<MemberAddRequest, MemberAddResponse>;
-  readonly MemberRemove: Method<MemberRemoveRequest, MemberRemoveResponse>;
-  readonly MemberUpdate: Method<MemberUpdateRequest, MemberUpdateResponse>;
-  readonly MemberList: Method<MemberListRequest, MemberListResponse>;
-  readonly MemberPromote: Method<MemberPromoteRequest, MemberPromoteResponse>;
-} = {
-  MemberAdd: { path: "/etcdserverpb.Cluster/MemberAdd", request: MemberAddRequest, response: MemberAddResponse, requestStream: false, responseStream: false },
-  MemberRemove: { path: "/etcdserverpb.Cluster/MemberRemove", request: MemberRemoveRequest, response: MemberRemoveResponse, requestStream: false, responseStream: false },
-  MemberUpdate: { path: "/etcdserverpb.Cluster/MemberUpdate", request: MemberUpdateRequest, response: MemberUpdateResponse, requestStream: false, responseStream: false },
-  MemberList: { path: "/etcdserverpb.Cluster/MemberList", request: MemberListRequest, response: MemberListResponse, requestStream: false, responseStream: false },
-  MemberPromote: { path: "/etcdserverpb.Cluster/MemberPromote", request: MemberPromoteRequest, response: MemberPromoteResponse, requestStream: false, responseStream: false },
+export const ClusterService = {
+  MemberAdd: { path: "/etcdserverpb.Cluster/MemberAdd", request: /* @__PURE__ */ codec<MemberAddRequest>(".etcdserverpb.MemberAddRequest"), response: /* @__PURE__ */ codec<MemberAddResponse>(".etcdserverpb.MemberAddResponse"), requestStream: false, responseStream: false },
+  MemberRemove: { path: "/etcdserverpb.Cluster/MemberRemove", request: /* @__PURE__ */ codec<MemberRemoveRequest>(".etcdserverpb.MemberRemoveRequest"), response: /* @__PURE__ */ codec<MemberRemoveResponse>(".etcdserverpb.MemberRemoveResponse"), requestStream: false, responseStream: false },
+  MemberUpdate: { path: "/etcdserverpb.Cluster/MemberUpdate", request: /* @__PURE__ */ codec<MemberUpdateRequest>(".etcdserverpb.MemberUpdateRequest"), response: /* @__PURE__ */ codec<MemberUpdateResponse>(".etcdserverpb.MemberUpdateResponse"), requestStream: false, responseStream: false },
+  MemberList: { path: "/etcdserverpb.Cluster/MemberList", request: /* @__PURE__ */ codec<MemberListRequest>(".etcdserverpb.MemberListRequest"), response: /* @__PURE__ */ codec<MemberListResponse>(".etcdserverpb.MemberListResponse"), requestStream: false, responseStream: false },
+  MemberPromote: { path: "/etcdserverpb.Cluster/MemberPromote", request: /* @__PURE__ */ codec<MemberPromoteRequest>(".etcdserverpb.MemberPromoteRequest"), response: /* @__PURE__ */ codec<MemberPromoteResponse>(".etcdserverpb.MemberPromoteResponse"), requestStream: false, responseStream: false },
 };
 
 /** Methods of `etcdserverpb.Maintenance`. */
-export const MaintenanceService: {
-  readonly Alarm: Method<AlarmRequest, AlarmResponse>;
-  readonly Status: Method<StatusRequest, StatusResponse>;
-  readonly Defragment: Method<DefragmentRequest, DefragmentResponse>;
-  readonly Hash: Method<HashRequest, HashResponse>;
-  readonly HashKV: Method<HashKVRequest, HashKVResponse>;
-  readonly Snapshot: Method<SnapshotRequest, SnapshotResponse>;
-  readonly MoveLeader: Method<MoveLeaderRequest, MoveLeaderResponse>;
-  readonly Downgrade: Method<DowngradeRequest, DowngradeResponse>;
-} = {
-  Alarm: { path: "/etcdserverpb.Maintenance/Alarm", request: AlarmRequest, response: AlarmResponse, requestStream: false, responseStream: false },
-  Status: { path: "/etcdserverpb.Maintenance/Status", request: StatusRequest, response: StatusResponse, requestStream: false, responseStream: false },
-  Defragment: { path: "/etcdserverpb.Maintenance/Defragment", request: DefragmentRequest, response: DefragmentResponse, requestStream: false, responseStream: false },
-  Hash: { path: "/etcdserverpb.Maintenance/Hash", request: HashRequest, response: HashResponse, requestStream: false, responseStream: false },
-  HashKV: { path: "/etcdserverpb.Maintenance/HashKV", request: HashKVRequest, response: HashKVResponse, requestStream: false, responseStream: false },
-  Snapshot: { path: "/etcdserverpb.Maintenance/Snapshot", request: SnapshotRequest, response: SnapshotResponse, requestStream: false, responseStream: true },
-  MoveLeader: { path: "/etcdserverpb.Maintenance/MoveLeader", request: MoveLeaderRequest, response: MoveLeaderResponse, requestStream: false, responseStream: false },
-  Downgrade: { path: "/etcdserverpb.Maintenance/Downgrade", request: DowngradeRequest, response: DowngradeResponse, requestStream: false, responseStream: false },
+export const MaintenanceService = {
+  Alarm: { path: "/etcdserverpb.Maintenance/Alarm", request: /* @__PURE__ */ codec<AlarmRequest>(".etcdserverpb.AlarmRequest"), response: /* @__PURE__ */ codec<AlarmResponse>(".etcdserverpb.AlarmResponse"), requestStream: false, responseStream: false },
+  Status: { path: "/etcdserverpb.Maintenance/Status", request: /* @__PURE__ */ codec<StatusRequest>(".etcdserverpb.StatusRequest"), response: /* @__PURE__ */ codec<StatusResponse>(".etcdserverpb.StatusResponse"), requestStream: false, responseStream: false },
+  Defragment: { path: "/etcdserverpb.Maintenance/Defragment", request: /* @__PURE__ */ codec<DefragmentRequest>(".etcdserverpb.DefragmentRequest"), response: /* @__PURE__ */ codec<DefragmentResponse>(".etcdserverpb.DefragmentResponse"), requestStream: false, responseStream: false },
+  Hash: { path: "/etcdserverpb.Maintenance/Hash", request: /* @__PURE__ */ codec<HashRequest>(".etcdserverpb.HashRequest"), response: /* @__PURE__ */ codec<HashResponse>(".etcdserverpb.HashResponse"), requestStream: false, responseStream: false },
+  HashKV: { path: "/etcdserverpb.Maintenance/HashKV", request: /* @__PURE__ */ codec<HashKVRequest>(".etcdserverpb.HashKVRequest"), response: /* @__PURE__ */ codec<HashKVResponse>(".etcdserverpb.HashKVResponse"), requestStream: false, responseStream: false },
+  Snapshot: { path: "/etcdserverpb.Maintenance/Snapshot", request: /* @__PURE__ */ codec<SnapshotRequest>(".etcdserverpb.SnapshotRequest"), response: /* @__PURE__ */ codec<SnapshotResponse>(".etcdserverpb.SnapshotResponse"), requestStream: false, responseStream: true },
+  MoveLeader: { path: "/etcdserverpb.Maintenance/MoveLeader", request: /* @__PURE__ */ codec<MoveLeaderRequest>(".etcdserverpb.MoveLeaderRequest"), response: /* @__PURE__ */ codec<MoveLeaderResponse>(".etcdserverpb.MoveLeaderResponse"), requestStream: false, responseStream: false },
+  Downgrade: { path: "/etcdserverpb.Maintenance/Downgrade", request: /* @__PURE__ */ codec<DowngradeRequest>(".etcdserverpb.DowngradeRequest"), response: /* @__PURE__ */ codec<DowngradeResponse>(".etcdserverpb.DowngradeResponse"), requestStream: false, responseStream: false },
 };
 
 /** Methods of `etcdserverpb.Auth`. */
-export const AuthService: {
-  readonly AuthEnable: Method<AuthEnableRequest, AuthEnableResponse>;
-  readonly AuthDisable: Method<AuthDisableRequest, AuthDisableResponse>;
-  readonly AuthStatus: Method<AuthStatusRequest, AuthStatusResponse>;
-  readonly Authenticate: Method<AuthenticateRequest, AuthenticateResponse>;
-  readonly UserAdd: Method<AuthUserAddRequest, AuthUserAddResponse>;
-  readonly UserGet: Method<AuthUserGetRequest, AuthUserGetResponse>;
-  readonly UserList: Method<AuthUserListRequest, AuthUserListResponse>;
-  readonly UserDelete: Method<AuthUserDeleteRequest, AuthUserDeleteResponse>;
-  readonly UserChangePassword: Method<AuthUserChangePasswordRequest, AuthUserChangePasswordResponse>;
-  readonly UserGrantRole: Method<AuthUserGrantRoleRequest, AuthUserGrantRoleResponse>;
-  readonly UserRevokeRole: Method<AuthUserRevokeRoleRequest, AuthUserRevokeRoleResponse>;
-  readonly RoleAdd: Method<AuthRoleAddRequest, AuthRoleAddResponse>;
-  readonly RoleGet: Method<AuthRoleGetRequest, AuthRoleGetResponse>;
-  readonly RoleList: Method<AuthRoleListRequest, AuthRoleListResponse>;
-  readonly RoleDelete: Method<AuthRoleDeleteRequest, AuthRoleDeleteResponse>;
-  readonly RoleGrantPermission: Method<AuthRoleGrantPermissionRequest, AuthRoleGrantPermissionResponse>;
-  readonly RoleRevokePermission: Method<AuthRoleRevokePermissionRequest, AuthRoleRevokePermissionResponse>;
-} = {
-  AuthEnable: { path: "/etcdserverpb.Auth/AuthEnable", request: AuthEnableRequest, response: AuthEnableResponse, requestStream: false, responseStream: false },
-  AuthDisable: { path: "/etcdserverpb.Auth/AuthDisable", request: AuthDisableRequest, response: AuthDisableResponse, requestStream: false, responseStream: false },
-  AuthStatus: { path: "/etcdserverpb.Auth/AuthStatus", request: AuthStatusRequest, response: AuthStatusResponse, requestStream: false, responseStream: false },
-  Authenticate: { path: "/etcdserverpb.Auth/Authenticate", request: AuthenticateRequest, response: AuthenticateResponse, requestStream: false, responseStream: false },
-  UserAdd: { path: "/etcdserverpb.Auth/UserAdd", request: AuthUserAddRequest, response: AuthUserAddResponse, requestStream: false, responseStream: false },
-  UserGet: { path: "/etcdserverpb.Auth/UserGet", request: AuthUserGetRequest, response: AuthUserGetResponse, requestStream: false, responseStream: false },
-  UserList: { path: "/etcdserverpb.Auth/UserList", request: AuthUserListRequest, response: AuthUserListResponse, requestStream: false, responseStream: false },
-  UserDelete: { path: "/etcdserverpb.Auth/UserDelete", request: AuthUserDeleteRequest, response: AuthUserDeleteResponse, requestStream: false, responseStream: false },
-  UserChangePassword: { path: "/etcdserverpb.Auth/UserChangePassword", request: AuthUserChangePasswordRequest, response: AuthUserChangePasswordResponse, requestStream: false, responseStream: false },
-  UserGrantRole: { path: "/etcdserverpb.Auth/UserGrantRole", request: AuthUserGrantRoleRequest, response: AuthUserGrantRoleResponse, requestStream: false, responseStream: false },
-  UserRevokeRole: { path: "/etcdserverpb.Auth/UserRevokeRole", request: AuthUserRevokeRoleRequest, response: AuthUserRevokeRoleResponse, requestStream: false, responseStream: false },
-  RoleAdd: { path: "/etcdserverpb.Auth/RoleAdd", request: AuthRoleAddRequest, response: AuthRoleAddResponse, requestStream: false, responseStream: false },
-  RoleGet: { path: "/etcdserverpb.Auth/RoleGet", request: AuthRoleGetRequest, response: AuthRoleGetResponse, requestStream: false, responseStream: false },
-  RoleList: { path: "/etcdserverpb.Auth/RoleList", request: AuthRoleListRequest, response: AuthRoleListResponse, requestStream: false, responseStream: false },
-  RoleDelete: { path: "/etcdserverpb.Auth/RoleDelete", request: AuthRoleDeleteRequest, response: AuthRoleDeleteResponse, requestStream: false, responseStream: false },
-  RoleGrantPermission: { path: "/etcdserverpb.Auth/RoleGrantPermission", request: AuthRoleGrantPermissionRequest, response: AuthRoleGrantPermissionResponse, requestStream: false, responseStream: false },
-  RoleRevokePermission: { path: "/etcdserverpb.Auth/RoleRevokePermission", request: AuthRoleRevokePermissionRequest, response: AuthRoleRevokePermissionResponse, requestStream: false, responseStream: false },
+export const AuthService = {
+  AuthEnable: { path: "/etcdserverpb.Auth/AuthEnable", request: /* @__PURE__ */ codec<AuthEnableRequest>(".etcdserverpb.AuthEnableRequest"), response: /* @__PURE__ */ codec<AuthEnableResponse>(".etcdserverpb.AuthEnableResponse"), requestStream: false, responseStream: false },
+  AuthDisable: { path: "/etcdserverpb.Auth/AuthDisable", request: /* @__PURE__ */ codec<AuthDisableRequest>(".etcdserverpb.AuthDisableRequest"), response: /* @__PURE__ */ codec<AuthDisableResponse>(".etcdserverpb.AuthDisableResponse"), requestStream: false, responseStream: false },
+  AuthStatus: { path: "/etcdserverpb.Auth/AuthStatus", request: /* @__PURE__ */ codec<AuthStatusRequest>(".etcdserverpb.AuthStatusRequest"), response: /* @__PURE__ */ codec<AuthStatusResponse>(".etcdserverpb.AuthStatusResponse"), requestStream: false, responseStream: false },
+  Authenticate: { path: "/etcdserverpb.Auth/Authenticate", request: /* @__PURE__ */ codec<AuthenticateRequest>(".etcdserverpb.AuthenticateRequest"), response: /* @__PURE__ */ codec<AuthenticateResponse>(".etcdserverpb.AuthenticateResponse"), requestStream: false, responseStream: false },
+  UserAdd: { path: "/etcdserverpb.Auth/UserAdd", request: /* @__PURE__ */ codec<AuthUserAddRequest>(".etcdserverpb.AuthUserAddRequest"), response: /* @__PURE__ */ codec<AuthUserAddResponse>(".etcdserverpb.AuthUserAddResponse"), requestStream: false, responseStream: false },
+  UserGet: { path: "/etcdserverpb.Auth/UserGet", request: /* @__PURE__ */ codec<AuthUserGetRequest>(".etcdserverpb.AuthUserGetRequest"), response: /* @__PURE__ */ codec<AuthUserGetResponse>(".etcdserverpb.AuthUserGetResponse"), requestStream: false, responseStream: false },
+  UserList: { path: "/etcdserverpb.Auth/UserList", request: /* @__PURE__ */ codec<AuthUserListRequest>(".etcdserverpb.AuthUserListRequest"), response: /* @__PURE__ */ codec<AuthUserListResponse>(".etcdserverpb.AuthUserListResponse"), requestStream: false, responseStream: false },
+  UserDelete: { path: "/etcdserverpb.Auth/UserDelete", request: /* @__PURE__ */ codec<AuthUserDeleteRequest>(".etcdserverpb.AuthUserDeleteRequest"), response: /* @__PURE__ */ codec<AuthUserDeleteResponse>(".etcdserverpb.AuthUserDeleteResponse"), requestStream: false, responseStream: false },
+  UserChangePassword: { path: "/etcdserverpb.Auth/UserChangePassword", request: /* @__PURE__ */ codec<AuthUserChangePasswordRequest>(".etcdserverpb.AuthUserChangePasswordRequest"), response: /* @__PURE__ */ codec<AuthUserChangePasswordResponse>(".etcdserverpb.AuthUserChangePasswordResponse"), requestStream: false, responseStream: false },
+  UserGrantRole: { path: "/etcdserverpb.Auth/UserGrantRole", request: /* @__PURE__ */ codec<AuthUserGrantRoleRequest>(".etcdserverpb.AuthUserGrantRoleRequest"), response: /* @__PURE__ */ codec<AuthUserGrantRoleResponse>(".etcdserverpb.AuthUserGrantRoleResponse"), requestStream: false, responseStream: false },
+  UserRevokeRole: { path: "/etcdserverpb.Auth/UserRevokeRole", request: /* @__PURE__ */ codec<AuthUserRevokeRoleRequest>(".etcdserverpb.AuthUserRevokeRoleRequest"), response: /* @__PURE__ */ codec<AuthUserRevokeRoleResponse>(".etcdserverpb.AuthUserRevokeRoleResponse"), requestStream: false, responseStream: false },
+  RoleAdd: { path: "/etcdserverpb.Auth/RoleAdd", request: /* @__PURE__ */ codec<AuthRoleAddRequest>(".etcdserverpb.AuthRoleAddRequest"), response: /* @__PURE__ */ codec<AuthRoleAddResponse>(".etcdserverpb.AuthRoleAddResponse"), requestStream: false, responseStream: false },
+  RoleGet: { path: "/etcdserverpb.Auth/RoleGet", request: /* @__PURE__ */ codec<AuthRoleGetRequest>(".etcdserverpb.AuthRoleGetRequest"), response: /* @__PURE__ */ codec<AuthRoleGetResponse>(".etcdserverpb.AuthRoleGetResponse"), requestStream: false, responseStream: false },
+  RoleList: { path: "/etcdserverpb.Auth/RoleList", request: /* @__PURE__ */ codec<AuthRoleListRequest>(".etcdserverpb.AuthRoleListRequest"), response: /* @__PURE__ */ codec<AuthRoleListResponse>(".etcdserverpb.AuthRoleListResponse"), requestStream: false, responseStream: false },
+  RoleDelete: { path: "/etcdserverpb.Auth/RoleDelete", request: /* @__PURE__ */ codec<AuthRoleDeleteRequest>(".etcdserverpb.AuthRoleDeleteRequest"), response: /* @__PURE__ */ codec<AuthRoleDeleteResponse>(".etcdserverpb.AuthRoleDeleteResponse"), requestStream: false, responseStream: false },
+  RoleGrantPermission: { path: "/etcdserverpb.Auth/RoleGrantPermission", request: /* @__PURE__ */ codec<AuthRoleGrantPermissionRequest>(".etcdserverpb.AuthRoleGrantPermissionRequest"), response: /* @__PURE__ */ codec<AuthRoleGrantPermissionResponse>(".etcdserverpb.AuthRoleGrantPermissionResponse"), requestStream: false, responseStream: false },
+  RoleRevokePermission: { path: "/etcdserverpb.Auth/RoleRevokePermission", request: /* @__PURE__ */ codec<AuthRoleRevokePermissionRequest>(".etcdserverpb.AuthRoleRevokePermissionRequest"), response: /* @__PURE__ */ codec<AuthRoleRevokePermissionResponse>(".etcdserverpb.AuthRoleRevokePermissionResponse"), requestStream: false, responseStream: false },
 };
 
 /** Methods of `v3electionpb.Election`. */
-export const ElectionService: {
-  readonly Campaign: Method<CampaignRequest, CampaignResponse>;
-  readonly Proclaim: Method<ProclaimRequest, ProclaimResponse>;
-  readonly Leader: Method<LeaderRequest, LeaderResponse>;
-  readonly Observe: Method<LeaderRequest, LeaderResponse>;
-  readonly Resign: Method<ResignRequest, ResignResponse>;
-} = {
-  Campaign: { path: "/v3electionpb.Election/Campaign", request: CampaignRequest, response: CampaignResponse, requestStream: false, responseStream: false },
-  Proclaim: { path: "/v3electionpb.Election/Proclaim", request: ProclaimRequest, response: ProclaimResponse, requestStream: false, responseStream: false },
-  Leader: { path: "/v3electionpb.Election/Leader", request: LeaderRequest, response: LeaderResponse, requestStream: false, responseStream: false },
-  Observe: { path: "/v3electionpb.Election/Observe", request: LeaderRequest, response: LeaderResponse, requestStream: false, responseStream: true },
-  Resign: { path: "/v3electionpb.Election/Resign", request: ResignRequest, response: ResignResponse, requestStream: false, responseStream: false },
+export const ElectionService = {
+  Campaign: { path: "/v3electionpb.Election/Campaign", request: /* @__PURE__ */ codec<CampaignRequest>(".v3electionpb.CampaignRequest"), response: /* @__PURE__ */ codec<CampaignResponse>(".v3electionpb.CampaignResponse"), requestStream: false, responseStream: false },
+  Proclaim: { path: "/v3electionpb.Election/Proclaim", request: /* @__PURE__ */ codec<ProclaimRequest>(".v3electionpb.ProclaimRequest"), response: /* @__PURE__ */ codec<ProclaimResponse>(".v3electionpb.ProclaimResponse"), requestStream: false, responseStream: false },
+  Leader: { path: "/v3electionpb.Election/Leader", request: /* @__PURE__ */ codec<LeaderRequest>(".v3electionpb.LeaderRequest"), response: /* @__PURE__ */ codec<LeaderResponse>(".v3electionpb.LeaderResponse"), requestStream: false, responseStream: false },
+  Observe: { path: "/v3electionpb.Election/Observe", request: /* @__PURE__ */ codec<LeaderRequest>(".v3electionpb.LeaderRequest"), response: /* @__PURE__ */ codec<LeaderResponse>(".v3electionpb.LeaderResponse"), requestStream: false, responseStream: true },
+  Resign: { path: "/v3electionpb.Election/Resign", request: /* @__PURE__ */ codec<ResignRequest>(".v3electionpb.ResignRequest"), response: /* @__PURE__ */ codec<ResignResponse>(".v3electionpb.ResignResponse"), requestStream: false, responseStream: false },
 };
 
 /** Methods of `v3lockpb.Lock`. */
-export const LockService: {
-  readonly Lock: Method<LockRequest, LockResponse>;
-  readonly Unlock: Method<UnlockRequest, UnlockResponse>;
-} = {
-  Lock: { path: "/v3lockpb.Lock/Lock", request: LockRequest, response: LockResponse, requestStream: false, responseStream: false },
-  Unlock: { path: "/v3lockpb.Lock/Unlock", request: UnlockRequest, response: UnlockResponse, requestStream: false, responseStream: false },
+export const LockService = {
+  Lock: { path: "/v3lockpb.Lock/Lock", request: /* @__PURE__ */ codec<LockRequest>(".v3lockpb.LockRequest"), response: /* @__PURE__ */ codec<LockResponse>(".v3lockpb.LockResponse"), requestStream: false, responseStream: false },
+  Unlock: { path: "/v3lockpb.Lock/Unlock", request: /* @__PURE__ */ codec<UnlockRequest>(".v3lockpb.UnlockRequest"), response: /* @__PURE__ */ codec<UnlockResponse>(".v3lockpb.UnlockResponse"), requestStream: false, responseStream: false },
 };
 
 /** Methods of `grpc.health.v1.Health`. */
-export const HealthService: {
-  readonly Check: Method<HealthCheckRequest, HealthCheckResponse>;
-  readonly List: Method<HealthListRequest, HealthListResponse>;
-  readonly Watch: Method<HealthCheckRequest, HealthCheckResponse>;
-} = {
-  Check: { path: "/grpc.health.v1.Health/Check", request: HealthCheckRequest, response: HealthCheckResponse, requestStream: false, responseStream: false },
-  List: { path: "/grpc.health.v1.Health/List", request: HealthListRequest, response: HealthListResponse, requestStream: false, responseStream: false },
-  Watch: { path: "/grpc.health.v1.Health/Watch", request: HealthCheckRequest, response: HealthCheckResponse, requestStream: false, responseStream: true },
+export const HealthService = {
+  Check: { path: "/grpc.health.v1.Health/Check", request: /* @__PURE__ */ codec<HealthCheckRequest>(".grpc.health.v1.HealthCheckRequest"), response: /* @__PURE__ */ codec<HealthCheckResponse>(".grpc.health.v1.HealthCheckResponse"), requestStream: false, responseStream: false },
+  List: { path: "/grpc.health.v1.Health/List", request: /* @__PURE__ */ codec<HealthListRequest>(".grpc.health.v1.HealthListRequest"), response: /* @__PURE__ */ codec<HealthListResponse>(".grpc.health.v1.HealthListResponse"), requestStream: false, responseStream: false },
+  Watch: { path: "/grpc.health.v1.Health/Watch", request: /* @__PURE__ */ codec<HealthCheckRequest>(".grpc.health.v1.HealthCheckRequest"), response: /* @__PURE__ */ codec<HealthCheckResponse>(".grpc.health.v1.HealthCheckResponse"), requestStream: false, responseStream: true },
 };
 
 /** Method tables by full service name. */

@@ -59,7 +59,7 @@ test("a snapshot logs in again only once if the server rejects every token", asy
   let logins = 0;
   const methods = {
     [METHODS.authenticate.path]: unary((_request, _call, respond) =>
-      respond(null, pb.AuthenticateResponse.encode({ token: `${++logins}` }))
+      respond(null, pb.AuthService.Authenticate.response.encode({ token: `${++logins}` }))
     ),
     [METHODS.snapshot.path]: streaming(() => {
       throw new CallRejection({ code: 16, details: "etcdserver: invalid auth token" });

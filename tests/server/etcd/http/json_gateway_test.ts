@@ -208,8 +208,14 @@ function jsonOf(type: protobuf.Type, depth: number): fc.Arbitrary<Record<string,
 }
 
 test("JSON converts to the matching protobuf, and responses round-trip", async () => {
-  const codecs = (Object.values(pb) as unknown[]).filter((item) => item instanceof Codec)
-    .filter(({ type }) => root.lookup(type.fullName) !== null);
+  const methods = [...API_METHODS.values()];
+  const types = new Set(methods.flatMap(({ request, response }) => [request.type, response.type]));
+  for (const { fieldsArray } of types) {
+    for (const { resolvedType } of fieldsArray) {
+      if (resolvedType instanceof protobuf.Type) types.add(resolvedType);
+    }
+  }
+  const codecs = [...types].map((type) => new Codec<object>(() => type));
   assert.ok(codecs.length > 100);
   for (const codec of codecs) {
     const type = root.lookupType(codec.type.fullName);
@@ -227,7 +233,7 @@ test("JSON converts to the matching protobuf, and responses round-trip", async (
 });
 
 test("integers are exact, quoted or not, and have at most 20 digits", () => {
-  const codec = pb.MemberRemoveRequest;
+  const codec = pb.ClusterService.MemberRemove.request;
   const read = (id: string) => codec.decode(fromJson(codec, `{"ID":${id}}`, false)[0]).id;
   const largest = 2n ** 64n - 1n;
   assert.deepEqual([`${largest}`, `"${largest}"`, '"1.5e3"'].map(read), [largest, largest, 1500n]);

@@ -162,24 +162,27 @@ test("decoding a transaction stops at the first excess operation with etcd's err
   const { request } = withTxnLimit(METHODS.txn, 2);
   const session = withTxnLimit(METHODS.sessionTxn, 2).request;
   const full = { compare: [{}, {}], success: [{}, {}], failure: [{}, {}] };
-  assert.equal(request.decode(pb.TxnRequest.encode(full)).failure.length, 2);
+  assert.equal(request.decode(pb.KVService.Txn.request.encode(full)).failure.length, 2);
   // The operation beyond the limit is malformed, which proves that it is never decoded.
   const excess = { ...full, failure: [{}, { requestTxn: { success: [Uint8Array.of(0xff)] } }] };
   const expected = { status: EtcdStatus.tooManyOperations };
-  assert.throws(() => request.decode(pb.TxnRequest.encode(excess)), expected);
-  assert.throws(() => session.decode(pb.SessionTxnRequest.encode({ request: excess })), expected);
+  assert.throws(() => request.decode(pb.KVService.Txn.request.encode(excess)), expected);
+  assert.throws(
+    () => session.decode(pb.SessionsService.Txn.request.encode({ request: excess })),
+    expected,
+  );
 });
 
 test("the transaction limit can exceed REQUEST_ELEMENTS_MAX", () => {
   const count = REQUEST_ELEMENTS_MAX + 1;
-  const bytes = pb.TxnRequest.encode({ success: Array(count).fill({}) });
+  const bytes = pb.KVService.Txn.request.encode({ success: Array(count).fill({}) });
   assert.equal(withTxnLimit(METHODS.txn, count).request.decode(bytes).success.length, count);
 });
 
 test("other requests have at most REQUEST_ELEMENTS_MAX list elements", () => {
   const decode = (count: number) =>
     METHODS.memberAdd.request.decode(
-      pb.MemberAddRequest.encode({ peerUrls: Array(count).fill("") }),
+      pb.ClusterService.MemberAdd.request.encode({ peerUrls: Array(count).fill("") }),
     );
   assert.equal(decode(REQUEST_ELEMENTS_MAX).peerUrls.length, REQUEST_ELEMENTS_MAX);
   assert.throws(() => decode(REQUEST_ELEMENTS_MAX + 1), { code: "WIRE_LIMIT" });

@@ -6,13 +6,19 @@ import * as fc from "fast-check";
 import type protobuf from "protobufjs";
 import { type MessageCodec, METHODS } from "../../../../src/server/etcd/protocol/methods.ts";
 import * as pb from "../../../../src/server/proto/generated/etcd.ts";
-import { reflect, reflectMethod, someIds, someLeases } from "../../kv/model/reflection.ts";
+import {
+  fieldCodec,
+  reflect,
+  reflectMethod,
+  someIds,
+  someLeases,
+} from "../../kv/model/reflection.ts";
 
 // Transactions and watches have tests of their own.
 const { auth, txn: _, sessionTxn: __, watch: ___, ...others } = METHODS;
 
 const CODECS = new Map<string, MessageCodec<unknown>>([
-  ["flaredb.kv.Login", pb.Login],
+  ["flaredb.kv.Login", fieldCodec(pb.Command, "login")],
   ["flaredb.kv.AuthState", pb.AuthState],
   ["flaredb.kv.User", pb.User],
   ["flaredb.kv.Role", pb.Role],

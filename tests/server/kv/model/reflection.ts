@@ -7,6 +7,7 @@ import assert from "node:assert/strict";
 import { fileURLToPath } from "node:url";
 import * as fc from "fast-check";
 import protobuf from "protobufjs";
+import { Codec as WireCodec } from "../../../../src/proto/mod.ts";
 
 const root = new protobuf.Root();
 root.loadSync(
@@ -121,3 +122,8 @@ export const someIds: fc.Arbitrary<bigint> = fc.oneof(
   fc.constantFrom(0n, 1n, 2n ** 63n, 2n ** 64n - 1n),
   fc.bigInt({ min: 0n, max: 2n ** 64n - 1n }),
 );
+
+/** Returns a codec for a sub-message that has no generated codec of its own. */
+export function fieldCodec(parent: { type: protobuf.Type }, field: string): WireCodec<object> {
+  return new WireCodec(() => parent.type.fields[field].resolvedType as protobuf.Type);
+}

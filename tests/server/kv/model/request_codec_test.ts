@@ -24,7 +24,7 @@ import {
   rangeRequests,
   txnRequests,
 } from "../arbitraries.ts";
-import { checkCodec, normalize, reflect } from "./reflection.ts";
+import { checkCodec, fieldCodec, normalize, reflect } from "./reflection.ts";
 import { bytes } from "../support.ts";
 
 test("KeyValue encoding matches the .proto schema", () =>
@@ -45,27 +45,27 @@ test("PutRequest encoding matches the .proto schema", () =>
   checkCodec({
     name: "etcdserverpb.PutRequest",
     arbitrary: putRequests,
-    codec: pb.PutRequest,
+    codec: pb.KVService.Put.request,
   }));
 
 test("DeleteRangeRequest encoding matches the .proto schema", () =>
   checkCodec({
     name: "etcdserverpb.DeleteRangeRequest",
     arbitrary: deleteRangeRequests,
-    codec: pb.DeleteRangeRequest,
+    codec: pb.KVService.DeleteRange.request,
   }));
 
 const OPERAND_FIELDS = ["version", "createRevision", "modRevision", "value", "lease"];
 
 const COMPARE = {
   encode: (compare: Compare) =>
-    pb.Compare.encode(
-      pb.TxnRequest.decode(
+    fieldCodec(pb.KVService.Txn.request, "compare").encode(
+      pb.KVService.Txn.request.decode(
         METHODS.txn.request.encode({ compare: [compare], success: [], failure: [] }),
       ).compare[0],
     ),
   decode: (encoded: Uint8Array) =>
-    METHODS.txn.request.decode(pb.TxnRequest.encode({ compare: [encoded] })).compare[0],
+    METHODS.txn.request.decode(pb.KVService.Txn.request.encode({ compare: [encoded] })).compare[0],
 };
 
 function compareToProto({ operand, ...rest }: Compare): unknown {
@@ -141,7 +141,9 @@ test("decoders throw only WireError on arbitrary input", async () => {
   await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 60 }), (garbage) => {
       decodeCommand(garbage);
-      for (const codec of [pb.RangeRequest, pb.PutRequest, METHODS.txn.request, pb.KeyValue]) {
+      for (
+        const codec of [pb.RangeRequest, pb.KVService.Put.request, METHODS.txn.request, pb.KeyValue]
+      ) {
         try {
           codec.decode(garbage);
         } catch (error) {
@@ -172,8 +174,12 @@ test("unknown fields of any wire type are skipped", () => {
     [15 << 3 | 5, 1, 2, 3, 4],
     [1 << 3 | 0, 7],
   ].flat();
-  const message = Uint8Array.from([...unknown, ...pb.PutRequest.encode(known), ...unknown]);
-  assert.deepEqual(pb.PutRequest.decode(message), known);
+  const message = Uint8Array.from([
+    ...unknown,
+    ...pb.KVService.Put.request.encode(known),
+    ...unknown,
+  ]);
+  assert.deepEqual(pb.KVService.Put.request.decode(message), known);
 });
 
 test("an integer above 2^53-1 is rejected in a field that must be exact", () => {
