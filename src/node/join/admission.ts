@@ -177,7 +177,7 @@ export class Admission {
   #decide(peer: Peer, join: JoinRequest): Admit | Outcome {
     const { members, options } = this.#deps;
     const { name, address, token: joinToken } = join;
-    const { version } = peer.agreedVersions;
+    const { version, libraryVersion } = peer.agreedVersions;
     const all = members.list(peer);
     const own = all.filter((member) => isSameReplica(member, join));
     const learner = own.find(({ voter }) => !voter);
@@ -191,7 +191,9 @@ export class Admission {
         refusal: `the member with ID ${voter.nodeId} has the name "${name}": choose another`,
       };
     }
-    if (join.version < version) return { version };
+    if (join.version < version || join.libraryVersion < libraryVersion) {
+      return { version, libraryVersion };
+    }
     const record = learner && peer.recordOf(learner.peerId);
     // The first replica that asks gets the ID that the operator's command printed.
     if (record && !record.joinToken && peer.progress?.get(record.peerId)?.matchIndex === 0) {

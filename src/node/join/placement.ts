@@ -9,11 +9,18 @@
  */
 
 import { abortable } from "../../base/abortable.ts";
-import { ConfigError, type ConfState, type MemberList, type MemberRecord } from "../../raft/mod.ts";
+import { LIBRARY_VERSION } from "../../base/library_version.ts";
+import {
+  ConfigError,
+  type ConfState,
+  type MemberList,
+  type MemberRecord,
+  NO_MEMBERS,
+} from "../../raft/mod.ts";
 import type { Transport } from "../../transport/contract.ts";
 import { decodeBootstrapRecord } from "../bootstrap/codec.ts";
 import { unpredictableSeed } from "../common/random.ts";
-import { NO_VERSIONS, tooOldError } from "../common/versions.ts";
+import { checkSupported, NO_VERSIONS } from "../common/versions.ts";
 import { SYSTEM_CLOCK } from "../contract/clock.ts";
 import type { AutoJoin, NodeOptions } from "../contract/options.ts";
 import { callerAddress } from "../membership/request_codec.ts";
@@ -141,7 +148,7 @@ export function storedPlacement(stored: StoredMember, replica: NamedReplica): Pl
  * Finds the placement of a replica whose storage holds no member. The caller discards that storage
  * if it has other IDs. Waits for as long as the replica can neither bootstrap nor join.
  *
- * @throws VersionError if `version` is below the cluster's.
+ * @throws VersionError if `version` or the library version is below the cluster's.
  * @throws The transport's error if it cannot listen, or the reason of `signal`.
  */
 export async function findPlacement(options: PlacementOptions): Promise<Placement> {
@@ -284,8 +291,9 @@ class Search {
   }
 
   async #poll(to: string, contact: Contact): Promise<void> {
-    const { transport, cluster, name, address, version = 0, isAutomatic } = this.#options;
-    const join = { name, address, version, isAutomatic, token: this.#token, disk: this.#disk };
+    const { transport, cluster, name, address, version, isAutomatic } = this.#options;
+    const versions = { version, libraryVersion: LIBRARY_VERSION };
+    const join = { ...versions, name, address, isAutomatic, token: this.#token, disk: this.#disk };
     // An old cluster may run beside a restored one, so look at every address before joining.
     const mayJoin = contact.response !== undefined && this.#conflict() === undefined &&
       ![...this.#contacts.values()].some((other) => other.isConfigured && isNew(other));
@@ -316,11 +324,11 @@ class Search {
   }
 
   #receive(response: DiscoveryResponse): void {
-    const { name, address, version = 0, logger, onRefusal } = this.#options;
-    const { cluster, assignedId: nodeId, members } = response;
-    const upgrades = [{ index: 0, versions: { ...NO_VERSIONS, version: response.version } }];
-    const tooOld = tooOldError({ ...NO_VERSIONS, version }, { records: [], removed: [], upgrades });
-    if (tooOld !== undefined) throw tooOld;
+    const { name, address, logger, onRefusal } = this.#options;
+    const { cluster, assignedId: nodeId, members, version, libraryVersion } = response;
+    const upgrades = [{ index: 0, versions: { ...NO_VERSIONS, version, libraryVersion } }];
+    const own = { version: this.#options.version ?? 0, libraryVersion: LIBRARY_VERSION };
+    checkSupported({ ...NO_VERSIONS, ...own }, { ...NO_MEMBERS, upgrades });
     // The others recorded this disk after `init`, and their quorum may depend on it.
     if (response.listsDisk) return this.#bootstrap();
     this.#knowsCluster ||= isFromMember(response);

@@ -24,9 +24,9 @@ const codec = /* @__PURE__ */ bundle(() => ({
   "eraftpb.ConfState": {"fields":{"voters":{"id":1,"type":"uint64","rule":"repeated"},"learners":{"id":2,"type":"uint64","rule":"repeated"},"votersOutgoing":{"id":3,"type":"uint64","rule":"repeated","options":{"protoName":"voters_outgoing"}},"learnersNext":{"id":4,"type":"uint64","rule":"repeated","options":{"protoName":"learners_next"}},"autoLeave":{"id":5,"type":"bool","options":{"protoName":"auto_leave"}}}},
   "flaredb.raft.v1.PeerRequest": {"fields":{"bootstrap":{"id":1,"type":".flaredb.raft.v1.BootstrapReport"},"memberStatus":{"id":2,"type":".flaredb.raft.v1.MemberStatusRequest","options":{"protoName":"member_status"}},"memberChange":{"id":3,"type":".flaredb.raft.v1.MemberChangeRequest","options":{"protoName":"member_change"}},"dashboard":{"id":4,"type":".flaredb.raft.v1.DashboardRequest"},"application":{"id":5,"type":"bytes"},"join":{"id":11,"type":".flaredb.raft.v1.JoinRequest"},"comparison":{"id":10,"type":".flaredb.raft.v1.ComparisonRequest"}},"oneofs":{"request":{"oneof":["bootstrap","memberStatus","memberChange","dashboard","application","join","comparison"]}}},
   "flaredb.raft.v1.DiscoveryRequest": {"fields":{"cluster":{"id":1,"type":"string"},"join":{"id":2,"type":".flaredb.raft.v1.JoinRequest"},"init":{"id":3,"type":".flaredb.raft.v1.InitRequest"},"permit":{"id":4,"type":"string"}},"oneofs":{"request":{"oneof":["join","init","permit"]}}},
-  "flaredb.raft.v1.JoinRequest": {"fields":{"name":{"id":1,"type":"string"},"address":{"id":2,"type":"string"},"token":{"id":3,"type":"string"},"version":{"id":4,"type":"uint64"},"disk":{"id":5,"type":"string"},"isAutomatic":{"id":6,"type":"bool","options":{"protoName":"is_automatic"}}}},
+  "flaredb.raft.v1.JoinRequest": {"fields":{"name":{"id":1,"type":"string"},"address":{"id":2,"type":"string"},"token":{"id":3,"type":"string"},"version":{"id":4,"type":"uint64"},"disk":{"id":5,"type":"string"},"isAutomatic":{"id":6,"type":"bool","options":{"protoName":"is_automatic"}},"libraryVersion":{"id":7,"type":"uint64","options":{"protoName":"library_version"}}}},
   "flaredb.raft.v1.InitRequest": {"fields":{"isDryRun":{"id":1,"type":"bool","options":{"protoName":"is_dry_run"}}}},
-  "flaredb.raft.v1.DiscoveryResponse": {"fields":{"exists":{"id":1,"type":"bool"},"name":{"id":2,"type":"string"},"token":{"id":3,"type":"string"},"refusal":{"id":4,"type":"string"},"refusalCode":{"id":5,"type":"string","options":{"protoName":"refusal_code"}},"version":{"id":6,"type":"uint64"},"listsDisk":{"id":7,"type":"bool","options":{"protoName":"lists_disk"}},"assignedId":{"id":8,"type":"uint64","options":{"protoName":"assigned_id"}},"cluster":{"id":9,"type":"string"},"members":{"id":10,"type":".eraftpb.Member","rule":"repeated"},"fingerprint":{"id":11,"type":"string"},"isInitial":{"id":12,"type":"bool","options":{"protoName":"is_initial"}}}},
+  "flaredb.raft.v1.DiscoveryResponse": {"fields":{"exists":{"id":1,"type":"bool"},"name":{"id":2,"type":"string"},"token":{"id":3,"type":"string"},"refusal":{"id":4,"type":"string"},"refusalCode":{"id":5,"type":"string","options":{"protoName":"refusal_code"}},"version":{"id":6,"type":"uint64"},"libraryVersion":{"id":13,"type":"uint64","options":{"protoName":"library_version"}},"listsDisk":{"id":7,"type":"bool","options":{"protoName":"lists_disk"}},"assignedId":{"id":8,"type":"uint64","options":{"protoName":"assigned_id"}},"cluster":{"id":9,"type":"string"},"members":{"id":10,"type":".eraftpb.Member","rule":"repeated"},"fingerprint":{"id":11,"type":"string"},"isInitial":{"id":12,"type":"bool","options":{"protoName":"is_initial"}}}},
   "flaredb.raft.v1.BootstrapReport": {"fields":{"diskId":{"id":1,"type":"string","options":{"protoName":"disk_id"}},"origin":{"id":2,"type":"string"},"initialNodes":{"id":3,"type":"uint64","rule":"repeated","options":{"protoName":"initial_nodes"}},"disks":{"id":4,"type":".flaredb.raft.v1.BootstrapDisk","rule":"repeated"},"complete":{"id":5,"type":"bool"},"states":{"id":6,"type":".flaredb.raft.v1.InitialState","rule":"repeated"},"isCallerRemoved":{"id":7,"type":"bool","options":{"protoName":"is_caller_removed"}}}},
   "flaredb.raft.v1.InitialState": {"fields":{"regionId":{"id":1,"type":"uint64","options":{"protoName":"region_id"}},"digest":{"id":2,"type":"string"}}},
   "flaredb.raft.v1.BootstrapDisk": {"fields":{"nodeId":{"id":1,"type":"uint64","options":{"protoName":"node_id"}},"diskId":{"id":2,"type":"string","options":{"protoName":"disk_id"}}}},
@@ -326,6 +326,8 @@ export interface JoinRequest {
   readonly disk: string;
   /** Whether the sender asks to be admitted even if the operator has added no learner for it. */
   readonly isAutomatic: boolean;
+  /** The highest library version that the sender supports. See docs/reference/formats.md. */
+  readonly libraryVersion: number;
 }
 
 /** Asks an initial member to bootstrap a cluster with automatic membership. Idempotent. */
@@ -346,8 +348,10 @@ export interface DiscoveryResponse {
   readonly refusal: string;
   /** Set if the refusal lasts until the operator acts: NOT_ADDED or DATA_LOST for a JoinRequest, CLUSTER_EXISTS or INIT_REFUSED for an InitRequest. */
   readonly refusalCode: string;
-  /** The agreed application version, if JoinRequest.version is below it. */
+  /** The agreed application and library versions, if either is above that of the JoinRequest. */
   readonly version: number;
+  /** `flaredb.raft.v1.DiscoveryResponse.library_version`. */
+  readonly libraryVersion: number;
   /** Whether JoinRequest.disk is that of an initial member, which must resume its bootstrap. */
   readonly listsDisk: boolean;
   /** Set only for an admitted replica: its node ID, the cluster ID and the members. */

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
+import { LIBRARY_VERSION } from "../../../src/base/library_version.ts";
 import { SYSTEM_CLOCK } from "../../../src/node/contract/clock.ts";
 import { Admission, type AdmissionDeps } from "../../../src/node/join/admission.ts";
 import { discover, encodeDiscoveryResponse, type Outcome } from "../../../src/node/join/codec.ts";
@@ -44,7 +45,7 @@ class Network {
           start: (handler) => (this.handlers.set(name, handler), Promise.resolve()),
           close: () => (this.handlers.delete(name), Promise.resolve()),
         },
-      }).then((placement) => this.placements.set(name, placement));
+      }).then((placement) => this.placements.set(name, placement), (error) => warn(error.message));
     }
     await this.run();
     return this;
@@ -237,6 +238,32 @@ test("a claimed contact is not polled while a configured member responds", async
   network.handlers.delete("b");
   await network.run();
   assert.equal(network.placements.get("a")?.nodeId, 6);
+});
+
+test("a replica whose library version is too old is not admitted", async () => {
+  const members = [{ peerId: 2, nodeId: 2, name: "b", address: "b:1", voter: true }];
+  const agreedVersions = { version: 0, libraryVersion: LIBRARY_VERSION + 1 };
+  const peer = {
+    state: "leader",
+    leader: 2,
+    establishedTerm: 2,
+    members: { records: [] },
+    agreedVersions,
+  };
+  const admission = new Admission({
+    calls: { region: () => ({ peer }) },
+    members: { list: () => members, ownName: () => "b" },
+    bootstrap: { isComplete: true, report: { isBootstrapped: true, origin: "", disks: [] } },
+    options: { autoJoin: { cluster: "shop", members }, storage: { identity: { cluster: "shop" } } },
+  } as unknown as AdmissionDeps);
+  const network = new Network();
+  network.handlers.set("b", { describe: (...args) => admission.describe(...args) });
+  await network.start("a");
+  assert.equal(
+    network.warnings.get("a"),
+    `the cluster is at library version ${LIBRARY_VERSION + 1}, but this member supports only ` +
+      `${LIBRARY_VERSION}: upgrade it`,
+  );
 });
 
 /** Creates the `Admission` of an initial member that is a candidate. */
