@@ -36,7 +36,8 @@ const CHUNK_BYTES = 4096;
  * enumerable string keys are kept, and an object that occurs twice is decoded as two.
  *
  * `encode` throws a `TypeError` with the path of a function, symbol, instance of any other class,
- * cycle, or value nested more than 256 deep. `propose` then fails with `InvalidCommandError`.
+ * extra property of an array, `Map`, `Set` or `Date`, cycle, or value nested more than 256 deep.
+ * `propose` then fails with `InvalidCommandError`.
  */
 export function json<Value>(): Codec<Value> {
   return {
@@ -62,7 +63,10 @@ function isJson(value: unknown, depth: number): boolean {
   if (typeof value !== "object" || depth >= DEPTH_MAX) return false;
   const name = classOf(value);
   if (name !== "Object" && name !== "Array") return false;
-  for (const item of Array.isArray(value) ? value : Object.values(value)) {
+  const items = Object.values(value);
+  if (Array.isArray(value) && value.length !== items.length) return false;
+  // An array is read by index, because a hole could make up for an extra property.
+  for (const item of Array.isArray(value) ? value : items) {
     if (!isJson(item, depth + 1)) return false;
   }
   return true;
@@ -94,6 +98,11 @@ function tag(value: unknown, path: (string | number)[]): unknown {
     return tagged;
   };
   const name = classOf(value);
+  const extra = /^(Array|Set|Map|Date)$/.test(name) ? Object.keys(value).at(-1) : undefined;
+  // Indexes come first, so any other key is the last one.
+  if (extra !== undefined && !(name === "Array" && /^(0|[1-9]\d*)$/.test(extra))) {
+    throw unsupported(`an extra property of ${name}`, [...path, extra]);
+  }
   switch (name) {
     case "Object":
       return Object.fromEntries(Object.entries(value).map(([key, it]) => [key, tagAt(it, key)]));

@@ -70,6 +70,9 @@ test("json() rejects a value that it cannot preserve, with its path", () => {
     [new Set([new Tags()]), "an instance of Tags at $[0]:"],
     [new Float64Array(1), "an instance of Float64Array at $:"],
     [Object.create({ inherited: 1 }), "an instance of anonymous at $:"],
+    [{ a: Object.assign([1], { total: 2 }) }, "an extra property of Array at $.a.total:"],
+    [Object.assign(new Array(1), { "-1": 2 }), 'an extra property of Array at $["-1"]:'],
+    [Object.assign(new Map(), { 0: 1 }), 'an extra property of Map at $["0"]:'],
     [cycle, "a cycle or nesting beyond 256 at $.right.right"],
   ];
   for (const [value, text] of rejected) {
