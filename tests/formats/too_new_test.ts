@@ -96,6 +96,29 @@ for (
     }));
 }
 
+for (const name of ["memory", "store"] as const) {
+  test(`a newer bootstrap record of the ${name} machine is left unchanged`, () =>
+    withDirectory(async (directory) => {
+      const data = copyFixture(RELEASE, name, directory);
+      const storage = await SqliteNodeStorage.open({ data, ...readStoredNode(data)!.identity });
+      const record = JSON.parse(storage.bootstrapRecord()!);
+      await storage.saveBootstrapRecord(JSON.stringify({ ...record, version: 99 }));
+      const crashed = join(directory, "crashed");
+      cpSync(data, crashed, { recursive: true });
+      await storage.close();
+      await assertRejected(name, crashed, /bootstrap record.*version 99.*run the release that/);
+      await assertToolsRefuse(directory, crashed);
+    }));
+}
+
+test("a newer session record is reported, even if its other fields are unreadable", () =>
+  withDirectory(async (directory) => {
+    const data = copyFixture(RELEASE, "sqlite", directory);
+    const sql = "UPDATE _flaredb_sessions SET value = x'086342ff' WHERE key LIKE 'session/%'";
+    execute(join(data, "app.db"), sql);
+    await assert.rejects(OPEN.sqlite(data), /session \d+ has format version 99.*run the release/);
+  }));
+
 /** Replaces text in the metadata of a snapshot file, and corrects its checksum. */
 function editSnapshot(path: string, from: string, to: string): Buffer {
   const file = readFileSync(path);

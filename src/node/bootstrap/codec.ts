@@ -15,13 +15,10 @@ import {
   identityOf,
 } from "./protocol.ts";
 import { decodePayload, isId } from "../common/payloads.ts";
-import { TOO_NEW_ADVICE } from "../../base/library_version.ts";
+import { RECORD_VERSION, TOO_NEW_ADVICE } from "../../base/library_version.ts";
 import { unpredictableSeed } from "../common/random.ts";
 
 const DISK = /^[0-9a-f]{32}$/;
-
-/** Version of the stored record. */
-export const RECORD_VERSION = 1;
 
 /** A bootstrap record with the fields that are not sent to other nodes. */
 export interface StoredBootstrap extends BootstrapRecord {

@@ -395,7 +395,6 @@ export class Region implements ReceivingRegion, SendingRegion {
   /** Reports a failed restore, or keeps or deletes the restored snapshot. */
   #settleRestored(stored: StoredSnapshot, isRestored: boolean): void {
     this.#incoming = undefined;
-    this.sessions?.reload();
     this.replacement.replaced(stored.metadata.index, isRestored);
     this.comparison = new Comparison(this.#comparisonDeps, stored.metadata.index);
     if (isRestored && this.replacement.isRebuilding) {
@@ -530,6 +529,10 @@ export class Region implements ReceivingRegion, SendingRegion {
     // Restoring into memory uses no disk space.
     const disk = this.copiesSnapshots ? this.#deps.snapshots : {};
     const failure = await restoreReceived(this.stateMachine, stored, disk, checkRunning)
+      .then((failure) => {
+        this.sessions?.reload();
+        return failure;
+      })
       .catch((error) => {
         if (!this.#stopped) this.#deps.fail(error);
         throw error;

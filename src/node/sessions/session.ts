@@ -4,6 +4,7 @@
  * @module
  */
 
+import { TOO_NEW_ADVICE } from "../../base/library_version.ts";
 import * as pb from "../../proto/generated/raft.ts";
 import { EnvelopeError } from "../contract/errors.ts";
 import type { SessionLimits } from "./limits.ts";
@@ -40,6 +41,9 @@ export interface Session {
 /** The version of the record that this build writes, and the only one that it reads. */
 export const SESSION_RECORD_VERSION = 1;
 
+/** Size of the encoded `version` field, for versions up to 127. */
+const VERSION_BYTES = 2;
+
 const RECORD = pb.SessionRecord.with({ copyBytes: true });
 
 /** Encodes a session deterministically. */
@@ -57,13 +61,15 @@ export function encodeSession(session: Session): Uint8Array {
  * @throws EnvelopeError if the record version is unsupported.
  */
 export function decodeSession(index: number, record: Uint8Array): Session {
-  const { version, results, ...session } = RECORD.decode(record);
+  // The version is the first field. The others may have different types in a later version.
+  const { version } = RECORD.decode(record.subarray(0, VERSION_BYTES));
   if (version !== SESSION_RECORD_VERSION) {
     throw new EnvelopeError(
-      `session ${index} has a ${record.length}-byte record of unsupported version ${version}: ` +
-        "upgrade this node",
+      `the record of session ${index} has format version ${version}, but only version ` +
+        `${SESSION_RECORD_VERSION} is supported: ${TOO_NEW_ADVICE}`,
     );
   }
+  const { version: _, results, ...session } = RECORD.decode(record);
   const cached = results.map(({ sequence, index, term, isKept, bytes }) =>
     [sequence, { index, term, bytes: isKept ? bytes : undefined }] as const
   );

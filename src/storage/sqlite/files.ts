@@ -9,7 +9,7 @@ import { accessSync, constants, existsSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type { NodeIdentity } from "../contract.ts";
 import { StorageError } from "../errors.ts";
-import { LIBRARY_VERSION, TOO_NEW_ADVICE } from "../../base/library_version.ts";
+import { LIBRARY_VERSION, RECORD_VERSION, TOO_NEW_ADVICE } from "../../base/library_version.ts";
 import {
   makePrivateDirectory,
   readInto,
@@ -89,7 +89,10 @@ export function openDatabaseFile(directory: string, identity: NodeIdentity): Con
   const path = join(directory, LOG_FILE);
   return withStorageErrors(`open ${path}`, () => {
     const { frames } = checkWal(path);
-    const owner = readExisting(path, (database) => readIdentity(database, path));
+    const owner = readExisting(path, (database) => {
+      checkRecordVersion(readBootstrapRecord(database, path) ?? "", path);
+      return readIdentity(database, path);
+    });
     if (owner !== undefined) checkOwner(path, owner, identity);
     // WAL frames may exist only in the OS page cache. Rewrite them, or a power failure could lose
     // acknowledged transactions appended after them.
@@ -225,6 +228,15 @@ export function readBootstrapRecord(database: Connection, path: string): string 
   const record = String(row[0]);
   if (row[1] === bootstrapChecksum(record)) return record;
   throw corruptError(`in ${path}, the row of node_bootstrap fails its checksum`);
+}
+
+/** Throws `STORAGE_FORMAT` for a bootstrap record of a later release. `version` is its first key. */
+function checkRecordVersion(record: string, path: string): void {
+  const version = Number(/^\{"version":(\d+)/.exec(record)?.[1] ?? 0);
+  if (version <= RECORD_VERSION) return;
+  const text = `${path} has a bootstrap record of version ${version}, but only version ` +
+    `${RECORD_VERSION} is supported: ${TOO_NEW_ADVICE}`;
+  throw new StorageError("STORAGE_FORMAT", text);
 }
 
 /** Pragmas of a writable connection to the log database. */

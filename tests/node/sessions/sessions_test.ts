@@ -199,6 +199,22 @@ test("a member restored from a snapshot deduplicates commands", () =>
     },
   ));
 
+test("a member stops if a snapshot has a session record that is too new", () =>
+  withCluster(
+    { node: { compaction: { entriesMax: 20, keepEntries: 0, laggingEntriesMax: 20 } } },
+    async (cluster) => {
+      const leader = cluster.node(await cluster.leader());
+      const [behind] = cluster.others(leader.nodeId);
+      const { stopped } = cluster.node(behind);
+      cluster.isolate(behind);
+      const sessionRows = () => new Map([["session/5", Uint8Array.of(0x08, 99)]]);
+      Object.assign(cluster.machine(behind), { sessionRows });
+      while (leader.status().firstIndex <= 30) await cluster.complete(leader.propose(command("a")));
+      cluster.network.heal();
+      assert.match((await cluster.complete(stopped))!.message, /session 5 has format version 99/);
+    },
+  ));
+
 test("a session retries a command after a leader change", () =>
   withCluster({}, async (cluster) => {
     const leader = await cluster.leader();
