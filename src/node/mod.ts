@@ -62,7 +62,7 @@ export { Random, unpredictableSeed } from "./common/random.ts";
 export { ClientSession } from "./requests/client_session.ts";
 export * from "./sessions/limits.ts";
 export * from "./sessions/machine.ts";
-export { type SessionKey, type SessionOperation } from "./sessions/operation.ts";
+export type { SessionCommand, SessionKey } from "./sessions/operation.ts";
 export { SequenceNumbers } from "./sessions/sequence_numbers.ts";
 export * from "./contract/handlers.ts";
 export { json } from "./contract/json.ts";

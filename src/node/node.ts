@@ -276,7 +276,8 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
   /**
    * Opens a client session. Its commands are applied once despite retries, lost responses, leader
    * changes and restarts (thesis §6.3). The object is bound to this member, but its ID works on any
-   * member through `ProposalOptions.session`. Close it after use.
+   * member through `ProposalOptions.session`. It sends keep-alives until it is closed, so close it
+   * after use.
    *
    * @throws SessionError `SESSIONS_UNSUPPORTED` if the state machine has no `resultCodec`.
    * @throws The errors of `propose`. A session left behind by a failed call expires.

@@ -73,7 +73,7 @@ export class ProposalRequest {
   readonly command: Uint8Array;
   /** Deadline on the monotonic clock, in milliseconds. */
   readonly deadline: number;
-  /** Encoded client session operation, if any. See `encodeSessionOperation`. */
+  /** Encoded client session operation, if any. See `encodeSessionEntry`. */
   readonly session: Uint8Array | undefined;
   /** Callbacks through which the driver reports the outcome. */
   readonly caller: WaitingCaller<ProposalResult>;

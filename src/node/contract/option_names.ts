@@ -143,14 +143,11 @@ export const CREATE_REGION_OPTIONS: OptionNames<options.CreateRegionOptions> = {
 export const SESSION_OPTIONS: OptionNames<options.SessionOptions> = {
   ...REQUEST_OPTIONS,
   idleTimeoutMs: true,
-  attemptMs: true,
-  keepsAlive: true,
 };
 
 /** The keys of `SessionIdOptions`. */
 export const SESSION_ID_OPTIONS: OptionNames<options.SessionIdOptions> = {
-  ...REQUEST_OPTIONS,
-  idleTimeoutMs: true,
+  ...SESSION_OPTIONS,
   owner: true,
 };
 

@@ -367,25 +367,10 @@ export interface SessionOptions extends RequestOptions {
    * @default 300000
    */
   readonly idleTimeoutMs?: number;
-  /**
-   * Milliseconds to wait for one attempt of a command before retrying.
-   * @default two election timeouts
-   */
-  readonly attemptMs?: number;
-  /**
-   * Sends keep-alives while the session is idle, until it is closed or the replica is destroyed.
-   * @default true
-   */
-  readonly keepsAlive?: boolean;
 }
 
 /** Options for opening a session on behalf of a remote client. */
-export interface SessionIdOptions extends RequestOptions {
-  /**
-   * Idle timeout in milliseconds. See `SessionOptions.idleTimeoutMs`.
-   * @default 300000
-   */
-  readonly idleTimeoutMs?: number;
+export interface SessionIdOptions extends SessionOptions {
   /**
    * Client identity, from 0 to 2^48-1. When the session table is full, the owner with the most
    * sessions has one evicted.

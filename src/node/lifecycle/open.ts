@@ -91,12 +91,8 @@ export async function hostRegion(
       : 0);
   const failures = new SnapshotFailures(checked.clock, "take a snapshot");
   const receiveFailures = new SnapshotFailures(checked.clock, "install a snapshot");
-  const { resultCodec } = stateMachine;
-  const sessions = resultCodec && new SessionMachine(stateMachine, {
-    resultCodec,
-    clockMs: options.sessionClockMs,
-    limits: checked.sessionLimits,
-  });
+  const sessions = stateMachine.resultCodec &&
+    new SessionMachine(stateMachine, options.sessionClockMs, checked.sessionLimits);
   // Readers move from the placeholder, which has the same state machine.
   const feed = deps.regions.get(regionId)?.feed ?? new ChangeFeed(stateMachine, commands);
   if (stateMachine.lastApplied() !== appliedBefore) feed.restored();

@@ -135,7 +135,7 @@ async function beginLog(
   const { index, term } = replayed.at(-1) ?? { index: commitIndex, term: INITIAL_TERM };
   // The first new entry expires all sessions, whose clients may have seen writes after the backup.
   // Every member has these entries, so the first leader commits them.
-  const expiry = encodeSessionEntry({ kind: "clock", elapsedMs: SESSION_TIMEOUT_MS_MAX });
+  const expiry = encodeSessionEntry({ elapsedMs: SESSION_TIMEOUT_MS_MAX });
   const context = hasSessions ? encodeProposalId(0, 0, 0, 0, expiry) : undefined;
   const entries = [createEntry({ index: index + 1, term, context })];
   if (command !== undefined) entries.push(createEntry({ index: index + 2, term, command }));

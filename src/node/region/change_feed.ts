@@ -173,7 +173,7 @@ export class ChangeFeed {
 
   #isChange({ index, bytes, session }: LogCommand, result: unknown): boolean {
     if (result instanceof RequestError || result instanceof DuplicateResult) return false;
-    if (session && decodeSessionEntry(index, session).kind !== "command") return false;
+    if (session && decodeSessionEntry(index, session).command === undefined) return false;
     return !this.#machine.isInternal?.(bytes);
   }
 

@@ -27,7 +27,7 @@ import {
 import type { ProposalOptions, ReadOptions, RequestOptions } from "../contract/options.ts";
 import type { Call, MemberForwarding } from "../membership/forwarding.ts";
 import type { Region } from "../region/region.ts";
-import { encodeSessionOperation, type SessionOperation } from "../sessions/operation.ts";
+import { encodeSessionEntry, type SessionOperation } from "../sessions/operation.ts";
 import type { NodeContext } from "../context/node_context.ts";
 import type { BootstrapCoordinator } from "../bootstrap/coordinator.ts";
 import type { Scheduler } from "../scheduling/scheduler.ts";
@@ -99,13 +99,13 @@ export class Calls {
         const text = "client sessions need a result codec: set one on every member";
         throw new SessionError("SESSIONS_UNSUPPORTED", text, false);
       }
-      const isCommand = operation === undefined || operation.kind === "command";
+      const isCommand = operation === undefined || operation.command !== undefined;
       const bytes = command === CHECK_COMMAND
         ? CHECK_COMMAND
         : isCommand
         ? region.encode(command)
         : NO_COMMAND;
-      const session = operation && encodeSessionOperation(operation);
+      const session = operation && encodeSessionEntry(operation);
       const { regionId, signal } = options;
       const { version, schemaVersion } = requiredVersions(options);
       const enqueue = ({ inbox }: Region) =>
@@ -117,7 +117,7 @@ export class Calls {
           inbox.propose(proposal);
           return proposal;
         });
-      const submit = operation?.kind !== "command" ? enqueue : async (target: Region) => {
+      const submit = operation?.command === undefined ? enqueue : async (target: Region) => {
         const applied = await enqueue(target);
         target.sessions?.checkResult(applied.result);
         return applied;

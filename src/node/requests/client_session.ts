@@ -6,6 +6,7 @@
  */
 
 import { checkOptionNames } from "../../base/option_names.ts";
+import { checkInteger } from "../../raft/mod.ts";
 import {
   OverloadedError,
   RequestError,
@@ -26,13 +27,12 @@ import type {
   SessionOptions,
   SessionPosition,
 } from "../contract/options.ts";
-import { SESSION_WINDOW } from "../sessions/limits.ts";
 import {
-  checkSessionTimeout,
-  formatSessionId,
-  parseSessionId,
-  type SessionKey,
-} from "../sessions/operation.ts";
+  SESSION_TIMEOUT_MS_DEFAULT,
+  SESSION_TIMEOUT_MS_MAX,
+  SESSION_WINDOW,
+} from "../sessions/limits.ts";
+import { formatSessionId, parseSessionId, type SessionKey } from "../sessions/operation.ts";
 import { SequenceNumbers } from "../sessions/sequence_numbers.ts";
 import type { Calls } from "./calls.ts";
 import type { NodeContext } from "../context/node_context.ts";
@@ -41,6 +41,7 @@ import type { NodeContext } from "../context/node_context.ts";
 interface ClientSessionDeps {
   readonly node: Calls;
   readonly regionId: number | undefined;
+  /** Milliseconds to wait for one attempt of a command before retrying. */
   readonly attemptMs: number;
   readonly idleTimeoutMs: number;
   /** Stops the session's keep-alives. */
@@ -119,17 +120,18 @@ export class ClientSession<Command = Uint8Array, Result = unknown> {
     this.#deps.closed();
     if (this.#ended !== undefined) return;
     this.#ended = new SessionError("SESSION_EXPIRED", "the session was closed", true);
-    await this.#run({ kind: "close", session: this.#key }, options);
+    const { node, regionId } = this.#deps;
+    await node.propose(undefined, { ...options, regionId }, { close: this.#key });
   }
 
   /** Sends a keep-alive if the session has been idle for a third of its timeout. */
   tick(): void {
-    const { node, idleTimeoutMs } = this.#deps;
+    const { node, regionId, idleTimeoutMs } = this.#deps;
     if (this.#ended !== undefined || this.#numbers.inUse > 0) return;
     if (node.now() - this.#usedAt < idleTimeoutMs / KEEP_ALIVES_PER_TIMEOUT) return;
     this.#usedAt = node.now();
     // A lost keep-alive needs no retry: the next keep-alive or command detects any expiry.
-    this.#run({ kind: "keep-alive", session: this.#key }, {}).catch((error) => {
+    node.propose(undefined, { regionId }, { keepAlive: this.#key }).catch((error) => {
       // The local replica was destroyed. The session may still be in use on other members.
       if (error instanceof UnknownRegionError) this.#deps.closed();
       this.#detectExpiry(error);
@@ -148,7 +150,7 @@ export class ClientSession<Command = Uint8Array, Result = unknown> {
       const now = this.#usedAt = node.now();
       const timeoutMs = Math.max(0, Math.min(deadline - now, attemptMs));
       const { acknowledged } = this.#numbers;
-      const operation = { kind: "command", session: this.#key, sequence, acknowledged } as const;
+      const operation = { command: { session: this.#key, sequence, acknowledged } };
       try {
         const options = { regionId, signal, timeoutMs, requires };
         return await node.propose<Outcome>(command, options, operation);
@@ -162,14 +164,6 @@ export class ClientSession<Command = Uint8Array, Result = unknown> {
         isInDoubt ||= error.mayHaveTakenEffect;
       }
     }
-  }
-
-  async #run(
-    operation: { readonly kind: "close" | "keep-alive"; readonly session: SessionKey },
-    options: RequestOptions,
-  ): Promise<void> {
-    const { node, regionId } = this.#deps;
-    await node.propose(undefined, { ...options, regionId }, operation);
   }
 
   #detectExpiry(error: unknown): void {
@@ -199,16 +193,15 @@ export class ClientSessions {
   /** Opens a session for callers on this node. */
   async open<Command, Result>(options: SessionOptions): Promise<ClientSession<Command, Result>> {
     const { electionTick, tickMs } = this.#context;
-    const { regionId, attemptMs = 2 * electionTick * tickMs, keepsAlive = true } = options;
-    const idleTimeoutMs = checkSessionTimeout(options.idleTimeoutMs);
+    const { regionId, idleTimeoutMs = SESSION_TIMEOUT_MS_DEFAULT } = options;
     const session = new ClientSession<Command, Result>(await this.#open(options), {
       node: this.#node,
       regionId,
-      attemptMs,
+      attemptMs: 2 * electionTick * tickMs,
       idleTimeoutMs,
       closed: () => void this.#keptAlive.delete(session),
     });
-    if (keepsAlive) this.#keptAlive.add(session);
+    this.#keptAlive.add(session);
     return session;
   }
 
@@ -217,19 +210,22 @@ export class ClientSessions {
     return formatSessionId(await this.#open(options));
   }
 
-  async closeId(id: string, { owner, ...options }: SessionEndOptions): Promise<void> {
-    const session = { ...parseSessionId(id), owner };
-    await this.#node.propose(undefined, options, { kind: "close", session });
+  async closeId(id: string, options: SessionEndOptions): Promise<void> {
+    const close = { ...parseSessionId(id), owner: ownerOf(options) };
+    await this.#node.propose(undefined, options, { close });
   }
 
   /** Proposes a command with a caller-supplied session ID and sequence number. */
   async propose<Result>(
     command: unknown,
     options: RequestOptions,
-    { id, owner, sequence, acknowledged }: SessionPosition,
+    position: SessionPosition,
   ): Promise<ProposalResult<Result>> {
-    const session = { ...parseSessionId(id), owner };
-    const operation = { kind: "command", session, sequence, acknowledged } as const;
+    const { id, sequence, acknowledged } = position;
+    const session = { ...parseSessionId(id), owner: ownerOf(position) };
+    checkInteger("session sequence", sequence, 1, EPOCH_BOUND - 1);
+    checkInteger("session acknowledged", acknowledged, 0, sequence - 1);
+    const operation = { command: { session, sequence, acknowledged } };
     return await this.#node.propose(command, options, operation);
   }
 
@@ -238,13 +234,20 @@ export class ClientSessions {
     for (const session of this.#keptAlive) session.tick();
   }
 
-  async #open({ idleTimeoutMs, owner = 0, ...options }: SessionIdOptions): Promise<SessionKey> {
-    const { result } = await this.#node.propose<SessionKey>(undefined, options, {
-      kind: "open",
+  async #open(options: SessionIdOptions): Promise<SessionKey> {
+    const { idleTimeoutMs: timeoutMs = SESSION_TIMEOUT_MS_DEFAULT } = options;
+    checkInteger("idleTimeoutMs", timeoutMs, 1, SESSION_TIMEOUT_MS_MAX);
+    const open = {
       nonce: this.#context.entropy() % EPOCH_BOUND,
-      owner,
-      timeoutMs: checkSessionTimeout(idleTimeoutMs),
-    });
-    return result;
+      owner: ownerOf(options),
+      timeoutMs,
+    };
+    return (await this.#node.propose<SessionKey>(undefined, options, { open })).result;
   }
+}
+
+/** Validates a client identity, or returns 0. */
+function ownerOf({ owner = 0 }: { readonly owner?: number }): number {
+  checkInteger("session owner", owner, 0, EPOCH_BOUND - 1);
+  return owner;
 }

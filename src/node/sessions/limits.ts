@@ -5,36 +5,27 @@
  * @module
  */
 
-/** Maximum sessions per region. Opening another evicts a session of the owner with the most. */
-export const SESSIONS_MAX = 4_096;
-
 /**
  * Maximum distance of a sequence number above the acknowledged one. Also bounds the number of
  * cached results per session.
  */
 export const SESSION_WINDOW = 4_096;
 
-/** Maximum bytes of cached results per session. Further results are not cached. */
-export const SESSION_RESULT_BYTES_MAX: number = 256 * 1024;
-
-/** Maximum bytes of cached results per region. Further results are not cached. */
-export const SESSIONS_RESULT_BYTES_MAX: number = 64 * 1024 * 1024;
-
 /** Limits that affect how session entries are applied. Override them only in simulations. */
 export interface SessionLimits {
-  /** See `SESSIONS_MAX`. */
+  /** Maximum sessions per region. Opening another evicts a session of the owner with the most. */
   readonly sessionsMax: number;
-  /** See `SESSION_RESULT_BYTES_MAX`. */
+  /** Maximum bytes of cached results per session. Further results are not cached. */
   readonly sessionResultBytesMax: number;
-  /** See `SESSIONS_RESULT_BYTES_MAX`. */
+  /** Maximum bytes of cached results per region. Further results are not cached. */
   readonly resultBytesMax: number;
 }
 
 /** The session limits used in production. */
 export const SESSION_LIMITS: SessionLimits = Object.freeze({
-  sessionsMax: SESSIONS_MAX,
-  sessionResultBytesMax: SESSION_RESULT_BYTES_MAX,
-  resultBytesMax: SESSIONS_RESULT_BYTES_MAX,
+  sessionsMax: 4_096,
+  sessionResultBytesMax: 256 * 1024,
+  resultBytesMax: 64 * 1024 * 1024,
 });
 
 /** Default idle timeout of a session, in milliseconds. */

@@ -14,6 +14,7 @@ import { CodecWithErrors } from "../common/apply_errors.ts";
 import { applyInTimeOrder } from "../common/timestamps.ts";
 import { errorMessage } from "../../base/error_message.ts";
 import { resultCountError, SessionError, StateMachineError } from "../contract/errors.ts";
+import type { ProposalResult } from "../contract/events.ts";
 import type {
   ApplyBatch,
   Codec,
@@ -21,46 +22,24 @@ import type {
   SessionRowChanges,
 } from "../contract/state_machine.ts";
 import { SessionCounters, type SessionStatus } from "../contract/status.ts";
-import { SESSION_CLOCK_MS_DEFAULT, SESSION_WINDOW, type SessionLimits } from "./limits.ts";
+import { SESSION_CLOCK_MS_DEFAULT, type SessionLimits } from "./limits.ts";
 import { decodeSessionEntry, encodeSessionEntry } from "./operation.ts";
 import type { CachedResult } from "./session.ts";
-import { type SessionOutcome, type SessionRejection, SessionTable } from "./table.ts";
+import { REJECTIONS, type SessionOutcome, SessionTable } from "./table.ts";
 
 /** The state machine methods that sessions use. */
-export type SessionStateMachine = Pick<DurableStateMachine, "apply" | "lastTimeMs" | "sessionRows">;
-
-/** Options for a `SessionMachine`. */
-export interface SessionMachineOptions {
-  /** Codec for cached results. */
-  readonly resultCodec: Codec;
-  /**
-   * Interval at which the leader advances the session clock, in milliseconds.
-   * @default 10000
-   */
-  readonly clockMs?: number;
-  /**
-   * Limits for simulations. Must be equal on all members for the region's whole lifetime.
-   * @default SESSION_LIMITS
-   */
-  readonly limits?: SessionLimits;
-}
+export type SessionStateMachine = Pick<
+  DurableStateMachine,
+  "apply" | "lastTimeMs" | "sessionRows" | "resultCodec"
+>;
 
 /** The cached result of a duplicate command, which was not applied again. */
 export class DuplicateResult {
-  readonly #index: number;
-  readonly #term: number;
-  readonly #read: () => unknown;
+  /** Returns the log position and result of the command's first application. Decodes lazily. */
+  readonly outcome: () => ProposalResult;
 
-  /** Wraps the result cached for the entry at `index` and `term`. `read` decodes it lazily. */
-  constructor(index: number, term: number, read: () => unknown) {
-    this.#index = index;
-    this.#term = term;
-    this.#read = read;
-  }
-
-  /** Returns the log position and result of the command's first application. */
-  outcome(): { index: number; term: number; result: unknown } {
-    return { index: this.#index, term: this.#term, result: this.#read() };
+  constructor(outcome: () => ProposalResult) {
+    this.outcome = outcome;
   }
 }
 
@@ -88,15 +67,21 @@ export class SessionMachine {
   #term = 0;
 
   /**
-   * Loads the sessions stored in the state machine.
+   * Loads the sessions stored in a state machine that has a `resultCodec`.
    *
+   * @param clockMs Interval at which the leader advances the session clock, in milliseconds.
+   * @param limits For simulations. Must be equal on all members for the region's whole lifetime.
    * @throws EnvelopeError if their format version is unsupported.
    */
-  constructor(machine: SessionStateMachine, options: SessionMachineOptions) {
+  constructor(
+    machine: SessionStateMachine,
+    clockMs: number = SESSION_CLOCK_MS_DEFAULT,
+    limits?: SessionLimits,
+  ) {
     this.#machine = machine;
-    this.#codec = options.resultCodec;
-    this.#clockMs = options.clockMs ?? SESSION_CLOCK_MS_DEFAULT;
-    this.#limits = options.limits;
+    this.#codec = machine.resultCodec!;
+    this.#clockMs = clockMs;
+    this.#limits = limits;
     this.reload();
   }
 
@@ -150,7 +135,7 @@ export class SessionMachine {
     this.#since = now;
     if (!isMeasured) return undefined;
     const cappedMs = Math.min(Math.floor(elapsedMs), 2 * this.#clockMs);
-    return encodeSessionEntry({ kind: "clock", elapsedMs: cappedMs });
+    return encodeSessionEntry({ elapsedMs: cappedMs });
   }
 
   /** Returns the monotonic time at which `tick` next has an effect. `term` is as for `tick`. */
@@ -199,7 +184,10 @@ export class SessionMachine {
   }
 
   #resultOf(outcome: SessionOutcome): unknown {
-    if (outcome.type === "rejected") return rejectionError(outcome.reason);
+    if (outcome.type === "rejected") {
+      const { reason } = outcome;
+      return new SessionError(reason, REJECTIONS[reason], reason !== "SEQUENCE_AHEAD");
+    }
     if (outcome.type === "duplicate") return this.#cachedResult(outcome.cached);
     return outcome.type === "opened" ? outcome.session : undefined;
   }
@@ -209,37 +197,17 @@ export class SessionMachine {
     if (bytes === undefined) {
       return new SessionError("RESULT_FORGOTTEN", `${text} was too large to cache`, true);
     }
-    return new DuplicateResult(index, term, () => {
+    return new DuplicateResult(() => {
       try {
-        return this.#codec.decode(bytes);
+        return { index, term, result: this.#codec.decode(bytes) };
       } catch (cause) {
         const reason = `${text} cannot be read: ${errorMessage(cause)}`;
-        return new SessionError("RESULT_FORGOTTEN", reason, true, { cause });
+        return {
+          index,
+          term,
+          result: new SessionError("RESULT_FORGOTTEN", reason, true, { cause }),
+        };
       }
     });
-  }
-}
-
-function rejectionError(reason: SessionRejection): SessionError {
-  switch (reason) {
-    case "SESSION_EXPIRED":
-      return new SessionError(
-        reason,
-        "session not found: it expired, was evicted or closed, or never existed",
-        true,
-      );
-    case "SEQUENCE_PASSED":
-      return new SessionError(
-        reason,
-        "the client has already acknowledged this sequence number",
-        true,
-      );
-    case "SEQUENCE_AHEAD":
-      return new SessionError(
-        reason,
-        `the sequence number is more than ${SESSION_WINDOW} above the acknowledged one: ` +
-          "wait for earlier commands to complete",
-        false,
-      );
   }
 }

@@ -7,7 +7,6 @@
 import { TOO_NEW_ADVICE } from "../../base/library_version.ts";
 import * as pb from "../../proto/generated/raft.ts";
 import { EnvelopeError } from "../contract/errors.ts";
-import type { SessionLimits } from "./limits.ts";
 
 /** A command result cached for retries. */
 export interface CachedResult {
@@ -75,59 +74,4 @@ export function decodeSession(index: number, record: Uint8Array): Session {
   );
   const bytes = results.reduce((sum, result) => sum + result.bytes.length, 0);
   return { ...session, index, results: new Map(cached), bytes };
-}
-
-/** The effect of one log entry on a session's cached results. */
-export interface SessionChange {
-  readonly session: Session;
-  /** Results dropped from the cache. */
-  readonly released: readonly CachedResult[];
-  /** The result to cache for the entry's command. */
-  readonly added: CachedResult | undefined;
-}
-
-/**
- * Enforces the size limits on cached results. All members must cache the same results however they
- * batch the log, so a batch's changes are replayed in log order once its results are known.
- */
-export class ResultAccount {
-  /** Total size of cached results across all sessions. */
-  bytes = 0;
-  readonly #limits: SessionLimits;
-
-  constructor(limits: SessionLimits) {
-    this.#limits = limits;
-  }
-
-  /**
-   * Replays a batch's changes and caches the results that fit.
-   *
-   * @returns The number of results that did not fit.
-   */
-  settle(changes: readonly SessionChange[], results: readonly Uint8Array[]): number {
-    let next = 0;
-    let forgotten = 0;
-    for (const { session, released, added } of changes) {
-      for (const { bytes } of released) this.#add(session, -(bytes?.length ?? 0));
-      if (added === undefined) continue;
-      const bytes = results[next++];
-      if (this.#fits(session, bytes.length)) {
-        added.bytes = bytes;
-        this.#add(session, bytes.length);
-      } else {
-        forgotten++;
-      }
-    }
-    return forgotten;
-  }
-
-  #fits(session: Session, bytes: number): boolean {
-    return session.bytes + bytes <= this.#limits.sessionResultBytesMax &&
-      this.bytes + bytes <= this.#limits.resultBytesMax;
-  }
-
-  #add(session: Session, bytes: number): void {
-    session.bytes += bytes;
-    this.bytes += bytes;
-  }
 }

@@ -9,29 +9,25 @@
  * @module
  */
 
+import type * as pb from "../../proto/generated/raft.ts";
 import { RaftInvariantError } from "../../raft/mod.ts";
 import { read48, write48 } from "../common/integers.ts";
 import type { LogCommand, SessionRowChanges } from "../contract/state_machine.ts";
 import type { SessionCounters } from "../contract/status.ts";
 import { SESSION_LIMITS, SESSION_WINDOW, type SessionLimits } from "./limits.ts";
-import type { SessionCommand, SessionEntry, SessionKey, SessionOpening } from "./operation.ts";
-import {
-  type CachedResult,
-  decodeSession,
-  encodeSession,
-  ResultAccount,
-  type Session,
-  type SessionChange,
-} from "./session.ts";
+import type { SessionKey } from "./operation.ts";
+import { type CachedResult, decodeSession, encodeSession, type Session } from "./session.ts";
 
-/** Reasons why a session entry has no effect. */
-export type SessionRejection =
-  /** The session expired, was evicted or closed, or never existed. */
-  | "SESSION_EXPIRED"
-  /** The client has already acknowledged this sequence number. */
-  | "SEQUENCE_PASSED"
-  /** The sequence number is too far above the acknowledged one. */
-  | "SEQUENCE_AHEAD";
+/** Reasons why a session entry has no effect, with their error messages. */
+export const REJECTIONS = {
+  SESSION_EXPIRED: "session not found: it expired, was evicted or closed, or never existed",
+  SEQUENCE_PASSED: "the client has already acknowledged this sequence number",
+  SEQUENCE_AHEAD:
+    `the sequence number is more than ${SESSION_WINDOW} above the acknowledged one: ` +
+    "wait for earlier commands to complete",
+};
+
+type SessionRejection = keyof typeof REJECTIONS;
 
 /** The session table's decision for one log entry. */
 export type SessionOutcome =
@@ -48,24 +44,34 @@ export type SessionOutcome =
 
 type LogPosition = Pick<LogCommand, "index" | "term">;
 
+/** The effect of one log entry on a session's cached results. */
+interface SessionChange {
+  readonly session: Session;
+  /** Results dropped from the cache. */
+  readonly released: readonly CachedResult[];
+  /** The result to cache for the entry's command. */
+  readonly added: CachedResult | undefined;
+}
+
 const SESSION = "session/";
 const CLOCK = "session-clock";
 
 /** The sessions of a region. */
 export class SessionTable {
+  /** Total size of cached results across all sessions. */
+  resultBytes = 0;
   readonly #counters: SessionCounters;
   /** Sessions by index, least recently used first. */
   readonly #sessions: Map<number, Session>;
   /** Session count by owner. */
   readonly #owned = new Map<number, number>();
   readonly #limits: SessionLimits;
-  readonly #account: ResultAccount;
   #nowMs = 0;
   #wasUsed = false;
   /** Changes since the last call to `record`. */
-  #changes: SessionChange[] = [];
-  #touched = new Set<number>();
-  #ended = new Set<number>();
+  readonly #changes: SessionChange[] = [];
+  /** Sessions that were opened, used or ended. */
+  readonly #touched = new Set<number>();
   #clockChanged = false;
 
   /**
@@ -80,7 +86,6 @@ export class SessionTable {
   ) {
     this.#counters = counters;
     this.#limits = limits;
-    this.#account = new ResultAccount(limits);
     const sessions: Session[] = [];
     for (const [key, value] of sessionRows) {
       if (!key.startsWith(SESSION)) continue;
@@ -89,7 +94,7 @@ export class SessionTable {
     sessions.sort((a, b) => a.usedIndex - b.usedIndex || a.index - b.index);
     this.#sessions = new Map(sessions.map((session) => [session.index, session]));
     for (const { owner } of sessions) this.#count(owner, 1);
-    for (const { bytes } of sessions) this.#account.bytes += bytes;
+    for (const { bytes } of sessions) this.resultBytes += bytes;
     const clock = sessionRows.get(CLOCK);
     this.#nowMs = clock === undefined ? 0 : read48(clock, 0);
     this.#wasUsed = clock !== undefined;
@@ -105,36 +110,15 @@ export class SessionTable {
     return this.#wasUsed;
   }
 
-  /** Current time on the replicated session clock. */
-  get nowMs(): number {
-    return this.#nowMs;
-  }
-
-  /** Total size of cached results. */
-  get resultBytes(): number {
-    return this.#account.bytes;
-  }
-
   /** Applies an entry's session operation. Must be called once per entry, in log order. */
-  admit(entry: LogPosition, operation: SessionEntry): SessionOutcome {
-    switch (operation.kind) {
-      case "open":
-        return this.#open(entry.index, operation);
-      case "clock":
-        this.#advance(operation.elapsedMs);
-        return { type: "done" };
-      case "command":
-        return this.#command(entry, operation);
-      case "keep-alive":
-        return this.#find(operation.session, entry.index) === undefined
-          ? this.#reject("SESSION_EXPIRED")
-          : { type: "done" };
-      case "close":
-        if (this.#find(operation.session, entry.index) !== undefined) {
-          this.#end(operation.session.index);
-        }
-        return { type: "done" };
-    }
+  admit(entry: LogPosition, operation: pb.SessionEntry): SessionOutcome {
+    const { command, open, keepAlive, close, elapsedMs } = operation;
+    if (command) return this.#command(entry, command);
+    if (open) return this.#open(entry.index, open);
+    if (keepAlive && !this.#find(keepAlive, entry.index)) return this.#reject("SESSION_EXPIRED");
+    if (close && this.#find(close, entry.index)) this.#end(close.index);
+    if (elapsedMs !== undefined) this.#advance(elapsedMs);
+    return { type: "done" };
   }
 
   /**
@@ -143,22 +127,48 @@ export class SessionTable {
    * @param results Encoded results of the admitted commands, in order.
    */
   record(results: readonly Uint8Array[]): SessionRowChanges {
-    this.#counters.sessionResultsForgotten += this.#account.settle(this.#changes, results);
-    this.#changes = [];
+    this.#cache(results);
     const delta: [string, Uint8Array | undefined][] = [];
-    for (const index of this.#ended) delta.push([SESSION + index, undefined]);
     for (const index of this.#touched) {
       const session = this.#sessions.get(index);
-      if (session !== undefined) delta.push([SESSION + index, encodeSession(session)]);
+      delta.push([SESSION + index, session && encodeSession(session)]);
     }
     if (this.#clockChanged) delta.push([CLOCK, encodeClock(this.#nowMs)]);
     this.#touched.clear();
-    this.#ended.clear();
     this.#clockChanged = false;
     return delta;
   }
 
-  #open(index: number, { nonce, timeoutMs, owner }: SessionOpening): SessionOutcome {
+  /**
+   * Caches the results that fit. All members must cache the same results however they batch the
+   * log, so a batch's changes are replayed in log order once its results are known.
+   */
+  #cache(results: readonly Uint8Array[]): void {
+    const { sessionResultBytesMax, resultBytesMax } = this.#limits;
+    let next = 0;
+    for (const { session, released, added } of this.#changes.splice(0)) {
+      for (const { bytes } of released) this.#charge(session, -(bytes?.length ?? 0));
+      if (added === undefined) continue;
+      const bytes = results[next++];
+      const room = Math.min(
+        sessionResultBytesMax - session.bytes,
+        resultBytesMax - this.resultBytes,
+      );
+      if (bytes.length <= room) {
+        added.bytes = bytes;
+        this.#charge(session, bytes.length);
+      } else {
+        this.#counters.sessionResultsForgotten++;
+      }
+    }
+  }
+
+  #charge(session: Session, bytes: number): void {
+    session.bytes += bytes;
+    this.resultBytes += bytes;
+  }
+
+  #open(index: number, { nonce, timeoutMs, owner }: pb.SessionOpen): SessionOutcome {
     if (this.#sessions.size >= this.#limits.sessionsMax) {
       this.#end(this.#evictionCandidate());
       this.#counters.sessionsEvicted++;
@@ -198,7 +208,7 @@ export class SessionTable {
     else this.#owned.set(owner, count);
   }
 
-  #command(entry: LogPosition, operation: SessionCommand): SessionOutcome {
+  #command(entry: LogPosition, operation: pb.SessionCommand): SessionOutcome {
     const { sequence, acknowledged } = operation;
     const session = this.#find(operation.session, entry.index);
     if (session === undefined) return this.#reject("SESSION_EXPIRED");
@@ -230,7 +240,7 @@ export class SessionTable {
   }
 
   /** Looks up a session and marks it as used by the entry at `usedIndex`. */
-  #find({ index, nonce, owner = 0 }: SessionKey, usedIndex: number): Session | undefined {
+  #find({ index, nonce, owner }: pb.SessionKey, usedIndex: number): Session | undefined {
     const session = this.#sessions.get(index);
     if (session === undefined || session.nonce !== nonce) return undefined;
     if (owner !== 0 && session.owner !== owner) return undefined;
@@ -258,8 +268,7 @@ export class SessionTable {
     this.#sessions.delete(index);
     this.#count(session.owner, -1);
     this.#changes.push({ session, released: [...session.results.values()], added: undefined });
-    this.#touched.delete(index);
-    this.#ended.add(index);
+    this.#touched.add(index);
   }
 
   #reject(reason: SessionRejection): SessionOutcome {

@@ -926,13 +926,13 @@ export const SnapshotReply: Codec<SnapshotReply> = /* @__PURE__ */ codec(".flare
 
 /** A session operation. Carried in `EntryFields.session` (peer.proto). A replica stops at an unknown field instead of skipping it, because its state could diverge. */
 export interface SessionEntry {
-  /** `flaredb.raft.v1.SessionEntry.open`. */
+  /** Opens a session. Its result is the SessionKey. */
   readonly open?: SessionOpen;
-  /** `flaredb.raft.v1.SessionEntry.command`. */
+  /** Applies the entry's command at most once per sequence number. */
   readonly command?: SessionCommand;
-  /** `flaredb.raft.v1.SessionEntry.keep_alive`. */
+  /** Keeps an unused session alive. */
   readonly keepAlive?: SessionKey;
-  /** `flaredb.raft.v1.SessionEntry.close`. */
+  /** Closes a session. Does nothing if the session does not exist. */
   readonly close?: SessionKey;
   /** Advances the session clock. Proposed by the leader only. */
   readonly elapsedMs?: number;
@@ -946,9 +946,9 @@ export const SessionEntry: Codec<SessionEntry> = /* @__PURE__ */ codec(".flaredb
 export interface SessionKey {
   /** Log index of the entry that opened the session. */
   readonly index: number;
-  /** `flaredb.raft.v1.SessionKey.nonce`. */
+  /** Random, up to 2^48-1. Distinguishes sessions opened at the same index in a cluster and in another restored from its backup. */
   readonly nonce: number;
-  /** 0 skips the owner check. */
+  /** If nonzero, the session is found only if this owner opened it. */
   readonly owner: number;
 }
 
@@ -956,9 +956,9 @@ export interface SessionKey {
 export interface SessionOpen {
   /** `flaredb.raft.v1.SessionOpen.nonce`. */
   readonly nonce: number;
-  /** `flaredb.raft.v1.SessionOpen.timeout_ms`. */
+  /** Idle timeout on the replicated session clock. */
   readonly timeoutMs: number;
-  /** `flaredb.raft.v1.SessionOpen.owner`. */
+  /** Client identity. When the session table is full, the owner with the most sessions has one evicted. */
   readonly owner: number;
 }
 

@@ -6,7 +6,7 @@
  */
 
 import type { ConfState, PeerId, RaftLogEntry } from "../../raft/mod.ts";
-import { type ApplyBatch, RequestError, type SessionOperation } from "../../node/mod.ts";
+import { type ApplyBatch, RequestError, type SessionCommand } from "../../node/mod.ts";
 import type { DivergenceOracle } from "./divergence_oracle.ts";
 import { violated } from "../errors.ts";
 import { markCommand, markOf } from "../cluster/replicated_state.ts";
@@ -31,7 +31,7 @@ export interface Attempt {
   /** The proposed command, prefixed with a unique number. */
   readonly command: Uint8Array;
   /** The client session operation attached to the proposal, if any. */
-  readonly session: SessionOperation | undefined;
+  readonly session: SessionCommand | undefined;
   /** Index at which the proposal committed, or 0. */
   committedIndex: number;
   /** Index at which the command was applied. 0 if uncommitted, deduplicated or rejected. */
@@ -116,7 +116,7 @@ export class RegionOracle {
   }
 
   /** Registers a client proposal and gives its command a unique prefix. */
-  propose(command: Uint8Array, session?: SessionOperation): Attempt {
+  propose(command: Uint8Array, session?: SessionCommand): Attempt {
     const attempt = {
       command: markCommand(command, this.#attempts.length),
       session,

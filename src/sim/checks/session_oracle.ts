@@ -8,9 +8,9 @@
 
 import {
   SESSION_WINDOW,
+  type SessionCommand,
   type SessionKey,
   type SessionLimits,
-  type SessionOperation,
 } from "../../node/mod.ts";
 import { EntryFields, SessionEntry } from "../../proto/generated/raft.ts";
 import type { RaftLogEntry } from "../../raft/mod.ts";
@@ -67,10 +67,10 @@ export class SessionOracle {
    *
    * @param operation The session position with which a client proposed the entry's command.
    */
-  commit(entry: RaftLogEntry, operation: SessionOperation | undefined): SessionOutcome {
+  commit(entry: RaftLogEntry, operation: SessionCommand | undefined): SessionOutcome {
     const { index, command, context } = entry;
     if (command.length > 0) {
-      return operation?.kind === "command" ? this.#command(index, operation) : APPLIED;
+      return operation ? this.#command(index, operation) : APPLIED;
     }
     const session = context && EntryFields.decode(context.subarray(FIELDS_OFFSET)).session;
     if (session === undefined) return DONE;
@@ -120,7 +120,7 @@ export class SessionOracle {
 
   #command(
     index: number,
-    { session: key, sequence, acknowledged }: SessionOperation & { kind: "command" },
+    { session: key, sequence, acknowledged }: SessionCommand,
   ): SessionOutcome {
     const session = this.#use(key, index);
     if (session === undefined) return this.#reject("SESSION_EXPIRED");

@@ -4,15 +4,12 @@
  * @module
  */
 
-import type { SessionKey, SessionOperation } from "../../node/mod.ts";
+import type { SessionCommand, SessionKey } from "../../node/mod.ts";
 import type { Host } from "../cluster/host.ts";
 import { inspectRead } from "../checks/effect_checks.ts";
 import type { Operation } from "./machine.ts";
 import type { Attempt } from "../checks/region_oracle.ts";
 import type { Replica } from "../cluster/replica.ts";
-
-/** A command's position in its session. */
-export type SessionCommand = SessionOperation & { readonly kind: "command" };
 
 /** A client operation, including all its retries. */
 export interface PendingOperation {

@@ -5,9 +5,9 @@
  * @module
  */
 
-import { SESSION_WINDOW, type SessionKey } from "../../node/mod.ts";
+import { SESSION_WINDOW, type SessionCommand, type SessionKey } from "../../node/mod.ts";
 import { formatSessionId, parseSessionId } from "../../node/simulation.ts";
-import type { ClientSession, SessionCommand } from "./calls.ts";
+import type { ClientSession } from "./calls.ts";
 import type { RegionOracle } from "../checks/region_oracle.ts";
 import type { Host } from "../cluster/host.ts";
 import type { RandomStream } from "../world/random.ts";
@@ -90,7 +90,6 @@ export class ClientSessions {
     session.acknowledged = Math.max(session.acknowledged, session.sequence - late);
     session.sequence += this.#random.hits(SKIPPED_PER_MILLE) ? SESSION_WINDOW + LATE_MAX + 1 : 1;
     return {
-      kind: "command",
       session: session.key,
       sequence: session.sequence,
       acknowledged: session.acknowledged,

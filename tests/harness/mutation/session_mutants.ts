@@ -56,8 +56,8 @@ export const SESSION_MUTANTS: readonly Mutant[] = [
     ],
     [
       "does not store that a session ended",
-      "for (const index of this.#ended) delta.push([SESSION + index, undefined]);",
-      "",
+      "delta.push([SESSION + index, session && encodeSession(session)]);",
+      "if (session) delta.push([SESSION + index, encodeSession(session)]);",
     ],
     [
       "acknowledges a higher sequence number than the client sent",
@@ -76,7 +76,7 @@ export const SESSION_MUTANTS: readonly Mutant[] = [
     ],
     [
       "loses the size of cached results on restart",
-      "for (const { bytes } of sessions) this.#account.bytes += bytes;",
+      "for (const { bytes } of sessions) this.resultBytes += bytes;",
       "",
     ],
     [
@@ -114,21 +114,21 @@ export const SESSION_MUTANTS: readonly Mutant[] = [
       'commands.filter((_, at) => outcomes[at].type === "apply" || outcomes[at].type === "duplicate")',
     ],
   ]),
-  ...mutantsOf("node/sessions/session.ts", [
+  ...mutantsOf("node/sessions/table.ts", [
     [
       "caches results based on the cache size at the end of the batch",
-      "for (const { bytes } of released) this.#add(session, -(bytes?.length ?? 0));",
+      "for (const { bytes } of released) this.#charge(session, -(bytes?.length ?? 0));",
       "",
     ],
     [
       "caches no results",
-      "if (this.#fits(session, bytes.length)) {",
+      "if (bytes.length <= room) {",
       "if (bytes.length < 0) {",
     ],
     [
       "keeps results of all sessions beyond their limit",
-      " &&\n      this.bytes + bytes <= this.#limits.resultBytesMax;",
-      ";",
+      "resultBytesMax - this.resultBytes",
+      "resultBytesMax + Infinity",
     ],
   ]),
   ...mutantsOf("node/sessions/rows.ts", [

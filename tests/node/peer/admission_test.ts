@@ -92,7 +92,7 @@ test("a leader rejects a forwarded change that reuses a removed member's ID", ()
 test("a leader rejects a forwarded proposal that would stop the members that apply it", () => {
   const { term } = leader();
   const envelope = (session?: Uint8Array) => encodeProposalId(2, 1, 1, term, session);
-  const keepAlive = encodeSessionEntry({ kind: "keep-alive", session: { index: 1, nonce: 1 } });
+  const keepAlive = encodeSessionEntry({ keepAlive: { index: 1, nonce: 1 } });
   const rejected = ["ENVELOPE_UNKNOWN"];
   for (
     const [name, context, codes] of [

@@ -21,8 +21,8 @@ import { recoverMemory } from "../../../src/node/region/recovery.ts";
 import { type DuplicateResult, SessionMachine } from "../../../src/node/sessions/machine.ts";
 import {
   encodeSessionEntry,
-  type SessionEntry,
   type SessionKey,
+  type SessionOperation,
 } from "../../../src/node/sessions/operation.ts";
 import { FileSnapshotStore } from "../../../src/storage/directory/file_store.ts";
 import {
@@ -239,9 +239,9 @@ test("a cached result does not change with later commands of its batch", () => {
   const job = { attempts: 0 };
   const retry = { apply: () => (job.attempts++, job), snapshot: () => [], restore() {} };
   const machine = new MemoryMachine(retry, undefined, json());
-  const sessions = new SessionMachine(machine, { resultCodec: machine.resultCodec! });
+  const sessions = new SessionMachine(machine);
   let index = 1;
-  const apply = (...operations: SessionEntry[]) => {
+  const apply = (...operations: SessionOperation[]) => {
     const commands = operations.map(encodeSessionEntry)
       .map((session) => ({
         index: ++index,
@@ -253,9 +253,9 @@ test("a cached result does not change with later commands of its batch", () => {
       }));
     return sessions.apply({ commands, lastApplied: index }) as unknown[];
   };
-  const [session] = apply({ kind: "open", nonce: 1, timeoutMs: 60_000, owner: 0 }) as SessionKey[];
+  const [session] = apply({ open: { nonce: 1, timeoutMs: 60_000 } }) as SessionKey[];
   const commands = [1, 2]
-    .map((sequence): SessionEntry => ({ kind: "command", session, sequence, acknowledged: 0 }));
+    .map((sequence) => ({ command: { session, sequence } }));
   apply(...commands);
   const cached = (apply(...commands) as DuplicateResult[]).map((one) => one.outcome().result);
   assert.deepEqual(cached, [{ attempts: 1 }, { attempts: 2 }]);

@@ -219,7 +219,7 @@ test("a session retries a command after a leader change", () =>
   withCluster({}, async (cluster) => {
     const leader = await cluster.leader();
     const other = cluster.others(leader)[0];
-    const session = await cluster.complete(cluster.node(other).openSession({ attemptMs: 500 }));
+    const session = await cluster.complete(cluster.node(other).openSession());
     await cluster.complete(session.propose(command("before")));
     // The leader is isolated just after receiving the request, so its entry is lost.
     const proposed = session.propose(command("a"), { timeoutMs: 20_000 });
@@ -317,8 +317,9 @@ test("an expired session rejects every command with no effect", () =>
   withCluster({ nodes: 1, node: { sessionClockMs: 200 } }, async (cluster) => {
     await cluster.leader();
     const session = await cluster.complete(
-      cluster.node(1).openSession({ idleTimeoutMs: 1_000, keepsAlive: false }),
+      cluster.node(1).openSession({ idleTimeoutMs: 1_000 }),
     );
+    session.tick = () => {}; // Sends no keep-alives.
     await cluster.ticks(20);
     for (let call = 0; call < 2; call++) {
       const error = await expectCode(
@@ -367,9 +368,9 @@ test("a timed-out command has an unknown outcome but cannot be applied after a l
   withCluster({}, async (cluster) => {
     const leader = await cluster.leader();
     const other = cluster.others(leader)[0];
-    const session = await cluster.complete(cluster.node(other).openSession({ attemptMs: 300 }));
+    const session = await cluster.complete(cluster.node(other).openSession());
     cluster.isolate(other);
-    const proposed = session.propose(command("a"), { timeoutMs: 1_000 });
+    const proposed = session.propose(command("a"), { timeoutMs: 7_000 });
     await assert.rejects(cluster.complete(proposed), (error: TimedOutError) => {
       assert.ok(error instanceof TimedOutError);
       return error.mayHaveTakenEffect;
@@ -389,7 +390,7 @@ test("concurrent session commands are each applied once across partitions", () =
     const sessions: ClientSession[] = [];
     for (const nodeId of cluster.nodes.keys()) {
       sessions.push(
-        await cluster.complete(cluster.node(nodeId).openSession({ attemptMs: 400 })),
+        await cluster.complete(cluster.node(nodeId).openSession()),
       );
     }
     const wanted: string[] = [];
@@ -454,6 +455,7 @@ test("invalid session positions and timeouts are rejected", () =>
         { id, sequence: 2 ** 48, acknowledged: 0 },
         { id, sequence: 3, acknowledged: 3 },
         { id, sequence: 3, acknowledged: -1 },
+        { id, sequence: 1, acknowledged: 0, owner: -1 },
       ]
     ) {
       await assert.rejects(node.propose(command("a"), { session }), { code: "INVALID_CONFIG" });
@@ -469,7 +471,7 @@ test("invalid session positions and timeouts are rejected", () =>
 test("a batch without session entries reaches the state machine unchanged", () => {
   const seen: ApplyBatch[] = [];
   const keeper = { apply: (batch: ApplyBatch) => (seen.push(batch), ["first", "second"]) };
-  const machine = new SessionMachine(keeper, { resultCodec: NUMBER_CODEC });
+  const machine = new SessionMachine({ ...keeper, resultCodec: NUMBER_CODEC });
   const commands = [1, 2].map((index) => ({
     index,
     term: 1,

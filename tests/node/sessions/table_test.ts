@@ -8,20 +8,40 @@ import { createEntry } from "../../../src/raft/mod.ts";
 import {
   decodeSessionEntry,
   encodeSessionEntry,
-  type SessionEntry,
+  type SessionKey,
 } from "../../../src/node/sessions/operation.ts";
 import { SessionCounters } from "../../../src/node/contract/status.ts";
 import {
-  SESSION_RESULT_BYTES_MAX,
+  SESSION_LIMITS,
   SESSION_WINDOW,
   type SessionLimits,
-  SESSIONS_MAX,
-  SESSIONS_RESULT_BYTES_MAX,
 } from "../../../src/node/sessions/limits.ts";
 import { type SessionOutcome, SessionTable } from "../../../src/node/sessions/table.ts";
 
 const LIMITS: SessionLimits = { sessionsMax: 3, sessionResultBytesMax: 40, resultBytesMax: 70 };
 const PROPERTY_RUNS = 400;
+const {
+  sessionsMax: SESSIONS_MAX,
+  sessionResultBytesMax: SESSION_RESULT_BYTES_MAX,
+  resultBytesMax: SESSIONS_RESULT_BYTES_MAX,
+} = SESSION_LIMITS;
+
+/** A session operation as the model sees it. */
+type SessionEntry =
+  | { kind: "open"; nonce: number; owner: number; timeoutMs: number }
+  | { kind: "command"; session: SessionKey; sequence: number; acknowledged: number }
+  | { kind: "keep-alive" | "close"; session: SessionKey }
+  | { kind: "clock"; elapsedMs: number };
+
+/** Returns an operation as a replica reads it from the log. */
+function logged(entry: SessionEntry): pb.SessionEntry {
+  const operation = entry.kind === "clock"
+    ? entry
+    : entry.kind === "open" || entry.kind === "command"
+    ? { [entry.kind]: entry }
+    : { [entry.kind === "close" ? "close" : "keepAlive"]: entry.session };
+  return decodeSessionEntry(9, encodeSessionEntry(operation));
+}
 
 /** A generated session operation, before it is assigned a log index. */
 type Step =
@@ -58,7 +78,7 @@ class Replica {
 
   apply(batch: readonly { index: number; entry: SessionEntry }[]): string[] {
     const outcomes = batch.map(({ index, entry }) =>
-      this.table.admit(createEntry({ index, term: 1 }), entry)
+      this.table.admit(createEntry({ index, term: 1 }), logged(entry))
     );
     const results: Uint8Array[] = [];
     outcomes.forEach(({ type }, position) => {
@@ -273,46 +293,34 @@ test("property: session entries round-trip", async () => {
   const bits48 = fc.nat({ max: 2 ** 31 - 1 }).chain((high) =>
     fc.constantFrom(0, 1, high, 2 ** 48 - 1, 2 ** 47 + high)
   );
-  const owner = bits48.filter((number) => number > 0);
-  const key = fc.record({ index: fc.integer({ min: 1 }), nonce: bits48, owner }, {
-    requiredKeys: ["index", "nonce"],
-  });
+  const key = fc.record({ index: fc.integer({ min: 1 }), nonce: bits48, owner: bits48 });
+  const command = { session: key, sequence: fc.integer({ min: 5 }), acknowledged: fc.nat(4) };
   const operation = fc.oneof(
-    fc.record({
-      kind: fc.constant("open" as const),
-      nonce: bits48,
-      owner: bits48,
-      timeoutMs: fc.nat(),
-    }),
-    fc.record({
-      kind: fc.constant("command" as const),
-      session: key,
-      sequence: fc.integer({ min: 5 }),
-      acknowledged: fc.nat(4),
-    }),
-    fc.record({ kind: fc.constantFrom("keep-alive" as const, "close" as const), session: key }),
+    fc.record({ open: fc.record({ nonce: bits48, owner: bits48, timeoutMs: fc.nat() }) }),
+    fc.record({ command: fc.record(command) }),
+    fc.record({ keepAlive: key }),
+    fc.record({ close: key }),
+    fc.record({ elapsedMs: bits48 }),
   );
   await fc.assert(fc.property(operation, (original) => {
     // Without fast-check's null prototypes.
-    assert.deepEqual(
-      decodeSessionEntry(9, encodeSessionEntry(original)),
-      structuredClone(original),
-    );
+    assert.deepEqual(decodeSessionEntry(9, encodeSessionEntry(original)), {
+      ...structuredClone(original),
+      operation: Object.keys(original)[0],
+    });
   }));
-  const clock = { kind: "clock", elapsedMs: 12_345 } as const;
-  assert.deepEqual(decodeSessionEntry(9, encodeSessionEntry(clock)), clock);
 });
 
 /** Opens a session at `index`. */
 function openAt(table: SessionTable, index: number, owner = 0): void {
   const operation = { kind: "open", nonce: index, owner, timeoutMs: 1_000 } as const;
-  assert.equal(table.admit(createEntry({ index, term: 1 }), operation).type, "opened");
+  assert.equal(table.admit(createEntry({ index, term: 1 }), logged(operation)).type, "opened");
 }
 
 function command(table: SessionTable, index: number, session: number, sequence: number) {
   const entry = createEntry({ index, term: 1 });
   const key = { index: session, nonce: session };
-  return table.admit(entry, { kind: "command", session: key, sequence, acknowledged: 0 });
+  return table.admit(entry, logged({ kind: "command", session: key, sequence, acknowledged: 0 }));
 }
 
 test("a full table evicts the least recently used session", () => {
@@ -369,7 +377,7 @@ test("cached results are limited per region", () => {
 });
 
 test("an operation of a later version stops the replica instead of being skipped", () => {
-  const bytes = encodeSessionEntry({ kind: "clock", elapsedMs: 1 });
+  const bytes = encodeSessionEntry({ elapsedMs: 1 });
   const withUnknownField = Uint8Array.of(...bytes, 15 << 3, 1);
   for (const input of [bytes.slice(0, 0), bytes.slice(0, -1), withUnknownField]) {
     assert.throws(() => decodeSessionEntry(9, input), { code: "ENVELOPE" });
@@ -390,5 +398,5 @@ test("rows without sessions load as an empty table", () => {
   const sessionRows = new Map([["member/1", new Uint8Array(3)]]);
   const table = new SessionTable(sessionRows, new SessionCounters());
   assert.equal(table.size, 0);
-  assert.equal(table.nowMs, 0);
+  assert.equal(table.wasUsed, false);
 });

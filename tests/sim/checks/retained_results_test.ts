@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { ApplyBatch, SessionOperation } from "../../../src/node/mod.ts";
+import type { ApplyBatch, SessionCommand } from "../../../src/node/mod.ts";
 import { encodeProposalId } from "../../../src/node/common/envelope.ts";
-import { encodeSessionOperation } from "../../../src/node/sessions/operation.ts";
+import { encodeSessionEntry } from "../../../src/node/sessions/operation.ts";
 import { type ConfState, createConfState, type RaftLogEntry } from "../../../src/raft/mod.ts";
 import { Coverage } from "../../../src/sim/mod.ts";
 import { RetainedResults } from "../../../src/sim/checks/retained_results.ts";
@@ -43,10 +43,9 @@ class Repeated {
   constructor(sessionResultBytesMax: number) {
     const limits = { sessionsMax: 3, sessionResultBytesMax, resultBytesMax: 1000 };
     this.oracle = new RegionOracle(1, VOTERS, new SessionOracle(new Coverage(), limits));
-    const open = encodeSessionOperation({ kind: "open", nonce: 9, owner: 0, timeoutMs: 1000 });
+    const open = encodeSessionEntry({ open: { nonce: 9, timeoutMs: 1000 } });
     this.#append(new Uint8Array(0), encodeProposalId(1, 1, 1, 1, open));
-    const command: SessionOperation = {
-      kind: "command",
+    const command: SessionCommand = {
       session: { index: 2, nonce: 9 },
       sequence: 1,
       acknowledged: 0,
@@ -60,7 +59,7 @@ class Repeated {
     this.#commit(command);
   }
 
-  #commit(operation: SessionOperation): RaftLogEntry {
+  #commit(operation: SessionCommand): RaftLogEntry {
     const attempt = this.oracle.propose(new Uint8Array(1), operation);
     this.attempts.push(attempt);
     return this.#append(attempt.command);
