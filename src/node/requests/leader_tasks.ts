@@ -33,9 +33,9 @@ export class LeaderTasks {
     this.#logger = logger;
   }
 
-  /** Whether any task has a run in progress. */
+  /** After `stop`, whether a run may still be in progress. */
   get isRunning(): boolean {
-    return [...this.#runners].some(({ running }) => running !== undefined);
+    return this.#runners.size > 0;
   }
 
   /** Registers a task. `term` is the region's current `Peer.establishedTerm`. */
@@ -45,13 +45,14 @@ export class LeaderTasks {
       throw new ConfigError(`task must be a function: current value is ${String(work)}`);
     }
     checkInteger("retryMs", retryMs, 1, LONGEST_TIMER_MS);
-    const runner = new Runner(work, this.#clock, retryMs, (error, term) => {
+    if (this.#isStopped) return { stop: () => Promise.resolve() };
+    const report = (error: unknown, term: number): void => {
       const failed = `a leader task of region ${regionId} failed in term ${term}`;
       if (onError === undefined) return this.#report(failed, error);
       new Promise((resolve) => resolve(onError(error)))
         .catch((thrown) => this.#report(`${failed}, and onError threw`, thrown));
-    });
-    if (this.#isStopped) runner.stop();
+    };
+    const runner = new Runner({ work, clock: this.#clock, retryMs, onError: report });
     runner.setTerm(term);
     this.#runners.add(runner);
     this.#byRegion.set(regionId, (this.#byRegion.get(regionId) ?? new Set<Runner>()).add(runner));
@@ -66,7 +67,7 @@ export class LeaderTasks {
   async #remove(runner: Runner, regionId: number): Promise<void> {
     const runners = this.#byRegion.get(regionId);
     if (runners?.delete(runner) && runners.size === 0) this.#byRegion.delete(regionId);
-    runner.stop();
+    runner.setTerm(0);
     await runner.running;
     this.#runners.delete(runner);
   }
@@ -81,7 +82,7 @@ export class LeaderTasks {
   /** Aborts all runs and prevents new ones. */
   stop(): void {
     this.#isStopped = true;
-    for (const runner of this.#runners) runner.stop();
+    for (const regionId of this.#byRegion.keys()) this.release(regionId);
   }
 
   /** Waits up to `timeoutMs` for the runs in progress. Returns whether they have all ended. */
@@ -102,76 +103,57 @@ export class LeaderTasks {
   }
 }
 
+/** Dependencies of a `Runner`. */
+interface RunnerDeps {
+  readonly work: Work;
+  readonly clock: Clock;
+  readonly retryMs: number;
+  readonly onError: (error: unknown, term: number) => void;
+}
+
 /** Runs one task, at most one run at a time. */
 class Runner {
-  /** Resolves when the run in progress has ended. */
-  running: Promise<void> | undefined;
-  readonly #work: Work;
-  readonly #clock: Clock;
-  readonly #retryMs: number;
-  readonly #onError: (error: unknown, term: number) => void;
+  /** Resolves when the latest run has ended. The next run waits for it. */
+  running: Promise<void> = Promise.resolve();
+  readonly #deps: RunnerDeps;
   /** The term in which the task should run, or 0. */
   #term = 0;
-  /** Whether a run should start as soon as the previous one has ended. */
-  #isDue = false;
-  #isStopped = false;
   #controller: AbortController | undefined;
   #cancelRetry: (() => void) | undefined;
 
-  constructor(
-    work: Work,
-    clock: Clock,
-    retryMs: number,
-    onError: (error: unknown, term: number) => void,
-  ) {
-    this.#work = work;
-    this.#clock = clock;
-    this.#retryMs = retryMs;
-    this.#onError = onError;
+  constructor(deps: RunnerDeps) {
+    this.#deps = deps;
   }
 
   setTerm(term: number): void {
-    if (term === this.#term || (this.#isStopped && term !== 0)) return;
+    if (term === this.#term) return;
     this.#term = term;
-    this.#isDue = term !== 0;
     this.#cancelRetry?.();
     inRootContext(() => this.#controller?.abort());
-    this.#startIfDue();
+    // An abort listener may have stopped the task.
+    if (this.#term !== 0) this.#start(term);
   }
 
-  stop(): void {
-    this.#isStopped = true;
-    this.setTerm(0);
-  }
-
-  #startIfDue(): void {
-    if (!this.#isDue || this.running !== undefined) return;
-    this.#isDue = false;
+  /** Starts a run outside the node's event loop, and after `whileLeader` has returned. */
+  #start(term: number): void {
     const controller = this.#controller = new AbortController();
-    this.running = inRootContext(() => this.#run(controller, this.#term)).finally(() => {
-      this.running = undefined;
-      this.#startIfDue();
-    });
+    this.running = inRootContext(() => this.running.then(() => this.#run(controller, term)));
   }
 
   async #run(controller: AbortController, term: number): Promise<void> {
+    const { work, clock, retryMs, onError } = this.#deps;
     const { signal } = controller;
-    // Start outside the node's event loop, and after `whileLeader` has returned.
-    await undefined;
     if (signal.aborted) return;
     try {
-      await this.#work({ signal, term });
+      await work({ signal, term });
     } catch (error) {
       if (signal.aborted && isCancellation(error)) return;
       if (!signal.aborted) {
-        this.#cancelRetry = this.#clock.after(this.#retryMs, () => {
-          this.#isDue = true;
-          this.#startIfDue();
-        });
+        this.#cancelRetry = clock.after(retryMs, () => this.#start(term));
         // Cancel what the failed run has left behind, so that it cannot overlap with the retry.
         controller.abort();
       }
-      this.#onError(error, term);
+      onError(error, term);
     }
   }
 }
