@@ -15,6 +15,7 @@
  * @module
  */
 
+import { Buffer } from "node:buffer";
 import type { Codec } from "./state_machine.ts";
 
 const ENCODER = new TextEncoder();
@@ -25,8 +26,6 @@ const TAGGED = "!";
 const DEPTH_MAX = 256;
 /** Number of path segments that an error shows. */
 const PATH_SEGMENTS_MAX = 16;
-/** Bytes per call of `String.fromCharCode`, which takes each as an argument. */
-const CHUNK_BYTES = 4096;
 
 /**
  * Returns a codec that writes JSON, extended to preserve `undefined`, `NaN`, `Infinity`, `-0`,
@@ -120,7 +119,7 @@ function tag(value: unknown, path: (string | number)[]): unknown {
       return [name, tag((value as Date).getTime(), path)];
     case "Buffer":
     case "Uint8Array":
-      return ["Uint8Array", toBase64(value as Uint8Array)];
+      return ["Uint8Array", Buffer.from(value as Uint8Array).toString("base64")];
     default:
       throw unsupported(`an instance of ${name}`, path);
   }
@@ -143,7 +142,8 @@ function untag(value: unknown): unknown {
     case "Date":
       return new Date(items[0] as number);
     case "Uint8Array":
-      return fromBase64(items[0] as string);
+      // Copy the bytes, because a `Buffer` may share its memory with others.
+      return new Uint8Array(Buffer.from(items[0] as string, "base64"));
     case "Array":
       return items;
     case "Set":
@@ -166,19 +166,4 @@ function unsupported(what: string, path: readonly (string | number)[]): TypeErro
   return new TypeError(
     `cannot encode ${what} at $${segments.join("")}${more}: use plain data, or another codec`,
   );
-}
-
-function toBase64(bytes: Uint8Array): string {
-  let text = "";
-  for (let start = 0; start < bytes.length; start += CHUNK_BYTES) {
-    text += Reflect.apply(String.fromCharCode, null, bytes.subarray(start, start + CHUNK_BYTES));
-  }
-  return btoa(text);
-}
-
-function fromBase64(base64: string): Uint8Array {
-  const text = atob(base64);
-  const bytes = new Uint8Array(text.length);
-  for (let at = 0; at < text.length; at++) bytes[at] = text.charCodeAt(at);
-  return bytes;
 }
