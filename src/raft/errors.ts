@@ -5,12 +5,12 @@
  */
 
 /** Base class of this package's errors. */
-export class RaftError extends Error {
+export class RaftError<Code extends string = string> extends Error {
   /** A stable, machine-readable name of the cause, such as `"PROPOSAL_DROPPED"`. */
   readonly code: string;
 
   /** Creates an error with a machine-readable code and a human-readable message. */
-  constructor(code: string, message: string, options?: { cause?: unknown }) {
+  constructor(code: Code, message: string, options?: { cause?: unknown }) {
     super(message, options as ErrorOptions);
     this.name = new.target.name;
     this.code = code;

@@ -29,11 +29,8 @@ interface NameOptions {
 }
 
 /** The options that determine how a named node finds its IDs. */
-interface PlaceOptions extends
-  Pick<
-    PlacementOptions,
-    "tickMs" | "electionTick" | "version" | "logger" | "clock" | "signal" | "hasTls" | "onRefusal"
-  > {
+interface PlaceOptions
+  extends Omit<PlacementOptions, keyof NamedReplica | "isAutomatic" | "stored" | "transport"> {
   readonly data: string;
   readonly autoJoin?: boolean | undefined;
 }
@@ -72,14 +69,14 @@ export async function placeByName(
   createTransport: (placeholder: Placement) => Transport | Promise<Transport>,
 ): Promise<Placement> {
   const { data, autoJoin = false } = options;
-  const { tickMs, electionTick, version, logger, clock, signal, hasTls, onRefusal } = options;
   const stored = readStoredNode(data);
   if (holdsMember(stored)) return storedPlacement(stored!, replica);
   const { cluster, name, address } = replica;
   const members = [{ peerId: NO_ID, nodeId: NO_ID, name, address }];
   const placement = await findPlacement({
+    ...options,
     ...replica,
-    ...{ tickMs, electionTick, version, logger, clock, signal, hasTls, onRefusal, stored },
+    stored,
     isAutomatic: autoJoin,
     transport: await createTransport({ cluster, nodeId: NO_ID, members, join: true }) as Required<
       Transport

@@ -17,6 +17,7 @@ import {
   type NodeOptions,
   type Placement,
   type RegionOptions,
+  type ReplicaFactory,
   type ReplicaId,
   type StateMachine,
 } from "../../node/mod.ts";
@@ -263,7 +264,10 @@ export interface OpenMultiRegionOptions<
   Command = Uint8Array,
   Result = unknown,
   Machine = StateMachine<Command, Result>,
-> extends Omit<OpenNodeOptions, "initialNodes" | "id" | "autoJoin" | "signal"> {
+> extends
+  Omit<OpenNodeOptions, "initialNodes" | "id" | "autoJoin" | "signal">,
+  Pick<OpenOptions<Command, Result>, "commands" | "results">,
+  Pick<ReplicaFactory, "destroy"> {
   /** Node ID: a positive integer that no other node of the cluster has ever used. */
   readonly id: number;
   /**
@@ -271,21 +275,6 @@ export interface OpenMultiRegionOptions<
    * empty the first time. If it throws at a start, the other regions run; see `Node.summary`.
    */
   readonly machine: (replica: ReplicaId) => Machine | Promise<Machine>;
-  /**
-   * Command codec of in-memory state machines.
-   * @default commands are raw bytes
-   */
-  readonly commands?: Codec<Command> | Codec | undefined;
-  /**
-   * Result codec of in-memory state machines.
-   * @default client sessions are disabled
-   */
-  readonly results?: Codec<Result> | Codec | undefined;
-  /**
-   * Deletes a destroyed replica's data, for state machines that persist their own state. Called
-   * again at each start, so it must be idempotent.
-   */
-  readonly destroy?: ((replica: ReplicaId) => void | Promise<void>) | undefined;
 }
 
 /**

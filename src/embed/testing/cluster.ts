@@ -15,11 +15,11 @@ import {
   type NodeOf,
   OPEN_OPTIONS,
   type OpenNodeOptions,
+  type OpenOptions,
   openWith,
   type ResultOf,
 } from "../open/mod.ts";
 import {
-  type Codec,
   type DurableStateMachine,
   MembershipError,
   type Node,
@@ -66,21 +66,11 @@ export interface TestMember<Machine> extends MemberContext {
  */
 export interface TestClusterOptions<Machine> extends
   Omit<
-    OpenNodeOptions,
-    "id" | "cluster" | "data" | "members" | "address" | "listen" | "tls" | "admin"
+    OpenOptions<CommandOf<Machine>, ResultOf<Machine>>,
+    "id" | "cluster" | "data" | "members" | "address" | "listen" | "tls" | "admin" | "machine"
   > {
   /** Creates a member's state machine. Called at every start. */
   readonly machine: (member: MemberContext) => Machine;
-  /**
-   * Command codec of an in-memory state machine, as for `open`.
-   * @default commands are raw bytes
-   */
-  readonly commands?: Codec<CommandOf<Machine>> | Codec | undefined;
-  /**
-   * Result codec of an in-memory state machine, as for `open`.
-   * @default client sessions are disabled
-   */
-  readonly results?: Codec<ResultOf<Machine>> | Codec | undefined;
   /**
    * Number of initial members.
    * @default 3

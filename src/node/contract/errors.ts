@@ -323,12 +323,7 @@ export type BootstrapErrorCode =
   | "INIT_REFUSED";
 
 /** The node must not participate in its cluster, or create one. `code` gives the reason. */
-export class BootstrapError extends RaftError {
-  /** Creates the error. The message should state the problem and the fix. */
-  constructor(code: BootstrapErrorCode, message: string) {
-    super(code, message);
-  }
-}
+export class BootstrapError extends RaftError<BootstrapErrorCode> {}
 
 /** A log entry cannot be applied because this version does not support its envelope format. */
 export class EnvelopeError extends RaftError {
@@ -362,12 +357,7 @@ export type MessageRejectionCode =
   | "VOTER_WITHOUT_LOG";
 
 /** The node rejected a message before it reached the Raft core. No state changed. */
-export class PeerMessageError extends RaftError {
-  /** Creates the error with the rejection reason as its code. */
-  constructor(code: MessageRejectionCode, message: string) {
-    super(code, message);
-  }
-}
+export class PeerMessageError extends RaftError<MessageRejectionCode> {}
 
 /** Advice for a member whose state cannot be restored. */
 export const REPLACE_ADVICE = "replace this member with a new one that has an empty data directory";

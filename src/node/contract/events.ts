@@ -280,24 +280,16 @@ export type ApplyWork =
     readonly index: number;
   };
 
-/** A proposal that took effect. */
-export interface AppliedProposal {
+/** A proposal that took effect. A `RequestError` as its result rejects the caller's promise. */
+export interface AppliedProposal extends ProposalResult {
   /** The original proposal. */
   readonly proposal: ProposalRequest;
-  /** Index of the proposal's log entry. */
-  readonly index: number;
-  /** Term of the proposal's log entry. */
-  readonly term: number;
-  /** The state machine's result. A `RequestError` rejects the caller's promise. */
-  readonly result: unknown;
 }
 
 /** A read that can now be served from the local state machine. */
-export interface ConfirmedRead {
+export interface ConfirmedRead extends ReadResult {
   /** The original read request. */
   readonly read: ReadRequest;
-  /** The read index: at least the commit index at the time of the request. */
-  readonly index: number;
 }
 
 /** A failed request. */

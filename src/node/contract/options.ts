@@ -148,7 +148,7 @@ export interface ReplicaFactory {
    * Deletes a destroyed replica's data, after its state machine was closed. Needed only for state
    * machines that persist their own state. Called again at each start, so it must be idempotent.
    */
-  destroy?(replica: ReplicaId): void | Promise<void>;
+  readonly destroy?: ((replica: ReplicaId) => void | Promise<void>) | undefined;
 }
 
 /** Options for `Node.createRegion`. `timeoutMs` and `signal` limit only the wait for bootstrap. */

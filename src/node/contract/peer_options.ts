@@ -4,19 +4,13 @@
  * @module
  */
 
-import type { Logger, LogStorage, MemberList, PeerId, Versions } from "../../raft/mod.ts";
-import type { ReplicaFacts } from "../../storage/contract.ts";
-import type { PeerLimits } from "./limits.ts";
+import type { LogStorage, PeerId, Versions } from "../../raft/mod.ts";
+import type { RaftStorage } from "../../storage/contract.ts";
+import type { Peer } from "./observer.ts";
+import type { NodeOptions } from "./options.ts";
 
 /** The read-only subset of `RaftStorage` that a peer uses. */
-export interface PeerStorage extends LogStorage {
-  /** Returns the log index at which the stored configuration was applied. */
-  confStateIndex(): number;
-  /** Returns the member list as of `confStateIndex()`. */
-  members(): MemberList;
-  /** Returns the durable facts about this replica. */
-  facts(): ReplicaFacts;
-}
+export type PeerStorage = LogStorage & Pick<RaftStorage, "confStateIndex" | "members" | "facts">;
 
 /**
  * The state of another node: `up` if it supports quiescence and sent a message within an election
@@ -35,13 +29,8 @@ export interface NodeLiveness {
 }
 
 /** Options for a `Peer`. */
-export interface PeerOptions {
-  /** ID of the replica within its region. */
-  readonly id: PeerId;
-  /** ID of the node that hosts the replica. */
-  readonly nodeId: number;
-  /** ID of the replica's region. */
-  readonly regionId: number;
+export interface PeerOptions
+  extends Peer, Pick<NodeOptions, "electionTick" | "heartbeatTick" | "limits" | "logger"> {
   /** Read access to the log and Raft state. Writes are returned as effects. */
   readonly storage: PeerStorage;
   /**
@@ -58,16 +47,6 @@ export interface PeerOptions {
   readonly epoch: number;
   /** Returns a random integer from 0 to `bound - 1`, for election timeouts. */
   readonly random: (bound: number) => number;
-  /**
-   * Election timeout in ticks.
-   * @default 10
-   */
-  readonly electionTick?: number;
-  /**
-   * Ticks between heartbeats.
-   * @default 1
-   */
-  readonly heartbeatTick?: number;
   /**
    * Whether a `SessionMachine` applies the batches. If false, a client session entry stops the
    * peer.
@@ -90,11 +69,6 @@ export interface PeerOptions {
    */
   readonly wallMs?: () => number;
   /**
-   * Backpressure and batching limits.
-   * @default see `PeerLimits`
-   */
-  readonly limits?: PeerLimits;
-  /**
    * Returns the node that hosts a peer, or 0. Used for leader hints, status and `liveness`.
    * @default () => 0
    */
@@ -105,9 +79,4 @@ export interface PeerOptions {
    * @default the replica never quiesces
    */
   readonly liveness?: NodeLiveness | undefined;
-  /**
-   * Log destination.
-   * @default no logging
-   */
-  readonly logger?: Logger;
 }

@@ -29,8 +29,6 @@ import type { SnapshotReceiver } from "../snapshots/receiver.ts";
 import type { SnapshotSender } from "../snapshots/sender.ts";
 import type { Calls } from "../requests/calls.ts";
 import type { LeaderTasks } from "../requests/leader_tasks.ts";
-import type { NodeContext } from "../context/node_context.ts";
-import type { NodeMembers } from "../context/node_members.ts";
 import { hostRegion, type HostRegionOptions } from "./open.ts";
 import { regionInitOf } from "../region/recovery.ts";
 import type { Region } from "../region/region.ts";
@@ -48,10 +46,7 @@ import { verbatim } from "../../base/verbatim.ts";
 const OPEN_BATCH = 500;
 
 /** Dependencies of `RegionLifecycle`. */
-export interface LifecycleDeps
-  extends Pick<NodeContext, "nodeId" | "transfers" | "logger">, HostRegionOptions {
-  readonly regions: Map<number, Region>;
-  readonly members: NodeMembers;
+export interface LifecycleDeps extends HostRegionOptions {
   readonly bootstrap: BootstrapCoordinator;
   readonly calls: Calls;
   readonly scheduler: Scheduler;

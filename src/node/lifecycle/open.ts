@@ -6,16 +6,11 @@
  */
 
 import { LIBRARY_VERSION } from "../../base/library_version.ts";
-import type { RaftError } from "../../raft/mod.ts";
-import type { CheckedNodeOptions, CheckedRegion } from "../context/resolved_options.ts";
-import { type ClusterClock, frozenTimeProblem } from "../common/cluster_clock.ts";
-import type { MemberNames } from "../common/member_names.ts";
-import type { Notifier } from "../common/notifier.ts";
-import type { PeerDirectory } from "../common/peer_directory.ts";
+import type { NodeContext } from "../context/node_context.ts";
+import type { CheckedRegion } from "../context/resolved_options.ts";
+import { frozenTimeProblem } from "../common/cluster_clock.ts";
 import { EPOCH_BOUND } from "../common/integers.ts";
-import type { NodeOptions } from "../contract/options.ts";
 import type { NodeLiveness } from "../contract/peer_options.ts";
-import { ELECTION_TICK_DEFAULT } from "../peer/core.ts";
 import { Random } from "../common/random.ts";
 import { fingerprintOf } from "../bootstrap/codec.ts";
 import type { BootstrapRecord } from "../bootstrap/protocol.ts";
@@ -34,24 +29,14 @@ import { Region } from "../region/region.ts";
 import { SessionMachine } from "../sessions/machine.ts";
 import { SnapshotFailures } from "../snapshots/failures.ts";
 import { SnapshotRetention } from "../snapshots/retention.ts";
-import type { SnapshotStore } from "../../storage/snapshot_store.ts";
 import { placeholderLog } from "./initial_log.ts";
 
 /** Dependencies for opening a region. */
-export interface HostRegionOptions {
-  readonly options: NodeOptions;
-  readonly checked: CheckedNodeOptions;
-  readonly directory: PeerDirectory;
-  readonly clusterClock: ClusterClock;
-  readonly names: MemberNames;
-  readonly notifier: Notifier;
-  readonly snapshots: SnapshotStore;
-  readonly regions: ReadonlyMap<number, Region>;
+export interface HostRegionOptions extends NodeContext {
   readonly bootstrap: { readonly report: BootstrapRecord };
   readonly eventLoop: { readonly wake: (region: Region) => void };
   readonly scheduler: { readonly liveness: NodeLiveness | undefined };
   readonly divergence: { readonly changed: (region: Region, isUrgent: boolean) => void };
-  readonly fail: (error: RaftError) => void;
 }
 
 /**
@@ -148,7 +133,7 @@ export async function hostRegion(
     feed,
     stored,
     isInMemory: memory !== undefined,
-    electionTimeoutMs: (options.electionTick ?? ELECTION_TICK_DEFAULT) * checked.tickMs,
+    electionTimeoutMs: checked.electionTick * checked.tickMs,
     snapshots,
     snapshotFailures: failures,
     receiveFailures,
