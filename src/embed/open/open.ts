@@ -245,14 +245,15 @@ export async function openWith(
   options: AnyOpenOptions,
 ): Promise<Node> {
   const { machine, commands, results } = options;
-  const prepared = await prepare(createTransport, options, OPEN_OPTIONS, (members, join) => ({
-    regions: [{ machine, commands, results, members, join }],
-  })).catch(async (error) => {
+  let isHosted = false;
+  return await openNode(createTransport, options, OPEN_OPTIONS, (members, join) => {
+    isHosted = true;
+    return { regions: [{ machine, commands, results, members, join }] };
+  }).catch(async (error) => {
     // Close the state machine as `Node.open` would, without masking the error.
-    await Promise.allSettled([Promise.resolve().then(() => machine.close?.())]);
+    if (!isHosted) await Promise.allSettled([Promise.resolve().then(() => machine.close?.())]);
     throw error;
   });
-  return await start(prepared);
 }
 
 /**
@@ -329,38 +330,22 @@ export async function openMultiRegion(
     commands,
     results,
   });
-  const prepared = await prepare(createGrpcTransport, options, MULTI_REGION_OPTIONS, (members) => ({
+  return await openNode(createGrpcTransport, options, MULTI_REGION_OPTIONS, (members) => ({
     regions: [],
     replicas: { open, destroy },
     nodes: Object.fromEntries(members.map(({ peerId, address }) => [peerId, address!])),
     initialNodes: Object.keys(options.members).map(Number),
   }));
-  return await start(prepared);
-}
-
-/** Opens the node and starts its monitoring. */
-async function start(
-  { monitoring, nodeOptions, opened }: Awaited<ReturnType<typeof prepare>>,
-): Promise<Node> {
-  const { storage, transport, replicas } = nodeOptions;
-  const node = await Node.open(nodeOptions);
-  opened.node = node;
-  try {
-    await monitoring.start({ node, storage, transport, isMultiRegion: replicas !== undefined });
-  } catch (error) {
-    await node.stop();
-    throw error;
-  }
-  return node;
 }
 
 /**
- * Validates the options, creates the transport and opens the storage.
+ * Validates the options, creates the transport, opens the storage and the node, and starts its
+ * monitoring.
  *
  * @param names The accepted option names.
- * @param hosted Returns the options for the node's regions.
+ * @param hosted Returns the options for the node's regions, which `Node.open` then owns.
  */
-async function prepare(
+async function openNode(
   createTransport: TransportFactory,
   given: OpenNodeOptions,
   names: object,
@@ -368,7 +353,7 @@ async function prepare(
     members: readonly Member[],
     join: boolean,
   ) => Pick<NodeOptions, "regions" | "replicas" | "nodes" | "initialNodes">,
-) {
+): Promise<Node> {
   checkOptionNames(given, names);
   const name = typeof given.id === "string" && /\D/.test(given.id) ? given.id : undefined;
   const prefix = `${name ?? `node ${given.id}`}: `;
@@ -399,12 +384,12 @@ async function prepare(
   if (typeof data === "string") requireRestored(data);
   else if (replica) throw new ConfigError(`data must be a path: current value is ${String(data)}`);
   const monitoring = new Monitoring(options);
-  const opened: { node?: Node } = {};
+  let node: Node | undefined = undefined;
   const transportOf = ({ nodeId: id, members }: Placement, logger?: Logger) => {
     const names = replica && {
       cluster,
-      members: namedMembers(members, () => opened.node),
-      isBarred: (name: string, nodeId: number) => opened.node?.isBarred(name, nodeId) ?? false,
+      members: namedMembers(members, () => node),
+      isBarred: (name: string, nodeId: number) => node?.isBarred(name, nodeId) ?? false,
     };
     return createTransport({
       id,
@@ -423,20 +408,27 @@ async function prepare(
   );
   const transport = transportOf(placement, logger);
   const storage = await SqliteNodeStorage.open({ id, cluster, data });
-  const nodeOptions = {
+  const regions = hosted(members, join);
+  node = await Node.open({
     ...pickOptions(options, SHARED_OPTIONS),
     id,
     autoJoin: options.autoJoin ? replica : undefined,
     localOnly,
     storage,
     transport,
-    ...hosted(members, join),
+    ...regions,
     onStop: async () => {
       await monitoring.stop();
       await options.onStop?.();
     },
-  } satisfies NodeOptions;
-  return { monitoring, nodeOptions, opened };
+  });
+  try {
+    await monitoring.start({ node, storage, transport, isMultiRegion: "replicas" in regions });
+  } catch (error) {
+    await node.stop();
+    throw error;
+  }
+  return node;
 }
 
 /** Returns the placement of a node whose options contain node IDs. */
