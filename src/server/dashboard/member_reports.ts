@@ -72,7 +72,7 @@ function reportOf({ node, store, storage, elections, requestLatency }: ReportSou
   const status = node.status();
   const { nodeId, role, term, leaderNodeId, commitIndex, lastApplied, lastIndex } = status;
   const { problem, waitsFor, progress } = status;
-  const { reads, writes } = requestLatency.poll();
+  const { reads, writes } = requestLatency;
   const nodes = new Map(node.members().map((member) => [member.peerId, member.nodeId]));
   const { user, system } = process.cpuUsage();
   return {

@@ -5,28 +5,19 @@
  * @module
  */
 
-import {
-  CallRejection,
-  GrpcServer,
-  GrpcStatus,
-  type Method,
-  SMALL_REQUEST_BYTES,
-} from "../client_port/mod.ts";
+import { GrpcServer, SMALL_REQUEST_BYTES } from "../client_port/mod.ts";
 import { VERSION } from "../base/version.ts";
 import { EMBEDDED_SUFFIX } from "./protocol/embedded.ts";
-import { METHODS } from "./protocol/methods.ts";
-import { API_METHODS } from "./protocol/services.ts";
 import { memberMetrics } from "./http/metrics.ts";
 import { isServedAs, monitoringHandler } from "./http/routes.ts";
-import { MemberMethods } from "./rpc/async_methods.ts";
-import { unimplementedMethod } from "./rpc/grpc_methods.ts";
+import { addUnimplemented } from "./rpc/grpc_methods.ts";
 import { MemberHandlers } from "./member/handlers.ts";
 import { listenOn, serverTls } from "./rpc/listener.ts";
 import { type MemberOptions, TIMEOUT_DEFAULTS } from "./options.ts";
 import { addClusterMethods } from "./services/cluster.ts";
-import { HEALTH_METHODS } from "./services/health.ts";
+import { addHealthMethods } from "./services/health.ts";
 import { addMemberMethods } from "./services/maintenance.ts";
-import { type BackupSource, snapshotMethod } from "./services/snapshot_stream.ts";
+import { addSnapshotMethod, type BackupSource } from "./services/snapshot_stream.ts";
 
 export type { RebuildRequest, RebuiltReplica } from "./protocol/messages.ts";
 export { describeFinding, otherProblem } from "./member/divergence.ts";
@@ -52,27 +43,16 @@ export async function serveAdmin(given: AdminServerOptions): Promise<() => Promi
     return { bytes, inUseBytes: bytes };
   };
   const handlers = new MemberHandlers(options, { revision: 0, size });
-  const served = new Map<string, Method>(HEALTH_METHODS);
-  const methods = new MemberMethods(served, handlers, options);
-  addMemberMethods(methods, options);
-  addClusterMethods(methods, options);
-  served.set(
-    METHODS.snapshot.path,
-    snapshotMethod(options, async ({ signal, requests }) => {
-      for await (const { regionId } of requests) {
-        return options.backup(signal, regionId || undefined);
-      }
-      throw new CallRejection({ code: GrpcStatus.INVALID_ARGUMENT, details: "missing request" });
-    }),
-  );
+  addHealthMethods(handlers);
+  addMemberMethods(handlers);
+  addClusterMethods(handlers);
+  addSnapshotMethod(handlers, (call, regionId) => options.backup(call.signal, regionId || undefined));
   const name = `flaredb: ${options.regions ? "a multi-region" : "an embedded"} node`;
-  for (const path of API_METHODS.keys()) {
-    if (!served.has(path)) served.set(path, unimplementedMethod(path, name));
-  }
+  addUnimplemented(handlers.methods, name);
   const server: GrpcServer = new GrpcServer({
     tls: serverTls(options),
-    methods: served,
-    http: monitoringHandler(options, handlers, {
+    methods: handlers.methods,
+    http: monitoringHandler(handlers, {
       read: () => options.node.status(),
       alarms: () => [],
       metrics: () => memberMetrics(options, server.counts()),

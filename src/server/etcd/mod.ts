@@ -6,7 +6,7 @@
 
 export type { AutoCompactionOptions } from "./options.ts";
 export * from "./client/mod.ts";
-export { RequestLatency } from "./telemetry/request_latency.ts";
+export { RequestLatency } from "./telemetry/call_metrics.ts";
 export {
   CertificateError,
   type ClientCertificates,

@@ -19,7 +19,7 @@ import type { GrpcServerLimits, HttpHandler, ServerTls } from "../client_port/mo
 import { IGNORE_VALUE_BYTES_DEFAULT, type KvOutcome, type KvStore } from "../kv/mod.ts";
 import type { Divergence, NodeSummary, ReplicaCheck, SessionPosition } from "../../api/node.ts";
 import type { Logger, RaftLogEntry } from "../../api/raft.ts";
-import type { RequestLatency } from "./telemetry/request_latency.ts";
+import type { RequestLatency } from "./telemetry/call_metrics.ts";
 import type { Counters, RebuildRequest, RebuiltReplica } from "./protocol/messages.ts";
 import type { JwtOptions } from "./auth/jwt.ts";
 import { SNAPSHOT_LOG_BYTES_DEFAULT } from "./services/snapshot_deadline.ts";
@@ -438,7 +438,7 @@ export interface EtcdServerOptions extends EtcdApiOptions {
    */
   readonly paths?: Readonly<Record<string, HttpHandler>>;
   /**
-   * Records the latency of KV requests while it is being polled.
+   * Records the latency of KV requests.
    *
    * @default no recording
    */

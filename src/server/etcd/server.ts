@@ -5,30 +5,32 @@
  * @module
  */
 
-import { GrpcServer, type HttpHandler, type Method, type Methods } from "../client_port/mod.ts";
+import { GrpcServer, type HttpHandler } from "../client_port/mod.ts";
 import { AutoCompaction } from "./capacity/auto_compaction.ts";
-import { addClusterMethods } from "./services/cluster.ts";
-import { DivergenceGuard } from "./member/divergence.ts";
-import { listenOn, serverTls } from "./rpc/listener.ts";
-import { addMemberMethods } from "./services/maintenance.ts";
-import { type AddMethod, ENCODED, unaryMethod, unimplementedMethod } from "./rpc/grpc_methods.ts";
-import { EtcdHandlers } from "./services/kv.ts";
-import { HEALTH_METHODS } from "./services/health.ts";
 import { httpHandlers, isServedAs } from "./http/routes.ts";
 import { Lessor } from "./lease/lessor.ts";
-import { METHODS } from "./protocol/methods.ts";
-import { AsyncMethods } from "./rpc/async_methods.ts";
+import { MemberGuard } from "./member/guard.ts";
 import {
   type CheckedServerOptions,
   checkServerOptions,
   type EtcdServerOptions,
   FRAME_OVERHEAD_BYTES,
 } from "./options.ts";
-import { withTxnLimit } from "./services/validation.ts";
-import { snapshotMethod, storeBackup } from "./services/snapshot_stream.ts";
+import { METHODS } from "./protocol/methods.ts";
+import { addUnimplemented, ENCODED } from "./rpc/grpc_methods.ts";
+import { listenOn, serverTls } from "./rpc/listener.ts";
+import { addAuthMethods } from "./services/auth.ts";
+import { addClusterMethods } from "./services/cluster.ts";
+import { addHealthMethods } from "./services/health.ts";
+import { EtcdHandlers } from "./services/kv.ts";
+import { addLeaseMethods } from "./services/lease.ts";
+import { LockHandlers } from "./services/lock.ts";
+import { addMaintenanceMethods, addMemberMethods } from "./services/maintenance.ts";
+import { addRangeStream } from "./services/range_stream.ts";
 import { addSessionMethods } from "./services/sessions.ts";
-import { API_METHODS } from "./protocol/services.ts";
-import { registerServices } from "./services/register.ts";
+import { addSnapshotMethod, storeBackup } from "./services/snapshot_stream.ts";
+import { withTxnLimit } from "./services/validation.ts";
+import { addWatchMethod } from "./services/watch.ts";
 
 /** Serves the etcd v3 API of one member. */
 export class EtcdServer {
@@ -36,7 +38,7 @@ export class EtcdServer {
   readonly #server: GrpcServer;
   readonly #probes: HttpHandler;
   #bound = { client: [] as string[], http: [] as string[], metrics: [] as string[] };
-  /** Background tasks: lease expiry, automatic compaction and the divergence guard. */
+  /** Background tasks: lease expiry, automatic compaction and the member guard. */
   readonly #background: readonly { start(): void; stop(): void }[];
 
   /**
@@ -47,19 +49,19 @@ export class EtcdServer {
    */
   constructor(options: EtcdServerOptions) {
     this.#options = checkServerOptions(options);
-    const { limits, requestBytesMax, logger } = this.#options;
+    const { limits, requestBytesMax, logger, tracing } = this.#options;
     const handlers = new EtcdHandlers(this.#options);
     const lessor = new Lessor(this.#options.node, this.#options.store);
-    const divergence = new DivergenceGuard(this.#options.node);
-    this.#background = [lessor, new AutoCompaction(this.#options), divergence];
-    const methods = allMethods(handlers, this.#options, lessor, divergence);
-    const http = httpHandlers(
-      this.#options,
-      handlers,
-      lessor,
-      methods,
-      () => this.#server.counts(),
-    );
+    const member = new MemberGuard(this.#options.node);
+    this.#background = [lessor, new AutoCompaction(this.#options), member];
+    addServices(handlers, lessor);
+    const { methods } = handlers;
+    for (const [path, method] of methods) {
+      const timed = handlers.calls.timed(path, method);
+      const guarded = member.guard(path, handlers.authenticator.guard(path, timed));
+      methods.set(path, tracing?.method(path, guarded) ?? guarded);
+    }
+    const http = httpHandlers(handlers, lessor, () => this.#server.counts());
     this.#probes = http.probes;
     this.#server = new GrpcServer({
       tls: serverTls(this.#options),
@@ -108,47 +110,25 @@ export class EtcdServer {
   }
 }
 
-/** Builds the method table of all services. Methods without a handler return `UNIMPLEMENTED`. */
-function allMethods(
-  handlers: EtcdHandlers,
-  options: CheckedServerOptions,
-  lessor: Lessor,
-  divergence: DivergenceGuard,
-): Methods {
-  const methods = servedMethods(handlers, options, lessor);
-  for (const path of API_METHODS.keys()) {
-    if (!methods.has(path)) methods.set(path, unimplementedMethod(path));
-  }
-  for (const [path, method] of HEALTH_METHODS) methods.set(path, method);
-  for (const [path, method] of methods) {
-    const timed = handlers.calls.timed(path, method);
-    const guarded = divergence.guard(path, handlers.authenticator.guard(path, timed));
-    methods.set(path, options.tracing?.method(path, guarded) ?? guarded);
-  }
-  options.requestLatency?.observe(methods);
-  return methods;
-}
-
-function servedMethods(
-  handlers: EtcdHandlers,
-  options: CheckedServerOptions,
-  lessor: Lessor,
-): Map<string, Method> {
-  const served = new Map<string, Method>();
-  const add: AddMethod = ({ path, request }, handle) =>
-    served.set(path, unaryMethod(request, ENCODED, handle));
-  add(METHODS.range, handlers.range.bind(handlers));
-  add(METHODS.put, handlers.put.bind(handlers));
-  add(METHODS.deleteRange, handlers.deleteRange.bind(handlers));
-  add(withTxnLimit(METHODS.txn, options.txnOperationsMax), handlers.txn.bind(handlers));
-  const methods = new AsyncMethods(served, handlers, options);
-  addMemberMethods(methods, options);
-  served.set(
-    METHODS.snapshot.path,
-    snapshotMethod(options, (call) => storeBackup(options, methods.storeOf(call))),
-  );
-  addSessionMethods(add, methods, options);
-  registerServices(served, methods, options, lessor);
-  addClusterMethods(methods, options, (call) => methods.storeOf(call).requirePrivilege("root"));
-  return served;
+/** Registers all services. Methods without a handler return `UNIMPLEMENTED`. */
+function addServices(handlers: EtcdHandlers, lessor: Lessor): void {
+  const { options } = handlers;
+  const { range, put, deleteRange } = METHODS;
+  const txn = withTxnLimit(METHODS.txn, options.txnOperationsMax);
+  handlers.addCallback({ ...range, response: ENCODED }, handlers.range.bind(handlers));
+  handlers.addCallback({ ...put, response: ENCODED }, handlers.put.bind(handlers));
+  handlers.addCallback({ ...deleteRange, response: ENCODED }, handlers.deleteRange.bind(handlers));
+  handlers.addCallback({ ...txn, response: ENCODED }, handlers.txn.bind(handlers));
+  addRangeStream(handlers);
+  addWatchMethod(handlers);
+  addLeaseMethods(handlers, lessor);
+  new LockHandlers(handlers).register();
+  addAuthMethods(handlers);
+  addSessionMethods(handlers);
+  addMemberMethods(handlers);
+  addMaintenanceMethods(handlers);
+  addSnapshotMethod(handlers, (call) => storeBackup(options, handlers.storeOf(call)));
+  addClusterMethods(handlers, (call) => handlers.storeOf(call).requirePrivilege("root"));
+  addHealthMethods(handlers);
+  addUnimplemented(handlers.methods, "flaredb");
 }

@@ -9,17 +9,18 @@ import { Buffer } from "node:buffer";
 import { type Codec, LONGEST_TIMER_MS } from "../../../api/internal.ts";
 import {
   type Call,
+  type CallCounts,
   CallRejection,
   GrpcStatus,
   type HttpRequest,
   type HttpResponse,
-  type Methods,
-  type StatusError,
+  newCallCounts,
   type StreamCall,
   type StreamMethod,
   type UnaryMethod,
 } from "../../client_port/mod.ts";
 import { WireError } from "../../../api/wire.ts";
+import type { MemberHandlers } from "../member/handlers.ts";
 import { API_METHODS } from "../protocol/services.ts";
 import { fromJson, JsonError, toJson, toJsonChunks } from "./json_codec.ts";
 
@@ -120,13 +121,12 @@ function errorLine(failure: Failure): string {
 
 /** Serves gRPC methods as JSON over HTTP. */
 export class JsonGateway {
-  readonly #methods: Methods;
-  readonly #statusOf: (error: unknown) => StatusError;
+  /** Calls by method path. As in etcd, a request with invalid JSON is not counted. */
+  readonly counts: Map<string, CallCounts> = new Map();
+  readonly #handlers: MemberHandlers;
 
-  /** @param statusOf maps an error to the gRPC status that the client receives. */
-  constructor(methods: Methods, statusOf: (error: unknown) => StatusError) {
-    this.#methods = methods;
-    this.#statusOf = statusOf;
+  constructor(handlers: MemberHandlers) {
+    this.#handlers = handlers;
   }
 
   /** Handles an HTTP request. Errors become JSON error responses. */
@@ -143,7 +143,7 @@ export class JsonGateway {
     if (error instanceof JsonError) {
       return { code: GrpcStatus.INVALID_ARGUMENT, message: `json: ${error.message}` };
     }
-    const { code, details } = this.#statusOf(error);
+    const { code, details } = this.#handlers.statusOf(error);
     return { code, message: details };
   }
 
@@ -152,11 +152,13 @@ export class JsonGateway {
     if (!Object.hasOwn(ROUTES, route)) throw rejection(GrpcStatus.NOT_FOUND, "Not Found");
     if (request.method !== "POST") throw rejection(GrpcStatus.UNIMPLEMENTED, "Method Not Allowed");
     const api = API_METHODS.get(`/${ROUTES[route]}`)!;
-    const method = this.#methods.get(api.path)!;
+    const method = this.#handlers.methods.get(api.path)!;
+    const count = <Result>(outcome: Promise<Result>) => this.#count(api.path, request, outcome);
     let body: Uint8Array;
     try {
-      const bytesMax = JSON_BYTES_PER_MESSAGE_BYTE * (await method.admit?.(request) ?? Infinity);
-      body = await request.readBody(bytesMax);
+      const admitted = Promise.resolve(method.admit?.(request) ?? Infinity);
+      const messageBytesMax = await admitted.catch(() => count(admitted));
+      body = await request.readBody(JSON_BYTES_PER_MESSAGE_BYTE * messageBytesMax);
       if (request.isOver) throw rejection(GrpcStatus.CANCELLED, "context canceled");
     } catch (error) {
       if (api.responseStream) return this.#failedStream(error);
@@ -165,18 +167,29 @@ export class JsonGateway {
     const text = Buffer.from(body.buffer, body.byteOffset, body.length).toString();
     const messages = fromJson(api.request, text, api.requestStream);
     if (method.kind === "unary") {
-      return jsonResponse(await callOnce(method, messages[0]!, request, api.response));
+      return jsonResponse(await count(callOnce(method, messages[0]!, request, api.response)));
     }
-    const next = responsesOf(method, messages, request, api.response);
-    if (!api.responseStream) {
-      return jsonResponse(await next() ?? "{}");
-    }
+    const next = responsesOf(method, messages, request, api.response, count);
+    if (!api.responseStream) return jsonResponse(await next() ?? "{}");
     try {
       const first = await next();
       return jsonResponse(first === undefined ? "" : this.#lines(first, next));
     } catch (error) {
       return this.#failedStream(error);
     }
+  }
+
+  /** Counts a call and its status, and returns `outcome`. */
+  #count<Result>(path: string, { signal }: HttpRequest, outcome: Promise<Result>): Promise<Result> {
+    const counts = this.counts.get(path) ?? newCallCounts();
+    this.counts.set(path, counts);
+    counts.started++;
+    const { promise: code, resolve: end } = Promise.withResolvers<number>();
+    outcome.then(() => end(GrpcStatus.OK), (error) => end(this.#failure(error).code));
+    // A handler need not respond once its client is gone.
+    signal.addEventListener("abort", () => end(GrpcStatus.CANCELLED));
+    void code.then((code) => counts.ended[code]++);
+    return outcome;
   }
 
   /** Responds to a stream that failed before its first response, and can still set the status. */
@@ -270,6 +283,7 @@ function responsesOf(
   messages: readonly Uint8Array[],
   request: HttpRequest,
   codec: Codec<object>,
+  count: (handled: Promise<void>) => Promise<void>,
 ): NextResponse {
   const { deadline, peer, metadata, certificate, whenCapacity, hold, retain } = request;
   const signal = signalOf(request);
@@ -302,7 +316,7 @@ function responsesOf(
   };
   // After an abort no response is consumed, so release the handler's pending sends.
   signal.addEventListener("abort", () => waiting.forEach(({ consumed }) => consumed()));
-  method.handle(call).then(() => end(), end);
+  count(method.handle(call)).then(() => end(), end);
   let isFirst = true;
   return async () => {
     if (!isFirst) waiting.shift()?.consumed();

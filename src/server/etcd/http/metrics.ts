@@ -8,7 +8,7 @@
 import { readdirSync, readFileSync } from "node:fs";
 import process from "node:process";
 import type { Metric } from "prom-client";
-import { GRPC_STATUS_NAMES, GrpcStatus, type ServerCounts } from "../../client_port/mod.ts";
+import { GRPC_STATUS_NAMES, GrpcStatus, newCallCounts, type ServerCounts } from "../../client_port/mod.ts";
 import { type Labels, type Metrics, raftMetrics } from "../../../api/internal.ts";
 import { API_METHODS } from "../protocol/services.ts";
 import type { EtcdHandlers } from "../services/kv.ts";
@@ -61,14 +61,15 @@ export function memberMetrics(options: MemberOptions, counts: ServerCounts): Met
 
 /** Collects the metrics of an etcd server. */
 export function serverMetrics(
-  options: CheckedServerOptions,
   grpc: ServerCounts,
+  jsonCalls: ServerCounts["calls"],
   handlers: EtcdHandlers,
   lessor: Lessor,
 ): Metrics {
+  const { options } = handlers;
   // As in etcd, JSON calls count as gRPC calls.
   const calls = new Map([...grpc.calls].map(([path, { started, ended }]) => {
-    const json = handlers.calls.jsonCalls.get(path)!;
+    const json = jsonCalls.get(path) ?? newCallCounts();
     const sum = ended.map((count, code) => count + json.ended[code]);
     return [path, { started: started + json.started, ended: sum }];
   }));

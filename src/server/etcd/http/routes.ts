@@ -10,7 +10,6 @@ import {
   type HttpHandler,
   type HttpRequest,
   type HttpResponse,
-  type Methods,
   type ServerCounts,
   textResponse,
 } from "../../client_port/mod.ts";
@@ -23,38 +22,35 @@ import { ownStop } from "../member/divergence.ts";
 import type { MemberHandlers } from "../member/handlers.ts";
 import type { Lessor } from "../lease/lessor.ts";
 import { metricsText, serverMetrics } from "./metrics.ts";
-import type { CheckedServerOptions, MemberOptions } from "../options.ts";
+import type { MemberOptions } from "../options.ts";
 
 /** A health check. Returns undefined on success; returns a reason or throws on failure. */
 type Check = () => Promise<string | undefined> | string | undefined;
 
 /** Creates the HTTP handlers of the client listeners and of the metrics listeners. */
 export function httpHandlers(
-  options: CheckedServerOptions,
   handlers: EtcdHandlers,
   lessor: Lessor,
-  methods: Methods,
   counts: () => ServerCounts,
 ): { client: HttpHandler; probes: HttpHandler } {
-  const { store } = options;
-  const monitoring = monitoringHandler(options, handlers, {
+  const { store, paths } = handlers.options;
+  const gateway = new JsonGateway(handlers);
+  const monitoring = monitoringHandler(handlers, {
     read: () => store.as(MEMBER).range(rangeRequest({ key: Uint8Array.of(0), limit: 1 })),
     alarms: () => store.alarms.map(({ type }) => alarmName(type)),
-    metrics: () => serverMetrics(options, counts(), handlers, lessor),
+    metrics: () => serverMetrics(counts(), gateway.counts, handlers, lessor),
   });
-  const statusOf = (error: unknown) => handlers.statusOf(error);
-  const gateway = new JsonGateway(handlers.calls.counted(methods, statusOf), statusOf);
   const client: HttpHandler = async (request) => {
     const { url } = request;
     if (isJsonPath(url.pathname)) return await gateway.respond(request);
-    if (Object.hasOwn(options.paths, url.pathname)) {
+    if (Object.hasOwn(paths, url.pathname)) {
       try {
         if (url.pathname !== "/") await handlers.authenticator.require(request, "user");
       } catch (error) {
         const { code, details } = handlers.statusOf(error);
         return textResponse(code === GrpcStatus.UNAVAILABLE ? 503 : 401, `${details}\n`);
       }
-      return options.paths[url.pathname]!(request);
+      return paths[url.pathname]!(request);
     }
     return await monitoring(request);
   };
@@ -75,11 +71,8 @@ interface MonitoredState {
 }
 
 /** Creates the handler of the health checks, `/metrics` and `/version`. */
-export function monitoringHandler(
-  options: MemberOptions,
-  handlers: MemberHandlers,
-  state: MonitoredState,
-): HttpHandler {
+export function monitoringHandler(handlers: MemberHandlers, state: MonitoredState): HttpHandler {
+  const { options } = handlers;
   const checks = checksOf(options, state);
   const runCheck = async (name: string, request: HttpRequest): Promise<string | undefined> => {
     if (name === "linearizable_read" && !request.hasCapacity()) {

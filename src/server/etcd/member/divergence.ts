@@ -5,15 +5,8 @@
  * @module
  */
 
-import { clearInterval, setInterval } from "node:timers";
-import { CallRejection, GrpcStatus, type Method } from "../../client_port/mod.ts";
-import { DivergedError, type Divergence } from "../../../api/node.ts";
-import type { ReplicatedNode, ReplicatedNodeStatus } from "../options.ts";
-
-const POLL_MS = 250;
-
-/** Methods that return the store's content, some of them without asking the node. */
-const READS_STORE = /\.(KV|Watch|Lease|Lock|Election)\/|\/Snapshot$/;
+import type { Divergence } from "../../../api/node.ts";
+import type { ReplicatedNodeStatus } from "../options.ts";
 
 /** Returns the finding that stopped this member, if a majority has outvoted it. */
 export function ownStop(
@@ -48,65 +41,4 @@ export function otherProblem(
   { problem }: Pick<ReplicatedNodeStatus, "problem">,
 ): string | undefined {
   return /^the (state has diverged|replicas differ) /.test(problem ?? "") ? undefined : problem;
-}
-
-/** Keeps clients from reading the store of a member that is stopped or being rebuilt. */
-export class DivergenceGuard {
-  readonly #node: ReplicatedNode;
-  /** Ends each open stream that reads the store. */
-  readonly #streams = new Set<(error: CallRejection) => void>();
-  #divergedIndex = 0;
-  #timer: ReturnType<typeof setInterval> | undefined;
-
-  constructor(node: ReplicatedNode) {
-    this.#node = node;
-  }
-
-  start(): void {
-    this.#poll();
-    this.#timer = setInterval(() => this.#poll(), POLL_MS);
-  }
-
-  stop(): void {
-    clearInterval(this.#timer);
-  }
-
-  /** Makes a method that reads the store fail while this member has diverged. */
-  guard(path: string, method: Method): Method {
-    if (!READS_STORE.test(path)) return method;
-    const admit: Method["admit"] = (call) => {
-      // Resume as soon as the rebuild has ended.
-      if (this.#divergedIndex !== 0) this.#poll();
-      if (this.#divergedIndex === 0) return method.admit?.(call) ?? Infinity;
-      return Promise.reject(this.#rejection());
-    };
-    if (method.kind === "unary") return { ...method, admit };
-    const handle: typeof method.handle = (call) => {
-      const { promise, resolve, reject } = Promise.withResolvers<void>();
-      method.handle(call).then(resolve, reject);
-      this.#streams.add(reject);
-      return promise.finally(() => this.#streams.delete(reject));
-    };
-    return { ...method, admit, handle };
-  }
-
-  #rejection(): CallRejection {
-    const details = `flaredb: ${new DivergedError(this.#divergedIndex, false).message}`;
-    return new CallRejection({ code: GrpcStatus.UNAVAILABLE, details });
-  }
-
-  #poll(): void {
-    let status: ReplicatedNodeStatus;
-    try {
-      status = this.#node.status();
-    } catch {
-      // The node has stopped.
-      return;
-    }
-    const rebuild = status.rebuilds?.find((it) => it.peerId === status.peerId && it.isRunning);
-    this.#divergedIndex = (ownStop(status) ?? rebuild)?.index ?? 0;
-    if (this.#divergedIndex === 0) return;
-    // They would go silent, and their clients would not fail over.
-    for (const end of this.#streams) end(this.#rejection());
-  }
 }

@@ -5,25 +5,26 @@
  * @module
  */
 
-import type { ReplicatedNode } from "../options.ts";
+import type { ReplicatedNode, ReplicatedNodeStatus } from "../options.ts";
+
+/** Returns the node's status, or undefined if the node has stopped. */
+export function runningStatus(node: Pick<ReplicatedNode, "status">): ReplicatedNodeStatus | undefined {
+  try {
+    return node.status();
+  } catch {
+    return undefined;
+  }
+}
 
 /** Returns the current term if this member is the leader, and 0 otherwise. */
 export function termAsLeader(node: Pick<ReplicatedNode, "status">): number {
-  try {
-    const { nodeId, leaderNodeId, term } = node.status();
-    return nodeId === leaderNodeId ? term : 0;
-  } catch {
-    return 0;
-  }
+  const status = runningStatus(node);
+  return status !== undefined && status.nodeId === status.leaderNodeId ? status.term : 0;
 }
 
 /** Returns the leader's node ID, or 0 if it is unknown. */
 export function leaderOf(node: Pick<ReplicatedNode, "status">): number {
-  try {
-    return node.status().leaderNodeId;
-  } catch {
-    return 0;
-  }
+  return runningStatus(node)?.leaderNodeId ?? 0;
 }
 
 /** Whether this member knows a leader. */

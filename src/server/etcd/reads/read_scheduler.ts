@@ -6,6 +6,7 @@
  */
 
 import { setImmediate, setTimeout } from "node:timers";
+import { abortable } from "../../../api/internal_client.ts";
 import type { Call } from "../../client_port/mod.ts";
 import type { IncrementalRead } from "../../kv/mod.ts";
 
@@ -99,19 +100,15 @@ export class ReadScheduler {
    * slot. If the call ends first, rejects with the reason of its signal, or else never settles.
    */
   run<Result>(reading: IncrementalRead<Result>, call: ReadingCall): Promise<Result> {
-    return new Promise((resolve, reject) => {
-      const { signal } = call;
-      signal?.throwIfAborted();
-      const abort = (): void => reject(signal!.reason);
-      signal?.addEventListener("abort", abort);
+    const done = new Promise<Result>((resolve, reject) => {
       const settle: ScheduledRead["settle"] = (error, result) => {
-        signal?.removeEventListener("abort", abort);
         if (error === null) resolve(result as Result);
         else reject(error);
       };
       this.#begun.push({ reading, call, settle, deadline: Infinity, isSingle: false });
       this.#requestTick();
     });
+    return abortable(done, call.signal, () => call.signal!.reason);
   }
 
   /** Reads a single chunk; see {@linkcode run}. */

@@ -14,8 +14,6 @@ export interface DuplexCall {
   readonly isFull: boolean;
   /** The authenticated user of the stream. */
   readonly caller: Caller;
-  /** Returns the value of a request metadata header. */
-  metadata(name: string): string | undefined;
   /** Sends a message. Does nothing once the call has ended. */
   send(message: Uint8Array): void;
   /** Whether there is memory for a message of `bytes`. If not, `isFull` is true until there is. */
@@ -39,11 +37,11 @@ export interface DuplexHandler {
    */
   message(bytes: Uint8Array): void | Promise<void>;
   /** Called when backpressure ends, after `isFull` was true. */
-  drained(): void;
+  drained?(): void;
   /** Called when the client has finished sending. It may still receive. */
-  halfClosed(): void;
+  halfClosed?(): void;
   /** Called once when either side ends the call. */
-  closed(): void;
+  closed?(): void;
 }
 
 /** Creates the handler for a new bidirectional stream. */

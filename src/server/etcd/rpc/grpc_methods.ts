@@ -6,46 +6,23 @@
 
 import { setTimeout } from "node:timers/promises";
 import {
-  type Call,
   CallRejection,
   GrpcStatus,
-  type Respond,
+  type Method,
   type StreamCall,
   type StreamMethod,
-  type UnaryMethod,
 } from "../../client_port/mod.ts";
 import type { Authenticator } from "../auth/authenticator.ts";
 import type { Encoded } from "../protocol/codec.ts";
 import type { DuplexHandler, ServeDuplex } from "./duplex.ts";
-import type { ApiMethod, MessageCodec } from "../protocol/methods.ts";
-
-/** Encoder of a method's responses. */
-export interface ResponseEncoder<Response> {
-  readonly encode: (response: Response) => Uint8Array | Encoded;
-}
+import type { MessageCodec } from "../protocol/methods.ts";
+import { API_METHODS } from "../protocol/services.ts";
 
 /** Pass-through encoder for handlers that encode their own responses. */
-export const ENCODED: ResponseEncoder<Encoded> = { encode: (chunks) => chunks };
+export const ENCODED = { encode: (chunks: Encoded): Encoded => chunks };
 
-/** Registers a method whose handler produces {@linkcode Encoded} responses. */
-export type AddMethod = <Request>(
-  method: Pick<ApiMethod<Request, unknown>, "path" | "request">,
-  handle: (request: Request, call: Call, respond: Respond<Encoded>) => void,
-) => void;
-
-/** Creates a unary gRPC method. */
-export function unaryMethod<Request, Response>(
-  request: MessageCodec<Request>,
-  response: ResponseEncoder<Response>,
-  handle: (request: Request, call: Call, respond: Respond<Response>) => void,
-): UnaryMethod<Request, Response> {
-  return {
-    kind: "unary",
-    decode: (bytes) => request.decode(bytes),
-    encode: (message) => response.encode(message),
-    handle,
-  };
-}
+/** Pass-through encoder for streams that encode their own messages. */
+export const RAW = { encode: (bytes: Uint8Array): Uint8Array => bytes };
 
 /**
  * Decodes a request from a stream.
@@ -89,15 +66,13 @@ class TimeSlice {
   }
 }
 
-const sameBytes = (message: Uint8Array): Uint8Array => message;
-
 /** Creates a bidirectional streaming method from a callback-based handler. */
 export function duplexMethod(
   serve: ServeDuplex,
   authenticator: Authenticator,
 ): StreamMethod<Uint8Array, Uint8Array> {
   const slice = new TimeSlice();
-  return { kind: "stream", decode: sameBytes, encode: sameBytes, handle: serveDuplex };
+  return { kind: "stream", decode: RAW.encode, encode: RAW.encode, handle: serveDuplex };
 
   function serveDuplex(call: StreamCall<Uint8Array, Uint8Array>): Promise<void> {
     return new Promise((resolve, reject) => {
@@ -110,14 +85,14 @@ export function duplexMethod(
         isOver = true;
         if (error === undefined) resolve();
         else reject(error);
-        handler?.closed();
+        handler?.closed?.();
       };
       /** Messages that wait for the end of an exclusive task. */
       let queued: Uint8Array[] | undefined;
       const blockUntil = (unblocked: Promise<unknown> | undefined): void => {
         drain ??= unblocked?.then(() => {
           drain = undefined;
-          if (!isOver) handler?.drained();
+          if (!isOver) handler?.drained?.();
         });
       };
       handler = serve({
@@ -127,7 +102,6 @@ export function duplexMethod(
         get isFull() {
           return drain !== undefined;
         },
-        metadata: (name) => call.metadata[name]?.toString(),
         send(message) {
           if (queued === undefined) blockUntil(call.send(message));
           else queued.push(message);
@@ -170,25 +144,19 @@ export function duplexMethod(
       };
       const readAll = async (handler: DuplexHandler): Promise<void> => {
         while (await readNext(handler));
-        if (!isOver) handler.halfClosed();
+        if (!isOver) handler.halfClosed?.();
       };
       readAll(handler).catch(end);
     });
   }
 }
 
-/** Creates a method that immediately fails with `UNIMPLEMENTED`. */
-export function unimplementedMethod(
-  path: string,
-  server = "flaredb",
-): StreamMethod<undefined, Uint8Array> {
-  const details = `${server} does not implement ${path}`;
-  return {
-    kind: "stream",
-    decode: () => undefined,
-    encode: (response) => response,
-    handle: () => {
-      throw new CallRejection({ code: GrpcStatus.UNIMPLEMENTED, details });
-    },
-  };
+/** Makes the API's methods that have no handler fail immediately with `UNIMPLEMENTED`. */
+export function addUnimplemented(methods: Map<string, Method>, server: string): void {
+  for (const path of API_METHODS.keys()) {
+    if (methods.has(path)) continue;
+    const status = { code: GrpcStatus.UNIMPLEMENTED, details: `${server} does not implement ${path}` };
+    const handle = () => Promise.reject(new CallRejection(status));
+    methods.set(path, { kind: "stream", decode: () => undefined, ...RAW, handle });
+  }
 }

@@ -6,7 +6,7 @@
 
 import { GrpcStatus, type StatusError } from "../../../api/internal.ts";
 import { KvAccessError, type KvFailure } from "../../kv/mod.ts";
-import { type Logger, RaftError } from "../../../api/raft.ts";
+import { RaftError } from "../../../api/raft.ts";
 import { AUTH_STATUS } from "../protocol/auth_statuses.ts";
 import { EtcdStatus } from "../protocol/statuses.ts";
 import { ReadTimeout } from "../reads/read_scheduler.ts";
@@ -100,25 +100,4 @@ const ERRORS: Readonly<Partial<Record<string, StatusError>>> = {
 
 function mayHaveTakenEffect(error: RaftError): boolean {
   return (error as { mayHaveTakenEffect?: unknown }).mayHaveTakenEffect !== false;
-}
-
-/**
- * Hides internal errors from clients, because their messages may contain paths and SQL. The client
- * receives only a number that identifies the full error in the server log.
- */
-export class InternalErrors {
-  readonly #logger: Logger;
-  #count = 0;
-
-  constructor(logger: Logger) {
-    this.#logger = logger;
-  }
-
-  /** Logs an internal error and returns the redacted status for the client. */
-  status(error: unknown): StatusError {
-    const name = `internal error ${++this.#count}`;
-    this.#logger.error(`${name}: ${error instanceof Error ? error.stack : error}`);
-    const details = `etcdserver: ${name}; see this member's log for details`;
-    return { code: GrpcStatus.UNKNOWN, details };
-  }
 }

@@ -17,9 +17,8 @@ import {
   PASSWORD_BYTES_MAX,
   verifyPassword,
 } from "../auth/passwords.ts";
-import type { AsyncMethods } from "../rpc/async_methods.ts";
+import type { EtcdHandlers } from "./kv.ts";
 import { authLimit } from "../capacity/command_limits.ts";
-import type { CheckedServerOptions, ReadableStore } from "../options.ts";
 
 /** Maximum size of a user name, which must fit in an unauthenticated request. */
 export const USER_NAME_BYTES_MAX = 1024;
@@ -28,51 +27,48 @@ export const USER_NAME_BYTES_MAX = 1024;
 const FAILURE_LOG_INTERVAL_MS = 10_000;
 
 /** Registers the methods of the Auth service. */
-export function addAuthMethods(
-  methods: AsyncMethods,
-  { store, logger }: CheckedServerOptions,
-): void {
+export function addAuthMethods(handlers: EtcdHandlers): void {
+  const { store, logger } = handlers.options;
   const logFailure = failureLog(logger);
   for (const [name, method] of Object.entries(METHODS.auth)) {
-    methods.add(method, async (request, call) => {
+    handlers.add(method, async (request, call) => {
       const change = await withoutPassword({ method: name, request } as AuthChange, call);
-      return {
-        header: await methods.propose(encodeCommand("auth", change, { limit: authLimit() }), call),
-      };
+      const command = encodeCommand("auth", change, { limit: authLimit() });
+      return { header: await handlers.propose(command, call) };
     });
   }
-  const add: AsyncMethods["add"] = (method, handle) =>
-    methods.add(method, async (message, call) => {
-      await methods.barrier(call);
+  const add: EtcdHandlers["add"] = (method, handle) =>
+    handlers.add(method, async (message, call) => {
+      await handlers.barrier(call);
       return await handle(message, call);
     });
   add(METHODS.authStatus, () => {
     const { isEnabled, revision } = store.authState;
-    return { header: methods.handlers.header(), enabled: isEnabled, authRevision: revision };
+    return { header: handlers.header(), enabled: isEnabled, authRevision: revision };
   });
   add(METHODS.authenticate, async (request, call) => {
-    const token = await logIn(request, call, methods, store);
+    const token = await logIn(request, call, handlers);
     if (token === undefined) {
       logFailure(request.name, call.peer);
       throw new CallRejection(AUTH_STATUS["login-failed"]);
     }
-    return { header: methods.handlers.header(), token };
+    return { header: handlers.header(), token };
   });
   add(METHODS.userGet, ({ name }, call) => {
-    const { roles } = methods.storeOf(call).user(name);
-    return { header: methods.handlers.header(), roles };
+    const { roles } = handlers.storeOf(call).user(name);
+    return { header: handlers.header(), roles };
   });
   add(METHODS.userList, (_request, call) => {
-    const users = methods.storeOf(call).userNames();
-    return { header: methods.handlers.header(), users };
+    const users = handlers.storeOf(call).userNames();
+    return { header: handlers.header(), users };
   });
   add(METHODS.roleGet, ({ role }, call) => {
-    const permissions = methods.storeOf(call).permissionsOf(role);
-    return { header: methods.handlers.header(), permissions };
+    const permissions = handlers.storeOf(call).permissionsOf(role);
+    return { header: handlers.header(), permissions };
   });
   add(METHODS.roleList, (_request, call) => {
-    const roles = methods.storeOf(call).roleNames();
-    return { header: methods.handlers.header(), roles };
+    const roles = handlers.storeOf(call).roleNames();
+    return { header: handlers.header(), roles };
   });
 }
 
@@ -126,10 +122,10 @@ async function withoutPassword(change: AuthChange, call: Call): Promise<AuthChan
 async function logIn(
   credentials: LoginCredentials,
   call: Call,
-  methods: AsyncMethods,
-  store: ReadableStore,
+  handlers: EtcdHandlers,
 ): Promise<string | undefined> {
-  const { tokens } = methods.handlers.authenticator;
+  const { tokens } = handlers.authenticator;
+  const { store } = handlers.options;
   const { name } = credentials;
   for (;;) {
     const { isEnabled, revision } = store.authState;
@@ -142,7 +138,7 @@ async function logIn(
         name,
         revision,
         // Propose as the member itself, so that a stale token on the call cannot fail the login.
-        (login) => methods.propose(encodeCommand("login", login), call, MEMBER),
+        (login) => handlers.propose(encodeCommand("login", login), call, MEMBER),
       );
     } catch (error) {
       // If the password changed during verification, verify it again.

@@ -4,16 +4,14 @@
  * @module
  */
 
-import { setTimeout } from "node:timers";
+import { setTimeout } from "node:timers/promises";
 import { type Call, CallRejection } from "../../client_port/mod.ts";
 import { RaftError } from "../../../api/raft.ts";
 import { isAddress, parseEndpoint } from "../../../api/internal.ts";
-import { listMembers, type MemberHandlers } from "../member/handlers.ts";
-import { memberIdOf } from "../protocol/member_id.ts";
-import type { Member, MemberAddResponse, MemberListResponse } from "../protocol/messages.ts";
-import { METHODS, type RequestOf } from "../protocol/methods.ts";
-import type { MemberMethods } from "../rpc/async_methods.ts";
-import type { ClusterMembership, MemberOptions } from "../options.ts";
+import { listMembers, type MemberHandlers, toMember } from "../member/handlers.ts";
+import type { Member, MemberListResponse } from "../protocol/messages.ts";
+import { METHODS } from "../protocol/methods.ts";
+import type { ClusterMembership, ReplicatedNodeCall } from "../options.ts";
 import { EtcdStatus } from "../protocol/statuses.ts";
 
 /** Delay before retrying a membership change while another change is in progress. */
@@ -25,122 +23,24 @@ const CATCH_UP_MS_MAX = 2_000;
 /** Maximum number of characters of an invalid URL to quote in an error. */
 const URL_LENGTH_SHOWN = 300;
 
-/** Throws if the caller may not change the membership. */
-export type Authorize = (call: Call) => void;
-
-/** Registers the Cluster service. Without the `membership` option, only `MemberList` is served. */
-export function addClusterMethods(
-  methods: MemberMethods,
-  options: MemberOptions,
-  authorize?: Authorize,
-): void {
-  const { handlers } = methods;
-  methods.add(METHODS.memberList, async ({ linearizable }, call) => {
-    if (linearizable) await methods.barrier(call);
-    return { header: handlers.memberHeader(), members: listMembers(options) };
+/**
+ * Registers the Cluster service. Without the `membership` option, only `MemberList` is served.
+ *
+ * @param authorize throws if the caller may not change the membership.
+ */
+export function addClusterMethods(handlers: MemberHandlers, authorize?: (call: Call) => void): void {
+  const { options } = handlers;
+  const { node, membership } = options;
+  /** Builds a response, whose revision is 0 as in etcd. */
+  const list = (members = listMembers(options)): MemberListResponse => ({
+    header: handlers.header(undefined, 0),
+    members,
   });
-  if (options.membership === undefined) return;
-  const cluster = new ClusterHandlers(options, options.membership, handlers, authorize);
-  methods.add(METHODS.memberAdd, cluster.add.bind(cluster));
-  methods.add(METHODS.memberUpdate, cluster.update.bind(cluster));
-  methods.add(METHODS.memberPromote, cluster.promote.bind(cluster));
-  methods.add(METHODS.memberRemove, cluster.remove.bind(cluster));
-}
-
-/** Handlers for the Cluster methods that change membership. */
-class ClusterHandlers {
-  readonly #options: MemberOptions;
-  readonly #membership: ClusterMembership;
-  readonly #handlers: MemberHandlers;
-  readonly #authorize: Authorize | undefined;
-
-  constructor(
-    options: MemberOptions,
-    membership: ClusterMembership,
-    handlers: MemberHandlers,
-    authorize: Authorize | undefined,
-  ) {
-    this.#options = options;
-    this.#membership = membership;
-    this.#handlers = handlers;
-    this.#authorize = authorize;
-  }
-
-  /** `Cluster.MemberAdd`. The member always starts as a learner, so the quorum is unaffected. */
-  async add(request: RequestOf<"memberAdd">, call: Call): Promise<MemberAddResponse> {
-    const peerAddress = this.#peerAddress(request.peerUrls);
-    const members = await this.#currentMembers(call);
-    // A replacement may reuse the address of the member that it replaces.
-    rejectDuplicateUrls(members, request.peerUrls, request.replaces);
-    const replaces = request.replaces === 0n ? undefined : nodeIdOf(members, request.replaces);
-    const { isLearner } = request;
-    const nodeId = await this.#change(
-      call,
-      (limits) => this.#membership.add({ peerAddress, isLearner, replaces }, limits),
-    );
-    const after = await this.#membersAfter(call);
-    const member = after.find((candidate) => candidate.nodeId === nodeId);
-    const header = this.#handlers.memberHeader();
-    if (member !== undefined) return { header, member, members: after };
-    const added: Member = {
-      id: memberIdOf(this.#options.clusterId, nodeId),
-      name: "",
-      peerUrls: request.peerUrls,
-      clientUrls: [],
-      isLearner: true,
-      nodeId,
-      votesOnlyAmong: "",
-    };
-    return { header, member: added, members: [...after, added] };
-  }
-
-  async promote(request: RequestOf<"memberRemove">, call: Call): Promise<MemberListResponse> {
-    const nodeId = nodeIdOf(await this.#currentMembers(call), request.id);
-    await this.#change(call, (limits) => this.#membership.promote(nodeId, limits));
-    return { header: this.#handlers.memberHeader(), members: await this.#membersAfter(call) };
-  }
-
-  async remove(request: RequestOf<"memberRemove">, call: Call): Promise<MemberListResponse> {
-    const nodeId = nodeIdOf(await this.#currentMembers(call), request.id);
-    await this.#change(call, (limits) => this.#membership.remove(nodeId, limits));
-    // A member that removed itself can no longer perform a linearizable read.
-    const members = nodeId === this.#options.node.status().nodeId
-      ? listMembers(this.#options)
-      : await this.#membersAfter(call);
-    return {
-      header: this.#handlers.memberHeader(),
-      members: members.filter(({ id }) => id !== request.id),
-    };
-  }
-
-  async update(request: RequestOf<"memberUpdate">, call: Call): Promise<MemberListResponse> {
-    const peerAddress = this.#peerAddress(request.peerUrls);
-    const members = await this.#currentMembers(call);
-    const nodeId = nodeIdOf(members, request.id);
-    rejectDuplicateUrls(members, request.peerUrls, request.id);
-    await this.#change(
-      call,
-      (limits) => this.#membership.update(nodeId, peerAddress, limits),
-    );
-    return { header: this.#handlers.memberHeader(), members: await this.#membersAfter(call) };
-  }
-
-  /** Validates peer URLs, and returns them as a member address. */
-  #peerAddress(urls: readonly string[]): string {
-    if (urls.length === 0) throw badUrls();
-    const address = urls.map((url) => {
-      const endpoint = parseEndpoint(url);
-      if (endpoint?.isSecure === undefined || endpoint.port === 0) {
-        const found = JSON.stringify(url.slice(0, URL_LENGTH_SHOWN));
-        throw badUrls(`${found} is not http://HOST:PORT or https://HOST:PORT`);
-      }
-      const rejection = this.#membership.rejectPeer(url);
-      if (rejection !== undefined) throw badUrls(rejection);
-      return endpoint.text;
-    }).join(",");
-    if (!isAddress(address)) throw badUrls(`too many peer URLs: found ${urls.length}`);
-    return address;
-  }
+  handlers.add(METHODS.memberList, async ({ linearizable }, call) => {
+    if (linearizable) await handlers.barrier(call);
+    return list();
+  });
+  if (membership === undefined) return;
 
   /**
    * Lists the members after a read barrier. Also authorizes the caller again, because this member's
@@ -148,37 +48,86 @@ class ClusterHandlers {
    *
    * @throws KvAccessError if the caller no longer has the root role.
    */
-  async #currentMembers(call: Call): Promise<Member[]> {
-    await this.#options.node.read({ timeoutMs: this.#handlers.remaining(call) });
-    this.#authorize?.(call);
-    return listMembers(this.#options);
-  }
-
+  const currentMembers = async (call: Call): Promise<Member[]> => {
+    await handlers.barrier(call);
+    authorize?.(call);
+    return listMembers(options);
+  };
   /** Lists the members after a change. The list is stale if this member cannot catch up in time. */
-  async #membersAfter(call: Call): Promise<Member[]> {
-    const timeoutMs = Math.min(CATCH_UP_MS_MAX, this.#handlers.remaining(call));
+  const membersAfter = async (call: Call): Promise<Member[]> => {
+    const timeoutMs = Math.min(CATCH_UP_MS_MAX, handlers.remaining(call));
     try {
-      await this.#options.node.read({ timeoutMs });
+      await node.read({ timeoutMs });
     } catch {
       // The membership change has succeeded even if this read fails.
     }
-    return listMembers(this.#options);
-  }
-
+    return listMembers(options);
+  };
   /** Performs a membership change, retrying while another change is in progress. */
-  async #change<Result>(
-    call: Call,
-    change: (limits: { timeoutMs: number }) => Promise<Result>,
-  ): Promise<Result> {
+  const change = async <Result>(call: Call, run: (limits: ReplicatedNodeCall) => Promise<Result>) => {
     for (;;) {
       try {
-        return await change({ timeoutMs: this.#handlers.remaining(call) });
+        return await run({ timeoutMs: handlers.remaining(call) });
       } catch (error) {
-        if (!isInFlight(error) || this.#handlers.remaining(call) <= RETRY_WAIT_MS) throw error;
+        if (!isInFlight(error) || handlers.remaining(call) <= RETRY_WAIT_MS) throw error;
       }
-      await new Promise((resolve) => setTimeout(resolve, RETRY_WAIT_MS));
+      await setTimeout(RETRY_WAIT_MS);
     }
-  }
+  };
+
+  // The member always starts as a learner, so the quorum is unaffected.
+  handlers.add(METHODS.memberAdd, async ({ peerUrls, isLearner, replaces: replacedId }, call) => {
+    const peerAddress = peerAddressOf(peerUrls, membership);
+    const members = await currentMembers(call);
+    // A replacement may reuse the address of the member that it replaces.
+    rejectDuplicateUrls(members, peerUrls, replacedId);
+    const replaces = replacedId === 0n ? undefined : nodeIdOf(members, replacedId);
+    const added = { peerAddress, isLearner, replaces };
+    const nodeId = await change(call, (limits) => membership.add(added, limits));
+    const after = await membersAfter(call);
+    const listed = after.find((candidate) => candidate.nodeId === nodeId);
+    if (listed !== undefined) return { ...list(after), member: listed };
+    const unstarted = { nodeId, name: "", peerUrls, clientUrls: [], isLearner: true };
+    const member = toMember(options.clusterId, unstarted);
+    return { ...list([...after, member]), member };
+  });
+  handlers.add(METHODS.memberUpdate, async ({ id, peerUrls }, call) => {
+    const peerAddress = peerAddressOf(peerUrls, membership);
+    const members = await currentMembers(call);
+    const nodeId = nodeIdOf(members, id);
+    rejectDuplicateUrls(members, peerUrls, id);
+    await change(call, (limits) => membership.update(nodeId, peerAddress, limits));
+    return list(await membersAfter(call));
+  });
+  handlers.add(METHODS.memberPromote, async ({ id }, call) => {
+    const nodeId = nodeIdOf(await currentMembers(call), id);
+    await change(call, (limits) => membership.promote(nodeId, limits));
+    return list(await membersAfter(call));
+  });
+  handlers.add(METHODS.memberRemove, async ({ id }, call) => {
+    const nodeId = nodeIdOf(await currentMembers(call), id);
+    await change(call, (limits) => membership.remove(nodeId, limits));
+    // A member that removed itself can no longer perform a linearizable read.
+    const members = nodeId === node.status().nodeId ? listMembers(options) : await membersAfter(call);
+    return list(members.filter((member) => member.id !== id));
+  });
+}
+
+/** Validates peer URLs, and returns them as a member address. */
+function peerAddressOf(urls: readonly string[], membership: ClusterMembership): string {
+    if (urls.length === 0) throw badUrls();
+    const address = urls.map((url) => {
+      const endpoint = parseEndpoint(url);
+      if (endpoint?.isSecure === undefined || endpoint.port === 0) {
+        const found = JSON.stringify(url.slice(0, URL_LENGTH_SHOWN));
+        throw badUrls(`${found} is not http://HOST:PORT or https://HOST:PORT`);
+      }
+      const rejection = membership.rejectPeer(url);
+      if (rejection !== undefined) throw badUrls(rejection);
+      return endpoint.text;
+    }).join(",");
+    if (!isAddress(address)) throw badUrls(`too many peer URLs: found ${urls.length}`);
+    return address;
 }
 
 /** Returns the node ID for a member ID. */

@@ -5,13 +5,9 @@
  * @module
  */
 
-import {
-  GrpcStatus,
-  type Method,
-  type Methods,
-  type StreamMethod,
-  type UnaryMethod,
-} from "../../client_port/mod.ts";
+import { once } from "node:events";
+import { CallRejection, GrpcStatus } from "../../client_port/mod.ts";
+import type { MemberHandlers } from "../member/handlers.ts";
 import * as pb from "../../proto/generated/etcd.ts";
 
 const SERVING: pb.HealthCheckResponse = { status: 1 };
@@ -21,42 +17,16 @@ const SERVICE_UNKNOWN: pb.HealthCheckResponse = { status: 3 };
 
 const UNKNOWN_SERVICE = { code: GrpcStatus.NOT_FOUND, details: "unknown service" };
 
-const codec = {
-  decode: (bytes: Uint8Array) => pb.HealthCheckRequest.decode(bytes).service,
-  encode: (response: pb.HealthCheckResponse) => pb.HealthCheckResponse.encode(response),
-};
-
-const check: UnaryMethod<string, pb.HealthCheckResponse> = {
-  ...codec,
-  kind: "unary",
-  handle: (service, _call, respond) => {
-    if (service === "") respond(null, SERVING);
-    else respond(UNKNOWN_SERVICE);
-  },
-};
-
-const list: UnaryMethod<pb.HealthListRequest, pb.HealthListResponse> = {
-  decode: (bytes) => pb.HealthListRequest.decode(bytes),
-  encode: (response) => pb.HealthListResponse.encode(response),
-  kind: "unary",
-  handle: (_request, _call, respond) => respond(null, { statuses: [{ key: "", value: SERVING }] }),
-};
-
-const watch: StreamMethod<string, pb.HealthCheckResponse> = {
-  ...codec,
-  kind: "stream",
-  handle: async (call) => {
-    for await (const service of call.requests) {
-      await call.send(service === "" ? SERVING : SERVICE_UNKNOWN);
-      // The status never changes, so hold the stream open until it is cancelled.
-      await new Promise<void>((resolve) => call.signal.addEventListener("abort", () => resolve()));
-    }
-  },
-};
-
-/** The methods of the health service, by their paths. */
-export const HEALTH_METHODS: Methods = new Map<string, Method>([
-  [pb.HealthService.Check.path, check],
-  [pb.HealthService.List.path, list],
-  [pb.HealthService.Watch.path, watch],
-]);
+/** Registers the methods of the health service. */
+export function addHealthMethods(handlers: MemberHandlers): void {
+  handlers.add(pb.HealthService.Check, ({ service }) => {
+    if (service !== "") throw new CallRejection(UNKNOWN_SERVICE);
+    return SERVING;
+  });
+  handlers.add(pb.HealthService.List, () => ({ statuses: [{ key: "", value: SERVING }] }));
+  handlers.addStream(pb.HealthService.Watch, async ({ service }, call) => {
+    await call.send(service === "" ? SERVING : SERVICE_UNKNOWN);
+    // The status never changes, so hold the stream open until it is cancelled.
+    if (!call.signal.aborted) await once(call.signal, "abort");
+  });
+}

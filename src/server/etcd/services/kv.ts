@@ -35,7 +35,7 @@ import { CatchUp } from "../reads/catch_up.ts";
 import { COMPARED_BYTES_MAX } from "../capacity/command_limits.ts";
 import { MemberHandlers } from "../member/handlers.ts";
 import { type LargeResponse, measureDeletion, readOrderedRange } from "./large_range.ts";
-import type { StatusResponse } from "../protocol/messages.ts";
+import type { ResponseHeader, StatusResponse } from "../protocol/messages.ts";
 import { Quota } from "../capacity/quota.ts";
 import { ReadScheduler } from "../reads/read_scheduler.ts";
 import { responseOf } from "./responses.ts";
@@ -49,8 +49,7 @@ import { checkDeleteRange, checkPut, checkRange, checkTxn } from "./validation.t
 type Write = Extract<TxnOperation, { kind: "put" | "delete-range" | "txn" }>;
 
 /** Handlers for the KV methods and `Maintenance.Status`, with helpers for the other services. */
-export class EtcdHandlers extends MemberHandlers {
-  readonly #options: CheckedServerOptions;
+export class EtcdHandlers extends MemberHandlers<CheckedServerOptions> {
   /** Scheduler that interleaves long reads. */
   readonly reads: ReadScheduler = new ReadScheduler(() => this.#awaitingNode > 0);
   /** Number of calls that wait for a read barrier or a proposal. */
@@ -64,8 +63,8 @@ export class EtcdHandlers extends MemberHandlers {
   readonly catchUp: CatchUp;
   /** Number of client proposals that have failed. */
   proposalsFailed = 0;
-  /** Durations of all unary calls, and counts of the JSON calls. */
-  readonly calls: CallMetrics = new CallMetrics();
+  /** Durations of all unary calls. */
+  readonly calls: CallMetrics = new CallMetrics(this.options.requestLatency);
   /** Defragmentations in progress, and the durations of the completed ones in etcd's buckets. */
   readonly defragments: { inFlight: number; readonly durations: Histogram } = {
     inFlight: 0,
@@ -74,7 +73,6 @@ export class EtcdHandlers extends MemberHandlers {
 
   constructor(options: CheckedServerOptions) {
     super(options, options.store);
-    this.#options = options;
     this.quota = new Quota(options);
     this.authenticator = new Authenticator(options);
     this.catchUp = new CatchUp(options.node, options.store, options.requestTimeoutMs);
@@ -84,11 +82,11 @@ export class EtcdHandlers extends MemberHandlers {
   range(request: RangeRequest, call: Call, respond: Respond<Encoded>): void {
     const rejection = checkRange(request);
     if (rejection !== undefined) return respond(rejection);
-    const { store, responseBytesMax } = this.#options;
+    const { store, responseBytesMax } = this.options;
     const isSingle = request.rangeEnd.length === 0;
     const read = (): void => {
       store.counts.ranges++;
-      const view = store.as(this.authenticator.of(call));
+      const view = this.storeOf(call);
       if (isSingle || request.countOnly || !isPlainRange(request)) {
         return this.#read(() => view.readRange(request, responseBytesMax), isSingle, call, respond);
       }
@@ -126,7 +124,7 @@ export class EtcdHandlers extends MemberHandlers {
    * Whether a range can skip the read barrier. If so, reports the serializable read to the store.
    */
   isLocal({ serializable, revision }: RangeRequest): boolean {
-    const { store } = this.#options;
+    const { store } = this.options;
     // The STM clients for Go and Node may request a revision that this member has not applied yet.
     if (!serializable || revision > store.revision || !this.catchUp.isRecovered) return false;
     store.expectReads();
@@ -164,25 +162,60 @@ export class EtcdHandlers extends MemberHandlers {
     respond: Respond<Encoded>,
     session?: SessionPosition,
   ): void {
-    const rejection = checkTxn(request, this.#options.txnOperationsMax);
+    const rejection = checkTxn(request, this.options.txnOperationsMax);
     if (rejection !== undefined) return respond(rejection);
     if (isReadOnly(request)) return this.#readTransaction(request, call, respond);
     this.#write({ kind: "txn", request }, call, respond, session);
   }
 
   #readTransaction(request: TxnRequest, call: Call, respond: Respond<Encoded>): void {
-    const { store, responseBytesMax } = this.#options;
+    const { store, responseBytesMax } = this.options;
     this.#afterBarrier(call, respond, () => {
       store.counts.transactions++;
-      const view = store.as(this.authenticator.of(call));
+      const view = this.storeOf(call);
       const reading = () => view.readTransaction(request, responseBytesMax);
       this.#read(reading, false, call, respond);
     });
   }
 
+  /**
+   * Authorizes and replicates a command, and returns the response header.
+   *
+   * @param caller the user to authorize the command as; by default, the call's user.
+   * @throws CallRejection if the store rejects the command. Node errors propagate.
+   */
+  async propose(
+    command: Uint8Array,
+    call: Call,
+    caller: Caller = this.authenticator.of(call),
+  ): Promise<ResponseHeader> {
+    await this.authorize(command, call, caller);
+    const timeoutMs = this.remaining(call);
+    const called = withCaller(command, caller);
+    const { term, result } = await this.options.node.propose(called, { timeoutMs });
+    if (result.kind === "failure") throw new CallRejection(statusOfFailure(result));
+    return this.header(term, result.kind === "none" ? undefined : result.revision);
+  }
+
+  /** Returns a view of the store that enforces the caller's permissions. */
+  storeOf(call: Call): StoreView {
+    return this.options.store.as(this.authenticator.of(call));
+  }
+
+  /** Runs a chunked read on the read scheduler. Never settles if the call ends first. */
+  read<Result>(reading: IncrementalRead<Result>, call: Call): Promise<Result> {
+    const until = Date.now() + this.remaining(call);
+    return new Promise((resolve, reject) => {
+      this.reads.read(reading, call, until, false, (error, result) => {
+        if (error === null) resolve(result!);
+        else reject(error);
+      });
+    });
+  }
+
   /** The quota to report. As in etcd, a disabled quota is the negative value that was set. */
   get quotaBytes(): number {
-    return this.#options.quotaBackendBytes || this.quota.bytesMax;
+    return this.options.quotaBackendBytes || this.quota.bytesMax;
   }
 
   /** `Maintenance.Status`, with the store's quota and alarms. */
@@ -191,7 +224,7 @@ export class EtcdHandlers extends MemberHandlers {
     return {
       ...status,
       dbSizeQuotaBytes: this.quotaBytes,
-      errors: [...status.errors, ...alarmsOf(this.#options.store)],
+      errors: [...status.errors, ...alarmsOf(this.options.store)],
     };
   }
 
@@ -212,9 +245,8 @@ export class EtcdHandlers extends MemberHandlers {
     const encoding = () => this.#encode(reading(), writtenTerm);
     this.reads.read(encoding, call, call.deadline, isSingle, (error, encoded) => {
       if (error === null) respond(null, encoded);
-      else {respond(
-          writtenTerm === undefined ? this.statusOf(error) : this.#statusAfterWrite(error),
-        );}
+      else if (writtenTerm === undefined) respond(this.statusOf(error));
+      else respond(this.#statusAfterWrite(error));
     });
   }
 
@@ -229,26 +261,16 @@ export class EtcdHandlers extends MemberHandlers {
     return yield* encodeResponse(responseOf(header, result));
   }
 
-  /**
-   * Runs `action` and turns an exception, which would crash the process, into an error response.
-   */
-  #guard<Response>(respond: Respond<Response>, action: () => void): void {
-    try {
-      action();
-    } catch (error) {
-      respond(this.statusOf(error));
-    }
-  }
-
-  #afterBarrier<Response>(
-    call: Call,
-    respond: Respond<Response>,
-    action: () => void,
-  ): void {
-    this.#options.node.read({ timeoutMs: this.remaining(call) }).then(
+  #afterBarrier(call: Call, respond: Respond<Encoded>, action: () => void): void {
+    this.barrier(call).then(
       () => {
         this.#awaitingNode--;
-        this.#guard(respond, action);
+        try {
+          action();
+        } catch (error) {
+          // An exception here would crash the process.
+          respond(this.statusOf(error));
+        }
       },
       (error) => {
         this.#awaitingNode--;
@@ -262,7 +284,7 @@ export class EtcdHandlers extends MemberHandlers {
   #write(write: Write, call: Call, respond: Respond<Encoded>, session?: SessionPosition): void {
     const limits = write.kind !== "txn" ? undefined : {
       limit: COMPARED_BYTES_MAX,
-      ignoreValueLimit: isCostly(write) ? this.#options.ignoreValueBytesMax : undefined,
+      ignoreValueLimit: isCostly(write) ? this.options.ignoreValueBytesMax : undefined,
     };
     const command = encodeCommand(write.kind, write.request, limits);
     const pending = this.authorize(command, call);
@@ -281,7 +303,7 @@ export class EtcdHandlers extends MemberHandlers {
     call: Call,
     caller: Caller = this.authenticator.of(call),
   ): Promise<void> | undefined {
-    const { node, store, requestBytesMax } = this.#options;
+    const { store, requestBytesMax } = this.options;
     if (command.length > requestBytesMax) {
       return Promise.reject(new CallRejection(EtcdStatus.requestTooLarge));
     }
@@ -290,8 +312,7 @@ export class EtcdHandlers extends MemberHandlers {
     try {
       return void view.requireCommand(command);
     } catch {
-      const barrier = node.read({ timeoutMs: this.remaining(call) });
-      return barrier.then(() => view.requireCommand(command));
+      return this.barrier(call).then(() => view.requireCommand(command));
     }
   }
 
@@ -302,7 +323,7 @@ export class EtcdHandlers extends MemberHandlers {
     respond: Respond<Encoded>,
     session: SessionPosition | undefined,
   ): void {
-    const { node, store, ignoreValueBytesMax } = this.#options;
+    const { node, store, ignoreValueBytesMax } = this.options;
     const caller = this.authenticator.of(call);
     const called = withCaller(command, caller);
     const propose = (timeoutMs: number) =>
@@ -332,7 +353,7 @@ export class EtcdHandlers extends MemberHandlers {
     call: Call,
     respond: Respond<Encoded>,
   ): void {
-    const reading = () => view.readResult(outcome, this.#options.responseBytesMax);
+    const reading = () => view.readResult(outcome, this.options.responseBytesMax);
     if (outcome.kind !== "delete-range") {
       return this.#read(reading, outcome.kind !== "txn", call, respond, term);
     }
@@ -353,7 +374,7 @@ export class EtcdHandlers extends MemberHandlers {
     return this.#costlyWrites(() => {
       if (call.isOver || Date.now() >= until) throw new CallRejection(EtcdStatus.timedOut);
       // A short client deadline must not free the slot while the entry is still to be applied.
-      return propose(this.#options.requestTimeoutMs);
+      return propose(this.options.requestTimeoutMs);
     });
   }
 

@@ -11,12 +11,11 @@ import { encodeCommand, type IncrementalRead } from "../../kv/mod.ts";
 import { leaseLimit } from "../capacity/command_limits.ts";
 import type { DuplexCall, DuplexHandler } from "../rpc/duplex.ts";
 import type { Encoded } from "../protocol/codec.ts";
-import { ENCODED, readStreamed } from "../rpc/grpc_methods.ts";
+import { duplexMethod, ENCODED, readStreamed } from "../rpc/grpc_methods.ts";
 import type { LeaseGrantResponse } from "../protocol/messages.ts";
 import type { Lessor } from "../lease/lessor.ts";
 import { METHODS, type RequestOf } from "../protocol/methods.ts";
-import type { AsyncMethods } from "../rpc/async_methods.ts";
-import type { ReadableStore } from "../options.ts";
+import type { EtcdHandlers } from "./kv.ts";
 import { ROW_OVERHEAD_BYTES } from "../capacity/quota.ts";
 import { EtcdStatus } from "../protocol/statuses.ts";
 
@@ -29,37 +28,35 @@ export const STREAM_RENEWALS_MAX = 1_000;
 /** Leases encoded between two yields. */
 const LEASES_PER_CHUNK = 1_000;
 
-/** Registers the unary Lease methods. TTLs below `ttlMin` seconds are raised to it. */
-export function addLeaseMethods(
-  methods: AsyncMethods,
-  lessor: Lessor,
-  ttlMin: number,
-): void {
-  methods.add(METHODS.leaseGrant, (request, call) => {
-    return grantLease(methods, { ...request, ttl: Math.max(ttlMin, request.ttl) }, call);
+/** Registers the Lease service. */
+export function addLeaseMethods(handlers: EtcdHandlers, lessor: Lessor): void {
+  handlers.add(METHODS.leaseGrant, ({ id, ttl }, call) => {
+    return grantLease(handlers, { id, ttl: Math.max(handlers.options.leaseTtlMin, ttl) }, call);
   });
-  methods.add(METHODS.leaseRevoke, async ({ id }, call) => {
-    return {
-      header: await methods.propose(encodeCommand("lease-revoke", { id }), call),
-    };
+  handlers.add(METHODS.leaseRevoke, async ({ id }, call) => {
+    return { header: await handlers.propose(encodeCommand("lease-revoke", { id }), call) };
   });
-  methods.add(METHODS.leaseTimeToLive, async ({ id, keys }, call) => {
-    if (keys) await methods.barrier(call);
-    const attached = keys ? await methods.read(methods.storeOf(call).keysOfLease(id), call) : [];
-    const { ttl, grantedTtl } = await lessor.timeToLive(id, methods.handlers.remaining(call));
-    return { header: methods.handlers.header(), id, ttl, grantedTtl, keys: attached };
+  handlers.add(METHODS.leaseTimeToLive, async ({ id, keys }, call) => {
+    if (keys) await handlers.barrier(call);
+    const attached = keys ? await handlers.read(handlers.storeOf(call).keysOfLease(id), call) : [];
+    const { ttl, grantedTtl } = await lessor.timeToLive(id, handlers.remaining(call));
+    return { header: handlers.header(), id, ttl, grantedTtl, keys: attached };
   });
-  methods.add({ ...METHODS.leases, response: ENCODED }, async (_request, call) => {
-    await methods.barrier(call);
-    return await methods.read(listLeases(methods, lessor, call), call);
+  handlers.add({ ...METHODS.leases, response: ENCODED }, async (_request, call) => {
+    await handlers.barrier(call);
+    return await handlers.read(listLeases(handlers, lessor, call), call);
   });
+  handlers.methods.set(
+    METHODS.leaseKeepAlive.path,
+    duplexMethod((call) => serveKeepAlive(call, handlers, lessor), handlers.authenticator),
+  );
 }
 
-function* listLeases(methods: AsyncMethods, lessor: Lessor, call: Call): IncrementalRead<Encoded> {
-  const header = methods.handlers.header();
+function* listLeases(handlers: EtcdHandlers, lessor: Lessor, call: Call): IncrementalRead<Encoded> {
+  const header = handlers.header();
   const ids = yield* lessor.expiry.inOrder();
   // As in etcd, listing leases requires read permission on every attached key.
-  yield* methods.storeOf(call).requireAttachedKeys();
+  yield* handlers.storeOf(call).requireAttachedKeys();
   const chunks = [pb.LeaseLeasesResponse.encode({ header })];
   for (let start = 0; start < ids.length; start += LEASES_PER_CHUNK) {
     const leases = ids.slice(start, start + LEASES_PER_CHUNK).map((id) => ({ id }));
@@ -75,7 +72,7 @@ function* listLeases(methods: AsyncMethods, lessor: Lessor, call: Call): Increme
  * @throws CallRejection if the TTL is too large, a limit is exceeded or the ID is in use.
  */
 export async function grantLease(
-  methods: AsyncMethods,
+  handlers: EtcdHandlers,
   { id: requestedId, ttl }: RequestOf<"leaseGrant">,
   call: Call,
 ): Promise<LeaseGrantResponse> {
@@ -84,8 +81,8 @@ export async function grantLease(
     const id = requestedId === 0n ? randomId() : requestedId;
     try {
       const command = encodeCommand("lease-grant", { id, ttl }, { limit: leaseLimit() });
-      const propose = () => methods.propose(command, call);
-      const header = await methods.handlers.quota.charge(ROW_OVERHEAD_BYTES, propose);
+      const propose = () => handlers.propose(command, call);
+      const header = await handlers.quota.charge(ROW_OVERHEAD_BYTES, propose);
       return { header, id, ttl, error: "" };
     } catch (error) {
       const isTaken = error instanceof CallRejection && error.status === EtcdStatus.leaseExists;
@@ -100,45 +97,35 @@ function randomId(): bigint {
   return (BigInt(high) << 32n | BigInt(low)) >> 11n || 1n;
 }
 
-/**
- * Renews a lease if the caller may write its keys, and otherwise reports TTL 0. etcd ends the whole
- * stream instead, which stops the Go client's keep-alives for its other leases too.
- */
-async function renew(
-  id: bigint,
-  { caller }: DuplexCall,
-  store: ReadableStore,
-  lessor: Lessor,
-): Promise<number> {
-  return store.as(caller).mayRenew(id) ? await lessor.renew(id) : 0;
-}
-
 /** Serves `LeaseKeepAlive`. Each response carries the TTL, or 0 if the lease does not exist. */
 export function serveKeepAlive(
   call: DuplexCall,
-  methods: AsyncMethods,
-  store: ReadableStore,
+  handlers: EtcdHandlers,
   lessor: Lessor,
 ): DuplexHandler {
   let [waiting, isHalfClosed] = [0, false];
+  /**
+   * Renews a lease if the caller may write its keys, and otherwise reports TTL 0. etcd ends the
+   * whole stream instead, which stops the Go client's keep-alives for its other leases too.
+   */
+  const renew = async (id: bigint): Promise<number> =>
+    handlers.options.store.as(call.caller).mayRenew(id) ? await lessor.renew(id) : 0;
   return {
     message(bytes) {
       const { id } = readStreamed(METHODS.leaseKeepAlive.request, bytes);
       waiting++;
-      const answered = renew(id, call, store, lessor).then((ttl) => {
-        const header = methods.handlers.header();
+      const answered = renew(id).then((ttl) => {
+        const header = handlers.header();
         call.send(METHODS.leaseKeepAlive.response.encode({ header, id, ttl }));
         waiting--;
         if (isHalfClosed && waiting === 0) call.end();
-      }, (error) => call.end(methods.handlers.statusOf(error)));
+      }, (error) => call.end(handlers.statusOf(error)));
       // A flood must not reach `RENEWALS_MAX`, which would end the streams of other clients.
       return waiting >= STREAM_RENEWALS_MAX || lessor.isBusy ? answered : undefined;
     },
-    drained() {},
     halfClosed() {
       isHalfClosed = true;
       if (waiting === 0) call.end();
     },
-    closed() {},
   };
 }

@@ -7,13 +7,7 @@
 
 import { Buffer } from "node:buffer";
 import { setTimeout } from "node:timers/promises";
-import {
-  CallRejection,
-  GrpcStatus,
-  type Method,
-  type StreamCall,
-  type StreamMethod,
-} from "../../client_port/mod.ts";
+import { CallRejection, GrpcStatus, type StreamCall } from "../../client_port/mod.ts";
 import { encodeCommand, NO_BYTES } from "../../kv/mod.ts";
 import { EtcdStatus } from "../protocol/statuses.ts";
 import {
@@ -32,8 +26,7 @@ import {
 import { grantLease } from "./lease.ts";
 import { type ApiMethod, type LeaderKey, METHODS, type RequestOf } from "../protocol/methods.ts";
 import type { ResponseHeader } from "../protocol/messages.ts";
-import type { AsyncMethods } from "../rpc/async_methods.ts";
-import type { ReadableStore } from "../options.ts";
+import type { EtcdHandlers } from "./kv.ts";
 import { detached, ServerQueueStore } from "./lock_backend.ts";
 
 /** TTL in seconds of the lease granted to a caller that supplies no lease, as in etcd. */
@@ -68,23 +61,30 @@ interface Turn extends Entry {
 
 /** Handlers for the Lock and Election services. */
 export class LockHandlers {
-  readonly #methods: AsyncMethods;
-  readonly #store: ReadableStore;
+  readonly #handlers: EtcdHandlers;
   /** Number of calls in flight for each queue slot, keyed by lock name and lease. */
   readonly #calls = new Map<string, number>();
 
-  constructor(methods: AsyncMethods, store: ReadableStore) {
-    this.#methods = methods;
-    this.#store = store;
+  constructor(handlers: EtcdHandlers) {
+    this.#handlers = handlers;
   }
 
   /** Registers the Lock and Election methods. */
-  addTo(served: Map<string, Method>): void {
+  register(): void {
+    const handlers = this.#handlers;
     const add = <Request, Response>(
       method: ApiMethod<Request, Response>,
       serve: Serve<Request, Response>,
       { isReadOnly = false } = {},
-    ) => served.set(method.path, this.#method(method, serve, isReadOnly));
+    ) =>
+      handlers.addStream(method, async (request, call) => {
+        try {
+          await serve(request, call, new ServerQueueStore(handlers, call, isReadOnly));
+        } catch (error) {
+          // As in etcd, these services report every error with code UNKNOWN.
+          if (!call.signal.aborted) throw rejection(handlers.statusOf(error).details);
+        }
+      });
     add(METHODS.lock, async (request, call) => {
       const turn = await this.#awaitTurn(request, undefined, call, SESSION_EXPIRED);
       call.send({ header: turn.turnHeader, key: turn.key });
@@ -122,39 +122,12 @@ export class LockHandlers {
             }
             retainedBytes = bytes;
           }
-          await call.send({ header: { ...this.#methods.handlers.header(), revision }, kv });
+          await call.send({ header: { ...handlers.header(), revision }, kv });
         }
       } finally {
         call.retain(-retainedBytes);
       }
     }, { isReadOnly: true });
-  }
-
-  #method<Request, Response>(
-    { request, response }: ApiMethod<Request, Response>,
-    serve: Serve<Request, Response>,
-    isReadOnly: boolean,
-  ): StreamMethod<Request, Response> {
-    return {
-      kind: "stream",
-      decode: (bytes) => request.decode(bytes),
-      encode: (message) => response.encode(message),
-      handle: async (call) => {
-        for await (const message of call.requests) {
-          try {
-            return await serve(
-              message,
-              call,
-              new ServerQueueStore(this.#methods.handlers, this.#store, call, isReadOnly),
-            );
-          } catch (error) {
-            if (call.signal.aborted) return;
-            // As in etcd, these services report every error with code UNKNOWN.
-            throw rejection(this.#methods.handlers.statusOf(error).details);
-          }
-        }
-      },
-    };
   }
 
   /** Like `#queue`, but charges the call's memory to `watchesBytesMax` while it waits. */
@@ -188,7 +161,7 @@ export class LockHandlers {
     lostMessage: string,
   ): Promise<Turn> {
     const lease = given || await this.#grantLease(name, value ?? NO_BYTES, call);
-    const queue = new ServerQueueStore(this.#methods.handlers, this.#store, call);
+    const queue = new ServerQueueStore(this.#handlers, call);
     const id = `${Buffer.from(name).toString("latin1")}/${lease}`;
     this.#calls.set(id, (this.#calls.get(id) ?? 0) + 1);
     let entry: Entry | undefined;
@@ -222,8 +195,8 @@ export class LockHandlers {
 
   /** Grants a lease for a queue slot, unless the caller may not join the queue. */
   async #grantLease(name: Uint8Array, value: Uint8Array, call: AnyCall): Promise<bigint> {
-    await this.#methods.handlers.authorize(encodeCommand("txn", entryTxn(name, 0n, value)), call);
-    return (await grantLease(this.#methods, { id: 0n, ttl: LEASE_TTL }, detached(call))).id;
+    await this.#handlers.authorize(encodeCommand("txn", entryTxn(name, 0n, value)), call);
+    return (await grantLease(this.#handlers, { id: 0n, ttl: LEASE_TTL }, detached(call))).id;
   }
 
   /** Retries the removal of an abandoned slot, which would otherwise block the other waiters. */
@@ -232,7 +205,7 @@ export class LockHandlers {
       try {
         return void await leave();
       } catch (error) {
-        const status = this.#methods.handlers.statusOf(error);
+        const status = this.#handlers.statusOf(error);
         if (status.code !== GrpcStatus.UNAVAILABLE || status === EtcdStatus.stopped) return;
         await setTimeout(LEAVE_PAUSE_MS, undefined, { ref: false });
       }
@@ -241,10 +214,7 @@ export class LockHandlers {
 
   /** Revokes a lease that was never returned to the client, which also deletes its lock key. */
   #revokeLease(lease: bigint, call: AnyCall): Promise<unknown> {
-    return this.#methods.propose(
-      encodeCommand("lease-revoke", { id: lease }),
-      detached(call),
-    );
+    return this.#handlers.propose(encodeCommand("lease-revoke", { id: lease }), detached(call));
   }
 }
 

@@ -7,6 +7,7 @@
 
 import { Buffer } from "node:buffer";
 import { setImmediate } from "node:timers/promises";
+import { abortable } from "../../../api/internal_client.ts";
 import { type Call, CallRejection, type Respond, type StreamCall } from "../../client_port/mod.ts";
 import {
   deleteRangeRequest,
@@ -23,7 +24,6 @@ import type { EtcdHandlers } from "./kv.ts";
 import type { KeyChange, QueueStore } from "../protocol/lock_queue.ts";
 import type { RangeResponse, ResponseHeader, TxnResponse } from "../protocol/messages.ts";
 import { SHORT_MESSAGE_BYTES } from "../rpc/grpc_methods.ts";
-import type { ReadableStore } from "../options.ts";
 
 /** Memory of a watch for a deletion, besides the copies of its key. */
 const WATCH_BYTES = 1024;
@@ -40,7 +40,6 @@ export function detached({ peer, metadata, certificate }: Call): Call {
 /** A `QueueStore` that acts with the permissions of one call. */
 export class ServerQueueStore implements QueueStore {
   readonly #handlers: EtcdHandlers;
-  readonly #store: ReadableStore;
   readonly #call: Call;
   readonly #retain: (bytes: number) => boolean;
   /** The call whose response budget applies to ranges and watches, if any. */
@@ -50,14 +49,8 @@ export class ServerQueueStore implements QueueStore {
    * @param isReadOnly Whether the call only sends values to its client. It is then not detached:
    * its reads are subject to backpressure, and end with the call.
    */
-  constructor(
-    handlers: EtcdHandlers,
-    store: ReadableStore,
-    call: StreamCall<unknown, unknown>,
-    isReadOnly = false,
-  ) {
+  constructor(handlers: EtcdHandlers, call: StreamCall<unknown, unknown>, isReadOnly = false) {
     this.#handlers = handlers;
-    this.#store = store;
     this.#retain = (bytes) => call.retain(bytes);
     this.#reader = isReadOnly ? call : undefined;
     this.#call = this.#reader ?? detached(call);
@@ -113,8 +106,7 @@ export class ServerQueueStore implements QueueStore {
       wake();
     };
     const request = { key, rangeEnd, startRevision, prevKv: false, noPut, noDelete: false };
-    const caller = this.#handlers.authenticator.of(this.#call);
-    const watch = this.#store.as(caller).watch(request, {
+    const watch = this.#handlers.storeOf(this.#call).watch(request, {
       get isFull() {
         return events !== undefined || isBlocked;
       },
@@ -180,16 +172,13 @@ function callHandler<Response>(
   call: (respond: Respond<Encoded>) => void,
   signal?: AbortSignal,
 ): Promise<Response> {
-  return new Promise((resolve, reject) => {
-    signal?.throwIfAborted();
-    const abort = (): void => reject(signal!.reason);
-    signal?.addEventListener("abort", abort);
+  const response = new Promise<Response>((resolve, reject) => {
     call((error, parts) => {
-      signal?.removeEventListener("abort", abort);
       if (error === null) resolve(codec.decode(Buffer.concat(parts!)));
       else reject(new CallRejection(error));
     });
   });
+  return abortable(response, signal, () => signal!.reason);
 }
 
 function* eventsOf(large: LargeRevision): Generator<KvEvent | undefined> {

@@ -11,71 +11,67 @@ import { ALARMS_MAX } from "../capacity/command_limits.ts";
 import { EtcdStatus } from "../protocol/statuses.ts";
 import { memberIdOf } from "../protocol/member_id.ts";
 import { describeFinding, ownStop } from "../member/divergence.ts";
-import { listMembers, nameOf } from "../member/handlers.ts";
+import { listMembers, type MemberHandlers, nameOf } from "../member/handlers.ts";
 import type { AlarmResponse } from "../protocol/messages.ts";
 import { METHODS, type RequestOf } from "../protocol/methods.ts";
-import type { AsyncMethods, MemberMethods } from "../rpc/async_methods.ts";
-import { type CheckedServerOptions, type MemberOptions, SERVER_VERSION } from "../options.ts";
+import type { EtcdHandlers } from "./kv.ts";
+import { type MemberOptions, SERVER_VERSION } from "../options.ts";
 
 /** Longest wait for a rebuild, which continues afterwards. */
 const REBUILD_MS_MAX = 600_000;
 
 /** Registers `KV.Compact` and the unary Maintenance methods that use the store. */
-export function addMaintenanceMethods(methods: AsyncMethods, options: CheckedServerOptions): void {
-  const { store } = options;
-  methods.add(METHODS.compact, async (request, call) => {
-    const header = await methods.propose(
-      encodeCommand("compact", request),
-      call,
-    );
+export function addMaintenanceMethods(handlers: EtcdHandlers): void {
+  const { store } = handlers.options;
+  handlers.add(METHODS.compact, async (request, call) => {
+    const header = await handlers.propose(encodeCommand("compact", request), call);
     if (request.physical) await store.compacted();
     return { header };
   });
-  methods.add(METHODS.alarm, (request, call) => {
-    return handleAlarm(methods, options, request, call);
-  });
-  methods.add(METHODS.defragment, async (_request, call) => {
-    const { defragments } = methods.handlers;
-    const [view, startedAt] = [methods.storeOf(call), performance.now()];
+  handlers.add(METHODS.alarm, (request, call) => handleAlarm(handlers, request, call));
+  handlers.add(METHODS.defragment, async (_request, call) => {
+    const { defragments } = handlers;
+    const [view, startedAt] = [handlers.storeOf(call), performance.now()];
     defragments.inFlight++;
     await view.defragment().finally(() => defragments.inFlight--);
     defragments.durations.observe((performance.now() - startedAt) / 1000);
     return {};
   });
-  methods.add(METHODS.downgrade, (request) => {
+  handlers.add(METHODS.downgrade, (request) => {
     const version = checkDowngrade(request.action, request.version);
-    return { header: methods.handlers.header(), version };
+    return { header: handlers.header(), version };
   });
-  methods.add(METHODS.hash, async (_request, call) => {
-    const hash = await methods.storeOf(call).hash();
-    return { header: methods.handlers.header(), hash };
+  handlers.add(METHODS.hash, async (_request, call) => {
+    const hash = await handlers.storeOf(call).hash();
+    return { header: handlers.header(), hash };
   });
-  methods.add(METHODS.hashKv, async (request, call) => {
-    const view = methods.storeOf(call);
+  handlers.add(METHODS.hashKv, async (request, call) => {
+    const view = handlers.storeOf(call);
     // As in etcd, a compaction does not change the hash at its own revision.
     const found = await view.compactionHash(request.revision) ??
       await view.hashKv(request.revision);
     const { hash, revision, compactedRevision } = found;
-    const header = methods.handlers.header();
+    const header = handlers.header();
     return { header, hash, compactRevision: compactedRevision, hashRevision: revision };
   });
 }
 
 /** Registers `Status`, `MoveLeader` and `Diagnostics`, which need no store. */
-export function addMemberMethods(methods: MemberMethods, options: MemberOptions): void {
-  methods.add(METHODS.status, () => methods.handlers.status());
-  methods.add(METHODS.counters, () => {
+export function addMemberMethods(handlers: MemberHandlers): void {
+  const { options } = handlers;
+  handlers.add(METHODS.status, () => handlers.status());
+  handlers.add(METHODS.counters, () => {
     const counters = Object.entries(options.counters());
     return { counters: counters.map(([name, value]) => ({ name, value })) };
   });
   const { node, regions } = options;
   if (regions !== undefined || node.checkReplicas && node.rebuild) {
-    methods.add(METHODS.check, async (_, call) => {
-      const timeoutMs = methods.handlers.remaining(call);
+    handlers.add(METHODS.check, async (_, call) => {
+      const timeoutMs = handlers.remaining(call);
       if (regions === undefined) return await node.checkReplicas!({ timeoutMs });
       return { index: 0, divergences: [], unchecked: await regions.check(timeoutMs, call) };
     });
-    methods.add(METHODS.rebuild, async (request, call) => {
+    handlers.add(METHODS.rebuild, async (request, call) => {
       const timeoutMs = Math.max(0, Math.min(call.deadline - Date.now(), REBUILD_MS_MAX));
       if (regions !== undefined) return { replicas: await regions.rebuild(request, timeoutMs) };
       if (request.regionId !== 0) {
@@ -87,8 +83,8 @@ export function addMemberMethods(methods: MemberMethods, options: MemberOptions)
       return { replicas: [{ regionId: 0, sourceNodeId: rebuild.source, keptAt: rebuild.keptAt }] };
     });
   }
-  methods.add(METHODS.moveLeader, async (request, call) => {
-    await moveLeader(options, request.id, methods.handlers.remaining(call));
+  handlers.add(METHODS.moveLeader, async (request, call) => {
+    await moveLeader(options, request.id, handlers.remaining(call));
     return {};
   });
 }
@@ -138,12 +134,11 @@ function checkDowngrade(action: number, version: string): string {
 }
 
 async function handleAlarm(
-  methods: AsyncMethods,
-  options: CheckedServerOptions,
+  handlers: EtcdHandlers,
   { action, memberId, type }: RequestOf<"alarm">,
   call: Call,
 ): Promise<AlarmResponse> {
-  const { store, node, clusterId } = options;
+  const { store, node, clusterId } = handlers.options;
   const isStored = (memberId: bigint, type: number) =>
     store.alarms.some((alarm) => alarm.memberId === memberId && alarm.type === type);
   // A stopped member has a CORRUPT alarm that is not stored, and so blocks no writes. The others do
@@ -157,22 +152,22 @@ async function handleAlarm(
       ...store.alarms,
       ...isDerived ? [{ memberId: ownId, type: AlarmType.corrupt }] : [],
     ].filter((alarm) => type === AlarmType.none || alarm.type === type);
-    return { header: methods.handlers.header(), alarms };
+    return { header: handlers.header(), alarms };
   }
-  methods.storeOf(call).requirePrivilege("root");
+  handlers.storeOf(call).requirePrivilege("root");
   if (
     isDerived && memberId === ownId && action === AlarmAction.deactivate &&
     type === AlarmType.corrupt
   ) {
     const details = "flaredb: this CORRUPT alarm blocks no writes, and ends only when its member " +
-      `is rebuilt or removed: ${describeFinding(finding!, (id) => nameOf(options, id))}`;
+      `is rebuilt or removed: ${describeFinding(finding!, (id) => nameOf(handlers.options, id))}`;
     throw new CallRejection({ code: GrpcStatus.FAILED_PRECONDITION, details });
   }
   // As in etcd, an unknown alarm type or clearing an inactive alarm is a silent no-op.
   const isKnown = type === AlarmType.noSpace || type === AlarmType.corrupt;
   if (!isKnown || action === AlarmAction.deactivate && !isStored(memberId, type)) {
-    return { header: methods.handlers.header(), alarms: [] };
+    return { header: handlers.header(), alarms: [] };
   }
   const command = encodeCommand("alarm", { action, memberId, type }, { limit: ALARMS_MAX });
-  return { header: await methods.propose(command, call), alarms: [{ memberId, type }] };
+  return { header: await handlers.propose(command, call), alarms: [{ memberId, type }] };
 }

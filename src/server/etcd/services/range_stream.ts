@@ -6,12 +6,7 @@
  * @module
  */
 
-import {
-  CallRejection,
-  GrpcStatus,
-  type StreamCall,
-  type StreamMethod,
-} from "../../client_port/mod.ts";
+import { CallRejection, GrpcStatus } from "../../client_port/mod.ts";
 import * as pb from "../../proto/generated/etcd.ts";
 import {
   type IncrementalRead,
@@ -23,8 +18,8 @@ import {
   type StoreView,
 } from "../../kv/mod.ts";
 import type { ResponseHeader } from "../protocol/messages.ts";
-import type { AsyncMethods } from "../rpc/async_methods.ts";
-import type { CheckedServerOptions } from "../options.ts";
+import type { EtcdHandlers } from "./kv.ts";
+import { RAW } from "../rpc/grpc_methods.ts";
 import { checkRange } from "./validation.ts";
 
 /** Number of pairs in the first chunk. Later chunks grow while they stay small, as in etcd. */
@@ -39,36 +34,15 @@ const SHRINK_BYTES = 2 * 1024 * 1024;
 /** Size at which a chunk ends early, in case large values follow many small ones. */
 const BYTES_MAX = 16 * 1024 * 1024;
 
-/** Creates the `KV.RangeStream` method. */
-export function rangeStreamMethod(
-  methods: AsyncMethods,
-  { responseBytesMax }: CheckedServerOptions,
-): StreamMethod<RangeRequest, Uint8Array> {
-  return {
-    kind: "stream",
-    decode: (bytes) => pb.RangeRequest.decode(bytes),
-    encode: (bytes) => bytes,
-    async handle(call) {
-      for await (const request of call.requests) {
-        return await serve(request, call, methods, responseBytesMax).catch((error) => {
-          if (!call.signal.aborted) throw error;
-        });
-      }
-    },
-  };
-}
-
-async function serve(
-  request: RangeRequest,
-  call: StreamCall<RangeRequest, Uint8Array>,
-  methods: AsyncMethods,
-  responseBytesMax: number,
-): Promise<void> {
+/** Registers `KV.RangeStream`. */
+export function addRangeStream(handlers: EtcdHandlers): void {
+  const { responseBytesMax } = handlers.options;
+  handlers.addStream({ ...pb.KVService.RangeStream, response: RAW }, async (request, call) => {
   rejectUnsupported(request);
-  const store = methods.storeOf(call);
-  if (!methods.handlers.isLocal(request)) await methods.barrier(call);
-  const { reads } = methods.handlers;
-  const header = (revision: number) => methods.handlers.header(undefined, revision);
+  const store = handlers.storeOf(call);
+  if (!handlers.isLocal(request)) await handlers.barrier(call);
+  const { reads } = handlers;
+  const header = (revision: number) => handlers.header(undefined, revision);
   if (request.sortTarget === SortTarget.key && !request.countOnly) {
     const chunks = new OrderedChunks(request, store, header, Math.min(BYTES_MAX, responseBytesMax));
     while (!chunks.isDone) await reads.run(chunks.read(), call).then((chunk) => call.send(chunk));
@@ -77,6 +51,7 @@ async function serve(
   const chunks = await reads.run(bufferedChunks(request, store, header, responseBytesMax), call);
   call.hold(chunks.reduce((sum, { length }) => sum + length, 0));
   while (chunks.length > 0) await call.send(chunks.shift()!);
+});
 }
 
 function rejectUnsupported(request: RangeRequest): void {

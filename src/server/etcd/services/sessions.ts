@@ -10,20 +10,15 @@ import { addressKey, type Call, CallRejection, type Respond } from "../../client
 import type { Caller } from "../../kv/mod.ts";
 import type { SessionPosition } from "../../../api/node.ts";
 import type { Encoded } from "../protocol/codec.ts";
-import type { AddMethod } from "../rpc/grpc_methods.ts";
-import { METHODS, type Positioned } from "../protocol/methods.ts";
-import type { CheckedServerOptions } from "../options.ts";
-import type { AsyncMethods } from "../rpc/async_methods.ts";
+import { ENCODED } from "../rpc/grpc_methods.ts";
+import { type ApiMethod, METHODS, type Positioned } from "../protocol/methods.ts";
+import type { EtcdHandlers } from "./kv.ts";
 import { EtcdStatus } from "../protocol/statuses.ts";
 import { withTxnLimit } from "./validation.ts";
 
 /** Registers the Sessions service if the node supports sessions. */
-export function addSessionMethods(
-  add: AddMethod,
-  methods: AsyncMethods,
-  { node, txnOperationsMax }: CheckedServerOptions,
-): void {
-  const { handlers } = methods;
+export function addSessionMethods(handlers: EtcdHandlers): void {
+  const { node, txnOperationsMax } = handlers.options;
   const { openSessionId, closeSessionId } = node;
   if (openSessionId === undefined || closeSessionId === undefined) return;
   // Skip the ownership check for anonymous clients, which may reconnect from another address.
@@ -31,28 +26,24 @@ export function addSessionMethods(
     const caller = handlers.authenticator.of(call);
     return caller.user === "" ? undefined : ownerOf(call, caller);
   };
-  methods.add(METHODS.sessionOpen, async (request, call) => {
-    const timeout = request.timeoutMs === 0 ? {} : { idleTimeoutMs: request.timeoutMs };
-    const limits = {
-      timeoutMs: handlers.remaining(call),
-      owner: ownerOf(call, handlers.authenticator.of(call)),
-      ...timeout,
-    };
+  handlers.add(METHODS.sessionOpen, async (request, call) => {
+    const owner = ownerOf(call, handlers.authenticator.of(call));
+    const idleTimeoutMs = request.timeoutMs || undefined;
+    const limits = { timeoutMs: handlers.remaining(call), owner, idleTimeoutMs };
     return { id: await openSessionId.call(node, limits) };
   });
-  methods.add(METHODS.sessionClose, async ({ id }, call) => {
+  handlers.add(METHODS.sessionClose, async ({ id }, call) => {
     if (id === "") throw new CallRejection(EtcdStatus.sessionExpired);
     const owner = userOf(call);
     await closeSessionId.call(node, id, { timeoutMs: handlers.remaining(call), owner });
     return {};
   });
-  const once = <Request>(handle: Write<Request>): Write<Positioned<Request>> => {
-    return ({ request, position }, call, respond) =>
-      handle.call(handlers, request, call, respond, { ...position, owner: userOf(call) });
-  };
-  add(METHODS.sessionPut, once(handlers.put));
-  add(METHODS.sessionDeleteRange, once(handlers.deleteRange));
-  add(withTxnLimit(METHODS.sessionTxn, txnOperationsMax), once(handlers.txn));
+  const addWrite = <Request>(method: ApiMethod<Positioned<Request>, unknown>, handle: Write<Request>) =>
+    handlers.addCallback({ ...method, response: ENCODED }, ({ request, position }, call, respond) =>
+      handle.call(handlers, request, call, respond, { ...position, owner: userOf(call) }));
+  addWrite(METHODS.sessionPut, handlers.put);
+  addWrite(METHODS.sessionDeleteRange, handlers.deleteRange);
+  addWrite(withTxnLimit(METHODS.sessionTxn, txnOperationsMax), handlers.txn);
 }
 
 type Write<Request> = (

@@ -8,12 +8,9 @@
 import { clearInterval, setInterval } from "node:timers";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { type BackupChunk, backupChunks, freeBytes } from "../../../api/internal.ts";
-import {
-  CallRejection,
-  GrpcStatus,
-  type StreamCall,
-  type StreamMethod,
-} from "../../client_port/mod.ts";
+import { CallRejection, GrpcStatus, type StreamCall } from "../../client_port/mod.ts";
+import type { MemberHandlers } from "../member/handlers.ts";
+import { RAW } from "../rpc/grpc_methods.ts";
 import type { StoreView } from "../../kv/mod.ts";
 import { METHODS, type RequestOf } from "../protocol/methods.ts";
 import { type LogLimit, Slots, SnapshotMonitor } from "./snapshot_deadline.ts";
@@ -57,25 +54,20 @@ export function storeBackup(
   };
 }
 
-/** Creates the `Maintenance.Snapshot` method. */
-export function snapshotMethod(
-  options: MemberOptions,
-  open: (call: SnapshotCall) => BackupSource | Promise<BackupSource>,
-): StreamMethod<RequestOf<"snapshot">, Uint8Array> {
+/** Registers `Maintenance.Snapshot`. `regionId` is 0 if the request names no region. */
+export function addSnapshotMethod(
+  handlers: MemberHandlers,
+  open: (call: SnapshotCall, regionId: number) => BackupSource,
+): void {
   const slots = new Slots();
-  return {
-    kind: "stream",
-    decode: (bytes) => METHODS.snapshot.request.decode(bytes),
-    encode: (response) => response,
-    handle: async (call) => {
-      if (!await slots.take(call.signal)) return;
-      try {
-        await serveSnapshot(call, options, await open(call), slots);
-      } finally {
-        slots.release();
-      }
-    },
-  };
+  handlers.addStream({ ...METHODS.snapshot, response: RAW }, async ({ regionId }, call) => {
+    if (!await slots.take(call.signal)) return;
+    try {
+      await serveSnapshot(call, handlers.options, open(call, regionId), slots);
+    } finally {
+      slots.release();
+    }
+  });
 }
 
 async function serveSnapshot(

@@ -51,7 +51,7 @@ export function checkDeleteRange(request: DeleteRangeRequest): StatusError | und
  */
 const LISTS = 3;
 
-/** Enforces the total of {@linkcode checkTxn} during decoding, before the excess is allocated. */
+/** Limits the total size of a transaction during decoding, before the excess is allocated. */
 export function withTxnLimit<Request, Response>(
   method: ApiMethod<Request, Response>,
   operationsMax: number,
@@ -73,28 +73,13 @@ export function withTxnLimit<Request, Response>(
  * one key in the same branch.
  *
  * @param operationsMax maximum length of the comparison list and of each branch. Nested operations
- * count together with their ancestors. The total over all lists may be three times this limit.
+ * count together with their ancestors. {@linkcode withTxnLimit} limits the total.
  */
 export function checkTxn(request: TxnRequest, operationsMax: number): StatusError | undefined {
-  if (countAll(request, LISTS * operationsMax) > LISTS * operationsMax) {
-    return EtcdStatus.tooManyOperations;
-  }
   const error = checkTxnShape(request, operationsMax);
   if (error !== undefined) return error;
   const branches = [collectWrites(request.success), collectWrites(request.failure)];
   return branches.includes(undefined) ? EtcdStatus.duplicateKey : undefined;
-}
-
-/** Counts comparisons and operations recursively, stopping once the count exceeds `max`. */
-function countAll({ compare, success, failure }: TxnRequest, max: number): number {
-  let count = compare.length + success.length + failure.length;
-  for (const operations of [success, failure]) {
-    for (const operation of operations) {
-      if (count > max) return count;
-      if (operation.kind === "txn") count += countAll(operation.request, max - count);
-    }
-  }
-  return count;
 }
 
 function checkTxnShape(request: TxnRequest, operationsMax: number): StatusError | undefined {

@@ -13,10 +13,10 @@ import { CallRejection, GrpcStatus, type StatusError } from "../../client_port/m
 import { KvAccessError, type KvEvent, type Watch, type WatchSink } from "../../kv/mod.ts";
 import { AUTH_STATUS } from "../protocol/auth_statuses.ts";
 import type { DuplexCall, DuplexHandler } from "../rpc/duplex.ts";
-import { readStreamed } from "../rpc/grpc_methods.ts";
+import { duplexMethod, readStreamed } from "../rpc/grpc_methods.ts";
 import type { ResponseHeader } from "../protocol/messages.ts";
 import { METHODS } from "../protocol/methods.ts";
-import type { ReadableStore } from "../options.ts";
+import { FRAME_OVERHEAD_BYTES } from "../options.ts";
 import { EtcdStatus } from "../protocol/statuses.ts";
 import {
   encodeEvent,
@@ -25,7 +25,8 @@ import {
   watchFromProto,
   type WatchResponseHead,
 } from "../protocol/watch_codec.ts";
-import type { LargeRevisionSender } from "./large_revision.ts";
+import type { EtcdHandlers } from "./kv.ts";
+import { LargeRevisionSender } from "./large_revision.ts";
 
 /** Watch ID of stream-wide responses and of rejected create requests. */
 const NO_WATCH = -1n;
@@ -50,45 +51,12 @@ const NOT_LOGGED_IN = {
   details: "flaredb: the watch stream has no valid login: log in and open a new stream",
 };
 
-/** Dependencies and limits of the Watch service. */
-export interface WatchOptions {
-  readonly store: ReadableStore;
-  /** Builds a response header for the given revision, or for the current revision. */
-  readonly header: (revision?: number) => ResponseHeader;
-  /** See `CatchUp.refresh`. */
-  readonly refresh: () => Promise<unknown> | undefined;
-  /** Size in bytes above which a response is fragmented, if the client allows fragments. */
-  readonly fragmentBytesMax: number;
-  /** Interval between progress notifications to idle watches that requested them. */
-  readonly progressIntervalMs: number;
-  readonly largeRevisions: LargeRevisionSender;
-}
-
-/** Serves the watches of all streams. */
-export class WatchHandlers {
-  readonly #options: WatchOptions;
-  readonly #streams = new Set<WatchStream>();
-  readonly #shared = new SharedResponse();
-  #timer: ReturnType<typeof setInterval> | undefined;
-
-  constructor(options: WatchOptions) {
-    this.#options = options;
-  }
-
-  /** Creates the handler for a new watch stream. */
-  serve(call: DuplexCall): DuplexHandler {
-    const stream = new WatchStream(call, this.#options, this.#shared, () => {
-      this.#streams.delete(stream);
-      if (this.#streams.size > 0) return;
-      clearInterval(this.#timer);
-      this.#timer = undefined;
-    });
-    this.#streams.add(stream);
-    this.#timer ??= setInterval(() => {
-      for (const active of this.#streams) active.notifyProgress();
-    }, this.#options.progressIntervalMs);
-    return stream;
-  }
+/** Registers the Watch service. */
+export function addWatchMethod(handlers: EtcdHandlers): void {
+  const shared = new SharedResponse();
+  const largeRevisions = new LargeRevisionSender(handlers.reads);
+  const serve = (call: DuplexCall) => new WatchStream(call, handlers, shared, largeRevisions);
+  handlers.methods.set(METHODS.watch.path, duplexMethod(serve, handlers.authenticator));
 }
 
 /** Caches the last single-event response, so that fan-out to many streams encodes it once. */
@@ -119,12 +87,12 @@ interface StreamWatch {
   isIdle: boolean;
 }
 
-/** One stream with its watches. */
+/** One stream with its watches, which continue after the client has finished sending. */
 class WatchStream implements DuplexHandler {
   readonly #call: DuplexCall;
-  readonly #options: WatchOptions;
+  readonly #handlers: EtcdHandlers;
   readonly #shared: SharedResponse;
-  readonly #onClose: () => void;
+  readonly #largeRevisions: LargeRevisionSender;
   readonly #watches = new Map<bigint, StreamWatch>();
   /** The watch that most recently received events. */
   #lastServed: StreamWatch | undefined;
@@ -132,28 +100,30 @@ class WatchStream implements DuplexHandler {
   /** Whether a progress request is waiting for unsynced watches to catch up. */
   #isProgressPending = false;
   #isClosed = false;
+  /** Runs once a watch has requested progress notifications. */
+  #progressTimer: ReturnType<typeof setInterval> | undefined;
   readonly #loginTimer: ReturnType<typeof setTimeout> | undefined;
 
   constructor(
     call: DuplexCall,
-    options: WatchOptions,
+    handlers: EtcdHandlers,
     shared: SharedResponse,
-    onClose: () => void,
+    largeRevisions: LargeRevisionSender,
   ) {
     this.#call = call;
-    this.#options = options;
+    this.#handlers = handlers;
     this.#shared = shared;
-    this.#onClose = onClose;
+    this.#largeRevisions = largeRevisions;
     if (this.#isLoggedIn()) return;
     this.#loginTimer = setTimeout(() => {
       if (this.#watches.size === 0 && !this.#isLoggedIn()) call.end(NOT_LOGGED_IN);
-    }, Math.min(LOGIN_MS_MAX, options.progressIntervalMs));
+    }, Math.min(LOGIN_MS_MAX, handlers.options.watchProgressMs));
   }
 
   /** Whether the caller is a user, or authentication is disabled. */
   #isLoggedIn(): boolean {
     try {
-      this.#options.store.as(this.#call.caller).requirePrivilege("user");
+      this.#handlers.options.store.as(this.#call.caller).requirePrivilege("user");
       return true;
     } catch {
       return false;
@@ -174,49 +144,45 @@ class WatchStream implements DuplexHandler {
     for (let i = 0; i < watches.length; i++) watches[(first + i) % watches.length].watch?.resume();
   }
 
-  /** Watches continue after the client has finished sending. */
-  halfClosed(): void {}
-
   closed(): void {
     this.#isClosed = true;
     clearTimeout(this.#loginTimer);
+    clearInterval(this.#progressTimer);
     for (const watchId of this.#watches.keys()) this.#remove(watchId);
-    this.#onClose();
   }
 
   /** Sends a progress notification to each idle, synced watch that requested them. */
-  notifyProgress(): void {
+  #notifyProgress(): void {
     for (const [watchId, watch] of this.#watches) {
       if (!watch.request.progressNotify) continue;
       if (watch.isIdle && !this.#call.isFull && watch.watch?.isSynced()) {
-        this.#send({ watchId, header: this.#options.header() });
+        this.#send({ watchId });
       }
       watch.isIdle = true;
     }
   }
 
+  /** Sends a response without events, by default at the current revision. */
   #send(head: Partial<WatchResponseHead>): void {
-    this.#call.send(encodeWatchResponse(head));
+    this.#call.send(encodeWatchResponse({ header: this.#handlers.header(), ...head }));
   }
 
   /** Creates a watch, after catching up with the leader if this member may be behind. */
   #open(request: WatchCreateRequest): void | Promise<void> {
-    const { store, refresh } = this.#options;
+    const { store } = this.#handlers.options;
     // The leader announces commits promptly to a member that has watches.
     const mayBeBehind = this.#watches.size === 0 || request.startRevision > store.revision + 1;
-    const refreshed = mayBeBehind ? refresh() : undefined;
+    const refreshed = mayBeBehind ? this.#handlers.catchUp.refresh() : undefined;
     if (refreshed === undefined) return this.#create(request);
     return refreshed.then(() => this.#isClosed ? undefined : this.#create(request));
   }
 
   #create(given: WatchCreateRequest): void {
-    const { store, header } = this.#options;
+    const { store, watchProgressMs } = this.#handlers.options;
     const key = given.key.length === 0 ? SMALLEST_KEY : given.key;
-    const rejection = this.#rejectionOf({ ...given, key }) ?? this.#charge({ ...given, key });
-    if (rejection !== undefined) {
-      const cancelReason = rejection;
-      const head = { watchId: NO_WATCH, created: true, canceled: true, cancelReason };
-      return this.#send({ ...head, header: header() });
+    const cancelReason = this.#rejectionOf({ ...given, key }) ?? this.#charge({ ...given, key });
+    if (cancelReason !== undefined) {
+      return this.#send({ watchId: NO_WATCH, created: true, canceled: true, cancelReason });
     }
     const watchId = given.watchId === 0n ? this.#freeId() : given.watchId;
     // Copy the keys, so that the watch does not retain the whole receive buffer.
@@ -227,11 +193,14 @@ class WatchStream implements DuplexHandler {
     };
     const watch: StreamWatch = { request, watch: undefined, isIdle: true };
     this.#watches.set(watchId, watch);
+    if (request.progressNotify) {
+      this.#progressTimer ??= setInterval(() => this.#notifyProgress(), watchProgressMs);
+    }
     // Some clients, such as etcd3 for Node, resume after this header's revision if they disconnect
     // before the first event. Using the store's revision would make them skip or repeat events.
     // They also detect a restored store by a revision below the one that they asked for.
     const revision = Math.min((given.startRevision || Infinity) - 1, store.revision);
-    this.#send({ watchId, created: true, header: header(revision) });
+    this.#send({ watchId, created: true, header: this.#handlers.header(undefined, revision) });
     watch.watch = store.as(this.#call.caller).watch(request, this.#sinkOf(watchId, watch));
   }
 
@@ -239,7 +208,7 @@ class WatchStream implements DuplexHandler {
     const { key, rangeEnd, startRevision, watchId } = request;
     if (startRevision < 0) return EtcdStatus.compacted.details;
     try {
-      this.#options.store.as(this.#call.caller).requireWatch(request);
+      this.#handlers.options.store.as(this.#call.caller).requireWatch(request);
     } catch (error) {
       if (error instanceof KvAccessError) return denialOf(AUTH_STATUS[error.reason]);
       // The token is invalid. jetcd logs in again only if the stream stays open.
@@ -275,7 +244,7 @@ class WatchStream implements DuplexHandler {
 
   #cancel(watchId: bigint): void {
     if (!this.#remove(watchId)) return;
-    this.#send({ watchId, canceled: true, header: this.#options.header() });
+    this.#send({ watchId, canceled: true });
     this.#flushProgress();
   }
 
@@ -284,7 +253,7 @@ class WatchStream implements DuplexHandler {
    * the stream has no watches, or if any watch is compacted or starts at a future revision.
    */
   #requestProgress(): void {
-    const { revision } = this.#options.store;
+    const { revision } = this.#handlers.options.store;
     const watches = [...this.#watches.values()];
     this.#isProgressPending = watches.length > 0 &&
       watches.every(({ watch, request }) =>
@@ -299,7 +268,7 @@ class WatchStream implements DuplexHandler {
       if (!watch?.isSynced()) return;
     }
     this.#isProgressPending = false;
-    this.#send({ watchId: NO_WATCH, header: this.#options.header() });
+    this.#send({ watchId: NO_WATCH });
   }
 
   #sinkOf(watchId: bigint, watch: StreamWatch): WatchSink {
@@ -317,41 +286,45 @@ class WatchStream implements DuplexHandler {
       takeLarge: (large) => {
         watch.isIdle = false;
         this.#lastServed = watch;
-        const { largeRevisions, header, fragmentBytesMax } = this.#options;
-        const head = { header: header(large.revision), watchId };
-        const bytesMax = watch.request.fragment ? fragmentBytesMax : Infinity;
-        call.sendExclusively((stream) => largeRevisions.send(stream, large, head, bytesMax));
+        const head = { header: this.#handlers.header(undefined, large.revision), watchId };
+        const bytesMax = this.#fragmentBytesMax(watch.request);
+        call.sendExclusively((stream) => this.#largeRevisions.send(stream, large, head, bytesMax));
       },
       denied: (error: KvAccessError) => {
         // Remove a denied watch, so that it does not block progress responses on the stream.
         this.#remove(watchId);
         if (error.reason === "user-name-empty") return call.end(AUTH_ENABLED);
         const cancelReason = denialOf(AUTH_STATUS[error.reason]);
-        this.#send({ watchId, canceled: true, cancelReason, header: this.#options.header() });
+        this.#send({ watchId, canceled: true, cancelReason });
         this.#flushProgress();
       },
       compacted: (compactRevision: number) => {
         watch.watch = undefined;
         // As in etcd, the header of a compaction response has revision 0.
-        const header = { ...this.#options.header(), revision: 0 };
+        const header = this.#handlers.header(undefined, 0);
         this.#send({ watchId, canceled: true, compactRevision, header });
       },
       caughtUp: () => this.#flushProgress(),
     };
   }
 
+  /** Returns the size in bytes above which a watch's responses are fragmented. */
+  #fragmentBytesMax({ fragment }: WatchCreateRequest): number {
+    return fragment ? this.#handlers.options.requestBytesMax + FRAME_OVERHEAD_BYTES : Infinity;
+  }
+
   #take(
     watchId: bigint,
-    { prevKv, fragment }: WatchCreateRequest,
+    request: WatchCreateRequest,
     events: readonly KvEvent[],
     revision: number,
   ): void {
-    const header = this.#options.header(revision);
+    const header = this.#handlers.header(undefined, revision);
     if (events.length === 1) {
-      return this.#call.send(this.#shared.encode(header, watchId, events[0], prevKv));
+      return this.#call.send(this.#shared.encode(header, watchId, events[0], request.prevKv));
     }
-    const encoded = events.map((event) => encodeEvent(event, prevKv));
-    const bytesMax = fragment ? this.#options.fragmentBytesMax : Infinity;
+    const encoded = events.map((event) => encodeEvent(event, request.prevKv));
+    const bytesMax = this.#fragmentBytesMax(request);
     for (let start = 0; start < encoded.length;) {
       const end = endOfFragment(encoded, start, bytesMax);
       const head = { header, watchId, fragment: end < encoded.length };

@@ -1,25 +1,32 @@
 /**
- * Call metrics that the gRPC server does not keep: durations, and the calls of the JSON gateway.
+ * Durations of unary calls, for `/metrics` and the dashboard.
  *
  * @module
  */
 
 import { Histogram } from "../../../api/internal.ts";
-import {
-  type Call,
-  type CallCounts,
-  GrpcStatus,
-  type HttpRequest,
-  type Method,
-  type Methods,
-  newCallCounts,
-  type StatusError,
-  type StreamCall,
-} from "../../client_port/mod.ts";
+import { GrpcStatus, type Method } from "../../client_port/mod.ts";
 import { isReadOnly, type TxnRequest } from "../../kv/mod.ts";
 
 /** Bucket bounds of `grpc_server_handling_seconds`, as in etcd. */
 const HANDLING_BOUNDS = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10];
+
+/** Bucket bounds of the dashboard, in seconds: from 50 µs to 13 s, growing by a factor of √2. */
+const LATENCY_BOUNDS = Array.from({ length: 37 }, (_, i) => Math.round(50 * 2 ** (i / 2)) / 1e6);
+
+/** Cumulative latency histograms of one server's KV requests. */
+export class RequestLatency {
+  readonly reads: Histogram = new Histogram(LATENCY_BOUNDS);
+  readonly writes: Histogram = new Histogram(LATENCY_BOUNDS);
+}
+
+/** The histogram of each KV request type. Every transaction counts as a write. */
+const LATENCY_KINDS: Readonly<Record<string, keyof RequestLatency>> = {
+  Range: "reads",
+  Put: "writes",
+  DeleteRange: "writes",
+  Txn: "writes",
+};
 
 /** Statuses of a request that the cluster did not execute. A rejected command was executed. */
 const FAILURES: readonly number[] = [
@@ -46,13 +53,17 @@ export class CallMetrics {
     true: new Map(),
     false: new Map(),
   };
-  /** Calls of the JSON gateway, by method path. */
-  readonly jsonCalls: Map<string, CallCounts> = new Map();
+  readonly #latency: RequestLatency | undefined;
+
+  constructor(latency: RequestLatency | undefined) {
+    this.#latency = latency;
+  }
 
   /** Wraps a unary method to record the time from its decoded request to its response. */
   timed(path: string, method: Method): Method {
     if (method.kind !== "unary") return method;
     const pathType = requestTypeOf(path);
+    const latency = this.#latency?.[LATENCY_KINDS[pathType ?? ""]];
     return {
       ...method,
       handle: (request, call, respond) => {
@@ -60,6 +71,7 @@ export class CallMetrics {
         method.handle(request, call, (error, response) => {
           const seconds = (performance.now() - startedAt) / 1000;
           observe(this.handling, path, seconds, HANDLING_BOUNDS);
+          latency?.observe(seconds);
           if (pathType !== undefined) {
             const isRead = pathType === "Txn" && isReadOnly(request as TxnRequest);
             const hasFailed = error !== null && FAILURES.includes(error.code);
@@ -70,15 +82,6 @@ export class CallMetrics {
         });
       },
     };
-  }
-
-  /** Wraps the methods of the JSON gateway to count their calls. */
-  counted(methods: Methods, statusOf: (error: unknown) => StatusError): Methods {
-    return new Map([...methods].map(([path, method]) => {
-      const counts = newCallCounts();
-      this.jsonCalls.set(path, counts);
-      return [path, counted(method, counts, statusOf)];
-    }));
   }
 }
 
@@ -91,62 +94,4 @@ function observe(
   let histogram = histograms.get(key);
   if (histogram === undefined) histograms.set(key, histogram = new Histogram(bounds));
   histogram.observe(seconds);
-}
-
-/** As in etcd, a request with invalid JSON reaches no method and is not counted. */
-function counted(
-  method: Method,
-  counts: CallCounts,
-  statusOf: (error: unknown) => StatusError,
-): Method {
-  /** Counts a call, and returns a function that counts its first status and ignores the rest. */
-  const start = (call?: Call) => {
-    counts.started++;
-    let isCounted = false;
-    const end = (code: number = GrpcStatus.OK): void => {
-      if (!isCounted) counts.ended[code]++;
-      isCounted = true;
-    };
-    // A handler need not respond once its client is gone.
-    (call as HttpRequest | undefined)?.signal.addEventListener(
-      "abort",
-      () => end(GrpcStatus.CANCELLED),
-    );
-    return end;
-  };
-  const fail = (error: unknown, end = start()): never => {
-    end(statusOf(error).code);
-    throw error;
-  };
-  const admit = (call: Call) => Promise.resolve(method.admit?.(call) ?? Infinity).catch(fail);
-  if (method.kind === "stream") {
-    return {
-      ...method,
-      admit,
-      handle: async (call: StreamCall<unknown, unknown>) => {
-        const end = start(call);
-        try {
-          await method.handle(call);
-          end();
-        } catch (error) {
-          fail(error, end);
-        }
-      },
-    };
-  }
-  return {
-    ...method,
-    admit,
-    handle: (request, call, respond) => {
-      const end = start(call);
-      try {
-        method.handle(request, call, (error, response) => {
-          end(error?.code);
-          respond(error, response);
-        });
-      } catch (error) {
-        fail(error, end);
-      }
-    },
-  };
 }

@@ -31,10 +31,10 @@ async function pendingKeepAlives(count: number, isBusy: boolean): Promise<number
       return 10;
     },
   };
-  const methods = { handlers: { header: () => undefined } };
   const store = { as: () => ({ mayRenew: () => true }) };
+  const handlers = { header: () => undefined, options: { store } };
   const method = duplexMethod(
-    (call) => serveKeepAlive(call, methods as never, store as never, lessor as never),
+    (call) => serveKeepAlive(call, handlers as never, lessor as never),
     { ofStream: () => ANONYMOUS } as never,
   );
   async function* requests() {

@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import process from "node:process";
 import { test } from "node:test";
 import { EtcdStatus } from "../../../../src/server/etcd/mod.ts";
-import { checkTxn } from "../../../../src/server/etcd/services/validation.ts";
+import { METHODS } from "../../../../src/server/etcd/protocol/methods.ts";
+import { checkTxn, withTxnLimit } from "../../../../src/server/etcd/services/validation.ts";
 import {
   deleteRangeRequest,
   putRequest,
@@ -85,12 +86,14 @@ test("a transaction's total size is limited to that of etcd's largest flat trans
   const compare = Array.from({ length: 128 }, (_, index) => {
     return { result: 0, target: 0, key: key(`${index}`), rangeEnd: key(""), operand: 0 };
   });
-  assert.equal(checkTxn({ ...txn(puts(128, "a"), puts(128, "b")), compare }, 128), undefined);
+  const { request } = withTxnLimit(METHODS.txn, 128);
+  const check = (txn: TxnRequest) => checkTxn(request.decode(request.encode(txn)), 128);
+  assert.equal(check({ ...txn(puts(128, "a"), puts(128, "b")), compare }), undefined);
   // etcd limits only each nesting path, so it accepts even 40 x 40 x 40 = 64,000 operations.
   const level = (count: number) =>
     txn(Array.from({ length: count }, (_, index) => nested(puts(12, `${index}`))));
-  assert.equal(checkTxn(level(29), 128), undefined);
-  assert.equal(checkTxn(level(30), 128), EtcdStatus.tooManyOperations);
+  assert.equal(check(level(29)), undefined);
+  assert.throws(() => check(level(30)), { status: EtcdStatus.tooManyOperations });
 });
 
 test("conflict detection stays fast with many puts and deleted ranges", () => {
