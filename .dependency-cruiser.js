@@ -74,7 +74,7 @@ const MODULES = {
   "server/backup": server(["proto", "kv"]),
   "server/etcd": server(
     ["base", "proto", "pki/client_name.ts", "client_port", "channel", "kv"],
-    ["jose", "lru-cache", "p-limit", "prom-client", "protobufjs"],
+    ["@opentelemetry/api", "jose", "lru-cache", "p-limit", "prom-client", "protobufjs"],
   ),
   "server/admin": server(["client_port", "etcd"]),
   "server/dashboard/ui": {

@@ -46,7 +46,10 @@ export async function serveAdmin(given: AdminServerOptions): Promise<() => Promi
   addHealthMethods(handlers);
   addMemberMethods(handlers);
   addClusterMethods(handlers);
-  addSnapshotMethod(handlers, (call, regionId) => options.backup(call.signal, regionId || undefined));
+  addSnapshotMethod(
+    handlers,
+    (call, regionId) => options.backup(call.signal, regionId || undefined),
+  );
   const name = `flaredb: ${options.regions ? "a multi-region" : "an embedded"} node`;
   addUnimplemented(handlers.methods, name);
   const server: GrpcServer = new GrpcServer({

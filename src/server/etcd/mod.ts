@@ -4,7 +4,6 @@
  * @module
  */
 
-export type { AutoCompactionOptions } from "./options.ts";
 export * from "./client/mod.ts";
 export { RequestLatency } from "./telemetry/call_metrics.ts";
 export {
@@ -25,7 +24,7 @@ export {
 export type { JwtOptions } from "./auth/jwt.ts";
 export { EtcdServer } from "./server.ts";
 export * from "./options.ts";
-export { type OpenTelemetry, type Span, Tracing } from "./telemetry/tracing.ts";
+export { Tracing } from "./telemetry/tracing.ts";
 export {
   CertificateFiles,
   type CertificateFilesOptions,

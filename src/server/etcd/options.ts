@@ -9,63 +9,25 @@ import {
   type Histogram,
   listenEndpoints,
   LONGEST_TIMER_MS,
-  type Rebuild,
   SILENT_LOGGER,
-  type UpgradeBlocker,
 } from "../../api/internal.ts";
 import { ETCD_VERSION, VERSION } from "../base/version.ts";
 import { memoryBudget } from "../base/memory.ts";
 import type { GrpcServerLimits, HttpHandler, ServerTls } from "../client_port/mod.ts";
 import { IGNORE_VALUE_BYTES_DEFAULT, type KvOutcome, type KvStore } from "../kv/mod.ts";
-import type { Divergence, NodeSummary, ReplicaCheck, SessionPosition } from "../../api/node.ts";
-import type { Logger, RaftLogEntry } from "../../api/raft.ts";
+import type { Divergence, Node, NodeStatus, NodeSummary, SessionPosition } from "../../api/node.ts";
+import type { Logger } from "../../api/raft.ts";
 import type { RequestLatency } from "./telemetry/call_metrics.ts";
-import type { Counters, RebuildRequest, RebuiltReplica } from "./protocol/messages.ts";
+import type { Counters, Member, RebuildRequest, RebuiltReplica } from "./protocol/messages.ts";
 import type { JwtOptions } from "./auth/jwt.ts";
 import { SNAPSHOT_LOG_BYTES_DEFAULT } from "./services/snapshot_deadline.ts";
 import type { Tracing } from "./telemetry/tracing.ts";
 
-/** The node status fields that the server uses. */
-export interface ReplicatedNodeStatus {
-  /** Describes the members that bootstrap is waiting for. Undefined after bootstrap. */
-  readonly waitsFor?: string;
-  /** The reason why the node can never catch up with its leader, if there is one. */
-  readonly problem?: string;
-  /** The members known to differ from the others. */
-  readonly divergences?: readonly Divergence[];
-  /** The latest rebuild of each member. */
-  readonly rebuilds?: readonly Rebuild[];
-  /** ID of this node. */
-  readonly nodeId: number;
-  /** Raft peer ID of this node's replica. */
-  readonly peerId: number;
-  /** Node ID of the leader, or 0 if unknown. */
-  readonly leaderNodeId: number;
-  /** Application version that the member supports. */
-  readonly version?: number;
-  /** Agreed application version. */
-  readonly clusterVersion?: number;
-  /** The lowest versions to which the member can be rolled back. */
-  readonly rollbackLimit?: {
-    readonly version: number;
-    readonly machineVersion: number;
-    readonly libraryVersion: number;
-  };
-  /** The members that hold back an upgrade. */
-  readonly upgradeBlockers?: readonly UpgradeBlocker[];
-  /** Current Raft term. */
-  readonly term: number;
-  /** Highest log index known to be committed. */
-  readonly commitIndex: number;
-  /** Index of the last entry in the local log. */
-  readonly lastIndex: number;
-  /** Last log index applied to the store. */
-  readonly lastApplied: number;
-  /** Peer IDs of the learners. */
-  readonly learners: readonly number[];
-  /** Number of proposals in flight, if known. */
-  readonly pendingProposals?: number;
-}
+/** The node's status. A multi-region node reports only the required fields. */
+export type ReplicatedNodeStatus =
+  & Pick<NodeStatus, "nodeId" | "peerId" | "leaderNodeId" | "term" | "learners">
+  & Pick<NodeStatus, "commitIndex" | "lastIndex" | "lastApplied">
+  & Partial<NodeStatus>;
 
 /** Options common to all calls on the node. */
 export interface ReplicatedNodeCall {
@@ -73,8 +35,17 @@ export interface ReplicatedNodeCall {
   readonly timeoutMs?: number;
 }
 
+/**
+ * Methods that a node may lack. The calls that need them then return `UNIMPLEMENTED`. Without
+ * `lineage`, no log can be replayed onto a backup.
+ */
+type NodeFeatures =
+  & Pick<Node, "transferLeader" | "checkReplicas" | "rebuild" | "lineage">
+  & Pick<Node, "openSessionId" | "closeSessionId">;
+
 /** A node that replicates the store's commands. `Node` implements this interface. */
-export interface ReplicatedNode {
+export interface ReplicatedNode
+  extends Pick<Node, "logEntries" | "request" | "serveRequests">, Partial<NodeFeatures> {
   /** Replicates a command and resolves once the local store has applied it. */
   propose(
     command: Uint8Array,
@@ -85,37 +56,8 @@ export interface ReplicatedNode {
    * `waitForApply` is false, once a quorum has confirmed the leader.
    */
   read(options?: ReplicatedNodeCall & { readonly waitForApply?: boolean }): Promise<unknown>;
-  /** Returns log entries from `index` on, within `bytesMax` but at least one if any exists. */
-  logEntries(index: number, bytesMax: number): readonly RaftLogEntry[];
-  /** Sends a request to another member's `serveRequests` handler. */
-  request(nodeId: number, request: Uint8Array, timeoutMs: number): Promise<Uint8Array>;
-  /** Sets the handler for the requests of other members. The server calls this when it starts. */
-  serveRequests(handler: (request: Uint8Array) => Promise<Uint8Array>): void;
-  /**
-   * Transfers leadership and resolves once this node sees the target as leader. If absent,
-   * `Maintenance.MoveLeader` returns `UNIMPLEMENTED`.
-   */
-  transferLeader?(nodeId: number, options?: ReplicatedNodeCall): Promise<void>;
-  /** Compares the members. If absent, `Diagnostics.Check` returns `UNIMPLEMENTED`. */
-  checkReplicas?(options?: ReplicatedNodeCall): Promise<ReplicaCheck>;
-  /** Rebuilds a diverged member. If absent, `Diagnostics.Rebuild` returns `UNIMPLEMENTED`. */
-  rebuild?(
-    peerId: number,
-    options?: ReplicatedNodeCall & { readonly source?: number | undefined },
-  ): Promise<Rebuild>;
   /** Returns the node's current status. */
   status(): ReplicatedNodeStatus;
-  /** Returns further fields for the description of a backup at `index`. If absent, no log can be replayed onto it. */
-  lineage?(index: number): object;
-  /** Opens a client session for `owner`. If absent, the Sessions service is disabled. */
-  openSessionId?(
-    options?: ReplicatedNodeCall & { readonly idleTimeoutMs?: number; readonly owner?: number },
-  ): Promise<string>;
-  /** Closes a client session if it belongs to `owner`. */
-  closeSessionId?(
-    id: string,
-    options?: ReplicatedNodeCall & { readonly owner?: number },
-  ): Promise<void>;
 }
 
 /** The part of `KvStore` that the server uses. Keys are accessible only through `as(caller)`. */
@@ -141,25 +83,10 @@ export type ReadableStore = Pick<
   | "onLogin"
 >;
 
-/** A cluster member, as input to `MemberList` responses. */
-export interface ClusterMember {
-  /** The member's node ID. */
-  readonly nodeId: number;
-  /** Human-readable member name. */
-  readonly name: string;
-  /** URLs on which the member accepts peer connections. */
-  readonly peerUrls: readonly string[];
-  /** URLs on which the member accepts client connections. */
-  readonly clientUrls: readonly string[];
-  /**
-   * Whether the member is a non-voting learner.
-   *
-   * @default false
-   */
-  readonly isLearner?: boolean;
-  /** Set during joint consensus if the member votes in only the old or the new configuration. */
-  readonly votesOnlyAmong?: "old" | "new";
-}
+/** A cluster member, as input to `MemberList` responses. By default, it is a voter. */
+export type ClusterMember =
+  & Pick<Member, "nodeId" | "name" | "peerUrls" | "clientUrls">
+  & Partial<Pick<Member, "isLearner" | "votesOnlyAmong">>;
 
 /** A member to add to the cluster. */
 export interface NewMember {
@@ -443,12 +370,6 @@ export interface EtcdServerOptions extends EtcdApiOptions {
    * @default no recording
    */
   readonly requestLatency?: RequestLatency;
-  /**
-   * Version that `Maintenance.Status` reports.
-   *
-   * @default {@linkcode SERVER_VERSION}
-   */
-  readonly version?: string;
 }
 
 /**
@@ -472,7 +393,8 @@ export type CheckedServerOptions =
   & Required<
     Omit<EtcdServerOptions, "membership" | "autoCompaction" | "tracing" | "requestLatency">
   >
-  & Pick<EtcdServerOptions, "membership" | "autoCompaction" | "tracing" | "requestLatency">;
+  & Pick<EtcdServerOptions, "membership" | "autoCompaction" | "tracing" | "requestLatency">
+  & { readonly version: string };
 
 /** The options of the services that do not depend on the key-value store. */
 export type MemberOptions =
@@ -535,7 +457,7 @@ export function checkServerOptions(options: EtcdServerOptions): CheckedServerOpt
     peers: options.peers ?? (() => []),
     paths: options.paths ?? {},
     logger: options.logger ?? SILENT_LOGGER,
-    version: options.version ?? SERVER_VERSION,
+    version: SERVER_VERSION,
   };
   const limits = [
     "requestBytesMax",

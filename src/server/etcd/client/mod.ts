@@ -17,7 +17,6 @@ export type { ApiMethod, MessageCodec } from "../protocol/methods.ts";
 export { AUTH_STATUS } from "../protocol/auth_statuses.ts";
 export * from "./client.ts";
 export * from "./options.ts";
-export { givenName } from "../protocol/member_id.ts";
 export { isEmbedded } from "../protocol/embedded.ts";
 export * from "../protocol/errors.ts";
 export { ETCD_STATUS_TEXTS, EtcdStatus, type EtcdStatusName } from "../protocol/statuses.ts";

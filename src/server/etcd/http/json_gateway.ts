@@ -309,14 +309,17 @@ function responsesOf(
     sendChunks: (_bytes, parts) => signal.aborted ? Promise.resolve() : enqueue(parts),
   };
   const end = (error?: unknown): void => {
-    // Report any abort as a timeout: a disconnected client never sees the error.
-    failure = signal.aborted ? DEADLINE_EXCEEDED_ERROR : error;
+    failure = error;
     isOver = true;
     wake();
   };
   // After an abort no response is consumed, so release the handler's pending sends.
   signal.addEventListener("abort", () => waiting.forEach(({ consumed }) => consumed()));
-  count(method.handle(call)).then(() => end(), end);
+  const handled = method.handle(call).finally(() => {
+    // Report any abort as a timeout: a disconnected client never sees the error.
+    if (signal.aborted) throw DEADLINE_EXCEEDED_ERROR;
+  });
+  count(handled).then(() => end(), end);
   let isFirst = true;
   return async () => {
     if (!isFirst) waiting.shift()?.consumed();

@@ -8,7 +8,12 @@
 import { readdirSync, readFileSync } from "node:fs";
 import process from "node:process";
 import type { Metric } from "prom-client";
-import { GRPC_STATUS_NAMES, GrpcStatus, newCallCounts, type ServerCounts } from "../../client_port/mod.ts";
+import {
+  GRPC_STATUS_NAMES,
+  GrpcStatus,
+  newCallCounts,
+  type ServerCounts,
+} from "../../client_port/mod.ts";
 import { type Labels, type Metrics, raftMetrics } from "../../../api/internal.ts";
 import { API_METHODS } from "../protocol/services.ts";
 import type { EtcdHandlers } from "../services/kv.ts";

@@ -5,7 +5,15 @@
  */
 
 import { createHash } from "node:crypto";
-import { type Call, CallRejection, GrpcStatus, type Method, type Respond, type StatusError, type StreamCall } from "../../client_port/mod.ts";
+import {
+  type Call,
+  CallRejection,
+  GrpcStatus,
+  type Method,
+  type Respond,
+  type StatusError,
+  type StreamCall,
+} from "../../client_port/mod.ts";
 import type { NodeSummary } from "../../../api/node.ts";
 import { givenName, memberIdOf } from "../protocol/member_id.ts";
 import { isEmbedded } from "../protocol/embedded.ts";

@@ -8,7 +8,9 @@
 import type { ReplicatedNode, ReplicatedNodeStatus } from "../options.ts";
 
 /** Returns the node's status, or undefined if the node has stopped. */
-export function runningStatus(node: Pick<ReplicatedNode, "status">): ReplicatedNodeStatus | undefined {
+export function runningStatus(
+  node: Pick<ReplicatedNode, "status">,
+): ReplicatedNodeStatus | undefined {
   try {
     return node.status();
   } catch {

@@ -155,7 +155,10 @@ export function duplexMethod(
 export function addUnimplemented(methods: Map<string, Method>, server: string): void {
   for (const path of API_METHODS.keys()) {
     if (methods.has(path)) continue;
-    const status = { code: GrpcStatus.UNIMPLEMENTED, details: `${server} does not implement ${path}` };
+    const status = {
+      code: GrpcStatus.UNIMPLEMENTED,
+      details: `${server} does not implement ${path}`,
+    };
     const handle = () => Promise.reject(new CallRejection(status));
     methods.set(path, { kind: "stream", decode: () => undefined, ...RAW, handle });
   }

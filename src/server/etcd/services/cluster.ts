@@ -28,7 +28,10 @@ const URL_LENGTH_SHOWN = 300;
  *
  * @param authorize throws if the caller may not change the membership.
  */
-export function addClusterMethods(handlers: MemberHandlers, authorize?: (call: Call) => void): void {
+export function addClusterMethods(
+  handlers: MemberHandlers,
+  authorize?: (call: Call) => void,
+): void {
   const { options } = handlers;
   const { node, membership } = options;
   /** Builds a response, whose revision is 0 as in etcd. */
@@ -64,7 +67,10 @@ export function addClusterMethods(handlers: MemberHandlers, authorize?: (call: C
     return listMembers(options);
   };
   /** Performs a membership change, retrying while another change is in progress. */
-  const change = async <Result>(call: Call, run: (limits: ReplicatedNodeCall) => Promise<Result>) => {
+  const change = async <Result>(
+    call: Call,
+    run: (limits: ReplicatedNodeCall) => Promise<Result>,
+  ) => {
     for (;;) {
       try {
         return await run({ timeoutMs: handlers.remaining(call) });
@@ -108,26 +114,28 @@ export function addClusterMethods(handlers: MemberHandlers, authorize?: (call: C
     const nodeId = nodeIdOf(await currentMembers(call), id);
     await change(call, (limits) => membership.remove(nodeId, limits));
     // A member that removed itself can no longer perform a linearizable read.
-    const members = nodeId === node.status().nodeId ? listMembers(options) : await membersAfter(call);
+    const members = nodeId === node.status().nodeId
+      ? listMembers(options)
+      : await membersAfter(call);
     return list(members.filter((member) => member.id !== id));
   });
 }
 
 /** Validates peer URLs, and returns them as a member address. */
 function peerAddressOf(urls: readonly string[], membership: ClusterMembership): string {
-    if (urls.length === 0) throw badUrls();
-    const address = urls.map((url) => {
-      const endpoint = parseEndpoint(url);
-      if (endpoint?.isSecure === undefined || endpoint.port === 0) {
-        const found = JSON.stringify(url.slice(0, URL_LENGTH_SHOWN));
-        throw badUrls(`${found} is not http://HOST:PORT or https://HOST:PORT`);
-      }
-      const rejection = membership.rejectPeer(url);
-      if (rejection !== undefined) throw badUrls(rejection);
-      return endpoint.text;
-    }).join(",");
-    if (!isAddress(address)) throw badUrls(`too many peer URLs: found ${urls.length}`);
-    return address;
+  if (urls.length === 0) throw badUrls();
+  const address = urls.map((url) => {
+    const endpoint = parseEndpoint(url);
+    if (endpoint?.isSecure === undefined || endpoint.port === 0) {
+      const found = JSON.stringify(url.slice(0, URL_LENGTH_SHOWN));
+      throw badUrls(`${found} is not http://HOST:PORT or https://HOST:PORT`);
+    }
+    const rejection = membership.rejectPeer(url);
+    if (rejection !== undefined) throw badUrls(rejection);
+    return endpoint.text;
+  }).join(",");
+  if (!isAddress(address)) throw badUrls(`too many peer URLs: found ${urls.length}`);
+  return address;
 }
 
 /** Returns the node ID for a member ID. */

@@ -38,20 +38,22 @@ const BYTES_MAX = 16 * 1024 * 1024;
 export function addRangeStream(handlers: EtcdHandlers): void {
   const { responseBytesMax } = handlers.options;
   handlers.addStream({ ...pb.KVService.RangeStream, response: RAW }, async (request, call) => {
-  rejectUnsupported(request);
-  const store = handlers.storeOf(call);
-  if (!handlers.isLocal(request)) await handlers.barrier(call);
-  const { reads } = handlers;
-  const header = (revision: number) => handlers.header(undefined, revision);
-  if (request.sortTarget === SortTarget.key && !request.countOnly) {
-    const chunks = new OrderedChunks(request, store, header, Math.min(BYTES_MAX, responseBytesMax));
-    while (!chunks.isDone) await reads.run(chunks.read(), call).then((chunk) => call.send(chunk));
-    return;
-  }
-  const chunks = await reads.run(bufferedChunks(request, store, header, responseBytesMax), call);
-  call.hold(chunks.reduce((sum, { length }) => sum + length, 0));
-  while (chunks.length > 0) await call.send(chunks.shift()!);
-});
+    rejectUnsupported(request);
+    const store = handlers.storeOf(call);
+    if (!handlers.isLocal(request)) await handlers.barrier(call);
+    const { reads } = handlers;
+    const header = (revision: number) => handlers.header(undefined, revision);
+    if (request.sortTarget === SortTarget.key && !request.countOnly) {
+      const bytesMax = Math.min(BYTES_MAX, responseBytesMax);
+      for (const reading of orderedChunks(request, store, header, bytesMax)) {
+        await reads.run(reading, call).then((chunk) => call.send(chunk));
+      }
+      return;
+    }
+    const chunks = await reads.run(bufferedChunks(request, store, header, responseBytesMax), call);
+    call.hold(chunks.reduce((sum, { length }) => sum + length, 0));
+    while (chunks.length > 0) await call.send(chunks.shift()!);
+  });
 }
 
 function rejectUnsupported(request: RangeRequest): void {
@@ -79,33 +81,23 @@ function encode(rangeResponse: Partial<pb.RangeResponse>): Uint8Array {
   return pb.RangeStreamResponse.encode({ rangeResponse });
 }
 
-/** Reads a range in key order, up to the request's limit. Buffers no data between chunks. */
-class OrderedChunks {
-  isDone = false;
-  readonly #parts: ReturnType<StoreView["rangeChunks"]>;
-  readonly #header: ResponseHeader;
-  readonly #limit: number;
-  readonly #bytesMax: number;
-  #count = 0;
-  #size = PAIRS_FIRST;
-
-  constructor(
-    request: RangeRequest,
-    store: StoreView,
-    header: (revision: number) => ResponseHeader,
-    bytesMax: number,
-  ) {
-    // The header carries the current revision, even for a read at an older revision.
-    this.#header = header(store.revision);
-    this.#parts = store.rangeChunks(request);
-    this.#limit = request.limit > 0 ? request.limit : Infinity;
-    this.#bytesMax = bytesMax;
-  }
-
-  /** Reads and encodes the next chunk. */
-  *read(): IncrementalRead<Uint8Array> {
-    const parts = this.#parts;
-    const wanted = Math.min(this.#size, this.#limit - this.#count);
+/**
+ * Yields the read of each chunk of a range in key order, up to the request's limit. Each read must
+ * complete before the next is requested. Buffers no data between chunks.
+ */
+function* orderedChunks(
+  request: RangeRequest,
+  store: StoreView,
+  headerAt: (revision: number) => ResponseHeader,
+  bytesMax: number,
+): Generator<IncrementalRead<Uint8Array>> {
+  // The header carries the current revision, even for a read at an older revision.
+  const header = headerAt(store.revision);
+  const parts = store.rangeChunks(request);
+  const limit = request.limit > 0 ? request.limit : Infinity;
+  let [count, size, isDone] = [0, PAIRS_FIRST, false];
+  function* readChunk(): IncrementalRead<Uint8Array> {
+    const wanted = Math.min(size, limit - count);
     const kvs: KeyValue[] = [];
     let bytes = 0;
     do {
@@ -114,17 +106,16 @@ class OrderedChunks {
         bytes += pair.key.length + pair.value.length;
       }
       yield;
-    } while (
-      !parts.isDone && kvs.length < wanted && bytes + kvs.length * PAIR_BYTES < this.#bytesMax
-    );
-    this.#count += kvs.length;
-    if (2 * bytes <= TARGET_BYTES) this.#size = 2 * kvs.length;
-    else if (bytes > SHRINK_BYTES) this.#size = Math.max(1, Math.floor(kvs.length / 2));
-    if (!parts.isDone && this.#count < this.#limit) return encode({ kvs });
-    const count = this.#count + (yield* parts.count());
-    this.isDone = true;
-    return encode({ header: this.#header, kvs, count, more: count > this.#limit });
+    } while (!parts.isDone && kvs.length < wanted && bytes + kvs.length * PAIR_BYTES < bytesMax);
+    count += kvs.length;
+    if (2 * bytes <= TARGET_BYTES) size = 2 * kvs.length;
+    else if (bytes > SHRINK_BYTES) size = Math.max(1, Math.floor(kvs.length / 2));
+    if (!parts.isDone && count < limit) return encode({ kvs });
+    count += yield* parts.count();
+    isDone = true;
+    return encode({ header, kvs, count, more: count > limit });
   }
+  while (!isDone) yield readChunk();
 }
 
 /** Reads a whole range before chunking it, as needed for a count or a sort by another field. */

@@ -38,9 +38,15 @@ export function addSessionMethods(handlers: EtcdHandlers): void {
     await closeSessionId.call(node, id, { timeoutMs: handlers.remaining(call), owner });
     return {};
   });
-  const addWrite = <Request>(method: ApiMethod<Positioned<Request>, unknown>, handle: Write<Request>) =>
-    handlers.addCallback({ ...method, response: ENCODED }, ({ request, position }, call, respond) =>
-      handle.call(handlers, request, call, respond, { ...position, owner: userOf(call) }));
+  const addWrite = <Request>(
+    method: ApiMethod<Positioned<Request>, unknown>,
+    handle: Write<Request>,
+  ) =>
+    handlers.addCallback(
+      { ...method, response: ENCODED },
+      ({ request, position }, call, respond) =>
+        handle.call(handlers, request, call, respond, { ...position, owner: userOf(call) }),
+    );
   addWrite(METHODS.sessionPut, handlers.put);
   addWrite(METHODS.sessionDeleteRange, handlers.deleteRange);
   addWrite(withTxnLimit(METHODS.sessionTxn, txnOperationsMax), handlers.txn);

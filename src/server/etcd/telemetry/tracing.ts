@@ -9,6 +9,7 @@
  * @module
  */
 
+import type { Context, Span, SpanKind, SpanStatusCode, Tracer } from "@opentelemetry/api";
 import {
   type Call,
   GrpcStatus,
@@ -20,53 +21,16 @@ import type { NodeOptions, Observer } from "../../../api/node.ts";
 import { type TraceContext, TraceContexts } from "../../../api/internal.ts";
 import { createEntry, createMessage, type Message } from "../../../api/raft.ts";
 
-/** The subset of OpenTelemetry's `Span` that the server uses. */
-export interface Span {
-  /** Sets an attribute on the span. */
-  setAttribute(name: string, value: string | number): unknown;
-  /** Sets the span's status. */
-  setStatus(status: { code: number; message?: string }): unknown;
-  /** Ends the span, now or at the given `performance.now()` time. */
-  end(time?: number): void;
-}
-
-/** The subset of `@opentelemetry/api` that the server uses. Pass the module itself. */
-export interface OpenTelemetry {
-  /** The trace API, which creates spans. */
-  readonly trace: {
-    getTracer(name: string): {
-      startSpan(
-        name: string,
-        options: { kind?: number; startTime?: number; attributes?: Record<string, string> },
-        context: unknown,
-      ): Span;
-    };
-    setSpan(context: unknown, span: Span): unknown;
-    getSpanContext(context: unknown): unknown;
-  };
-  /** The context API, which tracks the active span. */
-  readonly context: {
-    active(): unknown;
-    with<T>(context: unknown, action: () => T): T;
-  };
-  /** The propagation API, which reads and writes trace headers. */
-  readonly propagation: {
-    extract(context: unknown, headers: unknown): unknown;
-    inject(context: unknown, headers: unknown): void;
-  };
-  /** The context without a span. */
-  readonly ROOT_CONTEXT: unknown;
-}
+/** The `@opentelemetry/api` module, an optional dependency that the caller loads. */
+type OpenTelemetry = typeof import("@opentelemetry/api");
 
 interface TracedNode {
   propose(command: Uint8Array, ...options: never[]): Promise<{ readonly index?: number }>;
   read(...options: never[]): Promise<unknown>;
 }
 
-/** `SpanKind.SERVER` */
-const SERVER = 1;
-/** `SpanStatusCode.ERROR` */
-const ERROR = 2;
+const SERVER: SpanKind.SERVER = 1;
+const ERROR: SpanStatusCode.ERROR = 2;
 
 /** gRPC statuses that OpenTelemetry classifies as server errors. */
 const FAULTS: ReadonlySet<number> = new Set([
@@ -89,13 +53,13 @@ export class Tracing {
   /** Node observer that reports commits. Without it, commit and apply share one span. */
   readonly observer: Pick<Observer, "committed">;
   readonly #api: OpenTelemetry;
-  readonly #tracer: ReturnType<OpenTelemetry["trace"]["getTracer"]>;
+  readonly #tracer: Tracer;
   /** First index and commit time of the most recently committed batch. */
   #batch = { first: Infinity, committedAt: 0 };
   /** Trace context of each proposed command, keyed by its byte array. */
-  readonly #commands = new WeakMap<Uint8Array, unknown>();
+  readonly #commands = new WeakMap<Uint8Array, Context>();
   /** Trace contexts of reads that wait for the next ReadIndex message to the leader. */
-  readonly #reads = new Set<unknown>();
+  readonly #reads = new Set<Context>();
   /** Open spans of forwarded requests, keyed by the byte array of the command or read. */
   readonly #forwarded = new WeakMap<Uint8Array, Span[]>();
 
@@ -190,7 +154,8 @@ export class Tracing {
       });
     const read: TracedNode["read"] = (...options) =>
       this.#traced("raft read", (spanContext) => {
-        if (spanContext !== undefined) this.#reads.add(spanContext);
+        if (spanContext === undefined) return node.read(...options);
+        this.#reads.add(spanContext);
         return node.read(...options).finally(() => this.#reads.delete(spanContext));
       });
     return withMethods<TracedNode>(node, { propose, read }) as Node;
@@ -204,8 +169,8 @@ export class Tracing {
    */
   async #traced<Outcome>(
     name: string,
-    call: (spanContext: unknown) => Promise<Outcome>,
-    endOf?: (outcome: Outcome, parent: unknown) => number | undefined,
+    call: (spanContext: Context | undefined) => Promise<Outcome>,
+    endOf?: (outcome: Outcome, parent: Context) => number | undefined,
   ): Promise<Outcome> {
     const { context, trace } = this.#api;
     const parent = context.active();
@@ -264,7 +229,7 @@ export class Tracing {
     }
   }
 
-  #headers(context: unknown, entry: number): TraceContext {
+  #headers(context: Context, entry: number): TraceContext {
     const carrier: Record<string, string> = {};
     this.#api.propagation.inject(context, carrier);
     return { entry, headers: Object.entries(carrier).map(([name, value]) => ({ name, value })) };

@@ -77,7 +77,7 @@ export class Member implements ReplicatedNode {
     const compacting: ReplicatedNode = {
       status: () => this.status(),
       read: () => this.read(),
-      logEntries: (...range) => this.logEntries(...range),
+      logEntries: (index, bytesMax) => this.logEntries(index, bytesMax),
       request: (...request) => this.request(...request),
       serveRequests() {},
       propose: (command) => {

@@ -77,7 +77,7 @@ test("health, readiness and version endpoints match etcd and share the gRPC port
     }
     const posted = await send(address, "/health", {}, { method: "POST" });
     assert.deepEqual([posted.status, posted.headers.allow], [405, "GET"]);
-  }, { version: "3.7.4+flaredb.0.1.0" }));
+  }));
 
 test("a member without a leader is live but not ready", () =>
   withServer(async ({ address, node }) => {

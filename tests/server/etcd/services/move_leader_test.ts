@@ -12,7 +12,7 @@ import { type Served, withServer } from "../support.ts";
 function recordTransfers({ node }: Served, failure?: Error): number[] {
   const targets: number[] = [];
   (node as ReplicatedNode).transferLeader = (target) => {
-    targets.push(target);
+    targets.push(Number(target));
     return failure === undefined ? Promise.resolve() : Promise.reject(failure);
   };
   return targets;
