@@ -7,15 +7,23 @@
 import {
   checkInteger,
   type Histogram,
-  listenEndpoints,
   LONGEST_TIMER_MS,
+  type raftMetrics,
   SILENT_LOGGER,
 } from "../../api/internal.ts";
 import { ETCD_VERSION, VERSION } from "../base/version.ts";
 import { memoryBudget } from "../base/memory.ts";
 import type { GrpcServerLimits, HttpHandler, ServerTls } from "../client_port/mod.ts";
 import { IGNORE_VALUE_BYTES_DEFAULT, type KvOutcome, type KvStore } from "../kv/mod.ts";
-import type { Divergence, Node, NodeStatus, NodeSummary, SessionPosition } from "../../api/node.ts";
+import type {
+  Divergence,
+  Node,
+  NodeStatus,
+  NodeSummary,
+  ProposalOptions,
+  ReadOptions,
+  RequestOptions,
+} from "../../api/node.ts";
 import type { Logger } from "../../api/raft.ts";
 import type { RequestLatency } from "./telemetry/call_metrics.ts";
 import type { Counters, Member, RebuildRequest, RebuiltReplica } from "./protocol/messages.ts";
@@ -28,12 +36,6 @@ export type ReplicatedNodeStatus =
   & Pick<NodeStatus, "nodeId" | "peerId" | "leaderNodeId" | "term" | "learners">
   & Pick<NodeStatus, "commitIndex" | "lastIndex" | "lastApplied">
   & Partial<NodeStatus>;
-
-/** Options common to all calls on the node. */
-export interface ReplicatedNodeCall {
-  /** Timeout in milliseconds. */
-  readonly timeoutMs?: number;
-}
 
 /**
  * Methods that a node may lack. The calls that need them then return `UNIMPLEMENTED`. Without
@@ -49,13 +51,13 @@ export interface ReplicatedNode
   /** Replicates a command and resolves once the local store has applied it. */
   propose(
     command: Uint8Array,
-    options?: ReplicatedNodeCall & { readonly session?: SessionPosition },
+    options?: ProposalOptions,
   ): Promise<{ readonly index?: number; readonly term: number; readonly result: KvOutcome }>;
   /**
    * Resolves once the local store has applied all writes acknowledged before this call or, if
    * `waitForApply` is false, once a quorum has confirmed the leader.
    */
-  read(options?: ReplicatedNodeCall & { readonly waitForApply?: boolean }): Promise<unknown>;
+  read(options?: ReadOptions): Promise<unknown>;
   /** Returns the node's current status. */
   status(): ReplicatedNodeStatus;
 }
@@ -104,13 +106,13 @@ export interface NewMember {
  */
 export interface ClusterMembership {
   /** Adds a member and resolves with its node ID, which has never been used before. */
-  add(member: NewMember, call: ReplicatedNodeCall): Promise<number>;
+  add(member: NewMember, call: RequestOptions): Promise<number>;
   /** Promotes a learner to a voter. */
-  promote(nodeId: number, call: ReplicatedNodeCall): Promise<unknown>;
+  promote(nodeId: number, call: RequestOptions): Promise<unknown>;
   /** Removes a member. */
-  remove(nodeId: number, call: ReplicatedNodeCall): Promise<unknown>;
+  remove(nodeId: number, call: RequestOptions): Promise<unknown>;
   /** Changes a member's peer URLs, which are separated by commas. */
-  update(nodeId: number, peerAddress: string, call: ReplicatedNodeCall): Promise<unknown>;
+  update(nodeId: number, peerAddress: string, call: RequestOptions): Promise<unknown>;
   /** Validates a peer URL. Returns the reason to reject it, or undefined if it is allowed. */
   rejectPeer(url: string): string | undefined;
 }
@@ -144,11 +146,6 @@ export interface EtcdServerTls extends Omit<ServerTls, "checkClient"> {
    */
   readonly clientCommonNames?: readonly string[];
 }
-
-/** Names of the duration histograms that a node can export in `/metrics`. */
-export type DurationName =
-  | "etcd_disk_wal_fsync_duration_seconds"
-  | "etcd_disk_backend_commit_duration_seconds";
 
 /** The connection to another member, for `/metrics`. Counts are cumulative. */
 export interface PeerMetrics {
@@ -345,7 +342,7 @@ export interface EtcdServerOptions extends EtcdApiOptions {
    *
    * @default no histograms
    */
-  readonly durations?: () => Partial<Readonly<Record<DurationName, Histogram>>>;
+  readonly durations?: () => Parameters<typeof raftMetrics>[2];
   /**
    * Returns the connections to the other members, for `/metrics`.
    *
@@ -428,7 +425,7 @@ export const TIMEOUT_DEFAULTS = {
 /**
  * Validates server options and applies defaults.
  *
- * @throws ConfigError if a limit or the listen address is invalid.
+ * @throws ConfigError if a limit is invalid.
  */
 export function checkServerOptions(options: EtcdServerOptions): CheckedServerOptions {
   const checked: CheckedServerOptions = {
@@ -473,10 +470,5 @@ export function checkServerOptions(options: EtcdServerOptions): CheckedServerOpt
   for (const name of limits) checkInteger(name, checked[name], 1);
   checkInteger("snapshotStallMs", checked.snapshotStallMs, 1, LONGEST_TIMER_MS);
   checkInteger("watchProgressMs", checked.watchProgressMs, 1, LONGEST_TIMER_MS);
-  const hasTls = options.tls !== "insecure";
-  listenEndpoints("listen", checked.listen, hasTls);
-  for (const name of ["httpListen", "metricsListen"] as const) {
-    for (const address of checked[name]) listenEndpoints(name, address, hasTls);
-  }
   return checked;
 }

@@ -10,9 +10,9 @@ import {
   EtcdServer,
   type EtcdServerOptions,
   type ReplicatedNode,
-  type ReplicatedNodeCall,
   type ReplicatedNodeStatus,
 } from "../../../src/server/etcd/mod.ts";
+import type { RequestOptions } from "../../../src/node/mod.ts";
 import { type KvOutcome, KvStore, type KvStoreOptions } from "../../../src/server/kv/mod.ts";
 
 /** A fake node that applies proposals immediately, in call order. */
@@ -22,7 +22,7 @@ export class SingleNode implements ReplicatedNode {
   /** Number of `read()` calls. */
   reads = 0;
   /** The options of the last call. */
-  lastCall: ReplicatedNodeCall | undefined;
+  lastCall: RequestOptions | undefined;
   leaderNodeId = 2;
   readonly #store: KvStore;
   /** The batch being applied asynchronously, if any. Later proposals wait for it. */
@@ -34,7 +34,7 @@ export class SingleNode implements ReplicatedNode {
 
   propose(
     command: Uint8Array,
-    options?: ReplicatedNodeCall,
+    options?: RequestOptions,
   ): Promise<{ term: number; result: KvOutcome }> {
     this.lastCall = options;
     if (this.failure !== undefined) return Promise.reject(this.failure);
@@ -52,7 +52,7 @@ export class SingleNode implements ReplicatedNode {
     return { term: 3, result: (await results)[0]! };
   }
 
-  read(options?: ReplicatedNodeCall): Promise<void> {
+  read(options?: RequestOptions): Promise<void> {
     this.reads++;
     this.lastCall = options;
     return this.failure === undefined ? Promise.resolve() : Promise.reject(this.failure);

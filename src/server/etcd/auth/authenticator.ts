@@ -12,13 +12,19 @@ import {
   type Method,
   SMALL_REQUEST_BYTES,
 } from "../../client_port/mod.ts";
-import { ANONYMOUS, type Caller, KvAccessError, type Privilege } from "../../kv/mod.ts";
+import {
+  ANONYMOUS,
+  type Caller,
+  CERTIFICATE_REVISION,
+  KvAccessError,
+  type Privilege,
+} from "../../kv/mod.ts";
 import { certificateCommonName } from "../../../api/internal.ts";
 import { AUTH_STATUS } from "../protocol/auth_statuses.ts";
 import { clusterClaim, JwtTokens } from "./jwt.ts";
 import type { CheckedServerOptions } from "../options.ts";
 import { accessLevelOf } from "./method_policy.ts";
-import { certificateCaller, SimpleTokens, type Tokens } from "./tokens.ts";
+import { SimpleTokens, type Tokens } from "./tokens.ts";
 
 /** The fields of a call that carry credentials. */
 type CallCredentials = Pick<Call, "metadata" | "certificate">;
@@ -26,6 +32,8 @@ type CallCredentials = Pick<Call, "metadata" | "certificate">;
 /** Authenticates the calls of one server. */
 export class Authenticator {
   readonly #options: CheckedServerOptions;
+  /** Waits until this member has applied all acknowledged logins and auth changes. */
+  readonly #catchUp: (call: Call) => Promise<unknown>;
   /** Cache of the user that each client certificate names. */
   readonly #byCertificate = new WeakMap<Uint8Array, Caller>();
   /** Callers by call metadata. A token is looked up once and stays valid until the call ends. */
@@ -33,7 +41,8 @@ export class Authenticator {
   /** Issues and verifies auth tokens. */
   readonly tokens: Tokens;
 
-  constructor(options: CheckedServerOptions) {
+  constructor(options: CheckedServerOptions, catchUp: (call: Call) => Promise<unknown>) {
+    this.#catchUp = catchUp;
     this.#options = options;
     if (options.authToken === "simple") {
       const tokens = new SimpleTokens(options.authTokenTtlMs);
@@ -150,7 +159,8 @@ export class Authenticator {
     let caller = this.#byCertificate.get(certificate);
     if (caller === undefined) {
       const name = certificateCommonName(certificate);
-      caller = name === undefined ? ANONYMOUS : certificateCaller(name);
+      // A certificate is valid at every auth revision.
+      caller = name === undefined ? ANONYMOUS : { user: name, revision: CERTIFICATE_REVISION };
       this.#byCertificate.set(certificate, caller);
     }
     return caller;
@@ -179,13 +189,6 @@ export class Authenticator {
     const caller = this.#byMetadata.get(metadata) ?? this.tokens.find(token);
     if (caller !== undefined) this.#byMetadata.set(metadata, caller);
     return caller;
-  }
-
-  /** Waits until this member has applied all acknowledged logins and auth changes. */
-  async #catchUp(call: Pick<Call, "deadline">): Promise<void> {
-    const { node, requestTimeoutMs } = this.#options;
-    const timeoutMs = Math.max(0, Math.min(call.deadline - Date.now(), requestTimeoutMs));
-    await node.read({ timeoutMs });
   }
 }
 

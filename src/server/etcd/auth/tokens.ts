@@ -7,7 +7,7 @@
 
 import { createHash, randomBytes } from "node:crypto";
 import { memoryBudget } from "../../base/memory.ts";
-import { type Caller, CERTIFICATE_REVISION, type Login } from "../../kv/mod.ts";
+import type { Caller, Login } from "../../kv/mod.ts";
 
 /** Issues auth tokens and resolves them to users. */
 export interface Tokens {
@@ -123,9 +123,4 @@ export class SimpleTokens implements Tokens {
 
 function hashOf(token: string): string {
   return createHash("sha256").update(token).digest("base64");
-}
-
-/** Returns the caller for a client certificate, which is valid at every auth revision. */
-export function certificateCaller(user: string): Caller {
-  return { user, revision: CERTIFICATE_REVISION };
 }

@@ -4,22 +4,15 @@
  * @module
  */
 
-export type { ConnectionProblem, ConnectionProblemKind } from "../../channel/mod.ts";
-export {
-  CallRejection,
-  GRPC_STATUS_NAMES,
-  GrpcStatus,
-  grpcStatusName,
-} from "../../../api/internal_client.ts";
-export type { GrpcStatusName, StatusError } from "../../../api/internal.ts";
+export type { ConnectionProblemKind } from "../../channel/mod.ts";
+export { GrpcStatus } from "../../../api/internal_client.ts";
 export { EtcdAuth } from "./auth.ts";
-export type { ApiMethod, MessageCodec } from "../protocol/methods.ts";
 export { AUTH_STATUS } from "../protocol/auth_statuses.ts";
 export * from "./client.ts";
 export * from "./options.ts";
 export { isEmbedded } from "../protocol/embedded.ts";
 export * from "../protocol/errors.ts";
-export { ETCD_STATUS_TEXTS, EtcdStatus, type EtcdStatusName } from "../protocol/statuses.ts";
+export { EtcdStatus } from "../protocol/statuses.ts";
 export { EtcdLeadership, EtcdLock, type LockOptions } from "./lock.ts";
 export * from "../protocol/member_id.ts";
 export * from "../protocol/messages.ts";

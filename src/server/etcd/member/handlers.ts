@@ -185,7 +185,7 @@ export class MemberHandlers<Options extends MemberOptions = MemberOptions> {
 }
 
 /** Derives the numeric cluster ID in response headers: the first 53 bits of the ID's SHA-256. */
-export function clusterIdNumber(clusterId: string): bigint {
+function clusterIdNumber(clusterId: string): bigint {
   return createHash("sha256").update(clusterId).digest().readBigUInt64BE(0) >> 11n;
 }
 

@@ -6,12 +6,13 @@
 
 import { setTimeout } from "node:timers/promises";
 import { type Call, CallRejection } from "../../client_port/mod.ts";
+import type { RequestOptions } from "../../../api/node.ts";
 import { RaftError } from "../../../api/raft.ts";
 import { isAddress, parseEndpoint } from "../../../api/internal.ts";
 import { listMembers, type MemberHandlers, toMember } from "../member/handlers.ts";
 import type { Member, MemberListResponse } from "../protocol/messages.ts";
 import { METHODS } from "../protocol/methods.ts";
-import type { ClusterMembership, ReplicatedNodeCall } from "../options.ts";
+import type { ClusterMembership } from "../options.ts";
 import { EtcdStatus } from "../protocol/statuses.ts";
 
 /** Delay before retrying a membership change while another change is in progress. */
@@ -69,7 +70,7 @@ export function addClusterMethods(
   /** Performs a membership change, retrying while another change is in progress. */
   const change = async <Result>(
     call: Call,
-    run: (limits: ReplicatedNodeCall) => Promise<Result>,
+    run: (limits: RequestOptions) => Promise<Result>,
   ) => {
     for (;;) {
       try {

@@ -74,7 +74,7 @@ export class EtcdHandlers extends MemberHandlers<CheckedServerOptions> {
   constructor(options: CheckedServerOptions) {
     super(options, options.store);
     this.quota = new Quota(options);
-    this.authenticator = new Authenticator(options);
+    this.authenticator = new Authenticator(options, (call) => this.barrier(call));
     this.catchUp = new CatchUp(options.node, options.store, options.requestTimeoutMs);
   }
 

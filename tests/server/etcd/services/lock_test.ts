@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setTimeout } from "node:timers/promises";
 import { type Plain, ReferenceClient } from "../reference_client.ts";
-import type { ReplicatedNodeCall } from "../../../../src/server/etcd/mod.ts";
+import type { RequestOptions } from "../../../../src/node/mod.ts";
 import { SingleNode, withServer } from "../support.ts";
 import { entryTxn } from "../../../../src/server/etcd/protocol/lock_queue.ts";
 import { pairOf, relative, withReference } from "../oracle.ts";
@@ -126,7 +126,7 @@ class PartitionedNode extends SingleNode {
   reconnect!: () => void;
   readonly #connected = new Promise<void>((resolve) => this.reconnect = resolve);
 
-  override propose(command: Uint8Array, options?: ReplicatedNodeCall) {
+  override propose(command: Uint8Array, options?: RequestOptions) {
     this.calls++;
     return super.propose(command, options);
   }
