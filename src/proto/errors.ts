@@ -39,3 +39,9 @@ export class WireError extends RaftError {
     super(code, message);
   }
 }
+
+/** Creates the error for an integer that its field cannot hold. */
+export function outOfRange(field: string, range: string, value: number | bigint): WireError {
+  const text = `cannot encode ${field} as it must be an integer from ${range}: found ${value}`;
+  return new WireError("WIRE_INTEGER_RANGE", text);
+}

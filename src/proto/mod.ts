@@ -6,6 +6,6 @@
  */
 
 export { Codec, type Init } from "./codec.ts";
-export { WireError, type WireErrorCode } from "./errors.ts";
+export { outOfRange, WireError, type WireErrorCode } from "./errors.ts";
 export { type FieldRule, fieldRule, NO_BYTES } from "./fields.ts";
 export type { DecodeOptions } from "./reader.ts";

@@ -6,7 +6,7 @@
  */
 
 import protobuf from "protobufjs/light.js";
-import { WireError } from "./errors.ts";
+import { outOfRange } from "./errors.ts";
 import type { FieldInfo, FieldTable } from "./fields.ts";
 
 type Integer = number | bigint;
@@ -90,7 +90,7 @@ class FieldWriter {
   }
 
   uint32(value: number): void {
-    if (value >>> 0 !== value) throw this.#outOfRange("0 to 2^32-1", value);
+    if (value >>> 0 !== value) throw outOfRange(this.#field.path, "0 to 2^32-1", value);
     this.#begin(value === 0)?.uint32(value);
   }
 
@@ -137,29 +137,22 @@ class FieldWriter {
   }
 
   #int32(value: number): number {
-    if ((value | 0) !== value) throw this.#outOfRange("-2^31 to 2^31-1", value);
+    if ((value | 0) !== value) throw outOfRange(this.#field.path, "-2^31 to 2^31-1", value);
     return value;
   }
 
   #long(value: Integer, signed: boolean): protobuf.Long | number {
     if (typeof value !== "bigint" || !this.#field.bigint) {
       if (Number.isSafeInteger(value) && (signed || value >= 0)) return value as number;
-      throw this.#outOfRange(signed ? "-(2^53-1) to 2^53-1" : "0 to 2^53-1", value);
+      throw outOfRange(this.#field.path, signed ? "-(2^53-1) to 2^53-1" : "0 to 2^53-1", value);
     }
     if (value === this.#lastBigint) return this.#lastLong;
     if (value !== (signed ? BigInt.asIntN(64, value) : BigInt.asUintN(64, value))) {
-      throw this.#outOfRange(signed ? "-2^63 to 2^63-1" : "0 to 2^64-1", value);
+      throw outOfRange(this.#field.path, signed ? "-2^63 to 2^63-1" : "0 to 2^64-1", value);
     }
     const low = Number(value & 0xffffffffn) | 0;
     const high = Number(value >> 32n) | 0;
     this.#lastBigint = value;
     return this.#lastLong = { low, high, unsigned: !signed };
-  }
-
-  #outOfRange(range: string, value: Integer): WireError {
-    return new WireError(
-      "WIRE_INTEGER_RANGE",
-      `cannot encode ${this.#field.path} as it must be an integer from ${range}: found ${value}`,
-    );
   }
 }

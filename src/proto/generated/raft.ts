@@ -758,7 +758,7 @@ export interface DashboardHistogram {
 
 /** A peer request with its handshake. */
 export interface AskRequest {
-  /** `flaredb.raft.v1.AskRequest.hello`. */
+  /** Identifies the sender and the intended receiver. */
   readonly hello?: Hello;
   /** An encoded PeerRequest (peer.proto). At most 64 KiB. */
   readonly body: Uint8Array;
@@ -768,7 +768,7 @@ export interface AskRequest {
 /** @ignore */
 export const AskRequest: Codec<AskRequest> = /* @__PURE__ */ codec(".flaredb.raft.v1.AskRequest");
 
-/** `flaredb.raft.v1.AskResponse`. */
+/** The response to a peer request. */
 export interface AskResponse {
   /** The encoded response that PeerRequest specifies. At most 64 KiB. */
   readonly body: Uint8Array;
@@ -790,7 +790,7 @@ export const Frame: Codec<Frame> = /* @__PURE__ */ codec(".flaredb.raft.v1.Frame
 
 /** A message from the listener: the handshake response or an acknowledgement. */
 export interface Reply {
-  /** `flaredb.raft.v1.Reply.welcome`. */
+  /** Handshake response. Only set in the first reply. */
   readonly welcome?: Welcome;
   /** Total bytes of the frames processed since the handshake. Sent at least once per quarter window. */
   readonly receivedBytes: number;
@@ -808,9 +808,9 @@ export interface Hello {
   readonly protocolVersion: number;
   /** Cluster name, equal on all nodes. At most 128 bytes of UTF-8. */
   readonly clusterId: string;
-  /** `flaredb.raft.v1.Hello.from_node`. */
+  /** The dialer's node ID. */
   readonly fromNode: number;
-  /** `flaredb.raft.v1.Hello.to_node`. */
+  /** Node ID of the intended receiver. */
   readonly toNode: number;
   /** Optional features that the dialer supports: at most 64 names of at most 128 bytes each. Unknown names are ignored. `quiescence`: the node sends node heartbeats, and lets idle regions stop theirs. */
   readonly features: readonly string[];
@@ -826,7 +826,7 @@ export interface Hello {
 export interface Welcome {
   /** The version of this stream: the highest that both sides support. */
   readonly protocolVersion: number;
-  /** `flaredb.raft.v1.Welcome.node`. */
+  /** The listener's node ID. */
   readonly node: number;
   /** Optional features that the listener supports. */
   readonly features: readonly string[];
@@ -896,7 +896,7 @@ export interface SnapshotBegin {
 
 /** A chunk of snapshot data. */
 export interface SnapshotChunk {
-  /** `flaredb.raft.v1.SnapshotChunk.offset`. */
+  /** Byte offset within the snapshot. */
   readonly offset: number;
   /** `flaredb.raft.v1.SnapshotChunk.data`. */
   readonly data: Uint8Array;
@@ -906,7 +906,7 @@ export interface SnapshotChunk {
 
 /** Marks the end of the snapshot data. */
 export interface SnapshotEnd {
-  /** `flaredb.raft.v1.SnapshotEnd.total_bytes`. */
+  /** Total snapshot size in bytes. */
   readonly totalBytes: number;
   /** SHA-256 of all snapshot data. */
   readonly sha256: Uint8Array;

@@ -213,7 +213,7 @@ class IncomingStream {
     counters.bytesReceived += bytes.length;
     this.#context.countTraffic(nodeId, "receivedBytes", bytes.length);
     try {
-      const { messages, rejected } = decodeFrame(bytes, options);
+      const { messages, rejected } = decodeFrame(bytes, options.messageBytesMax);
       for (const error of rejected) this.#rejectMessage(error);
       counters.messagesReceived += messages.length;
       if (messages.length > 0) this.#context.receive(nodeId, messages);

@@ -10,7 +10,7 @@ import { clearTimeout, setTimeout } from "node:timers";
 import {
   decodeHello,
   decodeSnapshotFrame,
-  encodeSnapshotReply,
+  SNAPSHOT_REPLY,
   type SnapshotBegin,
   type SnapshotChunk,
   type SnapshotEnd,
@@ -240,7 +240,7 @@ class SnapshotStream {
   #respond(transfer: Transfer): void {
     const { storedBytes, done } = transfer.intake;
     const call = transfer.stream && transfer.stream.#call;
-    if (call?.writable) call.write(encodeSnapshotReply({ storedBytes, done }));
+    if (call?.writable) call.write(SNAPSHOT_REPLY.encode({ storedBytes, done }));
   }
 
   #fail(transfer: Transfer, reason: string): void {

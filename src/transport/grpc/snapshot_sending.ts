@@ -10,9 +10,9 @@ import { clearTimeout, setTimeout } from "node:timers";
 import {
   CHUNK_OVERHEAD_BYTES,
   decodeReply,
-  decodeSnapshotReply,
   encodeHello,
   encodeSnapshotFrame,
+  SNAPSHOT_REPLY,
   type SnapshotFrame,
   TRANSFER_ID_BYTES,
 } from "../wire/mod.ts";
@@ -179,7 +179,7 @@ export class GrpcSnapshotTransfer implements SnapshotTransfer {
   }
 
   #stored(attempt: Attempt, bytes: Uint8Array): void {
-    const { storedBytes, done } = decodeSnapshotReply(bytes);
+    const { storedBytes, done } = SNAPSHOT_REPLY.decode(bytes);
     const before = this.#window.storedBytes;
     if (!this.#window.stored(storedBytes)) {
       return this.#fail(

@@ -7,28 +7,13 @@
 
 import * as pb from "../../proto/generated/raft.ts";
 import { WireError } from "../../proto/mod.ts";
-import { checkNames, FEATURES_MAX, type Hello } from "./handshake.ts";
+import { checkNames, FEATURES_MAX } from "./handshake.ts";
 
 /** Maximum size of a request or response body: 64 KiB. */
 export const ASK_BYTES_MAX: number = 64 * 1024;
 
 /** A peer request with its handshake. */
-export interface AskRequest {
-  /** Identifies the sender and the intended receiver. */
-  readonly hello: Hello;
-  /** Opaque request payload. */
-  readonly body: Uint8Array;
-  /** Whether the caller asks only for the listener's process ID. */
-  readonly probe: boolean;
-}
-
-/** The response to a peer request. */
-export interface AskResponse {
-  /** The encoded response. */
-  readonly body: Uint8Array;
-  /** The listener's process ID. */
-  readonly process: string;
-}
+export type AskRequest = Required<pb.AskRequest>;
 
 const ASK_REQUEST = pb.AskRequest.with({ elementsMax: FEATURES_MAX });
 
@@ -57,7 +42,7 @@ export function decodeAskRequest(bytes: Uint8Array): AskRequest {
  *
  * @throws WireError if the body is too large.
  */
-export function encodeAskResponse({ body, process }: AskResponse): Uint8Array {
+export function encodeAskResponse({ body, process }: pb.AskResponse): Uint8Array {
   return pb.AskResponse.encode({ body: checkLength(body), process });
 }
 
@@ -66,9 +51,9 @@ export function encodeAskResponse({ body, process }: AskResponse): Uint8Array {
  *
  * @throws WireError if the response is malformed or too large.
  */
-export function decodeAskResponse(bytes: Uint8Array): AskResponse {
+export function decodeAskResponse(bytes: Uint8Array): pb.AskResponse {
   const { body, process } = pb.AskResponse.decode(bytes);
-  checkNames({ features: [], process });
+  checkNames({ process });
   return { body: checkLength(body), process };
 }
 

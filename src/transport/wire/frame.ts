@@ -47,16 +47,6 @@ export interface DecodedFrame {
   readonly rejected: readonly WireError[];
 }
 
-/** Limits for decoding a frame. */
-export interface FrameLimits {
-  /**
-   * Maximum encoded size of one `eraftpb.Message`, in bytes.
-   *
-   * @default Infinity
-   */
-  readonly messageBytesMax?: number;
-}
-
 /** Encoded size of `RegionMessage.wallMs`: a tag and a double. */
 const WALL_MS_BYTES = 9;
 
@@ -96,12 +86,12 @@ export function encodeFrame<Bytes extends Uint8Array = Uint8Array>(
 /**
  * Decodes a frame of messages. The result holds views of `bytes`, which must not be modified.
  *
+ * @param messageBytesMax Maximum encoded size of one `eraftpb.Message`, in bytes.
  * @throws WireError if the frame is malformed, contains a hello, or exceeds {@linkcode
  * MESSAGES_PER_FRAME_MAX} or {@linkcode REJECTED_PER_FRAME_MAX}, or if its messages together exceed
  * {@linkcode ENTRIES_PER_MESSAGE_MAX}.
  */
-export function decodeFrame(bytes: Uint8Array, limits: FrameLimits = {}): DecodedFrame {
-  const messageBytesMax = limits.messageBytesMax ?? Infinity;
+export function decodeFrame(bytes: Uint8Array, messageBytesMax = Infinity): DecodedFrame {
   const messages: RegionMessage[] = [];
   const rejected: WireError[] = [];
   const frame = FRAME.decode(bytes);

@@ -7,10 +7,10 @@
 
 import { varintSize } from "../../raft/size.ts";
 import * as pb from "../../proto/generated/raft.ts";
-import { type Init, WireError } from "../../proto/mod.ts";
+import { type Init, outOfRange, WireError } from "../../proto/mod.ts";
 import type { Message, MessageType, RaftLogEntry } from "../../raft/mod.ts";
 import { entryFromProto, entryToProto, entryWireSize } from "./entry.ts";
-import { bytesFieldSize, lengthFieldSize, outOfRange, uintFieldSize } from "./sizes.ts";
+import { bytesFieldSize, lengthFieldSize, uintFieldSize } from "./sizes.ts";
 import { snapshotFromProto } from "./snapshot.ts";
 
 /**

@@ -7,6 +7,13 @@
  * @module
  */
 
+export type {
+  AskResponse,
+  Hello,
+  SnapshotChunk,
+  SnapshotEnd,
+  Welcome,
+} from "../../proto/generated/raft.ts";
 export { WireError } from "../../proto/mod.ts";
 export {
   decodeMessage,
@@ -15,14 +22,7 @@ export {
   messageWireSize,
 } from "./message.ts";
 export * from "./frame.ts";
-export {
-  decodeHello,
-  decodeReply,
-  encodeHello,
-  encodeReply,
-  type Hello,
-  type Welcome,
-} from "./handshake.ts";
+export { decodeHello, decodeReply, encodeHello, encodeReply } from "./handshake.ts";
 export { NO_WAITERS, NODE_REGION_ID, nodeHeartbeat, type RegionMessage } from "./signals.ts";
 export * from "./ask.ts";
 export * from "./snapshot_stream.ts";

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { WireError } from "../../proto/mod.ts";
+import { outOfRange } from "../../proto/mod.ts";
 import { varintSize } from "../../raft/size.ts";
 
 /**
@@ -26,10 +26,4 @@ export function lengthFieldSize(length: number): number {
 /** Returns the size of a bytes field with a one-byte tag; 0 if it is absent or empty. */
 export function bytesFieldSize(bytes: Uint8Array | undefined): number {
   return bytes === undefined || bytes.length === 0 ? 0 : lengthFieldSize(bytes.length);
-}
-
-/** Creates the error for an integer that its field cannot hold. */
-export function outOfRange(field: string, range: string, value: number): WireError {
-  const text = `cannot encode ${field} as it must be an integer from ${range}: found ${value}`;
-  return new WireError("WIRE_INTEGER_RANGE", text);
 }

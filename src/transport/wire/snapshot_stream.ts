@@ -29,45 +29,21 @@ export interface SnapshotBegin {
   readonly message: Message;
 }
 
-/** A chunk of snapshot data. */
-export interface SnapshotChunk {
-  /** Byte offset within the snapshot. */
-  readonly offset: number;
-  /** Chunk payload. */
-  readonly data: Uint8Array;
-  /** The CRC-32 of `data`. */
-  readonly crc32: number;
-}
-
-/** Marks the end of the snapshot data. */
-export interface SnapshotEnd {
-  /** Total snapshot size in bytes. */
-  readonly totalBytes: number;
-  /** SHA-256 of all snapshot data. */
-  readonly sha256: Uint8Array;
-}
-
 /** A frame from the snapshot sender, after the handshake. */
 export type SnapshotFrame =
   | { readonly kind: "begin"; readonly begin: SnapshotBegin }
-  | { readonly kind: "chunk"; readonly chunk: SnapshotChunk }
-  | { readonly kind: "end"; readonly end: SnapshotEnd }
+  | { readonly kind: "chunk"; readonly chunk: pb.SnapshotChunk }
+  | { readonly kind: "end"; readonly end: pb.SnapshotEnd }
   /** The sender aborts the transfer. */
   | { readonly kind: "abort"; readonly reason: string };
 
-/** An acknowledgement from the snapshot receiver. */
-export interface SnapshotReply {
-  /** Total bytes stored since the start of the transfer. */
-  readonly storedBytes: number;
-  /** Whether the snapshot has been received, verified and delivered. */
-  readonly done: boolean;
-}
+/** Codec of the receiver's acknowledgements. */
+export const SNAPSHOT_REPLY = pb.SnapshotReply.with({ elementsMax: FEATURES_MAX });
 
 /** Maximum size of an abort reason in bytes. Longer reasons are truncated. */
 const REASON_BYTES_MAX = 512;
 
 const FRAME = pb.SnapshotFrame.with({ strict: true });
-const REPLY = pb.SnapshotReply.with({ elementsMax: FEATURES_MAX });
 
 /**
  * Encodes a snapshot frame.
@@ -114,25 +90,6 @@ function checkBegin(begin: pb.SnapshotBegin): SnapshotBegin {
     throw malformed("the Raft message must be a snapshot");
   }
   return { transferId, regionId, message };
-}
-
-/**
- * Encodes a snapshot acknowledgement.
- *
- * @throws WireError if `storedBytes` is not an integer from 0 to 2^53-1.
- */
-export function encodeSnapshotReply(reply: SnapshotReply): Uint8Array {
-  return REPLY.encode(reply);
-}
-
-/**
- * Decodes a snapshot acknowledgement.
- *
- * @throws WireError if it is malformed.
- */
-export function decodeSnapshotReply(bytes: Uint8Array): SnapshotReply {
-  const { storedBytes, done } = REPLY.decode(bytes);
-  return { storedBytes, done };
 }
 
 function malformed(rule: string): WireError {

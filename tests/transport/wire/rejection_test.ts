@@ -252,8 +252,8 @@ test("decodeFrame() enforces messageBytesMax exactly", () => {
   const value = createMessage({ type: "propose", context: new Uint8Array(1000) });
   const length = encodeMessage(value).length;
   const frame = encodeFrame([{ regionId: 1, message: value }]);
-  assert.equal(decodeFrame(frame, { messageBytesMax: length }).messages.length, 1);
-  const decoded = decodeFrame(frame, { messageBytesMax: length - 1 });
+  assert.equal(decodeFrame(frame, length).messages.length, 1);
+  const decoded = decodeFrame(frame, length - 1);
   assert.deepEqual(decoded.rejected.map((error) => error.code), ["WIRE_LIMIT"]);
 });
 
