@@ -4,6 +4,7 @@ import * as fc from "fast-check";
 import {
   decodeFrame,
   encodeFrame,
+  frameItemSize,
   MESSAGES_PER_FRAME_MAX,
   messageWireSize,
 } from "../../src/transport/wire/mod.ts";
@@ -31,11 +32,12 @@ test("SendQueue matches a FIFO model and respects the queue and frame limits", a
       } else if (action === "take") {
         if (model.length === 0) continue;
         const frame = queue.takeFrame(500);
-        const bytes = encodeFrame(frame.items);
-        assert.equal(bytes.length, frame.bytes);
-        assert.deepEqual(decodeFrame(bytes).messages, frame.items);
-        assert.deepEqual(frame.items, model.splice(0, frame.items.length));
-        assert.ok(frame.bytes <= 500 || frame.items.length === 1);
+        const bytes = encodeFrame(frame);
+        const sizes = frame.map((of) => frameItemSize(of.regionId, size(of)));
+        assert.equal(bytes.length, sizes.reduce((sum, bytes) => sum + bytes));
+        assert.deepEqual(decodeFrame(bytes).messages, frame);
+        assert.deepEqual(frame, model.splice(0, frame.length));
+        assert.ok(bytes.length <= 500 || frame.length === 1);
       } else {
         const bytes = model.reduce((sum, of) => sum + size(of), size(action));
         const fits = model.length === 0 || (model.length < 20 && bytes <= 3000);
@@ -53,14 +55,14 @@ test("SendQueue.removeLarger() preserves the order of the remaining messages", (
   const queue = new SendQueue(1e6, 100);
   const items = [heartbeat(1), proposal(500), heartbeat(2), proposal(50), heartbeat(3)];
   for (const item of items) queue.push(item, messageWireSize(item.message));
-  assert.deepEqual(queue.takeFrame(1).items, [items[0]]);
+  assert.deepEqual(queue.takeFrame(1), [items[0]]);
   assert.deepEqual(queue.removeLarger(300), [items[1]]);
-  assert.deepEqual(queue.takeFrame(1e6).items, items.slice(2));
+  assert.deepEqual(queue.takeFrame(1e6), items.slice(2));
 });
 
 test("a frame never exceeds MESSAGES_PER_FRAME_MAX", () => {
   const queue = new SendQueue(1e9, 1e6);
   for (let i = 0; i <= MESSAGES_PER_FRAME_MAX; i++) queue.push(heartbeat(1), 10);
-  assert.equal(queue.takeFrame(1e9).items.length, MESSAGES_PER_FRAME_MAX);
+  assert.equal(queue.takeFrame(1e9).length, MESSAGES_PER_FRAME_MAX);
   assert.equal(queue.length, 1);
 });

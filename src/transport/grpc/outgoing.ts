@@ -21,7 +21,7 @@ import { endpointsOf } from "../address.ts";
 import type { RegionMessage } from "../contract.ts";
 import type { TransportCounters } from "../counters.ts";
 import { NO_PROCESS, SECOND_PROCESS, SECOND_PROCESS_DIALED } from "../processes.ts";
-import { type OutgoingFrame, SendQueue } from "../send_queue.ts";
+import { SendQueue } from "../send_queue.ts";
 import { Backoff } from "./backoff.ts";
 import { type ClientStream, PeerClient } from "./client.ts";
 import type { Context } from "./context.ts";
@@ -265,14 +265,14 @@ export class OutgoingLink {
     this.#context.flushLater(this);
   }
 
-  #write(frame: OutgoingFrame): void {
+  #write(items: readonly RegionMessage[]): void {
     const { counters, log } = this.#context;
     let bytes: Buffer;
     try {
-      bytes = encodeFrame(frame.items, Buffer.allocUnsafe);
+      bytes = encodeFrame(items, Buffer.allocUnsafe);
     } catch (error) {
-      counters.droppedUnencodable += frame.items.length;
-      this.#context.reportUnsent(this.#nodeId, frame.items);
+      counters.droppedUnencodable += items.length;
+      this.#context.reportUnsent(this.#nodeId, items);
       log.warn(
         `write:${this.#nodeId}`,
         `dropped a batch of Raft messages: ${(error as Error).message}`,
@@ -280,7 +280,7 @@ export class OutgoingLink {
       return;
     }
     counters.framesSent++;
-    counters.messagesSent += frame.items.length;
+    counters.messagesSent += items.length;
     counters.bytesSent += bytes.length;
     this.#context.countTraffic(this.#nodeId, "sentBytes", bytes.length);
     this.#sentBytes += bytes.length;
