@@ -12,7 +12,7 @@ export class Backoff {
   #delayMs: number;
 
   /** @param random Returns a random number in [0, 1). */
-  constructor(delayMsMin: number, delayMsMax: number, random: () => number) {
+  constructor(delayMsMin: number, delayMsMax: number, random: () => number = Math.random) {
     this.#delayMsMin = delayMsMin;
     this.#delayMsMax = delayMsMax;
     this.#random = random;

@@ -132,12 +132,6 @@ export interface GrpcTransportOptions {
    */
   readonly drainMs?: number;
   /**
-   * Source of backoff jitter. Returns a number in [0, 1).
-   *
-   * @default Math.random
-   */
-  readonly random?: () => number;
-  /**
    * Monotonic clock in milliseconds.
    *
    * @default performance.now
@@ -179,32 +173,6 @@ const MIB = 1024 * KIB;
 const GIB = 1024 * MIB;
 const ANY = Number.MAX_SAFE_INTEGER;
 
-const OPTION_NAMES: OptionNames<GrpcTransportOptions> = {
-  id: true,
-  cluster: true,
-  listen: true,
-  tls: true,
-  insecure: true,
-  messageBytesMax: true,
-  frameBytesMax: true,
-  queueBytesMax: true,
-  queueMessagesMax: true,
-  windowBytes: true,
-  snapshotChunkBytes: true,
-  snapshotBytesPerSecondMax: true,
-  snapshotStallMs: true,
-  connectionsMax: true,
-  backoffMs: true,
-  backoffMsMax: true,
-  connectTimeoutMs: true,
-  keepaliveMs: true,
-  keepaliveTimeoutMs: true,
-  drainMs: true,
-  random: true,
-  nowMs: true,
-  logger: true,
-};
-
 const TLS_OPTION_NAMES: OptionNames<TlsOptions> = {
   certificates: true,
   dialCertificates: true,
@@ -230,18 +198,9 @@ export function checkOptions(options: GrpcTransportOptions): CheckedOptions {
     checkInteger(name, value, min, max);
     return value;
   };
-  checkOptionNames(options, OPTION_NAMES);
-  checkOptionNames(options.tls, TLS_OPTION_NAMES, "tls");
-  checkName(options.cluster);
-  checkInteger("id", options.id, 1);
-  const listen = listenEndpoints("listen", options.listen, options.tls !== undefined);
   const messageBytesMax = integer("messageBytesMax", 64 * MIB, KIB, GIB);
   const backoffMs = integer("backoffMs", 50, 1, LONGEST_TIMER_MS);
-  const checked: CheckedOptions = {
-    cluster: options.cluster,
-    id: options.id,
-    listen,
-    tls: undefined,
+  const limits = {
     messageBytesMax,
     frameBytesMax: integer("frameBytesMax", MIB, KIB, 64 * MIB),
     queueBytesMax: integer("queueBytesMax", 2 * messageBytesMax, 1, ANY),
@@ -257,13 +216,19 @@ export function checkOptions(options: GrpcTransportOptions): CheckedOptions {
     keepaliveMs: integer("keepaliveMs", 10_000, 1000, LONGEST_TIMER_MS),
     keepaliveTimeoutMs: integer("keepaliveTimeoutMs", 5000, 1, LONGEST_TIMER_MS),
     drainMs: integer("drainMs", 250, 0, LONGEST_TIMER_MS),
-    random: options.random ?? Math.random,
-    nowMs: options.nowMs ?? (() => performance.now()),
-    logger: options.logger ?? SILENT_LOGGER,
   };
+  const { id, cluster, tls, insecure } = options;
+  const nowMs = options.nowMs ?? (() => performance.now());
+  const logger = options.logger ?? SILENT_LOGGER;
+  const common = { ...limits, id, cluster, nowMs, logger };
+  const known: Record<Name, unknown> = { ...common, listen: options.listen, tls, insecure };
+  checkOptionNames(options, known);
+  checkOptionNames(tls, TLS_OPTION_NAMES, "tls");
+  checkName(cluster);
+  checkInteger("id", id, 1);
+  const listen = listenEndpoints("listen", options.listen, tls !== undefined);
   checkSecurity(options);
-  const { tls, cluster, id } = options;
-  return { ...checked, tls: tls && new PeerTrust(tls, cluster, id, listen) };
+  return { ...common, listen, tls: tls && new PeerTrust(tls, cluster, id, listen) };
 }
 
 function checkSecurity({ tls, insecure }: GrpcTransportOptions): void {

@@ -86,9 +86,9 @@ export class OutgoingLink {
     this.#nodeId = nodeId;
     this.#address = address;
     this.#messageBytesMax = context.options.messageBytesMax;
-    const { queueBytesMax, queueMessagesMax, backoffMs, backoffMsMax, random } = context.options;
+    const { queueBytesMax, queueMessagesMax, backoffMs, backoffMsMax } = context.options;
     this.#queue = new SendQueue(queueBytesMax, queueMessagesMax);
-    this.#backoff = new Backoff(backoffMs, backoffMsMax, random);
+    this.#backoff = new Backoff(backoffMs, backoffMsMax);
   }
 
   /** Age of the connection in milliseconds, or undefined if the link is not connected. */

@@ -92,7 +92,7 @@ export class GrpcSnapshotTransfer implements SnapshotTransfer {
     const throttle = new SnapshotThrottle(options.snapshotBytesPerSecondMax, options.nowMs);
     this.#window = new SnapshotWindow(chunks, options.windowBytes, throttle);
     this.#chunkBytesMax = options.snapshotChunkBytes;
-    this.#backoff = new Backoff(options.backoffMs, options.backoffMsMax, options.random);
+    this.#backoff = new Backoff(options.backoffMs, options.backoffMsMax);
     this.done = new Promise((resolve) => this.#report = resolve);
     this.released = new Promise((resolve) => this.#reportReleased = resolve);
     this.#expectProgress();

@@ -7,8 +7,8 @@
 import type { Buffer } from "node:buffer";
 import { clearInterval, setInterval } from "node:timers";
 import { checkOptionNames, type OptionNames } from "../../base/option_names.ts";
-import { ConfigError } from "../../raft/errors.ts";
-import { type Logger, SILENT_LOGGER } from "../../raft/logger.ts";
+import { LONGEST_TIMER_MS } from "../../base/timers.ts";
+import { checkInteger, type Logger, SILENT_LOGGER } from "../../raft/mod.ts";
 import { type Certificates, type CertificateSource, checkCertificates } from "./certificates.ts";
 import { RevocationFile } from "./crl.ts";
 import { CertificateError } from "./errors.ts";
@@ -97,11 +97,7 @@ export class CertificateFiles implements CertificateSource {
   constructor(options: CertificateFilesOptions) {
     checkOptionNames(options, OPTION_NAMES);
     const { pollMs = 2_000 } = options;
-    if (!Number.isSafeInteger(pollMs) || pollMs < 10 || pollMs >= 2 ** 31) {
-      throw new ConfigError(
-        `pollMs must be an integer from 10 to 2147483647: current value is ${pollMs}`,
-      );
-    }
+    checkInteger("pollMs", pollMs, 10, LONGEST_TIMER_MS);
     this.#options = options;
     this.#logger = options.logger ?? SILENT_LOGGER;
     this.#paths = [options.ca, options.certificate, options.privateKey];
