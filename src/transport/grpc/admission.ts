@@ -4,13 +4,11 @@
  * @module
  */
 
-import { GrpcStatus } from "../net/status.ts";
-import { encodeReply, type Hello } from "../wire/mod.ts";
+import type { Hello } from "../wire/mod.ts";
 import type { TransportCounters } from "../counters.ts";
 import { NO_ID, SECOND_PROCESS } from "../processes.ts";
 import { ANY_NODE, type Context } from "./context.ts";
 import { type CheckedOptions, commonProtocol, PROTOCOL_VERSIONS } from "./options.ts";
-import { failStream, type ServerStream } from "./server.ts";
 
 /** Reason for rejecting a stream, and the counter to increment. */
 export interface StreamRejection {
@@ -141,32 +139,6 @@ export function processRejection(nodeId: number): StreamRejection {
   return { counter: "rejectedProcess", reason, publicReason: SECOND_PROCESS };
 }
 
-/** Calls `accept` if the caller's process is accepted, and holds back its frames until then. */
-export function checkProcess(
-  context: Context,
-  call: ServerStream,
-  { fromNode, process }: Hello,
-  accept: () => void,
-): void {
-  call.pause();
-  context.processes.check(fromNode, process, false, (isAccepted) => {
-    if (!isAccepted) rejectStream(context, call, processRejection(fromNode));
-    else if (call.writable && !call.cancelled) accept();
-    call.resume();
-  });
-}
-
-/** Fails a stream with `FAILED_PRECONDITION`, and counts and logs the rejection. */
-export function rejectStream(
-  context: Context,
-  call: ServerStream,
-  rejection: StreamRejection,
-): void {
-  if (!call.writable) return;
-  const details = recordRejection(context, nameOf(undefined, call.getPeer()), rejection);
-  failStream(call, { code: GrpcStatus.FAILED_PRECONDITION, details });
-}
-
 /** Counts and logs a rejection, and returns the reason to send to the caller. */
 export function recordRejection(
   context: Context,
@@ -176,12 +148,6 @@ export function recordRejection(
   if (isExpected) context.counters[counter]++;
   else context.recordRejection(counter, sender, reason);
   return publicReason;
-}
-
-/** Accepts the stream of a node. Sending the welcome lifts the limits of `call_limits.ts`. */
-export function acceptStream(context: Context, call: ServerStream, hello: Hello): void {
-  context.slots.identify(call.getPeer(), hello.fromNode);
-  call.write(encodeReply({ welcome: context.welcome(hello) }));
 }
 
 /**

@@ -16,6 +16,7 @@ import { clearTimeout, setTimeout } from "node:timers";
 import { Budget, PIECE_BYTES, Share } from "../net/budget.ts";
 import type { StatusError } from "../net/status.ts";
 import { ASK_BYTES_MAX } from "../wire/mod.ts";
+import { nameOf } from "./admission.ts";
 import type { Context } from "./context.ts";
 import { receiveBytesMax } from "./options.ts";
 
@@ -38,11 +39,8 @@ const SHORT_HELLO_BYTES = 4096;
 const WINDOW_BYTES_DEFAULT = 65_535;
 const WINDOW_BYTES_MAX = 2 ** 31 - 1;
 
-/** Called when a call from `peer` (`address:port`) is rejected for the data it sent. */
-export type LimitListener = (peer: string, status: StatusError) => void;
-
 /** Returns the interceptor. It must be the server's first. */
-export function callLimits(context: Context, onRejected: LimitListener): ServerInterceptor {
+export function callLimits(context: Context): ServerInterceptor {
   const { options, slots } = context;
   const budget = new HandshakeBudget();
   const widened = new WeakSet<Http2Session>();
@@ -58,7 +56,9 @@ export function callLimits(context: Context, onRejected: LimitListener): ServerI
     const reject = (violation: StatusError): void => {
       stream.off("data", inspect);
       charge.release();
-      onRejected(peer, violation);
+      const isOversized = violation.code === status.RESOURCE_EXHAUSTED;
+      const counter = isOversized ? "rejectedOversized" : "rejectedMalformed";
+      context.recordRejection(counter, nameOf(slots.nodeOf(peer), peer), violation.details);
       call.sendStatus(violation);
     };
     const inspect = (chunk: Buffer): void => {

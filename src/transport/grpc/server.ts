@@ -15,10 +15,10 @@ import { createServer } from "node:http2";
 import type { Socket } from "node:net";
 import { errorMessage } from "../../base/error_message.ts";
 import { Listener } from "../net/listener.ts";
-import { GrpcStatus, type StatusError } from "../net/status.ts";
+import { GrpcStatus } from "../net/status.ts";
 import { withPort } from "../address.ts";
 import { TransportError } from "../errors.ts";
-import { callLimits, FIRST_MESSAGE_BYTES_MAX, type LimitListener } from "./call_limits.ts";
+import { callLimits, FIRST_MESSAGE_BYTES_MAX } from "./call_limits.ts";
 import type { Context } from "./context.ts";
 import { receiveBytesMax } from "./options.ts";
 import { CONNECTION_REJECTED, RAFT_SERVICE } from "./service.ts";
@@ -54,7 +54,7 @@ export class PeerServer {
   readonly #listeners: readonly Listener[];
 
   /** @throws CertificateError if the certificates cannot be used. */
-  constructor(context: Context, handlers: RaftHandlers, onRejected: LimitListener) {
+  constructor(context: Context, handlers: RaftHandlers) {
     const { options, slots } = context;
     this.#context = context;
     this.#server = new Server({
@@ -66,7 +66,7 @@ export class PeerServer {
         receiveBytesMax(options),
         FIRST_MESSAGE_BYTES_MAX,
       ),
-      interceptors: [callLimits(context, onRejected)],
+      interceptors: [callLimits(context)],
     });
     this.#server.addService(RAFT_SERVICE, handlers);
     // The listener terminates TLS and reloads certificates.
@@ -157,9 +157,4 @@ export function peerCertificate(
     // grpc-js throws for a closed TLS socket, whose buffered messages it still delivers.
     return new Uint8Array();
   }
-}
-
-/** Ends a stream with an error status, unless it has ended already. */
-export function failStream(call: ServerStream, status: StatusError): void {
-  if (call.writable) call.emit("error", status);
 }

@@ -8,21 +8,18 @@
 import { Buffer } from "node:buffer";
 import { clearTimeout, setTimeout } from "node:timers";
 import {
-  decodeHello,
   decodeSnapshotFrame,
   SNAPSHOT_REPLY,
   type SnapshotBegin,
   type SnapshotChunk,
   type SnapshotEnd,
-  WireError,
 } from "../wire/mod.ts";
 import type { SnapshotSink } from "../contract.ts";
 import { GrpcStatus } from "../net/status.ts";
-import { NO_PROCESS } from "../processes.ts";
 import { SnapshotIntake } from "../snapshot_intake.ts";
-import { acceptStream, checkProcess, nameOf, rejectionOf, rejectStream } from "./admission.ts";
 import type { Context } from "./context.ts";
-import { failStream, peerCertificate, type ServerStream } from "./server.ts";
+import { PeerStream } from "./peer_stream.ts";
+import type { ServerStream } from "./server.ts";
 import { verbatim } from "../../base/verbatim.ts";
 
 type Timer = ReturnType<typeof setTimeout>;
@@ -107,7 +104,7 @@ export class IncomingSnapshots {
       this.#context.counters.snapshotsRejected++;
       transfer.intake.abort(reason);
     }
-    transfer.stream?.reject(reason);
+    transfer.stream?.abort(reason);
   }
 
   #openSink(nodeId: number, { regionId, message }: SnapshotBegin): SnapshotSink | string {
@@ -124,74 +121,32 @@ export class IncomingSnapshots {
 }
 
 /** One `SendSnapshot` call of a transfer. */
-class SnapshotStream {
-  readonly #context: Context;
-  readonly #call: ServerStream;
+class SnapshotStream extends PeerStream {
   readonly #receiver: IncomingSnapshots;
-  readonly #peer: string;
-  readonly #timer: Timer;
-  #nodeId: number | undefined;
-  #process = NO_PROCESS;
   #transfer: Transfer | undefined;
 
   constructor(context: Context, call: ServerStream, receiver: IncomingSnapshots) {
-    this.#context = context;
-    this.#call = call;
+    super(context, call, "snapshot begin frame");
     this.#receiver = receiver;
-    this.#peer = call.getPeer();
-    const { connectTimeoutMs } = context.options;
-    const timeoutReason = `snapshot handshake timed out after ${connectTimeoutMs} ms`;
-    this.#timer = setTimeout(() => this.#rejectHandshake(timeoutReason), connectTimeoutMs);
-    // A chunk is freed once it is stored. grpc-js gives each large message its own buffer.
-    call.on("data", (bytes) => this.#frame(bytes));
-    call.on("end", () => call.end());
-    // grpc-js emits `cancelled` whenever a call ends, even on success.
-    call.once("cancelled", () => this.#finish());
   }
 
   /** Ends the stream because its transfer resumed on a newer stream. */
   replace(): void {
     this.#transfer = undefined;
-    this.#end(GrpcStatus.UNAVAILABLE, "replaced by a newer stream of the same transfer");
+    this.end(GrpcStatus.UNAVAILABLE, "replaced by a newer stream of the same transfer");
   }
 
   /** Ends the stream with `ABORTED`, which the sender does not retry. */
-  reject(reason: string): void {
-    this.#end(GrpcStatus.ABORTED, reason);
+  abort(reason: string): void {
+    this.end(GrpcStatus.ABORTED, reason);
   }
 
-  #frame(bytes: Uint8Array): void {
-    if (!this.#call.writable) return;
-    try {
-      if (this.#nodeId === undefined) this.#open(bytes);
-      else this.#take(this.#nodeId, bytes);
-    } catch (error) {
-      if (!(error instanceof WireError)) throw error;
-      this.#context.recordRejection("rejectedMalformed", this.#name, error.message);
-      this.#end(GrpcStatus.INVALID_ARGUMENT, error.message);
-    }
-  }
-
-  #open(bytes: Uint8Array): void {
-    const hello = decodeHello(bytes);
-    const { options, identity } = this.#context;
-    const rejection = rejectionOf(hello, options, identity, peerCertificate(this.#call));
-    if (rejection !== undefined) return rejectStream(this.#context, this.#call, rejection);
-    checkProcess(this.#context, this.#call, hello, () => {
-      this.#nodeId = hello.fromNode;
-      this.#process = hello.process;
-      acceptStream(this.#context, this.#call, hello);
-    });
-  }
-
-  #take(nodeId: number, bytes: Uint8Array): void {
-    if (!this.#context.processes.isAccepted(nodeId, this.#process)) {
-      return this.reject(`another process has replaced the sender as node ${nodeId}`);
-    }
+  protected receive(nodeId: number, bytes: Uint8Array): void {
+    // A chunk is freed once it is stored. grpc-js gives each large message its own buffer.
     const frame = decodeSnapshotFrame(bytes);
     if (frame.kind === "begin") this.#begin(nodeId, frame.begin);
     else if (this.#transfer === undefined) {
-      this.#rejectHandshake(`snapshot ${frame.kind} frame received before the begin frame`);
+      this.rejectHandshake(`snapshot ${frame.kind} frame received before the begin frame`);
     } else if (frame.kind === "chunk") this.#chunk(this.#transfer, frame.chunk);
     else if (frame.kind === "end") this.#conclude(this.#transfer, frame.end);
     else this.#receiver.drop(this.#transfer, `the sender aborted the transfer: ${frame.reason}`);
@@ -199,13 +154,13 @@ class SnapshotStream {
 
   #begin(nodeId: number, begin: SnapshotBegin): void {
     if (this.#transfer !== undefined) {
-      return this.#rejectHandshake("duplicate snapshot begin frame");
+      return this.rejectHandshake("duplicate snapshot begin frame");
     }
-    clearTimeout(this.#timer);
+    clearTimeout(this.timer);
     const transfer = this.#receiver.attach(this, nodeId, begin);
     if (typeof transfer === "string") {
-      this.#context.counters.snapshotsRejected++;
-      return this.reject(transfer);
+      this.context.counters.snapshotsRejected++;
+      return this.abort(transfer);
     }
     this.#transfer = transfer;
     void transfer.intake.settled().then(() => this.#respond(transfer));
@@ -216,22 +171,22 @@ class SnapshotStream {
     if (transfer.intake.done) return this.#respond(transfer);
     const bytes = chunk.data.length;
     const result = transfer.intake.take(chunk, () => {
-      this.#context.counters.snapshotBytesReceived += bytes;
-      this.#context.countTraffic(this.#nodeId!, "receivedBytes", bytes);
+      this.context.counters.snapshotBytesReceived += bytes;
+      this.context.countTraffic(this.nodeId!, "receivedBytes", bytes);
       this.#respond(transfer);
     }, (reason) => this.#fail(transfer, reason));
     if (result === "accepted") return;
     const text = result === "gap"
       ? `snapshot chunk at offset ${chunk.offset} is out of order`
       : `snapshot chunk at offset ${chunk.offset} is corrupt`;
-    this.#context.recordRejection("rejectedMalformed", this.#name, text);
-    this.#end(GrpcStatus.DATA_LOSS, text);
+    this.context.recordRejection("rejectedMalformed", this.name, text);
+    this.end(GrpcStatus.DATA_LOSS, text);
   }
 
   #conclude(transfer: Transfer, end: SnapshotEnd): void {
     const wasDone = transfer.intake.done;
     transfer.intake.finish(end, () => {
-      if (!wasDone) this.#context.counters.snapshotsReceived++;
+      if (!wasDone) this.context.counters.snapshotsReceived++;
       this.#respond(transfer);
     }, (reason) => this.#fail(transfer, reason));
   }
@@ -239,32 +194,19 @@ class SnapshotStream {
   /** Reports progress to the sender on the transfer's current stream. */
   #respond(transfer: Transfer): void {
     const { storedBytes, done } = transfer.intake;
-    const call = transfer.stream && transfer.stream.#call;
+    const call = transfer.stream?.call;
     if (call?.writable) call.write(SNAPSHOT_REPLY.encode({ storedBytes, done }));
   }
 
   #fail(transfer: Transfer, reason: string): void {
-    this.#context.log.warn(
-      `snapshot:${this.#name}`,
-      `failed to receive a snapshot from ${this.#name}: ${verbatim(reason)}`,
+    this.context.log.warn(
+      `snapshot:${this.name}`,
+      `failed to receive a snapshot from ${this.name}: ${verbatim(reason)}`,
     );
     this.#receiver.drop(transfer, reason);
   }
 
-  #rejectHandshake(reason: string): void {
-    rejectStream(this.#context, this.#call, { counter: "rejectedHandshake", reason });
-  }
-
-  #end(code: number, details: string): void {
-    failStream(this.#call, { code, details });
-  }
-
-  #finish(): void {
-    clearTimeout(this.#timer);
+  protected ended(): void {
     if (this.#transfer !== undefined) this.#receiver.detached(this.#transfer, this);
-  }
-
-  get #name(): string {
-    return nameOf(this.#nodeId, this.#peer);
   }
 }

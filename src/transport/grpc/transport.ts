@@ -83,7 +83,7 @@ export class GrpcTransport implements Transport {
       deliver: (call) => this.#incoming.serve(call),
       sendSnapshot: (call) => this.#snapshots.serve(call),
       ask: (call, callback) => serveRequest(this.#context, call, callback),
-    }, (peer, status) => this.#incoming.rejected(peer, status));
+    });
     this.#context.handler = handler;
     this.#listening = this.#server.listen();
     this.#bound = await this.#listening;
