@@ -136,33 +136,24 @@ export class Context {
   /** Asynchronously notifies the handler that a node is unreachable. */
   reportUnreachable(nodeId: number): void {
     this.counters.unreachableReports++;
-    this.#report((handler) => handler.unreachable(nodeId));
-  }
-
-  /** Asynchronously notifies the handler that a node is gone. */
-  reportGone(nodeId: number): void {
-    this.#report((handler) => handler.gone?.(nodeId));
+    this.report((handler) => handler.unreachable(nodeId));
   }
 
   /** Asynchronously notifies the handler of the proposals among unsent messages. */
   reportUnsent(nodeId: number, items: readonly RegionMessage[]): void {
     for (const item of items) {
       if (item.message.type !== "propose") continue;
-      this.#report((handler) => handler.proposalUnsent?.(nodeId, item));
+      this.report((handler) => handler.proposalUnsent?.(nodeId, item));
     }
   }
 
   /** Synchronously delivers messages to the handler. */
   receive(fromNodeId: number, batch: readonly RegionMessage[]): void {
-    this.#callHandler((handler) => handler.receive(fromNodeId, batch));
+    this.callHandler((handler) => handler.receive(fromNodeId, batch));
   }
 
-  /** Passes the handler a request that was meant for the former member at this address. */
-  misdirected(request: Uint8Array): void {
-    this.#callHandler((handler) => handler.misdirected?.(request));
-  }
-
-  #report(call: (handler: TransportHandler) => void): void {
+  /** Asynchronously notifies the handler. */
+  report(call: (handler: TransportHandler) => void): void {
     this.#reports.push(call);
     this.#schedule();
   }
@@ -180,10 +171,11 @@ export class Context {
     for (const link of links) link.flush();
     const reports = this.#reports;
     this.#reports = [];
-    for (const call of reports) this.#callHandler(call);
+    for (const call of reports) this.callHandler(call);
   }
 
-  #callHandler(call: (handler: TransportHandler) => void): void {
+  /** Synchronously notifies the handler. Counts and logs an exception. */
+  callHandler(call: (handler: TransportHandler) => void): void {
     if (this.handler === undefined) return;
     try {
       call(this.handler);

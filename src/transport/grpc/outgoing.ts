@@ -45,7 +45,7 @@ type Timer = ReturnType<typeof setTimeout>;
 export class OutgoingLink {
   readonly #context: Context;
   readonly #nodeId: number;
-  readonly #address: string;
+  readonly address: string;
   readonly #queue: SendQueue;
   #state: State = "idle";
   /** Client of the current connection or connection attempt. */
@@ -84,7 +84,7 @@ export class OutgoingLink {
     this.#onRefused = onRefused;
     this.#context = context;
     this.#nodeId = nodeId;
-    this.#address = address;
+    this.address = address;
     this.#messageBytesMax = context.options.messageBytesMax;
     const { queueBytesMax, queueMessagesMax, backoffMs, backoffMsMax } = context.options;
     this.#queue = new SendQueue(queueBytesMax, queueMessagesMax);
@@ -113,7 +113,7 @@ export class OutgoingLink {
     const isReplaced = !this.#context.processes.isAccepted(this.#nodeId, this.#process);
     if (this.#state === "connected" && isReplaced) this.#fail("a new process has replaced it");
     this.#backoff.reset();
-    for (const { host } of endpointsOf(this.#address)) SYSTEM_RESOLVER.addresses.expedite(host);
+    for (const { host } of endpointsOf(this.address)) SYSTEM_RESOLVER.addresses.expedite(host);
     const isStale = this.#state === "connecting" && !this.#hasRestartedAttempt &&
       this.#context.options.nowMs() - this.#sinceMs >= STALE_ATTEMPT_MS;
     if (isStale) {
@@ -204,7 +204,7 @@ export class OutgoingLink {
     this.#state = "connecting";
     const { options } = this.#context;
     this.#sinceMs = options.nowMs();
-    this.#client = new PeerClient(options, this.#nodeId, this.#address, this.#context.dialCursors);
+    this.#client = new PeerClient(options, this.#nodeId, this.address, this.#context.dialCursors);
     this.#call = this.#client.openStream(RAFT_SERVICE.deliver, {
       message: (bytes) => this.#reply(bytes),
       ended: ({ details }) => this.#fail(details || "the peer closed the stream"),
@@ -259,7 +259,7 @@ export class OutgoingLink {
     this.isRefused = false;
     counters.connectionsOpened++;
     if (log.resolve(`down:${this.#nodeId}`) || this.#stoppedAtMs !== undefined) {
-      this.#context.logger.info(`node ${this.#nodeId} at ${this.#address} is reachable again`);
+      this.#context.logger.info(`node ${this.#nodeId} at ${this.address} is reachable again`);
     }
     this.#stoppedAtMs = undefined;
     this.#context.flushLater(this);
@@ -333,7 +333,7 @@ export class OutgoingLink {
       log.warn(
         // An earlier outage must not suppress a rejection that only the operator can resolve.
         `${reason === SECOND_PROCESS ? "rejected" : "down"}:${this.#nodeId}`,
-        `node ${this.#nodeId} at ${this.#address} ` +
+        `node ${this.#nodeId} at ${this.address} ` +
           `${lost ? "is no longer reachable" : "cannot be reached"}: ${reason}`,
       );
     }

@@ -251,7 +251,10 @@ function open(context: Context, call: AskCall): AskRequest {
   }
   // The certificate is checked first, so it is valid if the IDs were rejected.
   const hasOtherIds = ["rejectedCluster", "rejectedTarget"].includes(rejected.counter);
-  if (hasOtherIds && context.identity === "") context.misdirected(request.body);
+  if (hasOtherIds && context.identity === "") {
+    // The request was meant for the former member at this address.
+    context.callHandler((handler) => handler.misdirected?.(request.body));
+  }
   throw rejection(GrpcStatus.FAILED_PRECONDITION, recordRejection(context, sender, rejected));
 }
 

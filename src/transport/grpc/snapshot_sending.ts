@@ -118,13 +118,8 @@ export class GrpcSnapshotTransfer implements SnapshotTransfer {
     const client = new PeerClient(options, this.#nodeId, this.#address, this.#context.dialCursors);
     const call = client.openStream(RAFT_SERVICE.sendSnapshot, {
       message: (bytes) => this.#reply(attempt, bytes),
-      ended: ({ code, details }) => {
-        this.#lost(
-          attempt,
-          details || "the peer closed the stream",
-          NON_RETRYABLE.has(code) ? details : undefined,
-        );
-      },
+      ended: ({ code, details }) =>
+        this.#lost(details || "the peer closed the stream", NON_RETRYABLE.has(code)),
     });
     const attempt: Attempt = {
       client,
@@ -135,7 +130,7 @@ export class GrpcSnapshotTransfer implements SnapshotTransfer {
     };
     this.#attempt = attempt;
     this.#timer = setTimeout(() => {
-      this.#lost(attempt, `no response within ${options.connectTimeoutMs} ms`, undefined);
+      this.#lost(`no response within ${options.connectTimeoutMs} ms`);
     }, options.connectTimeoutMs);
     call.write(encodeHello(this.#context.hello(this.#nodeId)));
     try {
@@ -146,23 +141,19 @@ export class GrpcSnapshotTransfer implements SnapshotTransfer {
   }
 
   #reply(attempt: Attempt, bytes: Uint8Array): void {
-    if (this.#attempt !== attempt || this.#over) return;
+    if (this.#over) return;
     try {
       if (attempt.welcomed) this.#stored(attempt, bytes);
       else this.#welcome(attempt, bytes);
     } catch (error) {
-      this.#lost(
-        attempt,
-        `cannot decode the peer's response: ${(error as Error).message}`,
-        undefined,
-      );
+      this.#lost(`cannot decode the peer's response: ${(error as Error).message}`);
     }
   }
 
   #welcome(attempt: Attempt, bytes: Uint8Array): void {
     const { welcome } = decodeReply(bytes);
     if (welcome?.node !== this.#nodeId || !commonProtocol(welcome.protocolVersion)) {
-      this.#lost(attempt, `unexpected handshake response from node ${welcome?.node}`, undefined);
+      this.#lost(`unexpected handshake response from node ${welcome?.node}`);
       return;
     }
     attempt.welcomed = true;
@@ -192,7 +183,7 @@ export class GrpcSnapshotTransfer implements SnapshotTransfer {
       attempt.sentBytes = storedBytes;
       this.#expectProgress();
     } else if (storedBytes > before) {
-      this.#backoff.lost(Infinity);
+      this.#backoff.reset();
       this.#expectProgress();
     }
     if (done) this.#finish({ ok: true, bytes: storedBytes });
@@ -225,13 +216,13 @@ export class GrpcSnapshotTransfer implements SnapshotTransfer {
     attempt.call.write(encodeSnapshotFrame({ kind: "end", end }));
   }
 
-  /** Handles a connection failure: reconnects, or fails the transfer if `final` gives a reason. */
-  #lost(attempt: Attempt, reason: string, final: string | undefined): void {
-    if (this.#attempt !== attempt) return;
+  /** Handles a connection failure: reconnects, or fails the transfer if `isFinal`. */
+  #lost(reason: string, isFinal = false): void {
+    const hasBegun = this.#attempt?.sentBytes !== undefined;
     this.#release();
     if (this.#over) return;
-    if (final !== undefined) return this.#fail(final);
-    if (attempt.sentBytes !== undefined) this.#resumptions++;
+    if (isFinal) return this.#fail(reason);
+    if (hasBegun) this.#resumptions++;
     const { log } = this.#context;
     log.warn(
       `snapshot:${this.#nodeId}`,

@@ -40,7 +40,7 @@ const PROBE_TIMEOUT_MS = 1_000;
 export class GrpcTransport implements Transport {
   readonly #context: Context;
   readonly #incoming: IncomingStreams;
-  readonly #links = new Map<number, { address: string; link: OutgoingLink }>();
+  readonly #links = new Map<number, OutgoingLink>();
   readonly #snapshots: IncomingSnapshots;
   readonly #requestClient: RequestClient;
   readonly #senders = new Set<GrpcSnapshotTransfer>();
@@ -56,7 +56,7 @@ export class GrpcTransport implements Transport {
    * @throws CertificateError if the certificates are invalid.
    */
   constructor(options: GrpcTransportOptions) {
-    const wake = (nodeId: number): void => this.#links.get(nodeId)?.link.wake();
+    const wake = (nodeId: number): void => this.#links.get(nodeId)?.wake();
     const processes = new Processes({
       probe: (nodeId, skipsAddress) => this.#probe(nodeId, skipsAddress),
       timeoutMs: PROBE_TIMEOUT_MS,
@@ -126,10 +126,10 @@ export class GrpcTransport implements Transport {
     checkReachable("address", address);
     const known = this.#links.get(nodeId);
     if (this.#closing !== undefined || known?.address === address) return;
-    known?.link.close();
+    known?.close();
     if (known === undefined) this.#context.traffic.set(nodeId, new NodeTraffic());
     const link = new OutgoingLink(this.#context, nodeId, address, () => this.#reportIfGone(nodeId));
-    this.#links.set(nodeId, { address, link });
+    this.#links.set(nodeId, link);
     this.#connect();
   }
 
@@ -148,26 +148,27 @@ export class GrpcTransport implements Transport {
   /** Connects to all peers once listening and identified. Peers would reject an earlier attempt. */
   #connect(): void {
     if (this.#bound === undefined || this.#context.identity === "") return;
-    for (const { link } of this.#links.values()) link.open();
+    for (const link of this.#links.values()) link.open();
   }
 
   /** A closed connection alone proves nothing: a proxy may have reset it. */
   #reportIfGone(nodeId: number): void {
-    const isRefused = this.#links.get(nodeId)?.link.isRefused;
-    if (isRefused && !this.#incoming.has(nodeId)) this.#context.reportGone(nodeId);
+    const isRefused = this.#links.get(nodeId)?.isRefused;
+    if (!isRefused || this.#incoming.has(nodeId)) return;
+    this.#context.report((handler) => handler.gone?.(nodeId));
   }
 
   #probe(nodeId: number, skipsAddress: boolean): Promise<string>[] {
     const known = skipsAddress ? undefined : this.#links.get(nodeId);
     // Reconnect meanwhile, so that the probe does not delay a restarted node.
-    known?.link.wake();
+    known?.wake();
     const dialed = known && this.#requestClient.probe(nodeId, known.address);
     return [this.#incoming.probe(nodeId), dialed].filter((probe) => probe !== undefined);
   }
 
   /** Removes a node, closes its connection and drops its queued messages. */
   removeNode(nodeId: number): void {
-    this.#links.get(nodeId)?.link.close();
+    this.#links.get(nodeId)?.close();
     this.#links.delete(nodeId);
     this.#context.traffic.delete(nodeId);
   }
@@ -176,10 +177,7 @@ export class GrpcTransport implements Transport {
   send(nodeId: number, batch: readonly RegionMessage[]): void {
     if (batch.length === 0) return;
     const known = this.#links.get(nodeId);
-    if (known !== undefined) {
-      known.link.send(batch);
-      return;
-    }
+    if (known !== undefined) return known.send(batch);
     this.#context.counters.droppedUnknownNode += batch.length;
     this.#context.reportUnsent(nodeId, batch);
     if (this.#closing !== undefined) return;
@@ -245,7 +243,7 @@ export class GrpcTransport implements Transport {
 
   /** Returns the age of the connection to a node in milliseconds, or undefined if there is none. */
   connectedMs(nodeId: number): number | undefined {
-    return this.#links.get(nodeId)?.link.connectedMs;
+    return this.#links.get(nodeId)?.connectedMs;
   }
 
   /**
@@ -262,7 +260,7 @@ export class GrpcTransport implements Transport {
 
   /** Returns the features from a node's latest handshake. */
   featuresOf(nodeId: number): readonly string[] | undefined {
-    return this.#links.get(nodeId)?.link.features;
+    return this.#links.get(nodeId)?.features;
   }
 
   /** Returns a copy of the transport's counters. */
@@ -286,7 +284,7 @@ export class GrpcTransport implements Transport {
     for (const sender of this.#senders) sender.close();
     this.#snapshots.close();
     this.#requestClient.close();
-    await Promise.all(links.map(({ link }) => link.drain(this.#context.options.drainMs)));
+    await Promise.all(links.map((link) => link.drain(this.#context.options.drainMs)));
     // Wait for a pending `listen`, because the server cannot be closed before it completes.
     await this.#listening?.catch(() => {});
     this.#server?.close();
