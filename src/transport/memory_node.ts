@@ -4,7 +4,8 @@
  * @module
  */
 
-import { decodeFrame, encodeFrame, WireError } from "./wire/mod.ts";
+import { clearTimeout, setTimeout } from "node:timers";
+import { ASK_BYTES_MAX, decodeFrame, encodeFrame, WireError } from "./wire/mod.ts";
 import type {
   IncomingSnapshot,
   OutgoingSnapshot,
@@ -17,8 +18,7 @@ import type {
 import { TransportCounters } from "./counters.ts";
 import { NoResponseError, TransportError } from "./errors.ts";
 import { failedTransfer } from "./failed_transfer.ts";
-import { checkBody, withinDeadline } from "./memory_request.ts";
-import { MemorySnapshotTransfer } from "./memory_snapshot.ts";
+import { transferSnapshot } from "./memory_snapshot.ts";
 import { errorMessage } from "../base/error_message.ts";
 
 /**
@@ -131,7 +131,7 @@ export class MemoryNode implements Transport {
       this.#counts.snapshotsFailed++;
       return failedTransfer(snapshot, error.message);
     }
-    const transfer = new MemorySnapshotTransfer({
+    const transfer = transferSnapshot({
       later: (step) => this.#network.report(step),
       linkError,
       offer: () => this.#network.find(nodeId)!.receiveSnapshot(this.nodeId, item),
@@ -140,7 +140,7 @@ export class MemoryNode implements Transport {
         const receiver = this.#network.find(nodeId);
         if (receiver !== undefined) receiver.#counts.snapshotBytesReceived += bytes;
       },
-    }, snapshot);
+    }, snapshot.chunks);
     void transfer.done.then(({ ok }) => {
       this.#counts[ok ? "snapshotsSent" : "snapshotsFailed"]++;
       const receiver = this.#network.find(nodeId);
@@ -174,7 +174,11 @@ export class MemoryNode implements Transport {
     const linkError = this.#linkError(nodeId) ?? mismatch;
     if (linkError !== undefined) throw new NoResponseError(nodeId, linkError, false);
     const response = this.#network.find(nodeId)!.#handleRequest(this.nodeId, request.slice());
-    const body = await withinDeadline(nodeId, response, timeoutMs);
+    const body = await new Promise<Uint8Array>((resolve, reject) => {
+      const reason = `timed out after ${timeoutMs} ms`;
+      const timer = setTimeout(() => reject(new NoResponseError(nodeId, reason, true)), timeoutMs);
+      response.finally(() => clearTimeout(timer)).then(resolve, reject);
+    });
     await new Promise<void>((resolve) => this.#network.report(resolve));
     if (this.#closed || this.#network.isCut(nodeId, this.nodeId)) {
       throw new NoResponseError(nodeId, "the response was lost", true);
@@ -312,4 +316,15 @@ export class MemoryNode implements Transport {
       this.#counts.handlerErrors++;
     }
   }
+}
+
+/**
+ * Enforces the same body size limit as the gRPC transport.
+ *
+ * @throws NoResponseError if the body is too large.
+ */
+function checkBody(what: string, nodeId: number, body: Uint8Array): void {
+  if (body.length <= ASK_BYTES_MAX) return;
+  const text = `the ${what} must have at most ${ASK_BYTES_MAX} bytes: it has ${body.length}`;
+  throw new NoResponseError(nodeId, text, false);
 }

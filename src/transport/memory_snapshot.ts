@@ -6,13 +6,12 @@
  */
 
 import type {
-  OutgoingSnapshot,
   SnapshotChunks,
   SnapshotOutcome,
-  SnapshotProgress,
   SnapshotSink,
   SnapshotTransfer,
 } from "./contract.ts";
+import { abortable } from "../base/abortable.ts";
 import { errorMessage } from "../base/error_message.ts";
 
 /** The network operations that a snapshot transfer needs. */
@@ -27,88 +26,52 @@ export interface MemoryPath {
   onStored(bytes: number): void;
 }
 
-/** A snapshot transfer on the in-memory network. */
-export class MemorySnapshotTransfer implements SnapshotTransfer {
-  readonly done: Promise<SnapshotOutcome>;
-  readonly #path: MemoryPath;
-  readonly #chunks: SnapshotChunks;
-  readonly #source: AsyncIterator<Uint8Array>;
-  #report!: (outcome: SnapshotOutcome) => void;
-  #sink: SnapshotSink | undefined;
-  #bytes = 0;
-  #over = false;
-  #busy = false;
-  #reason: string | undefined;
+/** Starts a snapshot transfer on the in-memory network. */
+export function transferSnapshot(path: MemoryPath, chunks: SnapshotChunks): SnapshotTransfer {
+  const source = chunks[Symbol.asyncIterator]();
+  const aborted = new AbortController();
+  const { signal } = aborted;
+  let storedBytes = 0;
+  let sink: SnapshotSink | undefined;
 
-  constructor(path: MemoryPath, snapshot: OutgoingSnapshot) {
-    this.#path = path;
-    this.#chunks = snapshot.chunks;
-    this.#source = this.#chunks[Symbol.asyncIterator]();
-    this.done = new Promise((resolve) => this.#report = resolve);
-    path.later(() => this.#begin());
-  }
+  /** An abort interrupts only these waits and not a write, because sink calls must not overlap. */
+  const waitFor = <T>(event: Promise<T>) => abortable(event, signal, () => signal.reason);
+  const nextRound = () => waitFor(new Promise<void>((resolve) => path.later(resolve)));
+  const checkLink = (): void => {
+    signal.throwIfAborted();
+    const linkError = path.linkError();
+    if (linkError !== undefined) throw new Error(linkError);
+  };
 
-  progress(): SnapshotProgress {
-    return { storedBytes: this.#bytes, resumptions: 0 };
-  }
-
-  abort(reason: string): void {
-    if (this.#over) return;
-    // Let a pending write finish first, because sink calls must not overlap.
-    if (this.#busy) this.#reason ??= reason;
-    else this.#fail(reason);
-  }
-
-  #begin(): void {
-    if (this.#over) return;
-    const linkError = this.#path.linkError();
-    if (linkError !== undefined) return this.#fail(linkError);
-    const sink = this.#path.offer();
-    if (typeof sink === "string") return this.#fail(sink);
-    this.#sink = sink;
-    this.#continue(sink);
-  }
-
-  #continue(sink: SnapshotSink): void {
-    if (this.#over) return;
-    const linkError = this.#reason ?? this.#path.linkError();
-    if (linkError !== undefined) return this.#fail(linkError);
-    this.#sendNextChunk(sink).then((ended) => {
-      this.#busy = false;
-      if (this.#over) return;
-      if (ended) this.#finish({ ok: true, bytes: this.#bytes });
-      else this.#path.later(() => this.#continue(sink));
-    }, (error) => {
-      this.#busy = false;
-      this.#fail(errorMessage(error));
-    });
-  }
-
-  async #sendNextChunk(sink: SnapshotSink): Promise<boolean> {
-    const next = await this.#source.next();
-    if (this.#over) return false;
-    this.#busy = true;
-    if (next.done === true) {
-      await sink.finish();
-      return true;
+  const run = async (): Promise<SnapshotOutcome> => {
+    await nextRound();
+    checkLink();
+    const offered = path.offer();
+    if (typeof offered === "string") throw new Error(offered);
+    sink = offered;
+    for (;;) {
+      const next = await waitFor(source.next());
+      if (next.done === true) break;
+      const bytes = new Uint8Array(next.value);
+      chunks.recycle?.(next.value);
+      await sink.write(bytes);
+      storedBytes += bytes.length;
+      path.onStored(bytes.length);
+      await nextRound();
+      checkLink();
     }
-    const bytes = new Uint8Array(next.value);
-    this.#chunks.recycle?.(next.value);
-    await sink.write(bytes);
-    this.#bytes += bytes.length;
-    this.#path.onStored(bytes.length);
-    return false;
-  }
+    await sink.finish();
+    return { ok: true, bytes: storedBytes };
+  };
 
-  #fail(reason: string): void {
-    if (this.#over) return;
-    this.#sink?.abort(reason);
-    this.#source.return?.()?.then(undefined, () => {});
-    this.#finish({ ok: false, reason });
-  }
-
-  #finish(outcome: SnapshotOutcome): void {
-    this.#over = true;
-    this.#report(outcome);
-  }
+  return {
+    done: run().catch((error) => {
+      const reason = errorMessage(error);
+      sink?.abort(reason);
+      source.return?.()?.then(undefined, () => {});
+      return { ok: false, reason };
+    }),
+    progress: () => ({ storedBytes, resumptions: 0 }),
+    abort: (reason) => aborted.abort(new Error(reason)),
+  };
 }
