@@ -112,6 +112,7 @@ export {
   type ServerTls,
   UNIX_ADDRESS,
 } from "../transport/net/listener.ts";
+export { ThrottledLog } from "../transport/throttled_log.ts";
 export type { GrpcStatusName, StatusError } from "../transport/net/status.ts";
 export {
   allowListRejection,

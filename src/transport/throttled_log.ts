@@ -22,10 +22,15 @@ interface Episode {
 export class ThrottledLog {
   readonly #logger: Logger;
   readonly #nowMs: () => number;
+  readonly #isPeriodic: boolean;
   readonly #episodes = new Map<string, Episode>();
 
-  /** @param nowMs Monotonic clock in milliseconds. */
-  constructor(logger: Logger, nowMs: () => number) {
+  /**
+   * @param nowMs Monotonic clock in milliseconds.
+   * @param isPeriodic Whether a warning that keeps occurring is logged again every minute.
+   */
+  constructor(logger: Logger, nowMs: () => number, { isPeriodic = false } = {}) {
+    this.#isPeriodic = isPeriodic;
     this.#logger = logger;
     this.#nowMs = nowMs;
   }
@@ -35,7 +40,7 @@ export class ThrottledLog {
     const now = this.#nowMs();
     const episode = this.#episodes.get(key);
     if (episode !== undefined && now - episode.lastMs < QUIET_PERIOD_MS) {
-      episode.lastMs = now;
+      if (!this.#isPeriodic) episode.lastMs = now;
       episode.suppressed++;
       return;
     }

@@ -34,3 +34,12 @@ test("ThrottledLog tracks a bounded number of keys", () => {
   assert.equal(lines.warnings.length, WARNING_KEYS_MAX + 2);
   assert.equal(lines.warnings.at(-1), "forgotten");
 });
+
+test("a periodic ThrottledLog repeats a persistent warning every minute, with its count", () => {
+  let now = 0;
+  const lines = new Lines();
+  const log = new ThrottledLog(lines, () => now, { isPeriodic: true });
+  for (; now <= 2 * QUIET_PERIOD_MS; now += QUIET_PERIOD_MS / 4) log.warn("a", "A");
+  const repeated = "A (3 similar warnings suppressed)";
+  assert.deepEqual(lines.warnings, ["A", repeated, repeated]);
+});

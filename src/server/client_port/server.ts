@@ -28,6 +28,7 @@ import {
   type ServerTls,
   SILENT_LOGGER,
   type StatusError,
+  ThrottledLog,
 } from "../../api/internal.ts";
 import { Addresses } from "./addresses.ts";
 import {
@@ -53,7 +54,6 @@ import { type CheckedLimits, checkLimits, type GrpcServerLimits } from "./limits
 import { readTimeoutMs } from "./metadata.ts";
 import type { Method, Methods } from "./methods.ts";
 import { WIDE_WINDOW_BYTES } from "./receive_window.ts";
-import { RejectionLog } from "./rejections.ts";
 import { ResponseBudget } from "./response_budget.ts";
 import { OpenStreamCall } from "./stream_call.ts";
 import { UnaryCall } from "./unary_call.ts";
@@ -131,7 +131,8 @@ export class GrpcServer {
   readonly #tls: ServerTls | "insecure";
   readonly #methods: ReadonlyMap<string, { readonly method: Method; readonly counts: CallCounts }>;
   readonly #context: ServerContext;
-  readonly #rejections: RejectionLog;
+  /** Logs exceeded limits, at most once per minute and limit. */
+  readonly #rejections: ThrottledLog;
   readonly #addresses = new Addresses();
   /** Keyed by local and remote address, which a connection's TCP and TLS sockets share. */
   readonly #connections = new Map<string, Connection>();
@@ -159,8 +160,8 @@ export class GrpcServer {
     this.#methods = new Map(
       [...methods].map(([path, method]) => [path, { method, counts: newCallCounts() }]),
     );
-    this.#rejections = new RejectionLog(options.logger ?? SILENT_LOGGER);
-    const { statusOf = () => CALL_FAILED } = options;
+    const { logger = SILENT_LOGGER, statusOf = () => CALL_FAILED } = options;
+    this.#rejections = new ThrottledLog(logger, () => performance.now(), { isPeriodic: true });
     this.#context = {
       limits,
       budgets: {
@@ -169,11 +170,11 @@ export class GrpcServer {
         refused: new Budget(REFUSED_CALLS_MAX),
         requests: new Budget(limits.requestsBytesMax, limits.requestsBytesPerConnectionMax),
         backlog: new Budget(limits.requestsBytesMax),
-        responses: new ResponseBudget(limits, (text) => this.#rejections.add("responses", text)),
+        responses: new ResponseBudget(limits, (text) => this.#rejections.warn("responses", text)),
         overdrafts: new Budget(OVERDRAFTS_MAX, 1),
         watches: new Budget(limits.watchesBytesMax),
       },
-      onLimitExceeded: (reason) => this.#rejections.add("connection", reason),
+      onLimitExceeded: (reason) => this.#rejections.warn("connection", reason),
       traffic: { receivedBytes: 0, sentBytes: 0 },
       statusOf: (error) => error instanceof CallRejection ? error.status : statusOf(error),
     };
@@ -246,7 +247,7 @@ export class GrpcServer {
     const handler = only === "grpc" ? onlyGrpc : only === "http" ? undefined : only;
     // DNS rebinding cannot reach a Unix socket.
     const isKnown = handler || address.startsWith("unix://") ? () => true : this.#isKnownAs;
-    const hosts = { isKnown, log: (text: string) => this.#rejections.add("host", text) };
+    const hosts = { isKnown, log: (text: string) => this.#rejections.warn("host", text) };
     const http = new HttpAdapter(handler ?? this.#http, tls !== "insecure", hosts);
     const port: Port = { tls, http, servesGrpc: only === undefined || only === "grpc" };
     const listener = new Listener(tls, this.#context.limits.firstByteTimeoutMs, {
@@ -278,7 +279,7 @@ export class GrpcServer {
       const text = `rejected a connection from ${remoteAddress}: this address uses ${used} of ` +
         `${limits.connectionsMax} connections, and the remaining ${left} are reserved for others; ` +
         "the option is --max-connections (connectionsMax)";
-      this.#rejections.add("connections", text);
+      this.#rejections.warn("connections", text);
       return false;
     }
     const connection = new Connection(socket, address, this.#context);
@@ -333,7 +334,7 @@ export class GrpcServer {
       const text =
         `rejected a call from ${connection.peer}: ${streams.used} calls are in flight, ` +
         `and the server limit is ${limits.streamsMax}; the option is --max-calls (streamsMax)`;
-      this.#rejections.add("streams", text);
+      this.#rejections.warn("streams", text);
     }
     return connection.trackRefusal(response) ? refusal : undefined;
   }
@@ -386,7 +387,6 @@ export class GrpcServer {
   #tick(): void {
     for (const connection of this.#connections.values()) connection.tick(this.#tickMs);
     this.#context.budgets.responses.tick(this.#tickMs);
-    this.#rejections.tick(this.#tickMs);
   }
 
   #forget(key: string, connection: Connection, remoteAddress: string): void {
