@@ -62,11 +62,12 @@ export function stopReading(stream: ServerHttp2Stream, afterMs: number = DRAIN_M
 }
 
 /** An in-flight gRPC call. */
-export abstract class OpenCall implements Call, MessageSink, TimedCall {
+export abstract class OpenCall<Method extends Admission> implements Call, MessageSink, TimedCall {
   readonly deadline: number;
   readonly metadata: IncomingHttpHeaders;
   protected readonly stream: ServerHttp2Stream;
   protected readonly connection: Connection;
+  protected readonly method: Method;
   /** Created lazily, because most messages arrive in a single chunk. */
   #reader: MessageReader | undefined;
   #isAdmitted = false;
@@ -97,6 +98,7 @@ export abstract class OpenCall implements Call, MessageSink, TimedCall {
     headers: IncomingHttpHeaders,
     connection: Connection,
     deadline: number,
+    method: Method,
     counts: CallCounts,
     slots: number,
   ) {
@@ -107,6 +109,7 @@ export abstract class OpenCall implements Call, MessageSink, TimedCall {
     this.metadata = headers;
     this.connection = connection;
     this.deadline = deadline;
+    this.method = method;
     connection.calls.set(this, this);
     stream.on("error", ignore);
     // Use a single `close` listener: a second would add 3% to the cost of a call.
@@ -185,13 +188,13 @@ export abstract class OpenCall implements Call, MessageSink, TimedCall {
   }
 
   /** Starts receiving. Request data stays in the backlog until the method has admitted the call. */
-  protected start({ admit }: Admission): void {
+  start(): void {
     this.stream.on("data", (chunk: Buffer) => this.#receive(chunk));
     this.stream.on("end", () => {
       if (this.#reader === undefined && this.#isAdmitted) this.halfClosed();
       else this.#openReader().end();
     });
-    const admission = admit?.(this) ?? Infinity;
+    const admission = this.method.admit?.(this) ?? Infinity;
     if (typeof admission === "number") return this.#admit(admission);
     this.#isAdmitting = true;
     admission.finally(() => {

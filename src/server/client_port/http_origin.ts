@@ -17,11 +17,6 @@ function hostOf(authority: string): string | undefined {
   return (match?.[1] ?? match?.[2])?.toLowerCase();
 }
 
-function isLoopback(host: string): boolean {
-  return host === "localhost" || host.endsWith(".localhost") || host === "::1" ||
-    isIP(host) === 4 && host.startsWith("127.");
-}
-
 /** Decides which host names a listener accepts without TLS. */
 export interface HostPolicy {
   /** Returns whether a request target, such as `/health?a=b`, is served under a lowercase name. */
@@ -48,7 +43,8 @@ export function rejectCrossSite(
   const authority = headers[":authority"] ?? headers.host ?? "";
   const host = hostOf(authority);
   if (authority !== "" && !isSecure) {
-    const isOurs = host !== undefined && (isIP(host) !== 0 || isLoopback(host) || isKnown(host));
+    const isOurs = host !== undefined &&
+      (isIP(host) !== 0 || /(^|\.)localhost$/.test(host) || isKnown(host));
     if (!isOurs) {
       const text = `host ${JSON.stringify(authority.slice(0, HOST_LENGTH_SHOWN))} is not a ` +
         "known name of this server: add it to --host-whitelist";

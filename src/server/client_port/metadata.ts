@@ -30,16 +30,7 @@ export function writeTimeoutMs(ms: number): string {
   return whole < 1e8 ? `${whole}m` : `${Math.min(99_999_999, Math.ceil(whole / 1000))}S`;
 }
 
-const encoder = new TextEncoder();
-
 /** Percent-encodes a `grpc-message`: escapes `%` and all bytes outside printable ASCII. */
 export function encodeStatusMessage(text: string): string {
-  if (/^[ -$&-~]*$/.test(text)) return text;
-  let encoded = "";
-  for (const byte of encoder.encode(text)) {
-    encoded += byte >= 0x20 && byte <= 0x7e && byte !== 0x25
-      ? String.fromCharCode(byte)
-      : `%${byte.toString(16).toUpperCase().padStart(2, "0")}`;
-  }
-  return encoded;
+  return text.toWellFormed().replace(/[^ -$&-~]+/g, encodeURIComponent);
 }

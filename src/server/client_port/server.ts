@@ -380,8 +380,8 @@ export class GrpcServer {
     const deadline = timeoutMs === Infinity ? Infinity : Date.now() + timeoutMs;
     const { method, counts } = served;
     if (method.kind === "unary") {
-      new UnaryCall(stream, headers, connection, deadline, method, counts, slots);
-    } else new OpenStreamCall(stream, headers, connection, deadline, method, counts, slots);
+      new UnaryCall(stream, headers, connection, deadline, method, counts, slots).start();
+    } else new OpenStreamCall(stream, headers, connection, deadline, method, counts, slots).start();
   }
 
   #tick(): void {

@@ -12,11 +12,8 @@ import {
   PIECE_BYTES,
   type StatusError,
 } from "../../api/internal.ts";
-import type { IncomingHttpHeaders, ServerHttp2Stream } from "node:http2";
 import { clearTimeout, setTimeout } from "node:timers";
 import { OpenCall, receiveTimeoutStatus } from "./call.ts";
-import type { CallCounts } from "./call_counts.ts";
-import type { Connection } from "./connection.ts";
 import type { StreamCall, StreamMethod } from "./methods.ts";
 import { frameOf } from "./frame.ts";
 
@@ -30,10 +27,10 @@ interface Queued {
 }
 
 /** An in-flight streaming call. */
-export class OpenStreamCall extends OpenCall implements StreamCall<unknown, unknown> {
-  readonly #method: StreamMethod<unknown, unknown>;
+export class OpenStreamCall extends OpenCall<StreamMethod<unknown, unknown>>
+  implements StreamCall<unknown, unknown> {
   readonly #aborted = new AbortController();
-  readonly #timer: ReturnType<typeof setTimeout> | undefined;
+  #timer: ReturnType<typeof setTimeout> | undefined;
   #queued: Queued | undefined;
   #hasAllRequests = false;
   /** Size of the request that the handler is processing. */
@@ -45,22 +42,12 @@ export class OpenStreamCall extends OpenCall implements StreamCall<unknown, unkn
   /** Resolvers of `send` calls that are blocked by backpressure. */
   readonly #waiting: (() => void)[] = [];
 
-  constructor(
-    stream: ServerHttp2Stream,
-    headers: IncomingHttpHeaders,
-    connection: Connection,
-    deadline: number,
-    method: StreamMethod<unknown, unknown>,
-    counts: CallCounts,
-    slots: number,
-  ) {
-    super(stream, headers, connection, deadline, counts, slots);
-    this.#method = method;
-    connection.throttleWrites(stream);
+  override start(): void {
+    this.connection.throttleWrites(this.stream);
     if (this.deadline - Date.now() <= LONGEST_TIMER_MS) {
       this.#timer = setTimeout(() => this.#end(DEADLINE_EXCEEDED), this.deadline - Date.now());
     }
-    this.start(method);
+    super.start();
   }
 
   /** A message is decoded only when the handler asks for it. */
@@ -75,7 +62,7 @@ export class OpenStreamCall extends OpenCall implements StreamCall<unknown, unkn
   async #serve(): Promise<void> {
     this.handlerStarted();
     try {
-      await this.#method.handle(this);
+      await this.method.handle(this);
       this.#end(undefined);
     } catch (error) {
       this.#end(this.connection.statusOf(error));
@@ -117,7 +104,7 @@ export class OpenStreamCall extends OpenCall implements StreamCall<unknown, unkn
     this.requestBytes += bytes.length;
     this.waitedMs = 0;
     try {
-      this.#queued = { request: this.#method.decode(bytes), heldBytes: bytes.length };
+      this.#queued = { request: this.method.decode(bytes), heldBytes: bytes.length };
     } catch (error) {
       const details = `grpc: cannot decode the request: ${(error as Error).message}`;
       return this.#end({ code: GrpcStatus.INTERNAL, details });
@@ -138,7 +125,7 @@ export class OpenStreamCall extends OpenCall implements StreamCall<unknown, unkn
 
   send(response: unknown): Promise<void> | undefined {
     if (this.isOver) return undefined;
-    const frame = frameOf(this.#method.encode(response));
+    const frame = frameOf(this.method.encode(response));
     if (!this.stream.headersSent) this.respond();
     this.connection.takeResponse(frame.length);
     this.connection.responses.take(PIECE_BYTES);

@@ -4,10 +4,7 @@
  * @module
  */
 
-import type { IncomingHttpHeaders, ServerHttp2Stream } from "node:http2";
 import { OpenCall, receiveTimeoutStatus } from "./call.ts";
-import type { CallCounts } from "./call_counts.ts";
-import type { Connection } from "./connection.ts";
 import type { UnaryMethod } from "./methods.ts";
 import { frameOf, PREFIX_BYTES } from "./frame.ts";
 import { CallRejection, GrpcStatus, type StatusError } from "../../api/internal.ts";
@@ -17,24 +14,9 @@ function internal(details: string): StatusError {
 }
 
 /** An in-flight unary call. */
-export class UnaryCall extends OpenCall {
-  readonly #method: UnaryMethod<unknown, unknown>;
+export class UnaryCall extends OpenCall<UnaryMethod<unknown, unknown>> {
   #request: Uint8Array | undefined;
   #isServed = false;
-
-  constructor(
-    stream: ServerHttp2Stream,
-    headers: IncomingHttpHeaders,
-    connection: Connection,
-    deadline: number,
-    method: UnaryMethod<unknown, unknown>,
-    counts: CallCounts,
-    slots: number,
-  ) {
-    super(stream, headers, connection, deadline, counts, slots);
-    this.#method = method;
-    this.start(method);
-  }
 
   message(bytes: Uint8Array): void {
     this.requestBytes += bytes.length;
@@ -50,7 +32,7 @@ export class UnaryCall extends OpenCall {
     this.#isServed = true;
     let request: unknown;
     try {
-      request = this.#method.decode(this.#request);
+      request = this.method.decode(this.#request);
     } catch (error) {
       if (error instanceof CallRejection) return this.endWith(error.status);
       return this.endWith(internal(`cannot decode the request: ${(error as Error).message}`));
@@ -58,7 +40,7 @@ export class UnaryCall extends OpenCall {
     this.#request = undefined;
     this.handlerStarted();
     try {
-      this.#method.handle(request, this, (error, response) => {
+      this.method.handle(request, this, (error, response) => {
         this.handlerEnded();
         if (error === null) this.#sendResponse(response);
         else this.endWith(error);
@@ -73,7 +55,7 @@ export class UnaryCall extends OpenCall {
     if (this.isOver) return;
     let message: Uint8Array | readonly Uint8Array[];
     try {
-      message = this.#method.encode(response);
+      message = this.method.encode(response);
     } catch (error) {
       return this.endWith(internal(`cannot encode the response: ${(error as Error).message}`));
     }
