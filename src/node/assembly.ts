@@ -89,8 +89,7 @@ export function createComponents(
     shutdown: { hasBegun: false },
     fail: (error) => fail(error instanceof BootstrapError ? names.inError(error) : error),
   };
-  const nodeOf = (regionId: number, peerId: PeerId) => directory.nodeOf(regionId, peerId);
-  const sender = new SnapshotSender(transport, nodeOf, checked.snapshotSendsMax, logger);
+  const sender = new SnapshotSender(context);
   const receiver = new SnapshotReceiver(snapshots, logger);
   const tasks = new LeaderTasks(clock, options.logger && logger);
   const forwarding = new MemberForwarding(context);

@@ -46,10 +46,8 @@ export class MemoryMachine implements DurableStateMachine {
   #lastApplied = 0;
   #timeMs = 0;
   #rows = new Map<string, Uint8Array>();
-  /** Resolves when the snapshot that is being read has ended. */
-  #reading: Promise<void> | undefined;
-  /** Resolves when the digest that is being read has ended. */
-  #hashing: Promise<void> | undefined;
+  /** One promise for each snapshot or digest that is being read. It resolves when that has ended. */
+  readonly #readers = new Set<Promise<void>>();
 
   /**
    * Wraps a state machine.
@@ -88,8 +86,7 @@ export class MemoryMachine implements DurableStateMachine {
 
   /** Applies a batch and returns one result per command. Async only while the state is read. */
   apply(batch: ApplyBatch): unknown[] | Promise<unknown[]> {
-    const paused = this.#reading ?? this.#hashing;
-    if (paused !== undefined) return paused.then(() => this.apply(batch));
+    if (this.#readers.size > 0) return Promise.all(this.#readers).then(() => this.apply(batch));
     const cached: unknown[] = [];
     const results = batch.commands.map((command) => {
       const result = this.#applyOne(command);
@@ -111,13 +108,7 @@ export class MemoryMachine implements DurableStateMachine {
 
   /** Streams the current state. Applies are paused until the stream ends or is cancelled. */
   snapshot(): SnapshotChunks {
-    let ended = (): void => {};
-    this.#reading = new Promise((resolve) => {
-      ended = () => {
-        this.#reading = undefined;
-        resolve();
-      };
-    });
+    const ended = this.#pause();
     const rows = encodeRows(this.#rows, this.#timeMs);
     const chunks = this.#chunks(rows, ended);
     return {
@@ -134,7 +125,7 @@ export class MemoryMachine implements DurableStateMachine {
 
   /** Replaces the whole state. */
   async restore(chunks: SnapshotChunks, lastApplied: number): Promise<void> {
-    await this.#reading;
+    await Promise.all(this.#readers);
     const { rows, timeMs, state } = await takeRows(chunks);
     if (this.#machine.restoreChunks !== undefined) await this.#machine.restoreChunks(state);
     else {
@@ -152,13 +143,21 @@ export class MemoryMachine implements DurableStateMachine {
     await this.#machine.close?.();
   }
 
+  /** Pauses applies until the returned function is called. */
+  #pause(): () => void {
+    const { promise, resolve } = Promise.withResolvers<void>();
+    this.#readers.add(promise);
+    return () => {
+      this.#readers.delete(promise);
+      resolve();
+    };
+  }
+
   *#digestChunks(): Generator<DigestChunk> {
-    let ended = (): void => {};
-    this.#hashing = new Promise((resolve) => ended = resolve);
+    const ended = this.#pause();
     try {
       yield* this.#machine.digestChunks!();
     } finally {
-      this.#hashing = undefined;
       ended();
     }
   }

@@ -210,26 +210,10 @@ export class Region implements ReceivingRegion, SendingRegion {
     return this.#incoming?.stored.metadata.index ?? 0;
   }
 
-  leadsIn(term: number): boolean {
-    return this.peer.state === "leader" && this.peer.term === term && this.peer.divergedIndex === 0;
-  }
-
   /** Throws `DivergedError` from the moment the state has diverged until it is rebuilt. */
   throwIfDiverged(): void {
     const { divergedIndex } = this.peer;
     if (divergedIndex > 0) throw new DivergedError(divergedIndex, false);
-  }
-
-  hasPeer(peerId: PeerId): boolean {
-    return this.peer.progress?.has(peerId) ?? false;
-  }
-
-  isAlive(peerId: PeerId): boolean {
-    return this.hasPeer(peerId) && this.peer.isAlive(peerId);
-  }
-
-  hasAcknowledged(peerId: PeerId, index: number): boolean {
-    return (this.peer.progress?.get(peerId)?.matchIndex ?? 0) >= index;
   }
 
   sent(peerId: PeerId, ok: boolean): void {

@@ -35,14 +35,21 @@ export interface ReceivingRegion {
   install(message: Message, stored: StoredSnapshot): void;
 }
 
-/** Bytes received between checks that the snapshot is still needed. */
-const CHECK_INTERVAL_BYTES = 1024 * 1024;
+/** A transfer in progress. */
+interface Incoming {
+  readonly fromNodeId: number;
+  readonly message: Message;
+  readonly index: number;
+  receivedBytes: number;
+  /** Set to cancel the transfer: the next chunk is rejected with this reason. */
+  cancelReason?: string;
+}
 
 /** The incoming snapshots of a node. */
 export class SnapshotReceiver {
   readonly #store: SnapshotStore;
   readonly #logger: Logger;
-  readonly #incoming = new Map<number, ReceivedSnapshot>();
+  readonly #incoming = new Map<number, Incoming>();
 
   constructor(store: SnapshotStore, logger: Logger) {
     this.#store = store;
@@ -68,39 +75,84 @@ export class SnapshotReceiver {
     }
     const prepare = region.replacement.admit(message);
     if (typeof prepare === "string") return prepare;
-    before?.supersede("superseded by a newer transfer");
+    this.release(region.regionId, "superseded by a newer transfer");
     const writer = prepare().then(() => this.#store.create(region.regionId, metadata));
-    const received = new ReceivedSnapshot(
-      this.#store,
-      writer,
-      region,
-      fromNodeId,
-      message,
-      (ended) => {
-        if (this.#incoming.get(region.regionId) === ended) this.#incoming.delete(region.regionId);
-        if (ended.outcome !== undefined) this.#logger.info(`${ended.name}: ${ended.outcome}`);
-      },
-    );
-    this.#incoming.set(region.regionId, received);
-    this.#logger.info(`${received.name} is being received from node ${fromNodeId}`);
-    return received;
+    // `write` and `finish` report the error.
+    writer.catch(() => {});
+    const incoming = { fromNodeId, message, index: metadata.index, receivedBytes: 0 };
+    this.#incoming.set(region.regionId, incoming);
+    return this.#sink(region, incoming, writer);
   }
 
   /** Returns the progress of a region's incoming snapshot, if any. */
   status(regionId: number): IncomingSnapshotStatus | undefined {
-    return this.#incoming.get(regionId)?.status();
+    const incoming = this.#incoming.get(regionId);
+    if (incoming === undefined) return undefined;
+    const { fromNodeId, index, receivedBytes } = incoming;
+    return { fromNodeId, index, receivedBytes };
   }
 
-  /** Cancels the incoming snapshot of a destroyed region. */
-  release(regionId: number): void {
-    this.#incoming.get(regionId)?.supersede("the region was destroyed");
+  /** Cancels the incoming snapshot of a region. */
+  release(regionId: number, reason = "the region was destroyed"): void {
+    const incoming = this.#incoming.get(regionId);
+    if (incoming !== undefined) incoming.cancelReason ??= reason;
     this.#incoming.delete(regionId);
   }
 
   /** Cancels all incoming snapshots. */
   stop(): void {
-    for (const received of this.#incoming.values()) received.supersede("the node is stopping");
-    this.#incoming.clear();
+    for (const regionId of this.#incoming.keys()) this.release(regionId, "the node is stopping");
+  }
+
+  #sink(
+    region: ReceivingRegion,
+    incoming: Incoming,
+    writer: Promise<SnapshotWriter>,
+  ): SnapshotSink {
+    const { regionId } = region;
+    const name = `the snapshot of index ${incoming.index} of region ${regionId}`;
+    this.#logger.info(`${name} is being received from node ${incoming.fromNodeId}`);
+    let hasEnded = false;
+    const end = (outcome: string): void => {
+      hasEnded = true;
+      if (this.#incoming.get(regionId) === incoming) this.#incoming.delete(regionId);
+      this.#logger.info(`${name}: ${outcome}`);
+    };
+    /** Runs an operation of the writer, and records its failure. */
+    const use = async <Result>(operation: (writer: SnapshotWriter) => Promise<Result>) => {
+      if (incoming.cancelReason) throw new SnapshotStoreError(incoming.cancelReason);
+      try {
+        return await operation(await writer);
+      } catch (error) {
+        if (!hasEnded) region.receiveFailures.failed(error);
+        throw error;
+      }
+    };
+    return {
+      async write(bytes) {
+        if (region.commitIndex >= incoming.index) {
+          incoming.cancelReason ??= "the snapshot is no longer needed";
+        }
+        await use((writer) => writer.write(bytes));
+        incoming.receivedBytes += bytes.length;
+      },
+      finish: async () => {
+        const stored = await use((writer) => {
+          if (region.copiesSnapshots) this.#store.guardSpace?.()(incoming.receivedBytes);
+          return writer.seal();
+        });
+        if (incoming.cancelReason) {
+          await stored.remove();
+          throw new SnapshotStoreError(incoming.cancelReason);
+        }
+        end(`received all ${incoming.receivedBytes} bytes`);
+        region.install(incoming.message, stored);
+      },
+      abort(reason) {
+        end(`aborted after ${incoming.receivedBytes} bytes: ${incoming.cancelReason ?? reason}`);
+        writer.then((writer) => writer.discard(), () => {});
+      },
+    };
   }
 }
 
@@ -111,97 +163,4 @@ export class SnapshotReceiver {
 function supersedes(message: Message, before: Message): boolean {
   if (message.term !== before.term) return message.term > before.term;
   return message.snapshot!.metadata.index >= before.snapshot!.metadata.index;
-}
-
-class ReceivedSnapshot implements SnapshotSink {
-  readonly fromNodeId: number;
-  readonly message: Message;
-  /** How the transfer ended, for logging. */
-  outcome: string | undefined;
-  readonly #region: ReceivingRegion;
-  readonly #ended: (received: ReceivedSnapshot) => void;
-  readonly #store: SnapshotStore;
-  readonly #writer: Promise<SnapshotWriter>;
-  #superseded: string | undefined;
-  #bytes = 0;
-  #nextCheckBytes = CHECK_INTERVAL_BYTES;
-
-  constructor(
-    store: SnapshotStore,
-    writer: Promise<SnapshotWriter>,
-    region: ReceivingRegion,
-    fromNodeId: number,
-    message: Message,
-    ended: (received: ReceivedSnapshot) => void,
-  ) {
-    this.fromNodeId = fromNodeId;
-    this.message = message;
-    this.#region = region;
-    this.#ended = ended;
-    this.#store = store;
-    this.#writer = writer;
-    // `write` and `finish` report the error.
-    this.#writer.catch(() => {});
-  }
-
-  get name(): string {
-    return `the snapshot of index ${this.#index} of region ${this.#region.regionId}`;
-  }
-
-  get #index(): number {
-    return this.message.snapshot!.metadata.index;
-  }
-
-  status(): IncomingSnapshotStatus {
-    return { fromNodeId: this.fromNodeId, index: this.#index, receivedBytes: this.#bytes };
-  }
-
-  /** Cancels the transfer: the next chunk is rejected with `reason`. */
-  supersede(reason: string): void {
-    this.#superseded ??= reason;
-  }
-
-  async write(bytes: Uint8Array): Promise<void> {
-    this.#throwIfSuperseded();
-    await this.#use((writer) => writer.write(bytes));
-    this.#bytes += bytes.length;
-    if (this.#bytes < this.#nextCheckBytes) return;
-    this.#nextCheckBytes = this.#bytes + CHECK_INTERVAL_BYTES;
-    if (this.#region.commitIndex >= this.#index) this.supersede("the snapshot is no longer needed");
-  }
-
-  async finish(): Promise<void> {
-    this.#throwIfSuperseded();
-    const stored = await this.#use((writer) => {
-      if (this.#region.copiesSnapshots) this.#store.guardSpace?.()(this.#bytes);
-      return writer.seal();
-    });
-    if (this.#superseded !== undefined) {
-      await stored.remove();
-      this.#throwIfSuperseded();
-    }
-    this.outcome = `received all ${this.#bytes} bytes`;
-    this.#ended(this);
-    this.#region.install(this.message, stored);
-  }
-
-  abort(reason: string): void {
-    this.outcome ??= `aborted after ${this.#bytes} bytes: ${this.#superseded ?? reason}`;
-    this.#ended(this);
-    this.#writer.then((writer) => writer.discard(), () => {});
-  }
-
-  /** Runs an operation of the writer, and records its failure. */
-  async #use<Result>(operation: (writer: SnapshotWriter) => Promise<Result>): Promise<Result> {
-    try {
-      return await operation(await this.#writer);
-    } catch (error) {
-      if (this.outcome === undefined) this.#region.receiveFailures.failed(error);
-      throw error;
-    }
-  }
-
-  #throwIfSuperseded(): void {
-    if (this.#superseded !== undefined) throw new SnapshotStoreError(this.#superseded);
-  }
 }

@@ -11,21 +11,16 @@
 import { createMessage, type Logger, type Message, type PeerId } from "../../raft/mod.ts";
 import type { SnapshotMetadata } from "../../raft/mod.ts";
 import type { SnapshotChunks, SnapshotTransfer, Transport } from "../../transport/contract.ts";
+import type { PeerDirectory } from "../common/peer_directory.ts";
 import type { OutgoingSnapshotStatus } from "../contract/status.ts";
+import type { Peer } from "../peer/peer.ts";
 import { errorMessage } from "../../base/error_message.ts";
 import { verbatim } from "../../base/verbatim.ts";
 
 /** The subset of `Region` that the snapshot sender needs. */
 export interface SendingRegion {
   readonly regionId: number;
-  /** Returns whether the local replica is the leader in `term`. */
-  leadsIn(term: number): boolean;
-  /** Returns whether the peer is in the region's configuration. */
-  hasPeer(peerId: PeerId): boolean;
-  /** See `Peer.isAlive`. */
-  isAlive(peerId: PeerId): boolean;
-  /** Returns whether the peer's log is known to reach `index`. */
-  hasAcknowledged(peerId: PeerId, index: number): boolean;
+  readonly peer: Pick<Peer, "state" | "term" | "divergedIndex" | "progress" | "isAlive">;
   /** Describes the stored snapshot, if it is recent enough for the peer and the log continues it. */
   storedSnapshotFor(peerId: PeerId): SnapshotMetadata | undefined;
   /**
@@ -41,24 +36,25 @@ export interface SendingRegion {
   sent(peerId: PeerId, ok: boolean): void;
 }
 
-/** A snapshot transfer to one peer. */
-interface QueuedSnapshot {
+/** The latest snapshot for one peer. It is queued while it has no `transfer` and no `report`. */
+interface Outgoing {
   readonly region: SendingRegion;
   readonly message: Message;
   readonly nodeId: number;
-  /** Set once the transfer has started. */
-  transfer: SnapshotTransfer | undefined;
   index: number;
+  /** Consecutive failed transfers to the peer. */
+  failures: number;
   loggedTicks: number;
+  /** Set while the transfer is in flight. */
+  transfer?: SnapshotTransfer | undefined;
+  /** Set once the transfer has ended. */
+  report?: DelayedReport;
 }
 
 /** A transfer outcome whose report to the Raft core is delayed. */
 interface DelayedReport {
-  readonly region: SendingRegion;
-  readonly peerId: PeerId;
   readonly ok: boolean;
-  /** Index of the snapshot. */
-  readonly index: number;
+  /** Remaining delay. 0 once the outcome has been reported. */
   ticks: number;
   /** Consecutive ticks for which the recipient has been inactive. */
   silentTicks: number;
@@ -83,71 +79,63 @@ const INSTALL_TICKS_MAX = 600;
 /** Ticks of inactivity after which the sender stops waiting for the recipient's install. */
 const SILENT_TICKS = 5;
 
+/** Dependencies of a `SnapshotSender`. */
+interface SnapshotSenderDeps {
+  readonly transport: Transport;
+  readonly directory: Pick<PeerDirectory, "nodeOf">;
+  /** Maximum concurrent transfers to one node. */
+  readonly snapshotSendsMax: number;
+  readonly logger: Logger;
+}
+
 /** The outgoing snapshots of a node. */
 export class SnapshotSender {
-  readonly #transport: Transport;
-  readonly #nodeOf: (regionId: number, peerId: PeerId) => number;
-  readonly #sendsMax: number;
-  readonly #logger: Logger;
-  readonly #queue = new Map<string, QueuedSnapshot>();
-  readonly #failures = new Map<string, number>();
-  #reports: DelayedReport[] = [];
+  readonly #deps: SnapshotSenderDeps;
+  /** By region and recipient, in the order of their requests. */
+  readonly #outgoing = new Map<string, Outgoing>();
   #stopped = false;
 
-  constructor(
-    transport: Transport,
-    nodeOf: (regionId: number, peerId: PeerId) => number,
-    sendsMax: number,
-    logger: Logger,
-  ) {
-    this.#transport = transport;
-    this.#nodeOf = nodeOf;
-    this.#sendsMax = sendsMax;
-    this.#logger = logger;
+  constructor(deps: SnapshotSenderDeps) {
+    this.#deps = deps;
   }
 
   /** Queues a snapshot for a peer, unless one is already queued or in flight in the same term. */
   request(region: SendingRegion, message: Message): void {
-    const key = keyOf(region, message.to);
-    const known = this.#queue.get(key);
-    if (known?.message.term === message.term) return;
+    const key = keyOf({ region, message });
+    const known = this.#outgoing.get(key);
+    if (known?.message.term === message.term && known.report === undefined) return;
     known?.transfer?.abort("the leader's term has changed");
-    // Drop any delayed success report, which refers to an earlier snapshot.
-    this.#reports = this.#reports.filter((late) =>
-      !late.ok || keyOf(late.region, late.peerId) !== key
-    );
-    const nodeId = this.#nodeOf(region.regionId, message.to);
-    this.#queue.set(key, {
+    // Drop any delayed report, which refers to an earlier snapshot.
+    this.#outgoing.delete(key);
+    this.#outgoing.set(key, {
       region,
       message,
-      nodeId,
-      transfer: undefined,
+      nodeId: this.#deps.directory.nodeOf(region.regionId, message.to),
       index: message.snapshot!.metadata.index,
+      failures: known?.failures ?? 0,
       loggedTicks: 0,
     });
-    this.start();
+    this.#start();
   }
 
   /** Starts queued transfers up to each receiving node's concurrency limit. */
-  start(): void {
-    if (this.#queue.size === 0 || this.#stopped) return;
-    const inFlight = new Map<number, number>();
-    const countOf = (nodeId: number): number => inFlight.get(nodeId) ?? 0;
-    for (const { transfer, nodeId } of this.#queue.values()) {
-      if (transfer !== undefined) inFlight.set(nodeId, countOf(nodeId) + 1);
-    }
-    for (const queued of this.#queue.values()) {
-      const { transfer, nodeId } = queued;
-      if (transfer !== undefined || countOf(nodeId) >= this.#sendsMax) continue;
-      if (this.#open(queued)) inFlight.set(nodeId, countOf(nodeId) + 1);
+  #start(): void {
+    if (this.#outgoing.size === 0 || this.#stopped) return;
+    for (const toNode of Map.groupBy(this.#outgoing.values(), ({ nodeId }) => nodeId).values()) {
+      let free = this.#deps.snapshotSendsMax - toNode.filter(({ transfer }) => transfer).length;
+      for (const queued of toNode) {
+        if (free > 0 && !queued.transfer && !queued.report && this.#open(queued)) free--;
+      }
     }
   }
 
   /** Cancels obsolete transfers, logs progress and delivers delayed reports. */
   tick(): void {
-    for (const queued of this.#queue.values()) this.#checkTransfer(queued);
-    this.#reports = this.#reports.filter((report) => !this.#reportIfDue(report));
-    this.start();
+    for (const outgoing of this.#outgoing.values()) {
+      if (outgoing.report?.ticks) this.#reportIfDue(outgoing, outgoing.report);
+      else this.#checkTransfer(outgoing);
+    }
+    this.#start();
   }
 
   /**
@@ -156,19 +144,18 @@ export class SnapshotSender {
    */
   lowestIndex(regionId: number): number {
     let lowest = Infinity;
-    for (const { region, index, transfer } of this.#queue.values()) {
-      if (region.regionId === regionId && transfer !== undefined) lowest = Math.min(lowest, index);
-    }
-    for (const { region, index, ok } of this.#reports) {
-      if (region.regionId === regionId && ok) lowest = Math.min(lowest, index);
+    for (const { region, index, transfer, report } of this.#outgoing.values()) {
+      if (region.regionId === regionId && (transfer || report?.ok)) {
+        lowest = Math.min(lowest, index);
+      }
     }
     return lowest;
   }
 
   /** Returns the progress of a region's outgoing snapshots. */
   status(regionId: number): OutgoingSnapshotStatus[] {
-    return [...this.#queue.values()]
-      .filter(({ region }) => region.regionId === regionId)
+    return [...this.#outgoing.values()]
+      .filter(({ region, report }) => region.regionId === regionId && report === undefined)
       .map(({ message, nodeId, index, transfer }) => ({
         peerId: message.to,
         nodeId,
@@ -181,33 +168,28 @@ export class SnapshotSender {
 
   /** Cancels the outgoing snapshots of a destroyed region. */
   release(regionId: number): void {
-    for (const [key, { region, transfer }] of this.#queue) {
+    for (const [key, { region, transfer }] of this.#outgoing) {
       if (region.regionId !== regionId) continue;
-      this.#queue.delete(key);
+      this.#outgoing.delete(key);
       transfer?.abort("the region was destroyed");
     }
-    for (const key of this.#failures.keys()) {
-      if (key.startsWith(`${regionId}/`)) this.#failures.delete(key);
-    }
-    this.#reports = this.#reports.filter(({ region }) => region.regionId !== regionId);
   }
 
   /** Cancels all outgoing snapshots. */
   stop(): void {
     this.#stopped = true;
-    for (const { transfer } of this.#queue.values()) transfer?.abort("the node is stopping");
-    this.#queue.clear();
-    this.#reports = [];
+    for (const { transfer } of this.#outgoing.values()) transfer?.abort("the node is stopping");
+    this.#outgoing.clear();
   }
 
-  #open(queued: QueuedSnapshot): boolean {
+  #open(queued: Outgoing): boolean {
     const { region, message, nodeId } = queued;
     if (nodeId === 0) {
       this.#failed(queued, `the node of peer ${message.to} is not known`);
       return false;
     }
     // The recipient may have died while the snapshot was queued.
-    if (!region.isAlive(message.to)) return false;
+    if (!isRecipientAlive(queued)) return false;
     const current = message.snapshot!.metadata;
     const stored = region.storedSnapshotFor(message.to);
     // A voter that lost its data refuses a snapshot only if the snapshot lists it as a voter.
@@ -228,7 +210,7 @@ export class SnapshotSender {
     const metadata = isOlder ? including(opened.metadata, message.to) : opened.metadata;
     queued.index = metadata.index;
     const snapshot = { metadata, data: message.snapshot!.data };
-    queued.transfer = this.#transport.sendSnapshot(nodeId, {
+    queued.transfer = this.#deps.transport.sendSnapshot(nodeId, {
       regionId: region.regionId,
       message: createMessage({
         ...message,
@@ -237,68 +219,62 @@ export class SnapshotSender {
       }),
       chunks,
     });
-    this.#logger.info(`${nameOf(queued)} is being sent`);
+    this.#deps.logger.info(`${nameOf(queued)} is being sent`);
     void queued.transfer.done.then((outcome) => {
+      queued.transfer = undefined;
       if (outcome.ok) this.#arrived(queued, outcome.bytes);
       else this.#failed(queued, outcome.reason);
     });
     return true;
   }
 
-  #arrived(queued: QueuedSnapshot, bytes: number): void {
-    this.#logger.info(`${nameOf(queued)} was delivered (${bytes} bytes)`);
-    if (!this.#forget(queued)) return;
-    const { region, index, message: { to: peerId } } = queued;
-    this.#failures.delete(keyOf(region, peerId));
-    const ticks = Math.min(Math.floor(bytes / INSTALLED_BYTES_PER_TICK), INSTALL_TICKS_MAX);
+  #arrived(outgoing: Outgoing, bytes: number): void {
+    this.#deps.logger.info(`${nameOf(outgoing)} was delivered (${bytes} bytes)`);
+    if (this.#outgoing.get(keyOf(outgoing)) !== outgoing) return;
+    const { region, index, message } = outgoing;
     // The response of a peer that only lacked its state would not end the leader's wait.
-    if (ticks === 0 || region.hasAcknowledged(peerId, index)) region.sent(peerId, true);
-    else this.#reports.push({ region, peerId, ok: true, index, ticks, silentTicks: 0 });
-    this.start();
+    const hasEntries = (region.peer.progress?.get(message.to)?.matchIndex ?? 0) >= index;
+    const ticks = Math.min(Math.floor(bytes / INSTALLED_BYTES_PER_TICK), INSTALL_TICKS_MAX);
+    outgoing.failures = 0;
+    outgoing.report = { ok: true, ticks, silentTicks: 0 };
+    if (ticks === 0 || hasEntries) this.#report(outgoing, outgoing.report);
+    this.#start();
   }
 
-  #failed(queued: QueuedSnapshot, reason: string): void {
-    if (!this.#stopped) this.#logger.warn(`${nameOf(queued)} has failed: ${verbatim(reason)}`);
-    if (!this.#forget(queued)) return;
-    const { region, index, message } = queued;
-    const key = keyOf(region, message.to);
-    const failures = (this.#failures.get(key) ?? 0) + 1;
-    this.#failures.set(key, failures);
-    const ticks = Math.min(2 ** failures, RETRY_TICKS_MAX);
-    this.#reports.push({ region, peerId: message.to, ok: false, index, ticks, silentTicks: 0 });
+  #failed(outgoing: Outgoing, reason: string): void {
+    if (this.#stopped) return;
+    this.#deps.logger.warn(`${nameOf(outgoing)} has failed: ${verbatim(reason)}`);
+    const ticks = Math.min(2 ** ++outgoing.failures, RETRY_TICKS_MAX);
+    outgoing.report = { ok: false, ticks, silentTicks: 0 };
   }
 
-  /** Delivers a delayed report if it is due, and returns whether it did. */
-  #reportIfDue(report: DelayedReport): boolean {
-    const { region, peerId, ok } = report;
-    report.silentTicks = region.isAlive(peerId) ? 0 : report.silentTicks + 1;
-    const isSilent = ok && report.silentTicks >= SILENT_TICKS;
-    if (--report.ticks > 0 && !isSilent) return false;
-    region.sent(peerId, ok);
-    return true;
+  #reportIfDue(outgoing: Outgoing, report: DelayedReport): void {
+    report.silentTicks = isRecipientAlive(outgoing) ? 0 : report.silentTicks + 1;
+    const isSilent = report.ok && report.silentTicks >= SILENT_TICKS;
+    if (--report.ticks === 0 || isSilent) this.#report(outgoing, report);
   }
 
-  #forget(queued: QueuedSnapshot): boolean {
-    const key = keyOf(queued.region, queued.message.to);
-    return this.#queue.get(key) === queued && this.#queue.delete(key) &&
-      !this.#stopped;
+  /** Reports an outcome to the Raft core. A failure is kept for the backoff of the next attempt. */
+  #report(outgoing: Outgoing, { ok }: DelayedReport): void {
+    if (ok) this.#outgoing.delete(keyOf(outgoing));
+    outgoing.region.sent(outgoing.message.to, ok);
   }
 
-  #checkTransfer(queued: QueuedSnapshot): void {
-    const { region, message, transfer } = queued;
-    const cancelReason = !region.leadsIn(message.term)
-      ? "leadership was lost"
-      : !region.hasPeer(message.to)
-      ? "the peer was removed"
-      : undefined;
-    if (cancelReason !== undefined) {
-      if (transfer !== undefined) transfer.abort(cancelReason);
-      else this.#forget(queued);
-      return;
+  #checkTransfer(outgoing: Outgoing): void {
+    const { region: { peer }, message, transfer } = outgoing;
+    const leads = peer.state === "leader" && peer.term === message.term && peer.divergedIndex === 0;
+    if (!leads || !peer.progress?.has(message.to)) {
+      if (transfer === undefined) this.#outgoing.delete(keyOf(outgoing));
+      else transfer.abort(leads ? "the peer was removed" : "leadership was lost");
+    } else if (transfer !== undefined && ++outgoing.loggedTicks % LOG_TICKS === 0) {
+      const { storedBytes } = transfer.progress();
+      this.#deps.logger.info(`${nameOf(outgoing)}: ${storedBytes} bytes acknowledged`);
     }
-    if (transfer === undefined || ++queued.loggedTicks % LOG_TICKS !== 0) return;
-    this.#logger.info(`${nameOf(queued)}: ${transfer.progress().storedBytes} bytes acknowledged`);
   }
+}
+
+function isRecipientAlive({ region: { peer }, message: { to } }: Outgoing): boolean {
+  return peer.progress?.has(to) === true && peer.isAlive(to);
 }
 
 function isVoter({ confState }: SnapshotMetadata, peerId: PeerId): boolean {
@@ -317,10 +293,10 @@ function including(metadata: SnapshotMetadata, peerId: PeerId): SnapshotMetadata
   return { ...metadata, confState: { ...confState, learners } };
 }
 
-function keyOf(region: SendingRegion, peerId: PeerId): string {
-  return `${region.regionId}/${peerId}`;
+function keyOf({ region, message }: Pick<Outgoing, "region" | "message">): string {
+  return `${region.regionId}/${message.to}`;
 }
 
-function nameOf({ region, nodeId, index }: QueuedSnapshot): string {
+function nameOf({ region, nodeId, index }: Outgoing): string {
   return `the snapshot of index ${index} of region ${region.regionId} for node ${nodeId}`;
 }

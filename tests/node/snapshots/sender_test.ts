@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createMessage, SILENT_LOGGER } from "../../../src/raft/mod.ts";
+import { createMessage, type ReplicationStatus, SILENT_LOGGER } from "../../../src/raft/mod.ts";
 import { type SendingRegion, SnapshotSender } from "../../../src/node/snapshots/sender.ts";
 import type {
   OutgoingSnapshot,
@@ -30,15 +30,20 @@ const REQUEST = createMessage({
   snapshot: { metadata: METADATA, data: new Uint8Array(0) },
 });
 
+const PROGRESS = new Map([2, 3].map((id) => [id, { matchIndex: 0 } as ReplicationStatus]));
+
+/** Returns a sender to which peer IDs equal node IDs. */
+function senderOn(transport: Transport, snapshotSendsMax: number): SnapshotSender {
+  const directory = { nodeOf: (_regionId: number, peerId: number) => peerId };
+  return new SnapshotSender({ transport, directory, snapshotSendsMax, logger: SILENT_LOGGER });
+}
+
 /** Sends peer 2 a snapshot of `bytes` over a transport that completes immediately. */
 function sendTo(isAlive: () => boolean, bytes: number) {
   const reports: boolean[] = [];
   const region: SendingRegion = {
     regionId: 1,
-    leadsIn: () => true,
-    hasPeer: () => true,
-    isAlive,
-    hasAcknowledged: () => false,
+    peer: { state: "leader", term: 2, divergedIndex: 0, progress: PROGRESS, isAlive },
     storedSnapshotFor: () => undefined,
     snapshotContextFor: () => new Uint8Array(),
     openSnapshot: () => ({ metadata: METADATA, chunks: (async function* () {})() }),
@@ -52,7 +57,7 @@ function sendTo(isAlive: () => boolean, bytes: number) {
       abort() {},
     }),
   } as unknown as Transport;
-  const sender = new SnapshotSender(transport, () => 2, 1, SILENT_LOGGER);
+  const sender = senderOn(transport, 1);
   sender.request(region, REQUEST);
   return { sender, region, reports };
 }
@@ -112,7 +117,7 @@ test("the log after a snapshot is retained while the peer installs it", async ()
   assert.equal(sender.lowestIndex(1), Infinity);
 });
 
-/** Returns a sender whose transfers never end. Peer IDs equal node IDs. */
+/** Returns a sender whose transfers never end. */
 function stalledSender() {
   const offers: OutgoingSnapshot[] = [];
   const transport = {
@@ -121,9 +126,26 @@ function stalledSender() {
       return { done: new Promise(() => {}) };
     },
   } as unknown as Transport;
-  const sender = new SnapshotSender(transport, (_regionId, peerId) => peerId, 2, SILENT_LOGGER);
+  const sender = senderOn(transport, 2);
   return { sender, offers, region: sendTo(() => true, 0).region };
 }
+
+test("the report of a failure is delayed for longer after each further one", async () => {
+  const { region, reports } = sendTo(() => true, 0);
+  const sendSnapshot = () => ({ done: Promise.resolve({ ok: false, reason: "refused" }) });
+  const sender = senderOn({ sendSnapshot } as unknown as Transport, 1);
+  for (const delayTicks of [2, 4, 8]) {
+    sender.request(region, REQUEST);
+    await Promise.resolve();
+    reports.length = 0;
+    for (let tick = 1; tick < delayTicks; tick++) sender.tick();
+    assert.deepEqual([reports, sender.status(1), sender.lowestIndex(1)], [[], [], Infinity]);
+    for (let tick = 0; tick < 10; tick++) {
+      sender.tick();
+      assert.deepEqual(reports, [false]);
+    }
+  }
+});
 
 test("stalled transfers to one node do not delay transfers to another", () => {
   const { sender, offers, region } = stalledSender();
@@ -139,7 +161,7 @@ test("stalled transfers to one node do not delay transfers to another", () => {
 test("a snapshot for an inactive peer waits and does not hold the log", () => {
   const { sender, offers, region } = stalledSender();
   let isAlive = false;
-  sender.request({ ...region, isAlive: () => isAlive }, REQUEST);
+  sender.request({ ...region, peer: { ...region.peer, isAlive: () => isAlive } }, REQUEST);
   assert.deepEqual([offers.length, sender.lowestIndex(1)], [0, Infinity]);
   isAlive = true;
   sender.tick();
