@@ -5,6 +5,8 @@
  */
 
 import type { MemberList, MemberRecord, PeerId, RawNode, Versions } from "../../raft/mod.ts";
+import type { RequestError } from "../contract/errors.ts";
+import type { PeerEffects, RejectedRequest } from "../contract/events.ts";
 import type { CheckedLimits } from "../contract/limits.ts";
 import type { PeerOptions } from "../contract/peer_options.ts";
 import type { PeerCounters } from "../contract/status.ts";
@@ -27,6 +29,17 @@ interface PeerView {
   recordOf(peerId: PeerId): MemberRecord | undefined;
   isRemoved(peerId: PeerId): boolean;
   isAlive(peerId: PeerId): boolean;
+}
+
+/** Creates the error with which a pending request ends. */
+export type ErrorOf = (operation: string, mayHaveTakenEffect: boolean) => RequestError;
+
+/** The proposals, the reads or the membership changes that local callers wait for. */
+export interface CallerQueue<Request = RejectedRequest["request"]> {
+  /** Returns the pending requests. */
+  pending(): Request[];
+  /** Rejects those of `requests` that are still pending. */
+  reject(requests: readonly Request[], errorOf: ErrorOf, effects: PeerEffects): void;
 }
 
 type Identity = "id" | "epoch" | "storage" | "nodeOf";

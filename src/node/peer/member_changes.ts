@@ -17,7 +17,6 @@ import {
   type ConfChangeV2,
   type ConfState,
   createMessage,
-  decodeConfChange,
   type MemberList,
   type MemberRecord,
   type Message,
@@ -27,25 +26,18 @@ import {
   type RaftLogEntry,
   type Status,
 } from "../../raft/mod.ts";
-import {
-  CancelledError,
-  MembershipError,
-  NotLeaderError,
-  type RequestError,
-  StoppedError,
-  TimedOutError,
-} from "../contract/errors.ts";
+import { MembershipError, NotLeaderError, type RequestError } from "../contract/errors.ts";
 import type {
   MemberChange,
   MemberChangeRequest,
   PeerEffects,
   RepairRequest,
 } from "../contract/events.ts";
-import { decodeChangeContext, encodeChangeContext, isSameReplica } from "../common/member_list.ts";
+import { encodeChangeContext, isSameReplica } from "../common/member_list.ts";
 import { quorumOf } from "../common/quorum.ts";
 import { afterRequest } from "../common/repairs.ts";
 import { NO_VERSIONS, supports } from "../common/versions.ts";
-import type { PeerContext } from "./context.ts";
+import type { CallerQueue, ErrorOf, PeerContext } from "./context.ts";
 
 /**
  * Number of committed entries that a learner may lack and be promoted immediately. One that lacks
@@ -90,13 +82,14 @@ export function operationOf({ kind }: MemberChange): string {
 
 interface Pending {
   readonly request: MemberChangeRequest;
-  /** Log index of the change, or 0 if the core replaced it with an empty entry. */
+  /** Index and term of the change's entry. */
   readonly index: number;
+  readonly term: number;
   applied: boolean;
 }
 
 /** Tracks the leader's membership changes and leadership transfers. */
-export class MemberChanges {
+export class MemberChanges implements CallerQueue<MemberChangeRequest> {
   readonly #deps: PeerContext;
   readonly #queued = new Set<Queued>();
   #pending: Pending | undefined;
@@ -247,8 +240,13 @@ export class MemberChanges {
       if (!(error instanceof ProposalDroppedError || error instanceof ConfChangeError)) throw error;
       return new MembershipError("NOT_ACCEPTED", error.message, false);
     }
-    const [entry] = core.logEntries(status.lastIndex + 1, 0);
-    this.#pending = { request, index: this.#isPending(entry) ? entry.index : 0, applied: false };
+    const [{ type, index, term }] = core.logEntries(status.lastIndex + 1, 0);
+    // The core replaces a change that it does not accept with an empty entry.
+    if (type === "normal") {
+      const text = "the leader did not accept the change: an earlier change may still be pending";
+      return new MembershipError("CHANGE_IN_PROGRESS", text, false);
+    }
+    this.#pending = { request, index, term, applied: false };
     return undefined;
   }
 
@@ -265,21 +263,12 @@ export class MemberChanges {
     });
   }
 
-  /** Rejects the pending change if the core did not append it. */
-  settleRejected(effects: PeerEffects): void {
-    const pending = this.#pending;
-    if (pending === undefined || pending.index !== 0) return;
-    this.#pending = undefined;
-    const text = "the leader did not accept the change: an earlier change may still be pending";
-    reject(pending.request, new MembershipError("CHANGE_IN_PROGRESS", text, false), effects);
-  }
-
   /** Completes the pending change once applied, or rejects it if its entry was overwritten. */
   settleApplied(entries: readonly RaftLogEntry[], effects: PeerEffects): void {
     const pending = this.#pending;
     if (pending === undefined) return;
     const entry = entries.find(({ index }) => index === pending.index);
-    if (entry !== undefined && !this.#isPending(entry)) {
+    if (entry !== undefined && entry.term !== pending.term) {
       this.#pending = undefined;
       const text = "the change was lost when the leader changed";
       return reject(pending.request, new MembershipError("DROPPED", text, false), effects);
@@ -293,14 +282,9 @@ export class MemberChanges {
     effects.changed.push({ request: pending.request, index: pending.index, confState });
   }
 
-  /** Counts a tick, and rejects the requests whose deadline has passed. */
-  tick(now: number, effects: PeerEffects): void {
+  /** Counts a tick. */
+  tick(effects: PeerEffects): void {
     if (!this.isPending) return;
-    this.#end(
-      ({ deadline }) => deadline <= now,
-      (operation, hasBegun) => new TimedOutError(operation, hasBegun),
-      effects,
-    );
     for (const { catchUp } of this.#queued) if (catchUp !== undefined) catchUp.ticks++;
     const { id: from, leadTransferee: to, hardState, lastIndex, progress } = this.#deps.core
       .status();
@@ -310,44 +294,22 @@ export class MemberChanges {
     effects.messages.push(createMessage({ type: "timeout-now", from, to, term }));
   }
 
-  /** Rejects a request with `CancelledError` if it is still queued or pending. */
-  cancel(request: MemberChangeRequest, cause: unknown, effects: PeerEffects): void {
-    this.#end(
-      (other) => other === request,
-      (operation, hasBegun) => new CancelledError(operation, hasBegun, { cause }),
-      effects,
-    );
+  pending(): MemberChangeRequest[] {
+    return [...this.#queued, this.#pending].flatMap((it) => it?.request ?? []);
   }
 
-  /** Rejects all requests with `StoppedError`. */
-  stop(cause: unknown, effects: PeerEffects): void {
-    this.#end(() => true, (_, hasBegun) => new StoppedError(hasBegun, { cause }), effects);
-  }
-
-  #end(
-    matches: (request: MemberChangeRequest) => boolean,
-    errorOf: (operation: string, hasBegun: boolean) => RequestError,
-    effects: PeerEffects,
-  ): void {
+  reject(requests: readonly MemberChangeRequest[], errorOf: ErrorOf, effects: PeerEffects): void {
     for (const queued of this.#queued) {
       const { request, hasTransferred } = queued;
-      if (!matches(request)) continue;
+      if (!requests.includes(request)) continue;
       this.#queued.delete(queued);
       const hasBegun = request.change.kind === "transfer" && hasTransferred;
       reject(request, errorOf(operationOf(request.change), hasBegun), effects);
     }
     const request = this.#pending?.request;
-    if (request === undefined || !matches(request)) return;
+    if (request === undefined || !requests.includes(request)) return;
     this.#pending = undefined;
     reject(request, errorOf(operationOf(request.change), true), effects);
-  }
-
-  #isPending(entry: RaftLogEntry): boolean {
-    if (entry.type === "normal") return false;
-    const { context } = decodeConfChange(entry.type, entry.command);
-    const id = decodeChangeContext(context)?.id;
-    return id !== undefined && id[0] === this.#deps.id && id[1] === this.#deps.epoch &&
-      id[2] === this.#sequence;
   }
 
   #rejection(queued: Queued, change: LoggedChange, status: Status): Outcome {

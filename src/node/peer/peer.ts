@@ -32,13 +32,19 @@ import { SendPolicy } from "./send_policy.ts";
 import { AppendQueue } from "./append_queue.ts";
 import { ApplyQueue } from "./apply_queue.ts";
 import { createCore, ELECTION_TICK_DEFAULT } from "./core.ts";
-import type { PeerContext } from "./context.ts";
+import type { CallerQueue, ErrorOf, PeerContext } from "./context.ts";
 import { CoreInput } from "./core_input.ts";
 import { CoreOutput } from "./core_output.ts";
 import { DiskWatchdog, mostAdvancedVoter } from "./disk_watchdog.ts";
 import { encodeProposalId } from "../common/envelope.ts";
 import { agreedVersions, isUnversioned, NO_VERSIONS } from "../common/versions.ts";
-import { DivergedError, InternalError, StoppedError } from "../contract/errors.ts";
+import {
+  CancelledError,
+  DivergedError,
+  InternalError,
+  StoppedError,
+  TimedOutError,
+} from "../contract/errors.ts";
 import {
   createPeerEffects,
   type LeaderState,
@@ -330,7 +336,10 @@ export class Peer {
     this.#refresh();
     if (this.#state.follow(this.members)) this.#replayAfter(this.#applies.lastApplied);
     this.#logProblem();
-    if (this.divergedIndex > 0) this.#rejectRequests(effects);
+    if (this.divergedIndex > 0) {
+      const errorOf: ErrorOf = (_, hasBegun) => new DivergedError(this.divergedIndex, hasBegun);
+      rejectDue([this.#proposals, this.#reads], Infinity, errorOf, effects);
+    }
     const skipped = this.#applies.skip();
     if (skipped !== undefined) {
       this.#skippedTerm = skipped.entries[skipped.entries.length - 1].term;
@@ -344,7 +353,6 @@ export class Peer {
     this.#output.takeReady(effects);
     this.#refresh();
     this.#beginReads(now, effects);
-    this.#changes.settleRejected(effects);
     effects.apply = this.#applies.next((change) => this.#core.applyConfChange(change));
     this.#reads.settleApplied(this.lastApplied, effects);
     this.#sendPolicy.pace(effects, now);
@@ -357,16 +365,6 @@ export class Peer {
     const level = phase === "rebuilding" ? "info" : "error";
     if (problem && problem !== this.#loggedProblem) this.#context.logger[level](problem);
     this.#loggedProblem = problem;
-  }
-
-  /** Rejects the pending proposals and reads of a diverged replica. */
-  #rejectRequests(effects: PeerEffects): void {
-    const ended = createPeerEffects();
-    for (const waiting of [this.#proposals, this.#reads]) waiting.stop(undefined, ended);
-    for (const { request, error: { mayHaveTakenEffect } } of ended.rejected) {
-      const error = new DivergedError(this.divergedIndex, mayHaveTakenEffect);
-      effects.rejected.push({ request, error });
-    }
   }
 
   /** Returns the leader, role and term if any changed since the last call. */
@@ -609,13 +607,14 @@ export class Peer {
         for (const read of event.reads) this.#reads.add(read, effects);
         return;
       case "cancel": {
-        const { request, reason } = event;
+        const { request, reason: cause } = event;
+        const errorOf: ErrorOf = (name, hasBegun) => new CancelledError(name, hasBegun, { cause });
         if (request instanceof MemberChangeRequest) {
-          return this.#changes.cancel(request, reason, effects);
+          return this.#changes.reject([request], errorOf, effects);
         }
         return request instanceof ProposalRequest
-          ? this.#proposals.cancel(request, reason, effects)
-          : this.#reads.cancel(request, reason, effects);
+          ? this.#proposals.reject([request], errorOf, effects)
+          : this.#reads.reject([request], errorOf, effects);
       }
       case "change-members":
         return this.#changes.add(event.request);
@@ -672,7 +671,9 @@ export class Peer {
   }
 
   #tick(now: number, effects: PeerEffects): void {
-    for (const waiting of [this.#proposals, this.#reads, this.#changes]) waiting.tick(now, effects);
+    const queues = [this.#proposals, this.#reads, this.#changes];
+    if (this.hasCallers) rejectDue(queues, now, timedOut, effects);
+    for (const queue of queues) queue.tick(effects);
     const write = this.#context.appends.tick();
     if (write !== undefined) effects.appends.push(write);
     this.#disk.check();
@@ -760,9 +761,8 @@ export class Peer {
 
   #stop(cause: RaftError | undefined, effects: PeerEffects): void {
     this.#stopped = true;
-    for (const waiting of [this.#proposals, this.#reads, this.#changes]) {
-      waiting.stop(cause, effects);
-    }
+    const errorOf: ErrorOf = (_, hasBegun) => new StoppedError(hasBegun, { cause });
+    rejectDue([this.#proposals, this.#reads, this.#changes], Infinity, errorOf, effects);
   }
 
   /** Rejects requests that arrive after the peer has stopped. */
@@ -787,6 +787,15 @@ export class Peer {
     turnIntoFailure(effects, failure);
     this.#stop(failure, effects);
     for (const event of rest) this.#rejectLate(event, effects);
+  }
+}
+
+const timedOut: ErrorOf = (operation, hasBegun) => new TimedOutError(operation, hasBegun);
+
+/** Rejects the pending requests whose deadline is at or before `time`. */
+function rejectDue(queues: CallerQueue[], time: number, errorOf: ErrorOf, effects: PeerEffects) {
+  for (const queue of queues) {
+    queue.reject(queue.pending().filter(({ deadline }) => deadline <= time), errorOf, effects);
   }
 }
 

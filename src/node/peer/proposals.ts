@@ -20,20 +20,13 @@ import {
   type ProposalId,
   setTime,
 } from "../common/envelope.ts";
-import {
-  CancelledError,
-  CommandTooLargeError,
-  OverloadedError,
-  StoppedError,
-  TimedOutError,
-  VersionError,
-} from "../contract/errors.ts";
+import { CommandTooLargeError, OverloadedError, VersionError } from "../contract/errors.ts";
 import type { AppliedProposal, PeerEffects, ProposalRequest } from "../contract/events.ts";
 import type { CheckedLimits } from "../contract/limits.ts";
-import type { PeerContext } from "./context.ts";
+import type { CallerQueue, ErrorOf, PeerContext } from "./context.ts";
 
 /** The pending proposals of a replica. */
-export class ProposalQueue {
+export class ProposalQueue implements CallerQueue<ProposalRequest> {
   readonly #deps: PeerContext;
   /** Proposals waiting to be submitted, in order, keyed by sequence number. */
   readonly #waiting = new ChurnMap<number, ProposalRequest>();
@@ -43,8 +36,6 @@ export class ProposalQueue {
   #bytes = 0;
   /** The term of a leader that is unreachable, and gets no proposals until the next tick. */
   #pausedTerm = 0;
-  /** Lower bound on the deadlines of all pending proposals. */
-  #earliestDeadline = Infinity;
   /** Upper bound on the versions that waiting proposals require. */
   #requiresMax = 0;
 
@@ -79,7 +70,6 @@ export class ProposalQueue {
     proposal.sequence = this.#nextSequence++;
     this.#requiresMax = Math.max(this.#requiresMax, proposal.requires);
     this.#bytes += proposal.command.length;
-    this.#earliestDeadline = Math.min(this.#earliestDeadline, proposal.deadline);
     this.#waiting.set(proposal.sequence, proposal);
   }
 
@@ -130,13 +120,11 @@ export class ProposalQueue {
     this.#requiresMax = version;
     for (const proposal of this.#waiting.values()) {
       if (proposal.requires <= version) continue;
-      this.#waiting.delete(proposal.sequence);
-      this.#bytes -= proposal.command.length;
       const error = new VersionError(
         `the command requires version ${proposal.requires}, but the cluster is at ${version}: ` +
           "retry once all members are upgraded and running, and none sets holdVersion",
       );
-      effects.rejected.push({ request: proposal, error });
+      this.reject([proposal], () => error, effects);
     }
   }
 
@@ -209,44 +197,21 @@ export class ProposalQueue {
     for (const proposal of this.#submitted.values()) proposal.term = Number.MAX_SAFE_INTEGER;
   }
 
-  /** Rejects proposals whose deadline has passed, and resumes submission. */
-  tick(now: number, effects: PeerEffects): void {
+  /** Resumes submission. */
+  tick(): void {
     this.#pausedTerm = 0;
-    if (now < this.#earliestDeadline) return;
-    let earliest = Infinity;
-    for (const map of [this.#waiting, this.#submitted]) {
-      for (const proposal of map.values()) {
-        if (proposal.deadline > now) {
-          earliest = Math.min(earliest, proposal.deadline);
-          continue;
-        }
-        map.delete(proposal.sequence);
-        this.#bytes -= proposal.command.length;
-        const error = new TimedOutError("proposal", map === this.#submitted);
-        effects.rejected.push({ request: proposal, error });
-      }
-    }
-    this.#earliestDeadline = earliest;
   }
 
-  /** Rejects a proposal with `CancelledError` if it is still pending. */
-  cancel(proposal: ProposalRequest, reason: unknown, effects: PeerEffects): void {
-    const submitted = this.#submitted.delete(proposal.sequence);
-    if (!submitted && !this.#waiting.delete(proposal.sequence)) return;
-    this.#bytes -= proposal.command.length;
-    const error = new CancelledError("proposal", submitted, { cause: reason });
-    effects.rejected.push({ request: proposal, error });
+  pending(): ProposalRequest[] {
+    return [...this.#waiting.values(), ...this.#submitted.values()];
   }
 
-  /** Rejects all pending proposals with `StoppedError`. */
-  stop(cause: unknown, effects: PeerEffects): void {
-    for (const map of [this.#waiting, this.#submitted]) {
-      for (const proposal of map.values()) {
-        const error = new StoppedError(map === this.#submitted, { cause });
-        effects.rejected.push({ request: proposal, error });
-      }
-      map.clear();
+  reject(proposals: readonly ProposalRequest[], errorOf: ErrorOf, effects: PeerEffects): void {
+    for (const proposal of proposals) {
+      const isSubmitted = this.#submitted.delete(proposal.sequence);
+      if (!isSubmitted && !this.#waiting.delete(proposal.sequence)) continue;
+      this.#bytes -= proposal.command.length;
+      effects.rejected.push({ request: proposal, error: errorOf("proposal", isSubmitted) });
     }
-    this.#bytes = 0;
   }
 }

@@ -17,14 +17,9 @@
 
 import { NO_PEER, type PeerId, type ReadState } from "../../raft/mod.ts";
 import { decodeReadRound, encodeReadRound } from "../common/envelope.ts";
-import {
-  CancelledError,
-  OverloadedError,
-  StoppedError,
-  TimedOutError,
-} from "../contract/errors.ts";
+import { OverloadedError } from "../contract/errors.ts";
 import type { PeerEffects, ReadRequest } from "../contract/events.ts";
-import type { PeerContext } from "./context.ts";
+import type { CallerQueue, ErrorOf, PeerContext } from "./context.ts";
 import type { CommittedHistory } from "./history.ts";
 
 /** Ticks without a response before a ReadIndex round is retried. */
@@ -62,7 +57,7 @@ interface ConfirmedRound {
 }
 
 /** The pending linearizable reads of a replica. */
-export class ReadQueue {
+export class ReadQueue implements CallerQueue<ReadRequest> {
   readonly #deps: PeerContext;
   readonly #history: CommittedHistory;
   #waiting: ReadRequest[] = [];
@@ -72,7 +67,6 @@ export class ReadQueue {
   /** The highest confirmed round number. */
   #confirmedNumber = 0;
   #count = 0;
-  #earliestDeadline = Infinity;
 
   constructor(deps: PeerContext, history: CommittedHistory) {
     this.#deps = deps;
@@ -95,7 +89,6 @@ export class ReadQueue {
     }
     this.#deps.counters.reads++;
     this.#count++;
-    this.#earliestDeadline = Math.min(this.#earliestDeadline, read.deadline);
     this.#waiting.push(read);
   }
 
@@ -167,36 +160,22 @@ export class ReadQueue {
     }
   }
 
-  /** Advances the retry timer of the latest round, and rejects reads whose deadline has passed. */
-  tick(now: number, effects: PeerEffects): void {
+  /** Advances the retry timer of the latest round. */
+  tick(): void {
     this.#latest.ticks++;
-    if (now < this.#earliestDeadline) return;
-    this.#earliestDeadline = Infinity;
-    for (const read of this.#open()) {
-      if (read.deadline > now) {
-        this.#earliestDeadline = Math.min(this.#earliestDeadline, read.deadline);
-      } else if (this.#settle(read)) {
-        effects.rejected.push({ request: read, error: new TimedOutError("read", false) });
-      }
-    }
-    this.#removeSettled();
   }
 
-  /** Rejects a read with `CancelledError` if it is still pending. */
-  cancel(read: ReadRequest, reason: unknown, effects: PeerEffects): void {
-    if (!this.#settle(read)) return;
-    const error = new CancelledError("read", false, { cause: reason });
-    effects.rejected.push({ request: read, error });
-    this.#removeSettled();
+  pending(): ReadRequest[] {
+    const started = [...this.#unconfirmed, ...this.#confirmed].flatMap(({ reads }) => reads);
+    return [...this.#waiting, ...started].filter(isOpen);
   }
 
-  /** Rejects all pending reads with `StoppedError`. */
-  stop(cause: unknown, effects: PeerEffects): void {
-    for (const read of this.#open()) {
-      if (!this.#settle(read)) continue;
-      effects.rejected.push({ request: read, error: new StoppedError(false, { cause }) });
+  reject(requests: readonly ReadRequest[], errorOf: ErrorOf, effects: PeerEffects): void {
+    const before = this.#count;
+    for (const request of requests) {
+      if (this.#settle(request)) effects.rejected.push({ request, error: errorOf("read", false) });
     }
-    this.#removeSettled();
+    if (this.#count < before) this.#removeSettled();
   }
 
   #settle(read: ReadRequest): boolean {
@@ -204,11 +183,6 @@ export class ReadQueue {
     read.settled = true;
     this.#count--;
     return true;
-  }
-
-  #open(): ReadRequest[] {
-    const started = [...this.#unconfirmed, ...this.#confirmed].flatMap(({ reads }) => reads);
-    return [...this.#waiting, ...started].filter(isOpen);
   }
 
   /** Drops finished reads from the queue, and batches in which every read has finished. */
