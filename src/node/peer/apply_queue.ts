@@ -74,6 +74,7 @@ interface InFlight {
 
 /** Committed entries waiting to be applied. */
 export class ApplyQueue {
+  readonly #start: AppliedState;
   readonly #counters: PeerCounters;
   #entries: RaftLogEntry[] = [];
   #responses: { readonly lastIndex: number; readonly messages: readonly Message[] }[] = [];
@@ -81,24 +82,18 @@ export class ApplyQueue {
   #lastIndex: number;
   #lastApplied: number;
   #confStateIndex: number;
-  readonly #limit: () => number;
   #members: MemberList;
   #inFlight: InFlight | undefined;
   #savingConfiguration = false;
   /** Batch size limit, adapted to the measured apply time. */
   #entriesMax = INITIAL_BATCH_ENTRIES;
 
-  readonly #servesSessions: boolean;
-  readonly #versions: Versions;
-
   constructor(applied: AppliedState, counters: PeerCounters) {
     this.#lastIndex = this.#lastApplied = applied.lastApplied;
     this.#confStateIndex = applied.confStateIndex;
     this.#members = applied.members;
-    this.#limit = applied.limit;
+    this.#start = applied;
     this.#counters = counters;
-    this.#servesSessions = applied.servesSessions;
-    this.#versions = applied.versions;
     checkSupported(applied.versions, applied.members);
   }
 
@@ -109,7 +104,7 @@ export class ApplyQueue {
 
   /** Whether the next entry is applied: it is within the limit, and none was skipped. */
   get isApplying(): boolean {
-    return this.#lastIndex === this.#lastApplied && this.#lastApplied < this.#limit();
+    return this.#lastIndex === this.#lastApplied && this.#lastApplied < this.#start.limit();
   }
 
   /** Index up to which configuration changes have been applied to the Raft core. */
@@ -197,10 +192,9 @@ export class ApplyQueue {
   }
 
   #configuration(entry: RaftLogEntry, applyConfChange: ApplyConfChange): ApplyWork {
-    if (entry.type === "normal") throw new RaftInvariantError("not a configuration change");
     const change = decodeConfChange(entry.type, entry.command);
     const members = afterChange(this.#members, toConfChangeV2(change), entry.index);
-    checkSupported(this.#versions, members);
+    checkSupported(this.#start.versions, members);
     const confState = applyConfChange(change);
     this.#confStateIndex = entry.index;
     this.#members = members;
@@ -212,7 +206,7 @@ export class ApplyQueue {
     const endMax = Math.min(
       this.#entries.length,
       this.#entriesMax,
-      this.#limit() - this.#lastApplied,
+      this.#start.limit() - this.#lastApplied,
     );
     let end = 1;
     while (
@@ -242,7 +236,7 @@ export class ApplyQueue {
     // After a restart, the member list can be ahead of the entries that are applied again.
     const { version } = agreedVersions(this.#members, index);
     if (session === undefined) return { index, term, timeMs, version, bytes };
-    if (this.#servesSessions) return { index, term, timeMs, version, bytes, session };
+    if (this.#start.servesSessions) return { index, term, timeMs, version, bytes, session };
     throw new EnvelopeError(
       `entry ${index} uses client sessions, which the state machine of this replica does not ` +
         "support: restart it with the result codec of the other members (the `results` option, " +

@@ -22,15 +22,10 @@ const NO_BYTES = new Uint8Array(0);
 /** Returns the metadata of a snapshot taken now, or undefined if unavailable. */
 type Describe = () => SnapshotMetadata | undefined;
 
-/**
- * Wraps the log for the Raft core. Raises the stored commit index to `lastApplied`, because commit
- * index updates are written lazily and may have been lost.
- */
-function coreStorage({ storage, lastApplied }: PeerOptions, describe: Describe): LogStorage {
-  const { hardState, confState } = storage.initialState();
-  const commitIndex = Math.max(hardState.commitIndex, lastApplied);
+/** Wraps the log for the Raft core. */
+function coreStorage(storage: LogStorage, describe: Describe): LogStorage {
   return {
-    initialState: () => ({ hardState: { ...hardState, commitIndex }, confState }),
+    initialState: () => storage.initialState(),
     entries: (low, high, sizeMax) => storage.entries(low, high, sizeMax),
     term: (index) => storage.term(index),
     firstIndex: () => storage.firstIndex(),
@@ -56,10 +51,11 @@ export function createCore(
 ): RawNode {
   return new RawNode({
     id: options.id,
-    storage: coreStorage(options, describe),
+    storage: coreStorage(options.storage, describe),
     random: options.random,
     electionTick: options.electionTick ?? ELECTION_TICK_DEFAULT,
     heartbeatTick: options.heartbeatTick ?? 1,
+    // Also raises the commit index, whose updates are written lazily and may have been lost.
     applied: options.lastApplied,
     asyncStorageWrites: true,
     maxSizePerMessage: limits.appendBytesMax,

@@ -193,15 +193,7 @@ export class Peer {
       voters: () => core.status().confState.voters,
       hasWaiters: () => this.#proposals.count > 0 || reads.count > 0 || isWatched(),
     });
-    const isAlive = (peerId: PeerId) => this.isAlive(peerId);
-    this.#snapshotRequests = new SnapshotRequests({
-      isSnapshotFailing,
-      isAlive,
-      missesRebuildEnd: (peerId) =>
-        (this.progress?.get(peerId)?.matchIndex ?? 0) < this.confStateIndex &&
-        !!this.members.repairs?.rebuilds.some((it) => it.peerId === peerId && !it.isRunning),
-      ...context,
-    });
+    this.#snapshotRequests = new SnapshotRequests({ isSnapshotFailing, ...context });
     this.#quiescence = options.liveness && new Quiescence(context, options.liveness);
     this.#refresh();
   }
@@ -685,7 +677,7 @@ export class Peer {
     if (!this.#disk.admitsTick() || this.isQuiesced) return;
     for (const message of this.#lostLog.tick()) this.#input.step(message, effects);
     if (this.#succeedsRemovedLeader()) this.#core.campaign();
-    this.#snapshotRequests.tick(this.#leaderlessTicks);
+    this.#snapshotRequests.tick();
   }
 
   /** Whether this follower replaced the only voter, which had no one to hand over to. */

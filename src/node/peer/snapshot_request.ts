@@ -19,11 +19,10 @@ import {
   type Message,
   NO_PEER,
   type PeerId,
-  type RawNode,
   SnapshotRequestDroppedError,
 } from "../../raft/mod.ts";
+import type { PeerContext } from "./context.ts";
 import { mostAdvancedVoter } from "./disk_watchdog.ts";
-import type { ReplicaState } from "./replica_state.ts";
 
 /** Election timeouts that members with state are given to elect a leader among themselves. */
 const CAMPAIGN_DELAY_TIMEOUTS = 4;
@@ -32,16 +31,9 @@ const CAMPAIGN_DELAY_TIMEOUTS = 4;
 const RESIGN_TIMEOUTS = 5;
 
 /** Dependencies of a `SnapshotRequests`. */
-export interface SnapshotRequestsDeps {
-  readonly id: PeerId;
-  readonly core: RawNode;
-  readonly electionTick: number;
-  readonly state: ReplicaState;
+interface SnapshotRequestsDeps extends PeerContext {
   /** Whether this replica is backing off after a failed snapshot. */
   readonly isSnapshotFailing: () => boolean;
-  readonly isAlive: (peerId: PeerId) => boolean;
-  /** Returns whether a follower may not know yet that its rebuild has ended. */
-  readonly missesRebuildEnd: (peerId: PeerId) => boolean;
 }
 
 /** Requests a snapshot for a replica without state, and declines requests that it cannot serve. */
@@ -69,7 +61,7 @@ export class SnapshotRequests {
   /** Returns whether the core may process a message. */
   admits(message: Message): boolean {
     const { type, from, requestSnapshot } = message;
-    const { core, state, isSnapshotFailing, missesRebuildEnd } = this.#deps;
+    const { core, state, isSnapshotFailing } = this.#deps;
     if (!state.serves) {
       if (type === "append" || type === "heartbeat") this.#hasLed = false;
       if (type === "append") {
@@ -83,7 +75,7 @@ export class SnapshotRequests {
       if (isResponse && this.#isResigning) return false;
     }
     if (requestSnapshot === 0) return true;
-    if (state.serves && !isSnapshotFailing() && !missesRebuildEnd(from)) return true;
+    if (state.serves && !isSnapshotFailing() && !this.#missesRebuildEnd(from)) return true;
     const { softState, hardState } = core.basicStatus();
     if (softState.role !== "leader" || message.term !== hardState.currentTerm) return true;
     // The core would send this follower no entries until it has had its snapshot.
@@ -93,7 +85,7 @@ export class SnapshotRequests {
   }
 
   /** Ticks the core, unless that would let a replica without state campaign too early. */
-  tick(leaderlessTicks: number): void {
+  tick(): void {
     const { id, core, state, isSnapshotFailing } = this.#deps;
     for (const [from, term] of this.#declined) {
       core.step(createMessage({ type: "heartbeat-response", from, to: id, term }));
@@ -105,7 +97,14 @@ export class SnapshotRequests {
       if (isSnapshotFailing()) this.#resumeAppends();
       core.tick();
     } else if (core.basicStatus().softState.role === "leader") this.#lead();
-    else this.#follow(leaderlessTicks);
+    else this.#follow();
+  }
+
+  /** Returns whether a follower may not know yet that its rebuild has ended. */
+  #missesRebuildEnd(peerId: PeerId): boolean {
+    const { core, peer: { members, confStateIndex } } = this.#deps;
+    return (core.status().progress?.get(peerId)?.matchIndex ?? 0) < confStateIndex &&
+      !!members.repairs?.rebuilds.some((it) => it.peerId === peerId && !it.isRunning);
   }
 
   get #isResigning(): boolean {
@@ -122,7 +121,7 @@ export class SnapshotRequests {
 
   /** Transfers leadership to each voter that may have state in turn. */
   #lead(): void {
-    const { id, core, isAlive } = this.#deps;
+    const { id, core, peer } = this.#deps;
     this.#hasLed = true;
     core.tick();
     const { progress, firstIndex } = core.status();
@@ -130,7 +129,7 @@ export class SnapshotRequests {
     const to = mostAdvancedVoter(
       id,
       progress,
-      (peerId) => isAlive(peerId) && !this.#stateless.has(peerId) && !this.#tried.has(peerId),
+      (peerId) => peer.isAlive(peerId) && !this.#stateless.has(peerId) && !this.#tried.has(peerId),
     );
     if (to !== NO_PEER) {
       this.#tried.add(to);
@@ -138,13 +137,13 @@ export class SnapshotRequests {
     }
     this.#tried.clear();
     const isStuck = [...progress]
-      .some(([peerId, { nextIndex }]) => isAlive(peerId) && nextIndex < firstIndex);
+      .some(([peerId, { nextIndex }]) => peer.isAlive(peerId) && nextIndex < firstIndex);
     if (isStuck || this.#isResigning) this.#stuckTicks++;
   }
 
   /** Repeats the snapshot request, and forgets a silent leader so that this replica can vote. */
-  #follow(leaderlessTicks: number): void {
-    const { core, electionTick, state, isSnapshotFailing } = this.#deps;
+  #follow(): void {
+    const { core, peer: { leaderlessTicks }, electionTick, state, isSnapshotFailing } = this.#deps;
     this.#stuckTicks = 0;
     this.#stateless.clear();
     this.#tried.clear();

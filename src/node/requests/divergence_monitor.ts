@@ -21,7 +21,6 @@ import { findingOf, runningRebuild } from "../common/repairs.ts";
 import { InternalError, MembershipError, RequestError, TimedOutError } from "../contract/errors.ts";
 import type { RequestOptions } from "../contract/options.ts";
 import type { Divergence, ReplicaCheck } from "../contract/status.ts";
-import type { NodeMembers } from "../context/node_members.ts";
 import type { NodeContext } from "../context/node_context.ts";
 import type { Region } from "../region/region.ts";
 import type { Calls } from "./calls.ts";
@@ -58,18 +57,8 @@ const STALL_TIMEOUTS = 3;
 const SILENT_TIMEOUTS = 10;
 
 /** Dependencies of a `DivergenceMonitor`. */
-export interface DivergenceMonitorDeps
-  extends Pick<NodeContext, "transport" | "clock" | "names" | "members" | "fail"> {
-  readonly regions: ReadonlyMap<number, Region>;
-  readonly members: NodeMembers;
+export interface DivergenceMonitorDeps extends NodeContext {
   readonly calls: Calls;
-  /** Election timeout in ticks, which is also the minimum time between scheduled rounds. */
-  readonly electionTick: number;
-  readonly tickMs: number;
-  /** See `NodeOptions.checkIntervalMs`. */
-  readonly checkIntervalMs: number;
-  /** Whether regions without new commands are exempt from periodic checks. */
-  readonly quiesce: boolean;
 }
 
 /** A region's query, and the members to send it to. */
