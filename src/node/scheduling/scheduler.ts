@@ -39,7 +39,8 @@ interface SchedulerDeps extends NodeContext {
 
 /** A region's place in the election queue. */
 interface Queued {
-  readonly region: Region;
+  /** Whether the region may campaign without an election slot. */
+  isUrgent: boolean;
   /** Earliest tick at which the region may campaign if a request is waiting. */
   readonly urgentAt: number;
   /** Earliest tick at which the region may campaign if no request is waiting. */
@@ -63,10 +64,6 @@ export class Scheduler implements LivenessListener {
   /** Leaderless regions that hold an election slot, with the tick at which they acquired it. */
   readonly #electing = new Map<Region, number>();
   readonly #queued = new Map<Region, Queued>();
-  /** The values of `#queued`, for random selection. May contain stale entries. */
-  #lottery: Queued[] = [];
-  /** Queued regions that may campaign without an election slot. */
-  readonly #urgent = new Set<Queued>();
   /** Quiesced leaders that wait to be woken. */
   readonly #recovering = new Set<Region>();
   /** Idle regions with a scheduled tick, and its monotonic time. */
@@ -110,7 +107,7 @@ export class Scheduler implements LivenessListener {
   /** Lets a queued region campaign without waiting for a slot. */
   prioritize(region: Region): void {
     const queued = this.#queued.get(region);
-    if (queued !== undefined) this.#urgent.add(queued);
+    if (queued !== undefined) queued.isUrgent = true;
   }
 
   /** Sends repeated wake-ups to a peer that may receive nothing else from this replica. */
@@ -177,8 +174,7 @@ export class Scheduler implements LivenessListener {
       region.tick(now, sender.lowestIndex(region.regionId));
       monitor.tick(region);
     }
-    if (this.#queued.size > 0) this.#startElections();
-    else this.#lottery = [];
+    this.#startElections();
   }
 
   #resume(region: Region): void {
@@ -226,35 +222,23 @@ export class Scheduler implements LivenessListener {
     this.remove(region);
     const urgentAt = this.#ticks + DETECTION_SKEW_TICKS;
     // Randomized like an election timeout, to avoid split votes.
-    const queued = { region, urgentAt, dueAt: urgentAt + 1 + this.#random.below(electionTick) };
-    this.#queued.set(region, queued);
-    this.#lottery.push(queued);
+    const dueAt = urgentAt + 1 + this.#random.below(electionTick);
+    this.#queued.set(region, { isUrgent: false, urgentAt, dueAt });
   }
 
   /** Starts the elections of urgent regions, then of random queued ones while slots are free. */
   #startElections(): void {
-    const { electionsMax } = this.#deps;
-    for (const queued of this.#urgent) {
-      if (queued.urgentAt > this.#ticks) continue;
-      this.#urgent.delete(queued);
-      this.#campaign(queued);
+    const due: Region[] = [];
+    for (const [region, { isUrgent, urgentAt, dueAt }] of this.#queued) {
+      if (isUrgent && urgentAt <= this.#ticks) this.#campaign(region);
+      else if (dueAt <= this.#ticks) due.push(region);
     }
-    const lottery = this.#lottery;
-    const early: Queued[] = [];
-    while (lottery.length > 0 && this.#electing.size < electionsMax) {
-      const position = this.#random.below(lottery.length);
-      const queued = lottery[position];
-      lottery[position] = lottery[lottery.length - 1];
-      lottery.pop();
-      if (queued.dueAt > this.#ticks) early.push(queued);
-      else this.#campaign(queued);
+    while (due.length > 0 && this.#electing.size < this.#deps.electionsMax) {
+      this.#campaign(due.splice(this.#random.below(due.length), 1)[0]);
     }
-    for (const queued of early) lottery.push(queued);
   }
 
-  #campaign(queued: Queued): void {
-    const { region } = queued;
-    if (this.#queued.get(region) !== queued) return;
+  #campaign(region: Region): void {
     this.#resume(region);
     this.#electing.set(region, this.#ticks);
     if (region.peer.status().voters.includes(region.peerId)) {
