@@ -53,43 +53,38 @@ const MARK_ENTRIES = 512;
  * startup are assumed to have a sampled average size.
  */
 export class LogMeter {
+  /** Ascending by index. The last one is at the end of the log. */
   #marks: Mark[];
-  #last: Mark;
 
   /** Assumes `averageBytes` for each existing entry from `firstIndex` to `lastIndex`. */
   constructor(firstIndex: number, lastIndex: number, averageBytes: number) {
-    const start = { index: firstIndex - 1, total: 0 };
-    this.#last = { index: lastIndex, total: (lastIndex - firstIndex + 1) * averageBytes };
-    this.#marks = [start, this.#last];
+    const total = (lastIndex - firstIndex + 1) * averageBytes;
+    this.#marks = [{ index: firstIndex - 1, total: 0 }, { index: lastIndex, total }];
   }
 
   /** Records appended entries, which may overwrite the end of the log. */
   append(entries: readonly RaftLogEntry[]): void {
     if (entries.length === 0) return;
     const before = entries[0].index - 1;
-    if (before !== this.#last.index) this.#cutAfter(before);
-    let { total } = this.#last;
+    if (before !== this.#marks[this.#marks.length - 1].index) this.#cutAfter(before);
+    const marks = this.#marks;
     for (const entry of entries) {
-      total += entrySize(entry);
-      this.#last = { index: entry.index, total };
-      const mark = this.#marks[this.#marks.length - 1];
-      if (total - mark.total >= MARK_BYTES || entry.index - mark.index >= MARK_ENTRIES) {
-        this.#marks.push(this.#last);
-      }
+      const end = marks.length - 1;
+      const { index, total } = marks[end];
+      const isMark = end === 0 || total - marks[end - 1].total >= MARK_BYTES ||
+        index - marks[end - 1].index >= MARK_ENTRIES;
+      marks[isMark ? end + 1 : end] = { index: entry.index, total: total + entrySize(entry) };
     }
   }
 
   /** Records that a snapshot at `index` replaced the log. */
   reset(index: number): void {
-    this.#last = { index, total: this.#last.total };
-    this.#marks = [this.#last];
+    this.#marks = [{ index, total: 0 }];
   }
 
   /** Records that the entries up to `index` were compacted. */
   discard(index: number): void {
-    let first = 0;
-    while (first + 1 < this.#marks.length && this.#marks[first + 1].index <= index) first++;
-    this.#marks.splice(0, first);
+    this.#marks.splice(0, this.#marks.findLastIndex((mark) => mark.index <= index));
   }
 
   /** Returns the estimated size of the entries in `(low, high]`. */
@@ -99,39 +94,24 @@ export class LogMeter {
 
   /** Returns the lowest `low` for which the entries in `(low, high]` fit in `bytesMax`. */
   lowestWithin(bytesMax: number, high: number): number {
-    let low = this.#marks[0].index;
-    let up = high;
-    while (low < up) {
-      const middle = Math.floor((low + up) / 2);
-      if (this.bytes(middle, high) <= bytesMax) up = middle;
-      else low = middle + 1;
-    }
-    return low;
+    return Math.ceil(this.#interpolate("total", this.#totalAt(high) - bytesMax, "index"));
   }
 
   #cutAfter(index: number): void {
-    const total = this.#totalAt(index);
-    while (this.#marks.length > 1 && this.#marks[this.#marks.length - 1].index > index) {
-      this.#marks.pop();
-    }
-    this.#last = { index, total };
-    if (this.#marks[this.#marks.length - 1].index > index) this.#marks = [this.#last];
+    const last = { index, total: this.#totalAt(index) };
+    this.#marks = [...this.#marks.filter((mark) => mark.index < index), last];
   }
 
   #totalAt(index: number): number {
-    const marks = this.#marks;
-    let low = 0;
-    let high = marks.length;
-    while (low < high) {
-      const middle = (low + high) >> 1;
-      if (marks[middle].index <= index) low = middle + 1;
-      else high = middle;
-    }
-    const before = marks[low - 1];
-    if (before === undefined) return marks[0].total;
-    const after = marks[low] ?? this.#last;
-    if (after.index <= before.index) return before.total;
-    const share = Math.min(1, (index - before.index) / (after.index - before.index));
-    return before.total + share * (after.total - before.total);
+    return this.#interpolate("index", index, "total");
+  }
+
+  /** Converts an index to a total or the reverse. A value outside the log yields its nearer end. */
+  #interpolate(from: keyof Mark, value: number, to: keyof Mark): number {
+    const at = this.#marks.findIndex((mark) => mark[from] >= value);
+    if (at <= 0) return this.#marks.at(at)![to];
+    const [before, after] = [this.#marks[at - 1], this.#marks[at]];
+    const share = (value - before[from]) / (after[from] - before[from]);
+    return before[to] + share * (after[to] - before[to]);
   }
 }
