@@ -258,21 +258,19 @@ export class RaftLog {
     return stable.concat(unstable);
   }
 
-  /** Visits entries in [`low`, `high`) in pages of `pageSize` bytes until `visit` returns false. */
-  scan(
-    low: number,
-    high: number,
-    pageSize: number,
-    visit: (entries: readonly RaftLogEntry[]) => boolean,
-  ): void {
-    while (low < high) {
-      const page = this.slice(low, high, pageSize);
+  /** Whether a committed entry after `index` is a configuration change. */
+  hasConfChangeAfter(index: number): boolean {
+    const high = this.#committed + 1;
+    // Start after any pending snapshot, which has replaced the entries up to its index.
+    for (let low = Math.max(index + 1, this.firstIndex()); low < high;) {
+      const page = this.slice(low, high, this.#applyingSizeMax);
       if (page.length === 0) {
         throw new RaftInvariantError(`storage returned no entries for [${low}, ${high})`);
       }
-      if (!visit(page)) return;
+      if (page.some((entry) => entry.type !== "normal")) return true;
       low += page.length;
     }
+    return false;
   }
 
   /** The position of the first of `entries` that this log lacks or holds with another term. */

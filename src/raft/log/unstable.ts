@@ -16,6 +16,7 @@ export class Unstable {
   #snapshotInProgress = false;
   #entries: RaftLogEntry[] = [];
   #offset: number;
+  /** The index after the last entry whose write has begun; at least `offset`. */
   #offsetInProgress: number;
 
   /** @param offset the index after the last stable entry. */
@@ -30,11 +31,6 @@ export class Unstable {
    */
   get offset(): number {
     return this.#offset;
-  }
-
-  /** The index after the last entry whose write has begun; at least `offset`. */
-  get offsetInProgress(): number {
-    return this.#offsetInProgress;
   }
 
   /** The received snapshot until it is stable. */

@@ -6,13 +6,7 @@
  */
 
 import type { PeerId } from "../types.ts";
-import {
-  type AckedIndex,
-  type CommitGroup,
-  type GroupCommit,
-  MajorityQuorum,
-  type VoteResult,
-} from "./majority.ts";
+import { type AckedIndex, type CommitGroup, MajorityQuorum, type VoteResult } from "./majority.ts";
 
 /** Two majorities that must agree. Without outgoing voters, a simple majority quorum. */
 export class JointQuorum {
@@ -49,13 +43,10 @@ export class JointQuorum {
    * Returns the commit index under group commit. See {@linkcode
    * MajorityQuorum.groupCommittedIndex}.
    */
-  groupCommittedIndex(acked: AckedIndex, group: CommitGroup): GroupCommit {
+  groupCommittedIndex(acked: AckedIndex, group: CommitGroup): number {
     const incoming = this.incoming.groupCommittedIndex(acked, group);
     const outgoing = this.outgoing.groupCommittedIndex(acked, group);
-    return {
-      index: Math.min(incoming.index, outgoing.index),
-      byGroups: incoming.byGroups && outgoing.byGroups,
-    };
+    return Math.min(incoming, outgoing);
   }
 
   /** Tallies votes. An election is won if both majorities are won, and lost if either is lost. */

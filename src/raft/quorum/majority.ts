@@ -15,14 +15,6 @@ export type AckedIndex = (id: PeerId) => number | undefined;
 /** Returns a voter's commit group (such as an availability zone), or 0 if unassigned. */
 export type CommitGroup = (id: PeerId) => number;
 
-/** Commit index computed under group commit. */
-export interface GroupCommit {
-  /** The index that is committed. */
-  readonly index: number;
-  /** Whether at least two commit groups have stored the index. */
-  readonly byGroups: boolean;
-}
-
 /** A set of voters that decides by majority. An empty set always has quorum. */
 export class MajorityQuorum {
   /** The voters, ascending, without duplicates. */
@@ -61,19 +53,19 @@ export class MajorityQuorum {
    * tikv/raft-rs. If all voters share one group, the majority decides. If there are fewer than two
    * groups and a voter is unassigned, all voters must acknowledge.
    */
-  groupCommittedIndex(acked: AckedIndex, group: CommitGroup): GroupCommit {
-    if (this.ids.length === 0) return { index: Infinity, byGroups: true };
+  groupCommittedIndex(acked: AckedIndex, group: CommitGroup): number {
+    if (this.ids.length === 0) return Infinity;
     const voters = this.ids.map((id) => ({ index: acked(id) ?? 0, group: group(id) }));
     voters.sort((a, b) => b.index - a.index);
     const { index: quorumIndex, group: quorumGroup } = voters[this.size - 1];
     const first = quorumGroup !== 0 ? quorumGroup : voters.find((v) => v.group !== 0)?.group ?? 0;
     for (const voter of voters) {
       if (voter.group !== 0 && voter.group !== first) {
-        return { index: Math.min(voter.index, quorumIndex), byGroups: true };
+        return Math.min(voter.index, quorumIndex);
       }
     }
     const ungrouped = voters.some((voter) => voter.group === 0);
-    return { index: ungrouped ? voters[voters.length - 1].index : quorumIndex, byGroups: false };
+    return ungrouped ? voters[voters.length - 1].index : quorumIndex;
   }
 
   /** Tallies votes, ignoring non-voters. An empty set always wins. */

@@ -15,10 +15,9 @@ export class Inflights {
   readonly countMax: number;
   /** In-flight bytes at which the window is full. */
   readonly bytesMax: number;
-  // Parallel arrays with a shared head avoid an allocation per message and a shift per release.
-  #indices: number[] = [];
-  #sizes: number[] = [];
-  #head = 0;
+  // Parallel arrays avoid an allocation per message.
+  readonly #indices: number[] = [];
+  readonly #sizes: number[] = [];
   #bytes = 0;
 
   /** Creates an empty window. Pass `Infinity` as `bytesMax` for no byte limit. */
@@ -29,7 +28,7 @@ export class Inflights {
 
   /** Number of in-flight messages. */
   get count(): number {
-    return this.#indices.length - this.#head;
+    return this.#indices.length;
   }
 
   /** Total size of in-flight messages, in bytes. */
@@ -56,25 +55,16 @@ export class Inflights {
 
   /** Releases all in-flight messages up to and including `index`. */
   freeUpTo(index: number): void {
-    while (this.#head < this.#indices.length && this.#indices[this.#head] <= index) {
-      this.#bytes -= this.#sizes[this.#head];
-      this.#head++;
+    while (this.count > 0 && this.#indices[0] <= index) {
+      this.#indices.shift();
+      this.#bytes -= this.#sizes.shift()!;
     }
-    if (this.#head === this.#indices.length) this.reset();
-    else if (this.#head >= 64 && this.#head * 2 >= this.#indices.length) this.#trim();
   }
 
   /** Clears the in-flight window. */
   reset(): void {
     this.#indices.length = 0;
     this.#sizes.length = 0;
-    this.#head = 0;
     this.#bytes = 0;
-  }
-
-  #trim(): void {
-    this.#indices.splice(0, this.#head);
-    this.#sizes.splice(0, this.#head);
-    this.#head = 0;
   }
 }

@@ -76,18 +76,8 @@ export class ReplicationState {
 
   /** Returns a shallow copy for use in a configuration change. The in-flight window is shared. */
   copy(): ReplicationState {
-    const copy = new ReplicationState(this.id, this.nextIndex, this.isLearner, {
-      countMax: this.inflights.countMax,
-      bytesMax: this.inflights.bytesMax,
-    });
-    copy.matchIndex = this.matchIndex;
-    copy.state = this.state;
-    copy.pendingSnapshot = this.pendingSnapshot;
-    copy.recentActive = this.recentActive;
-    copy.appendPaused = this.appendPaused;
-    copy.commitGroup = this.commitGroup;
-    copy.pendingRequestSnapshot = this.pendingRequestSnapshot;
-    copy.inflights = this.inflights;
+    const copy = new ReplicationState(this.id, this.nextIndex, this.isLearner, this.inflights);
+    Object.assign(copy, this);
     copy.#sentCommit = this.#sentCommit;
     return copy;
   }

@@ -75,7 +75,7 @@ export class Tracker {
   /** The highest index that a quorum has stored (and two commit groups, if so configured). */
   committedIndex(): number {
     return this.groupCommit
-      ? this.#voters.groupCommittedIndex(this.#matchIndex, this.#commitGroup).index
+      ? this.#voters.groupCommittedIndex(this.#matchIndex, this.#commitGroup)
       : this.#voters.committedIndex(this.#matchIndex);
   }
 

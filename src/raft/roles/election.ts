@@ -6,7 +6,7 @@
  */
 
 import { INDEX_MAX, type Raft, TERM_MAX } from "../raft.ts";
-import type { Message, MessageType, RaftLogEntry } from "../types.ts";
+import type { Message, MessageType } from "../types.ts";
 import { NO_PEER } from "../types.ts";
 import {
   becomeCandidate,
@@ -35,7 +35,7 @@ export function startCampaign(raft: Raft, reason: CampaignReason): void {
     logger.debug(`cannot campaign: already the leader`);
   } else if (!raft.isPromotable()) {
     logger.warn(`is unpromotable and cannot campaign`);
-  } else if (hasUnappliedConfChange(raft, raft.log.applied)) {
+  } else if (raft.log.hasConfChangeAfter(raft.log.applied)) {
     logger.warn(`cannot campaign: configuration changes are still to be applied`);
   } else if (raft.term >= TERM_MAX || raft.log.lastIndex() >= INDEX_MAX) {
     logger.error(`cannot campaign: terms or indices are exhausted`);
@@ -167,22 +167,7 @@ function commitByVote(raft: Raft, message: Message): void {
   const before = raft.log.committed;
   if (!raft.log.maybeCommit(message.commit, message.commitTerm)) return;
   raft.emit("Commit");
-  if (raft.role !== "follower" && hasUnappliedConfChange(raft, before)) {
+  if (raft.role !== "follower" && raft.log.hasConfChangeAfter(before)) {
     becomeFollower(raft, raft.term, NO_PEER);
   }
-}
-
-/** Scans the committed entries after `applied` for a configuration change. */
-function hasUnappliedConfChange(raft: Raft, applied: number): boolean {
-  const { log, config } = raft;
-  if (applied >= log.committed) return false;
-  let found = false;
-  const visit = (page: readonly RaftLogEntry[]) => {
-    found = page.some((entry) => entry.type !== "normal");
-    return !found;
-  };
-  // Start after any pending snapshot, which has replaced the entries up to its index.
-  const low = Math.max(applied + 1, log.firstIndex());
-  log.scan(low, log.committed + 1, config.maxCommittedSizePerReady, visit);
-  return found;
 }

@@ -331,14 +331,20 @@ test("a received snapshot is preferred to the one in storage", () => {
   assert.equal(log.snapshot().metadata.index, 8);
 });
 
-test("scan() visits entries in pages until the callback returns false", () => {
-  const log = logOf([1, 1, 1, 1, 1], 3);
-  const pages: number[][] = [];
-  log.scan(2, 6, entrySize(entriesFrom(2, [1])[0]), (page) => {
-    pages.push(page.map((entry) => entry.index));
-    return pages.length < 3;
-  });
-  assert.deepEqual(pages, [[2], [3], [4]]);
+test("hasConfChangeAfter() reads every page of the committed entries, and no others", () => {
+  const log = new RaftLog(new MemoryStorage({ regionId: 1, peerId: 1 }), 1);
+  log.append(
+    entriesFrom(1, [1, 1, 1, 1]).with(2, createEntry({ index: 3, term: 1, type: "conf-change" })),
+  );
+  log.commitTo(2);
+  assert.equal(log.hasConfChangeAfter(0), false);
+  log.commitTo(4);
+  assert.deepEqual([0, 2, 3, 4].map((index) => log.hasConfChangeAfter(index)), [
+    true,
+    true,
+    false,
+    false,
+  ]);
 });
 
 test("reading compacted entries fails, and reading past the end violates an invariant", () => {
@@ -378,7 +384,8 @@ test("expected storage errors are handled and other errors propagate", () => {
   const log = new RaftLog(failing, Infinity);
   assert.equal(log.term(1), undefined);
   assert.throws(() => log.lastTerm(), RaftInvariantError);
-  assert.throws(() => log.scan(1, 2, 100, () => true), RaftInvariantError);
+  log.commitTo(1);
+  assert.throws(() => log.hasConfChangeAfter(0), RaftInvariantError);
   failure = new Error("simulated disk failure");
   assert.throws(() => log.term(1), /simulated disk failure/);
 });

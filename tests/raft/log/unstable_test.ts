@@ -102,7 +102,6 @@ function compare(unstable: Unstable, model: Model): void {
   assert.deepEqual(unstable.slice(offset, end), all);
   assert.deepEqual(unstable.nextEntries(), next);
   assert.equal(unstable.hasNextEntries(), next.length > 0);
-  assert.equal(unstable.offsetInProgress, end - next.length);
   assert.equal(unstable.snapshot, snapshot);
   assert.equal(unstable.nextSnapshot(), model.snapshotBegun ? undefined : snapshot);
   assert.equal(unstable.lastIndex(), all.length > 0 ? end - 1 : snapshot?.metadata.index);

@@ -98,9 +98,7 @@ test("group commit requires a majority and two commit groups", async () => {
         (id) => acked[id],
         (id) => group[id],
       );
-      assert.equal(commit.index, groupCommittedByDefinition(voters, acked, group));
-      const named = new Set(voters.map((id) => group[id]).filter((g) => g !== 0));
-      assert.equal(commit.byGroups, named.size >= 2);
+      assert.equal(commit, groupCommittedByDefinition(voters, acked, group));
     },
   ));
 });
@@ -110,10 +108,10 @@ test("group commit applies to both majorities of a joint quorum", async () => {
     const of = (voters: readonly PeerId[]) =>
       new MajorityQuorum(voters).groupCommittedIndex((id) => acked[id], (id) => group[id]);
     const joint = new JointQuorum(new MajorityQuorum(incoming), new MajorityQuorum(outgoing));
-    assert.deepEqual(joint.groupCommittedIndex((id) => acked[id], (id) => group[id]), {
-      index: Math.min(of(incoming).index, of(outgoing).index),
-      byGroups: of(incoming).byGroups && of(outgoing).byGroups,
-    });
+    assert.equal(
+      joint.groupCommittedIndex((id) => acked[id], (id) => group[id]),
+      Math.min(of(incoming), of(outgoing)),
+    );
   }));
 });
 
@@ -150,10 +148,7 @@ test("an empty quorum defers to the other majority", () => {
   const empty = new MajorityQuorum();
   assert.equal(empty.committedIndex(() => 0), Infinity);
   assert.equal(empty.voteResult(new Map()), "won");
-  assert.deepEqual(empty.groupCommittedIndex(() => 0, () => 0), {
-    index: Infinity,
-    byGroups: true,
-  });
+  assert.equal(empty.groupCommittedIndex(() => 0, () => 0), Infinity);
 });
 
 test("votes from non-voters are ignored", () => {
