@@ -26,6 +26,9 @@ const WIRE_FIXED64 = 1;
 const WIRE_BYTES = 2;
 const WIRE_FIXED32 = 5;
 
+/** A field number and its value. 0 and undefined are not encoded. */
+type Field = readonly [number, number | Uint8Array | undefined];
+
 /** Whether `change` is a `ConfChangeV2`. */
 export function isConfChangeV2(change: ConfChange | ConfChangeV2): change is ConfChangeV2 {
   return "changes" in change;
@@ -47,11 +50,11 @@ export function toConfChangeV2(change: ConfChange | ConfChangeV2): ConfChangeV2 
  * @throws ConfChangeError for an unsupported type or an ID out of range.
  */
 export function encodeConfChange(change: ConfChange): Uint8Array {
-  const out: number[] = [];
-  writeVarintField(out, 2, changeTypeNumber(change.type));
-  writeVarintField(out, 3, checkedPeerId(change.peerId));
-  writeBytesField(out, 4, change.context);
-  return Uint8Array.from(out);
+  return encodeFields([
+    [2, changeTypeNumber(change.type)],
+    [3, checkedPeerId(change.peerId)],
+    [4, change.context?.length ? change.context : undefined],
+  ]);
 }
 
 /**
@@ -60,22 +63,16 @@ export function encodeConfChange(change: ConfChange): Uint8Array {
  * @throws ConfChangeError for an unsupported type or transition, or an ID out of range.
  */
 export function encodeConfChangeV2(change: ConfChangeV2): Uint8Array {
-  const out: number[] = [];
   const transition = TRANSITIONS.indexOf(change.transition);
   if (transition < 0) {
     throw new ConfChangeError(`cannot encode transition ${String(change.transition)}`);
   }
-  writeVarintField(out, 1, transition);
-  for (const single of change.changes) {
-    const step: number[] = [];
-    writeVarintField(step, 1, changeTypeNumber(single.type));
-    writeVarintField(step, 2, checkedPeerId(single.peerId));
-    out.push((2 << 3) | WIRE_BYTES);
-    writeVarint(out, step.length);
-    for (const byte of step) out.push(byte);
-  }
-  writeBytesField(out, 3, change.context);
-  return Uint8Array.from(out);
+  const steps = change.changes.map(({ type, peerId }): Field => [
+    2,
+    encodeFields([[1, changeTypeNumber(type)], [2, checkedPeerId(peerId)]]),
+  ]);
+  const context = change.context?.length ? change.context : undefined;
+  return encodeFields([[1, transition], ...steps, [3, context]]);
 }
 
 /**
@@ -92,43 +89,26 @@ export function decodeConfChange(type: EntryType, bytes: Uint8Array): ConfChange
 }
 
 function decodeV1(bytes: Uint8Array): ConfChange {
-  const reader = new FieldReader(bytes);
-  let type = CHANGE_TYPES[0];
-  let peerId = 0;
-  let context: Uint8Array | undefined;
-  while (reader.next()) {
-    if (reader.is(2, WIRE_VARINT)) type = changeType(reader.varint());
-    else if (reader.is(3, WIRE_VARINT)) peerId = checkedPeerId(reader.varint());
-    else if (reader.is(4, WIRE_BYTES)) context = reader.bytes().slice();
-    else reader.skip();
-  }
-  return { type, peerId, context };
+  const { varints, blobs } = decodeFields(bytes);
+  return {
+    type: changeType(varints.get(2) ?? 0),
+    peerId: checkedPeerId(varints.get(3) ?? 0),
+    context: blobs.get(4)?.at(-1)!.slice(),
+  };
 }
 
 function decodeV2(bytes: Uint8Array): ConfChangeV2 {
-  const reader = new FieldReader(bytes);
-  let transition = TRANSITIONS[0];
-  const changes: ConfChangeSingle[] = [];
-  let context: Uint8Array | undefined;
-  while (reader.next()) {
-    if (reader.is(1, WIRE_VARINT)) transition = transitionOf(reader.varint());
-    else if (reader.is(2, WIRE_BYTES)) changes.push(decodeSingle(reader.bytes()));
-    else if (reader.is(3, WIRE_BYTES)) context = reader.bytes().slice();
-    else reader.skip();
-  }
-  return { transition, changes, context };
+  const { varints, blobs } = decodeFields(bytes);
+  return {
+    transition: transitionOf(varints.get(1) ?? 0),
+    changes: blobs.get(2)?.map(decodeSingle) ?? [],
+    context: blobs.get(3)?.at(-1)!.slice(),
+  };
 }
 
 function decodeSingle(bytes: Uint8Array): ConfChangeSingle {
-  const reader = new FieldReader(bytes);
-  let type = CHANGE_TYPES[0];
-  let peerId = 0;
-  while (reader.next()) {
-    if (reader.is(1, WIRE_VARINT)) type = changeType(reader.varint());
-    else if (reader.is(2, WIRE_VARINT)) peerId = checkedPeerId(reader.varint());
-    else reader.skip();
-  }
-  return { type, peerId };
+  const { varints } = decodeFields(bytes);
+  return { type: changeType(varints.get(1) ?? 0), peerId: checkedPeerId(varints.get(2) ?? 0) };
 }
 
 function changeTypeNumber(type: ConfChangeType): number {
@@ -166,86 +146,54 @@ function writeVarint(out: number[], value: number): void {
   out.push(value);
 }
 
-function writeVarintField(out: number[], field: number, value: number): void {
-  if (value === 0) return;
-  out.push((field << 3) | WIRE_VARINT);
-  writeVarint(out, value);
+function encodeFields(fields: readonly Field[]): Uint8Array {
+  const out: number[] = [];
+  for (const [field, value] of fields) {
+    if (value === undefined || value === 0) continue;
+    const isVarint = typeof value === "number";
+    out.push((field << 3) | (isVarint ? WIRE_VARINT : WIRE_BYTES));
+    writeVarint(out, isVarint ? value : value.length);
+    if (!isVarint) { for (const byte of value) out.push(byte); }
+  }
+  return Uint8Array.from(out);
 }
 
-function writeBytesField(out: number[], field: number, bytes: Uint8Array | undefined): void {
-  if (bytes === undefined || bytes.length === 0) return;
-  out.push((field << 3) | WIRE_BYTES);
-  writeVarint(out, bytes.length);
-  for (const byte of bytes) out.push(byte);
-}
-
-/** Bounds-checked reader for the fields of a protobuf message. */
-class FieldReader {
-  readonly #bytes: Uint8Array;
-  #offset = 0;
-  #field = 0;
-  #wireType = 0;
-
-  constructor(bytes: Uint8Array) {
-    this.#bytes = bytes;
-  }
-
-  /** Reads the next tag; false at the end. */
-  next(): boolean {
-    if (this.#offset === this.#bytes.length) return false;
-    const tag = this.varint();
-    this.#field = Math.floor(tag / 8);
-    this.#wireType = tag % 8;
-    if (this.#field === 0) throw malformed("field number 0");
-    return true;
-  }
-
-  is(field: number, wireType: number): boolean {
-    return this.#field === field && this.#wireType === wireType;
-  }
-
-  varint(): number {
+/**
+ * Splits a protobuf message, with bounds checks, into the last value of each varint field and all
+ * values of each length-delimited field. The caller must check that a value is in range.
+ */
+function decodeFields(bytes: Uint8Array) {
+  const varints = new Map<number, number>();
+  const blobs = new Map<number, Uint8Array[]>();
+  let offset = 0;
+  const take = (length: number): Uint8Array => {
+    if (offset + length > bytes.length) throw malformed("truncated field");
+    return bytes.subarray(offset, offset += length);
+  };
+  const varint = (): number => {
     let value = 0;
-    let factor = 1;
     for (let i = 0; i < 10; i++) {
-      if (this.#offset === this.#bytes.length) throw malformed("truncated number");
-      const byte = this.#bytes[this.#offset++];
-      value += (byte & 127) * factor;
-      if (byte < 128) {
-        if (!Number.isSafeInteger(value)) throw malformed("number beyond 2^53-1");
-        return value;
-      }
-      factor *= 128;
+      if (offset === bytes.length) throw malformed("truncated number");
+      const byte = bytes[offset++];
+      value += (byte & 127) * 128 ** i;
+      if (byte < 128) return value;
     }
     throw malformed("varint longer than ten bytes");
+  };
+  while (offset < bytes.length) {
+    const tag = varint();
+    if (!Number.isSafeInteger(tag)) throw malformed("tag beyond 2^53-1");
+    const [field, wireType] = [Math.floor(tag / 8), tag % 8];
+    if (field === 0) throw malformed("field number 0");
+    if (wireType === WIRE_VARINT) varints.set(field, varint());
+    else if (wireType === WIRE_BYTES) {
+      if (!blobs.has(field)) blobs.set(field, []);
+      blobs.get(field)!.push(take(varint()));
+    } else if (wireType === WIRE_FIXED64) take(8);
+    else if (wireType === WIRE_FIXED32) take(4);
+    else throw malformed(`wire type ${wireType}`);
   }
-
-  bytes(): Uint8Array {
-    return this.#take(this.varint());
-  }
-
-  skip(): void {
-    if (this.#wireType === WIRE_VARINT) this.#skipVarint();
-    else if (this.#wireType === WIRE_FIXED64) this.#take(8);
-    else if (this.#wireType === WIRE_BYTES) this.bytes();
-    else if (this.#wireType === WIRE_FIXED32) this.#take(4);
-    else throw malformed(`wire type ${this.#wireType}`);
-  }
-
-  #skipVarint(): void {
-    for (let i = 0; i < 10; i++) {
-      if (this.#take(1)[0] < 128) return;
-    }
-    throw malformed("varint longer than ten bytes");
-  }
-
-  #take(length: number): Uint8Array {
-    const end = this.#offset + length;
-    if (end > this.#bytes.length) throw malformed("truncated field");
-    const taken = this.#bytes.subarray(this.#offset, end);
-    this.#offset = end;
-    return taken;
-  }
+  return { varints, blobs };
 }
 
 function malformed(reason: string): ConfChangeError {
