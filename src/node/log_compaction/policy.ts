@@ -94,7 +94,8 @@ export class LogMeter {
 
   /** Returns the lowest `low` for which the entries in `(low, high]` fit in `bytesMax`. */
   lowestWithin(bytesMax: number, high: number): number {
-    return Math.ceil(this.#interpolate("total", this.#totalAt(high) - bytesMax, "index"));
+    const low = this.#interpolate("total", this.#totalAt(high) - bytesMax, "index");
+    return Math.min(Math.ceil(low), high);
   }
 
   #cutAfter(index: number): void {

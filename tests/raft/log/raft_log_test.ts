@@ -332,7 +332,7 @@ test("a received snapshot is preferred to the one in storage", () => {
 });
 
 test("hasConfChangeAfter() reads every page of the committed entries, and no others", () => {
-  const log = new RaftLog(new MemoryStorage({ regionId: 1, peerId: 1 }), 1);
+  const log = logOf([], 0, undefined, 1);
   log.append(
     entriesFrom(1, [1, 1, 1, 1]).with(2, createEntry({ index: 3, term: 1, type: "conf-change" })),
   );
