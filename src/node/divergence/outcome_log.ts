@@ -79,12 +79,6 @@ export class OutcomeLog {
 
   /** Returns the number of failures before `index`. */
   #position(index: number): number {
-    let [low, high] = [0, this.#failures.length];
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if (this.#failures[middle] < index) low = middle + 1;
-      else high = middle;
-    }
-    return low;
+    return this.#failures.findLastIndex((failure) => failure < index) + 1;
   }
 }

@@ -50,7 +50,7 @@ export class CoreOutput {
           this.#send(message, effects);
         }
       }
-      for (const state of ready.readStates) reads.confirm(state);
+      for (const state of ready.readStates) reads.confirm(state, effects);
       if (responses.length === 0) return;
       this.deliver(responses, effects);
     }

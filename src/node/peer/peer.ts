@@ -759,13 +759,9 @@ export class Peer {
 
   /** Rejects requests that arrive after the peer has stopped. */
   #rejectLate(event: PeerEvent, effects: PeerEffects): void {
-    if (event.type === "change-members") {
-      const error = new StoppedError(false);
-      effects.rejected.push({ request: event.request, error });
-    } else if (event.type === "proposals" || event.type === "reads") {
-      this.#handleEvent(event, 0, effects);
-      this.#stop(undefined, effects);
-    }
+    if (!["change-members", "proposals", "reads"].includes(event.type)) return;
+    this.#handleEvent(event, 0, effects);
+    this.#stop(undefined, effects);
   }
 
   /** Stops the peer after a fatal error. */

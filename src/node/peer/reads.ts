@@ -52,8 +52,6 @@ interface ReadBatch {
 interface ConfirmedRound {
   readonly index: number;
   readonly reads: ReadRequest[];
-  /** Set once the reads that do not wait for the state machine have completed. */
-  isReported?: true;
 }
 
 /** The pending linearizable reads of a replica. */
@@ -121,8 +119,11 @@ export class ReadQueue implements CallerQueue<ReadRequest> {
     return encodeReadRound(this.#deps.epoch, number);
   }
 
-  /** Records the read index that the core confirmed for a round. */
-  confirm({ index, context }: ReadState): void {
+  /**
+   * Records the read index that the core confirmed for a round, and completes the reads that do not
+   * wait for the state machine.
+   */
+  confirm({ index, context }: ReadState, effects: PeerEffects): void {
     const number = decodeReadRound(context, this.#deps.epoch);
     if (number <= this.#confirmedNumber || number > this.#latest.number) return;
     if (this.#unconfirmed.some(({ round, indexMin }) => round <= number && index < indexMin)) {
@@ -130,14 +131,17 @@ export class ReadQueue implements CallerQueue<ReadRequest> {
     }
     this.#confirmedNumber = number;
     while (this.#unconfirmed.length > 0 && this.#unconfirmed[0].round <= number) {
-      this.#confirmed.push({ index, reads: this.#unconfirmed.shift()!.reads });
+      const { reads } = this.#unconfirmed.shift()!;
+      this.#confirmed.push({ index, reads });
+      for (const read of reads) {
+        if (!read.waitForApply && this.#settle(read)) effects.readable.push({ read, index });
+      }
     }
   }
 
   /** Completes confirmed reads whose read index has been applied. */
   settleApplied(lastApplied: number, effects: PeerEffects): void {
     if (this.#confirmed.length === 0) return;
-    this.#settleConfirmed(effects);
     const ahead = this.#confirmed.filter((round) => round.index > lastApplied);
     for (const { index, reads } of this.#confirmed) {
       if (index > lastApplied) continue;
@@ -146,18 +150,6 @@ export class ReadQueue implements CallerQueue<ReadRequest> {
       }
     }
     this.#confirmed = ahead;
-  }
-
-  /** Completes newly confirmed reads that do not wait for the state machine. */
-  #settleConfirmed(effects: PeerEffects): void {
-    for (const round of this.#confirmed) {
-      if (round.isReported) continue;
-      round.isReported = true;
-      const { index, reads } = round;
-      for (const read of reads) {
-        if (!read.waitForApply && this.#settle(read)) effects.readable.push({ read, index });
-      }
-    }
   }
 
   /** Advances the retry timer of the latest round. */

@@ -88,13 +88,6 @@ export interface RegionDeps {
   readonly fail: (error: RaftError) => void;
 }
 
-/** Events that carry requests, which must be rejected when the region stops. */
-const REQUEST_EVENTS: ReadonlySet<PeerEvent["type"]> = new Set([
-  "change-members",
-  "proposals",
-  "reads",
-]);
-
 /** A node's replica of one region, with its storage and state machine. */
 export class Region implements ReceivingRegion, SendingRegion {
   readonly peer: Peer;
@@ -395,8 +388,7 @@ export class Region implements ReceivingRegion, SendingRegion {
     this.#wake?.cancel();
     this.comparison.cancel();
     this.#retentionStopped ??= this.#deps.stored.stop();
-    const requests = this.inbox.take().filter(({ type }) => REQUEST_EVENTS.has(type));
-    return this.peer.handle([{ type: "stop", cause }, ...requests], now);
+    return this.peer.handle([{ type: "stop", cause }, ...this.inbox.take()], now);
   }
 
   /** Stops the peer before its data is deleted. Can be repeated to reject later requests. */
