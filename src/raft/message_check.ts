@@ -7,7 +7,7 @@
  */
 
 import { ConfChangeError, MessageRejectedError } from "./errors.ts";
-import { checkConfState } from "./membership/mod.ts";
+import { checkConfState } from "./membership/restore.ts";
 import { type Raft, TERM_MAX } from "./raft.ts";
 import type { EntryType, Message, RaftLogEntry } from "./types.ts";
 

@@ -8,10 +8,12 @@
 import { checkConfig, type CheckedConfig, type Config } from "./config.ts";
 import { RaftInvariantError } from "./errors.ts";
 import { type EventName, messageEventName } from "./events.ts";
-import { RaftLog } from "./log/mod.ts";
-import { type Membership, restoreMembership } from "./membership/mod.ts";
+import { RaftLog } from "./log/raft_log.ts";
+import type { Membership } from "./membership/changer.ts";
+import { restoreMembership } from "./membership/restore.ts";
 import { ReadOnly } from "./read_only.ts";
-import { type ReplicationState, Tracker } from "./replication/mod.ts";
+import type { ReplicationState } from "./replication/replication_state.ts";
+import { Tracker } from "./replication/tracker.ts";
 import { commandsSize } from "./size.ts";
 import {
   type ConfChangeSingle,

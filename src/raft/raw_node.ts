@@ -19,7 +19,7 @@ import {
   encodeConfChangeV2,
   isConfChangeV2,
   toConfChangeV2,
-} from "./membership/mod.ts";
+} from "./membership/codec.ts";
 import { checkMessage } from "./message_check.ts";
 import { Raft } from "./raft.ts";
 import type { Ready } from "./ready.ts";

@@ -7,7 +7,7 @@
  * @module
  */
 
-import type { JointQuorum } from "./quorum/mod.ts";
+import type { JointQuorum } from "./quorum/joint.ts";
 import type { Message, PeerId } from "./types.ts";
 
 /** A read request awaiting confirmation by a quorum. */

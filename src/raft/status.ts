@@ -5,7 +5,7 @@
  */
 
 import type { Raft } from "./raft.ts";
-import type { ReplicationMode, ReplicationState } from "./replication/mod.ts";
+import type { ReplicationMode, ReplicationState } from "./replication/replication_state.ts";
 import type { ConfState, HardState, PeerId, SoftState } from "./types.ts";
 
 /** Replica status without the configuration or per-peer progress. */

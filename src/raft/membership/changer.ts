@@ -6,7 +6,8 @@
  */
 
 import { ConfChangeError, RaftInvariantError } from "../errors.ts";
-import { type Progress, ReplicationState, type WindowLimits } from "../replication/mod.ts";
+import type { Progress } from "../replication/tracker.ts";
+import { ReplicationState, type WindowLimits } from "../replication/replication_state.ts";
 import {
   type ConfChangeSingle,
   type ConfChangeV2,

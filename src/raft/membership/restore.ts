@@ -5,7 +5,7 @@
  */
 
 import { ConfChangeError } from "../errors.ts";
-import { ReplicationState } from "../replication/mod.ts";
+import { ReplicationState } from "../replication/replication_state.ts";
 import { type ConfState, createConfState, PEER_ID_MAX, type PeerId } from "../types.ts";
 import type { Membership, NewPeers } from "./changer.ts";
 

@@ -5,7 +5,8 @@
  * @module
  */
 
-import { JointQuorum, MajorityQuorum, type VoteResult } from "../quorum/mod.ts";
+import { JointQuorum } from "../quorum/joint.ts";
+import { MajorityQuorum, type VoteResult } from "../quorum/majority.ts";
 import { type ConfState, createConfState, type PeerId } from "../types.ts";
 import type { ReplicationState, WindowLimits } from "./replication_state.ts";
 

@@ -5,7 +5,7 @@
  * @module
  */
 
-import { applyChange, type Membership } from "../membership/mod.ts";
+import { applyChange, type Membership } from "../membership/changer.ts";
 import type { Raft } from "../raft.ts";
 import { type ConfChangeV2, type ConfState, NO_PEER } from "../types.ts";
 import { advanceCommit } from "./commit.ts";

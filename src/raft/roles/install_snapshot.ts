@@ -5,7 +5,7 @@
  * @module
  */
 
-import { restoreMembership } from "../membership/mod.ts";
+import { restoreMembership } from "../membership/restore.ts";
 import type { Raft } from "../raft.ts";
 import type { ConfState, Message, PeerId, Snapshot } from "../types.ts";
 

@@ -7,7 +7,7 @@
 
 import type { RaftError } from "../errors.ts";
 import type { Raft } from "../raft.ts";
-import type { ReplicationState } from "../replication/mod.ts";
+import type { ReplicationState } from "../replication/replication_state.ts";
 import { type Message, NO_PEER, type PeerId } from "../types.ts";
 import { advanceCommit, leaveJointAutomatically } from "./commit.ts";
 import { handleProposal } from "./propose.ts";

@@ -6,7 +6,8 @@
  */
 
 import { ConfChangeError, ProposalDroppedError, type RaftError } from "../errors.ts";
-import { applyChange, decodeConfChange, toConfChangeV2 } from "../membership/mod.ts";
+import { applyChange } from "../membership/changer.ts";
+import { decodeConfChange, toConfChangeV2 } from "../membership/codec.ts";
 import type { Raft } from "../raft.ts";
 import { type ConfChangeV2, createEntry, type Message, type RaftLogEntry } from "../types.ts";
 import { broadcastAppend } from "./send.ts";

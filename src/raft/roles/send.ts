@@ -11,7 +11,7 @@ import {
   SnapshotTemporarilyUnavailableError,
 } from "../errors.ts";
 import type { Raft } from "../raft.ts";
-import type { ReplicationState } from "../replication/mod.ts";
+import type { ReplicationState } from "../replication/replication_state.ts";
 import { commandsSize } from "../size.ts";
 import type { RaftLogEntry, Snapshot } from "../types.ts";
 

@@ -15,7 +15,7 @@ import {
   type Snapshot,
   UnavailableError,
 } from "../../../src/raft/mod.ts";
-import { RaftLog } from "../../../src/raft/log/mod.ts";
+import { RaftLog } from "../../../src/raft/log/raft_log.ts";
 import { newStorage, write } from "../network.ts";
 
 fc.configureGlobal({ numRuns: 300 });

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import * as fc from "fast-check";
 import { createConfState, createEntry, RaftInvariantError } from "../../../src/raft/mod.ts";
 import type { RaftLogEntry, Snapshot } from "../../../src/raft/mod.ts";
-import { Unstable } from "../../../src/raft/log/mod.ts";
+import { Unstable } from "../../../src/raft/log/unstable.ts";
 
 fc.configureGlobal({ numRuns: 300 });
 
