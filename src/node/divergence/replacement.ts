@@ -6,17 +6,15 @@
  */
 
 import { SnapshotContext } from "../../proto/generated/raft.ts";
-import { type Logger, type Message, NO_MEMBERS, type PeerId } from "../../raft/mod.ts";
+import { type Message, NO_MEMBERS, type PeerId } from "../../raft/mod.ts";
 import { backupChunks, type BackupDescription } from "../../storage/backup_format.ts";
 import { decodePayload } from "../common/payloads.ts";
 import { runningRebuild } from "../common/repairs.ts";
 import { agreedVersions } from "../common/versions.ts";
-import type { DurableStateMachine } from "../contract/state_machine.ts";
 import type { Peer } from "../peer/peer.ts";
 import { orderOf } from "../peer/replica_state.ts";
 import type { SnapshotFailures } from "../snapshots/failures.ts";
-import type { SnapshotRetention } from "../snapshots/retention.ts";
-import type { SnapshotStore } from "../../storage/snapshot_store.ts";
+import type { SnapshotRetention, SnapshotRetentionDeps } from "../snapshots/retention.ts";
 import type { Provenance } from "./provenance.ts";
 import { isMajority } from "../common/quorum.ts";
 import { INITIAL_INDEX } from "../common/initial_position.ts";
@@ -27,14 +25,10 @@ const DISPUTED = "the leader's state is disputed: this replica keeps its own unt
   "that differ are rebuilt, or the quorum needs it";
 
 /** Dependencies of a `Replacement`. */
-export interface ReplacementDeps {
-  readonly peer: Peer;
-  readonly stateMachine: DurableStateMachine;
+export interface ReplacementDeps extends SnapshotRetentionDeps {
   readonly provenance: Provenance;
   readonly stored: SnapshotRetention;
-  readonly snapshots: SnapshotStore;
   readonly receiveFailures: SnapshotFailures;
-  readonly logger: Logger;
   /** Tells the monitor that a rebuild has begun. */
   readonly changed: () => void;
   /** Returns the fields of a backup's header that do not depend on its index. */

@@ -28,7 +28,6 @@ import {
 import { Region } from "../region/region.ts";
 import { SessionMachine } from "../sessions/machine.ts";
 import { SnapshotFailures } from "../snapshots/failures.ts";
-import { SnapshotRetention } from "../snapshots/retention.ts";
 import { placeholderLog } from "./initial_log.ts";
 
 /** Dependencies for opening a region. */
@@ -115,24 +114,13 @@ export async function hostRegion(
     logger,
   });
   const { compaction, clock } = checked;
-  const describe = (index: number) => peer.snapshotMetadata(index);
-  const stored = new SnapshotRetention({
-    regionId,
-    store: snapshots,
-    machine: stateMachine,
-    describe,
-    failures,
-    logger,
-    newest: memory?.newest,
-  });
   return new Region({
     peer,
     storage,
     stateMachine,
     sessions,
     feed,
-    stored,
-    isInMemory: memory !== undefined,
+    memory,
     electionTimeoutMs: checked.electionTick * checked.tickMs,
     snapshots,
     snapshotFailures: failures,

@@ -7,7 +7,6 @@
 
 import {
   ConfigError,
-  type Logger,
   type Message,
   type PeerId,
   RaftError,
@@ -33,18 +32,14 @@ import { Replacement, type ReplacementDeps, snapshotContext } from "../divergenc
 import { agreedVersions, supports } from "../common/versions.ts";
 import { Inbox } from "./inbox.ts";
 import type { Peer } from "../peer/peer.ts";
-import { restoreReceived } from "./recovery.ts";
+import { type RecoveredMemory, restoreReceived } from "./recovery.ts";
 import type { ReceivingRegion } from "../snapshots/receiver.ts";
 import type { SendingRegion } from "../snapshots/sender.ts";
 import type { SessionMachine } from "../sessions/machine.ts";
-import type { SnapshotRetention } from "../snapshots/retention.ts";
+import { SnapshotRetention, type SnapshotRetentionDeps } from "../snapshots/retention.ts";
 import { observeChunks, prefetch } from "../snapshots/chunks.ts";
 import type { SnapshotFailures } from "../snapshots/failures.ts";
-import {
-  type SnapshotStore,
-  SnapshotStoreError,
-  type StoredSnapshot,
-} from "../../storage/snapshot_store.ts";
+import { SnapshotStoreError, type StoredSnapshot } from "../../storage/snapshot_store.ts";
 import type {
   ApplyBatch,
   Codec,
@@ -57,26 +52,19 @@ import { verbatim } from "../../base/verbatim.ts";
 import { markedCause } from "../common/member_names.ts";
 
 /** Dependencies of a `Region`. */
-export interface RegionDeps {
-  readonly peer: Peer;
+export interface RegionDeps extends SnapshotRetentionDeps {
   readonly storage: RaftStorage;
-  readonly stateMachine: DurableStateMachine;
   /** The client session layer. Present if the state machine has a `resultCodec`. */
   readonly sessions: SessionMachine | undefined;
   readonly feed: ChangeFeed;
-  readonly stored: SnapshotRetention;
-  /** Whether the state machine depends on its stored snapshot to survive a restart. */
-  readonly isInMemory: boolean;
+  /** Set if the state machine depends on its stored snapshot to survive a restart. */
+  readonly memory: RecoveredMemory | undefined;
   readonly electionTimeoutMs: number;
-  readonly snapshots: SnapshotStore;
-  /** Failures to take a snapshot. */
-  readonly snapshotFailures: SnapshotFailures;
   /** Failures to store or restore a received snapshot. */
   readonly receiveFailures: SnapshotFailures;
   /** Command codec, or undefined if commands are raw bytes. */
   readonly commands: Codec | undefined;
   readonly compaction: CheckedCompaction;
-  readonly logger: Logger;
   readonly clock: Clock;
   readonly describeBackup: ReplacementDeps["describeBackup"];
   readonly digestFormat: string;
@@ -109,6 +97,7 @@ export class Region implements ReceivingRegion, SendingRegion {
   /** The findings and rebuilds that were last acted on. */
   #repairs: Repairs | undefined;
   readonly #deps: RegionDeps;
+  readonly #stored: SnapshotRetention;
   readonly #compactor: Compactor;
   #applying: Promise<unknown> = Promise.resolve();
   /**
@@ -134,7 +123,8 @@ export class Region implements ReceivingRegion, SendingRegion {
     this.stateMachine = machine;
     this.sessions = deps.sessions;
     this.feed = deps.feed;
-    this.retention = deps.isInMemory ? deps.stored : undefined;
+    const stored = this.#stored = new SnapshotRetention(deps, deps.memory?.newest);
+    this.retention = deps.memory && stored;
     this.snapshotFailures = deps.snapshotFailures;
     this.receiveFailures = deps.receiveFailures;
     this.describeBackup = deps.describeBackup;
@@ -147,7 +137,12 @@ export class Region implements ReceivingRegion, SendingRegion {
       this.#comparisonDeps,
       peer.lastApplied || machine.lastApplied(),
     );
-    this.replacement = new Replacement({ ...deps, provenance, changed: () => changed(true) });
+    this.replacement = new Replacement({
+      ...deps,
+      stored,
+      provenance,
+      changed: () => changed(true),
+    });
   }
 
   get regionId(): number {
@@ -210,7 +205,7 @@ export class Region implements ReceivingRegion, SendingRegion {
   }
 
   sent(peerId: PeerId, ok: boolean): void {
-    if (ok && this.retention === undefined) this.#deps.stored.replace(undefined);
+    if (ok && this.retention === undefined) this.#stored.replace(undefined);
     this.inbox.push({ type: "snapshot-sent", peerId, ok });
   }
 
@@ -227,7 +222,7 @@ export class Region implements ReceivingRegion, SendingRegion {
   }
 
   storedSnapshotFor(peerId: PeerId): SnapshotMetadata | undefined {
-    const stored = this.#deps.stored.newest?.metadata;
+    const stored = this.#stored.newest?.metadata;
     const replica = this.peer.progress?.get(peerId);
     if (stored === undefined || replica === undefined) return undefined;
     const base = this.#deps.storage.firstIndex() - 1;
@@ -248,7 +243,7 @@ export class Region implements ReceivingRegion, SendingRegion {
   openSnapshot(index: number): { metadata: SnapshotMetadata; chunks: SnapshotChunks } | undefined {
     this.throwIfDiverged();
     if (this.installing || this.#stopped) return undefined;
-    const stored = this.#deps.stored;
+    const stored = this.#stored;
     const isStored = (stored.newest?.metadata.index ?? -1) >= index;
     if (this.retention !== undefined || isStored) return stored.open(index);
     const metadata = this.peer.snapshotMetadata(this.stateMachine.lastApplied());
@@ -387,7 +382,7 @@ export class Region implements ReceivingRegion, SendingRegion {
     this.#stopped = true;
     this.#wake?.cancel();
     this.comparison.cancel();
-    this.#retentionStopped ??= this.#deps.stored.stop();
+    this.#retentionStopped ??= this.#stored.stop();
     return this.peer.handle([{ type: "stop", cause }, ...this.inbox.take()], now);
   }
 
@@ -403,7 +398,7 @@ export class Region implements ReceivingRegion, SendingRegion {
 
   /** Deletes the stored snapshots of a stopped region that is `idle`. */
   async removeSnapshots(): Promise<void> {
-    const snapshots = [this.#incoming?.stored, this.#unrestored, this.#deps.stored.newest];
+    const snapshots = [this.#incoming?.stored, this.#unrestored, this.#stored.newest];
     await Promise.all(snapshots.map((stored) => stored?.remove()));
   }
 
@@ -433,9 +428,9 @@ export class Region implements ReceivingRegion, SendingRegion {
 
   /** Deletes the stored snapshot of a durable state machine once the log has moved past it. */
   #dropObsoleteSnapshot(): void {
-    const index = this.#deps.stored.newest?.metadata.index;
+    const index = this.#stored.newest?.metadata.index;
     if (index === undefined || index >= this.#deps.storage.firstIndex() - 1) return;
-    this.#deps.stored.replace(undefined);
+    this.#stored.replace(undefined);
   }
 
   async #compact(index: number): Promise<void> {

@@ -11,6 +11,7 @@
 import type { Logger, SnapshotMetadata } from "../../raft/mod.ts";
 import type { SnapshotChunks } from "../../transport/contract.ts";
 import type { DurableStateMachine } from "../contract/state_machine.ts";
+import type { Peer } from "../peer/peer.ts";
 import { observeChunks } from "./chunks.ts";
 import type { SnapshotFailures } from "./failures.ts";
 import {
@@ -25,15 +26,12 @@ const LOG_BYTES_MAX = 64 * 1024 * 1024;
 
 /** Dependencies of `SnapshotRetention`. */
 export interface SnapshotRetentionDeps {
-  readonly regionId: number;
-  readonly store: SnapshotStore;
-  readonly machine: Pick<DurableStateMachine, "lastApplied" | "snapshot">;
-  /** Returns the metadata of a snapshot at `index`, or undefined if temporarily unavailable. */
-  readonly describe: (index: number) => SnapshotMetadata | undefined;
-  readonly failures: SnapshotFailures;
+  readonly peer: Peer;
+  readonly stateMachine: DurableStateMachine;
+  readonly snapshots: SnapshotStore;
+  /** Failures to take a snapshot. */
+  readonly snapshotFailures: SnapshotFailures;
   readonly logger: Logger;
-  /** The snapshot restored at startup, if any. */
-  readonly newest: StoredSnapshot | undefined;
 }
 
 /** Keeps the newest snapshot of one region. */
@@ -45,9 +43,10 @@ export class SnapshotRetention {
   #isCorrupt = false;
   #stopped = false;
 
-  constructor(deps: SnapshotRetentionDeps) {
+  /** @param newest The snapshot restored at startup, if any. */
+  constructor(deps: SnapshotRetentionDeps, newest: StoredSnapshot | undefined) {
     this.#deps = deps;
-    this.#newest = deps.newest;
+    this.#newest = newest;
   }
 
   get newest(): StoredSnapshot | undefined {
@@ -66,7 +65,9 @@ export class SnapshotRetention {
 
   /** The index up to which the state would survive a crash. */
   durableIndex(): number {
-    return this.#deps.store.isDurable && !this.#isCorrupt ? this.#newest?.metadata.index ?? 0 : 0;
+    return this.#deps.snapshots.isDurable && !this.#isCorrupt
+      ? this.#newest?.metadata.index ?? 0
+      : 0;
   }
 
   /** Replaces a corrupt snapshot from the running state machine. */
@@ -76,9 +77,8 @@ export class SnapshotRetention {
 
   /** Starts a snapshot if the store is durable and the log has outgrown the previous snapshot. */
   flush(logBytes: number): void {
-    const { store } = this.#deps;
     const enough = Math.min(this.#newest?.bytes ?? 0, LOG_BYTES_MAX);
-    if (store.isDurable && logBytes >= enough) this.#make();
+    if (this.#deps.snapshots.isDurable && logBytes >= enough) this.#make();
   }
 
   /**
@@ -92,7 +92,7 @@ export class SnapshotRetention {
       const failed = (error: unknown) => this.#readFailed(newest, error);
       return { metadata: newest.metadata, chunks: observeChunks(newest.read(), { failed }) };
     }
-    const { isBackingOff, problem } = this.#deps.failures;
+    const { isBackingOff, problem } = this.#deps.snapshotFailures;
     if (isBackingOff) throw new SnapshotStoreError(problem!);
     this.#make();
     return undefined;
@@ -130,15 +130,15 @@ export class SnapshotRetention {
   }
 
   #make(): void {
-    const { machine, describe, failures } = this.#deps;
-    if (this.#making !== undefined || this.#stopped || failures.isBackingOff) return;
-    const metadata = describe(machine.lastApplied());
-    if (metadata !== undefined) this.save(metadata, machine.snapshot());
+    const { peer, stateMachine, snapshotFailures } = this.#deps;
+    if (this.#making !== undefined || this.#stopped || snapshotFailures.isBackingOff) return;
+    const metadata = peer.snapshotMetadata(stateMachine.lastApplied());
+    if (metadata !== undefined) this.save(metadata, stateMachine.snapshot());
   }
 
   /** Stores a snapshot in the background. Requires that none is `saving`. */
   save(metadata: SnapshotMetadata, chunks: SnapshotChunks): void {
-    const { failures, logger } = this.#deps;
+    const { snapshotFailures: failures, logger } = this.#deps;
     const name = `the snapshot of index ${metadata.index}`;
     this.#making = this.#write(metadata, chunks).then(
       () => {
@@ -155,10 +155,10 @@ export class SnapshotRetention {
   }
 
   async #write(metadata: SnapshotMetadata, chunks: SnapshotChunks): Promise<void> {
-    const { regionId, store } = this.#deps;
+    const { peer, snapshots } = this.#deps;
     const iterator = chunks[Symbol.asyncIterator]();
     try {
-      const writer = await store.create(regionId, metadata);
+      const writer = await snapshots.create(peer.regionId, metadata);
       try {
         for await (const chunk of { [Symbol.asyncIterator]: () => iterator }) {
           if (this.#stopped) throw new Error("the node is stopping");

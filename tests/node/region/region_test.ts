@@ -5,7 +5,6 @@ import { createPeerEffects, type PeerEvent, SYSTEM_CLOCK } from "../../../src/no
 import { checkCompaction } from "../../../src/node/log_compaction/policy.ts";
 import { SnapshotFailures } from "../../../src/node/snapshots/failures.ts";
 import { MemorySnapshotStore } from "../../../src/node/snapshots/memory_store.ts";
-import type { SnapshotRetention } from "../../../src/node/snapshots/retention.ts";
 import { ChangeFeed } from "../../../src/node/region/change_feed.ts";
 import { Region } from "../../../src/node/region/region.ts";
 import {
@@ -54,8 +53,7 @@ test("writes complete in order when one waits for a snapshot install", async () 
       restore: () => new Promise((resolve) => restored = resolve),
     },
     sessions: undefined,
-    stored: {} as SnapshotRetention,
-    isInMemory: false,
+    memory: undefined,
     electionTimeoutMs: 1_000,
     snapshots: new MemorySnapshotStore(),
     snapshotFailures: new SnapshotFailures(SYSTEM_CLOCK, "take a snapshot"),
