@@ -41,8 +41,8 @@ export const AVAILABILITY_MUTANTS: readonly Mutant[] = [
     ["a stored snapshot is never sent", "isUsable ? stored.index : current.index", "current.index"],
     [
       "all snapshot receivers share one limit",
-      "countOf(nodeId) >= this.#sendsMax",
-      "inFlight.size >= this.#sendsMax",
+      "({ nodeId }) => nodeId",
+      "() => 0",
     ],
   ]),
   ...mutantsOf("node/snapshots/failures.ts", [

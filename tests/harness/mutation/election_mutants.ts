@@ -42,7 +42,7 @@ export const ELECTION_MUTANTS: readonly Mutant[] = [
     ],
     [
       "campaigns with committed configuration changes to apply",
-      "} else if (hasUnappliedConfChange(raft, raft.log.applied)) {",
+      "} else if (raft.log.hasConfChangeAfter(raft.log.applied)) {",
       "} else if (raft.term < 0) {",
     ],
     [
@@ -108,7 +108,7 @@ export const ELECTION_MUTANTS: readonly Mutant[] = [
     ],
     [
       "continues a campaign whose quorum may have changed",
-      'if (raft.role !== "follower" && hasUnappliedConfChange(raft, before)) {',
+      'if (raft.role !== "follower" && raft.log.hasConfChangeAfter(before)) {',
       "if (raft.term < 0) {",
     ],
   ]),

@@ -15,8 +15,8 @@ export const MEMBERSHIP_MUTANTS: readonly Mutant[] = [
     ],
     [
       "commits entries stored by only one commit group",
-      "return { index: Math.min(voter.index, quorumIndex), byGroups: true };",
-      "return { index: quorumIndex, byGroups: true };",
+      "return Math.min(voter.index, quorumIndex);",
+      "return quorumIndex;",
     ],
     [
       "does not wait for voters without a group",
@@ -37,8 +37,8 @@ export const MEMBERSHIP_MUTANTS: readonly Mutant[] = [
     ],
     [
       "commits by groups without the outgoing majority",
-      "index: Math.min(incoming.index, outgoing.index),",
-      "index: incoming.index,",
+      "return Math.min(incoming, outgoing);",
+      "return incoming;",
     ],
     [
       "elects without the outgoing majority",
@@ -138,12 +138,12 @@ export const MEMBERSHIP_MUTANTS: readonly Mutant[] = [
     ],
     [
       "accepts numbers above 2^53-1",
-      'if (!Number.isSafeInteger(value)) throw malformed("number beyond 2^53-1");',
+      'if (!Number.isSafeInteger(tag)) throw malformed("tag beyond 2^53-1");',
       "",
     ],
     [
       "reads past the end of a field",
-      'if (end > this.#bytes.length) throw malformed("truncated field");',
+      'if (offset + length > bytes.length) throw malformed("truncated field");',
       "",
     ],
   ]),

@@ -82,6 +82,16 @@ export const NODE_MUTANTS: readonly Mutant[] = [
   ]),
   ...mutantsOf("node/peer/peer.ts", [
     [
+      "reports that a proposal in flight has no effect when it expires",
+      "new TimedOutError(operation, hasBegun)",
+      "new TimedOutError(operation, false)",
+    ],
+    [
+      "reports that a proposal in flight has no effect when it stops",
+      "new StoppedError(hasBegun, { cause })",
+      "new StoppedError(false, { cause })",
+    ],
+    [
       "reports a definite outcome for proposals that a snapshot may include",
       "this.#proposals.disableRetries();",
       "",
@@ -126,16 +136,6 @@ export const NODE_MUTANTS: readonly Mutant[] = [
       "abandons a proposal too early",
       "if (proposal.term >= appliedTerm) continue;",
       "if (proposal.term > appliedTerm) continue;",
-    ],
-    [
-      "reports that a proposal in flight has no effect when it expires",
-      'new TimedOutError("proposal", map === this.#submitted)',
-      'new TimedOutError("proposal", false)',
-    ],
-    [
-      "reports that a proposal in flight has no effect when it stops",
-      "new StoppedError(map === this.#submitted, { cause })",
-      "new StoppedError(false, { cause })",
     ],
     [
       "answers proposals of an earlier incarnation",
@@ -323,13 +323,13 @@ export const NODE_MUTANTS: readonly Mutant[] = [
   ...mutantsOf("node/snapshots/retention.ts", [
     [
       "overstates the index of a stored snapshot",
-      "const metadata = describe(machine.lastApplied());",
-      "const metadata = describe(machine.lastApplied() + 1);",
+      "const metadata = peer.snapshotMetadata(stateMachine.lastApplied());",
+      "const metadata = peer.snapshotMetadata(stateMachine.lastApplied() + 1);",
     ],
     [
       "treats the state in memory as durable",
-      "this.#newest?.metadata.index ?? 0 : 0",
-      "this.#deps.machine.lastApplied() : 0",
+      "? this.#newest?.metadata.index ?? 0\n",
+      "? this.#deps.stateMachine.lastApplied()\n",
     ],
   ]),
   ...mutantsOf("node/peer/peer.ts", [

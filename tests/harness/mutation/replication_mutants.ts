@@ -413,8 +413,8 @@ export const REPLICATION_MUTANTS: readonly Mutant[] = [
     ["ignores the in-flight message limit", "this.count >= this.countMax ||", ""],
     [
       "frees all but the acknowledged message",
-      "this.#indices[this.#head] <= index",
-      "this.#indices[this.#head] < index",
+      "this.#indices[0] <= index",
+      "this.#indices[0] < index",
     ],
   ]),
 ];

@@ -14,7 +14,11 @@ export const VERSION_MUTANTS: readonly Mutant[] = [
       "agreedVersions(this.#members, index)",
       "agreedVersions(this.#members)",
     ],
-    ["applies entries of a version that it lacks", "checkSupported(this.#versions, members);", ""],
+    [
+      "applies entries of a version that it lacks",
+      "checkSupported(this.#start.versions, members);",
+      "",
+    ],
   ]),
   ...mutantsOf("node/membership/monitor.ts", [
     [
