@@ -60,8 +60,8 @@ export function snapshotContext(leader: Peer, provenance: Provenance, to: PeerId
 /** The receiving side of the snapshots of one replica. */
 export class Replacement {
   readonly #deps: ReplacementDeps;
-  /** The file that holds the current state at `index`, once it is written. */
-  #kept: { readonly index: number; readonly path: Promise<string> } | undefined;
+  /** The index at which a file holds the current state. */
+  #keptIndex: number | undefined;
   /** The rebuild whose snapshot was accepted last, until the log has its outcome. */
   #rebuild: Attempt | undefined;
 
@@ -92,7 +92,7 @@ export class Replacement {
 
   /** Records that the snapshot at `index` has replaced the state, or else has destroyed it. */
   replaced(index: number, isRestored: boolean): void {
-    this.#kept = undefined;
+    this.#keptIndex = undefined;
     if (this.#rebuild && index >= this.#rebuild.index) this.#rebuild.isRestored = isRestored;
   }
 
@@ -123,7 +123,7 @@ export class Replacement {
   isPrepared(message: Message): boolean {
     const decision = this.#decide(message);
     if (typeof decision === "string") return false;
-    return !decision.keepsState || this.#kept?.index === this.#deps.stateMachine.lastApplied();
+    return !decision.keepsState || this.#keptIndex === this.#deps.stateMachine.lastApplied();
   }
 
   #decide({ from, snapshot, context = new Uint8Array() }: Message) {
@@ -150,22 +150,28 @@ export class Replacement {
 
   /** Saves the state as a backup, unless the one from an earlier offer exists. Returns its path. */
   #keep(message: Message, rebuildIndex = Infinity): Promise<string> {
-    const { peer: { regionId, id }, stateMachine, snapshots, stored } = this.#deps;
-    const [index, prefix] = [stateMachine.lastApplied(), `region-${regionId}-peer-${id}-index-`];
-    const earlier = this.#kept?.index === index ? this.#kept.path : undefined;
-    const path = Promise.resolve(earlier).then((known) =>
+    const { stateMachine, stored } = this.#deps;
+    return stored.exclusively(async () => {
+      const index = stateMachine.lastApplied();
       // A replica applies no entry during its rebuild, so a later state was installed before a crash.
-      snapshots.kept?.().findLast((it) =>
-        index < rebuildIndex ? it === known : it.includes(prefix)
-      ) ??
-        stored.exclusively(() => this.#write(message, prefix))
-    );
-    this.#kept = { index, path };
-    path.catch(() => this.#kept = undefined);
-    return path;
+      const earlier = this.#backups().findLast((it) => index >= rebuildIndex || it.index === index);
+      const path = earlier?.path ?? await this.#write(message);
+      this.#keptIndex = index;
+      return path;
+    });
   }
 
-  async #write({ snapshot }: Message, prefix: string): Promise<string> {
+  /** Returns this replica's kept states, oldest first. */
+  #backups(): { path: string; index: number }[] {
+    return (this.#deps.snapshots.kept?.() ?? []).filter((path) => path.includes(this.#prefix))
+      .map((path) => ({ path, index: parseInt(path.split(this.#prefix).at(-1)!) }));
+  }
+
+  get #prefix(): string {
+    return `region-${this.#deps.peer.regionId}-peer-${this.#deps.peer.id}-index-`;
+  }
+
+  async #write({ snapshot }: Message): Promise<string> {
     const { peer: { regionId, members }, stateMachine, snapshots, logger } = this.#deps;
     const writer = await snapshots.create(regionId, snapshot!.metadata);
     try {
@@ -180,7 +186,7 @@ export class Replacement {
       for await (const { bytes } of backupChunks(description, stateMachine.snapshot())) {
         await writer.write(bytes);
       }
-      const path = await writer.keep(prefix + index);
+      const path = await writer.keep(this.#prefix + index);
       logger.warn(`the state that a snapshot will replace is kept in ${verbatim(path)}`);
       return path;
     } catch (error) {

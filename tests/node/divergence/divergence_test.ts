@@ -401,6 +401,25 @@ fullTest(
 );
 
 fullTest(
+  "a member that restarts between attempts to rebuild it keeps its state only once",
+  () =>
+    withSums({}, async (cluster) => {
+      const [{ node }, victim] = [cluster.member(1), cluster.member(2)];
+      await victim.node.propose({ driftsOn: [2] }, PATIENT);
+      await node.checkReplicas(PATIENT);
+      const undo = override(Provenance.prototype, "add", () => Promise.reject(new Error("full")));
+      await assert.rejects(node.rebuild(2, PATIENT).finally(undo), /full/);
+      await cluster.restart(2);
+      let keptAt = "";
+      // The leader rejects a rebuild until it has heard from the restarted member.
+      await until("the rebuild", () =>
+        node.rebuild(2, PATIENT).then((it) => keptAt = it.keptAt, () => false));
+      assert.equal(readdirSync(join(victim.data, "replaced")).length, 1);
+      assert.equal(await sumInBackup(keptAt), 3);
+    }),
+);
+
+fullTest(
   "a rebuild names the original state if its target restarts before it has reported success",
   () =>
     withSums({}, async (cluster) => {
