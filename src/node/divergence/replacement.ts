@@ -9,7 +9,7 @@ import { SnapshotContext } from "../../proto/generated/raft.ts";
 import { type Message, NO_MEMBERS, type PeerId } from "../../raft/mod.ts";
 import { backupChunks, type BackupDescription } from "../../storage/backup_format.ts";
 import { decodePayload } from "../common/payloads.ts";
-import { runningRebuild } from "../common/repairs.ts";
+import { findingOf, runningRebuild } from "../common/repairs.ts";
 import { agreedVersions } from "../common/versions.ts";
 import type { Peer } from "../peer/peer.ts";
 import { orderOf } from "../peer/replica_state.ts";
@@ -83,6 +83,17 @@ export class Replacement {
   /** Whether a rebuild has begun whose outcome the log lacks. */
   get isRebuilding(): boolean {
     return this.#rebuild !== undefined;
+  }
+
+  /** Whether the quorum has needed this replica to give up the state that its dispute is about. */
+  get isDisplaced(): boolean {
+    const { id, members } = this.#deps.peer;
+    const dispute = findingOf(members, id);
+    if (dispute === undefined || dispute.isStopped) return false;
+    // A rebuild keeps the state too, and the log has its outcome.
+    const rebuild = members.repairs!.rebuilds.find(({ peerId }) => peerId === id);
+    const indexMin = Math.max(dispute.index, rebuild?.index ?? 0);
+    return this.#backups().some(({ index }) => index >= indexMin);
   }
 
   /** Records that the log has the outcome of the rebuild that began at `index`. */

@@ -132,7 +132,7 @@ export class DivergenceMonitor {
       if (members.nodeOf(region.peer, peerId) !== fromNodeId) continue;
       if (!otherMembers(region).includes(peerId)) continue;
       if (query.urgent && region.comparison.isPending) this.changed(region, true);
-      const report = region.comparison.report(query);
+      const report = reportOf(region, query);
       const count = (report.failures?.length ?? 0) + TABLE_FAILURES * (report.tables?.length ?? 0);
       if (failures + count > RESPONSE_FAILURES_MAX) {
         reports.push({ ...report, lastIndex: 0, failures: [], tables: [] });
@@ -227,11 +227,11 @@ export class DivergenceMonitor {
     }
   }
 
-  /** Rejects a stopped source that no longer has the state for which the operator would choose it. */
+  /** Rejects a source that no longer has the state for which the operator would choose it. */
   async #checkSource(region: Region, source: PeerId): Promise<void> {
     const query = statusQuery(region);
     const report = source === region.peerId
-      ? region.comparison.report(query)
+      ? reportOf(region, query)
       : (await this.#ask([{ region, query, peerIds: [source] }]))[0].get(source);
     if (!report?.isReplaced) return;
     const text = `peer ${source} cannot be the source: the quorum needed it, so it has taken the ` +
@@ -379,6 +379,12 @@ export class DivergenceMonitor {
 function otherMembers({ peer }: Region): PeerId[] {
   const { voters, votersOutgoing, learners } = peer.status();
   return [...new Set([...voters, ...votersOutgoing, ...learners])].filter((id) => id !== peer.id);
+}
+
+function reportOf({ comparison, replacement }: Region, query: ComparisonQuery) {
+  // This reads a directory, so only a `statusQuery` gets the answer.
+  const isDisplaced = query.lastIndex === 0 && replacement.isDisplaced;
+  return { ...comparison.report(query), ...isDisplaced && { isReplaced: true } };
 }
 
 /** Returns a query that asks for no outcomes. */

@@ -664,7 +664,7 @@ export interface ComparisonReport {
   readonly exception: string;
   /** `flaredb.raft.v1.ComparisonReport.tables`. */
   readonly tables: readonly TableDigest[];
-  /** Whether a stopped member's state has been replaced, because the quorum needed it. */
+  /** Whether the state that a finding is about has been replaced, because the quorum needed it. */
   readonly isReplaced: boolean;
 }
 

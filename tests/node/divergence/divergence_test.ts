@@ -254,6 +254,31 @@ fullTest(
 );
 
 fullTest(
+  "a disputed member that has taken the leader's state cannot be a source, even after a restart",
+  () =>
+    withSums(SHORT_LOG, async (cluster) => {
+      const leader = await cluster.leader();
+      const [other, displaced] = [leader.id % 3 + 1, (leader.id + 1) % 3 + 1];
+      await leader.node.propose({ driftsOn: [leader.id, other] }, PATIENT);
+      await leader.node.checkReplicas(PATIENT);
+      await reported(cluster.members, 3);
+      await cluster.stop(displaced);
+      await compactLog(leader);
+      await cluster.stop(other);
+      await cluster.restart(displaced);
+      const refusal = { code: "CANNOT_REBUILD", message: /cannot be the source.*`replaced`/ };
+      for (let start = 0; start < 2; start++) {
+        if (start > 0) await cluster.restart(displaced);
+        const { node, machine } = cluster.member(displaced);
+        await node.read(PATIENT);
+        assert.equal(machine.sum, leader.machine.sum);
+        await assert.rejects(node.rebuild(leader.id, { source: displaced }), refusal);
+        await assert.rejects(leader.node.rebuild(leader.id, { source: displaced }), refusal);
+      }
+    }),
+);
+
+fullTest(
   "a stopped member that is far behind keeps its state, and then completes a quorum",
   () =>
     withSums(SHORT_LOG, async (cluster) => {
