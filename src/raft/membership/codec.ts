@@ -93,7 +93,7 @@ function decodeV1(bytes: Uint8Array): ConfChange {
   return {
     type: changeType(varints.get(2) ?? 0),
     peerId: checkedPeerId(varints.get(3) ?? 0),
-    context: blobs.get(4)?.at(-1)!.slice(),
+    context: blobs.get(4)?.at(-1)?.slice(),
   };
 }
 
@@ -102,7 +102,7 @@ function decodeV2(bytes: Uint8Array): ConfChangeV2 {
   return {
     transition: transitionOf(varints.get(1) ?? 0),
     changes: blobs.get(2)?.map(decodeSingle) ?? [],
-    context: blobs.get(3)?.at(-1)!.slice(),
+    context: blobs.get(3)?.at(-1)?.slice(),
   };
 }
 
