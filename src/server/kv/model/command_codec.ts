@@ -103,7 +103,7 @@ export function withCaller(command: Uint8Array, caller: Caller): Uint8Array {
   return joinBytes([command, ENVELOPE.encode({ caller })]);
 }
 
-/** A malformed command, which all members reject identically, or one that is too new. */
+/** A command that is malformed or needs a later version. All members reject it identically. */
 export interface CommandRejection {
   /** Union discriminant. */
   readonly kind: "rejected";
@@ -116,10 +116,17 @@ export interface CommandRejection {
 /** A command and its caller, which is absent for an unauthenticated request. */
 export type CommandWithCaller = KvCommand & CommandLimits & { readonly caller?: Caller };
 
-/** Decodes a command. Invalid input yields a {@linkcode CommandRejection} instead of throwing. */
-export function decodeCommand(bytes: Uint8Array): CommandWithCaller | CommandRejection {
+/**
+ * Decodes a command. Invalid input yields a {@linkcode CommandRejection} instead of throwing.
+ *
+ * @param agreed Store version at the command's log index. Version 1 needs no agreement.
+ */
+export function decodeCommand(
+  bytes: Uint8Array,
+  agreed: number = STORE_VERSION,
+): CommandWithCaller | CommandRejection {
   try {
-    return decodeEnvelope(bytes);
+    return decodeEnvelope(bytes, Math.max(agreed, 1));
   } catch (error) {
     if (!(error instanceof WireError)) throw error;
     return { kind: "rejected", reason: "malformed-command", message: error.message };
@@ -137,18 +144,18 @@ export function leaseChangedBy(bytes: Uint8Array): bigint | undefined {
   }
 }
 
-function decodeEnvelope(bytes: Uint8Array): CommandWithCaller | CommandRejection {
+function decodeEnvelope(bytes: Uint8Array, agreed: number): CommandWithCaller | CommandRejection {
   let envelope: pb.Command;
   try {
     envelope = ENVELOPE.decode(bytes);
   } catch (error) {
     // Decoding may have failed because the command uses another version's schema.
     const { version } = pb.CommandVersion.decode(bytes);
-    if (version <= STORE_VERSION) throw error;
-    return unknownVersion(version);
+    if (version <= agreed) throw error;
+    return unknownVersion(version, agreed);
   }
   const { version, caller, ignoreValueLimit, limit, request: field } = envelope;
-  if (version > STORE_VERSION) return unknownVersion(version);
+  if (version > agreed) return unknownVersion(version, agreed);
   if (version === 0 || field === undefined) {
     return {
       kind: "rejected",
@@ -177,11 +184,10 @@ function fromEnvelope(envelope: pb.Command, field: RequestField, bytes: Uint8Arr
   return { kind: "auth", request: { method, request } } as KvCommand;
 }
 
-function unknownVersion(version: number): CommandRejection {
+function unknownVersion(version: number, agreed: number): CommandRejection {
   return {
     kind: "rejected",
     reason: "unknown-command-version",
-    message: `the command needs store version ${version}, but this release supports only ` +
-      `${STORE_VERSION}: upgrade this member`,
+    message: `the command needs store version ${version}, but the cluster is at ${agreed}`,
   };
 }

@@ -9,7 +9,7 @@ import type { Access } from "../permissions/access.ts";
 import type { AuthFailureReason } from "../model/auth_messages.ts";
 import { ANONYMOUS, type Caller } from "../model/caller.ts";
 import type { CommandRejection, CommandWithCaller } from "../model/command_codec.ts";
-import { KvAccessError, KvReadError, KvUsageError } from "../model/errors.ts";
+import { KvAccessError, KvReadError } from "../model/errors.ts";
 import type { StoreCounts } from "./counts.ts";
 import { type Allowance, evaluateCompare } from "../mvcc/comparison.ts";
 import { type KeyRange, keyRangeOf, successor } from "../model/key_range.ts";
@@ -99,11 +99,7 @@ export class Executor {
     command: CommandWithCaller | CommandRejection,
     entry: { term: number; index: number },
   ): Execution {
-    if (command.kind === "rejected") {
-      // Newer members apply this command, so skipping it would diverge.
-      if (command.reason === "unknown-command-version") throw new KvUsageError(command.message);
-      return this.#failure(command.reason, command.message);
-    }
+    if (command.kind === "rejected") return this.#failure(command.reason, command.message);
     const alarm = this.#alarms.blocking(command);
     if (alarm !== undefined) return this.#failure(alarm, ALARM_MESSAGES[alarm]);
     const denied = this.#access.isEnabled ? this.#checkAccess(command) : undefined;

@@ -12,6 +12,7 @@ import {
   type CommandRejection,
   type CommandWithCaller,
   decodeCommand,
+  STORE_VERSION,
 } from "../model/command_codec.ts";
 import type { HistoryIndex } from "../index/history_index.ts";
 import type { Database, Statement } from "../database/database.ts";
@@ -25,6 +26,7 @@ import { VersionTable } from "../mvcc/version_table.ts";
 import { WorkMeter } from "../mvcc/work_meter.ts";
 import type { StoreCounts } from "./counts.ts";
 import { CommitPolicy } from "./commit_policy.ts";
+import { KvUsageError } from "../model/errors.ts";
 
 /** Listener for applied changes. Its methods must not throw. */
 export interface StoreListener extends AccessListener, ExecutorListener {
@@ -108,10 +110,15 @@ export class StoreTables {
     const { meter, appendedBytes } = this.versions;
     for (const [at, entry] of batch.commands.entries()) {
       if (meter.isSpent) yield;
+      // Newer members can apply this entry, so rejecting it would diverge.
+      if (entry.version > STORE_VERSION) {
+        throw new KvUsageError(`cannot apply store version ${entry.version}: upgrade this member`);
+      }
       meter.add(1, entry.bytes.length);
       bytes += entry.bytes.length;
       const { compactedRevision } = meta;
-      results.push(yield* this.#executor.execute(decoded[at] ?? decodeCommand(entry.bytes), entry));
+      const command = decoded[at] ?? decodeCommand(entry.bytes, entry.version);
+      results.push(yield* this.#executor.execute(command, entry));
       if (meta.compactedRevision !== compactedRevision) {
         this.purge.previousRevision = compactedRevision;
       }

@@ -32,8 +32,8 @@ export class BatchEstimate {
   constructor(versions: VersionTable, entries: readonly LogCommand[]) {
     this.#versions = versions;
     this.#bytesLeft = SMALL_BATCH_STEPS * versions.meter.stepBytes;
-    for (const { bytes } of entries) {
-      const command = decodeCommand(bytes);
+    for (const { bytes, version } of entries) {
+      const command = decodeCommand(bytes, version);
       this.decoded.push(command);
       this.#commandBytesMax = Math.max(this.#commandBytesMax, bytes.length);
       this.#bytesLeft -= bytes.length;

@@ -309,7 +309,7 @@ export interface SessionTxnRequest {
 
 /** `flaredb.kv.Command`. */
 export interface Command {
-  /** The store version that the command needs. An older member stops at it. */
+  /** The store version that the command needs. Rejected if above the agreed one. */
   readonly version: number;
   /** Absent for an unauthenticated request. */
   readonly caller?: Caller;

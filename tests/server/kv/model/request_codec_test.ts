@@ -269,6 +269,12 @@ test("decodeCommand() reports an unknown version even if the request does not pa
   assert.equal(command.kind === "rejected" && command.reason, "unknown-command-version");
 });
 
+test("decodeCommand() decides by the agreed version, not by the release", () => {
+  const command = Uint8Array.of(...encodeCommand("compact", { revision: 1 }), 8, 2);
+  assert.equal(decodeCommand(command, 1).kind, "rejected");
+  assert.equal(decodeCommand(command, 2).kind, "compact");
+});
+
 test("decodeCommand() copies the keys of a permission out of the log entry", () => {
   const permission = { type: 1, key: bytes("a"), rangeEnd: bytes("b") };
   const request = { method: "RoleGrantPermission", request: { name: "r", permission } } as const;

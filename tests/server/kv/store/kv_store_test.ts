@@ -228,11 +228,34 @@ test("malformed and unknown commands yield failures and change nothing", () =>
     assert.equal(store.lastApplied(), 6);
   }));
 
-test("a command of a newer store version stops the store instead of being skipped", () =>
+for (const stepBytes of [1, 1024 * 1024]) {
+  test(`a command above the agreed version is rejected, in steps of ${stepBytes} bytes`, () =>
+    withStore(async (store) => {
+      const command = encodeCommand("put", putRequest({ key: bytes("a") }));
+      // The second command does not parse under this release's schema.
+      const newer = [Uint8Array.of(...command, 8, 2), Uint8Array.of(8, 2, 0x22, 1, 0xff)];
+      const commands = [...newer, command].map((bytes, at) => (
+        { index: at + 1, term: 1, timeMs: 0, version: 1, bytes }
+      ));
+      const rejected = {
+        kind: "failure",
+        revision: 1,
+        reason: "unknown-command-version",
+        message: "the command needs store version 2, but the cluster is at 1",
+      };
+      assert.deepEqual(
+        await store.apply({ commands, lastApplied: 3 }),
+        [rejected, rejected, { kind: "put", revision: 2, previous: 0 }],
+      );
+    }, { stepBytes }));
+}
+
+test("an agreed version beyond this release stops the store", () =>
   withStore((store) => {
-    const newer = encodeCommand("put", putRequest({ key: bytes("a") })).slice();
-    newer[1] = 99;
-    assert.throws(() => applyAll(store, newer), /needs store version 99, but this release/);
+    const command = encodeCommand("put", putRequest({ key: bytes("a") }));
+    const commands = [{ index: 1, term: 1, timeMs: 0, version: 99, bytes: command }];
+    assert.throws(() => store.apply({ commands, lastApplied: 1 }), /store version 99: upgrade/);
+    assert.equal(store.lastApplied(), 0);
   }));
 
 test("an already applied batch is rejected and changes nothing", () =>
