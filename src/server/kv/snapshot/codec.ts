@@ -11,7 +11,7 @@
 import { crc32 } from "node:zlib";
 import type { SnapshotChunks } from "../../../api/transport.ts";
 import { RaftError } from "../../../api/raft.ts";
-import { joinBytes } from "../../../api/internal.ts";
+import { joinBytes, TOO_NEW_ADVICE } from "../../../api/internal.ts";
 import { reasonOf } from "../database/database.ts";
 import * as pb from "../../proto/generated/etcd.ts";
 import { WireError } from "../../../api/wire.ts";
@@ -160,7 +160,8 @@ function checkHeader({ header }: SnapshotRecord, isFirst: boolean): void {
   }
   if (header === undefined || header.version === SNAPSHOT_VERSION) return;
   throw new KvSnapshotError(
-    `cannot restore: the snapshot must be of version ${SNAPSHOT_VERSION}, found ${header.version}`,
+    `cannot restore: the snapshot is of version ${header.version}, but this release supports ` +
+      `only ${SNAPSHOT_VERSION}: ${TOO_NEW_ADVICE}`,
   );
 }
 

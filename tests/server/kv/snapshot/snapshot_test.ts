@@ -158,6 +158,17 @@ test("a snapshot with an unexpected index is rejected", () =>
     })
   ));
 
+test("a snapshot of a newer version is rejected with advice, and the old state is kept", () =>
+  withStore(async (store) => {
+    put(store, "old", "1");
+    const header = { version: 9, lastApplied: 5, revision: 1, compactedRevision: -1, sequence: 0 };
+    await assert.rejects(store.restore(streamOf(encodeSnapshot([{ header }])), 5), {
+      code: "KV_SNAPSHOT",
+      message: /of version 9, but this release supports only 1: run the release that wrote it/,
+    });
+    assert.equal(store.as(MEMBER).range(everything).count, 1);
+  }));
+
 test("a failing stream keeps the old state and reports the cause", () =>
   withStore(async (target) => {
     put(target, "old", "1");
