@@ -6,57 +6,36 @@
 
 import type * as pb from "../../proto/generated/etcd.ts";
 
-export type {
-  AuthDisableRequest,
-  AuthEnableRequest,
-  AuthRoleAddRequest,
-  AuthRoleDeleteRequest,
-  AuthRoleGrantPermissionRequest,
-  AuthRoleRevokePermissionRequest,
-  AuthState,
-  AuthUserAddRequest,
-  AuthUserChangePasswordRequest,
-  AuthUserDeleteRequest,
-  AuthUserGrantRoleRequest,
-  AuthUserRevokeRoleRequest,
-  Login,
-  Permission,
-  Role,
-  User,
-  UserAddOptions,
-} from "../../proto/generated/etcd.ts";
+export type { AuthState, Login, Permission, User } from "../../proto/generated/etcd.ts";
 
 /** Access types that a permission can grant. */
 export const PermissionType = { read: 0, write: 1, readWrite: 2 } as const;
 
+/**
+ * Field of `pb.Command` for each method that changes authentication state. The log holds the hash
+ * of a password instead of the password.
+ */
+export const AUTH_FIELDS = {
+  AuthEnable: "authEnable",
+  AuthDisable: "authDisable",
+  UserAdd: "authUserAdd",
+  UserDelete: "authUserDelete",
+  UserChangePassword: "authUserChangePassword",
+  UserGrantRole: "authUserGrantRole",
+  UserRevokeRole: "authUserRevokeRole",
+  RoleAdd: "authRoleAdd",
+  RoleDelete: "authRoleDelete",
+  RoleGrantPermission: "authRoleGrantPermission",
+  RoleRevokePermission: "authRoleRevokePermission",
+} as const;
+
 /** Requests that change authentication state, by method. */
-export interface AuthRequests {
-  /** Enables authentication. */
-  readonly AuthEnable: pb.AuthEnableRequest;
-  /** Disables authentication. */
-  readonly AuthDisable: pb.AuthDisableRequest;
-  /** Adds a user. The log holds the hash instead of the password. */
-  readonly UserAdd: pb.AuthUserAddRequest;
-  /** Deletes a user. */
-  readonly UserDelete: pb.AuthUserDeleteRequest;
-  /** Changes a user's password. */
-  readonly UserChangePassword: pb.AuthUserChangePasswordRequest;
-  /** Grants a role to a user. */
-  readonly UserGrantRole: pb.AuthUserGrantRoleRequest;
-  /** Revokes a role from a user. */
-  readonly UserRevokeRole: pb.AuthUserRevokeRoleRequest;
-  /** Adds a role. */
-  readonly RoleAdd: pb.AuthRoleAddRequest;
-  /** Deletes a role and revokes it from its users. */
-  readonly RoleDelete: pb.AuthRoleDeleteRequest;
-  /** Grants a permission to a role. */
-  readonly RoleGrantPermission: pb.AuthRoleGrantPermissionRequest;
-  /** Revokes a permission from a role. */
-  readonly RoleRevokePermission: pb.AuthRoleRevokePermissionRequest;
-}
+export type AuthRequests = {
+  readonly [Method in AuthMethod]: NonNullable<pb.Command[typeof AUTH_FIELDS[Method]]>;
+};
 
 /** The name of a request that changes users or roles. */
-export type AuthMethod = keyof AuthRequests;
+export type AuthMethod = keyof typeof AUTH_FIELDS;
 
 /** A request that changes users or roles, or enables or disables authentication. */
 export type AuthChange = {

@@ -9,7 +9,7 @@
 import { joinBytes, slabAllocator } from "../../../api/internal.ts";
 import * as pb from "../../proto/generated/etcd.ts";
 import { WireError } from "../../../api/wire.ts";
-import type { AuthMethod } from "./auth_messages.ts";
+import { AUTH_FIELDS } from "./auth_messages.ts";
 import { ANONYMOUS, type Caller } from "./caller.ts";
 import { TXN_MESSAGE_DEPTH, txnFromProto, txnToProto } from "./request_codec.ts";
 import type { KvCommand, KvFailureReason, KvRequests } from "./types.ts";
@@ -36,23 +36,10 @@ const FIELDS: Readonly<Record<Exclude<keyof KvRequests, "auth">, RequestField>> 
   "login": "login",
 };
 
-/** Envelope field of each `auth` command. */
-const AUTH_FIELDS: Readonly<Record<AuthMethod, RequestField>> = {
-  AuthEnable: "authEnable",
-  AuthDisable: "authDisable",
-  UserAdd: "authUserAdd",
-  UserDelete: "authUserDelete",
-  UserChangePassword: "authUserChangePassword",
-  UserGrantRole: "authUserGrantRole",
-  UserRevokeRole: "authUserRevokeRole",
-  RoleAdd: "authRoleAdd",
-  RoleDelete: "authRoleDelete",
-  RoleGrantPermission: "authRoleGrantPermission",
-  RoleRevokePermission: "authRoleRevokePermission",
-};
-
 const KINDS = new Map(Object.entries(FIELDS).map(([kind, field]) => [field, kind]));
-const AUTH_METHODS = new Map(Object.entries(AUTH_FIELDS).map(([method, field]) => [field, method]));
+const AUTH_METHODS = new Map<RequestField, string>(
+  Object.entries(AUTH_FIELDS).map(([method, field]) => [field, method]),
+);
 
 /** Element limits are per-member settings, so they apply before proposing and not here. */
 const ENVELOPE = pb.Command.with({ depthMax: TXN_MESSAGE_DEPTH, elementsMax: Infinity });

@@ -5,18 +5,18 @@
  * @module
  */
 
-import type {
+import type * as pb from "../../proto/generated/etcd.ts";
+import { NO_BYTES } from "../../../api/internal_client.ts";
+import type { AuthChange, AuthFailureReason, Login } from "./auth_messages.ts";
+
+export { NO_BYTES };
+export type {
   AlarmMember as Alarm,
   DeleteRangeRequest,
   KeyValue,
   PutRequest,
   RangeRequest,
 } from "../../proto/generated/etcd.ts";
-import { NO_BYTES } from "../../../api/internal_client.ts";
-import type { AuthChange, AuthFailureReason, Login } from "./auth_messages.ts";
-
-export { NO_BYTES };
-export type { Alarm, DeleteRangeRequest, KeyValue, PutRequest, RangeRequest };
 
 /** A hash of the key history. */
 export interface KvHash {
@@ -64,9 +64,9 @@ export interface Compare {
 
 /** An operation in a transaction. `none` represents an empty or unrecognized operation. */
 export type TxnOperation =
-  | { readonly kind: "range"; readonly request: RangeRequest }
-  | { readonly kind: "put"; readonly request: PutRequest }
-  | { readonly kind: "delete-range"; readonly request: DeleteRangeRequest }
+  | { readonly kind: "range"; readonly request: pb.RangeRequest }
+  | { readonly kind: "put"; readonly request: pb.PutRequest }
+  | { readonly kind: "delete-range"; readonly request: pb.DeleteRangeRequest }
   | { readonly kind: "txn"; readonly request: TxnRequest }
   | { readonly kind: "none" };
 
@@ -87,21 +87,14 @@ export const AlarmType = { none: 0, noSpace: 1, corrupt: 2 } as const;
 export const AlarmAction = { get: 0, activate: 1, deactivate: 2 } as const;
 
 /** An active lease. */
-export interface Lease {
-  /** Time to live, in seconds. */
-  readonly ttl: number;
-  /** Index of the log entry that granted the lease. */
-  readonly grantedIndex: number;
-  /** User whose share the lease counts against, or "" if it was granted with full access. */
-  readonly owner: string;
-}
+export type Lease = Omit<pb.Lease, "id">;
 
 /** Request type of each command kind. */
 export interface KvRequests {
   /** Writes a key. */
-  readonly "put": PutRequest;
+  readonly "put": pb.PutRequest;
   /** Deletes keys. */
-  readonly "delete-range": DeleteRangeRequest;
+  readonly "delete-range": pb.DeleteRangeRequest;
   /** Runs a conditional transaction. */
   readonly "txn": TxnRequest;
   /** Compacts the key history. Reads before `revision` are rejected from then on. */
@@ -119,7 +112,7 @@ export interface KvRequests {
    */
   readonly "lease-expire": { readonly id: bigint; readonly term: number; readonly index: number };
   /** Raises an alarm, or clears it; `action` is one of {@linkcode AlarmAction}. */
-  readonly "alarm": Alarm & { readonly action: number };
+  readonly "alarm": pb.AlarmMember & { readonly action: number };
   /** Changes users or roles, or enables or disables authentication. */
   readonly "auth": AuthChange;
   /** Replicates a user's login to all members. */
@@ -131,27 +124,21 @@ export type KvCommand = {
   readonly [Kind in keyof KvRequests]: { readonly kind: Kind; readonly request: KvRequests[Kind] };
 }[keyof KvRequests];
 
-/** Result of a put. */
-export interface PutResult {
-  /** Union discriminant. */
-  readonly kind: "put";
-  /** Store revision after the operation. */
-  readonly revision: number;
-  /** Previous key-value pair, if `prevKv` was set and the key existed. */
-  readonly previous: KeyValue | undefined;
-}
+/** A message of `proto/etcd/outcome.proto` as a member of a union, with some fields replaced. */
+type Tagged<Kind, Message, Replaced = unknown> =
+  & { readonly kind: Kind }
+  & Omit<Message, keyof Replaced>
+  & Readonly<Replaced>;
 
-/** Result of a range deletion. */
-export interface DeleteRangeResult {
-  /** Union discriminant. */
-  readonly kind: "delete-range";
-  /** Store revision after the operation; unchanged when nothing was deleted. */
-  readonly revision: number;
-  /** Number of keys deleted. */
-  readonly deleted: number;
-  /** Deleted key-value pairs in key order, if `prevKv` was set. */
-  readonly previous: readonly KeyValue[];
-}
+/** Result of a put, with the previous pair if `prevKv` was set and the key existed. */
+export type PutResult = Tagged<"put", pb.PutOutcome, { previous: pb.KeyValue | undefined }>;
+
+/** Result of a range deletion, with the deleted pairs in key order if `prevKv` was set. */
+export type DeleteRangeResult = Tagged<
+  "delete-range",
+  pb.DeleteRangeOutcome,
+  { previous: readonly pb.KeyValue[] }
+>;
 
 /** Result of a range read. */
 export interface RangeResult {
@@ -160,38 +147,25 @@ export interface RangeResult {
   /** Store revision at the time of the read, even if an older revision was requested. */
   readonly revision: number;
   /** Matching key-value pairs, in the requested order. */
-  readonly pairs: readonly KeyValue[];
+  readonly pairs: readonly pb.KeyValue[];
   /** Whether `limit` truncated the result. */
   readonly more: boolean;
   /** Total number of keys in the range, ignoring the limit and filters. */
   readonly count: number;
 }
 
-/** Result of a transaction. */
-export interface TxnResult {
-  /** Union discriminant. */
-  readonly kind: "txn";
-  /** Store revision after the operation. */
-  readonly revision: number;
-  /** Whether all comparisons held, so that the `success` branch ran. */
-  readonly succeeded: boolean;
-  /** Result of each operation in the executed branch, in order. */
-  readonly results: readonly KvSuccess[];
-}
+/** Result of a transaction, with that of each operation in the executed branch, in order. */
+export type TxnResult = Tagged<
+  "txn",
+  Omit<pb.TxnOutcome, "outcomes">,
+  { results: readonly KvSuccess[] }
+>;
 
 /** Result of a successful command that returns no data. */
-export interface DoneResult {
-  /** Union discriminant. */
-  readonly kind: "done";
-  /** Store revision after the operation. */
-  readonly revision: number;
-}
+export type DoneResult = Tagged<"done", pb.DoneOutcome>;
 
 /** Result of an empty or unrecognized transaction operation, which has no effect. */
-export interface NoResult {
-  /** Union discriminant. */
-  readonly kind: "none";
-}
+export type NoResult = Tagged<"none", pb.NoOutcome>;
 
 /** Result of a successful read, write or transaction operation. */
 export type KvSuccess = PutResult | DeleteRangeResult | RangeResult | TxnResult | NoResult;
@@ -217,16 +191,7 @@ export type KvFailureReason =
   | AuthFailureReason;
 
 /** Result of a rejected command. It changes nothing and is identical on every member. */
-export interface KvFailure {
-  /** Union discriminant. */
-  readonly kind: "failure";
-  /** The revision of the store, unchanged. */
-  readonly revision: number;
-  /** Machine-readable rejection reason. */
-  readonly reason: KvFailureReason;
-  /** Human-readable description of the problem. */
-  readonly message: string;
-}
+export type KvFailure = Tagged<"failure", pb.FailureOutcome, { reason: KvFailureReason }>;
 
 /** Full result of a command, including any requested key-value pairs. */
 export type KvResult = KvSuccess | DoneResult | KvFailure;
@@ -234,7 +199,7 @@ export type KvResult = KvSuccess | DoneResult | KvFailure;
 /**
  * Compact result of applying a command. It references requested key-value pairs instead of
  * containing them, so members with no waiting client never read them. {@linkcode
- * StoreView.resultOf} resolves the references on any member.
+ * StoreView.readResult} resolves the references on any member.
  */
 export type KvOutcome = OutcomeSuccess | DoneResult | KvFailure;
 
@@ -247,51 +212,13 @@ export type OutcomeSuccess =
   | NoResult;
 
 /** Outcome of a put, with a reference to the previous value. */
-export interface PutOutcome {
-  /** Union discriminant. */
-  readonly kind: "put";
-  /** Store revision after the operation. */
-  readonly revision: number;
-  /** `history` row of the previous pair, or 0 if `prevKv` was not set or the key did not exist. */
-  readonly previous: number;
-}
+export type PutOutcome = Tagged<"put", pb.PutOutcome>;
 
 /** Outcome of a range deletion, with a reference to the deleted pairs. */
-export interface DeleteRangeOutcome {
-  /** Union discriminant. */
-  readonly kind: "delete-range";
-  /** Store revision after the operation; unchanged when nothing was deleted. */
-  readonly revision: number;
-  /** Number of keys deleted. */
-  readonly deleted: number;
-  /** Deferred read of the deleted pairs, if `prevKv` was set and any keys were deleted. */
-  readonly previous: Omit<RangeOutcome, "kind"> | undefined;
-}
+export type DeleteRangeOutcome = Tagged<"delete-range", pb.DeleteRangeOutcome>;
 
 /** A range read in a transaction, deferred until a client needs the result. */
-export interface RangeOutcome {
-  /** Union discriminant. */
-  readonly kind: "range";
-  /** Store revision at this point in the transaction. */
-  readonly revision: number;
-  /** Last row of the `history` table that is visible to the read. */
-  readonly sequence: number;
-  /**
-   * Store revision before the command. The read is possible until a later revision is compacted.
-   */
-  readonly base: number;
-  /** The range request to evaluate. */
-  readonly request: RangeRequest;
-}
+export type RangeOutcome = Tagged<"range", pb.RangeOutcome>;
 
 /** Outcome of a transaction, with its reads deferred. */
-export interface TxnOutcome {
-  /** Union discriminant. */
-  readonly kind: "txn";
-  /** Store revision after the operation. */
-  readonly revision: number;
-  /** Whether all comparisons held, so that the `success` branch ran. */
-  readonly succeeded: boolean;
-  /** Outcome of each operation in the executed branch, in order. */
-  readonly outcomes: readonly OutcomeSuccess[];
-}
+export type TxnOutcome = Tagged<"txn", pb.TxnOutcome, { outcomes: readonly OutcomeSuccess[] }>;
