@@ -17,6 +17,11 @@ export function keyRangeOf(key: Uint8Array, rangeEnd: Uint8Array): KeyRange | un
   return { key, end: unbounded ? undefined : rangeEnd };
 }
 
+/** Like {@linkcode keyRangeOf}, but converts a single key to a range as well. */
+export function rangeOf(key: Uint8Array, rangeEnd: Uint8Array): KeyRange {
+  return keyRangeOf(key, rangeEnd) ?? { key, end: successor(key) };
+}
+
 /** The smallest key after `key`. */
 export function successor(key: Uint8Array): Uint8Array {
   const next = new Uint8Array(key.length + 1);

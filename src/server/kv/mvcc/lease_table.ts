@@ -27,17 +27,12 @@ export class LeaseTable {
   readonly #owners = new Map<string, { readonly name: string; count: number }>();
   readonly #write: Statement;
   readonly #delete: Statement;
-  readonly #onChange: (id: bigint) => void;
 
-  /**
-   * @param onChange Called when a lease is granted, revoked or expires.
-   * @throws KvCorruptError if a row is corrupt.
-   */
-  constructor(database: Database, onChange: (id: bigint) => void = () => {}) {
+  /** @throws KvCorruptError if a row is corrupt. */
+  constructor(database: Database) {
     for (const [id, lease] of readLeases(database)) this.#add(id, lease);
     this.#write = database.prepare("INSERT OR REPLACE INTO lease VALUES (?, ?, ?, ?, ?)");
     this.#delete = database.prepare("DELETE FROM lease WHERE id = ?");
-    this.#onChange = onChange;
   }
 
   /** Active leases by ID. */
@@ -55,13 +50,11 @@ export class LeaseTable {
     this.#write.run(...leaseRow(id, lease));
     this.#remove(id);
     this.#add(id, lease);
-    this.#onChange(id);
   }
 
   delete(id: bigint): void {
     this.#delete.run(id);
     this.#remove(id);
-    this.#onChange(id);
   }
 
   #add(id: bigint, { ttl, grantedIndex, owner: name }: Lease): void {

@@ -35,27 +35,17 @@ const ADDITIONS: ReadonlySet<AuthChange["method"]> = new Set<AuthChange["method"
   "RoleGrantPermission",
 ]);
 
-/** Listener for authentication events. Its methods must not throw. */
-export interface AccessListener {
-  /** Called after users or roles change, or authentication is enabled or disabled. */
-  changed(): void;
-  /** Called after a user logs in. */
-  loggedIn(login: Login): void;
-}
-
 /** Authorizes callers. The `require*` methods throw {@linkcode KvAccessError} to deny access. */
 export class Access {
   readonly #auth: AuthTable;
   readonly #versions: VersionTable;
-  readonly #listener: AccessListener;
   /** Cache of merged permissions by user name, cleared whenever users or roles change. */
   readonly #permissions = new Map<string, KeyPermissions>();
   #cachedPermissions = 0;
 
-  constructor(auth: AuthTable, versions: VersionTable, listener: AccessListener) {
+  constructor(auth: AuthTable, versions: VersionTable) {
     this.#auth = auth;
     this.#versions = versions;
-    this.#listener = listener;
   }
 
   /** Whether authentication is enabled. If it is not, all operations are allowed. */
@@ -71,22 +61,19 @@ export class Access {
   /** Applies a user or role change. Returns the rejection reason, or undefined on success. */
   change(change: AuthChange): AuthFailureReason | undefined {
     const rejection = changeAuth(this.#auth, change);
-    if (rejection !== undefined) return rejection;
-    this.#permissions.clear();
-    this.#listener.changed();
-    return undefined;
+    if (rejection === undefined) this.#permissions.clear();
+    return rejection;
   }
 
   /**
-   * Records a login whose password was already verified. Returns a rejection reason if the auth
+   * Checks a login whose password was already verified. Returns a rejection reason if the auth
    * state has since invalidated the login.
    */
-  login(login: Login): AuthFailureReason | undefined {
+  checkLogin(login: Login): AuthFailureReason | undefined {
     const { users, state } = this.#auth;
     if (!state.isEnabled) return "auth-not-enabled";
     const since = users.get(login.user)?.since;
     if (since === undefined || login.revision < Math.max(since, state.since)) return "login-failed";
-    this.#listener.loggedIn(login);
     return undefined;
   }
 
@@ -176,10 +163,12 @@ export class Access {
     else this.requireRoot(caller);
   }
 
-  /** Requires the permissions needed to apply `command`. */
-  requireCommand(caller: Caller, command: KvCommand): void {
+  /** Requires the permissions needed to apply a command or an operation of a transaction. */
+  requireCommand(caller: Caller, command: KvCommand | TxnOperation): void {
     if (!this.isEnabled || caller.isMember === true) return;
     switch (command.kind) {
+      case "range":
+        return this.requireKeys(caller, "read", command.request);
       case "put":
         return this.#requirePut(caller, command.request);
       case "delete-range":
@@ -209,8 +198,8 @@ export class Access {
   requireTransaction(caller: Caller, { compare, success, failure }: TxnRequest): void {
     this.requireUser(caller);
     for (const comparison of compare) this.requireKeys(caller, "read", comparison);
-    for (const operation of success) this.#requireOperation(caller, operation);
-    for (const operation of failure) this.#requireOperation(caller, operation);
+    for (const operation of success) this.requireCommand(caller, operation);
+    for (const operation of failure) this.requireCommand(caller, operation);
   }
 
   /**
@@ -232,21 +221,6 @@ export class Access {
       if (outcome.revision - 1 < compactedRevision) return;
       const { key } = this.#versions.existing(outcome.previous);
       this.requireKeys(caller, "read", { key, rangeEnd: NO_BYTES });
-    }
-  }
-
-  #requireOperation(caller: Caller, operation: TxnOperation): void {
-    switch (operation.kind) {
-      case "range":
-        return this.requireKeys(caller, "read", operation.request);
-      case "put":
-        return this.#requirePut(caller, operation.request);
-      case "delete-range":
-        return this.#requireDeletion(caller, operation.request);
-      case "txn":
-        return this.requireTransaction(caller, operation.request);
-      case "none":
-        return;
     }
   }
 

@@ -5,13 +5,7 @@
  */
 
 import { type Permission, PermissionType } from "../model/auth_messages.ts";
-import {
-  compareBytes,
-  compareEnds,
-  type KeyRange,
-  keyRangeOf,
-  successor,
-} from "../model/key_range.ts";
+import { compareBytes, compareEnds, type KeyRange, rangeOf } from "../model/key_range.ts";
 
 /** Type of access to a key. */
 export type KeyAccess = "read" | "write";
@@ -46,10 +40,6 @@ export class KeyPermissions {
       compareBytes(range.key, key) <= 0 && compareEnds(range.end, key) > 0
     );
   }
-}
-
-function rangeOf(key: Uint8Array, rangeEnd: Uint8Array): KeyRange {
-  return keyRangeOf(key, rangeEnd) ?? { key, end: successor(key) };
 }
 
 /** Merges overlapping and adjacent ranges. */

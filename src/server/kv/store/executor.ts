@@ -6,7 +6,7 @@
  */
 
 import type { Access } from "../permissions/access.ts";
-import type { AuthFailureReason } from "../model/auth_messages.ts";
+import type { AuthFailureReason, Login } from "../model/auth_messages.ts";
 import { ANONYMOUS, type Caller } from "../model/caller.ts";
 import type { CommandRejection, CommandWithCaller } from "../model/command_codec.ts";
 import { KvAccessError, KvReadError } from "../model/errors.ts";
@@ -56,7 +56,13 @@ const ALARM_MESSAGES = {
 export type Execution<Outcome = KvOutcome> = Generator<undefined, Outcome, undefined>;
 
 /** Listener for commands whose effects lie outside the tables. Its methods must not throw. */
-export interface ExecutorListener {
+export interface StoreListener {
+  /** Called after users or roles change, or authentication is enabled or disabled. */
+  authChanged(): void;
+  /** Called after a user logs in. */
+  loggedIn(login: Login): void;
+  /** Called when a lease is granted, revoked or expires. */
+  leaseChanged(id: bigint): void;
   /** Called with the new revision when a `bump-revision` command is applied. */
   bumped(revision: number): void;
 }
@@ -69,7 +75,7 @@ export class Executor {
   readonly #leases: LeaseTable;
   readonly #alarms: AlarmTable;
   readonly #access: Access;
-  readonly #listener: ExecutorListener;
+  readonly #listener: StoreListener;
   readonly #counts: StoreCounts;
   /** Whether the current command has modified a key, and so needs a new revision. */
   #changed = false;
@@ -81,7 +87,7 @@ export class Executor {
     leases: LeaseTable,
     alarms: AlarmTable,
     access: Access,
-    listener: ExecutorListener,
+    listener: StoreListener,
     counts: StoreCounts,
   ) {
     this.#counts = counts;
@@ -147,13 +153,19 @@ export class Executor {
         }
         this.#alarms.change(command.request);
         return this.#done();
-      case "auth":
+      case "auth": {
         if (!this.#access.hasRoomFor(command.request, limit)) {
           return this.#failure("auth-full", `cannot exceed ${limit} bytes of users and roles`);
         }
-        return this.#authOutcome(this.#access.change(command.request));
-      case "login":
-        return this.#authOutcome(this.#access.login(command.request));
+        const rejection = this.#access.change(command.request);
+        if (rejection === undefined) this.#listener.authChanged();
+        return this.#authOutcome(rejection);
+      }
+      case "login": {
+        const rejection = this.#access.checkLogin(command.request);
+        if (rejection === undefined) this.#listener.loggedIn(command.request);
+        return this.#authOutcome(rejection);
+      }
     }
   }
 
@@ -202,6 +214,7 @@ export class Executor {
     }
     this.#counts.leasesGranted++;
     this.#leases.write(id, { ttl, grantedIndex, owner });
+    this.#listener.leaseChanged(id);
     return this.#done();
   }
 
@@ -218,6 +231,7 @@ export class Executor {
     if (!this.#leases.all.has(id)) return this.#noLease(id);
     yield* this.#deleteAttached(id);
     this.#leases.delete(id);
+    this.#listener.leaseChanged(id);
     this.#counts.leasesRevoked++;
     return this.#done();
   }

@@ -40,7 +40,7 @@ import { KvUsageError } from "../model/errors.ts";
 import { EventReader } from "../mvcc/event_reader.ts";
 import { takeCleanMarker, writeCleanMarker } from "./clean_close.ts";
 import { StoreCounts } from "./counts.ts";
-import type { Execution } from "./executor.ts";
+import type { Execution, StoreListener } from "./executor.ts";
 import { BatchEstimate } from "./write_estimate.ts";
 import { LiveDatabase } from "./live_database.ts";
 import { STEP_PAUSE_MS } from "../mvcc/work_meter.ts";
@@ -49,7 +49,7 @@ import { installRestoreFile, removeRestoreFile, writeRestoreFile } from "../snap
 import { RESULT_CODEC } from "../model/result_codec.ts";
 import { prepareSchema } from "../database/schema.ts";
 import { checkStoreOptions, type KvStoreOptions, type StoreLimits } from "./options.ts";
-import { type StoreListener, StoreTables } from "./tables.ts";
+import { StoreTables } from "./tables.ts";
 import { StoreView } from "./view.ts";
 import type { Alarm, KvOutcome, Lease } from "../model/types.ts";
 import { Maintenance } from "./maintenance.ts";
@@ -166,7 +166,7 @@ export class KvStore implements DurableStateMachine<Uint8Array, KvOutcome> {
     const pages = { cacheBytes: cacheBytes / 2, synchronous: "normal", bytesMax } as const;
     const database = new Database(this.path, pages);
     const listener: StoreListener = {
-      changed: () => this.#watchers.recheck(this.#tables.access),
+      authChanged: () => this.#watchers.recheck(this.#tables.access),
       loggedIn: (login) => this.onLogin?.(login),
       leaseChanged: (id) => this.onLeaseChange?.(id),
       bumped: (revision) => this.#watchers.cancelBefore(revision),

@@ -7,7 +7,7 @@
 
 import type { HistoryIndex } from "../index/history_index.ts";
 import type { VersionId } from "../index/version_slots.ts";
-import { type KeyRange, keyRangeOf, successor } from "../model/key_range.ts";
+import { type KeyRange, rangeOf } from "../model/key_range.ts";
 import { type KeyValue, NO_BYTES, NO_LEASE, type RangeRequest } from "../model/types.ts";
 import { checkRevision } from "../mvcc/range.ts";
 import type { IncrementalRead } from "../mvcc/range_cursor.ts";
@@ -59,7 +59,7 @@ export class RangeChunks {
     checkRevision(revision, meta);
     this.revision = revision > 0 ? revision : meta.revision;
     this.#keysOnly = keysOnly;
-    this.#rest = keyRangeOf(key, rangeEnd) ?? { key, end: successor(key) };
+    this.#rest = rangeOf(key, rangeEnd);
   }
 
   /** Whether the whole range has been read. */

@@ -6,7 +6,7 @@
 
 import type { Histogram } from "../../../api/internal.ts";
 import type { ApplyBatch } from "../../../api/node.ts";
-import { Access, type AccessListener } from "../permissions/access.ts";
+import { Access } from "../permissions/access.ts";
 import { AuthTable } from "../permissions/table.ts";
 import {
   type CommandRejection,
@@ -16,7 +16,7 @@ import {
 } from "../model/command_codec.ts";
 import type { HistoryIndex } from "../index/history_index.ts";
 import type { Database, Statement } from "../database/database.ts";
-import { type Execution, Executor, type ExecutorListener } from "./executor.ts";
+import { type Execution, Executor, type StoreListener } from "./executor.ts";
 import { AlarmTable, LeaseTable } from "../mvcc/lease_table.ts";
 import { Purge } from "../mvcc/purge.ts";
 import { type Meta, readMeta, readRecords, recordRow, WRITE_RECORD } from "../database/schema.ts";
@@ -27,12 +27,6 @@ import { WorkMeter } from "../mvcc/work_meter.ts";
 import type { StoreCounts } from "./counts.ts";
 import { CommitPolicy } from "./commit_policy.ts";
 import { KvUsageError } from "../model/errors.ts";
-
-/** Listener for applied changes. Its methods must not throw. */
-export interface StoreListener extends AccessListener, ExecutorListener {
-  /** Called when a lease is granted, revoked or expires. */
-  leaseChanged(id: bigint): void;
-}
 
 /** The tables of one database. */
 export class StoreTables {
@@ -74,10 +68,10 @@ export class StoreTables {
       limits.cacheBytes / 2,
       new WorkMeter(limits.stepBytes),
     );
-    this.leases = new LeaseTable(database, listener.leaseChanged);
+    this.leases = new LeaseTable(database);
     this.alarms = new AlarmTable(database);
     this.auth = new AuthTable(database);
-    this.access = new Access(this.auth, this.versions, listener);
+    this.access = new Access(this.auth, this.versions);
     this.purge = new Purge(this.versions, this.meta);
     this.commitPolicy = new CommitPolicy(database, this.meta, index, limits, commits);
     this.nodeState = readRecords(database, "node_state");

@@ -170,9 +170,8 @@ test("a view created before a restore is authorized against the restored users",
 test("the lease permission check does not scan all attached keys", () => {
   const database = new Database(":memory:", { cacheBytes: 1024 * 1024, synchronous: "normal" });
   prepareSchema(database);
-  const listener = { changed() {}, loggedIn() {} };
   const versions = new VersionTable(database, new HistoryIndex(), 0, new WorkMeter());
-  const access = new Access(new AuthTable(database), versions, listener);
+  const access = new Access(new AuthTable(database), versions);
   const type = PermissionType.readWrite;
   const add = (name: string) => ({
     method: "UserAdd" as const,
