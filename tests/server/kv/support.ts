@@ -15,6 +15,7 @@ import {
   type RangeResult,
 } from "../../../src/server/kv/mod.ts";
 import { withDirectory } from "../../harness/temporary_directory.ts";
+import { readAll } from "../../../src/server/kv/mvcc/range_cursor.ts";
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
@@ -60,7 +61,7 @@ export function applyAll(store: KvStore, ...commands: Uint8Array[]): KvResult[] 
   if (!Array.isArray(results)) {
     throw new Error("the batch is too large to apply synchronously");
   }
-  return results.map((outcome) => store.as(MEMBER).resultOf(outcome));
+  return results.map((outcome) => readAll(store.as(MEMBER).readResult(outcome)));
 }
 
 /** Puts one key. */

@@ -16,35 +16,8 @@ export interface AttachedKey {
   readonly key: Uint8Array;
 }
 
-/** Queries for the keys attached to leases. Pages may be short; only an empty one marks the end. */
-export class AttachedKeys {
-  readonly #page: (first: AttachedKey, count: number, only?: bigint) => AttachedKey[];
-
-  /** @param page Reads up to `count` attachments from `first` on, of lease `only` if it is set. */
-  constructor(page: (first: AttachedKey, count: number, only?: bigint) => AttachedKey[]) {
-    this.#page = page;
-  }
-
-  /**
-   * Returns the keys attached to a lease, in key order.
-   *
-   * @param count Maximum number of keys.
-   * @param first Inclusive lower bound.
-   */
-  ofLease(lease: bigint, count: number, first: Uint8Array = NO_BYTES): Uint8Array[] {
-    return this.#page({ lease, key: first }, count, lease).map(({ key }) => key);
-  }
-
-  /**
-   * Returns the keys attached to any lease, ordered by lease ID and key.
-   *
-   * @param count Maximum number of keys.
-   * @param after Last item of the previous page.
-   */
-  all(count: number, after: AttachedKey = BEFORE_ALL): AttachedKey[] {
-    return this.#page({ lease: after.lease, key: successor(after.key) }, count);
-  }
-}
+/** `latest` includes the changes of a partly applied batch, and `applied` excludes them. */
+export type LeaseView = "latest" | "applied";
 
 const BEFORE_ALL: AttachedKey = { lease: -(2n ** 63n), key: NO_BYTES };
 
@@ -60,16 +33,11 @@ interface Held {
   readonly detached: OrderedIds;
 }
 
-/** The latest versions that have a lease, ordered by lease ID and key. */
+/**
+ * The latest versions that have a lease, ordered by lease ID and key. Pages may be short; only an
+ * empty one marks the end.
+ */
 export class LeaseIndex {
-  /** Keys attached to leases, including the changes of a partly applied batch. */
-  readonly latest: AttachedKeys = new AttachedKeys((first, count, only) =>
-    this.#page(first, count, only)
-  );
-  /** Keys attached to leases, excluding the changes since {@linkcode hold}. */
-  readonly applied: AttachedKeys = new AttachedKeys((first, count, only) =>
-    this.#page(first, count, only, this.#held)
-  );
   readonly #keys: KeySlots;
   readonly #versions: VersionSlots;
   readonly #attached = new OrderedIds();
@@ -78,6 +46,26 @@ export class LeaseIndex {
   constructor(keys: KeySlots, versions: VersionSlots) {
     this.#keys = keys;
     this.#versions = versions;
+  }
+
+  /**
+   * Returns the keys attached to a lease, in key order.
+   *
+   * @param count Maximum number of keys.
+   * @param first Inclusive lower bound.
+   */
+  ofLease(view: LeaseView, lease: bigint, count: number, first: Uint8Array): Uint8Array[] {
+    return this.#page(view, { lease, key: first }, count, lease).map(({ key }) => key);
+  }
+
+  /**
+   * Returns the keys attached to any lease, ordered by lease ID and key.
+   *
+   * @param count Maximum number of keys.
+   * @param after Last item of the previous page.
+   */
+  all(view: LeaseView, count: number, after: AttachedKey = BEFORE_ALL): AttachedKey[] {
+    return this.#page(view, { lease: after.lease, key: successor(after.key) }, count);
   }
 
   /**
@@ -111,7 +99,8 @@ export class LeaseIndex {
    * Reads the frozen view from `first` on: the keys that are still attached, and those that the
    * batch has detached.
    */
-  #page(first: AttachedKey, count: number, only?: bigint, held?: Held): AttachedKey[] {
+  #page(view: LeaseView, first: AttachedKey, count: number, only?: bigint): AttachedKey[] {
+    const held = view === "applied" ? this.#held : undefined;
     const page: AttachedKey[] = [];
     const unchanged = this.#from(this.#attached, first, held?.last ?? Infinity, only);
     const detached = held && this.#from(held.detached, first, Infinity, only);

@@ -9,7 +9,7 @@ import type { AuthChange, AuthFailureReason, Login } from "../model/auth_message
 import { changeAuth, ROOT } from "./changes.ts";
 import { type Caller, CERTIFICATE_REVISION } from "../model/caller.ts";
 import type { AuthTable } from "./table.ts";
-import type { AttachedKeys } from "../index/attached_keys.ts";
+import type { LeaseView } from "../index/attached_keys.ts";
 import { KvAccessError } from "../model/errors.ts";
 import { type KeyAccess, KeyPermissions } from "./key_permissions.ts";
 import {
@@ -128,22 +128,13 @@ export class Access {
   /**
    * Requires read or write permission on all keys attached to a lease. A lease can have many keys,
    * so this skips each permitted range with a single lookup.
-   *
-   * @param keysOf Reads attached keys, like `AttachedKeys.ofLease`. The default sees the changes of
-   * the command being applied.
    */
-  requireLease(
-    caller: Caller,
-    use: KeyAccess,
-    id: bigint,
-    keysOf: AttachedKeys["ofLease"] = (...args) =>
-      this.#versions.index.leases.latest.ofLease(...args),
-  ): void {
+  requireLease(caller: Caller, use: KeyAccess, id: bigint, view: LeaseView = "latest"): void {
     this.#requireExistingUser(caller);
     if (this.hasFullAccess(caller)) return;
     const permissions = this.#permissionsOf(caller.user);
     for (let first: Uint8Array | undefined = NO_BYTES; first !== undefined;) {
-      const [key] = keysOf(id, 1, first);
+      const [key] = this.#versions.index.leases.ofLease(view, id, 1, first);
       if (key === undefined) return;
       const range = permissions.rangeWith(use, key);
       if (range === undefined) throw new KvAccessError("permission-denied");

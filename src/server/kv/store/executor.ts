@@ -311,7 +311,7 @@ export class Executor {
   /** Deletes the keys attached to a lease one page at a time. */
   *#deleteAttached(id: bigint): Execution<void> {
     for (let first: Uint8Array = NO_BYTES;;) {
-      const keys = this.#versions.index.leases.latest.ofLease(id, PAGE_ROWS, first);
+      const keys = this.#versions.index.leases.ofLease("latest", id, PAGE_ROWS, first);
       if (keys.length === 0) return;
       yield* this.#deleteAll(keys);
       first = successor(keys[keys.length - 1]);

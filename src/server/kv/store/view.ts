@@ -7,7 +7,7 @@
 
 import type { SnapshotChunks } from "../../../api/transport.ts";
 import type { Access } from "../permissions/access.ts";
-import type { AttachedKey, AttachedKeys } from "../index/attached_keys.ts";
+import type { AttachedKey, LeaseIndex } from "../index/attached_keys.ts";
 import { ROOT } from "../permissions/changes.ts";
 import { type Permission, PermissionType, type User } from "../model/auth_messages.ts";
 import { type AuthTable, sortNames } from "../permissions/table.ts";
@@ -116,14 +116,6 @@ export class StoreView {
   }
 
   /**
-   * Builds an applied command's full result by synchronously loading the key-value pairs that its
-   * compact outcome references. Throws the same errors as `range`.
-   */
-  resultOf(outcome: KvOutcome): KvResult {
-    return readAll(this.readResult(outcome));
-  }
-
-  /**
    * Reads a range incrementally. Writes may be applied between steps.
    *
    * @param bytesMax Maximum response size. Unlimited by default.
@@ -145,7 +137,10 @@ export class StoreView {
     );
   }
 
-  /** Incremental form of {@linkcode resultOf}; see {@linkcode readRange}. */
+  /**
+   * Builds an applied command's full result by incrementally loading the key-value pairs that its
+   * compact outcome references; see {@linkcode readRange}.
+   */
   *readResult(outcome: KvOutcome, bytesMax?: number): IncrementalRead<KvResult> {
     const { compactedRevision } = this.#database.tables.meta;
     this.#access.requireOutcome(this.#caller, outcome, compactedRevision);
@@ -219,23 +214,17 @@ export class StoreView {
    */
   *keysOfLease(id: bigint): IncrementalRead<Uint8Array[]> {
     const keys: Uint8Array[] = [];
-    for (let first: Uint8Array | undefined;; first = successor(keys.at(-1)!)) {
-      this.#requireLease("read", id);
-      const page = this.#readAttached((keys) => keys.ofLease(id, KEYS_PER_STEP, first));
+    for (let first: Uint8Array = NO_BYTES;; first = successor(keys.at(-1)!)) {
+      this.#access.requireLease(this.#caller, "read", id, "applied");
+      const page = this.#leases.ofLease("applied", id, KEYS_PER_STEP, first);
       for (const key of page) keys.push(key);
       if (page.length === 0) return keys;
       yield;
     }
   }
 
-  #requireLease(use: "read" | "write", id: bigint): void {
-    const keysOf: AttachedKeys["ofLease"] = (...args) =>
-      this.#readAttached((keys) => keys.ofLease(...args));
-    this.#access.requireLease(this.#caller, use, id, keysOf);
-  }
-
-  #readAttached<T>(read: (keys: AttachedKeys) => T): T {
-    return this.#database.read(({ versions }) => read(versions.index.leases.applied));
+  get #leases(): LeaseIndex {
+    return this.#database.read(({ versions }) => versions.index.leases);
   }
 
   /** Throws `KvAccessError` unless the caller may read every key that is attached to any lease. */
@@ -244,8 +233,7 @@ export class StoreView {
     let page: AttachedKey[] = [];
     do {
       if (this.#access.hasFullAccess(this.#caller)) return;
-      const last = page.at(-1);
-      page = this.#readAttached((keys) => keys.all(KEYS_PER_STEP, last));
+      page = this.#leases.all("applied", KEYS_PER_STEP, page.at(-1));
       for (const { key } of page) {
         this.#access.requireKeys(this.#caller, "read", { key, rangeEnd: NO_BYTES });
       }
@@ -257,7 +245,7 @@ export class StoreView {
   mayRenew(id: bigint): boolean {
     this.requirePrivilege("user");
     try {
-      this.#requireLease("write", id);
+      this.#access.requireLease(this.#caller, "write", id, "applied");
       return true;
     } catch (error) {
       if (error instanceof KvAccessError) return false;

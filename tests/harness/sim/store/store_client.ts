@@ -25,6 +25,7 @@ import type { RandomStream } from "../../../../src/sim/world/random.ts";
 import { violated } from "../../../../src/sim/errors.ts";
 import { ConnectionLostError, type Member } from "./member.ts";
 import type { StoreWorld } from "./store_world.ts";
+import { readAll } from "../../../../src/server/kv/mvcc/range_cursor.ts";
 
 const encoder = new TextEncoder();
 const NAMES = ["a", "b", "c", "d", "e", "f"];
@@ -138,7 +139,7 @@ export class StoreClient {
     const expected = this.#store.oracle.resultAt(index);
     let response: KvResult;
     try {
-      response = member.store.as(MEMBER).resultOf(result);
+      response = readAll(member.store.as(MEMBER).readResult(result));
     } catch (error) {
       if (!(error instanceof KvReadError)) throw error;
       return expected;

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { API_METHODS } from "../../../../src/server/etcd/protocol/services.ts";
 import { EtcdClient, type EtcdError, memberIdOf } from "../../../../src/server/etcd/mod.ts";
 import { encodeCommand, MEMBER, putRequest, withCaller } from "../../../../src/server/kv/mod.ts";
-import { AttachedKeys } from "../../../../src/server/kv/index/attached_keys.ts";
+import { LeaseIndex } from "../../../../src/server/kv/index/attached_keys.ts";
 import { type Plain, ReferenceClient } from "../reference_client.ts";
 import { withServer } from "../support.ts";
 import { permit, withUsers } from "../users.ts";
@@ -257,7 +257,7 @@ test("listing many leases or a lease's keys reads in chunks", () =>
       request: putRequest({ key: new TextEncoder().encode(key), lease: 1n }),
     }));
     await propose(encodeCommand("txn", { compare: [], success, failure: [] }));
-    const { prototype } = AttachedKeys;
+    const { prototype } = LeaseIndex;
     const { ofLease, all } = prototype;
     let most = 0;
     const counted = <Keys extends readonly unknown[]>(found: Keys): Keys => {

@@ -118,17 +118,17 @@ function checkRange(pair: Pair, random: Random, keys: number, last: number): voi
 }
 
 function checkLeases(pair: Pair, view: "latest" | "applied", last: number): void {
-  const attached = pair.index.leases[view];
+  const { leases } = pair.index;
   const expected = pair.liveAt(last).filter(({ lease }) => lease !== 0n)
     .sort((a, b) => Number(a.lease - b.lease));
   const found: string[] = [];
-  for (let page = attached.all(97); page.length > 0; page = attached.all(97, page.at(-1))) {
+  for (let page = leases.all(view, 97); page.length > 0; page = leases.all(view, 97, page.at(-1))) {
     for (const { lease, key } of page) found.push(`${lease} ${text(key)}`);
   }
   assert.deepEqual(found, expected.map(({ lease, key }) => `${lease} ${key}`));
   const ofLease = expected.filter(({ lease, key }) => lease === -1n && key >= "00100");
   assert.deepEqual(
-    attached.ofLease(-1n, 5, bytes("00100")).map(text),
+    leases.ofLease(view, -1n, 5, bytes("00100")).map(text),
     ofLease.slice(0, 5).map(({ key }) => key),
   );
 }

@@ -24,6 +24,7 @@ import { RESULT_CODEC } from "../../../../src/server/kv/model/result_codec.ts";
 import { fullTest } from "../../../harness/tiers.ts";
 import { applyAll, bytes, Model, put, remove, withStore } from "../support.ts";
 import { withDirectory } from "../../../harness/temporary_directory.ts";
+import { readAll } from "../../../../src/server/kv/mvcc/range_cursor.ts";
 
 const everything = { key: bytes("\0"), rangeEnd: bytes("\0") };
 
@@ -157,12 +158,12 @@ test("a cached outcome resolves to the same result after later writes", () =>
       bytes: encodeCommand("put", request),
     }];
     const [outcome] = store.apply({ commands, lastApplied: 5 }) as KvOutcome[];
-    const result = store.as(MEMBER).resultOf(outcome);
+    const result = readAll(store.as(MEMBER).readResult(outcome));
     assert.ok(result.kind === "put" && result.previous?.version === 1);
     put(store, "a", "3");
     remove(store, "a");
     assert.deepEqual(
-      store.as(MEMBER).resultOf(RESULT_CODEC.decode(RESULT_CODEC.encode(outcome))),
+      readAll(store.as(MEMBER).readResult(RESULT_CODEC.decode(RESULT_CODEC.encode(outcome)))),
       result,
     );
   }));
@@ -192,7 +193,7 @@ test("compaction interrupts affected reads without reporting corruption", () =>
     for (const reading of [newest, past]) {
       assert.throws(() => reading.next(), { code: "KV_READ_INTERRUPTED" });
     }
-    assert.throws(() => store.as(MEMBER).resultOf(outcome), { code: "KV_COMPACTED" });
+    assert.throws(() => readAll(store.as(MEMBER).readResult(outcome)), { code: "KV_COMPACTED" });
     assert.equal(store.as(MEMBER).range(rangeRequest(everything)).count, 900);
   }));
 

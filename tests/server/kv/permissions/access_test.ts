@@ -196,18 +196,14 @@ test("the lease permission check does not scan all attached keys", () => {
   const many = (prefix: string) => Array.from({ length: 1000 }, (_, at) => `${prefix}${1000 + at}`);
   const attached = [...many("a"), ...many("c")];
   let read = 0;
-  const requireLease = (keys: readonly string[]): void =>
-    access.requireLease(
-      { user: "ann", revision: CERTIFICATE_REVISION },
-      "write",
-      1n,
-      (_id, count, first) => {
-        const found = keys.filter((item) => item >= new TextDecoder().decode(first))
-          .slice(0, count < 0 ? Infinity : count);
-        read += found.length;
-        return found.map(key);
-      },
-    );
+  const requireLease = (keys: readonly string[]): void => {
+    versions.index.leases.ofLease = (_view, _id, count, first) => {
+      const found = keys.filter((item) => item >= new TextDecoder().decode(first)).slice(0, count);
+      read += found.length;
+      return found.map(key);
+    };
+    access.requireLease({ user: "ann", revision: CERTIFICATE_REVISION }, "write", 1n);
+  };
   requireLease(attached);
   assert.equal(read, 2);
   for (const foreign of ["Z", "b", "bb", "d", "e"]) {

@@ -13,6 +13,7 @@ import {
 import { fullTest } from "../../../harness/tiers.ts";
 import { bytes, collect, Model, streamOf } from "../support.ts";
 import { withDirectory } from "../../../harness/temporary_directory.ts";
+import { readAll } from "../../../../src/server/kv/mvcc/range_cursor.ts";
 
 const keys = fc.constantFrom("a", "aa", "ab", "b", "ba", "c", "\0", "~");
 const rangeEnds = fc.constantFrom("", "", "\0", "aa", "b", "c", "~");
@@ -80,7 +81,7 @@ function writeAll(store: KvStore, model: Model, writes: readonly Write[]): void 
   const batch = { commands, lastApplied, sessionChanges: () => [state] };
   const outcomes = store.apply(batch) as KvOutcome[];
   assert.deepEqual(
-    outcomes.map((outcome) => withoutMessage(store.as(MEMBER).resultOf(outcome))),
+    outcomes.map((outcome) => withoutMessage(readAll(store.as(MEMBER).readResult(outcome)))),
     expected,
   );
 }
