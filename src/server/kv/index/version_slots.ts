@@ -156,6 +156,14 @@ export class VersionSlots {
     return this.#word(id, CHECKSUM);
   }
 
+  row(id: VersionId): RowRef {
+    return {
+      sequence: this.sequence(id),
+      recordBytes: this.recordBytes(id),
+      checksum: this.checksum(id),
+    };
+  }
+
   #link(id: VersionId, field: number): VersionId {
     const target = this.#word(id, field);
     return target !== 0 && this.sequence(target) < this.sequence(id) ? target : 0;

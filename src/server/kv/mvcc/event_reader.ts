@@ -7,7 +7,6 @@
 import type { VersionId } from "../index/version_slots.ts";
 import type { Meta } from "../database/schema.ts";
 import type { KeyValue } from "../model/types.ts";
-import type { HistoryRow } from "./version.ts";
 import type { VersionTable } from "./version_table.ts";
 
 /** A change to one key. All watchers share the event object and its cached encodings. */
@@ -17,8 +16,8 @@ export interface KvEvent {
    * set.
    */
   readonly pair: KeyValue;
-  /** `history` row of the key's previous version, or 0 if none. */
-  readonly previousSequence: number;
+  /** The event's `history` row. */
+  readonly sequence: number;
   /**
    * The pair before this event's revision, loaded only for `prevKv` watchers. Undefined if the key
    * did not exist or that revision is compacted.
@@ -62,10 +61,10 @@ export class EventReader {
   }
 
   /** Converts a `history` row to an event. */
-  eventOf(row: HistoryRow): KvEvent {
+  eventOf(sequence: number, pair: KeyValue): KvEvent {
     return {
-      pair: row.pair,
-      previousSequence: row.previous,
+      pair,
+      sequence,
       previous: undefined,
       isPreviousLoaded: false,
       encoded: undefined,
@@ -79,7 +78,7 @@ export class EventReader {
    * @throws KvCorruptError if the row is missing or corrupt.
    */
   eventAt(sequence: number): KvEvent {
-    return this.eventOf(this.#versions.row(sequence));
+    return this.eventOf(sequence, this.#versions.pair(this.#versions.idOf(sequence)));
   }
 
   /**
@@ -105,7 +104,7 @@ export class EventReader {
     }
     const previousPairs = this.#versions.pairs(before.filter((id) => id !== 0)).values();
     return this.#versions.pairs(ids).map((pair, at) => {
-      const event = this.eventOf(this.#versions.rowOf(ids[at], pair));
+      const event = this.eventOf(versions.sequence(ids[at]), pair);
       event.isPreviousLoaded = withPrevious;
       if (before[at] !== 0) event.previous = previousPairs.next().value;
       return event;
@@ -121,7 +120,7 @@ export class EventReader {
     const { index } = this.#versions;
     // A transaction may write a key more than once.
     const last = index.rowAt(modRevision - 1);
-    const before = index.versions.asOf(index.row(event.previousSequence), last);
+    const before = index.versions.asOf(index.row(event.sequence), last);
     if (index.versions.isLive(before)) event.previous = this.#versions.pair(before);
   }
 

@@ -20,13 +20,6 @@ export interface Version extends RowRef {
   value: Uint8Array | undefined;
 }
 
-/** A complete `history` row. */
-export interface HistoryRow {
-  readonly pair: KeyValue;
-  /** Sequence number of the key's previous version, or 0 if there is none. */
-  readonly previous: number;
-}
-
 /** Converts a version to a key-value pair. The value is empty if it was not loaded. */
 export function pairOf(version: Version): KeyValue {
   return {

@@ -16,7 +16,7 @@ import { type KeyValue, NO_BYTES, NO_LEASE } from "../model/types.ts";
 import type { Database } from "../database/database.ts";
 import { decodeRecords, HistoryTable } from "../database/history_table.ts";
 import { ValueCache } from "./value_cache.ts";
-import type { HistoryRow, Version } from "./version.ts";
+import type { Version } from "./version.ts";
 import type { WorkMeter } from "./work_meter.ts";
 
 /** Total key and value size at which a page of versions ends. */
@@ -25,7 +25,7 @@ const PAGE_BYTES = 256 * 1024;
 /** Reads and writes key versions in one database. */
 export class VersionTable {
   /** Called for each appended version. */
-  onAppend: ((row: HistoryRow) => void) | undefined;
+  onAppend: ((sequence: number, pair: KeyValue) => void) | undefined;
   readonly index: HistoryIndex;
   /** Work done by the current step of a read or an apply. */
   readonly meter: WorkMeter;
@@ -59,10 +59,10 @@ export class VersionTable {
   /** Appends a version as row `sequence` and makes it the latest of its key. */
   append(sequence: number, pair: KeyValue): void {
     const row = this.#history.append(sequence, pair);
-    const id = this.index.add(row, pair);
+    this.index.add(row, pair);
     this.meter.add(1, row.recordBytes);
     this.appendedBytes += row.recordBytes;
-    this.onAppend?.(this.rowOf(id, pair));
+    this.onAppend?.(sequence, pair);
   }
 
   /** Deletes versions, each of which must then be the oldest of its key. */
@@ -106,7 +106,7 @@ export class VersionTable {
 
   /** Returns a version by sequence number. A missing row is reported as corruption. */
   existing(sequence: number): Version {
-    return this.version(this.#idOf(sequence));
+    return this.version(this.idOf(sequence));
   }
 
   /** Returns the last row up to `last` that is at or before `revision`. */
@@ -122,7 +122,7 @@ export class VersionTable {
 
   /** Returns the concatenated records of versions; see `../database/history_table.ts`. */
   records(ids: readonly VersionId[]): Uint8Array {
-    return this.#read(ids.map((id) => this.#refOf(id)));
+    return this.#read(ids.map((id) => this.index.versions.row(id)));
   }
 
   /** Reads a version including its value. */
@@ -142,19 +142,8 @@ export class VersionTable {
     return ids.map((id) => versions.isLive(id) ? live[at++] : this.pair(id));
   }
 
-  /** Reads a `history` row including its value. A missing row is reported as corruption. */
-  row(sequence: number): HistoryRow {
-    const id = this.#idOf(sequence);
-    return this.rowOf(id, this.pair(id));
-  }
-
-  /** Returns the `history` row of a version whose pair is already loaded. */
-  rowOf(id: VersionId, pair: KeyValue): HistoryRow {
-    const previous = this.index.versions.previous(id);
-    return { pair, previous: previous && this.index.versions.sequence(previous) };
-  }
-
-  #idOf(sequence: number): VersionId {
+  /** Returns the version in a `history` row. A missing row is reported as corruption. */
+  idOf(sequence: number): VersionId {
     const id = this.index.row(sequence);
     if (id !== 0) return id;
     throw new KvCorruptError(this.#path, `row ${sequence} of history is missing`);
@@ -164,15 +153,6 @@ export class VersionTable {
     const records = this.#history.read(rows);
     this.meter.add(rows.length, records.length);
     return records;
-  }
-
-  #refOf(id: VersionId): RowRef {
-    const { versions } = this.index;
-    return {
-      sequence: versions.sequence(id),
-      recordBytes: versions.recordBytes(id),
-      checksum: versions.checksum(id),
-    };
   }
 
   #versionOf(id: VersionId, key: Uint8Array): Version {

@@ -186,7 +186,7 @@ export class KvStore implements DurableStateMachine<Uint8Array, KvOutcome> {
       const { versions, meta } = tables;
       this.#watchers.attach(new EventReader(versions, meta), meta);
       this.#watchers.recheck(tables.access);
-      versions.onAppend = (row) => this.#watchers.record(row);
+      versions.onAppend = (sequence, pair) => this.#watchers.record(sequence, pair);
       tables.commitPolicy.checkpoint();
     } catch (cause) {
       database.abandon();

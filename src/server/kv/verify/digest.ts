@@ -44,12 +44,12 @@ export function* stateChunks(
     const rows: RowRef[] = [];
     let bytes = 0;
     for (const id of ids) {
-      const [sequence, recordBytes] = [versions.sequence(id), versions.recordBytes(id)];
-      next = sequence + 1;
-      if (sequence > last) break;
+      const row = versions.row(id);
+      next = row.sequence + 1;
+      if (row.sequence > last) break;
       if (isUnreachable(versions, id, compactedRevision)) continue;
-      rows.push({ sequence, recordBytes, checksum: versions.checksum(id) });
-      if ((bytes += recordBytes) >= CHUNK_BYTES) break;
+      rows.push(row);
+      if ((bytes += row.recordBytes) >= CHUNK_BYTES) break;
     }
     yield history.read(rows);
   }

@@ -23,10 +23,10 @@ import {
   type KvEvent,
 } from "../mvcc/event_reader.ts";
 import type { Meta } from "../database/schema.ts";
-import type { HistoryRow } from "../mvcc/version.ts";
 import { largeRevision } from "./large_revision.ts";
 import { type RowSpan, Watcher, type WatchRequest, type WatchSink } from "./watcher.ts";
 import { WatcherIndex } from "./watcher_index.ts";
+import type { KeyValue } from "../model/types.ts";
 
 /** Batch sizes for watchers that catch up from history. */
 export interface WatchLimits {
@@ -190,11 +190,11 @@ export class WatchDispatcher {
   }
 
   /** Queues a newly applied version for the synced watchers of its key. */
-  record(row: HistoryRow): void {
+  record(sequence: number, pair: KeyValue): void {
     if (this.#synced.size === 0) return;
     let event: KvEvent | undefined;
-    this.#synced.forEach(row.pair.key, (watcher) => {
-      event ??= this.#reader.eventOf(row);
+    this.#synced.forEach(pair.key, (watcher) => {
+      event ??= this.#reader.eventOf(sequence, pair);
       if (!watcher.wants(event)) return this.#skip(watcher, event);
       if (watcher.request.prevKv) this.#reader.addPrevious(event);
       this.#queue(watcher, event);
