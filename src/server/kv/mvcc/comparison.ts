@@ -7,14 +7,7 @@
 import type { VersionId, VersionSlots } from "../index/version_slots.ts";
 import { compareBytes, keyRangeOf } from "../model/key_range.ts";
 import { type IncrementalRead, PAGE_ROWS } from "./range_cursor.ts";
-import {
-  type Compare,
-  CompareResult,
-  CompareTarget,
-  type KeyValue,
-  NO_BYTES,
-  NO_LEASE,
-} from "../model/types.ts";
+import { type Compare, CompareResult, CompareTarget, NO_LEASE } from "../model/types.ts";
 import type { VersionTable } from "./version_table.ts";
 
 /** Cost of comparing a key, besides its bytes. Changing it changes the result of log entries. */
@@ -44,15 +37,15 @@ export function* evaluateCompare(
     allowance.bytesLeft -= COMPARED_KEY_BYTES + slots.recordBytes(id) -
       (isRead ? 0 : slots.valueBytes(id));
     if (allowance.bytesLeft < 0) return false;
-    if (isRead) return pairHolds(compare, { ...ABSENT, value: read() });
+    if (isRead) return satisfies(compare, compareBytes(read(), compare.operand as Uint8Array));
     if (compare.target === CompareTarget.value) return compare.result === CompareResult.notEqual;
-    return pairHolds(compare, indexedPair(slots, id));
+    return satisfies(compare, compareField(compare, slots, id));
   };
   let range = keyRangeOf(compare.key, compare.rangeEnd);
   if (range === undefined) {
     versions.meter.add(1, compare.key.length);
     const id = slots.asOf(versions.index.head(compare.key), last);
-    if (!slots.isLive(id)) return absentHolds(compare);
+    if (!slots.isLive(id)) return satisfies(compare, compareField(compare, slots, 0));
     return holds(id, () => versions.find(compare.key, last, true)!.value!);
   }
   let isEmpty = true;
@@ -65,7 +58,7 @@ export function* evaluateCompare(
     const nextValue = () => pairs[at++].value;
     if (!found.every((id) => holds(id, nextValue))) return false;
     isEmpty &&= found.length === 0;
-    if (rest === undefined) return !isEmpty || absentHolds(compare);
+    if (rest === undefined) return !isEmpty || satisfies(compare, compareField(compare, slots, 0));
     versions.meter.add(1, rest.key.length);
     range = rest;
     yield;
@@ -83,34 +76,7 @@ function needsValue(
   return !isEquality || versions.valueBytes(id) === (operand as Uint8Array).length;
 }
 
-/** Returns a version without its key and value. */
-function indexedPair(versions: VersionSlots, id: VersionId): KeyValue {
-  return {
-    key: NO_BYTES,
-    createRevision: versions.createRevision(id),
-    modRevision: versions.revision(id),
-    version: versions.version(id),
-    value: NO_BYTES,
-    lease: versions.lease(id),
-  };
-}
-
-/** Field values used when comparing a missing key. */
-const ABSENT: KeyValue = {
-  key: NO_BYTES,
-  createRevision: 0,
-  modRevision: 0,
-  version: 0,
-  value: NO_BYTES,
-  lease: NO_LEASE,
-};
-
-function absentHolds(compare: Compare): boolean {
-  return compare.target !== CompareTarget.value && pairHolds(compare, ABSENT);
-}
-
-function pairHolds(compare: Compare, pair: KeyValue): boolean {
-  const order = compareOperand(compare, pair);
+function satisfies(compare: Compare, order: number): boolean {
   if (Number.isNaN(order)) return false;
   switch (compare.result) {
     case CompareResult.equal:
@@ -128,21 +94,19 @@ function pairHolds(compare: Compare, pair: KeyValue): boolean {
 
 /**
  * Returns a negative number, 0 or a positive number if the stored field is less than, equal to or
- * greater than the operand. Returns NaN for an unknown target.
+ * greater than the operand. The fields of a missing key (`id` 0) count as 0. Returns NaN, which
+ * fails every comparison, for a target that is not in the index.
  */
-function compareOperand(compare: Compare, pair: KeyValue): number {
-  const { operand } = compare;
-  switch (compare.target) {
-    case CompareTarget.value:
-      return compareBytes(pair.value, operand as Uint8Array);
+function compareField({ target, operand }: Compare, versions: VersionSlots, id: VersionId): number {
+  switch (target) {
     case CompareTarget.lease:
-      return pair.lease === operand ? 0 : pair.lease < (operand as bigint) ? -1 : 1;
+      return Number((id === 0 ? NO_LEASE : versions.lease(id)) - (operand as bigint));
     case CompareTarget.create:
-      return pair.createRevision - (operand as number);
+      return (id && versions.createRevision(id)) - (operand as number);
     case CompareTarget.mod:
-      return pair.modRevision - (operand as number);
+      return (id && versions.revision(id)) - (operand as number);
     case CompareTarget.version:
-      return pair.version - (operand as number);
+      return (id && versions.version(id)) - (operand as number);
     default:
       return Number.NaN;
   }

@@ -9,7 +9,6 @@ import { compareBytes, type KeyRange, keyRangeOf } from "../model/key_range.ts";
 import {
   type IncrementalRead,
   PAGE_ROWS,
-  RangeCursor,
   responseBytes,
   type ResponseSize,
 } from "./range_cursor.ts";
@@ -65,12 +64,12 @@ export function* readRange(
   const last = isPast ? versions.rowAt(request.revision, state.sequence) : state.sequence;
   const range = keyRangeOf(request.key, request.rangeEnd);
   if (request.countOnly && range !== undefined) {
-    const count = yield* new RangeCursor(versions, range, last, false).countRest();
+    const count = yield* countKeys(versions, range, last);
     return { kind: "range", revision, pairs: [], more: false, count };
   }
   const found = range === undefined
     ? findOne(versions, last, request, size)
-    : yield* (isPlainRange(request) ? findPlain : findSorted)(versions, range, last, request, size);
+    : yield* findMany(versions, range, last, request, size);
   return { kind: "range", revision, ...found };
 }
 
@@ -96,32 +95,24 @@ function findOne(
   return { pairs, more: false, count: 1 };
 }
 
-/** Reads an unfiltered range in key order up to the limit, and counts the remaining keys. */
-function* findPlain(
-  versions: VersionTable,
-  range: KeyRange,
+/** Counts the live keys of a range as of row `last`. An undefined range has none. */
+function* countKeys(
+  { index, meter }: VersionTable,
+  range: KeyRange | undefined,
   last: number,
-  request: RangeRequest,
-  size: ResponseSize,
-): IncrementalRead<Found> {
-  const { limit, keysOnly } = request;
-  const pairs: KeyValue[] = [];
-  const wanted = limit > 0 ? limit : Infinity;
-  const cursor = new RangeCursor(versions, range, last, !keysOnly);
-  for (;;) {
-    for (const version of cursor.read(wanted - pairs.length)) {
-      size.add(responseBytes(version));
-      pairs.push(toResponsePair(version, request));
-    }
-    if (cursor.isDone || pairs.length === wanted) break;
-    yield;
+): IncrementalRead<number> {
+  let count = 0;
+  while (range !== undefined) {
+    const { found, rest } = index.count(range, last, meter);
+    count += found;
+    range = rest;
+    if (rest !== undefined) yield;
   }
-  const rest = yield* cursor.countRest();
-  return { pairs, more: rest > 0, count: pairs.length + rest };
+  return count;
 }
 
-/** Reads a range that needs filtering or sorting, up to the limit. */
-function* findSorted(
+/** Filters and sorts a range, reads it up to the limit, and counts the remaining keys. */
+function* findMany(
   versions: VersionTable,
   range: KeyRange,
   last: number,
@@ -130,24 +121,24 @@ function* findSorted(
 ): IncrementalRead<Found> {
   const limit = request.limit > 0 ? request.limit : Infinity;
   const byValue = request.sortTarget === SortTarget.value;
-  const cursor = new RangeCursor(versions, range, last, byValue);
   const sorted = new SortedVersions(orderOf(request), limit, size);
   const sortedMax = limitsFirst(request) ? limit + 1 : Infinity;
   let [count, passed] = [0, 0];
-  while (!cursor.isDone && passed < sortedMax) {
-    const read = cursor.read();
-    const passing = read.filter((version) => matchesFilters(version, request)).slice(
-      0,
-      sortedMax - passed,
-    );
+  let rest: KeyRange | undefined = range;
+  while (rest !== undefined && passed < sortedMax) {
+    const page = versions.scan(rest, last, Math.min(PAGE_ROWS, sortedMax - passed), byValue);
+    rest = page.rest;
+    const read = page.found.map((id) => versions.version(id));
+    if (byValue) versions.loadValues(read);
+    const passing = read.filter((version) => matchesFilters(version, request));
     // Copy, so that a retained value does not retain the buffer of its whole chunk.
     if (byValue) { for (const version of passing) version.value = version.value!.slice(); }
     count += read.length;
     passed += passing.length;
     yield* sorted.add(passing);
-    if (!cursor.isDone) yield;
+    if (rest !== undefined && passed < sortedMax) yield;
   }
-  count += yield* cursor.countRest();
+  count += yield* countKeys(versions, rest, last);
   const pairs: KeyValue[] = [];
   const withValues = !request.keysOnly && !byValue;
   for (const chunk of chunksOf(yield* sorted.finish(), versions.pageBytes)) {
@@ -187,10 +178,10 @@ export function isPlainRange(request: RangeRequest): boolean {
 
 /**
  * Whether to sort only the first `limit + 1` keys. etcd does this for an unfiltered request that
- * has a sort target but no sort order.
+ * has a sort target but no sort order. In key order, the other keys cannot affect the result.
  */
 function limitsFirst(request: RangeRequest): boolean {
-  return request.sortOrder === SortOrder.none && !isFiltered(request);
+  return isPlainRange(request) || request.sortOrder === SortOrder.none && !isFiltered(request);
 }
 
 function isFiltered(request: RangeRequest): boolean {

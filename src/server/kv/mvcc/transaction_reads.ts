@@ -10,14 +10,9 @@ import { KvReadError } from "../model/errors.ts";
 import { readRange, type ReadState } from "./range.ts";
 import { type IncrementalRead, responseBytes, type ResponseSize } from "./range_cursor.ts";
 import type {
-  DeleteRangeOutcome,
-  DeleteRangeResult,
   KvOutcome,
   KvResult,
   KvSuccess,
-  OutcomeSuccess,
-  PutOutcome,
-  PutResult,
   RangeResult,
   TxnOperation,
   TxnRequest,
@@ -106,68 +101,44 @@ export function* readOutcome(
   compactedRevision: number,
   size: ResponseSize,
 ): IncrementalRead<KvResult> {
-  return outcome.kind === "failure" || outcome.kind === "done"
-    ? outcome
-    : yield* new OutcomeReader(versions, compactedRevision, size).read(outcome);
+  switch (outcome.kind) {
+    case "put": {
+      const { revision, previous } = outcome;
+      if (previous === 0) return { kind: "put", revision, previous: undefined };
+      checkBase(revision - 1, compactedRevision);
+      const version = versions.existing(previous);
+      versions.loadValues([version]);
+      size.add(responseBytes(version));
+      return { kind: "put", revision, previous: pairOf(version) };
+    }
+    case "delete-range": {
+      const { kind, revision, deleted, previous } = outcome;
+      if (previous === undefined) return { kind, revision, deleted, previous: [] };
+      const read = yield* readOutcome(
+        versions,
+        { kind: "range", ...previous },
+        compactedRevision,
+        size,
+      );
+      return { kind, revision, deleted, previous: (read as RangeResult).pairs };
+    }
+    case "range":
+      checkBase(outcome.base, compactedRevision);
+      return yield* readRange(versions, outcome.request, { ...outcome, compactedRevision }, size);
+    case "txn": {
+      const results: KvSuccess[] = [];
+      for (const nested of outcome.outcomes) {
+        if (versions.meter.isSpent) yield;
+        results.push((yield* readOutcome(versions, nested, compactedRevision, size)) as KvSuccess);
+      }
+      return { kind: "txn", revision: outcome.revision, succeeded: outcome.succeeded, results };
+    }
+    default:
+      return outcome;
+  }
 }
 
-class OutcomeReader {
-  readonly #versions: VersionTable;
-  readonly #compactedRevision: number;
-  readonly #size: ResponseSize;
-
-  constructor(versions: VersionTable, compactedRevision: number, size: ResponseSize) {
-    this.#versions = versions;
-    this.#compactedRevision = compactedRevision;
-    this.#size = size;
-  }
-
-  *read(outcome: OutcomeSuccess): IncrementalRead<KvSuccess> {
-    switch (outcome.kind) {
-      case "put":
-        return this.#put(outcome);
-      case "delete-range":
-        return yield* this.#deletion(outcome);
-      case "range": {
-        this.#checkBase(outcome.base);
-        const state = { ...outcome, compactedRevision: this.#compactedRevision };
-        return yield* readRange(this.#versions, outcome.request, state, this.#size);
-      }
-      case "txn": {
-        const results: KvSuccess[] = [];
-        for (const nested of outcome.outcomes) {
-          if (this.#versions.meter.isSpent) yield;
-          results.push(yield* this.read(nested));
-        }
-        const { revision, succeeded } = outcome;
-        return { kind: "txn", revision, succeeded, results };
-      }
-      case "none":
-        return outcome;
-    }
-  }
-
-  #put({ revision, previous }: PutOutcome): PutResult {
-    if (previous === 0) return { kind: "put", revision, previous: undefined };
-    this.#checkBase(revision - 1);
-    const version = this.#versions.existing(previous);
-    this.#versions.loadValues([version]);
-    this.#size.add(responseBytes(version));
-    return { kind: "put", revision, previous: pairOf(version) };
-  }
-
-  /** Throws if the revision before the command (`base`) has been compacted. */
-  #checkBase(base: number): void {
-    if (base >= this.#compactedRevision) return;
-    throw new KvReadError("KV_COMPACTED", base, this.#compactedRevision);
-  }
-
-  *#deletion(outcome: DeleteRangeOutcome): IncrementalRead<DeleteRangeResult> {
-    const { kind, revision, deleted, previous } = outcome;
-    if (previous === undefined) return { kind, revision, deleted, previous: [] };
-    const { pairs } = yield* this.read({ kind: "range", ...previous }) as IncrementalRead<
-      RangeResult
-    >;
-    return { kind, revision, deleted, previous: pairs };
-  }
+/** Throws if the revision before the command (`base`) has been compacted. */
+function checkBase(base: number, compactedRevision: number): void {
+  if (base < compactedRevision) throw new KvReadError("KV_COMPACTED", base, compactedRevision);
 }
