@@ -12,7 +12,6 @@ export type ColumnType = keyof ColumnValues;
 
 interface ColumnValues {
   readonly integer: number;
-  readonly "integer?": number | null;
   /** A 64-bit integer, cast to text. */
   readonly long: string;
   readonly text: string;
@@ -51,8 +50,6 @@ function hasType(value: unknown, type: ColumnType): boolean {
   switch (type) {
     case "integer":
       return Number.isSafeInteger(value);
-    case "integer?":
-      return value === null || Number.isSafeInteger(value);
     case "bytes":
       return value instanceof Uint8Array;
     case "bytes?":

@@ -11,6 +11,7 @@ import {
   connect,
   type Connection,
   databaseFilesCheck,
+  errorMessage,
   failureOf,
   PAGE_BYTES,
   RowWriter,
@@ -30,8 +31,6 @@ export interface Query<Types extends readonly ColumnType[]> {
   first(...values: SqlParameter[]): Row<Types> | undefined;
   /** Returns all rows. */
   all(...values: SqlParameter[]): Row<Types>[];
-  /** Iterates over the rows. The query must not be reused until the iteration ends. */
-  iterate(...values: SqlParameter[]): IterableIterator<Row<Types>>;
 }
 
 /** SQLite connection settings. */
@@ -57,6 +56,13 @@ export interface DatabaseOptions {
    */
   readonly readOnly?: boolean;
 }
+
+/** Settings of a read-only connection. It reads each page once, so a small cache suffices. */
+export const READER: DatabaseOptions = {
+  cacheBytes: 1024 * 1024,
+  synchronous: "normal",
+  readOnly: true,
+};
 
 /** One connection to a database file. */
 export class Database {
@@ -123,22 +129,17 @@ export class Database {
   query<const Types extends readonly ColumnType[]>(sql: string, types: Types): Query<Types> {
     const statement = this.#connection.prepare(sql);
     const check = (row: unknown[]) => checkRow(row, types, sql, this.path);
-    const writeRows = () => this.#writeRows();
     return {
       first: (...values) => {
-        writeRows();
+        this.#writeRows();
         const row = statement.first(...values);
         return row === undefined ? undefined : check(row);
       },
       all: (...values) => {
-        writeRows();
+        this.#writeRows();
         const rows = statement.all(...values);
         for (const row of rows) check(row);
         return rows as unknown as Row<Types>[];
-      },
-      *iterate(...values) {
-        writeRows();
-        for (const row of statement.iterate(...values)) yield check(row);
       },
     };
   }
@@ -252,7 +253,7 @@ export class Database {
  * reports a full disk that way.
  */
 export function reasonOf(error: unknown): string {
-  const reason = error instanceof Error ? error.message : String(error);
+  const reason = errorMessage(error);
   return /I\/O error|is full/.test(reason)
     ? `${reason}; check the disk and its free space`
     : reason;

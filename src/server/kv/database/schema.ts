@@ -156,15 +156,15 @@ export function metaRow(meta: Meta, historySum: number): number[] {
 /** Tables that map a string key to an opaque value. */
 export type RecordTable = "auth" | "node_state";
 
-/** Upsert statement for each record table. {@linkcode recordRow} supplies its parameters. */
-export const WRITE_RECORD: Readonly<Record<RecordTable, string>> = {
-  auth: "INSERT OR REPLACE INTO auth VALUES (?, ?, ?)",
-  node_state: "INSERT OR REPLACE INTO node_state VALUES (?, ?, ?)",
-};
+/** Creates or replaces a record, or deletes it if `value` is undefined. */
+export type RecordWriter = (key: string, value: Uint8Array | undefined) => void;
 
-/** Encodes a key and value as a row, with the checksum last. */
-export function recordRow(key: string, value: Uint8Array): [string, Uint8Array, number] {
-  return [key, value, recordChecksum(key, value)];
+/** Prepares the statements that write a record table. */
+export function recordWriter(database: Database, table: RecordTable): RecordWriter {
+  const write = database.prepare(`INSERT OR REPLACE INTO ${table} VALUES (?, ?, ?)`);
+  const remove = database.prepare(`DELETE FROM ${table} WHERE key = ?`);
+  return (key, value) =>
+    value === undefined ? remove.run(key) : write.run(key, value, recordChecksum(key, value));
 }
 
 /**

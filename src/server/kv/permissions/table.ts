@@ -6,9 +6,8 @@
 
 import { Buffer } from "node:buffer";
 import { AuthState, Role, User } from "../../proto/generated/etcd.ts";
-import type { Codec, Init } from "../../../api/internal.ts";
-import type { Database, Statement } from "../database/database.ts";
-import { readRecords, recordRow, WRITE_RECORD } from "../database/schema.ts";
+import type { Database } from "../database/database.ts";
+import { readRecords, type RecordWriter, recordWriter } from "../database/schema.ts";
 
 const ROLE = Role.with({ copyBytes: true });
 
@@ -29,15 +28,13 @@ const ITEM_BYTES = 128;
 export class AuthTable {
   readonly #users = new Map<string, User>();
   readonly #roles = new Map<string, Role>();
-  readonly #write: Statement;
-  readonly #delete: Statement;
+  readonly #write: RecordWriter;
   #state = NEW_STATE;
   #bytes = 0;
 
   /** @throws KvCorruptError if a row is corrupt. */
   constructor(database: Database) {
-    this.#write = database.prepare(WRITE_RECORD.auth);
-    this.#delete = database.prepare("DELETE FROM auth WHERE key = ?");
+    this.#write = recordWriter(database, "auth");
     for (const [key, value] of readRecords(database, "auth")) {
       if (key.startsWith(USERS)) this.#users.set(key.slice(USERS.length), User.decode(value));
       else if (key.startsWith(ROLES)) this.#roles.set(key.slice(ROLES.length), ROLE.decode(value));
@@ -69,13 +66,13 @@ export class AuthTable {
 
   /** Persists the cluster-wide auth state. */
   writeState(state: AuthState): void {
-    this.#store(STATE, AuthState, state);
+    this.#write(STATE, AuthState.encode(state));
     this.#state = state;
   }
 
   /** Creates or replaces a user, or deletes it if `user` is undefined. */
   writeUser(name: string, user: User | undefined): void {
-    this.#store(USERS + name, User, user);
+    this.#write(USERS + name, user && User.encode(user));
     this.#bytes += userBytes(name, user) - userBytes(name, this.#users.get(name));
     if (user === undefined) this.#users.delete(name);
     else this.#users.set(name, user);
@@ -83,15 +80,10 @@ export class AuthTable {
 
   /** Creates or replaces a role, or deletes it if `role` is undefined. */
   writeRole(name: string, role: Role | undefined): void {
-    this.#store(ROLES + name, Role, role);
+    this.#write(ROLES + name, role && Role.encode(role));
     this.#bytes += roleBytes(name, role) - roleBytes(name, this.#roles.get(name));
     if (role === undefined) this.#roles.delete(name);
     else this.#roles.set(name, role);
-  }
-
-  #store<Record>(key: string, codec: Codec<Record>, record: Init<Record> | undefined): void {
-    if (record === undefined) return this.#delete.run(key);
-    this.#write.run(...recordRow(key, codec.encode(record)));
   }
 }
 

@@ -17,6 +17,7 @@ import * as pb from "../../proto/generated/etcd.ts";
 import { WireError } from "../../../api/wire.ts";
 import { KvSnapshotError } from "../model/errors.ts";
 import { NO_BYTES } from "../model/types.ts";
+import { compareBytes } from "../model/key_range.ts";
 
 /** Snapshot format version that this build reads and writes. */
 export const SNAPSHOT_VERSION = 1;
@@ -48,64 +49,29 @@ export function* encodeSnapshot(
     if (length > scratch.length) scratch = new Uint8Array(length);
     return scratch.subarray(0, length);
   };
-  const output = new SnapshotOutput(spare);
-  output.fill(MAGIC, 0);
-  let count = 0;
+  const newChunk = () => spare.pop() ?? new Uint8Array(SNAPSHOT_CHUNK_BYTES);
+  let chunk = newChunk();
+  chunk.set(MAGIC);
+  let [filled, count, checksum] = [MAGIC.length, 0, 0];
   for (const record of records) {
     const parts = Array.isArray(record) ? record : [pb.SnapshotRecord.encode(record, allocate)];
-    for (const part of [lengthOf(parts), ...parts]) {
-      for (let at = 0; at < part.length;) {
-        at += output.fill(part, at);
-        if (output.isFull) yield output.take();
+    for (let rest of [lengthOf(parts), ...parts]) {
+      while (rest.length > 0) {
+        const part = rest.subarray(0, SNAPSHOT_CHUNK_BYTES - filled);
+        rest = rest.subarray(part.length);
+        chunk.set(part, filled);
+        filled += part.length;
+        if (filled < SNAPSHOT_CHUNK_BYTES) continue;
+        checksum = extend(checksum, chunk);
+        yield chunk;
+        [chunk, filled] = [newChunk(), 0];
       }
     }
     count++;
   }
-  const end = pb.SnapshotRecord.encode({ end: { records: count, crc32: output.checksum() } });
-  yield joinBytes([output.take(), lengthOf([end]), end]);
-}
-
-/** Collects bytes into chunks, and computes their checksum. */
-class SnapshotOutput {
-  readonly #spare: Uint8Array[];
-  #chunk: Uint8Array;
-  #bytes = 0;
-  #checksum = 0;
-
-  constructor(spare: Uint8Array[]) {
-    this.#spare = spare;
-    this.#chunk = this.#next();
-  }
-
-  get isFull(): boolean {
-    return this.#bytes === SNAPSHOT_CHUNK_BYTES;
-  }
-
-  /** Copies as much of `bytes` from offset `start` as fits. Returns the number of bytes copied. */
-  fill(bytes: Uint8Array, start: number): number {
-    const part = bytes.subarray(start, start + SNAPSHOT_CHUNK_BYTES - this.#bytes);
-    this.#chunk.set(part, this.#bytes);
-    this.#bytes += part.length;
-    return part.length;
-  }
-
-  /** Returns the current chunk, which may be empty, and starts a new one. */
-  take(): Uint8Array {
-    const taken = this.isFull ? this.#chunk : this.#chunk.subarray(0, this.#bytes);
-    this.#checksum = extend(this.#checksum, taken);
-    this.#chunk = this.#next();
-    this.#bytes = 0;
-    return taken;
-  }
-
-  /** Returns the CRC-32 of all bytes so far, including the current chunk. */
-  checksum(): number {
-    return extend(this.#checksum, this.#chunk.subarray(0, this.#bytes));
-  }
-
-  #next(): Uint8Array {
-    return this.#spare.pop() ?? new Uint8Array(SNAPSHOT_CHUNK_BYTES);
-  }
+  const tail = chunk.subarray(0, filled);
+  const end = pb.SnapshotRecord.encode({ end: { records: count, crc32: extend(checksum, tail) } });
+  yield joinBytes([tail, lengthOf([end]), end]);
 }
 
 /** Extends a CRC-32. Skips empty input, for which zlib may return 0 instead of `checksum`. */
@@ -131,7 +97,9 @@ export async function* decodeSnapshot(
   const input = new SnapshotInput(chunks);
   try {
     const magic = await input.take(MAGIC.length);
-    if (!equalBytes(magic, MAGIC)) throw new KvSnapshotError("cannot restore: not a snapshot");
+    if (compareBytes(magic, MAGIC) !== 0) {
+      throw new KvSnapshotError("cannot restore: not a snapshot");
+    }
     let checksum = extend(0, magic);
     for (let count = 0;; count++) {
       const length = new Uint8Array(await input.take(LENGTH_BYTES));
@@ -180,10 +148,6 @@ function recordLength(bytes: Uint8Array): number {
   throw new KvSnapshotError(
     `cannot restore: a record must have at most ${SNAPSHOT_RECORD_BYTES_MAX} bytes, found ${length}`,
   );
-}
-
-function equalBytes(a: Uint8Array, b: Uint8Array): boolean {
-  return a.length === b.length && a.every((byte, i) => byte === b[i]);
 }
 
 function streamFailed(cause: unknown): never {

@@ -5,7 +5,6 @@
  * @module
  */
 
-import { open } from "node:fs/promises";
 import { join } from "node:path";
 import { setImmediate } from "node:timers/promises";
 import type { SnapshotChunks } from "../../../api/transport.ts";
@@ -15,14 +14,11 @@ import { sequenceHash } from "../index/history_index.ts";
 import type { Permission } from "../model/auth_messages.ts";
 import type { Alarm, KeyValue } from "../model/types.ts";
 import { AlarmTable, LeaseTable } from "../mvcc/lease_table.ts";
-import { Database, withKvErrors } from "../database/database.ts";
+import { type Database, withKvErrors } from "../database/database.ts";
 import { HistoryTable } from "../database/history_table.ts";
-import { metaRow, prepareSchema, WRITE_META } from "../database/schema.ts";
 import { KV_FILE } from "../store/kv_store.ts";
 import { decodeSnapshot } from "./codec.ts";
-
-/** Page cache size. Pages are written once, so a small cache suffices. */
-const CACHE_BYTES = 4 * 1024 * 1024;
+import { writeDatabase } from "./restore.ts";
 
 /** Record bytes written per event loop turn. */
 const STEP_BYTES = 1024 * 1024;
@@ -108,34 +104,19 @@ export async function createStore(
   history: Iterable<KeyValue>,
 ): Promise<void> {
   const path = join(directory, KV_FILE);
-  const options = { cacheBytes: CACHE_BYTES, synchronous: "off", journal: "memory" } as const;
-  const database = new Database(path, options);
   const write = <Result>(action: () => Result) => withKvErrors("write", path, action);
-  try {
-    const table = write(() => {
-      prepareSchema(database);
-      database.begin("immediate");
-      writeState(database, state);
-      return new HistoryTable(database);
-    });
-    let [sequence, sum, bytes] = [0, 0, 0];
+  await writeDatabase(path, undefined, async (database) => {
+    write(() => writeState(database, state));
+    const table = write(() => new HistoryTable(database));
+    let [sequence, historySum, bytes] = [0, 0, 0];
     for (const pair of history) {
       bytes += write(() => table.append(++sequence, pair)).recordBytes;
-      sum = (sum + sequenceHash(sequence)) | 0;
+      historySum = (historySum + sequenceHash(sequence)) | 0;
       if (bytes >= STEP_BYTES) bytes = await setImmediate(0);
     }
-    write(() => {
-      const { revision, compactedRevision } = state;
-      const meta = { lastApplied, revision, compactedRevision, sequence };
-      database.prepare(WRITE_META).run(...metaRow(meta, sum));
-      database.commit();
-      database.useWriteAheadLog();
-    });
-  } finally {
-    database.close();
-  }
-  const file = await open(path, "r+");
-  await file.sync().finally(() => file.close());
+    const { revision, compactedRevision } = state;
+    return { meta: { lastApplied, revision, compactedRevision, sequence }, historySum };
+  });
 }
 
 function writeState(database: Database, state: StoreState): void {

@@ -15,27 +15,20 @@ import { dirname } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import type { SnapshotChunks } from "../../../api/transport.ts";
 import { syncDirectory } from "../../../api/internal.ts";
-import { Database, type Statement } from "../database/database.ts";
+import { Database, withKvErrors } from "../database/database.ts";
 import { KvSnapshotError, KvStorageError } from "../model/errors.ts";
 import { AlarmTable, LeaseTable } from "../mvcc/lease_table.ts";
-import {
-  type Meta,
-  metaRow,
-  prepareSchema,
-  recordRow,
-  WRITE_META,
-  WRITE_RECORD,
-} from "../database/schema.ts";
+import { type Meta, metaRow, prepareSchema, recordWriter, WRITE_META } from "../database/schema.ts";
 import { decodeSnapshot, type SnapshotRecord } from "./codec.ts";
 import { HistoryIndex } from "../index/history_index.ts";
-import { type KeyValue, NO_LEASE } from "../model/types.ts";
+import { NO_LEASE } from "../model/types.ts";
 import { HistoryTable } from "../database/history_table.ts";
 import type { StoreLimits } from "../store/options.ts";
 
 /** Suffix appended to the database path to name the temporary restore file. */
 export const RESTORING_SUFFIX = "-restoring";
 
-/** Page cache size during a restore. Pages are written once, so a small cache suffices. */
+/** Page cache size of a new database. Pages are written once, so a small cache suffices. */
 const CACHE_BYTES = 4 * 1024 * 1024;
 
 /**
@@ -72,43 +65,53 @@ export async function writeRestoreFile(
 ): Promise<HistoryIndex> {
   const index = new HistoryIndex(indexBytesMax);
   removeRestoreFile(path);
-  const restoring = path + RESTORING_SUFFIX;
-  const writer = new Database(restoring, {
-    cacheBytes: CACHE_BYTES,
-    synchronous: "off",
-    journal: "memory",
-    bytesMax,
-  });
-  let file: FileHandle | undefined;
   try {
-    prepareSchema(writer);
-    file = await open(restoring, "r+");
-    writer.begin("immediate");
-    await insertRecords(new RecordWriter(writer, index, lastApplied), file, chunks);
-    writer.commit();
-    writer.useWriteAheadLog();
-    writer.close();
-    await file.sync();
-    await file.close();
+    await writeDatabase(path + RESTORING_SUFFIX, bytesMax, async (database, file) => {
+      const meta = await insertRecords(database, file, index, chunks, lastApplied);
+      return { meta, historySum: index.sum };
+    });
     return index;
   } catch (error) {
-    await discard(path, writer, file);
+    try {
+      removeRestoreFile(path);
+    } catch {
+      // Report the original error. The file is removed the next time the store opens.
+    }
     throw error;
   }
 }
 
-/** Cleans up after a failed restore. Ignores errors so that the original error is reported. */
-async function discard(
+/**
+ * Creates a database, lets `fill` write it in one transaction, and syncs it. After an error, the
+ * caller must delete the incomplete file.
+ *
+ * @param fill Returns the contents of the `meta` row. Its errors propagate unchanged.
+ */
+export async function writeDatabase(
   path: string,
-  writer: Database,
-  file: FileHandle | undefined,
+  bytesMax: number | undefined,
+  fill: (database: Database, file: FileHandle) => Promise<{ meta: Meta; historySum: number }>,
 ): Promise<void> {
+  const options = { cacheBytes: CACHE_BYTES, synchronous: "off", journal: "memory" } as const;
+  const database = new Database(path, { ...options, bytesMax });
+  let file: FileHandle | undefined;
   try {
-    writer.close();
+    withKvErrors("write", path, () => {
+      prepareSchema(database);
+      database.begin("immediate");
+    });
+    file = await open(path, "r+");
+    const { meta, historySum } = await fill(database, file);
+    withKvErrors("write", path, () => {
+      database.prepare(WRITE_META).run(...metaRow(meta, historySum));
+      database.commit();
+      database.useWriteAheadLog();
+      database.close();
+    });
+    await file.sync();
+  } finally {
+    database.close();
     await file?.close();
-    removeRestoreFile(path);
-  } catch {
-    // The temporary file is removed the next time the store opens.
   }
 }
 
@@ -129,15 +132,40 @@ export function installRestoreFile(path: string): void {
   syncDirectory(dirname(path));
 }
 
+/** Inserts the records of a snapshot into an empty database and its index. Returns its counters. */
 async function insertRecords(
-  writer: RecordWriter,
+  database: Database,
   file: FileHandle,
+  index: HistoryIndex,
   chunks: SnapshotChunks,
-): Promise<void> {
+  lastApplied: number,
+): Promise<Meta> {
+  const history = new HistoryTable(database);
+  const leases = new LeaseTable(database);
+  const alarms = new AlarmTable(database);
+  const writeAuth = recordWriter(database, "auth");
+  const writeNodeState = recordWriter(database, "node_state");
+  let meta: Meta | undefined;
+  const last = { sequence: 0, revision: 1 };
   let bytes = 0;
   let turnEndMs = performance.now() + SLICE_MS;
-  for await (const record of decodeSnapshot(chunks)) {
-    bytes += writer.insert(record);
+  for await (const { versions, lease, alarm, auth, nodeState, header } of decodeSnapshot(chunks)) {
+    if (versions !== undefined) {
+      checkVersions(versions, meta!, last);
+      for (const [at, pair] of versions.pairs.entries()) {
+        const row = history.append(versions.sequences[at], pair);
+        index.add(row, pair);
+        bytes += row.recordBytes;
+      }
+    } else if (lease !== undefined) leases.write(lease.id, lease);
+    else if (alarm !== undefined) alarms.insert(alarm);
+    else if (auth !== undefined) writeAuth(auth.key, auth.value);
+    else if (nodeState !== undefined) writeNodeState(nodeState.key, nodeState.value);
+    else if (header === undefined) throw invalid("a record of unknown kind");
+    else if (header.lastApplied === lastApplied) meta = header;
+    else {throw invalid(
+        `expected a snapshot as of index ${lastApplied}, found ${header.lastApplied}`,
+      );}
     if (bytes >= SYNC_BYTES) {
       bytes = 0;
       await file.datasync();
@@ -147,90 +175,38 @@ async function insertRecords(
     await setTimeout(PAUSE_MS);
     turnEndMs = performance.now() + SLICE_MS;
   }
-  writer.finish();
+  if (meta === undefined) throw invalid("the snapshot has no header");
+  if (meta.sequence !== last.sequence && meta.compactedRevision < 1) {
+    throw invalid(`expected ${meta.sequence} key versions, found ${last.sequence}`);
+  }
+  return meta;
 }
 
-/** Inserts the records of a snapshot, header first, into an empty database and its index. */
-class RecordWriter {
-  readonly #database: Database;
-  readonly #index: HistoryIndex;
-  readonly #lastApplied: number;
-  readonly #history: HistoryTable;
-  readonly #leases: LeaseTable;
-  readonly #alarms: AlarmTable;
-  readonly #writeAuth: Statement;
-  readonly #writeNodeState: Statement;
-  #meta: Meta | undefined;
-  /** Sequence number and revision of the last version. */
-  #sequence = 0;
-  #revision = 1;
-
-  constructor(database: Database, index: HistoryIndex, lastApplied: number) {
-    this.#database = database;
-    this.#index = index;
-    this.#lastApplied = lastApplied;
-    this.#history = new HistoryTable(database);
-    this.#leases = new LeaseTable(database);
-    this.#alarms = new AlarmTable(database);
-    this.#writeAuth = database.prepare(WRITE_RECORD.auth);
-    this.#writeNodeState = database.prepare(WRITE_RECORD.node_state);
+/**
+ * Validates key versions against the invariants of the index and of the startup check.
+ *
+ * @param last Position of the preceding version, updated in place.
+ */
+function checkVersions(
+  { sequences, pairs }: NonNullable<SnapshotRecord["versions"]>,
+  meta: Meta,
+  last: { sequence: number; revision: number },
+): void {
+  if (sequences.length !== pairs.length) {
+    throw invalid(`${pairs.length} key versions have ${sequences.length} sequence numbers`);
   }
-
-  /** Inserts a record and returns the bytes that it adds to `history`. */
-  insert({ versions, lease, alarm, auth, nodeState, header }: SnapshotRecord): number {
-    if (versions !== undefined) return this.#insertVersions(versions);
-    if (lease !== undefined) this.#leases.write(lease.id, lease);
-    else if (alarm !== undefined) this.#alarms.insert(alarm);
-    else if (auth !== undefined) this.#writeAuth.run(...recordRow(auth.key, auth.value));
-    else if (nodeState !== undefined) {
-      this.#writeNodeState.run(...recordRow(nodeState.key, nodeState.value));
-    } else if (header === undefined) throw invalid("a record of unknown kind");
-    else if (header.lastApplied === this.#lastApplied) this.#meta = header;
-    else {
-      throw invalid(
-        `expected a snapshot as of index ${this.#lastApplied}, found ${header.lastApplied}`,
-      );
-    }
-    return 0;
-  }
-
-  /** Writes the store counters. */
-  finish(): void {
-    const meta = this.#meta;
-    if (meta === undefined) throw invalid("the snapshot has no header");
-    if (meta.sequence !== this.#sequence && meta.compactedRevision < 1) {
-      throw invalid(`expected ${meta.sequence} key versions, found ${this.#sequence}`);
-    }
-    this.#database.prepare(WRITE_META).run(...metaRow(meta, this.#index.sum));
-  }
-
-  #insertVersions({ sequences, pairs }: NonNullable<SnapshotRecord["versions"]>): number {
-    if (sequences.length !== pairs.length) {
-      throw invalid(`${pairs.length} key versions have ${sequences.length} sequence numbers`);
-    }
-    let bytes = 0;
-    for (const [at, pair] of pairs.entries()) {
-      this.#advance(sequences[at], pair);
-      const row = this.#history.append(sequences[at], pair);
-      this.#index.add(row, pair);
-      bytes += row.recordBytes;
-    }
-    return bytes;
-  }
-
-  /** Validates a key version against the invariants of the index and of the startup check. */
-  #advance(sequence: number, { key, modRevision, version, lease }: KeyValue): void {
-    const meta = this.#meta!;
-    const sequenceMax = meta.compactedRevision < 1 ? this.#sequence + 1 : Infinity;
+  for (const [at, { key, modRevision, version, lease }] of pairs.entries()) {
+    const sequence = sequences[at];
+    const sequenceMax = meta.compactedRevision < 1 ? last.sequence + 1 : Infinity;
     if (
-      sequence <= this.#sequence || sequence > Math.min(sequenceMax, meta.sequence) ||
-      modRevision < this.#revision || modRevision > meta.revision
+      sequence <= last.sequence || sequence > Math.min(sequenceMax, meta.sequence) ||
+      modRevision < last.revision || modRevision > meta.revision
     ) throw invalid(`key version ${sequence} of revision ${modRevision} is out of order`);
     if (key.length === 0 || version <= 0 && lease !== NO_LEASE) {
       throw invalid(`key version ${sequence} has no key, or is a tombstone with a lease`);
     }
-    this.#sequence = sequence;
-    this.#revision = modRevision;
+    last.sequence = sequence;
+    last.revision = modRevision;
   }
 }
 

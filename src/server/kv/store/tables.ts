@@ -15,11 +15,17 @@ import {
   STORE_VERSION,
 } from "../model/command_codec.ts";
 import type { HistoryIndex } from "../index/history_index.ts";
-import type { Database, Statement } from "../database/database.ts";
+import type { Database } from "../database/database.ts";
 import { type Execution, Executor, type StoreListener } from "./executor.ts";
 import { AlarmTable, LeaseTable } from "../mvcc/lease_table.ts";
 import { Purge } from "../mvcc/purge.ts";
-import { type Meta, readMeta, readRecords, recordRow, WRITE_RECORD } from "../database/schema.ts";
+import {
+  type Meta,
+  readMeta,
+  readRecords,
+  type RecordWriter,
+  recordWriter,
+} from "../database/schema.ts";
 import type { StoreLimits } from "./options.ts";
 import type { KvOutcome } from "../model/types.ts";
 import { VersionTable } from "../mvcc/version_table.ts";
@@ -42,8 +48,7 @@ export class StoreTables {
   readonly commitPolicy: CommitPolicy;
   /** Client session records, by key. */
   readonly nodeState: Map<string, Uint8Array>;
-  readonly #setNodeState: Statement;
-  readonly #deleteNodeState: Statement;
+  readonly #writeNodeState: RecordWriter;
   /** Working copy of the store counters for the batch in progress. */
   readonly #nextMeta: Meta;
   readonly #executor: Executor;
@@ -75,8 +80,7 @@ export class StoreTables {
     this.purge = new Purge(this.versions, this.meta);
     this.commitPolicy = new CommitPolicy(database, this.meta, index, limits, commits);
     this.nodeState = readRecords(database, "node_state");
-    this.#setNodeState = database.prepare(WRITE_RECORD.node_state);
-    this.#deleteNodeState = database.prepare("DELETE FROM node_state WHERE key = ?");
+    this.#writeNodeState = recordWriter(database, "node_state");
     this.#nextMeta = { ...this.meta };
     this.#executor = new Executor(
       this.versions,
@@ -121,21 +125,13 @@ export class StoreTables {
     bytes = Math.max(bytes, this.versions.appendedBytes - appendedBytes);
     for (const [key, value] of batch.sessionChanges?.(results) ?? []) {
       this.#writeNodeState(key, value);
+      if (value === undefined) this.nodeState.delete(key);
+      else this.nodeState.set(key, value);
       bytes += value?.length ?? 0;
     }
     meta.lastApplied = batch.lastApplied;
     Object.assign(this.meta, meta);
     this.commitPolicy.add(bytes);
     return results;
-  }
-
-  #writeNodeState(key: string, value: Uint8Array | undefined): void {
-    if (value === undefined) {
-      this.#deleteNodeState.run(key);
-      this.nodeState.delete(key);
-    } else {
-      this.#setNodeState.run(...recordRow(key, value));
-      this.nodeState.set(key, value);
-    }
   }
 }

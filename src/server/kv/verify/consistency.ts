@@ -13,7 +13,7 @@ import type { RowRef } from "../index/version_slots.ts";
 import { KvCorruptError } from "../model/errors.ts";
 import type { KeyValue } from "../model/types.ts";
 import { readAlarms, readLeases } from "../mvcc/lease_table.ts";
-import { Database, databaseError, isCorruption, reasonOf } from "../database/database.ts";
+import { Database, databaseError, isCorruption, READER, reasonOf } from "../database/database.ts";
 import { decodeRecords, HistoryTable } from "../database/history_table.ts";
 import { isEmpty, type Meta, readMeta, readRecords, TABLES } from "../database/schema.ts";
 
@@ -22,9 +22,6 @@ export type ReportCorruption = (found: string) => void;
 
 /** Description of a `history` table that does not match the checksum in `meta`. */
 export const ROWS_DIFFER = "history lacks rows that were written, or has rows that were deleted";
-
-/** Page cache size for the check. Pages are read once, so it can be small. */
-const CACHE_BYTES = 1024 * 1024;
 
 /**
  * Checks the store at `path`, if it exists, over a read-only connection. Returns its index, or
@@ -37,11 +34,7 @@ export function checkStored(path: string, indexBytesMax: number): HistoryIndex |
   if (!existsSync(path) || statSync(path).size === 0) return undefined;
   // A rollback journal means that a crash interrupted creation, before any table existed.
   if (existsSync(`${path}-journal`)) return undefined;
-  const database = new Database(path, {
-    cacheBytes: CACHE_BYTES,
-    synchronous: "normal",
-    readOnly: true,
-  });
+  const database = new Database(path, READER);
   try {
     return isEmpty(database) ? undefined : loadIndex(database, indexBytesMax);
   } catch (cause) {

@@ -7,7 +7,7 @@
 
 import { HistoryIndex } from "../index/history_index.ts";
 import { checkTables, type ReportCorruption } from "./consistency.ts";
-import { Database, databaseError, isCorruption, reasonOf } from "../database/database.ts";
+import { Database, databaseError, isCorruption, READER, reasonOf } from "../database/database.ts";
 import { KvCorruptError } from "../model/errors.ts";
 import { isEmpty, SCHEMA_VERSION } from "../database/schema.ts";
 import { INDEX_BYTES_MAX } from "../store/options.ts";
@@ -52,8 +52,7 @@ export function verifyStore(
   };
   let database: Database | undefined;
   try {
-    const [cacheBytes, synchronous] = [1024 * 1024, "normal"] as const;
-    database = new Database(location, { cacheBytes, synchronous, readOnly: true });
+    database = new Database(location, READER);
     const empty = isEmpty(database);
     for (const problem of pageProblems(database)) {
       report(`SQLite's integrity check reports: ${problem}`);
