@@ -419,7 +419,7 @@ export class KvStore implements DurableStateMachine<Uint8Array, KvOutcome> {
    * it ends or is cancelled with `return()`. A compaction during that time makes it block
    * checkpoints as well.
    *
-   * @throws KvSnapshotError (as a rejection) if the store closes during streaming.
+   * @throws KvClosedError (as a rejection) if the store closes during streaming.
    */
   snapshot(): SnapshotChunks {
     return this.#database.snapshot();

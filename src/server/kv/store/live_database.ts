@@ -7,14 +7,12 @@
 
 import type { SnapshotChunks } from "../../../api/transport.ts";
 import { RaftError } from "../../../api/raft.ts";
-import { Database, databaseError, withKvErrors } from "../database/database.ts";
+import { Database, databaseError, READER, withKvErrors } from "../database/database.ts";
 import { KvClosedError, KvCorruptError, KvReadError, KvUsageError } from "../model/errors.ts";
 import { readMeta } from "../database/schema.ts";
 import { snapshotChunks } from "../snapshot/snapshot.ts";
 import type { StoreTables } from "./tables.ts";
-
-/** Page cache size of a read connection. Snapshots read each page once, so it can be small. */
-const SNAPSHOT_CACHE_BYTES = 1024 * 1024;
+import { SNAPSHOT_CHUNK_BYTES } from "../snapshot/codec.ts";
 
 /** The connections and status of an open store. */
 export class LiveDatabase {
@@ -83,37 +81,35 @@ export class LiveDatabase {
     });
   }
 
-  /** Runs `read` on a temporary connection with a point-in-time view of the store. */
-  async withReader<T>(operation: string, read: (reader: Database) => Promise<T>): Promise<T> {
+  /**
+   * Runs `read` step by step, each under {@linkcode guard}, on a temporary connection. It sees the
+   * store as of the first step, and is closed when the generator ends.
+   *
+   * @throws KvReadError if a restore replaces the database.
+   */
+  *scan<Item, Result>(
+    operation: string,
+    read: (reader: Database, tables: StoreTables) => Iterator<Item, Result>,
+  ): Generator<Item, Result, undefined> {
     this.expectAvailable(operation);
-    const reader = this.guard(operation, () => this.openReader());
-    try {
-      return await read(reader);
-    } catch (cause) {
-      if (this.status === "closed") throw this.unusable(operation);
-      this.#expectConnected(reader);
-      const error = databaseError(operation, this.path, cause);
-      if (error instanceof KvCorruptError) this.fail(error);
-      throw error;
-    } finally {
-      this.closeReader(reader);
-    }
-  }
-
-  /** Throws `KvReadError` if a restore has closed `reader`. */
-  #expectConnected(reader: Database): void {
-    if (!this.#readers.has(reader)) throw new KvReadError("KV_READ_INTERRUPTED");
-  }
-
-  /** Opens a read connection with a point-in-time view of the store. */
-  openReader(): Database {
-    if (!this.isApplying) this.tables.commitPolicy.commit();
+    if (!this.isApplying) this.guard(operation, () => this.tables.commitPolicy.commit());
     // Open read-only: even setting a persistent pragma would block on the open write transaction.
-    const options = { synchronous: "normal", readOnly: true } as const;
-    const reader = new Database(this.path, { ...options, cacheBytes: SNAPSHOT_CACHE_BYTES });
+    const reader = this.guard(operation, () => new Database(this.path, READER));
     this.#readers.add(reader);
-    beginRead(reader);
-    return reader;
+    try {
+      this.guard(operation, () => beginRead(reader));
+      const steps = read(reader, this.tables);
+      for (;;) {
+        const step = this.guard(operation, () => steps.next());
+        if (step.done === true) return step.value;
+        yield step.value;
+        this.expectUsable(operation);
+        if (!this.#readers.has(reader)) throw new KvReadError("KV_READ_INTERRUPTED");
+      }
+    } finally {
+      this.#readers.delete(reader);
+      reader.close();
+    }
   }
 
   /**
@@ -135,29 +131,30 @@ export class LiveDatabase {
     }
   }
 
-  /** Closes a connection that `openReader` has opened. */
-  closeReader(reader: Database): void {
-    this.#readers.delete(reader);
-    reader.close();
-  }
-
   /** See `KvStore.snapshot`. */
   snapshot(): SnapshotChunks {
-    this.expectAvailable("snapshot");
-    return this.guard("snapshot", () => {
-      const reader = this.openReader();
-      return snapshotChunks(reader, {
-        isReplaced: () => !this.#readers.has(reader),
-        onHistory: () => this.#unpin(reader),
-        onClose: () => this.#readers.delete(reader),
-        onCorruption: (error) => this.fail(error),
-      });
-    });
+    const spare: Uint8Array[] = [];
+    const chunks = this.scan(
+      "snapshot",
+      (reader) => snapshotChunks(reader, () => this.#unpin(reader), spare),
+    );
+    // The first step fixes the point in time, and yields no data.
+    chunks.next();
+    return {
+      [Symbol.asyncIterator]: () => ({
+        next: () => new Promise((resolve) => resolve(chunks.next())),
+        return: () => Promise.resolve(chunks.return(undefined)),
+      }),
+      recycle(chunk) {
+        if (chunk.length === SNAPSHOT_CHUNK_BYTES && spare.length === 0) spare.push(chunk);
+      },
+    };
   }
 
   /** Closes all connections so that the database file can be replaced. */
   disconnect(): void {
-    for (const reader of this.#readers) this.closeReader(reader);
+    for (const reader of this.#readers) reader.close();
+    this.#readers.clear();
     this.tables.database.close();
   }
 

@@ -12,6 +12,10 @@ import { checkRevision } from "../mvcc/range.ts";
 import { stateChunks } from "../verify/digest.ts";
 import { hashRecords, hashVersions } from "../verify/state_hash.ts";
 import type { KvHash } from "../model/types.ts";
+import type { Database } from "../database/database.ts";
+import type { IncrementalRead } from "../mvcc/range_cursor.ts";
+import { STEP_PAUSE_MS } from "../mvcc/work_meter.ts";
+import type { StoreTables } from "./tables.ts";
 
 /** Time spent on maintenance per event loop turn, in milliseconds. */
 const SLICE_MS = 2;
@@ -84,21 +88,13 @@ export class Maintenance {
    * @throws KvReadError (as a rejection) if the revision is compacted or in the future.
    */
   hashVersions(revision: number): Promise<KvHash> {
-    this.#database.expectAvailable("hash");
-    return this.#enqueue(() =>
-      this.#database.withReader("hash", async (reader) => {
-        const { meta, versions } = this.#database.writable!;
-        checkRevision(revision, meta);
-        const { compactedRevision } = meta;
-        const last = revision === 0 ? meta.revision : revision;
-        const row = last === meta.revision ? undefined : versions.rowAt(last, meta.sequence);
-        return {
-          hash: await hashVersions(reader, row, this.#clock),
-          revision: last,
-          compactedRevision,
-        };
-      })
-    );
+    return this.#hash(function* (reader, { meta, versions }) {
+      checkRevision(revision, meta);
+      const { compactedRevision } = meta;
+      const last = revision === 0 ? meta.revision : revision;
+      const row = last === meta.revision ? undefined : versions.rowAt(last, meta.sequence);
+      return { hash: yield* hashVersions(reader, row), revision: last, compactedRevision };
+    });
   }
 
   /** Returns the hash that the latest compaction has kept, if it was at `revision`. */
@@ -112,31 +108,33 @@ export class Maintenance {
 
   /** Hashes all key versions, leases, alarms, users and roles. */
   hashAll(): Promise<number> {
+    return this.#hash(function* (reader) {
+      return hashRecords(reader, yield* hashVersions(reader));
+    });
+  }
+
+  /** Queues a hash, and runs it in time slices. */
+  #hash<T>(read: (reader: Database, tables: StoreTables) => IncrementalRead<T>): Promise<T> {
     this.#database.expectAvailable("hash");
-    return this.#enqueue(() =>
-      this.#database.withReader("hash", async (reader) => {
-        return hashRecords(reader, await hashVersions(reader, undefined, this.#clock));
-      })
-    );
+    return this.#enqueue(async () => {
+      const steps = this.#database.scan("hash", read);
+      for (let sliceEnd = this.#clock.now() + SLICE_MS;;) {
+        const step = steps.next();
+        if (step.done === true) return step.value;
+        if (this.#clock.now() < sliceEnd) continue;
+        await new Promise<void>((resolve) => void this.#clock.after(STEP_PAUSE_MS, resolve));
+        sliceEnd = this.#clock.now() + SLICE_MS;
+      }
+    });
   }
 
   /** See `KvStore.digestChunks`. */
   *digestChunks(): Generator<DigestChunk> {
-    const database = this.#database;
-    database.expectAvailable("hash");
-    const reader = database.guard("hash", () => database.openReader());
     this.#digests++;
     try {
-      const chunks = stateChunks(database.tables, reader);
-      for (;;) {
-        database.expectAvailable("hash");
-        const next = database.guard("hash", () => chunks.next());
-        if (next.done === true) return;
-        yield next.value;
-      }
+      yield* this.#database.scan("hash", stateChunks);
     } finally {
       this.#digests--;
-      database.closeReader(reader);
     }
   }
 

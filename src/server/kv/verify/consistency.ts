@@ -8,20 +8,20 @@
 
 import { existsSync, statSync } from "node:fs";
 import { freeBytes } from "../../../api/internal.ts";
-import { HistoryIndex } from "../index/history_index.ts";
+import { HistoryIndex, sequenceHash } from "../index/history_index.ts";
 import type { RowRef } from "../index/version_slots.ts";
 import { KvCorruptError } from "../model/errors.ts";
 import type { KeyValue } from "../model/types.ts";
 import { readAlarms, readLeases } from "../mvcc/lease_table.ts";
 import { Database, databaseError, isCorruption, READER, reasonOf } from "../database/database.ts";
-import { decodeRecords, HistoryTable } from "../database/history_table.ts";
+import { decodeRecords, type HistoryPage, HistoryTable } from "../database/history_table.ts";
 import { isEmpty, type Meta, readMeta, readRecords, TABLES } from "../database/schema.ts";
 
 /** Receives a description of each problem found. May throw to abort the check. */
 export type ReportCorruption = (found: string) => void;
 
 /** Description of a `history` table that does not match the checksum in `meta`. */
-export const ROWS_DIFFER = "history lacks rows that were written, or has rows that were deleted";
+const ROWS_DIFFER = "history lacks rows that were written, or has rows that were deleted";
 
 /**
  * Checks the store at `path`, if it exists, over a read-only connection. Returns its index, or
@@ -128,4 +128,22 @@ function checkHistory(
     freeBytes(records);
   }
   return last;
+}
+
+/**
+ * Iterates over the `history` rows up to `last`, and then compares them with `historySum`, if given.
+ *
+ * @throws KvCorruptError if a row is corrupt, missing or stale.
+ */
+export function* completeHistory(
+  reader: Database,
+  last: number | undefined,
+  historySum: number | undefined,
+): Generator<HistoryPage> {
+  let sum = 0;
+  for (const page of new HistoryTable(reader).pages(last)) {
+    for (const { sequence } of page.rows) sum = (sum + sequenceHash(sequence)) | 0;
+    yield page;
+  }
+  if (sum !== (historySum ?? sum)) throw new KvCorruptError(reader.path, ROWS_DIFFER);
 }

@@ -25,10 +25,7 @@ const CHUNK_BYTES = 128 * 1024;
  * continue: history rows are immutable.
  * @throws KvCorruptError if a row is corrupt.
  */
-export function* stateChunks(
-  tables: StoreTables,
-  reader: Database,
-): Generator<DigestChunk> {
+export function* stateChunks(reader: Database, tables: StoreTables): Generator<DigestChunk> {
   const { revision, compactedRevision, sequence: last } = tables.meta;
   const records = hashRecords(reader, 0);
   reader.rollback();

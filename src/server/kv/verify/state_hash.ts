@@ -7,45 +7,27 @@
 
 import { crc32 } from "node:zlib";
 import { freeBytes } from "../../../api/internal.ts";
-import type { Clock } from "../../../api/node.ts";
-import { sequenceHash } from "../index/history_index.ts";
-import { KvCorruptError } from "../model/errors.ts";
 import type { Database } from "../database/database.ts";
 import { readAlarms, readLeases } from "../mvcc/lease_table.ts";
-import { STEP_PAUSE_MS } from "../mvcc/work_meter.ts";
 import { readMeta, readRecords } from "../database/schema.ts";
-import { HistoryTable } from "../database/history_table.ts";
 import { extendHash, recordChecksum } from "../database/row_checksum.ts";
-import { ROWS_DIFFER } from "./consistency.ts";
-
-/** Time spent hashing per event loop turn, in milliseconds. */
-const SLICE_MS = 2;
+import { completeHistory } from "./consistency.ts";
+import type { IncrementalRead } from "../mvcc/range_cursor.ts";
 
 /**
- * Hashes all key versions up to `history` row `last`, yielding to the event loop periodically.
+ * Hashes all key versions up to `history` row `last`.
  *
  * @param reader Connection with an open read transaction.
  * @param last Undefined for all rows, which also verifies that none is missing.
  * @throws KvCorruptError if a row is corrupt.
  */
-export async function hashVersions(
-  reader: Database,
-  last: number | undefined,
-  clock: Clock,
-): Promise<number> {
-  let [hash, sum, sliceEnd] = [0, 0, clock.now() + SLICE_MS];
-  for (const { rows, records } of new HistoryTable(reader).pages(last)) {
+export function* hashVersions(reader: Database, last?: number): IncrementalRead<number> {
+  const historySum = last === undefined ? readMeta(reader).historySum : undefined;
+  let hash = 0;
+  for (const { rows, records } of completeHistory(reader, last, historySum)) {
     freeBytes(records);
-    for (const { sequence, checksum } of rows) {
-      hash = extendHash(hash, checksum);
-      sum = (sum + sequenceHash(sequence)) | 0;
-    }
-    if (clock.now() < sliceEnd) continue;
-    await new Promise<void>((resolve) => void clock.after(STEP_PAUSE_MS, resolve));
-    sliceEnd = clock.now() + SLICE_MS;
-  }
-  if (last === undefined && sum !== readMeta(reader).historySum) {
-    throw new KvCorruptError(reader.path, ROWS_DIFFER);
+    for (const { checksum } of rows) hash = extendHash(hash, checksum);
+    yield;
   }
   return hash;
 }

@@ -290,7 +290,7 @@ for (
       change(directory, sql);
       await assert.rejects(async () => {
         for await (const _ of store.snapshot()) { /* Drain the stream. */ }
-      }, { code: "KV_SNAPSHOT", message });
+      }, { code: "KV_CORRUPT", message });
       assert.equal((await store.failed).code, "KV_CORRUPT");
       store.close();
     }));

@@ -269,7 +269,7 @@ test("closing the store ends a snapshot with an error", () =>
     store.close();
     await assert.rejects(async () => {
       for (let i = 0; i < 100; i++) await chunks.next();
-    }, { code: "KV_SNAPSHOT" });
+    }, { code: "KV_CLOSED" });
   }));
 
 /** Returns a stream that overwrites each chunk as soon as the consumer recycles it. */
