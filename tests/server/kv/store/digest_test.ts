@@ -41,3 +41,13 @@ test("digestChunks() depends on neither purge progress, snapshots nor later comm
     await purged;
     assert.notEqual(contentOf(store), before);
   }));
+
+test("a restore interrupts a digest and leaves the store usable", () =>
+  withStore(async (store) => {
+    applyAll(store, put("a", "1"));
+    const chunks = store.digestChunks()[Symbol.iterator]();
+    chunks.next();
+    await store.restore(store.snapshot(), store.lastApplied());
+    assert.throws(() => join({ [Symbol.iterator]: () => chunks }), { code: "KV_READ_INTERRUPTED" });
+    applyAll(store, put("a", "2"));
+  }));
