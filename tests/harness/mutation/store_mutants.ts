@@ -114,7 +114,7 @@ export const STORE_MUTANTS: readonly Mutant[] = [
     ],
     [
       "attaches keys to leases that do not exist",
-      "if (request.lease !== NO_LEASE && !this.#leases.all.has(request.lease)) {",
+      "if (request.lease !== NO_LEASE && !this.#tables.leases.all.has(request.lease)) {",
       "if (request.lease < NO_LEASE) {",
     ],
     [

@@ -5,17 +5,20 @@
  * @module
  */
 
-import type { Access } from "../permissions/access.ts";
 import type { AuthFailureReason, Login } from "../model/auth_messages.ts";
 import { ANONYMOUS, type Caller } from "../model/caller.ts";
-import type { CommandRejection, CommandWithCaller } from "../model/command_codec.ts";
-import { KvAccessError, KvReadError } from "../model/errors.ts";
+import {
+  type CommandRejection,
+  type CommandWithCaller,
+  decodeCommand,
+  STORE_VERSION,
+} from "../model/command_codec.ts";
+import { KvAccessError, KvReadError, KvUsageError } from "../model/errors.ts";
 import type { StoreCounts } from "./counts.ts";
 import { type Allowance, evaluateCompare } from "../mvcc/comparison.ts";
 import { type KeyRange, keyRangeOf, successor } from "../model/key_range.ts";
 import { checkRevision } from "../mvcc/range.ts";
 import { PAGE_ROWS } from "../mvcc/range_cursor.ts";
-import type { AlarmTable, LeaseTable } from "../mvcc/lease_table.ts";
 import type { Meta } from "../database/schema.ts";
 import {
   AlarmAction,
@@ -38,6 +41,8 @@ import {
 import { rangeRequest } from "../model/requests.ts";
 import { tombstone, type VersionTable } from "../mvcc/version_table.ts";
 import type { WorkMeter } from "../mvcc/work_meter.ts";
+import type { ApplyBatch, LogCommand } from "../../../api/node.ts";
+import type { StoreTables } from "./tables.ts";
 
 /**
  * Default for the total size of the values that one transaction may rewrite with `ignoreValue`. The
@@ -71,44 +76,70 @@ export interface StoreListener {
 export class Executor {
   readonly #versions: VersionTable;
   readonly #meter: WorkMeter;
+  /** Working copy of the store counters for the batch in progress. */
   readonly #meta: Meta;
-  readonly #leases: LeaseTable;
-  readonly #alarms: AlarmTable;
-  readonly #access: Access;
+  readonly #tables: StoreTables;
   readonly #listener: StoreListener;
   readonly #counts: StoreCounts;
   /** Whether the current command has modified a key, and so needs a new revision. */
   #changed = false;
 
-  /** @param meta Store counters, updated in place. */
-  constructor(
-    versions: VersionTable,
-    meta: Meta,
-    leases: LeaseTable,
-    alarms: AlarmTable,
-    access: Access,
-    listener: StoreListener,
-    counts: StoreCounts,
-  ) {
-    this.#counts = counts;
-    this.#access = access;
+  constructor(tables: StoreTables, listener: StoreListener, counts: StoreCounts) {
+    this.#tables = tables;
+    this.#versions = tables.versions;
+    this.#meter = tables.versions.meter;
+    this.#meta = { ...tables.meta };
     this.#listener = listener;
-    this.#versions = versions;
-    this.#meter = versions.meter;
-    this.#meta = meta;
-    this.#leases = leases;
-    this.#alarms = alarms;
+    this.#counts = counts;
+  }
+
+  /**
+   * Executes a batch incrementally. The store counters are updated only when the batch completes.
+   *
+   * @param decoded The leading commands of the batch that are already decoded.
+   */
+  *execute(
+    batch: ApplyBatch,
+    decoded: readonly (CommandWithCaller | CommandRejection)[],
+  ): Execution<KvOutcome[]> {
+    const tables = this.#tables;
+    const meta = Object.assign(this.#meta, tables.meta);
+    const results: KvOutcome[] = [];
+    let bytes = 0;
+    const { meter, appendedBytes } = this.#versions;
+    for (const [at, entry] of batch.commands.entries()) {
+      if (meter.isSpent) yield;
+      // Newer members can apply this entry, so rejecting it would diverge.
+      if (entry.version > STORE_VERSION) {
+        throw new KvUsageError(`cannot apply store version ${entry.version}: upgrade this member`);
+      }
+      meter.add(1, entry.bytes.length);
+      bytes += entry.bytes.length;
+      const { compactedRevision } = meta;
+      const command = decoded[at] ?? decodeCommand(entry.bytes, entry.version);
+      results.push(yield* this.#execute(command, entry));
+      if (meta.compactedRevision !== compactedRevision) {
+        tables.purge.previousRevision = compactedRevision;
+      }
+    }
+    // Deletions and `ignoreValue` puts can write far more than their commands contain.
+    bytes = Math.max(bytes, this.#versions.appendedBytes - appendedBytes);
+    for (const [key, value] of batch.sessionChanges?.(results) ?? []) {
+      tables.setNodeState(key, value);
+      bytes += value?.length ?? 0;
+    }
+    meta.lastApplied = batch.lastApplied;
+    Object.assign(tables.meta, meta);
+    tables.commitPolicy.add(bytes);
+    return results;
   }
 
   /** Executes a command, yielding whenever the step's work budget is exhausted. */
-  *execute(
-    command: CommandWithCaller | CommandRejection,
-    entry: { term: number; index: number },
-  ): Execution {
+  *#execute(command: CommandWithCaller | CommandRejection, entry: LogCommand): Execution {
     if (command.kind === "rejected") return this.#failure(command.reason, command.message);
-    const alarm = this.#alarms.blocking(command);
+    const alarm = this.#tables.alarms.blocking(command);
     if (alarm !== undefined) return this.#failure(alarm, ALARM_MESSAGES[alarm]);
-    const denied = this.#access.isEnabled ? this.#checkAccess(command) : undefined;
+    const denied = this.#tables.access.isEnabled ? this.#checkAccess(command) : undefined;
     if (denied !== undefined) return denied;
     this.#changed = false;
     const result = yield* this.#dispatch(command, entry);
@@ -118,7 +149,7 @@ export class Executor {
 
   #checkAccess(command: CommandWithCaller): KvFailure | undefined {
     try {
-      this.#access.requireCommand(command.caller ?? ANONYMOUS, command);
+      this.#tables.access.requireCommand(command.caller ?? ANONYMOUS, command);
     } catch (error) {
       if (!(error instanceof KvAccessError)) throw error;
       return this.#failure(error.reason, error.message);
@@ -126,7 +157,7 @@ export class Executor {
     return undefined;
   }
 
-  *#dispatch(command: CommandWithCaller, entry: { term: number; index: number }): Execution {
+  *#dispatch(command: CommandWithCaller, entry: LogCommand): Execution {
     const { limit = Infinity } = command;
     switch (command.kind) {
       case "put":
@@ -148,21 +179,23 @@ export class Executor {
       case "lease-expire":
         return yield* this.#expireLease(command.request, entry.term);
       case "alarm":
-        if (command.request.action === AlarmAction.activate && this.#alarms.all.length >= limit) {
+        if (
+          command.request.action === AlarmAction.activate && this.#tables.alarms.all.length >= limit
+        ) {
           return this.#failure("too-many-alarms", `cannot raise more than ${limit} alarms`);
         }
-        this.#alarms.change(command.request);
+        this.#tables.alarms.change(command.request);
         return this.#done();
       case "auth": {
-        if (!this.#access.hasRoomFor(command.request, limit)) {
+        if (!this.#tables.access.hasRoomFor(command.request, limit)) {
           return this.#failure("auth-full", `cannot exceed ${limit} bytes of users and roles`);
         }
-        const rejection = this.#access.change(command.request);
+        const rejection = this.#tables.access.change(command.request);
         if (rejection === undefined) this.#listener.authChanged();
         return this.#authOutcome(rejection);
       }
       case "login": {
-        const rejection = this.#access.checkLogin(command.request);
+        const rejection = this.#tables.access.checkLogin(command.request);
         if (rejection === undefined) this.#listener.loggedIn(command.request);
         return this.#authOutcome(rejection);
       }
@@ -199,21 +232,21 @@ export class Executor {
     grantedIndex: number,
     leasesMax: number,
   ): KvOutcome {
-    if (this.#leases.all.has(id)) {
+    if (this.#tables.leases.all.has(id)) {
       return this.#failure("lease-exists", `cannot grant lease ${id}: it already exists`);
     }
-    if (this.#leases.all.size >= leasesMax) {
+    if (this.#tables.leases.all.size >= leasesMax) {
       return this.#failure("too-many-leases", `cannot grant more than ${leasesMax} leases`);
     }
     // Leases cannot be evicted, so a user must leave as many free as it holds, beyond a sixteenth
     // of the limit that is reserved for root.
-    const owner = this.#access.hasFullAccess(caller) ? "" : caller.user;
-    const free = Math.ceil(leasesMax * 15 / 16) - this.#leases.all.size;
-    if (owner !== "" && this.#leases.countOf(owner) >= free) {
+    const owner = this.#tables.access.hasFullAccess(caller) ? "" : caller.user;
+    const free = Math.ceil(leasesMax * 15 / 16) - this.#tables.leases.all.size;
+    if (owner !== "" && this.#tables.leases.countOf(owner) >= free) {
       return this.#failure("too-many-leases", "cannot grant more leases: the user's share is used");
     }
     this.#counts.leasesGranted++;
-    this.#leases.write(id, { ttl, grantedIndex, owner });
+    this.#tables.leases.write(id, { ttl, grantedIndex, owner });
     this.#listener.leaseChanged(id);
     return this.#done();
   }
@@ -223,14 +256,14 @@ export class Executor {
     entryTerm: number,
   ): Execution {
     if (term !== entryTerm) return this.#done();
-    const { grantedIndex = 0 } = this.#leases.all.get(id) ?? {};
+    const { grantedIndex = 0 } = this.#tables.leases.all.get(id) ?? {};
     return grantedIndex > index ? this.#done() : yield* this.#revokeLease(id);
   }
 
   *#revokeLease(id: bigint): Execution {
-    if (!this.#leases.all.has(id)) return this.#noLease(id);
+    if (!this.#tables.leases.all.has(id)) return this.#noLease(id);
     yield* this.#deleteAttached(id);
-    this.#leases.delete(id);
+    this.#tables.leases.delete(id);
     this.#listener.leaseChanged(id);
     this.#counts.leasesRevoked++;
     return this.#done();
@@ -252,7 +285,7 @@ export class Executor {
   #checkPut(request: PutRequest): KvFailure | undefined {
     const failure = this.#checkKey(request.key);
     if (failure !== undefined) return failure;
-    if (request.lease !== NO_LEASE && !this.#leases.all.has(request.lease)) {
+    if (request.lease !== NO_LEASE && !this.#tables.leases.all.has(request.lease)) {
       return this.#noLease(request.lease);
     }
     if (!request.ignoreValue && !request.ignoreLease) return undefined;

@@ -40,7 +40,7 @@ import { KvUsageError } from "../model/errors.ts";
 import { EventReader } from "../mvcc/event_reader.ts";
 import { takeCleanMarker, writeCleanMarker } from "./clean_close.ts";
 import { StoreCounts } from "./counts.ts";
-import type { Execution, StoreListener } from "./executor.ts";
+import { type Execution, Executor, type StoreListener } from "./executor.ts";
 import { BatchEstimate } from "./write_estimate.ts";
 import { LiveDatabase } from "./live_database.ts";
 import { STEP_PAUSE_MS } from "../mvcc/work_meter.ts";
@@ -112,6 +112,7 @@ export class KvStore implements DurableStateMachine<Uint8Array, KvOutcome> {
   readonly #database: LiveDatabase;
   readonly #maintenance: Maintenance;
   readonly #watchers: WatchDispatcher;
+  #executor!: Executor;
   #readsUntil = -Infinity;
   #applyStartedAt = 0;
 
@@ -174,15 +175,9 @@ export class KvStore implements DurableStateMachine<Uint8Array, KvOutcome> {
     try {
       prepareSchema(database);
       index ??= loadIndex(database, this.#limits.indexBytesMax);
-      const tables = new StoreTables(
-        database,
-        index,
-        this.#limits,
-        this.commitDurations,
-        listener,
-        this.counts,
-      );
+      const tables = new StoreTables(database, index, this.#limits, this.commitDurations);
       this.#database.tables = tables;
+      this.#executor = new Executor(tables, listener, this.counts);
       const { versions, meta } = tables;
       this.#watchers.attach(new EventReader(versions, meta), meta);
       this.#watchers.recheck(tables.access);
@@ -315,10 +310,10 @@ export class KvStore implements DurableStateMachine<Uint8Array, KvOutcome> {
     this.#expectIdle("apply");
     this.#checkOrder(batch);
     this.#applyStartedAt = performance.now();
-    return this.#guardApply(() => {
+    return this.#guardChange("apply", () => {
       const { versions, commitPolicy } = this.#tables;
       const { decoded, isSmall } = new BatchEstimate(versions, batch.commands);
-      const execution = this.#tables.execute(batch, decoded);
+      const execution = this.#executor.execute(batch, decoded);
       if (!isSmall) return this.#applyIncrementally(execution);
       commitPolicy.begin();
       const results = readAll(execution);
@@ -332,10 +327,10 @@ export class KvStore implements DurableStateMachine<Uint8Array, KvOutcome> {
     if (performance.now() - this.#applyStartedAt > SLOW_APPLY_MS) this.counts.slowApplies++;
   }
 
-  /** Runs part of a batch. Any error fails the store, since the index cannot be rolled back. */
-  #guardApply<T>(action: () => T): T {
+  /** Runs a change that cannot be rolled back in memory, so that any error fails the store. */
+  #guardChange<T>(operation: string, action: () => T): T {
     try {
-      return this.#database.guard("apply", action);
+      return this.#database.guard(operation, action);
     } catch (error) {
       this.#database.fail(error as RaftError);
       this.#watchers.discardUnapplied();
@@ -368,7 +363,7 @@ export class KvStore implements DurableStateMachine<Uint8Array, KvOutcome> {
         const end = now + Math.min(APPLY_WEIGHT * (now - yieldedAt), APPLY_SLICE_MS_MAX);
         do {
           this.#database.expectOpen("apply");
-          const results = this.#guardApply(() => this.#step(execution));
+          const results = this.#guardChange("apply", () => this.#step(execution));
           if (results !== undefined) return results;
         } while (this.#clock.now() < end);
       }
@@ -463,22 +458,14 @@ export class KvStore implements DurableStateMachine<Uint8Array, KvOutcome> {
       withKvErrors("restore a snapshot", this.path, () => removeRestoreFile(this.path));
       throw this.#database.unusable("restore");
     }
-    this.#moveToRestored(index);
-    this.#database.status = "open";
-    this.onLeaseChange?.(undefined);
-    this.#maintenance.wake();
-  }
-
-  #moveToRestored(index: HistoryIndex): void {
-    try {
+    this.#guardChange("restore a snapshot", () => {
       this.#database.disconnect();
       installRestoreFile(this.path);
       this.#attach(index);
-    } catch (cause) {
-      const error = databaseError("restore a snapshot", this.path, cause);
-      this.#database.fail(error);
-      throw error;
-    }
+    });
+    this.#database.status = "open";
+    this.onLeaseChange?.(undefined);
+    this.#maintenance.wake();
   }
 
   /**
