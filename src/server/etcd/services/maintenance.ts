@@ -31,9 +31,9 @@ export function addMaintenanceMethods(handlers: EtcdHandlers): void {
   handlers.add(METHODS.alarm, (request, call) => handleAlarm(handlers, request, call));
   handlers.add(METHODS.defragment, async (_request, call) => {
     const { defragments } = handlers;
-    const [view, startedAt] = [handlers.storeOf(call), performance.now()];
+    const [maintenance, startedAt] = [handlers.storeOf(call).maintenance, performance.now()];
     defragments.inFlight++;
-    await view.defragment().finally(() => defragments.inFlight--);
+    await maintenance.defragment().finally(() => defragments.inFlight--);
     defragments.durations.observe((performance.now() - startedAt) / 1000);
     return {};
   });
@@ -42,14 +42,14 @@ export function addMaintenanceMethods(handlers: EtcdHandlers): void {
     return { header: handlers.header(), version };
   });
   handlers.add(METHODS.hash, async (_request, call) => {
-    const hash = await handlers.storeOf(call).hash();
+    const hash = await handlers.storeOf(call).maintenance.hash();
     return { header: handlers.header(), hash };
   });
   handlers.add(METHODS.hashKv, async (request, call) => {
     const view = handlers.storeOf(call);
     // As in etcd, a compaction does not change the hash at its own revision.
-    const found = await view.compactionHash(request.revision) ??
-      await view.hashKv(request.revision);
+    const found = await view.maintenance.compactionHash(request.revision) ??
+      await view.maintenance.hashKv(request.revision);
     const { hash, revision, compactedRevision } = found;
     const header = handlers.header();
     return { header, hash, compactRevision: compactedRevision, hashRevision: revision };

@@ -60,10 +60,13 @@ export class Maintenance {
     }
   }
 
-  /** Returns the currently free pages to the file system. */
+  /**
+   * Returns the currently free pages to the file system, without blocking reads or writes.
+   *
+   * @throws KvStorageError (as a rejection) if the database fails. The store is then unusable.
+   */
   defragment(): Promise<void> {
-    this.#database.expectAvailable("defragment");
-    return this.#enqueue(async () => {
+    return this.#enqueue("defragment", async () => {
       // Fix the page count up front, so that the loop ends even if more pages keep being freed.
       let left = this.#database.writable?.database.freePages ?? 0;
       while (left > 0 && this.#database.writable !== undefined) {
@@ -83,11 +86,13 @@ export class Maintenance {
   }
 
   /**
-   * Hashes all versions up to `revision` (0 for the latest).
+   * Hashes all key versions up to `revision` (0 for the latest). Consistent members with the same
+   * compacted revision return the same hash.
    *
    * @throws KvReadError (as a rejection) if the revision is compacted or in the future.
+   * @throws KvCorruptError (as a rejection) if a row is corrupt. The store is then unusable.
    */
-  hashVersions(revision: number): Promise<KvHash> {
+  hashKv(revision = 0): Promise<KvHash> {
     return this.#hash(function* (reader, { meta, versions }) {
       checkRevision(revision, meta);
       const { compactedRevision } = meta;
@@ -97,7 +102,10 @@ export class Maintenance {
     });
   }
 
-  /** Returns the hash that the latest compaction has kept, if it was at `revision`. */
+  /**
+   * Returns what `hashKv(revision)` would have returned just before the compaction at `revision`.
+   * Undefined unless that is the latest compaction and was applied since the store was opened.
+   */
   async compactionHash(revision: number): Promise<KvHash | undefined> {
     this.#database.expectAvailable("hash");
     await this.compacted();
@@ -106,8 +114,8 @@ export class Maintenance {
     return lastHash?.revision === revision ? lastHash : undefined;
   }
 
-  /** Hashes all key versions, leases, alarms, users and roles. */
-  hashAll(): Promise<number> {
+  /** Like `hashKv`, but also hashes the leases, alarms, users and roles. */
+  hash(): Promise<number> {
     return this.#hash(function* (reader) {
       return hashRecords(reader, yield* hashVersions(reader));
     });
@@ -115,8 +123,7 @@ export class Maintenance {
 
   /** Queues a hash, and runs it in time slices. */
   #hash<T>(read: (reader: Database, tables: StoreTables) => IncrementalRead<T>): Promise<T> {
-    this.#database.expectAvailable("hash");
-    return this.#enqueue(async () => {
+    return this.#enqueue("hash", async () => {
       const steps = this.#database.scan("hash", read);
       for (let sliceEnd = this.#clock.now() + SLICE_MS;;) {
         const step = steps.next();
@@ -139,7 +146,8 @@ export class Maintenance {
   }
 
   /** Queues a full-database task. Tasks run one at a time, after any pending compaction. */
-  #enqueue<T>(task: () => Promise<T>): Promise<T> {
+  async #enqueue<T>(operation: string, task: () => Promise<T>): Promise<T> {
+    this.#database.expectAvailable(operation);
     const result = this.#last.then(async () => {
       await this.compacted();
       // A batch in progress may contain a compaction, and so may one applied during any `await`.
@@ -150,7 +158,7 @@ export class Maintenance {
       return await task();
     });
     this.#last = result.then(() => {}, () => {});
-    return result;
+    return await result;
   }
 
   /** Yields the event loop. Resumes between batches, so that long ones cannot starve maintenance. */

@@ -26,7 +26,6 @@ import {
   readTransaction,
 } from "../mvcc/transaction_reads.ts";
 import {
-  type KvHash,
   type KvOutcome,
   type KvResult,
   NO_BYTES,
@@ -259,45 +258,10 @@ export class StoreView {
     return this.#database.snapshot();
   }
 
-  /**
-   * Returns free space to the file system incrementally, without blocking reads or writes.
-   *
-   * @throws KvStorageError (as a rejection) if the database fails. The store is then unusable.
-   */
-  async defragment(): Promise<void> {
+  /** Defragmentation and hashes, which require the root role. */
+  get maintenance(): Pick<Maintenance, "defragment" | "hashKv" | "compactionHash" | "hash"> {
     this.requirePrivilege("root");
-    await this.#maintenance.defragment();
-  }
-
-  /**
-   * Hashes all key versions up to `revision` (0 for the latest). Consistent members with the same
-   * compacted revision return the same hash.
-   *
-   * @throws KvReadError (as a rejection) if the revision is compacted or in the future.
-   * @throws KvCorruptError (as a rejection) if a row is corrupt. The store is then unusable.
-   */
-  async hashKv(revision = 0): Promise<KvHash> {
-    this.requirePrivilege("root");
-    return await this.#maintenance.hashVersions(revision);
-  }
-
-  /**
-   * Returns what `hashKv(revision)` would have returned just before the compaction at `revision`.
-   * Undefined unless that is the latest compaction and was applied since the store was opened.
-   */
-  async compactionHash(revision: number): Promise<KvHash | undefined> {
-    this.requirePrivilege("root");
-    return await this.#maintenance.compactionHash(revision);
-  }
-
-  /**
-   * Returns an unsigned 32-bit hash of all key versions, leases, alarms, users and roles.
-   *
-   * @throws KvCorruptError (as a rejection) if a row is corrupt.
-   */
-  async hash(): Promise<number> {
-    this.requirePrivilege("root");
-    return await this.#maintenance.hashAll();
+    return this.#maintenance;
   }
 
   /**

@@ -264,7 +264,7 @@ class StoreRun {
     });
     const hashes: number[] = [];
     for (const { store } of members) {
-      this.#store.run(store.as(MEMBER).hash().then((hash) => void hashes.push(hash)));
+      this.#store.run(store.as(MEMBER).maintenance.hash().then((hash) => void hashes.push(hash)));
     }
     await this.#expectWithin(1_000, () => hashes.length < members.length ? "no hash" : undefined);
     if (new Set(hashes).size > 1) violated("equal-state", `members hash to ${hashes.join()}`);

@@ -25,7 +25,7 @@ test("maintenance calls fail with UNAVAILABLE during an installation", () =>
         assert.rejects(client.hashKv(0, options), UNAVAILABLE),
         assert.rejects(client.defragment(options), UNAVAILABLE),
         assert.rejects(client.snapshot().next(), UNAVAILABLE),
-        assert.rejects(store.as(MEMBER).hash(), { code: "KV_READ_INTERRUPTED" }),
+        assert.rejects(store.as(MEMBER).maintenance.hash(), { code: "KV_READ_INTERRUPTED" }),
         client.status(),
         client.alarms(),
       ]);
@@ -52,7 +52,7 @@ test("a hash that outlasts an installation is interrupted, and the store stays u
       await client.put("a", "1");
       const { hash } = await client.hashKv();
       isHolding = true;
-      const hashing = store.as(MEMBER).hashKv();
+      const hashing = store.as(MEMBER).maintenance.hashKv();
       await until("the hash to pause", () => held.length > 0);
       isHolding = false;
       await store.restore(store.snapshot(), store.lastApplied());

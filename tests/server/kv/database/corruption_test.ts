@@ -302,7 +302,10 @@ for (
         const store = KvStore.open({ directory });
         fill(store);
         change(directory, sql);
-        await assert.rejects(store.as(MEMBER)[method](), { code: "KV_CORRUPT", message });
+        await assert.rejects(store.as(MEMBER).maintenance[method](), {
+          code: "KV_CORRUPT",
+          message,
+        });
         assert.equal((await store.failed).code, "KV_CORRUPT");
         store.close();
       }

@@ -20,13 +20,13 @@ for (const boundary of [2 ** 31, 2 ** 32, 2 ** 52]) {
       await built.restore(streamOf(encodeSnapshot(records)), first);
       for (let round = 1; round <= 6; round++) put(built, round === 2 ? "b" : "a", `${round}`);
       applyAll(built, encodeCommand("compact", { revision: boundary }));
-      const hash = await built.as(MEMBER).hashKv();
+      const hash = await built.as(MEMBER).maintenance.hashKv();
       async function check(store: KvStore): Promise<void> {
         const range = { key: bytes("a"), rangeEnd: bytes("c"), revision: boundary + 1 };
         const found = store.as(MEMBER).range(rangeRequest(range)).pairs
           .map(({ value, modRevision, version }) => [text(value), modRevision, version]);
         assert.deepEqual(found, [["4", boundary + 1, boundary], ["2", boundary - 1, 1]]);
-        assert.deepEqual(await store.as(MEMBER).hashKv(), hash);
+        assert.deepEqual(await store.as(MEMBER).maintenance.hashKv(), hash);
       }
       await check(built);
       built.close();

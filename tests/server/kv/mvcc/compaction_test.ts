@@ -145,19 +145,27 @@ test("hashes do not depend on compaction timing, but differ when the data differ
         for (let i = 0; i < 300; i++) put(store, `key ${i % 5}`, `${i}`);
         compact(store, 400);
       });
-      assert.deepEqual(await primary.as(MEMBER).hashKv(), await other.as(MEMBER).hashKv());
-      assert.equal(await primary.as(MEMBER).hash(), await other.as(MEMBER).hash());
-      const past = await primary.as(MEMBER).hashKv(450);
+      assert.deepEqual(
+        await primary.as(MEMBER).maintenance.hashKv(),
+        await other.as(MEMBER).maintenance.hashKv(),
+      );
+      assert.equal(
+        await primary.as(MEMBER).maintenance.hash(),
+        await other.as(MEMBER).maintenance.hash(),
+      );
+      const past = await primary.as(MEMBER).maintenance.hashKv(450);
       assert.equal(past.compactedRevision, 400);
       put(primary, "a", "1");
       put(other, "a", "2");
       assert.notEqual(
-        (await primary.as(MEMBER).hashKv()).hash,
-        (await other.as(MEMBER).hashKv()).hash,
+        (await primary.as(MEMBER).maintenance.hashKv()).hash,
+        (await other.as(MEMBER).maintenance.hashKv()).hash,
       );
-      assert.deepEqual(await other.as(MEMBER).hashKv(450), past);
-      await assert.rejects(primary.as(MEMBER).hashKv(399), { code: "KV_COMPACTED" });
-      await assert.rejects(primary.as(MEMBER).hashKv(4000), { code: "KV_FUTURE_REVISION" });
+      assert.deepEqual(await other.as(MEMBER).maintenance.hashKv(450), past);
+      await assert.rejects(primary.as(MEMBER).maintenance.hashKv(399), { code: "KV_COMPACTED" });
+      await assert.rejects(primary.as(MEMBER).maintenance.hashKv(4000), {
+        code: "KV_FUTURE_REVISION",
+      });
     })
   ));
 
@@ -172,13 +180,13 @@ test("a compaction keeps the previous hash at its revision, whatever the purge p
       let before;
       // Revision 601 is a deletion.
       for (const revision of [300, 601, 1_400]) {
-        if (purges) before = await view.hashKv(revision);
+        if (purges) before = await view.maintenance.hashKv(revision);
         compact(store, revision);
-        if (purges) assert.deepEqual(await view.compactionHash(revision), before);
+        if (purges) assert.deepEqual(await view.maintenance.compactionHash(revision), before);
       }
-      const kept = await view.compactionHash(1_400);
-      assert.notEqual(kept?.hash, (await view.hashKv(1_400)).hash);
-      assert.equal(await view.compactionHash(1_401), undefined);
+      const kept = await view.maintenance.compactionHash(1_400);
+      assert.notEqual(kept?.hash, (await view.maintenance.hashKv(1_400)).hash);
+      assert.equal(await view.maintenance.compactionHash(1_401), undefined);
       return kept;
     });
   assert.deepEqual(await hashesWith(false), await hashesWith(true));
@@ -191,7 +199,7 @@ test("a compaction that resumes after a restart keeps no hash", () =>
     compact(first, 3);
     first.close();
     const store = KvStore.open({ directory });
-    const kept = await store.as(MEMBER).compactionHash(3);
+    const kept = await store.as(MEMBER).maintenance.compactionHash(3);
     store.close();
     assert.equal(kept, undefined);
   }));
@@ -219,7 +227,7 @@ test("defragmentation shrinks the database file", () =>
     compact(store, store.revision);
     await store.compacted();
     assert.equal(store.size().bytes, before.bytes);
-    await store.as(MEMBER).defragment();
+    await store.as(MEMBER).maintenance.defragment();
     const after = store.size();
     assert.equal(after.bytes, after.inUseBytes);
     assert.ok(after.bytes < before.bytes / 20, `${after.bytes} of ${before.bytes} bytes`);
@@ -314,12 +322,12 @@ test("a hash covers no compacted rows, whichever microtask applies the compactio
   for (let microtasks = 0; microtasks < 8; microtasks++) {
     await withStore(async (store) => {
       for (const value of ["1", "2", "3"]) put(store, "a", value);
-      const before = await store.as(MEMBER).hashKv();
-      const hashing = store.as(MEMBER).hashKv();
+      const before = await store.as(MEMBER).maintenance.hashKv();
+      const hashing = store.as(MEMBER).maintenance.hashKv();
       for (let waited = 0; waited < microtasks; waited++) await undefined;
       applyAll(store, encodeCommand("compact", { revision: store.revision }));
       const hash = await hashing;
-      const after = await store.as(MEMBER).hashKv();
+      const after = await store.as(MEMBER).maintenance.hashKv();
       assert.deepEqual(hash, hash.compactedRevision < 0 ? before : after);
     });
   }

@@ -228,7 +228,10 @@ test("leases, attached keys and alarms survive a restart and a snapshot restore"
     );
     const moved = KvStore.open({ directory: `${root}/b` });
     await moved.restore(streamOf(await collect(store.snapshot())), store.lastApplied());
-    assert.equal(await moved.as(MEMBER).hash(), await store.as(MEMBER).hash());
+    assert.equal(
+      await moved.as(MEMBER).maintenance.hash(),
+      await store.as(MEMBER).maintenance.hash(),
+    );
     store.close();
     const again = KvStore.open({ directory: `${root}/a` });
     for (const restored of [moved, again]) {

@@ -120,11 +120,14 @@ test("a cached outcome is authorized against its reader, not its original sender
 test("snapshots and the full hash include users, roles and the auth state", () =>
   withStore((store) =>
     withStore(async (copy) => {
-      const before = await store.as(MEMBER).hash();
+      const before = await store.as(MEMBER).maintenance.hash();
       addUsers(store);
-      assert.notEqual(await store.as(MEMBER).hash(), before);
+      assert.notEqual(await store.as(MEMBER).maintenance.hash(), before);
       await copy.restore(store.snapshot(), store.lastApplied());
-      assert.equal(await copy.as(MEMBER).hash(), await store.as(MEMBER).hash());
+      assert.equal(
+        await copy.as(MEMBER).maintenance.hash(),
+        await store.as(MEMBER).maintenance.hash(),
+      );
       assert.deepEqual(copy.authState, store.authState);
       const ann: Caller = { user: "ann", revision: copy.authState.revision };
       assert.deepEqual(copy.as(ann).user("ann").roles, ["a"]);

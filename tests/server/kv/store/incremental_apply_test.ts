@@ -233,7 +233,7 @@ test("a hash requested mid-batch waits for the batch and its compaction", () => 
     ];
     let hash: KvHash | undefined;
     await applyInSlices(store, clock, commands, (slice) => {
-      if (slice === 0) void store.as(MEMBER).hashKv().then((found) => hash = found);
+      if (slice === 0) void store.as(MEMBER).maintenance.hashKv().then((found) => hash = found);
     });
     while (hash === undefined) await clock.next();
     await withStore(async (other) => {
@@ -251,7 +251,7 @@ test("a hash requested mid-batch waits for the batch and its compaction", () => 
         }],
         lastApplied: other.lastApplied() + 1,
       });
-      assert.deepEqual(hash, await other.as(MEMBER).hashKv());
+      assert.deepEqual(hash, await other.as(MEMBER).maintenance.hashKv());
     });
   }, { clock, stepBytes: STEP_BYTES });
 });

@@ -263,7 +263,7 @@ test("a hash covers the versions after a page that ends early at a large value",
         [new Uint8Array(1024 * 1024), bytes(last)].flatMap((value) => putsOf([ALL.key], { value }))
           .map(encode),
       );
-      return await store.as(MEMBER).hash();
+      return await store.as(MEMBER).maintenance.hash();
     });
   assert.notEqual(await hashWith("1"), await hashWith("2"));
 });
