@@ -32,6 +32,7 @@ export {
   type SqlParameter,
   type Statement,
   useJournal,
+  type WriteSettings,
   writeSettings,
 } from "../base/sqlite.ts";
 export { startWorker } from "../base/worker.ts";

@@ -18,6 +18,7 @@ import {
   type SqlParameter,
   type Statement,
   useJournal,
+  type WriteSettings,
   writeSettings,
 } from "../../../api/internal.ts";
 import { checkRow, type ColumnType, type Row } from "./columns.ts";
@@ -34,21 +35,13 @@ export interface Query<Types extends readonly ColumnType[]> {
 }
 
 /** SQLite connection settings. */
-export interface DatabaseOptions {
-  /** Page cache size, in bytes. */
-  readonly cacheBytes: number;
-  /** `normal` syncs at checkpoints. `off` leaves syncing to the caller. */
-  readonly synchronous: "normal" | "off";
+export interface DatabaseOptions extends WriteSettings {
   /**
    * SQLite journal mode: a write-ahead log, or an in-memory rollback journal.
    *
    * @default {"wal"}
    */
   readonly journal?: "wal" | "memory";
-  /**
-   * Maximum database size, rounded down to 4096-byte pages. Further growth fails as on a full disk.
-   */
-  readonly bytesMax?: number;
   /**
    * Opens the database read-only. Closing it then leaves the WAL unchanged.
    *

@@ -16,7 +16,7 @@
 
 import { TOO_NEW_ADVICE } from "../../../api/internal.ts";
 import { Buffer } from "node:buffer";
-import { type Database, reasonOf } from "./database.ts";
+import { type Database, withKvErrors } from "./database.ts";
 import { KvCorruptError, KvStorageError } from "../model/errors.ts";
 import { integersChecksum, recordChecksum } from "./row_checksum.ts";
 
@@ -67,25 +67,19 @@ export const TABLES: readonly string[] = [
 export const SCHEMA_VERSION = 2;
 
 /**
- * Creates the tables if the database is new.
+ * Creates the tables if the database is new. After an error, the caller must close it.
  *
  * @throws KvStorageError if the schema version is unsupported.
  */
 export function prepareSchema(database: Database): void {
   if (!isEmpty(database)) return;
-  database.begin("immediate");
-  try {
+  withKvErrors("create the tables", database.path, () => {
+    database.begin("immediate");
     for (const sql of TABLES) database.execute(sql);
     database.prepare("INSERT INTO meta VALUES (1, ?, ?, ?, ?, ?, ?)").run(...metaRow(NEW_META, 0));
     database.execute(`PRAGMA user_version=${SCHEMA_VERSION}`);
     database.commit();
-  } catch (cause) {
-    database.rollback();
-    throw new KvStorageError(
-      `cannot create the tables of ${database.path}: ${reasonOf(cause)}`,
-      { cause },
-    );
-  }
+  });
 }
 
 /**

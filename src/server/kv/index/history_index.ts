@@ -253,12 +253,8 @@ export class HistoryIndex {
   }
 
   #summarize(block: Block<Counts>, meter: WorkMeter): Counts {
-    const counts: Counts = { live: 0, past: undefined };
-    for (let offset = 0; offset < block.size; offset++) {
-      if (this.versions.isLive(this.keys.head(block.ids[offset]))) counts.live++;
-    }
-    meter.add(0, block.size * VISIT_BYTES);
-    return block.summary = counts;
+    const live = this.#countKeys(block, 0, block.size, Infinity, meter);
+    return block.summary = { live, past: undefined };
   }
 
   /** Returns a key's ID, or 0. Leaves the hint at the key, or where it would be inserted. */

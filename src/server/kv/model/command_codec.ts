@@ -12,7 +12,7 @@ import { WireError } from "../../../api/wire.ts";
 import { AUTH_FIELDS } from "./auth_messages.ts";
 import { ANONYMOUS, type Caller } from "./caller.ts";
 import { TXN_MESSAGE_DEPTH, txnFromProto, txnToProto } from "./request_codec.ts";
-import type { KvCommand, KvFailureReason, KvRequests } from "./types.ts";
+import type { KvCommand, KvFailure, KvRequests } from "./types.ts";
 
 /** The highest store version that this release supports. It is the `version` of the server's node. */
 export const STORE_VERSION = 1;
@@ -50,15 +50,7 @@ const allocateCommand = slabAllocator();
  * Limits that a command carries. They are part of the log entry, so members with different memory,
  * settings or versions reach the same result.
  */
-export interface CommandLimits {
-  /**
-   * Limit on the bytes that a transaction compares, the number of leases or alarms, or the size of
-   * all users and roles in bytes. There is none by default.
-   */
-  readonly limit?: number;
-  /** Limit on the bytes that a transaction rewrites with `ignoreValue`. */
-  readonly ignoreValueLimit?: number;
-}
+export type CommandLimits = Pick<pb.Command, "limit" | "ignoreValueLimit">;
 
 /**
  * Encodes a request as a command. The result may share its `ArrayBuffer` with other commands, so do
@@ -91,14 +83,9 @@ export function withCaller(command: Uint8Array, caller: Caller): Uint8Array {
 }
 
 /** A command that is malformed or needs a later version. All members reject it identically. */
-export interface CommandRejection {
-  /** Union discriminant. */
+export type CommandRejection = Pick<KvFailure, "reason" | "message"> & {
   readonly kind: "rejected";
-  /** Machine-readable rejection reason. */
-  readonly reason: KvFailureReason;
-  /** Human-readable description of the problem. */
-  readonly message: string;
-}
+};
 
 /** A command and its caller, which is absent for an unauthenticated request. */
 export type CommandWithCaller = KvCommand & CommandLimits & { readonly caller?: Caller };

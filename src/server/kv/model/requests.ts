@@ -4,60 +4,28 @@
  * @module
  */
 
-import {
-  type DeleteRangeRequest,
-  NO_BYTES,
-  NO_LEASE,
-  type PutRequest,
-  type RangeRequest,
-  SortOrder,
-  SortTarget,
-} from "./types.ts";
+import * as pb from "../../proto/generated/etcd.ts";
+import { type DeleteRangeRequest, NO_BYTES, type PutRequest, type RangeRequest } from "./types.ts";
 
 /** Builds a range request. Defaults to a single key, with its value, at the latest revision. */
 export function rangeRequest(
   request: Partial<RangeRequest> & Pick<RangeRequest, "key">,
 ): RangeRequest {
-  return {
-    key: request.key,
-    rangeEnd: request.rangeEnd ?? NO_BYTES,
-    limit: request.limit ?? 0,
-    revision: request.revision ?? 0,
-    sortOrder: request.sortOrder ?? SortOrder.none,
-    sortTarget: request.sortTarget ?? SortTarget.key,
-    serializable: request.serializable ?? false,
-    keysOnly: request.keysOnly ?? false,
-    countOnly: request.countOnly ?? false,
-    minModRevision: request.minModRevision ?? 0,
-    maxModRevision: request.maxModRevision ?? 0,
-    minCreateRevision: request.minCreateRevision ?? 0,
-    maxCreateRevision: request.maxCreateRevision ?? 0,
-  };
+  return { ...pb.RangeRequest.decode(NO_BYTES), ...request };
 }
 
 /** Builds a put request. Defaults to an empty value, no lease and all flags off. */
 export function putRequest(
   request: Partial<PutRequest> & Pick<PutRequest, "key">,
 ): PutRequest {
-  return {
-    key: request.key,
-    value: request.value ?? NO_BYTES,
-    lease: request.lease ?? NO_LEASE,
-    prevKv: request.prevKv ?? false,
-    ignoreValue: request.ignoreValue ?? false,
-    ignoreLease: request.ignoreLease ?? false,
-  };
+  return { ...pb.PutRequest.decode(NO_BYTES), ...request };
 }
 
 /** Builds a delete request. Defaults to a single key, without returning its previous value. */
 export function deleteRangeRequest(
   request: Partial<DeleteRangeRequest> & Pick<DeleteRangeRequest, "key">,
 ): DeleteRangeRequest {
-  return {
-    key: request.key,
-    rangeEnd: request.rangeEnd ?? NO_BYTES,
-    prevKv: request.prevKv ?? false,
-  };
+  return { ...pb.DeleteRangeRequest.decode(NO_BYTES), ...request };
 }
 
 /** Returns the `rangeEnd` that selects all keys with `prefix`. An empty prefix is unbounded. */

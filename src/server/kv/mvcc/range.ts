@@ -22,16 +22,10 @@ import {
 } from "../model/types.ts";
 import { keyOnlyOf, pairOf, type Version } from "./version.ts";
 import type { VersionTable } from "./version_table.ts";
+import type { Meta } from "../database/schema.ts";
 
-/** The point-in-time store state that a read observes. */
-export interface ReadState {
-  /** Current store revision, which is the highest that can be requested. */
-  readonly revision: number;
-  /** Lowest revision that can be requested. */
-  readonly compactedRevision: number;
-  /** Last `history` row visible to the read. */
-  readonly sequence: number;
-}
+/** The point-in-time store state that a read observes. Later `history` rows are invisible. */
+export type ReadState = Readonly<Omit<Meta, "lastApplied">>;
 
 /** Throws `KvReadError` if the requested revision is compacted or in the future. */
 export function checkRevision(
