@@ -5,8 +5,9 @@
  * @module
  */
 
-import { gunzipSync, gzipSync } from "node:zlib";
-import type { HttpHandler, HttpResponse } from "../etcd/mod.ts";
+import { Buffer } from "node:buffer";
+import { gzipSync } from "node:zlib";
+import type { HttpHandler } from "../etcd/mod.ts";
 import type { Node } from "../../api/node.ts";
 import type { MemberReports } from "./member_reports.ts";
 
@@ -23,15 +24,13 @@ export function dashboardRoutes(
   node: Node,
   memberReports: MemberReports,
 ): Record<string, HttpHandler> {
-  let page: Promise<HttpResponse> | undefined;
-  let plainPage: HttpResponse | undefined;
+  let page: ReturnType<typeof loadPage> | undefined;
   return {
     "/": async ({ method, metadata, reserve }) => {
       if (method !== "GET" && method !== "HEAD") return { status: 405, body: "" };
-      const compressed = await (page ??= loadPage(control));
-      const acceptsGzip = /\bgzip\b/.test(String(metadata["accept-encoding"]));
-      const response = acceptsGzip ? compressed : plainPage ??= decompress(compressed);
-      await reserve((response.body as Uint8Array).length);
+      const { plain, gzip } = await (page ??= loadPage(control));
+      const response = /\bgzip\b/.test(String(metadata["accept-encoding"])) ? gzip : plain;
+      await reserve(response.body.length);
       return response;
     },
     "/ui/members": async ({ reserve }) => {
@@ -50,25 +49,22 @@ const REPORT_BYTES = 8 * 1024;
 
 const HEADERS = { "x-content-type-options": "nosniff", "cache-control": "no-store" };
 
-/** Decompresses a response for clients that do not accept gzip, such as plain `curl`. */
-function decompress({ status, headers, body }: HttpResponse): HttpResponse {
-  const { "content-encoding": _, ...others } = headers ?? {};
-  return { status, headers: others, body: gunzipSync(body as Uint8Array) };
-}
-
-/** Imports the dashboard bundle and builds its gzip response. Called on the first request. */
-async function loadPage(control: string | undefined): Promise<HttpResponse> {
+/**
+ * Imports the dashboard bundle and builds its responses. Called on the first request. Some clients,
+ * such as plain `curl`, do not accept gzip.
+ */
+async function loadPage(control: string | undefined) {
   const { PAGE, POLICY } = await import("./dashboard_bundle.js");
   const origins = control === undefined ? "'self'" : `'self' ${new URL(control).origin}`;
+  const headers = {
+    ...HEADERS,
+    "content-type": "text/html; charset=utf-8",
+    "content-security-policy": `${POLICY}; connect-src ${origins}`,
+    "referrer-policy": "no-referrer",
+  };
+  const body = gzipSync(PAGE, { level: 9 });
   return {
-    status: 200,
-    headers: {
-      ...HEADERS,
-      "content-type": "text/html; charset=utf-8",
-      "content-encoding": "gzip",
-      "content-security-policy": `${POLICY}; connect-src ${origins}`,
-      "referrer-policy": "no-referrer",
-    },
-    body: gzipSync(PAGE, { level: 9 }),
+    plain: { status: 200, headers, body: Buffer.from(PAGE) },
+    gzip: { status: 200, headers: { ...headers, "content-encoding": "gzip" }, body },
   };
 }

@@ -23,11 +23,14 @@ export interface WatchEvent {
   readonly kv: KeyValue;
 }
 
-/** An error response from the server. */
-export class CallError extends Error {
-  constructor(message: string) {
-    super(message.replace(/^(etcdserver|flaredb): /, ""));
-  }
+/** Creates the error for a server's error response. */
+function callError(message: string): Error {
+  return new Error(message.replace(/^(etcdserver|flaredb): /, ""));
+}
+
+/** Resolves after `ms` milliseconds. */
+export function sleep(ms: number): Promise<void> {
+  return new Promise((resolve) => setTimeout(resolve, ms));
 }
 
 /** Prefix of all request paths: empty, or the `flaredb dev` proxy route to another node. */
@@ -42,7 +45,7 @@ export const login = { onNeeded: (): void => {} };
 /**
  * Sends an HTTP request with the stored auth token.
  *
- * @throws CallError if the server rejects the request.
+ * @throws Error if the server rejects the request.
  * @throws TypeError if the node is unreachable.
  */
 export async function send(path: string, body?: object, signal?: AbortSignal): Promise<Response> {
@@ -62,9 +65,9 @@ export async function send(path: string, body?: object, signal?: AbortSignal): P
   const { code = 0, message = text } = failure.error ?? failure;
   if (code === UNAUTHENTICATED || /user name is empty|invalid auth token/.test(message)) {
     login.onNeeded();
-    throw new CallError("Log in to see this.");
+    throw callError("Log in to see this.");
   }
-  throw new CallError(message);
+  throw callError(message);
 }
 
 /** Calls a gateway method, such as `kv/range`. */
@@ -75,7 +78,7 @@ export async function call<Result>(method: string, body: object, signal?: AbortS
 /**
  * Logs in and stores the auth token for later requests.
  *
- * @throws CallError if the credentials are invalid.
+ * @throws Error if the credentials are invalid.
  */
 export async function authenticate(name: string, password: string): Promise<void> {
   sessionStorage.removeItem(TOKEN);
@@ -146,8 +149,8 @@ export async function* watch(
     rest = lines.pop()!;
     for (const line of lines) {
       const { result, error } = JSON.parse(line);
-      if (error !== undefined) throw new CallError(error.message);
-      if (result.canceled) throw new CallError(result.cancel_reason ?? "the watch was canceled");
+      if (error !== undefined) throw callError(error.message);
+      if (result.canceled) throw callError(result.cancel_reason ?? "the watch was canceled");
       yield (result.events ?? []) as readonly WatchEvent[];
     }
   }

@@ -5,9 +5,8 @@
  * @module
  */
 
-import { useEffect, useState } from "preact/hooks";
 import type { MemberReport } from "../member_reports.ts";
-import { call, route, send } from "./api.ts";
+import { call, route, send, sleep } from "./api.ts";
 import { type Calls, Meter } from "./meter.ts";
 
 const POLL_MS = 1000;
@@ -63,8 +62,6 @@ export class Cluster {
   voters: readonly number[] = [];
   members: readonly MemberView[] = [];
   samples: Sample[] = [];
-  /** Recent events, newest first. */
-  events: readonly ClusterEvent[] = [];
   /** Active alarms, such as `NOSPACE`. */
   alarms: readonly string[] = [];
   /** Client URLs of the members. */
@@ -74,10 +71,11 @@ export class Cluster {
   /** Highest log index of any member. `growth` is its increase since the previous poll. */
   lastIndex = 0;
   growth = 0;
+  /** Called after each poll. */
+  onPoll = (): void => {};
   readonly #meter = new Meter();
-  readonly #elections = new Map<string, ClusterEvent>();
-  readonly #failures: ClusterEvent[] = [];
-  readonly #listeners = new Set<() => void>();
+  /** Events by an ID that is equal for all reports of the same event. */
+  readonly #events = new Map<string | symbol, ClusterEvent>();
   #polls = 0;
 
   /** Node ID of the leader in the highest reported term, if there is a leader. */
@@ -90,13 +88,18 @@ export class Cluster {
       ?.leaderNodeId;
   }
 
+  /** Recent events, newest first. */
+  get events(): ClusterEvent[] {
+    return [...this.#events.values()].sort((a, b) => b.at - a.at).slice(0, EVENTS_MAX);
+  }
+
   /** Polls the cluster indefinitely, except while the browser tab is hidden. */
   async follow(): Promise<void> {
     for (;;) {
       const startedAt = performance.now();
       if (!document.hidden) await this.#poll();
       const wait = POLL_MS - (performance.now() - startedAt);
-      await new Promise((resolve) => setTimeout(resolve, Math.max(100, wait)));
+      await sleep(Math.max(100, wait));
     }
   }
 
@@ -107,11 +110,6 @@ export class Cluster {
     this.#addFailure(`You ${words[action]} node ${nodeId}`, action === "start" ? "good" : "bad");
     await fetch(`${this.control}/nodes/${nodeId}/${action}`, { method: "POST" });
     await this.#poll();
-  }
-
-  subscribe(listener: () => void): () => void {
-    this.#listeners.add(listener);
-    return () => this.#listeners.delete(listener);
   }
 
   async #poll(): Promise<void> {
@@ -137,7 +135,7 @@ export class Cluster {
       if (isFirst) processes = await this.#processes();
       this.#update(response, processes);
     }
-    for (const listener of this.#listeners) listener();
+    this.onPoll();
   }
 
   async #request(): Promise<MembersResponse> {
@@ -204,30 +202,16 @@ export class Cluster {
     for (const { at, term, nodeId, role } of steps) {
       // Members report the same election at different times. Keep the earliest.
       const id = `${term} ${nodeId} ${role}`;
-      if ((this.#elections.get(id)?.at ?? Infinity) <= at) continue;
+      if ((this.#events.get(id)?.at ?? Infinity) <= at) continue;
       const text = `Node ${nodeId} became ${role}, term ${term}`;
-      this.#elections.set(id, { at, text, kind: role });
+      this.#events.set(id, { at, text, kind: role });
     }
-    this.#sortEvents();
   }
 
   #addFailure(text: string, kind: ClusterEvent["kind"]): void {
-    this.#failures.push({ at: Date.now(), text, kind });
-    this.#sortEvents();
-  }
-
-  #sortEvents(): void {
-    this.events = [...this.#elections.values(), ...this.#failures].sort((a, b) => b.at - a.at)
-      .slice(0, EVENTS_MAX);
+    this.#events.set(Symbol(), { at: Date.now(), text, kind });
   }
 }
 
 /** The dashboard's shared cluster state. */
 export const cluster = new Cluster();
-
-/** Returns the cluster state and re-renders the component after each poll. */
-export function useCluster(): Cluster {
-  const [, draw] = useState(0);
-  useEffect(() => cluster.subscribe(() => draw((times) => times + 1)), []);
-  return cluster;
-}

@@ -4,11 +4,21 @@
  * @module
  */
 
-import { watch, type WatchEvent } from "./api.ts";
+import { useEffect } from "preact/hooks";
+import { sleep, watch, type WatchEvent } from "./api.ts";
 import type { Bytes } from "./bytes.ts";
 
 const EVENTS_PER_SECOND_MAX = 100;
 const PAUSE_MS = 1000;
+
+/** Like `useEffect`, but aborts the task's signal when `inputs` change or the component unmounts. */
+export function useTask(task: (signal: AbortSignal) => unknown, inputs: readonly unknown[]): void {
+  useEffect(() => {
+    const ended = new AbortController();
+    task(ended.signal);
+    return () => ended.abort();
+  }, inputs);
+}
 
 /**
  * Watches keys until `signal` is aborted. Reconnects after failures, and pauses while the browser
@@ -30,8 +40,8 @@ export async function follow(
     const stop = (): void => {
       if (signal.aborted || document.hidden) ended.abort();
     };
-    signal.addEventListener("abort", stop);
-    document.addEventListener("visibilitychange", stop);
+    signal.addEventListener("abort", stop, { signal: ended.signal });
+    document.addEventListener("visibilitychange", stop, { signal: ended.signal });
     try {
       let [since, count] = [performance.now(), 0];
       if (document.hidden) throw new Error("the browser tab is hidden");
@@ -46,8 +56,6 @@ export async function follow(
       // The node may be down, or permission was denied. Retry after a pause.
     }
     ended.abort();
-    signal.removeEventListener("abort", stop);
-    document.removeEventListener("visibilitychange", stop);
-    if (!signal.aborted) await new Promise((resolve) => setTimeout(resolve, PAUSE_MS));
+    await sleep(PAUSE_MS);
   }
 }

@@ -64,8 +64,8 @@ export function healthOf(cluster: Cluster): Health {
       text: `${problem.problem}.`,
     };
   }
+  const spare = reachable - needed;
   if (lost.length > 0) {
-    const spare = reachable - needed;
     const rest = spare === 0
       ? "One more failure would cause a loss of quorum."
       : `The cluster tolerates ${spare} more node ${spare === 1 ? "failure" : "failures"}.`;
@@ -79,16 +79,15 @@ export function healthOf(cluster: Cluster): Health {
       text: `${leaderText}. If the lag persists, check disk and network latency.`,
     };
   }
-  const mayFail = reachable - needed;
-  const spare = mayFail === 0
+  const tolerance = spare === 0
     ? "The cluster cannot tolerate a voter failure."
-    : `The cluster tolerates ${mayFail === 1 ? "one node failure" : `${mayFail} node failures`}.`;
+    : `The cluster tolerates ${spare === 1 ? "one node failure" : `${spare} node failures`}.`;
   return {
     kind: "good",
     title: "Cluster is healthy",
     text: members.length === 1
       ? `${leaderText} and the only member.`
-      : `${leaderText} and all ${members.length} members are reachable. ${spare}`,
+      : `${leaderText} and all ${members.length} members are reachable. ${tolerance}`,
   };
 }
 

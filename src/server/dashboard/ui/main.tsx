@@ -9,7 +9,7 @@ import { render } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { authenticate, login } from "./api.ts";
 import { Changes } from "./views/changes.tsx";
-import { cluster, useCluster } from "./cluster.ts";
+import { cluster } from "./cluster.ts";
 import { healthOf } from "./health.ts";
 import { Keys } from "./views/keys.tsx";
 import { Leases } from "./views/leases.tsx";
@@ -17,26 +17,9 @@ import { address, current, type ViewName, VIEWS } from "./navigation.ts";
 import { Overview } from "./views/overview.tsx";
 
 function Dashboard() {
-  const [{ view, key }, setRoute] = useState(current);
-  const { clusterId } = useCluster();
+  const { view, key } = current();
+  const { clusterId } = cluster;
   const { kind, title } = healthOf(cluster);
-  useEffect(() => {
-    const onHashChange = (): void => setRoute(current());
-    const type = (event: KeyboardEvent): void => {
-      const isTyping = (event.target as Element).closest("input, textarea, select") !== null;
-      if (event.key !== "/" || isTyping) return;
-      event.preventDefault();
-      const field = document.getElementById("search");
-      if (field !== null) field.focus();
-      else location.hash = address("keys");
-    };
-    addEventListener("hashchange", onHashChange);
-    addEventListener("keydown", type);
-    return () => {
-      removeEventListener("hashchange", onHashChange);
-      removeEventListener("keydown", type);
-    };
-  }, []);
   useEffect(() => {
     document.title = `${kind === "good" ? "" : `${title} · `}${clusterId || "flaredb"}`;
   });
@@ -121,5 +104,20 @@ function Login() {
   );
 }
 
-render(<Dashboard />, document.body);
+function onKeyDown(event: KeyboardEvent): void {
+  const isTyping = (event.target as Element).closest("input, textarea, select") !== null;
+  if (event.key !== "/" || isTyping) return;
+  event.preventDefault();
+  const field = document.getElementById("search");
+  if (field !== null) field.focus();
+  else location.hash = address("keys");
+}
+
+/** Renders all views from the current URL and cluster state. */
+const draw = (): void => render(<Dashboard />, document.body);
+
+cluster.onPoll = draw;
+addEventListener("hashchange", draw);
+addEventListener("keydown", onKeyDown);
+draw();
 void cluster.follow();

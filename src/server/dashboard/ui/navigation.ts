@@ -17,11 +17,6 @@ export function address(view: ViewName, key?: Bytes): string {
   return `#${view}${key === undefined ? "" : `/${encodeURIComponent(key)}`}`;
 }
 
-/** Navigates to a URL fragment. */
-export function navigate(to: string): void {
-  location.hash = to;
-}
-
 /** Parses the view and selected key from the current URL. */
 export function current(): { view: ViewName; key: Bytes | undefined } {
   const [, name = "", key] = /^#(\w*)(?:\/(.*))?$/.exec(location.hash) ?? [];

@@ -7,7 +7,7 @@
 import { useEffect, useState } from "preact/hooks";
 import { type KeyValue, range, type WatchEvent } from "./api.ts";
 import type { Bytes } from "./bytes.ts";
-import { follow } from "./feed.ts";
+import { follow, useTask } from "./feed.ts";
 
 const BATCH_SIZE = 8;
 
@@ -35,8 +35,7 @@ export function useVersions(name: Bytes): Versions {
   const [known, setKnown] = useState<readonly KeyValue[]>();
   const [problem, setProblem] = useState("");
   const [compacted, setCompacted] = useState("");
-  useEffect(() => {
-    const ended = new AbortController();
+  useTask((signal) => {
     let newestEvent = 0;
     const read = async (): Promise<void> => {
       try {
@@ -51,13 +50,12 @@ export function useVersions(name: Bytes): Versions {
       }
     };
     void read();
-    void follow(name, undefined, ended.signal, (events) => {
+    void follow(name, undefined, signal, (events) => {
       // An empty batch marks a new watch. Reload the key, because events may have been missed.
       if (events.length === 0) return void read();
       newestEvent = Number(events.at(-1)!.kv.mod_revision);
       setKnown((now) => events.reduce(withEvent, [...now ?? []]));
     });
-    return () => ended.abort();
   }, [name]);
   const oldest = known?.at(-1);
   const readOlder = async (): Promise<void> => {

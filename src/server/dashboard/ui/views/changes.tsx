@@ -4,11 +4,11 @@
  * @module
  */
 
-import { useEffect, useRef, useState } from "preact/hooks";
+import { useRef, useState } from "preact/hooks";
 import type { WatchEvent } from "../api.ts";
 import { bytesOf, endOf, keyText, textOf } from "../bytes.ts";
 import { cluster } from "../cluster.ts";
-import { follow } from "../feed.ts";
+import { follow, useTask } from "../feed.ts";
 import { clock } from "../format.ts";
 import { address } from "../navigation.ts";
 
@@ -31,14 +31,13 @@ export function Changes() {
   const [prefix, setPrefix] = useState("");
   const [isPaused, setPaused] = useState(false);
   const ids = useRef(0);
-  useEffect(() => {
+  useTask((signal) => {
     if (isPaused) return;
-    const ended = new AbortController();
     const key = bytesOf(prefix);
     const { revision = 0 } = cluster.members.find(({ nodeId }) =>
       nodeId === cluster.nodeId
     )?.report ?? {};
-    void follow(key || "\0", endOf(key), ended.signal, (events, hasGap) => {
+    void follow(key || "\0", endOf(key), signal, (events, hasGap) => {
       const row = (event: WatchEvent | undefined): Row => {
         const isOld = Number(event?.kv.mod_revision) <= revision;
         return { id: ids.current++, at: isOld ? undefined : Date.now(), event };
@@ -49,7 +48,6 @@ export function Changes() {
           .slice(0, ROWS_MAX);
       });
     }, revision && Math.max(1, revision - PAST_REVISIONS));
-    return () => ended.abort();
   }, [prefix, isPaused]);
   return (
     <section aria-labelledby="changes">

@@ -10,7 +10,7 @@ import { type Bytes, bytesOf, hexDump, keyText, lineEndOf, textOf } from "../byt
 import { Difference } from "./diff.tsx";
 import { count, leaseId, size } from "../format.ts";
 import { History } from "./history.tsx";
-import { address, navigate } from "../navigation.ts";
+import { address } from "../navigation.ts";
 import { useVersions } from "../versions.ts";
 
 const HEX_ROWS_MAX = 256;
@@ -98,7 +98,8 @@ function Value({ name, kv, hasFocus, onEdit }: {
   );
 }
 
-function Field({ name, value }: { name: string; value: string }) {
+/** A term and its value in a description list. */
+export function Field({ name, value }: { name: string; value: string }) {
   return (
     <div>
       <dt>{name}</dt>
@@ -109,18 +110,19 @@ function Field({ name, value }: { name: string; value: string }) {
 
 /**
  * Value editor. Shows a conflict if `newest`, the key's current version (null if deleted), changes
- * while the editor is open.
+ * while the editor is open. Without a `name`, it creates a key and never overwrites one.
  */
-function Editor({ name, newest, onDone }: {
-  name: Bytes;
+export function Editor({ name, newest, onDone }: {
+  name?: Bytes;
   newest: KeyValue | null;
   onDone: () => void;
 }) {
   const [base] = useState(newest);
   const [text, setText] = useState(textOf(atob(base?.value ?? "")) ?? "");
   const [problem, setProblem] = useState("");
-  const field = useRef<HTMLTextAreaElement>(null);
-  useEffect(() => field.current?.focus(), []);
+  const [newName, setNewName] = useState("");
+  const isNew = name === undefined;
+  useEffect(() => document.getElementById(isNew ? "name" : "value")?.focus(), []);
   const wasChanged = base?.mod_revision !== newest?.mod_revision;
   // A textarea normalizes line endings to LF, so restore the original line endings.
   const lineEnd = lineEndOf(textOf(atob(base?.value ?? "")) ?? "") ?? "\n";
@@ -129,7 +131,11 @@ function Editor({ name, newest, onDone }: {
   const save = async (known: KeyValue | null): Promise<void> => {
     try {
       const hasLease = known?.lease !== undefined;
-      if (await change(name, value, known?.mod_revision ?? "0", hasLease)) onDone();
+      const key = name ?? bytesOf(newName);
+      if (await change(key, value, known?.mod_revision ?? "0", hasLease)) {
+        onDone();
+        if (isNew) location.hash = address("keys", key);
+      } else if (isNew) setProblem("This key already exists.");
       else setProblem("Not saved: another client modified the key.");
     } catch (error) {
       setProblem((error as Error).message);
@@ -144,10 +150,20 @@ function Editor({ name, newest, onDone }: {
         event.currentTarget.requestSubmit();
       }}
     >
+      {isNew && <label for="name">Key</label>}
+      {isNew && (
+        <input
+          id="name"
+          required
+          autocomplete="off"
+          spellcheck={false}
+          value={newName}
+          onInput={(event) => setNewName(event.currentTarget.value)}
+        />
+      )}
       <label for="value">Value</label>
       <textarea
         id="value"
-        ref={field}
         aria-keyshortcuts="Control+Enter"
         spellcheck={false}
         value={text}
@@ -166,52 +182,9 @@ function Editor({ name, newest, onDone }: {
         </div>
       )}
       <div class="actions">
-        <button type="submit" class="primary" disabled={wasChanged}>Save</button>
-        <button type="button" onClick={onDone}>Cancel</button>
-        {problem !== "" && <span role="alert">{problem}</span>}
-      </div>
-    </form>
-  );
-}
-
-/** Form that creates a key. Never overwrites an existing key. */
-export function NewKey({ onDone }: { onDone: () => void }) {
-  const [name, setName] = useState("");
-  const field = useRef<HTMLInputElement>(null);
-  useEffect(() => field.current?.focus(), []);
-  const [text, setText] = useState("");
-  const [problem, setProblem] = useState("");
-  const save = async (): Promise<void> => {
-    try {
-      if (await change(bytesOf(name), bytesOf(text), "0")) {
-        onDone();
-        navigate(address("keys", bytesOf(name)));
-      } else setProblem("This key already exists.");
-    } catch (error) {
-      setProblem((error as Error).message);
-    }
-  };
-  return (
-    <form class="editor" onSubmit={(event) => (event.preventDefault(), void save())}>
-      <label for="name">Key</label>
-      <input
-        id="name"
-        required
-        ref={field}
-        autocomplete="off"
-        spellcheck={false}
-        value={name}
-        onInput={(event) => setName(event.currentTarget.value)}
-      />
-      <label for="value">Value</label>
-      <textarea
-        id="value"
-        spellcheck={false}
-        value={text}
-        onInput={(event) => setText(event.currentTarget.value)}
-      />
-      <div class="actions">
-        <button type="submit" class="primary">Create</button>
+        <button type="submit" class="primary" disabled={wasChanged}>
+          {isNew ? "Create" : "Save"}
+        </button>
         <button type="button" onClick={onDone}>Cancel</button>
         {problem !== "" && <span role="alert">{problem}</span>}
       </div>

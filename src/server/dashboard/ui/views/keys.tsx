@@ -6,10 +6,11 @@
 
 import { useEffect, useRef, useState } from "preact/hooks";
 import { type Bytes, keyText } from "../bytes.ts";
-import { follow } from "../feed.ts";
-import { type Entry, readPage, type Search, search } from "../key_pages.ts";
-import { KeyView, NewKey } from "./key_view.tsx";
-import { address, navigate } from "../navigation.ts";
+import { follow, useTask } from "../feed.ts";
+import { type Entry, type Page, readPage, type Search, search } from "../key_pages.ts";
+import { Editor, KeyView } from "./key_view.tsx";
+import { address } from "../navigation.ts";
+import { sleep } from "../api.ts";
 
 /** Renders the key browser, with the `selected` key in the detail pane. */
 export function Keys({ selected }: { selected: Bytes | undefined }) {
@@ -35,19 +36,13 @@ export function Keys({ selected }: { selected: Bytes | undefined }) {
       </section>
       <section class="detail" aria-label="Key">
         {isNew
-          ? <NewKey onDone={() => setNew(false)} />
+          ? <Editor newest={null} onDone={() => setNew(false)} />
           : selected === undefined
           ? <p class="empty">Select a key to see its value and its history.</p>
           : <KeyView key={selected} name={selected} />}
       </section>
     </div>
   );
-}
-
-/** The loaded entries of an expanded directory. */
-interface Directory {
-  readonly entries: readonly Entry[];
-  readonly next: Bytes | undefined;
 }
 
 /** A row of the key tree. `isMore` marks the "Show more" row of a directory. */
@@ -58,7 +53,7 @@ interface Row extends Entry {
 }
 
 function Tree({ selected }: { selected: Bytes | undefined }) {
-  const [directories, setDirectories] = useState<ReadonlyMap<Bytes, Directory>>(new Map());
+  const [directories, setDirectories] = useState<ReadonlyMap<Bytes, Page>>(new Map());
   const [focused, setFocused] = useState<Bytes>();
   const [problem, setProblem] = useState("");
   const list = useRef<HTMLUListElement>(null);
@@ -91,7 +86,7 @@ function Tree({ selected }: { selected: Bytes | undefined }) {
   const open = (row: Row): void => {
     setFocused(idOf(row));
     if (row.isMore) void read(row.parent, true);
-    else if (!row.isDirectory) navigate(address("keys", row.key));
+    else if (!row.isDirectory) location.hash = address("keys", row.key);
     else if (directories.has(row.key)) close(row.key);
     else void read(row.key);
   };
@@ -152,7 +147,7 @@ function idOf({ key, isDirectory, isMore }: Row): string {
   return `${isMore ? "more" : isDirectory ? "directory" : "key"} ${key}`;
 }
 
-function rowsOf(directories: ReadonlyMap<Bytes, Directory>, parent: Bytes, level: number): Row[] {
+function rowsOf(directories: ReadonlyMap<Bytes, Page>, parent: Bytes, level: number): Row[] {
   const directory = directories.get(parent);
   if (directory === undefined) return [];
   const rows = directory.entries.flatMap((entry): Row[] => [
@@ -174,16 +169,25 @@ function directoriesOf(key: Bytes): Bytes[] {
  * 100 times as long, which limits the load on the node to 1% of a core.
  */
 function useAutoRefresh(
-  directories: ReadonlyMap<Bytes, Directory>,
+  directories: ReadonlyMap<Bytes, Page>,
   read: (prefix: Bytes) => Promise<void>,
 ): void {
   const latest = useRef({ directories, read });
   latest.current = { directories, read };
-  useEffect(() => {
-    const ended = new AbortController();
+  useTask(async (signal) => {
     const stale = new Set<Bytes>();
-    let timer: ReturnType<typeof setTimeout> | undefined;
-    const refresh = async (): Promise<void> => {
+    void follow("\0", "\0", signal, (events, hasGap) => {
+      const opened = [...latest.current.directories.keys()].sort((a, b) => b.length - a.length);
+      if (hasGap) { for (const prefix of opened) stale.add(prefix); }
+      for (const { type, kv } of events) {
+        if (type !== "DELETE" && kv.version !== "1") continue;
+        const directory = opened.find((prefix) => atob(kv.key).startsWith(prefix));
+        if (directory !== undefined) stale.add(directory);
+      }
+    });
+    while (!signal.aborted) {
+      await sleep(100);
+      if (stale.size === 0 || signal.aborted) continue;
       const startedAt = performance.now();
       for (const prefix of stale) {
         stale.delete(prefix);
@@ -193,33 +197,15 @@ function useAutoRefresh(
           await latest.current.read(prefix);
         }
       }
-      const pause = Math.max(1000, 100 * (performance.now() - startedAt));
-      timer = setTimeout(() => {
-        if (stale.size > 0) void refresh();
-        else timer = undefined;
-      }, pause);
-    };
-    void follow("\0", "\0", ended.signal, (events, hasGap) => {
-      const opened = [...latest.current.directories.keys()].sort((a, b) => b.length - a.length);
-      if (hasGap) { for (const prefix of opened) stale.add(prefix); }
-      for (const { type, kv } of events) {
-        if (type !== "DELETE" && kv.version !== "1") continue;
-        const directory = opened.find((prefix) => atob(kv.key).startsWith(prefix));
-        if (directory !== undefined) stale.add(directory);
-      }
-      if (stale.size > 0 && timer === undefined) timer = setTimeout(() => void refresh(), 100);
-    });
-    return () => {
-      ended.abort();
-      clearTimeout(timer);
-    };
+      await sleep(Math.max(1000, 100 * (performance.now() - startedAt)));
+    }
   }, []);
 }
 
 function Results({ text, selected }: { text: string; selected: Bytes | undefined }) {
   const [result, setResult] = useState<Search>();
   const [isBusy, setBusy] = useState(true);
-  const ended = useRef(new AbortController());
+  const ended = useRef<AbortSignal>();
   const run = async (signal: AbortSignal, from?: Search): Promise<void> => {
     setBusy(true);
     try {
@@ -232,14 +218,10 @@ function Results({ text, selected }: { text: string; selected: Bytes | undefined
     }
     setBusy(false);
   };
-  useEffect(() => {
-    ended.current = new AbortController();
-    const { signal } = ended.current;
-    const timer = setTimeout(() => void run(signal), 150);
-    return () => {
-      clearTimeout(timer);
-      ended.current.abort();
-    };
+  useTask(async (signal) => {
+    ended.current = signal;
+    await sleep(150);
+    if (!signal.aborted) await run(signal);
   }, [text]);
   const { found = [], searched = 0, next } = result ?? {};
   return (
@@ -260,7 +242,7 @@ function Results({ text, selected }: { text: string; selected: Bytes | undefined
         {!isBusy && next !== undefined && (
           <button
             type="button"
-            onClick={() => void run(ended.current.signal, result)}
+            onClick={() => void run(ended.current!, result)}
           >
             Continue search
           </button>

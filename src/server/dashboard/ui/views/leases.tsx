@@ -4,11 +4,12 @@
  * @module
  */
 
-import { useEffect, useState } from "preact/hooks";
-import { call } from "../api.ts";
+import { useState } from "preact/hooks";
+import { call, sleep } from "../api.ts";
 import { keyText } from "../bytes.ts";
 import { count, leaseId, span } from "../format.ts";
 import { address } from "../navigation.ts";
+import { useTask } from "../feed.ts";
 
 const SHOWN_MAX = 50;
 const KEYS_SHOWN_MAX = 5;
@@ -28,10 +29,9 @@ export function Leases() {
   /** Seconds since the last poll, used to count TTLs down between polls. */
   const [age, setAge] = useState(0);
   const [problem, setProblem] = useState("");
-  useEffect(() => {
-    let timer: ReturnType<typeof setTimeout> | undefined;
-    let isUnmounted = false;
-    const read = async (): Promise<void> => {
+  useTask(async (signal) => {
+    const clock = setInterval(() => setAge((seconds) => seconds + 1), 1000);
+    while (!signal.aborted) {
       const startedAt = performance.now();
       try {
         if (!document.hidden) {
@@ -49,16 +49,9 @@ export function Leases() {
       } catch (error) {
         setProblem((error as Error).message);
       }
-      const pause = Math.max(POLL_MS, 100 * (performance.now() - startedAt));
-      if (!isUnmounted) timer = setTimeout(() => void read(), pause);
-    };
-    void read();
-    const clock = setInterval(() => setAge((seconds) => seconds + 1), 1000);
-    return () => {
-      isUnmounted = true;
-      clearInterval(clock);
-      clearTimeout(timer);
-    };
+      await sleep(Math.max(POLL_MS, 100 * (performance.now() - startedAt)));
+    }
+    clearInterval(clock);
   }, []);
   return (
     <section aria-labelledby="leases">

@@ -4,19 +4,21 @@
  * @module
  */
 
-import { useEffect, useState } from "preact/hooks";
+import { useState } from "preact/hooks";
 import { Chart, type Line } from "./chart.tsx";
-import { cluster, type MemberView, type Sample, useCluster } from "../cluster.ts";
+import { cluster, type MemberView, type Sample } from "../cluster.ts";
 import { clock, count, duration, size, span } from "../format.ts";
 import { healthOf, lagOf } from "../health.ts";
 import { quantile } from "../meter.ts";
-import { Traffic } from "../traffic.ts";
+import { generateTraffic } from "../traffic.ts";
+import { useTask } from "../feed.ts";
+import { Field } from "./key_view.tsx";
 
 const EVENTS_SHOWN = 8;
 
 /** Renders the dashboard's default view. */
 export function Overview() {
-  const { members, control, events, nodeId, addresses } = useCluster();
+  const { members, control, events, nodeId, addresses } = cluster;
   const health = healthOf(cluster);
   return (
     <>
@@ -160,16 +162,16 @@ function Controls({ nodeId, process }: { nodeId: number; process: string }) {
 
 /** Button that toggles the demo load generator. */
 function TrafficButton() {
-  const [traffic, setTraffic] = useState<Traffic>();
-  useEffect(() => () => traffic?.stop(), [traffic]);
+  const [isOn, setOn] = useState(false);
+  useTask((signal) => isOn && generateTraffic(signal), [isOn]);
   return (
     <button
       type="button"
-      aria-pressed={traffic !== undefined}
+      aria-pressed={isOn}
       title="Write and read keys with the prefix demo/"
-      onClick={() => setTraffic(traffic === undefined ? new Traffic() : undefined)}
+      onClick={() => setOn(!isOn)}
     >
-      {traffic === undefined ? "Generate traffic" : "Stop traffic"}
+      {isOn ? "Stop traffic" : "Generate traffic"}
     </button>
   );
 }
@@ -179,7 +181,7 @@ function CallPanel({ kind, title, about }: {
   title: string;
   about: string;
 }) {
-  const { samples, events } = useCluster();
+  const { samples, events } = cluster;
   const [at, setAt] = useState<number>();
   const shown: Sample | undefined = samples[at ?? samples.length - 1];
   const { perSecond = 0, median, p99 } = shown?.[kind] ?? {};
@@ -231,17 +233,10 @@ function CallPanel({ kind, title, about }: {
 }
 
 function Store() {
-  const { members, nodeId, quotaBytes, clusterId } = useCluster();
+  const { members, nodeId, quotaBytes, clusterId } = cluster;
   const report = members.find((member) => member.nodeId === nodeId)?.report;
   if (report === undefined) return null;
-  const facts: readonly (readonly [string, string])[] = [
-    ["Cluster", clusterId],
-    ["Revision", count(report.revision)],
-    ["Size", size(report.bytes) + (quotaBytes > 0 ? ` of ${size(quotaBytes)}` : "")],
-    ["In use", size(report.inUseBytes)],
-    ["Term", count(report.term)],
-    ["Version", report.version],
-  ];
+  const quota = quotaBytes > 0 ? ` of ${size(quotaBytes)}` : "";
   return (
     <section aria-labelledby="store">
       <header>
@@ -249,12 +244,12 @@ function Store() {
         <span class="about">on node {nodeId}</span>
       </header>
       <dl class="store">
-        {facts.map(([name, value]) => (
-          <div key={name}>
-            <dt>{name}</dt>
-            <dd>{value}</dd>
-          </div>
-        ))}
+        <Field name="Cluster" value={clusterId} />
+        <Field name="Revision" value={count(report.revision)} />
+        <Field name="Size" value={size(report.bytes) + quota} />
+        <Field name="In use" value={size(report.inUseBytes)} />
+        <Field name="Term" value={count(report.term)} />
+        <Field name="Version" value={report.version} />
       </dl>
     </section>
   );
