@@ -112,23 +112,24 @@ export function range(
 
 /**
  * Puts a key, or deletes it if `value` is undefined, provided that its mod revision equals
- * `revision` (0 for a new key). Resolves to whether the comparison succeeded.
+ * `revision` (0 for a new key). Resolves to an error message, which is `conflict` if the
+ * comparison fails, or to an empty string on success.
  */
 export async function change(
   key: Bytes,
   value: Bytes | undefined,
   revision: string,
+  conflict: string,
   hasLease = false,
-): Promise<boolean> {
+): Promise<string> {
   const name = btoa(key);
   const request = value === undefined
     ? { request_delete_range: { key: name } }
     : { request_put: { key: name, value: btoa(value), ignore_lease: hasLease } };
-  const { succeeded } = await call<{ succeeded?: boolean }>("kv/txn", {
+  return await call<{ succeeded?: boolean }>("kv/txn", {
     compare: [{ key: name, target: "MOD", result: "EQUAL", mod_revision: revision }],
     success: [request],
-  });
-  return succeeded === true;
+  }).then(({ succeeded }) => succeeded ? "" : conflict, (error) => error.message);
 }
 
 /** Yields batches of watch events from `start_revision` until `signal` is aborted. */

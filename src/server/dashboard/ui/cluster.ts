@@ -135,7 +135,8 @@ export class Cluster {
       if (isFirst) processes = await this.#processes();
       this.#update(response, processes);
     }
-    this.onPoll();
+    // A rendering error must not end the polling.
+    queueMicrotask(this.onPoll);
   }
 
   async #request(): Promise<MembersResponse> {

@@ -63,12 +63,8 @@ function Value({ name, kv, hasFocus, onEdit }: {
   const text = textOf(value);
   const remove = async (): Promise<void> => {
     if (!confirm(`Delete the key ${keyText(name)}?`)) return;
-    try {
-      const isDeleted = await change(name, undefined, kv.mod_revision!);
-      setProblem(isDeleted ? "" : "Not deleted: another client modified the key.");
-    } catch (error) {
-      setProblem((error as Error).message);
-    }
+    const conflict = "Not deleted: another client modified the key.";
+    setProblem(await change(name, undefined, kv.mod_revision!, conflict));
   };
   return (
     <>
@@ -129,17 +125,15 @@ export function Editor({ name, newest, onDone }: {
   const value = bytesOf(text.replaceAll(/\r?\n/g, lineEnd));
   /** Saves the value if `known` is still the key's current version. */
   const save = async (known: KeyValue | null): Promise<void> => {
-    try {
-      const hasLease = known?.lease !== undefined;
-      const key = name ?? bytesOf(newName);
-      if (await change(key, value, known?.mod_revision ?? "0", hasLease)) {
-        onDone();
-        if (isNew) location.hash = address("keys", key);
-      } else if (isNew) setProblem("This key already exists.");
-      else setProblem("Not saved: another client modified the key.");
-    } catch (error) {
-      setProblem((error as Error).message);
-    }
+    const key = name ?? bytesOf(newName);
+    const hasLease = known?.lease !== undefined;
+    const conflict = isNew
+      ? "This key already exists."
+      : "Not saved: another client modified the key.";
+    const problem = await change(key, value, known?.mod_revision ?? "0", conflict, hasLease);
+    if (problem !== "") return setProblem(problem);
+    onDone();
+    if (isNew) location.hash = address("keys", key);
   };
   return (
     <form

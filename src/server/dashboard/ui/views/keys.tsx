@@ -205,7 +205,7 @@ function useAutoRefresh(
 function Results({ text, selected }: { text: string; selected: Bytes | undefined }) {
   const [result, setResult] = useState<Search>();
   const [isBusy, setBusy] = useState(true);
-  const ended = useRef<AbortSignal>();
+  const ended = useRef<AbortSignal>(null);
   const run = async (signal: AbortSignal, from?: Search): Promise<void> => {
     setBusy(true);
     try {
