@@ -162,10 +162,9 @@ async function insertRecords(
     else if (auth !== undefined) writeAuth(auth.key, auth.value);
     else if (nodeState !== undefined) writeNodeState(nodeState.key, nodeState.value);
     else if (header === undefined) throw invalid("a record of unknown kind");
-    else if (header.lastApplied === lastApplied) meta = header;
-    else {throw invalid(
-        `expected a snapshot as of index ${lastApplied}, found ${header.lastApplied}`,
-      );}
+    else if (header.lastApplied !== lastApplied) {
+      throw invalid(`expected a snapshot as of index ${lastApplied}, found ${header.lastApplied}`);
+    } else meta = header;
     if (bytes >= SYNC_BYTES) {
       bytes = 0;
       await file.datasync();
