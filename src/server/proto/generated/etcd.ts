@@ -776,6 +776,8 @@ export interface PutRequest {
   /** Keeps the current lease. The key must exist. */
   readonly ignoreLease: boolean;
 }
+/** @ignore */
+export const PutRequest: Codec<PutRequest> = /* @__PURE__ */ codec(".etcdserverpb.PutRequest");
 
 /** Result of a put. */
 export interface PutResponse {
@@ -796,6 +798,8 @@ export interface DeleteRangeRequest {
   /** Returns the deleted pairs. */
   readonly prevKv: boolean;
 }
+/** @ignore */
+export const DeleteRangeRequest: Codec<DeleteRangeRequest> = /* @__PURE__ */ codec(".etcdserverpb.DeleteRangeRequest");
 
 /** Result of a deletion. */
 export interface DeleteRangeResponse {
