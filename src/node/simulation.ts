@@ -6,7 +6,6 @@
  */
 
 export { INTERNALS, type NodeInternals } from "./context/resolved_options.ts";
-export { encodeChangeContext } from "./common/member_list.ts";
 export type { PeerOptions } from "./contract/peer_options.ts";
 export { formatSessionId, parseSessionId } from "./sessions/operation.ts";
 export { encodeRows, takeRows } from "./sessions/rows.ts";

@@ -14,8 +14,6 @@ import {
   type MemberRecord,
   NO_PEER,
   type PeerId,
-  type Repairs,
-  type Versions,
 } from "../../raft/mod.ts";
 import { isAddress, sharesEndpoint } from "../../transport/address.ts";
 import { isId } from "./payloads.ts";
@@ -23,18 +21,9 @@ import { withoutMembers } from "./repairs.ts";
 import { NAME_LENGTH_MAX } from "../../base/member_name.ts";
 
 /** The decoded context of a configuration change. */
-export interface ChangeContext {
-  /** Request ID: the proposing peer, its incarnation and a sequence number. */
-  readonly id: readonly [origin: PeerId, epoch: number, sequence: number];
-  /** Members whose addresses are recorded with the change. */
+export type ChangeContext = Omit<pb.ConfChangeContext, "members"> & {
   readonly members: readonly MemberRecord[];
-  /** If set, an upgrade to these versions. The change only announces it, unless it is final. */
-  readonly versions?: Versions | undefined;
-  /** Whether `versions` are the agreed versions for all later entries. */
-  readonly isFinal?: boolean;
-  /** If set, the findings and rebuilds from this change on. */
-  readonly repairs?: Repairs | undefined;
-}
+};
 
 /**
  * Returns the member list after the configuration change at `index`. A member removed through joint
@@ -87,27 +76,13 @@ export function reusedId({ removed }: MemberList, change: ConfChangeV2): PeerId 
   )?.peerId;
 }
 
-/** Encodes the context of a configuration change. */
-export function encodeChangeContext({ id, ...rest }: ChangeContext): Uint8Array {
-  const [proposer, epoch, sequence] = id;
-  return pb.ConfChangeContext.encode({ proposer, epoch, sequence, ...rest });
-}
-
 /** Decodes the context of a configuration change; returns undefined if absent or malformed. */
 export function decodeChangeContext(context: Uint8Array | undefined): ChangeContext | undefined {
   if (context === undefined) return undefined;
   try {
-    const { proposer, epoch, sequence, members, versions, isFinal, repairs } = pb.ConfChangeContext
-      .decode(
-        context,
-      );
-    if (!members.every(hasIds)) return undefined;
-    return {
-      id: [proposer, epoch, sequence],
-      members: members.map(fromMember),
-      ...(versions && { versions, isFinal }),
-      ...(repairs && { repairs }),
-    };
+    const decoded = pb.ConfChangeContext.decode(context);
+    if (!decoded.members.every(hasIds)) return undefined;
+    return { ...decoded, members: decoded.members.map(fromMember) };
   } catch (error) {
     // A committed change takes effect regardless of its context.
     if (error instanceof WireError) return undefined;

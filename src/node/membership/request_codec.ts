@@ -101,18 +101,13 @@ function changeField(change: MemberChange): Init<pb.MemberChangeRequest> {
       return { addLearner: change.member };
     case "update":
       return { update: change.member };
-    case "promote":
-      return { promote: change };
-    case "remove":
-      return { remove: change };
-    case "swap":
-      return { swap: change };
-    case "transfer":
-      return { transfer: change };
     case "repair":
       return { repair: change.request };
     case "upgrade":
       throw new NodeRequestError("an upgrade cannot be forwarded");
+    default:
+      // The other kinds have a message of the same name and shape.
+      return { [change.kind]: change };
   }
 }
 
@@ -123,13 +118,10 @@ function readChange(request: pb.MemberChangeRequest): MemberChange {
     case "update":
       return { kind: "update", member: readChangedMember(request.update!) };
     case "promote":
-      return { kind: "promote", ...positive(request.promote!) };
     case "remove":
-      return { kind: "remove", ...positive(request.remove!) };
     case "swap":
-      return { kind: "swap", ...positive(request.swap!) };
     case "transfer":
-      return { kind: "transfer", ...positive(request.transfer!) };
+      return { kind: request.change, ...positive(request[request.change]!) } as MemberChange;
     case "repair":
       return { kind: "repair", request: request.repair! };
     default:

@@ -10,6 +10,7 @@
  * @module
  */
 
+import { ConfChangeContext } from "../../proto/generated/raft.ts";
 import {
   type ConfChange,
   ConfChangeError,
@@ -33,7 +34,7 @@ import type {
   PeerEffects,
   RepairRequest,
 } from "../contract/events.ts";
-import { encodeChangeContext, isSameReplica } from "../common/member_list.ts";
+import { isSameReplica } from "../common/member_list.ts";
 import { quorumOf } from "../common/quorum.ts";
 import { afterRequest } from "../common/repairs.ts";
 import { NO_VERSIONS, supports } from "../common/versions.ts";
@@ -228,8 +229,10 @@ export class MemberChanges implements CallerQueue<MemberChangeRequest> {
     const repairs = change.kind === "repair" ? this.#repairs(change.request, status) : undefined;
     if (repairs instanceof MembershipError) return repairs;
     const { id, epoch, core, peer } = this.#deps;
-    const context = encodeChangeContext({
-      id: [id, epoch, ++this.#sequence],
+    const context = ConfChangeContext.encode({
+      proposer: id,
+      epoch,
+      sequence: ++this.#sequence,
       members: request.members(),
       repairs,
       ...(change.kind === "upgrade" && { versions: change.versions, isFinal: change.isFinal }),

@@ -21,7 +21,7 @@ import {
   type PeerId,
 } from "../../raft/mod.ts";
 import type { MemberChangeResult, Node, RequestOptions } from "../../node/mod.ts";
-import { encodeChangeContext } from "../../node/simulation.ts";
+import { ConfChangeContext } from "../../proto/generated/raft.ts";
 import type { RandomStream } from "../world/random.ts";
 import type { Cluster, SimRegion } from "../cluster/cluster.ts";
 import type { Host } from "../cluster/host.ts";
@@ -391,7 +391,7 @@ export class Membership {
       peerId,
       nodeId: this.#cluster.nodeOf(region.regionId, peerId),
     }));
-    return encodeChangeContext({ id: [0, 0, 0], members });
+    return ConfChangeContext.encode({ members });
   }
 
   #opened(shrinks: boolean): OpenRequest {

@@ -2,7 +2,8 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { afterChange, encodeChangeContext } from "../../../src/node/common/member_list.ts";
+import { afterChange } from "../../../src/node/common/member_list.ts";
+import { ConfChangeContext } from "../../../src/proto/generated/raft.ts";
 import type { ConfChangeV2, MemberList, MemberRecord } from "../../../src/raft/mod.ts";
 
 const RECORDS: MemberRecord[] = [1, 2, 3, 4].map((peerId) => ({
@@ -40,7 +41,7 @@ test("a removed name is barred until a member has it again", () => {
   const added = afterChange(removed, {
     transition: "auto",
     changes: [{ type: "add-learner", peerId: 5 }],
-    context: encodeChangeContext({ id: [1, 1, 1], members: [{ peerId: 5, nodeId: 5, name: "b" }] }),
+    context: ConfChangeContext.encode({ members: [{ peerId: 5, nodeId: 5, name: "b" }] }),
   }, 3);
   assert.equal(added.removedNames, undefined);
 });

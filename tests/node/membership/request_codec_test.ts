@@ -24,7 +24,7 @@ import {
   encodeBootstrapResponse,
   readBootstrapReport,
 } from "../../../src/node/bootstrap/codec.ts";
-import { decodeChangeContext, encodeChangeContext } from "../../../src/node/common/member_list.ts";
+import { decodeChangeContext } from "../../../src/node/common/member_list.ts";
 import { decodePayload } from "../../../src/node/common/payloads.ts";
 import * as pb from "../../../src/proto/generated/raft.ts";
 
@@ -146,10 +146,13 @@ test("bootstrap reports round-trip, and invalid ones are rejected", () => {
 
 test("change contexts round-trip, and malformed ones are ignored", () => {
   const context = {
-    id: [1, 2 ** 48 - 1, 3],
+    proposer: 1,
+    epoch: 2 ** 48 - 1,
+    sequence: 3,
+    isFinal: false,
     members: [{ peerId: 4, nodeId: 5, address: "a:1" }],
   } as const;
-  const bytes = encodeChangeContext(context);
+  const bytes = pb.ConfChangeContext.encode(context);
   assert.deepEqual(decodeChangeContext(bytes), context);
   assert.equal(decodeChangeContext(bytes.subarray(0, -1)), undefined);
   assert.equal(decodeChangeContext(pb.ConfChangeContext.encode({ members: [{}] })), undefined);
