@@ -5,7 +5,8 @@
  */
 
 import { createHash } from "node:crypto";
-import * as pb from "../../proto/generated/raft.ts";
+import type * as pb from "../../proto/generated/raft.ts";
+import type { Init } from "../../proto/mod.ts";
 import { NodeRequestError, RecoveryError } from "../contract/errors.ts";
 import type { MachineDescriptor } from "../contract/state_machine.ts";
 import {
@@ -14,7 +15,7 @@ import {
   type BootstrapReport,
   identityOf,
 } from "./protocol.ts";
-import { decodePayload, isId } from "../common/payloads.ts";
+import { isId } from "../common/payloads.ts";
 import { RECORD_VERSION, TOO_NEW_ADVICE } from "../../base/library_version.ts";
 import { unpredictableSeed } from "../common/random.ts";
 
@@ -30,35 +31,10 @@ export interface StoredBootstrap extends BootstrapRecord {
   readonly lostNodes?: readonly number[] | undefined;
 }
 
-/** Encodes this node's bootstrap state as a request to another node. */
-export function encodeBootstrapRequest(report: BootstrapReport): Uint8Array {
-  return pb.PeerRequest.encode({ bootstrap: toMessage(report) });
-}
-
-/** Encodes this node's bootstrap state as a response. */
-export function encodeBootstrapResponse(report: BootstrapReport): Uint8Array {
-  return pb.BootstrapReport.encode(toMessage(report));
-}
-
-/**
- * Decodes a `BootstrapReport`.
- *
- * @throws NodeRequestError if it is malformed.
- */
-export function decodeBootstrapResponse(bytes: Uint8Array): BootstrapReport {
-  return readBootstrapReport(decodePayload(pb.BootstrapReport, bytes));
-}
-
-function toMessage(report: BootstrapReport): pb.BootstrapReport {
-  return {
-    diskId: report.disk,
-    origin: report.origin,
-    initialNodes: report.initialNodes,
-    disks: report.disks.map(([nodeId, diskId]) => ({ nodeId, diskId })),
-    complete: report.isBootstrapped,
-    states: report.states ?? [],
-    isCallerRemoved: report.isCallerRemoved ?? false,
-  };
+/** Converts this node's bootstrap state to the message of a request or response. */
+export function bootstrapMessage(report: BootstrapReport): Init<pb.BootstrapReport> {
+  const disks = report.disks.map(([nodeId, diskId]) => ({ nodeId, diskId }));
+  return { ...report, diskId: report.disk, disks, complete: report.isBootstrapped };
 }
 
 /**
@@ -67,19 +43,14 @@ function toMessage(report: BootstrapReport): pb.BootstrapReport {
  * @throws NodeRequestError if it is invalid.
  */
 export function readBootstrapReport(message: pb.BootstrapReport): BootstrapReport {
-  const { diskId, origin, initialNodes, complete, states, isCallerRemoved } = message;
+  const { diskId, complete, ...rest } = message;
   const disks = message.disks.map(({ nodeId, diskId }) => [nodeId, diskId] as const);
-  if (!isDisk(diskId) || !isDisks(disks) || !initialNodes.every(isId)) {
+  if (!isDisk(diskId) || !isDisks(disks) || !rest.initialNodes.every(isId)) {
     throw new NodeRequestError(
       "invalid BootstrapReport: node IDs must be >= 1, disk IDs 32 lowercase hexadecimal digits",
     );
   }
-  const report = { disk: diskId, origin, initialNodes, disks, isBootstrapped: complete };
-  return {
-    ...report,
-    ...(states.length > 0 && { states }),
-    ...(isCallerRemoved && { isCallerRemoved }),
-  };
+  return { ...rest, disk: diskId, disks, isBootstrapped: complete };
 }
 
 /** Encodes the stored bootstrap record. */

@@ -5,21 +5,21 @@
  * @module
  */
 
-import type { InitialState } from "../../proto/generated/raft.ts";
+import * as pb from "../../proto/generated/raft.ts";
 import { RaftError } from "../../raft/mod.ts";
 import { OverloadedError, StoppedError } from "../contract/errors.ts";
 import { Bootstrap, type BootstrapRecord, type BootstrapReport } from "./protocol.ts";
 import {
+  bootstrapMessage,
   decodeBootstrapRecord,
-  decodeBootstrapResponse,
   encodeBootstrapRecord,
-  encodeBootstrapRequest,
-  encodeBootstrapResponse,
   randomDisk,
+  readBootstrapReport,
   type StoredBootstrap,
 } from "./codec.ts";
 import { checkRestored, checkUnchanged, describeMachine, initialStates } from "./initial_state.ts";
 import type { NodeContext } from "../context/node_context.ts";
+import { decodePayload } from "../common/payloads.ts";
 import { Waiters } from "../common/waiters.ts";
 
 /** Timeout of a bootstrap request. */
@@ -126,7 +126,7 @@ export class BootstrapCoordinator {
    * Validates the state machines, and returns hashes of their initial states for comparison with
    * the other initial members.
    */
-  async #checkMachines(record: StoredBootstrap | undefined): Promise<InitialState[]> {
+  async #checkMachines(record: StoredBootstrap | undefined): Promise<pb.InitialState[]> {
     const { options: { storage, replicas }, checked: { regions } } = this.#deps;
     const directory = storage.directory?.path;
     if (directory !== undefined) {
@@ -189,11 +189,9 @@ export class BootstrapCoordinator {
     // With `replicas`, a node can receive a new replica after its removal.
     const isRemoved = options.replicas === undefined &&
       [...regions.values()].some(({ peer }) => peer.id === nodeId && peer.hasLeft(fromNodeId));
-    const response = encodeBootstrapResponse(
-      bootstrap.reportFor(fromNodeId, members.isKnown(fromNodeId), isRemoved),
-    );
+    const response = bootstrap.reportFor(fromNodeId, members.isKnown(fromNodeId), isRemoved);
     this.#proceed();
-    return response;
+    return pb.BootstrapReport.encode(bootstrapMessage(response));
   }
 
   /**
@@ -227,7 +225,7 @@ export class BootstrapCoordinator {
     }
     const requests = bootstrap.takeRequests();
     if (requests.length === 0) return;
-    const report = encodeBootstrapRequest(bootstrap.report);
+    const report = pb.PeerRequest.encode({ bootstrap: bootstrapMessage(bootstrap.report) });
     for (const { nodeId, request } of requests) void this.#send(nodeId, request, report);
   }
 
@@ -245,7 +243,7 @@ export class BootstrapCoordinator {
     let response: BootstrapReport | undefined;
     try {
       const bytes = await this.#deps.transport.request(nodeId, report, REQUEST_MS);
-      response = decodeBootstrapResponse(bytes);
+      response = readBootstrapReport(decodePayload(pb.BootstrapReport, bytes));
       this.#failures.delete(nodeId);
     } catch (error) {
       if (!(error instanceof RaftError)) throw error;

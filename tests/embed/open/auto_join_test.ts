@@ -6,9 +6,8 @@ import { initCluster, type Node, open, type OpenOptions } from "../../../mod.ts"
 import { adminPort } from "../../../src/server/admin/mod.ts";
 import { restoreBackup, saveBackup } from "../../../src/embed/backup/mod.ts";
 import { runCommandLine } from "../../../src/server/cli/command_line.ts";
-import { decodeBootstrapResponse } from "../../../src/node/bootstrap/codec.ts";
 import { discover } from "../../../src/node/join/codec.ts";
-import { PeerRequest } from "../../../src/proto/generated/raft.ts";
+import { BootstrapReport, PeerRequest } from "../../../src/proto/generated/raft.ts";
 import { GrpcTransport, type TlsOptions } from "../../../src/transport/grpc/mod.ts";
 import { FakeTerminal } from "../../server/cli/fake_terminal.ts";
 import { encodeDiscoveryResponse } from "../../../src/node/join/codec.ts";
@@ -461,16 +460,16 @@ for (const autoJoin of [true, false]) {
         await replicas.lists("a", "ab");
         const bootstrap = { diskId: "f".repeat(32) };
         const askForDisks = async (transport: GrpcTransport) =>
-          decodeBootstrapResponse(
+          BootstrapReport.decode(
             await transport.request(1, PeerRequest.encode({ bootstrap }), 9_000),
           );
         await assert.rejects(replicas.call(99, tlsOf("c"), askForDisks));
         await replicas.logged(/^a: .*belongs to "c", which was removed/);
         for (const [id, name] of [[3, "c"], [99, "d"]] as const) {
           await replicas.call(id, tlsOf(name), async (transport) => {
-            const { disk, disks, initialNodes, isCallerRemoved } = await askForDisks(transport);
-            assert.deepEqual([disk, disks, initialNodes], ["0".repeat(32), [], []]);
-            assert.equal(isCallerRemoved ?? false, name === "c");
+            const { diskId, disks, initialNodes, isCallerRemoved } = await askForDisks(transport);
+            assert.deepEqual([diskId, disks, initialNodes], ["0".repeat(32), [], []]);
+            assert.equal(isCallerRemoved, name === "c");
             const join = { name, address: replicas.address(name), token: "1", isAutomatic: true };
             for (const request of [{}, { join }]) {
               const response = await discover(transport, replicas.address("a"), request, 9_000);

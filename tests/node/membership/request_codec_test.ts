@@ -18,12 +18,7 @@ import {
   ROLES,
 } from "../../../src/node/membership/request_codec.ts";
 import type { MemberChange } from "../../../src/node/mod.ts";
-import {
-  decodeBootstrapResponse,
-  encodeBootstrapRequest,
-  encodeBootstrapResponse,
-  readBootstrapReport,
-} from "../../../src/node/bootstrap/codec.ts";
+import { bootstrapMessage, readBootstrapReport } from "../../../src/node/bootstrap/codec.ts";
 import { decodeChangeContext } from "../../../src/node/common/member_list.ts";
 import { decodePayload } from "../../../src/node/common/payloads.ts";
 import * as pb from "../../../src/proto/generated/raft.ts";
@@ -126,21 +121,22 @@ test("bootstrap reports round-trip, and invalid ones are rejected", () => {
     initialNodes: [1],
     disks: [[1, disk]],
     isBootstrapped: true,
+    states: [{ regionId: 1, digest: "d" }],
+    isCallerRemoved: false,
   } as const;
-  assert.deepEqual(
-    readBootstrapReport(pb.PeerRequest.decode(encodeBootstrapRequest(report)).bootstrap!),
-    report,
-  );
+  const sent = (report: Parameters<typeof bootstrapMessage>[0]) =>
+    readBootstrapReport(
+      pb.BootstrapReport.decode(pb.BootstrapReport.encode(bootstrapMessage(report))),
+    );
   for (const response of [report, { ...report, disks: [], isCallerRemoved: true }]) {
-    assert.deepEqual(decodeBootstrapResponse(encodeBootstrapResponse(response)), response);
+    assert.deepEqual(sent(response), response);
   }
   for (
     const invalid of [{ disk: "A".repeat(32) }, { initialNodes: [0] }, {
       disks: [[0, disk]],
     }, { disks: [[1, "x"]] }] as const
   ) {
-    const bytes = encodeBootstrapResponse({ ...report, ...invalid });
-    assert.throws(() => decodeBootstrapResponse(bytes), NodeRequestError);
+    assert.throws(() => sent({ ...report, ...invalid }), NodeRequestError);
   }
 });
 
