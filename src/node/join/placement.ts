@@ -158,14 +158,17 @@ export async function findPlacement(options: PlacementOptions): Promise<Placemen
     if (initial !== undefined && !options.isAutomatic) return initial;
     signal?.throwIfAborted();
     const search = new Search(options);
-    transport.start({
+    const reason = () => signal!.reason;
+    const started = transport.start({
       receive() {},
       unreachable() {},
       describe: (request, mayClaim) => search.describe(request, mayClaim),
       misdirected: (request) => search.addContact(callerAddress(request), false),
-    }).then(() => search.start(), search.result.reject);
+    });
+    await abortable(started, signal, reason);
+    search.pollAll(() => true);
     const stopTicks = clock.every(tickMs, () => search.tick());
-    return await abortable(search.result.promise, signal, () => signal!.reason).finally(() => {
+    return await abortable(search.result.promise, signal, reason).finally(() => {
       stopTicks();
       search.stop();
     });
@@ -210,7 +213,6 @@ class Search {
   readonly #disk: string | undefined;
   /** Whether a member of the cluster has ever responded to this process. */
   #knowsCluster = false;
-  #isRunning = false;
   #isStopped = false;
   #ticks = 0;
   #loggedReason = "";
@@ -225,25 +227,18 @@ class Search {
     }
   }
 
-  start(): void {
-    this.#isRunning = !this.#isStopped;
-    this.#pollAll(() => true);
-  }
-
   stop(): void {
-    this.#isRunning = false;
     this.#isStopped = true;
   }
 
   tick(): void {
-    if (!this.#isRunning) return;
     const timeouts = ++this.#ticks / this.#electionTick;
     if (timeouts % WARNING_TIMEOUTS === 0) this.#loggedReason = "";
     if (timeouts % REASON_TIMEOUTS === 0) this.#warn();
     // One member is enough to poll at every tick, because it forwards to the leader.
     const isRound = this.#ticks % (this.#electionTick >> 1 || 1) === 0;
     const member = [...this.#contacts.values()].find(({ response }) => isFromMember(response));
-    this.#pollAll((contact) =>
+    this.pollAll((contact) =>
       isRound || isNew(contact) || (timeouts < PATIENCE_TIMEOUTS && contact === member)
     );
   }
@@ -277,13 +272,13 @@ class Search {
     if (initial !== undefined) this.result.resolve(initial);
   }
 
-  #pollAll(isDue: (contact: Contact) => boolean): void {
+  pollAll(isDue: (contact: Contact) => boolean): void {
     // Any holder of a node certificate can claim an address, so configured members come first.
     const needsOthers = [...this.#contacts.values()].every((contact) =>
       !contact.isConfigured || !(isNew(contact) || isFromMember(contact.response))
     );
     for (const [address, contact] of this.#contacts) {
-      if (!this.#isRunning || contact.isBusy || !isDue(contact)) continue;
+      if (this.#isStopped || contact.isBusy || !isDue(contact)) continue;
       if (contact.isConfigured || needsOthers) {
         this.#poll(address, contact).catch(this.result.reject);
       }
@@ -310,7 +305,7 @@ class Search {
       if (this.#conflict() === undefined) contact.fingerprint = "";
     }
     contact.isBusy = false;
-    if (contact.response !== undefined && this.#isRunning) this.#receive(contact.response);
+    if (contact.response !== undefined && !this.#isStopped) this.#receive(contact.response);
   }
 
   /** Describes the clusters at the configured addresses, if there is more than one. */
