@@ -66,8 +66,7 @@ export class EventLoop {
 
   /** Processes queued events and any synchronous completions they cause. */
   #work(): void {
-    const { counters, clock } = this.#deps;
-    counters.eventLoopTicks++;
+    const { clock } = this.#deps;
     const now = clock.now();
     for (let round = 0; round < ROUNDS_PER_TICK_MAX && !this.#deps.shutdown.hasBegun; round++) {
       if (!this.#handleRegions(now) || clock.now() - now > TICK_MS) break;
@@ -137,7 +136,6 @@ export class EventLoop {
     const outbox = this.#outbox;
     this.#outbox = new Map();
     for (const [nodeId, batch] of outbox) {
-      counters.transportBatches++;
       counters.messagesSent += batch.length;
       transport.send(nodeId, batch);
     }

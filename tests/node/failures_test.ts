@@ -239,12 +239,9 @@ test("misrouted messages are counted, logged once and dropped", async () => {
   });
 });
 
-test("a rejected message is counted, reported, logged once and changes nothing", async () => {
-  const rejected: string[] = [];
+test("a rejected message is counted, logged once and changes nothing", async () => {
   await withResource(
-    await ManualCluster.open({
-      observer: { messageRejected: (_peer, error) => rejected.push(error.code) },
-    }),
+    await ManualCluster.open(),
     async (cluster) => {
       const leader = await cluster.leader();
       const [follower, impersonated] = cluster.others(leader);
@@ -270,12 +267,7 @@ test("a rejected message is counted, reported, logged once and changes nothing",
       }
       await settle();
       await network.close();
-      assert.deepEqual(rejected.sort(), [
-        "MESSAGE_REJECTED",
-        "MESSAGE_REJECTED",
-        "NOT_LEADING",
-        "NOT_LEADING",
-      ]);
+      assert.equal(cluster.node(follower).status().counters.messagesRejected, 2);
       assert.equal(cluster.node(leader).status().counters.messagesRejected, 2);
       assert.equal(
         cluster.logger.lines.filter((line) => line.includes("rejected a message")).length,

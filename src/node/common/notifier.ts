@@ -46,7 +46,6 @@ export class Notifier {
       `rejected a message: ${error.message}`,
       peer.regionId,
     );
-    this.#notify(() => this.#observer.messageRejected?.(observed(peer), error));
   }
 
   committed(peer: Peer, { commands }: ApplyBatch): void {

@@ -35,12 +35,7 @@ export interface PeerLimits {
    */
   readonly proposalEntriesMax?: number;
   /**
-   * Maximum command bytes per proposal message. A larger command is sent alone.
-   * @default 1 MiB
-   */
-  readonly proposalBytesMax?: number;
-  /**
-   * Maximum entry bytes per append message.
+   * Maximum entry bytes per append or proposal message. A larger command is sent alone.
    * @default 1 MiB
    */
   readonly appendBytesMax?: number;
@@ -86,7 +81,6 @@ const DEFAULTS: CheckedLimits = {
   pendingReadsMax: 65_536,
   commandBytesMax: 1.5 * MIB,
   proposalEntriesMax: 1024,
-  proposalBytesMax: MIB,
   appendBytesMax: MIB,
   inflightMessagesMax: 256,
   inflightBytesMax: 8 * MIB,

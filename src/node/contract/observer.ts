@@ -35,8 +35,6 @@ export interface Observer {
   roleChanged?(peer: Peer, role: Role, term: number): void;
   /** Commands were committed and are about to be applied. Here, `timeMs` can still decrease. */
   committed?(peer: Peer, commands: readonly LogCommand[]): void;
-  /** Called for every incoming message that the node or the Raft core rejects. */
-  messageRejected?(peer: Peer, error: RaftError): void;
   /**
    * Called once when the replica learns, from its log or from other members, that it was removed
    * from its region. Its data is no longer usable.

@@ -62,7 +62,6 @@ export const OBSERVER_METHODS: OptionNames<Observer> = {
   leaderChanged: true,
   roleChanged: true,
   committed: true,
-  messageRejected: true,
   removed: true,
   stopped: true,
 };

@@ -196,10 +196,6 @@ export function describeCore(status: Status, nodeOf: (peerId: PeerId) => number)
 export class NodeCounters {
   /** Times a replica learned of a new leader. */
   leaderChanges = 0;
-  /** Number of event loop iterations that processed at least one event. */
-  eventLoopTicks = 0;
-  /** Message batches passed to the transport. */
-  transportBatches = 0;
   /** Messages passed to the transport, across all regions. */
   messagesSent = 0;
   /** Messages for a region or a peer that this node does not host. */

@@ -156,13 +156,13 @@ export class ProposalQueue implements CallerQueue<ProposalRequest> {
   }
 
   #nextBatch(): ProposalRequest[] {
-    const { proposalEntriesMax, proposalBytesMax } = this.#deps.limits;
+    const { proposalEntriesMax, appendBytesMax } = this.#deps.limits;
     const batch: ProposalRequest[] = [];
     let bytes = 0;
     for (const proposal of this.#waiting.values()) {
       bytes += proposal.command.length;
       if (batch.length === proposalEntriesMax) break;
-      if (batch.length > 0 && bytes > proposalBytesMax) break;
+      if (batch.length > 0 && bytes > appendBytesMax) break;
       batch.push(proposal);
     }
     return batch;

@@ -106,7 +106,6 @@ export class Liveness implements NodeLiveness {
 
   #sendHeartbeat(to: number, { outagesSeen: outages }: RemoteNode): void {
     const { transport, counters, clusterClock } = this.#deps;
-    counters.transportBatches++;
     counters.messagesSent++;
     const heartbeat = nodeHeartbeat({ incarnation: this.incarnation, outages });
     transport.send(to, [{ ...heartbeat, wallMs: clusterClock.localMs() }]);

@@ -263,7 +263,6 @@ export class Scheduler implements LivenessListener {
     for (const [nodeId, batch] of Map.groupBy(this.#wakeUps, ({ nodeId }) => nodeId)) {
       // Without a shared region, node heartbeats stop, which wakes the peer as well.
       if (!directory.hosts(nodeId)) continue;
-      counters.transportBatches++;
       counters.messagesSent += batch.length;
       transport.send(nodeId, batch);
     }

@@ -222,7 +222,7 @@ test("a command larger than commandBytesMax is rejected", async () => {
 test("proposals are split across messages at the size limits", async () => {
   await withResource(
     await ManualCluster.open({
-      node: { limits: { proposalEntriesMax: 10, proposalBytesMax: 64 } },
+      node: { limits: { proposalEntriesMax: 10, appendBytesMax: 64 } },
     }),
     async (cluster) => {
       const leader = await cluster.leader();
