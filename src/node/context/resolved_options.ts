@@ -5,10 +5,16 @@
  */
 
 import { checkOptionNames } from "../../base/option_names.ts";
-import { checkInteger, ConfigError, type PeerId, SILENT_LOGGER } from "../../raft/mod.ts";
+import {
+  checkInteger,
+  ConfigError,
+  type Logger,
+  type PeerId,
+  SILENT_LOGGER,
+} from "../../raft/mod.ts";
 import { checkReachable, isLocal } from "../../transport/address.ts";
-import { SYSTEM_CLOCK } from "../contract/clock.ts";
-import { checkCompaction } from "../log_compaction/policy.ts";
+import { type Clock, SYSTEM_CLOCK } from "../contract/clock.ts";
+import { checkCompaction, type CheckedCompaction } from "../log_compaction/policy.ts";
 import { handledOnly } from "../contract/handlers.ts";
 import { MemoryMachine } from "../region/memory_machine.ts";
 import type { Member, NodeOptions, RegionOptions, ReplicaMachine } from "../contract/options.ts";
@@ -70,7 +76,21 @@ export interface NodeInternals {
 }
 
 /** Options for a node with defaults applied. */
-export type CheckedNodeOptions = Readonly<ReturnType<typeof checkNodeOptions>>;
+export interface CheckedNodeOptions extends NodeInternals {
+  readonly checkIntervalMs: number;
+  readonly nodeId: number;
+  readonly snapshotSendsMax: number;
+  readonly compaction: CheckedCompaction;
+  readonly regions: readonly CheckedRegion[];
+  readonly quiesce: boolean;
+  readonly tickMs: number;
+  readonly electionTick: number;
+  readonly heartbeatTick: number;
+  readonly requestTimeoutMs: number;
+  readonly logger: Logger;
+  readonly seed: number;
+  readonly clock: Clock;
+}
 
 /**
  * Maximum concurrent elections per node, excluding regions with waiting requests. Also limits the
@@ -90,7 +110,7 @@ const SNAPSHOT_SENDS_MAX_DEFAULT = 2;
  */
 export function checkNodeOptions(
   options: NodeOptions & { readonly [INTERNALS]?: NodeInternals },
-) {
+): CheckedNodeOptions {
   checkOptionNames(options, NODE_OPTIONS);
   checkObserver(options.observer);
   const { id: nodeId, storage, cluster } = options;
@@ -153,6 +173,7 @@ export function checkNodeOptions(
     compaction: checkCompaction(options.compaction),
     regions,
     quiesce: options.quiesce ?? (replicas !== undefined || regions.length > 1),
+    electionsMax: ELECTIONS_MAX,
     tickMs,
     electionTick,
     heartbeatTick,
@@ -160,12 +181,11 @@ export function checkNodeOptions(
     logger: options.logger ?? SILENT_LOGGER,
     seed: options.seed ?? unpredictableSeed(),
     clock: options.clock ?? SYSTEM_CLOCK,
-    checkIntervalMs,
-    electionsMax: ELECTIONS_MAX,
     entropy: unpredictableSeed,
     sessionLimits: undefined,
+    checkIntervalMs,
     snapshots: storage.directory?.openSnapshots() ?? new MemorySnapshotStore(),
-    createPeer: (peerOptions: PeerOptions) => new Peer(peerOptions),
+    createPeer: (peerOptions) => new Peer(peerOptions),
     ...options[INTERNALS],
   };
 }
