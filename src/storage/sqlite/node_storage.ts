@@ -190,7 +190,7 @@ export class SqliteNodeStorage implements NodeStorage {
     if (this.#committer.failure !== undefined) throw this.#committer.failure;
     checkBootstrapRecord(record);
     const group = this.#committer.group();
-    group.operations.push({ kind: "save-bootstrap", record });
+    group.operations.push((transaction) => transaction.saveBootstrapRecord(record));
     await group.promise;
     this.#bootstrapRecord = record;
   }
@@ -216,19 +216,18 @@ export class SqliteNodeStorage implements NodeStorage {
     if (initial !== undefined) {
       checkStorageInteger("the index of a snapshot", initial.index, 0, INDEX_MAX);
     }
-    const slot = this.#takeSlot();
+    const ids = { slot: this.#takeSlot(), regionId, peerId };
     this.#reserved.add(regionId);
     const state = createRegionState(initial);
     const group = this.#committer.group();
-    group.operations.push({ kind: "create-region", slot, regionId, peerId, state });
-    if (initial !== undefined) {
-      const [index, data] = [initial.index, new Uint8Array(0)];
-      group.operations.push({ kind: "save-snapshot", slot, regionId, index, data });
-    }
+    group.operations.push((transaction) => {
+      transaction.createRegion(ids, state);
+      if (initial !== undefined) transaction.saveSnapshot(ids, initial.index, new Uint8Array(0));
+    });
     await group.promise;
     const cache = new LogCache(state.truncatedIndex + 1);
     this.#reserved.delete(regionId);
-    return this.#add({ slot, regionId, peerId, state, cache, leftover: [] });
+    return this.#add({ ...ids, state, cache, leftover: [] });
   }
 
   /** Deletes a region, if it exists, and stores its tombstone in the same transaction. */

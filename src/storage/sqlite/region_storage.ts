@@ -36,7 +36,6 @@ import type { LogCache } from "./log_cache.ts";
 import type { LogReader } from "./reader.ts";
 import { INDEX_MAX } from "./schema.ts";
 import type { LoadedRegion } from "./load.ts";
-import type { SaveRegionOperation } from "./writer/operations.ts";
 
 /** Maximum size of an entry (command plus context) or of snapshot data: 512 MiB. */
 export const VALUE_BYTES_MAX: number = 512 * 1024 * 1024;
@@ -196,6 +195,7 @@ export class SqliteRaftStorage implements RaftStorage, GroupMember {
       const bytes = checkLimits(next, write);
       const group = this.#record(next);
       group.bytes += bytes;
+      group.entryBytes += bytes;
       if (write.snapshot !== undefined) this.#install(group, before, write.snapshot);
       const entries = write.entries;
       if (entries !== undefined && entries.length > 0) {
@@ -226,12 +226,6 @@ export class SqliteRaftStorage implements RaftStorage, GroupMember {
   }
 
   /** Implements {@linkcode GroupMember}. Applications must not call this method. */
-  saveOperation(state: RegionState): SaveRegionOperation {
-    const { regionId, peerId } = this;
-    return { kind: "save-region", slot: this.slot, regionId, peerId, state };
-  }
-
-  /** Implements {@linkcode GroupMember}. Applications must not call this method. */
   committed(write: RegionWrite): void {
     this.#pending.shift();
     if (write.state.snapshot === this.#state.snapshot) this.#snapshotData = undefined;
@@ -243,12 +237,11 @@ export class SqliteRaftStorage implements RaftStorage, GroupMember {
 
   /** Adds the deletion of all rows to `group`. Applications must not call this method. */
   destroy(group: WriteGroup): void {
-    const { regionId, peerId } = this;
     this.#isDestroyed = true;
-    this.#failure = destroyedError(regionId);
+    this.#failure = destroyedError(this.regionId);
     // A group saves its regions' rows last, when this one no longer exists.
     group.regions.delete(this);
-    group.operations.push({ kind: "destroy-region", slot: this.slot, regionId, peerId });
+    group.operations.push((transaction) => transaction.destroyRegion(this));
     group.bytes += (this.#state.lastIndex - this.#state.truncatedIndex) * SWEPT_ROW_BYTES;
     group.frees = true;
   }
@@ -301,20 +294,19 @@ export class SqliteRaftStorage implements RaftStorage, GroupMember {
     write.appendedRows += entries.length;
     if (write.appendedRows >= LARGE_APPEND_ROWS) {
       const rows = this.#leftover.take(this.#sweepTo, write.appendedRows - sweptRows);
-      if (rows !== undefined) group.operations.push({ kind: "delete", slot: this.slot, ...rows });
+      if (rows !== undefined) this.#delete(group, rows.low, rows.high);
     }
-    const { regionId } = this;
-    group.operations.push({ kind: "append", slot: this.slot, regionId, entries: entries.slice() });
+    const copy = entries.slice();
+    group.operations.push((transaction) => transaction.append(this, copy));
   }
 
   #delete(group: WriteGroup, low: number, high: number): void {
-    group.operations.push({ kind: "delete", slot: this.slot, low, high });
+    group.operations.push((transaction) => transaction.delete(this.slot, low, high));
     group.frees = true;
   }
 
   #saveSnapshot(group: WriteGroup, index: number, data: Uint8Array | undefined): void {
-    const { regionId } = this;
-    group.operations.push({ kind: "save-snapshot", slot: this.slot, regionId, index, data });
+    group.operations.push((transaction) => transaction.saveSnapshot(this, index, data));
     group.bytes += data?.length ?? 0;
     this.#snapshotData = data;
   }

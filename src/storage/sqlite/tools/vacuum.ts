@@ -1,5 +1,5 @@
 /**
- * Plans incremental vacuuming after log compaction. Some free pages are kept for reuse. The excess
+ * Limits of incremental vacuuming after log compaction. Some free pages are kept for reuse. The excess
  * is released a few pages per transaction, to keep write latency low, and the file shrinks at the
  * next checkpoint.
  *
@@ -36,34 +36,4 @@ const FREE_RATIO = 0.25;
 export function excessPages({ pages, freePages }: DatabaseSpace): number {
   const kept = Math.max(FREE_PAGES_MIN, Math.ceil((pages - freePages) * FREE_RATIO));
   return Math.max(0, freePages - kept);
-}
-
-/** Tracks the remaining vacuum transactions. */
-export class VacuumPlan {
-  #remaining = 0;
-  /** Number of free pages when the vacuum was planned, or 0 if none is planned. */
-  #freePages = 0;
-
-  /** Whether any vacuum transactions remain. */
-  get pending(): boolean {
-    return this.#remaining > 0;
-  }
-
-  /**
-   * Replans the vacuum after rows are deleted or a plan completes. A plan that released no pages is
-   * not repeated.
-   */
-  update(space: DatabaseSpace): void {
-    const stuck = this.#remaining === 0 && this.#freePages > 0 &&
-      space.freePages >= this.#freePages;
-    const excess = stuck ? 0 : excessPages(space);
-    this.#remaining = Math.ceil(excess / VACUUM_PAGES);
-    this.#freePages = excess > 0 ? space.freePages : 0;
-  }
-
-  /** Counts one vacuum transaction and returns true if it is the last. */
-  next(): boolean {
-    this.#remaining--;
-    return this.#remaining === 0;
-  }
 }

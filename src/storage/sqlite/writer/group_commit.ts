@@ -10,15 +10,16 @@ import { Histogram } from "../../../base/histogram.ts";
 import { closedError, type StorageError } from "../../errors.ts";
 import type { RegionState } from "../../region_state.ts";
 import { toStorageError } from "../disk_errors.ts";
+import type { RegionRow } from "../rows.ts";
 import {
   BUSY_BYTES,
+  excessPages,
   VACUUM_DELAY_MS,
   VACUUM_INTERVAL_MS,
   VACUUM_PAGES,
-  VacuumPlan,
 } from "../tools/vacuum.ts";
 import type { LogWriter } from "./writer.ts";
-import type { SaveRegionOperation, WriteOperation } from "./operations.ts";
+import type { WriteOperation } from "./transaction.ts";
 
 /** One region's share of a group commit. */
 export interface RegionWrite {
@@ -30,10 +31,8 @@ export interface RegionWrite {
   appendedRows: number;
 }
 
-/** Callbacks of a region that participates in group commits. */
-export interface GroupMember {
-  /** Returns the operation that persists the given region state. */
-  saveOperation(state: RegionState): SaveRegionOperation;
+/** A region that participates in group commits. */
+export interface GroupMember extends Omit<RegionRow, "state"> {
   /** Called once `write` is durable. */
   committed(write: RegionWrite): void;
 }
@@ -48,6 +47,8 @@ export interface WriteGroup {
   readonly reject: (error: StorageError) => void;
   /** Total size of the group's entries and snapshots. */
   bytes: number;
+  /** The part of `bytes` that is due to entries. */
+  entryBytes: number;
   /** Whether the group deletes rows, which may leave space to reclaim. */
   frees: boolean;
 }
@@ -79,10 +80,9 @@ const VACUUM_WAL_BYTES = 2 * 4096;
 
 /** Batches writes into groups and commits the groups sequentially. */
 export class GroupCommitter {
-  readonly counters: Readonly<CommitCounters>;
+  readonly counters: CommitCounters = { transactions: 0, entries: 0 };
   /** Commit latency in seconds, including sync time. */
   readonly durations: Histogram = new Histogram();
-  readonly #counters: CommitCounters = { transactions: 0, entries: 0 };
   readonly #writer: GroupWriter;
   readonly #limits: GroupCommitLimits;
   readonly #action: string;
@@ -91,12 +91,9 @@ export class GroupCommitter {
   readonly #groups: WriteGroup[] = [];
   #scheduled = false;
   #walBytes = 0;
-  #spaceUnknown = false;
-  readonly #vacuum = new VacuumPlan();
-  #vacuumScheduled = false;
-  /** Whether the next vacuum step must wait for `VACUUM_DELAY_MS`. */
-  #vacuumPaused = false;
-  /** Size of the commands appended since the next vacuum step was scheduled. */
+  /** Whether a vacuum step waits for its timer or transaction, or should run next. */
+  #vacuum: "idle" | "waiting" | "due" = "idle";
+  /** Size of the entries appended since the next vacuum step was scheduled. */
   #appendedBytes = 0;
   #failure: StorageError | undefined = undefined;
   #closing = false;
@@ -117,7 +114,6 @@ export class GroupCommitter {
     this.#writer = writer;
     this.#limits = limits;
     this.#action = `write to ${path}`;
-    this.counters = this.#counters;
   }
 
   /** The error to reject writes with if the committer has failed or is closing. */
@@ -142,8 +138,7 @@ export class GroupCommitter {
 
   /** Starts a background vacuum if the database has excess free pages. */
   reclaim(): void {
-    if (this.failure !== undefined) return;
-    this.#spaceUnknown = true;
+    this.#vacuum = "due";
     this.#schedule();
   }
 
@@ -151,7 +146,7 @@ export class GroupCommitter {
   close(): Promise<void> {
     this.#closing = true;
     const done = new Promise<void>((resolve) => this.#idle = resolve);
-    if (!this.#scheduled) this.#finish();
+    if (!this.#scheduled) this.#idle?.();
     return done;
   }
 
@@ -166,45 +161,31 @@ export class GroupCommitter {
       this.#walBytes = 0;
       return this.#execute(() => this.#writer.checkpoint(), () => this.#next());
     }
-    if (this.#spaceUnknown && !this.#closing) return this.#planVacuum();
+    if (this.#vacuum === "due" && !this.#closing) return this.#vacuumStep();
     const group = this.#groups.shift();
     if (group === undefined) return this.#next();
     this.#commit(group);
   }
 
-  #planVacuum(): void {
-    this.#spaceUnknown = false;
-    this.#execute(() => this.#writer.space(), (space) => {
-      this.#vacuum.update(space);
-      if (!this.#vacuum.pending) this.#vacuumPaused = true;
-      this.#scheduleVacuum();
-      this.#next();
-    });
-  }
-
   #commit(group: WriteGroup): void {
-    for (const [region, write] of group.regions) {
-      group.operations.push(region.saveOperation(write.state));
-    }
+    const writeAll: WriteOperation = (transaction) => {
+      for (const operation of group.operations) operation(transaction);
+      for (const [region, { state }] of group.regions) transaction.saveRegion(region, state);
+    };
     const startedAt = performance.now();
-    this.#execute(() => this.#writer.commit(group.operations), () => {
+    this.#execute(() => this.#writer.commit(writeAll), () => {
       this.durations.observe((performance.now() - startedAt) / 1000);
-      this.#count(group);
+      this.counters.transactions++;
+      this.#appendedBytes += group.entryBytes;
       this.#walBytes += group.bytes + (1 + group.regions.size) * REGION_WAL_BYTES;
-      this.#spaceUnknown ||= group.frees;
-      for (const [region, write] of group.regions) region.committed(write);
+      if (group.frees && this.#vacuum === "idle") this.#scheduleVacuum(VACUUM_DELAY_MS);
+      for (const [region, write] of group.regions) {
+        this.counters.entries += write.appendedRows;
+        region.committed(write);
+      }
       group.resolve();
       this.#next();
     }, group);
-  }
-
-  #count(group: WriteGroup): void {
-    this.#counters.transactions++;
-    for (const operation of group.operations) {
-      if (operation.kind !== "append") continue;
-      this.#counters.entries += operation.entries.length;
-      for (const { command } of operation.entries) this.#appendedBytes += command.length;
-    }
   }
 
   #execute<T>(work: () => T | Promise<T>, done: (value: T) => void, group?: WriteGroup): void {
@@ -218,40 +199,40 @@ export class GroupCommitter {
   }
 
   /** Schedules the next vacuum step. Unfinished work resumes after a restart. */
-  #scheduleVacuum(): void {
-    if (this.#vacuumScheduled || !this.#vacuum.pending) return;
-    this.#vacuumScheduled = true;
+  #scheduleVacuum(delayMs: number): void {
+    this.#vacuum = "waiting";
     this.#appendedBytes = 0;
-    const wasPaused = this.#vacuumPaused;
-    this.#after(wasPaused ? VACUUM_DELAY_MS : VACUUM_INTERVAL_MS, () => {
-      this.#vacuumScheduled = false;
-      if (this.failure !== undefined || !this.#vacuum.pending) return;
-      this.#vacuumPaused = !wasPaused && this.#appendedBytes >= BUSY_BYTES;
-      if (wasPaused || this.#vacuumPaused) this.reclaim();
-      else this.#vacuumStep();
+    this.#after(delayMs, () => {
+      if (this.failure !== undefined) return;
+      // A step runs only after an interval with few writes.
+      if (delayMs !== VACUUM_INTERVAL_MS) this.#scheduleVacuum(VACUUM_INTERVAL_MS);
+      else if (this.#appendedBytes >= BUSY_BYTES) this.#scheduleVacuum(VACUUM_DELAY_MS);
+      else this.reclaim();
     });
   }
 
+  /** Queues the release of some free pages, or ends the vacuum if there is no excess. */
   #vacuumStep(): void {
-    const last = this.#vacuum.next();
-    const group = this.group();
-    group.operations.push({ kind: "vacuum", pagesMax: VACUUM_PAGES });
-    group.bytes += VACUUM_PAGES * VACUUM_WAL_BYTES;
-    group.promise.then(() => {
-      if (this.failure !== undefined) return;
-      if (!last) return this.#scheduleVacuum();
-      // Force a checkpoint, which shrinks the file, then check for more free pages.
-      this.#walBytes = this.#limits.checkpointBytes;
-      this.reclaim();
-    }, () => {});
+    this.#execute(() => excessPages(this.#writer.space()), (excess) => {
+      this.#vacuum = excess > 0 ? "waiting" : "idle";
+      if (excess > 0) {
+        const group = this.group();
+        group.operations.push((transaction) => transaction.vacuum(VACUUM_PAGES));
+        group.bytes += VACUUM_PAGES * VACUUM_WAL_BYTES;
+        // The last step forces a checkpoint, which shrinks the file.
+        if (excess <= VACUUM_PAGES) group.bytes += this.#limits.checkpointBytes;
+        group.promise.then(() => this.#scheduleVacuum(VACUUM_INTERVAL_MS), () => {});
+      }
+      this.#next();
+    });
   }
 
   #next(): void {
     this.#scheduled = false;
     const more = this.#groups.length > 0 || this.#walBytes >= this.#limits.checkpointBytes ||
-      (this.#spaceUnknown && !this.#closing);
+      (this.#vacuum === "due" && !this.#closing);
     if (more) this.#schedule();
-    else this.#finish();
+    else this.#idle?.();
   }
 
   #fail(cause: unknown, group: WriteGroup | undefined): void {
@@ -260,10 +241,6 @@ export class GroupCommitter {
     group?.reject(failure);
     for (const waiting of this.#groups.splice(0)) waiting.reject(failure);
     this.#scheduled = false;
-    this.#finish();
-  }
-
-  #finish(): void {
     this.#idle?.();
   }
 }
@@ -273,5 +250,14 @@ function createGroup(): WriteGroup {
   // Avoid an unhandled rejection. A caller that ignores the promise gets the error on its next
   // write.
   promise.catch(() => {});
-  return { operations: [], regions: new Map(), promise, resolve, reject, bytes: 0, frees: false };
+  return {
+    operations: [],
+    regions: new Map(),
+    promise,
+    resolve,
+    reject,
+    bytes: 0,
+    entryBytes: 0,
+    frees: false,
+  };
 }

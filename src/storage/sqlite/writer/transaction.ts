@@ -1,21 +1,24 @@
 /**
- * Translates write operations into one SQL transaction on `raft.db`.
+ * The writes to `raft.db`, and the SQL transaction that contains them.
  *
  * @module
  */
 
 import { type Connection, RowWriter, type Statement } from "../../../base/sqlite.ts";
+import type { RaftLogEntry } from "../../../raft/mod.ts";
+import type { RegionState } from "../../region_state.ts";
 import {
   bootstrapChecksum,
   encodeRegion,
   entryChecksum,
   entryTypeNumber,
   REGION_COLUMNS,
+  type RegionKey,
+  type RegionRow,
   snapshotChecksum,
   tombstoneChecksum,
 } from "../rows.ts";
 import { INDEX_MAX, KEY_SQL } from "../schema.ts";
-import type { AppendOperation, WriteOperation } from "./operations.ts";
 
 /**
  * Number of leading immutable columns in `raft_state`. Omitting them from updates avoids rewriting
@@ -23,7 +26,12 @@ import type { AppendOperation, WriteOperation } from "./operations.ts";
  */
 const FIXED_COLUMNS = 3;
 
-/** Executes each list of operations as one transaction. */
+/** Writes that run later, within a transaction. */
+export type WriteOperation = (transaction: Transaction) => void;
+
+type RegionIds = Omit<RegionRow, "state">;
+
+/** Runs transactions. Only the operation passed to `run` may call the other methods. */
 export class Transaction {
   readonly #database: Connection;
   readonly #begin: Statement;
@@ -66,11 +74,11 @@ export class Transaction {
     this.#saveBootstrapRecord = database.prepare("REPLACE INTO node_bootstrap VALUES (1, ?, ?)");
   }
 
-  /** Executes the operations in order. On error, rolls back and rethrows. */
-  run(operations: readonly WriteOperation[]): void {
+  /** Executes `operation` as one transaction. On error, rolls back and rethrows. */
+  run(operation: WriteOperation): void {
     this.#begin.run();
     try {
-      for (const operation of operations) this.#perform(operation);
+      operation(this);
       this.#commit.run();
     } catch (error) {
       this.#undo();
@@ -86,54 +94,54 @@ export class Transaction {
     }
   }
 
-  #perform(operation: WriteOperation): void {
-    switch (operation.kind) {
-      case "append":
-        return this.#append(operation);
-      case "delete": {
-        const { slot, low, high } = operation;
-        return void this.#delete.run(slot, low, slot, high);
-      }
-      case "create-region": {
-        const { slot, regionId, peerId, state } = operation;
-        return void this.#createRegion.run(...encodeRegion(slot, regionId, peerId, state));
-      }
-      case "save-region": {
-        const { slot, regionId, peerId, state } = operation;
-        const values = encodeRegion(slot, regionId, peerId, state).slice(FIXED_COLUMNS);
-        const row = `the row of region ${regionId} in raft_state`;
-        return void this.#saveRegion.runOne(row, ...values, slot);
-      }
-      case "destroy-region": {
-        const { slot, regionId, peerId } = operation;
-        this.#delete.run(slot, 0, slot, INDEX_MAX);
-        this.#deleteSnapshot.run(slot);
-        this.#deleteRegion.runOne(`the row of region ${regionId} in raft_state`, slot);
-        return void this.#saveTombstone.run(regionId, peerId, tombstoneChecksum(regionId, peerId));
-      }
-      case "save-snapshot": {
-        const { slot, regionId, index, data } = operation;
-        if (data === undefined) return void this.#deleteSnapshot.run(slot);
-        const checksum = snapshotChecksum(regionId, index, data);
-        return void this.#saveSnapshot.run(slot, index, data, checksum);
-      }
-      case "save-bootstrap": {
-        const { record } = operation;
-        return void this.#saveBootstrapRecord.run(record, bootstrapChecksum(record));
-      }
-      case "vacuum":
-        return void this.#database.prepare(`PRAGMA incremental_vacuum(${operation.pagesMax})`)
-          .run();
-      case "reset": {
-        // SQLite skips an update that changes nothing.
-        const negate = "UPDATE node_identity SET format_version = -format_version";
-        this.#database.run(negate);
-        return this.#database.run(negate);
-      }
-    }
+  /** Deletes a region's log rows from `low` to `high` (inclusive). */
+  delete(slot: number, low: number, high: number): void {
+    this.#delete.run(slot, low, slot, high);
   }
 
-  #append({ slot, regionId, entries }: AppendOperation): void {
+  createRegion({ slot, regionId, peerId }: RegionIds, state: RegionState): void {
+    this.#createRegion.run(...encodeRegion(slot, regionId, peerId, state));
+  }
+
+  /** Updates the row of an existing region. */
+  saveRegion({ slot, regionId, peerId }: RegionIds, state: RegionState): void {
+    const values = encodeRegion(slot, regionId, peerId, state).slice(FIXED_COLUMNS);
+    this.#saveRegion.runOne(`the row of region ${regionId} in raft_state`, ...values, slot);
+  }
+
+  /** Deletes all rows of a region and stores its tombstone. */
+  destroyRegion({ slot, regionId, peerId }: RegionIds): void {
+    this.delete(slot, 0, INDEX_MAX);
+    this.#deleteSnapshot.run(slot);
+    this.#deleteRegion.runOne(`the row of region ${regionId} in raft_state`, slot);
+    this.#saveTombstone.run(regionId, peerId, tombstoneChecksum(regionId, peerId));
+  }
+
+  /** Replaces a region's snapshot, or deletes it if `data` is undefined. */
+  saveSnapshot({ slot, regionId }: RegionKey, index: number, data: Uint8Array | undefined): void {
+    if (data === undefined) this.#deleteSnapshot.run(slot);
+    else this.#saveSnapshot.run(slot, index, data, snapshotChecksum(regionId, index, data));
+  }
+
+  saveBootstrapRecord(record: string): void {
+    this.#saveBootstrapRecord.run(record, bootstrapChecksum(record));
+  }
+
+  /** Releases up to `pagesMax` free pages from the database file. */
+  vacuum(pagesMax: number): void {
+    this.#database.run(`PRAGMA incremental_vacuum(${pagesMax})`);
+  }
+
+  /** Rewrites one page unchanged, as the first transaction of a WAL. See `writer.ts`. */
+  reset(): void {
+    // SQLite skips an update that changes nothing.
+    const negate = "UPDATE node_identity SET format_version = -format_version";
+    this.#database.run(negate);
+    this.#database.run(negate);
+  }
+
+  /** Appends entries that follow the last row of the region. */
+  append({ slot, regionId }: RegionKey, entries: readonly RaftLogEntry[]): void {
     for (const { index, term, type, command, context } of entries) {
       const number = entryTypeNumber(type);
       const checksum = entryChecksum(regionId, index, term, number, command, context);

@@ -18,8 +18,7 @@ import { DiskThread } from "../../../base/disk_thread.ts";
 import { afterDirectoryChange, databaseFilesCheck } from "../../../base/files.ts";
 import { type Connection, LOG_BYTES_KEPT, type Statement } from "../../../base/sqlite.ts";
 import { SETTINGS } from "../files.ts";
-import type { WriteOperation } from "./operations.ts";
-import { Transaction } from "./transaction.ts";
+import { Transaction, type WriteOperation } from "./transaction.ts";
 
 /** Offset in the WAL of the first frame's header, which starts with its page number. */
 const FIRST_FRAME_OFFSET = 32;
@@ -27,7 +26,7 @@ const FIRST_FRAME_OFFSET = 32;
 /** Database size, in 4096-byte pages. */
 export interface DatabaseSpace {
   readonly pages: number;
-  /** Number of unused pages, included in `pages`. */
+  /** Number of unused pages that a vacuum can release, included in `pages`. */
   readonly freePages: number;
 }
 
@@ -58,7 +57,7 @@ export class LogWriter {
     this.#database = database;
     database.run(`PRAGMA synchronous = ${this.#synchronous}`);
     this.#transaction = new Transaction(database);
-    this.#space = ["page_count", "freelist_count"].map((name) =>
+    this.#space = ["page_count", "freelist_count", "auto_vacuum"].map((name) =>
       database.prepare(`PRAGMA ${name}`)
     );
     this.#resetPage = database
@@ -70,9 +69,9 @@ export class LogWriter {
     this.#thread = new DiskThread(path, SETTINGS);
   }
 
-  /** Executes the operations in order in one transaction, which is durable on completion. */
-  commit(operations: readonly WriteOperation[]): Promise<void> {
-    this.#transaction.run(operations);
+  /** Executes `operation` as one transaction, which is durable on completion. */
+  commit(operation: WriteOperation): Promise<void> {
+    this.#transaction.run(operation);
     return this.#sync();
   }
 
@@ -90,7 +89,7 @@ export class LogWriter {
       this.#database.run("PRAGMA synchronous = off");
     }
     try {
-      this.#transaction.run([{ kind: "reset" }]);
+      this.#transaction.run((transaction) => transaction.reset());
     } finally {
       this.#database.run(`PRAGMA synchronous = ${this.#synchronous}`);
     }
@@ -100,8 +99,8 @@ export class LogWriter {
 
   /** Returns the total and free page counts. */
   space(): DatabaseSpace {
-    const [pages, freePages] = this.#space.map((statement) => statement.first()?.[0] as number);
-    return { pages, freePages };
+    const [pages, free, vacuumMode] = this.#space.map((it) => it.first()?.[0] as number);
+    return { pages, freePages: vacuumMode === 0 ? 0 : free };
   }
 
   /** Closes the connection, which checkpoints and deletes the WAL. */

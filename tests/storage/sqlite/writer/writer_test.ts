@@ -20,13 +20,13 @@ import {
   GroupCommitter,
   type GroupWriter,
 } from "../../../../src/storage/sqlite/writer/group_commit.ts";
+import type { Transaction } from "../../../../src/storage/sqlite/writer/transaction.ts";
 import { LogWriter } from "../../../../src/storage/sqlite/writer/writer.ts";
 import {
   BUSY_BYTES,
   excessPages,
   VACUUM_DELAY_MS,
   VACUUM_INTERVAL_MS,
-  VacuumPlan,
 } from "../../../../src/storage/sqlite/tools/vacuum.ts";
 import { fullTest } from "../../../harness/tiers.ts";
 import { until } from "../../../harness/wait.ts";
@@ -101,7 +101,7 @@ test("resetting the WAL changes only its two headers, which share a sector", () 
       await writer.checkpoint();
       for (let low = 1; low < 100; low += 30) {
         const entries = entriesOf(low, low + 29, 1000);
-        await writer.commit([{ kind: "append", slot: 1, regionId: 1, entries }]);
+        await writer.commit((transaction) => transaction.append({ slot: 1, regionId: 1 }, entries));
         const before = readFileSync(`${path}-wal`);
         await writer.checkpoint();
         const after = readFileSync(`${path}-wal`);
@@ -237,26 +237,34 @@ test("vacuuming keeps 25% of the used size free, and at least 4 MiB", () => {
   assert.equal(excessPages({ pages: 2000, freePages: 1034 }), 10);
   assert.equal(excessPages({ pages: 100_000, freePages: 20_000 }), 0);
   assert.equal(excessPages({ pages: 100_000, freePages: 60_000 }), 50_000);
-  const plan = new VacuumPlan();
-  plan.update({ pages: 3000, freePages: 1100 });
-  assert.deepEqual([plan.next(), plan.next(), plan.next()], [false, false, true]);
-  assert.equal(plan.pending, false);
-  // A vacuum plan that released no pages is not repeated.
-  plan.update({ pages: 3000, freePages: 1100 });
-  assert.equal(plan.pending, false);
+});
+
+test("free pages count as excess only if the database can be vacuumed", async () => {
+  for (const mode of ["INCREMENTAL", "NONE"]) {
+    await withDirectory((directory) => {
+      const database = openDatabaseFile(directory, identity);
+      database.run(`PRAGMA auto_vacuum = ${mode}`);
+      database.run("VACUUM");
+      database.run("CREATE TABLE dropped AS SELECT zeroblob(100000)");
+      database.run("DROP TABLE dropped");
+      const writer = new LogWriter(database, join(directory, "raft.db"));
+      const { freePages } = writer.space();
+      writer.close();
+      assert.equal(freePages > 0, mode === "INCREMENTAL");
+    });
+  }
 });
 
 test("vacuuming is postponed while the log grows fast, and completes once it slows down", async () => {
   const space = { pages: 3000, freePages: 1200 };
   let checkpoints = 0;
   const writer: GroupWriter = {
-    commit(operations) {
-      for (const operation of operations) {
-        if (operation.kind !== "vacuum") continue;
-        space.pages -= operation.pagesMax;
-        space.freePages -= operation.pagesMax;
-      }
-      return Promise.resolve();
+    commit(operation) {
+      const vacuum = (pagesMax: number): void => {
+        space.pages -= pagesMax;
+        space.freePages -= pagesMax;
+      };
+      return Promise.resolve(operation({ vacuum } as Transaction));
     },
     checkpoint: () => Promise.resolve(void checkpoints++),
     space: () => ({ ...space }),
@@ -271,23 +279,21 @@ test("vacuuming is postponed while the log grows fast, and completes once it slo
   async function interval(appendedBytes: number): Promise<void> {
     const step = await until("a scheduled vacuum step", () => steps.shift());
     const group = committer.group();
-    const entries = entriesOf(1, 2, appendedBytes / 2);
-    group.operations.push({ kind: "append", slot: 1, regionId: 1, entries });
+    group.entryBytes += appendedBytes;
     await group.promise;
     step();
     await committer.group().promise;
   }
-  committer.reclaim();
+  const compaction = committer.group();
+  compaction.frees = true;
   for (let count = 0; count < 10; count++) await interval(BUSY_BYTES);
   assert.equal(space.freePages, 1200);
-  // The log has reused some pages in the meantime, which shortens the plan.
+  // The log has reused some pages in the meantime, which shortens the vacuum.
   space.freePages = 1088;
   await interval(BUSY_BYTES);
-  await interval(BUSY_BYTES);
-  await interval(BUSY_BYTES - 2);
-  await interval(BUSY_BYTES - 2);
+  for (let count = 0; count < 3; count++) await interval(BUSY_BYTES - 2);
   const [step, pause] = [VACUUM_INTERVAL_MS, VACUUM_DELAY_MS];
-  assert.deepEqual(delays, [...Array(6).fill([step, pause]).flat(), step, step]);
+  assert.deepEqual(delays, [...Array(6).fill([pause, step]).flat(), step, step]);
   await committer.close();
   assert.deepEqual([space.freePages, checkpoints, steps.length], [1024, 1, 0]);
 });
