@@ -20,7 +20,7 @@ import type { NodeIdentity } from "../../storage/mod.ts";
 import type { RegionReport } from "../../storage/sqlite/mod.ts";
 import { BackupError } from "../../storage/backup_error.ts";
 import { copyAsSingleMember } from "./single_member.ts";
-import { type DataDirectoryReport, verifyDataDirectory } from "./verify.ts";
+import { type DataDirectoryReport, verifyWith } from "./verify.ts";
 
 /** Verified state of a surviving member, from {@linkcode inspectSurvivor}. */
 export interface Survivor {
@@ -45,7 +45,7 @@ export interface Survivor {
  * @throws StorageError if the directory contains no node data.
  */
 export function inspectSurvivor(directory: string, scratchDirectory?: string): Survivor {
-  return survivorOf(directory, verifyDataDirectory(directory, { scratchDirectory }));
+  return survivorOf(directory, verifyWith(directory, { scratchDirectory }));
 }
 
 /** Like {@linkcode inspectSurvivor}, for a directory whose verification gave `report`. */
@@ -68,12 +68,8 @@ export function survivorOf(directory: string, report: DataDirectoryReport): Surv
   return { directory, identity, region, format: machine?.format ?? "unknown", notes };
 }
 
-/** Verifies a data directory, and throws `SURVIVOR_UNUSABLE` if it is locked or corrupted. */
-export function verifySurvivor(directory: string, scratchDirectory?: string): DataDirectoryReport {
-  return requireValid(directory, verifyDataDirectory(directory, { scratchDirectory }));
-}
-
-function requireValid(directory: string, report: DataDirectoryReport): DataDirectoryReport {
+/** Returns `report`, or throws `SURVIVOR_UNUSABLE` if the directory is locked or corrupted. */
+export function requireValid(directory: string, report: DataDirectoryReport): DataDirectoryReport {
   if (report.valid) return report;
   const tooNew = report.problems.find((problem) => problem.includes(TOO_NEW_ADVICE));
   const problem = tooNew ?? report.problems[0];

@@ -17,8 +17,9 @@ import { checkOptionNames, type OptionNames } from "../../base/option_names.ts";
 import { checkInteger, ConfigError, type PeerId } from "../../raft/mod.ts";
 import type { RaftStorage } from "../../storage/mod.ts";
 import { type RegionReport, SqliteNodeStorage } from "../../storage/sqlite/mod.ts";
-import { hasQuorum, verifySurvivor } from "./recover.ts";
+import { hasQuorum, requireValid } from "./recover.ts";
 import { appendInNewTerm, membersAtEnd, saveSoleMember } from "./single_member.ts";
+import { verifyWith } from "./verify.ts";
 
 /** Options for {@linkcode recoverRegions}. */
 export interface RecoverRegionsOptions {
@@ -141,7 +142,9 @@ function inspect({ data, others = [], lostNodes, scratchDirectory }: RecoverRegi
     throw new ConfigError("lostNodes must list at least one node ID");
   }
   for (const nodeId of lostNodes) checkInteger("lostNodes[]", nodeId, 1);
-  const reports = [data, ...others].map((directory) => verifySurvivor(directory, scratchDirectory));
+  const reports = [data, ...others].map((directory) =>
+    requireValid(directory, verifyWith(directory, { scratchDirectory }))
+  );
   const identity = reports[0].identity!;
   const nodeIds = new Set<number>();
   const replicas = new Map<number, Replica[]>();

@@ -59,7 +59,9 @@ const OPTION_NAMES: OptionNames<DataDirectoryOptions> = { logOnly: true, scratch
 
 /**
  * Verifies the data directory of a stopped node without modifying its data. Corruption and a
- * locked directory are listed in the report's `problems`.
+ * locked directory are listed in the report's `problems`. Unless `logOnly` is set, so is state that
+ * cannot be verified: a custom durable state machine, a database outside the directory, or the
+ * key-value store, for which `flaredb/backup` has its own function.
  *
  * @throws StorageError if the directory contains no node data.
  */
@@ -67,22 +69,30 @@ export function verifyDataDirectory(
   directory: string,
   options: DataDirectoryOptions = {},
 ): DataDirectoryReport {
-  return verifyWith(directory, options);
+  return verifyWith(directory, options, undefined, "problem");
 }
 
-/** Like {@linkcode verifyDataDirectory}, with the verifier of another format. */
+/**
+ * Like {@linkcode verifyDataDirectory}, with the verifier of another format.
+ *
+ * @param unverifiedAs How to report state that cannot be verified. It must not prevent a recovery.
+ */
 export function verifyWith(
   directory: string,
   options: DataDirectoryOptions,
   verifier?: MachineVerifier,
+  unverifiedAs: "note" | "problem" = "note",
 ): DataDirectoryReport {
   checkOptionNames(options, OPTION_NAMES);
   const check = new MachineCheck(directory, options, verifier);
   const report = verifyStorage(check.storageOptions());
-  const all = [...report.regions.flatMap(divergenceNotes), ...check.notes];
+  const all = [...report.regions.flatMap(divergenceNotes), ...check.unverified, ...check.notes];
   const notes = all.slice(0, NOTES_MAX);
   if (all.length > NOTES_MAX) notes.push(`${all.length - NOTES_MAX} more notes omitted`);
-  return { ...report, machine: check.machine, notes };
+  const result = { ...report, machine: check.machine, notes };
+  const [unverified] = check.unverified;
+  if (unverifiedAs === "note" || unverified === undefined || !report.valid) return result;
+  return { ...result, valid: false, problems: [`${unverified}; set logOnly to skip the state`] };
 }
 
 /** Describes the replica's own finding, which a recovery from it would discard. */
@@ -110,6 +120,8 @@ const NOTES_MAX = 20;
 class MachineCheck {
   machine: MachineDescriptor | undefined;
   readonly notes = new Set<string>();
+  /** Describes the state that could not be verified. */
+  readonly unverified = new Set<string>();
   readonly #directory: string;
   readonly #options: DataDirectoryOptions;
   readonly #verifier: MachineVerifier | undefined;
@@ -137,7 +149,7 @@ class MachineCheck {
       problems.attempt(() => {
         const machine = isMultiRegion ? region.state.facts.machine : this.machine;
         if (isMultiRegion && machine === undefined) {
-          this.notes.add(
+          this.unverified.add(
             `Only the log of region ${region.regionId} was verified: its format is unknown`,
           );
           return undefined;
@@ -184,7 +196,7 @@ class MachineCheck {
     const { format, path } = machine;
     if (format === "memory" || format === "multi-region") return undefined;
     if (path !== undefined && isAbsolute(path)) {
-      this.notes.add(
+      this.unverified.add(
         `The state in ${path} is outside the data directory: it is neither verified nor copied`,
       );
       return undefined;
@@ -193,7 +205,7 @@ class MachineCheck {
     if (file !== undefined && !existsSync(file)) return 0;
     const verifier = this.#verifier?.machine.format === format ? this.#verifier : undefined;
     if (verifier === undefined && format !== "sqlite") {
-      this.notes.add(`Only the log was verified: the state machine has format "${format}"`);
+      this.unverified.add(`Only the log was verified: the state machine has format "${format}"`);
       return undefined;
     }
     // A restored node records its path at its first start.

@@ -274,7 +274,8 @@ test("sqlite: verification detects a missing or corrupt database, and follows a 
     renameSync(path("new-1", "app.db"), path("outside.db"));
     assert.match(verify().problems.join(), /entries in between are missing/);
     await stop(await start(cluster, sqlite("../outside.db"), "new", 1, [1]));
-    assert.match(verify().notes.join(), /outside\.db is outside the data directory/);
+    assert.match(verify().problems.join(), /outside\.db is outside the data directory/);
+    assert.match(inspectSurvivor(path("new-1")).notes.join(), /outside the data directory/);
     const moved = path("new-1", "moved.db");
     renameSync(path("outside.db"), moved);
     await stop(await start(cluster, sqlite("moved.db"), "new", 1, [1]));

@@ -1,9 +1,12 @@
 /** The server and its backups, used without the CLI. */
 import assert from "node:assert/strict";
-import { existsSync } from "node:fs";
+import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { saveBackup } from "../../../src/embed/backup/mod.ts";
+import {
+  saveBackup,
+  verifyDataDirectory as verifyInLibrary,
+} from "../../../src/embed/backup/mod.ts";
 import {
   inspectSurvivor,
   recoverCluster,
@@ -55,6 +58,16 @@ test("a backup is restored once, with valid voters, into a directory that verifi
     await (await serve({ nodeId: 1, clusterId: "restored", data, members, clientListen })).stop();
     const { problems, store } = verifyDataDirectory(data);
     assert.deepEqual([problems, store?.keys], [[], 1]);
+  }));
+
+test("the library does not report success for a key-value store, which it cannot verify", () =>
+  withDirectory(async (data) => {
+    await withSingleServer(1, data, (client) => client.put("a", "1"));
+    writeFileSync(join(data, "kv.db"), "destroyed".repeat(1000));
+    const { valid, problems } = verifyInLibrary(data);
+    assert.equal(valid, false);
+    assert.match(problems.join(), /Only the log was verified.*"kv"; set logOnly/);
+    assert.equal(verifyInLibrary(data, { logOnly: true }).valid, true);
   }));
 
 test("recoverCluster() requires survivors that have lost their quorum", () =>
