@@ -5,7 +5,7 @@
  * @module
  */
 
-import { DatabaseSync, type StatementSync } from "node:sqlite";
+import { DatabaseSync } from "node:sqlite";
 import { createPrivateDatabase } from "./files.ts";
 
 /** A column value. Integers are at most 2^53-1. */
@@ -21,13 +21,6 @@ export type SqlParameter = SqlValue | bigint;
 export interface Statement {
   /** Executes the statement and discards any rows. */
   run(...parameters: SqlParameter[]): void;
-  /**
-   * Executes a statement that must change exactly one row.
-   *
-   * @param row Description of the row for the error message.
-   * @throws MissingRowError if any other number of rows changes.
-   */
-  runOne(row: string, ...parameters: SqlParameter[]): void;
   /** Returns the first row, if any. */
   first(...parameters: SqlParameter[]): SqlValue[] | undefined;
   /** Returns all rows. */
@@ -217,26 +210,17 @@ export class RowWriter {
   }
 }
 
-/** Query for the number of rows changed by the last write. */
-const CHANGES_SQL = "SELECT changes() AS changes";
-
 /**
  * Prepares a statement. Writes use the driver's `all` instead of `run`: on Node 26, `run` throws
  * after writing if the last rowid is 2^53 or more, as Raft log rowids are.
  */
 function prepare(connection: DatabaseSync, sql: string): Statement {
   const statement = connection.prepare(sql);
-  let changes: StatementSync | undefined;
   statement.setReturnArrays(true);
   const all = (...parameters: SqlParameter[]) =>
     statement.all(...bindable(parameters)) as unknown as SqlValue[][];
   return {
     run: (...parameters) => void all(...parameters),
-    runOne: (row, ...parameters) => {
-      all(...parameters);
-      changes ??= connection.prepare(CHANGES_SQL);
-      if (changes.get()?.changes !== 1) throw new MissingRowError(row);
-    },
     first: (...parameters) =>
       statement.get(...bindable(parameters)) as unknown as SqlValue[] | undefined,
     all,
@@ -254,14 +238,6 @@ function bindable(parameters: SqlParameter[]): SqlParameter[] {
     if (value instanceof Uint8Array && value.length === 0) parameters[at] = EMPTY_BLOB;
   }
   return parameters;
-}
-
-/** Thrown when a row to be updated or deleted does not exist. */
-export class MissingRowError extends Error {
-  /** @param row Description of the missing row, used as the subject of the message. */
-  constructor(row: string) {
-    super(`${row} is missing`);
-  }
 }
 
 /** SQLite page size in bytes. */
@@ -365,7 +341,6 @@ const MESSAGE_PATTERNS: readonly (readonly [text: RegExp, failure: Failure])[] =
 
 /** Classifies a SQLite or file system error. */
 export function failureOf(error: unknown): Failure {
-  if (error instanceof MissingRowError) return "corrupt";
   const { code = "", errcode, message = "" } = error as {
     code?: string;
     errcode?: number;

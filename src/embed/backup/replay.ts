@@ -8,24 +8,21 @@
 import { TOO_NEW_ADVICE } from "../../base/library_version.ts";
 import { BackupError } from "../../storage/backup_error.ts";
 import type { OpenBackup } from "../../storage/backup_format.ts";
-import {
-  afterChange,
-  carriesCommand,
-  decodeBootstrapRecord,
-  fingerprintOf,
-  timeOf,
-} from "../../node/mod.ts";
+import { carriesCommand, decodeBootstrapRecord, fingerprintOf, timeOf } from "../../node/mod.ts";
 import {
   checkInteger,
   ConfigError,
   createEntry,
-  decodeConfChange,
   type MemberList,
-  type PeerId,
   type RaftLogEntry,
-  toConfChangeV2,
 } from "../../raft/mod.ts";
-import { dumpStorage, type LogContents, type RegionState } from "../../storage/sqlite/mod.ts";
+import {
+  dumpStorage,
+  type LogContents,
+  type RegionRow,
+  type RegionState,
+} from "../../storage/sqlite/mod.ts";
+import { afterEntry } from "./single_member.ts";
 
 /** The part of a member's log that continues a backup. */
 export interface Replay extends Pick<MemberList, "removedNames" | "upgrades"> {
@@ -92,13 +89,8 @@ export function readReplay(
     );
   }
   // Removals count even after the target, because a restore must not let a name back in.
-  const { removedNames, upgrades } = log.reduce(
-    (list, { type, command, index }) =>
-      type === "normal" || index <= state.confStateIndex
-        ? list
-        : afterChange(list, toConfChangeV2(decodeConfChange(type, command)), index),
-    state.members,
-  );
+  const { removedNames, upgrades } = log.filter(({ index }) => index > state.confStateIndex)
+    .reduce(afterEntry, state.members);
   // Terms are kept, because `apply` can depend on them.
   const entries = log.filter(({ index }) => index > backup.index && index <= end).map((entry) =>
     carriesCommand(entry) ? entry : createEntry({ index: entry.index, term: entry.term })
@@ -115,10 +107,10 @@ function readLog(
   backup: OpenBackup,
 ): { state: RegionState; all: RaftLogEntry[]; fingerprint: string } {
   const { regionId } = backup;
-  const found: { bootstrap?: string | undefined; state?: RegionState } = {};
+  let log: LogContents = {};
   const all: RaftLogEntry[] = [];
-  const checkMachines = ({ bootstrap }: LogContents) => {
-    found.bootstrap = bootstrap;
+  const checkMachines = (contents: LogContents) => {
+    log = contents;
     return [];
   };
   dumpStorage({ directory, regionId, checkMachines }, (record) => {
@@ -127,14 +119,14 @@ function readLog(
       const advice = problem.includes(TOO_NEW_ADVICE) ? "" : ": use another member";
       throw unusable(directory, problem + advice);
     }
-    if (record.kind === "region") found.state = withKnownCommit(record.state, record.peerId);
     if (record.kind === "entry") all.push(createEntry(record));
   });
-  const { bootstrap, state } = found;
-  if (bootstrap === undefined || state === undefined) {
+  const region = log.regions?.find((it) => it.regionId === regionId);
+  if (log.bootstrap === undefined || region === undefined) {
     throw unusable(directory, `it has no log of region ${regionId}: use another member`);
   }
-  const record = decodeBootstrapRecord(bootstrap);
+  const record = decodeBootstrapRecord(log.bootstrap);
+  const state = withKnownCommit(region);
   // Disks that were rolled back keep their fingerprint, but may have another entry at this index.
   const term = all.find(({ index }) => index === backup.index)?.term;
   const fingerprint = fingerprintOf(record);
@@ -149,7 +141,7 @@ function readLog(
 }
 
 /** A sole voter commits whatever it has stored. */
-function withKnownCommit(state: RegionState, peerId: PeerId): RegionState {
+function withKnownCommit({ state, peerId }: RegionRow): RegionState {
   const { confState: { voters, votersOutgoing }, hardState, lastIndex } = state;
   const isAlone = `${[...voters, ...votersOutgoing]}` === `${peerId}`;
   return isAlone ? { ...state, hardState: { ...hardState, commitIndex: lastIndex } } : state;

@@ -15,6 +15,7 @@ import {
   decodeConfChange,
   type MemberList,
   type PeerId,
+  type RaftLogEntry,
   toConfChangeV2,
 } from "../../raft/mod.ts";
 import type { NodeIdentity, RaftStorage } from "../../storage/mod.ts";
@@ -74,17 +75,21 @@ function copyAll(from: string, to: string, excluded: string): void {
   syncDirectory(to);
 }
 
+/** Returns the member list after a log entry. */
+export function afterEntry(list: MemberList, { type, command, index }: RaftLogEntry): MemberList {
+  if (type === "normal") return list;
+  return afterChange(list, toConfChangeV2(decodeConfChange(type, command)), index);
+}
+
 /** Returns the member list after all entries of the log, including those not yet applied. */
 export function membersAtEnd(region: RaftStorage): MemberList {
   let list = region.members();
   const end = region.lastIndex() + 1;
   let next = Math.max(region.confStateIndex() + 1, region.firstIndex());
   while (next < end) {
-    for (const { type, command, index } of region.entries(next, end, READ_BYTES)) {
-      next = index + 1;
-      if (type === "normal") continue;
-      list = afterChange(list, toConfChangeV2(decodeConfChange(type, command)), index);
-    }
+    const entries = region.entries(next, end, READ_BYTES);
+    list = entries.reduce(afterEntry, list);
+    next += entries.length;
   }
   return list;
 }

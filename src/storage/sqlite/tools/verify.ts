@@ -8,16 +8,11 @@
 
 import { existsSync, statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
-import {
-  type ConfState,
-  type HardState,
-  type MemberList,
-  type PeerId,
-  RaftError,
-} from "../../../raft/mod.ts";
+import { RaftError } from "../../../raft/mod.ts";
 import type { NodeIdentity } from "../../contract.ts";
 import { LOG_FILE } from "../../directory/mod.ts";
 import { StorageError } from "../../errors.ts";
+import type { RegionState } from "../../region_state.ts";
 import { type Connection, integrityProblems } from "../../../base/sqlite.ts";
 import { CORRUPT_ADVICE, toStorageError } from "../disk_errors.ts";
 import { checkWal, readBootstrapRecord, readIdentity, readVersion } from "../files.ts";
@@ -90,25 +85,14 @@ export interface VerifyOptions {
  * The log and state of one region.
  * @ignore
  */
-export interface RegionReport {
-  /** ID of the region (Raft group). */
-  readonly regionId: number;
-  /** ID of this replica within the region. */
-  readonly peerId: PeerId;
-  /** Persisted term, vote and commit index. */
-  readonly hardState: HardState;
-  /** Current Raft configuration. */
-  readonly confState: ConfState;
-  /** Index of the entry that produced `confState`. */
-  readonly confStateIndex: number;
-  /** Member list as of `confStateIndex`. */
-  readonly members: MemberList;
+export interface RegionReport extends
+  Pick<RegionRow, "regionId" | "peerId">,
+  Pick<
+    RegionState,
+    "hardState" | "confState" | "confStateIndex" | "members" | "lastIndex" | "lastTerm"
+  > {
   /** The first index of the log; one past `lastIndex` when it is empty. */
   readonly firstIndex: number;
-  /** Index of the last log entry. */
-  readonly lastIndex: number;
-  /** Term of the last log entry. */
-  readonly lastTerm: number;
   /**
    * Whether the replica lost acknowledged entries. If so, it cannot vote until a leader of a later
    * term restores them.

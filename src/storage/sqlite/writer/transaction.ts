@@ -7,6 +7,7 @@
 import { type Connection, RowWriter, type Statement } from "../../../base/sqlite.ts";
 import type { RaftLogEntry } from "../../../raft/mod.ts";
 import type { RegionState } from "../../region_state.ts";
+import { throwingReport } from "../load.ts";
 import {
   bootstrapChecksum,
   encodeRegion,
@@ -34,6 +35,8 @@ type RegionIds = Omit<RegionRow, "state">;
 /** Runs transactions. Only the operation passed to `run` may call the other methods. */
 export class Transaction {
   readonly #database: Connection;
+  readonly #path: string;
+  readonly #changes: Statement;
   readonly #begin: Statement;
   readonly #commit: Statement;
   readonly #rollback: Statement;
@@ -47,9 +50,11 @@ export class Transaction {
   readonly #deleteSnapshot: Statement;
   readonly #saveBootstrapRecord: Statement;
 
-  constructor(database: Connection) {
+  constructor(database: Connection, path: string) {
     const columns = REGION_COLUMNS.slice(FIXED_COLUMNS);
     this.#database = database;
+    this.#path = path;
+    this.#changes = database.prepare("SELECT changes()");
     this.#begin = database.prepare("BEGIN IMMEDIATE");
     this.#commit = database.prepare("COMMIT");
     this.#rollback = database.prepare("ROLLBACK");
@@ -106,15 +111,23 @@ export class Transaction {
   /** Updates the row of an existing region. */
   saveRegion({ slot, regionId, peerId }: RegionIds, state: RegionState): void {
     const values = encodeRegion(slot, regionId, peerId, state).slice(FIXED_COLUMNS);
-    this.#saveRegion.runOne(`the row of region ${regionId} in raft_state`, ...values, slot);
+    this.#saveRegion.run(...values, slot);
+    this.#checkFound(regionId);
   }
 
   /** Deletes all rows of a region and stores its tombstone. */
   destroyRegion({ slot, regionId, peerId }: RegionIds): void {
     this.delete(slot, 0, INDEX_MAX);
     this.#deleteSnapshot.run(slot);
-    this.#deleteRegion.runOne(`the row of region ${regionId} in raft_state`, slot);
+    this.#deleteRegion.run(slot);
+    this.#checkFound(regionId);
     this.#saveTombstone.run(regionId, peerId, tombstoneChecksum(regionId, peerId));
+  }
+
+  /** Throws unless the last statement changed the row of a region. */
+  #checkFound(regionId: number): void {
+    if (this.#changes.first()?.[0] === 1) return;
+    throwingReport(this.#path)(`the row of region ${regionId} in raft_state is missing`);
   }
 
   /** Replaces a region's snapshot, or deletes it if `data` is undefined. */

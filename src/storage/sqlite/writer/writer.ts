@@ -56,7 +56,7 @@ export class LogWriter {
   constructor(database: Connection, path: string) {
     this.#database = database;
     database.run(`PRAGMA synchronous = ${this.#synchronous}`);
-    this.#transaction = new Transaction(database);
+    this.#transaction = new Transaction(database, path);
     this.#space = ["page_count", "freelist_count", "auto_vacuum"].map((name) =>
       database.prepare(`PRAGMA ${name}`)
     );
