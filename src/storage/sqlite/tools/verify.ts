@@ -56,7 +56,7 @@ export class Problems {
   }
 }
 
-/** What was read from the log database. A field is undefined if it is missing or unreadable. */
+/** The contents of the log database. A field is undefined if it is missing or unreadable. */
 export interface LogContents
   extends Partial<Pick<StorageReport, "identity" | "formatVersion" | "freeBytes">> {
   readonly bootstrap?: string | undefined;
