@@ -150,7 +150,7 @@ class MachineCheck {
         const machine = isMultiRegion ? region.state.facts.machine : this.machine;
         if (isMultiRegion && machine === undefined) {
           this.unverified.add(
-            `Only the log of region ${region.regionId} was verified: its format is unknown`,
+            `only the log of region ${region.regionId} was verified: its format is unknown`,
           );
           return undefined;
         }
@@ -197,7 +197,7 @@ class MachineCheck {
     if (format === "memory" || format === "multi-region") return undefined;
     if (path !== undefined && isAbsolute(path)) {
       this.unverified.add(
-        `The state in ${path} is outside the data directory: it is neither verified nor copied`,
+        `the state in ${path} is outside the data directory: it is neither verified nor copied`,
       );
       return undefined;
     }
@@ -205,7 +205,7 @@ class MachineCheck {
     if (file !== undefined && !existsSync(file)) return 0;
     const verifier = this.#verifier?.machine.format === format ? this.#verifier : undefined;
     if (verifier === undefined && format !== "sqlite") {
-      this.unverified.add(`Only the log was verified: the state machine has format "${format}"`);
+      this.unverified.add(`only the log was verified: the state machine has format "${format}"`);
       return undefined;
     }
     // A restored node records its path at its first start.

@@ -238,7 +238,7 @@ fullTest(
       assert.ok((await save(true)).index >= index);
       await stop(survivor);
       const survivors = [inspectSurvivor(cluster.path("a-1"))];
-      assert.match(survivors[0].notes[0], /Only the log was verified/);
+      assert.match(survivors[0].notes[0], /only the log was verified/);
       mkdirSync(cluster.path("used", "list"), { recursive: true });
       await assert.rejects(recoverCluster(survivors, cluster.path("used")), {
         code: "DATA_EXISTS",

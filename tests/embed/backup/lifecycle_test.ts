@@ -47,7 +47,7 @@ for (const [kind, application] of Object.entries({ memory: memory(), sqlite: sql
           await succeeds("storage", "verify", survivor);
           const { text } = await flaredb("doctor", survivor);
           assert.doesNotMatch(text, /^! .*(replace|state machine)/m);
-          assert.equal(text.includes("Only the log was verified"), kind === "custom");
+          assert.equal(text.includes("only the log was verified"), kind === "custom");
           await succeeds("recover", survivor, "--data-dir", data, "--yes");
           await succeeds("storage", "verify", data);
           const recovered = await start(cluster, application, "old", source, [1, 2], { data });

@@ -66,7 +66,7 @@ test("the library does not report success for a key-value store, which it cannot
     writeFileSync(join(data, "kv.db"), "destroyed".repeat(1000));
     const { valid, problems } = verifyInLibrary(data);
     assert.equal(valid, false);
-    assert.match(problems.join(), /Only the log was verified.*"kv"; set logOnly/);
+    assert.match(problems.join(), /only the log was verified.*"kv"; set logOnly/);
     assert.equal(verifyInLibrary(data, { logOnly: true }).valid, true);
   }));
 
