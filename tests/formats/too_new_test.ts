@@ -17,7 +17,7 @@ import { EtcdClient } from "../../src/server/etcd/client/client.ts";
 import { flaredb } from "../embed/open/support.ts";
 import { withDirectory } from "../harness/temporary_directory.ts";
 import { checksumsOf } from "./checksums.ts";
-import { copyFixture, EMBEDDED, openStore } from "./machines.ts";
+import { copyFixture, EMBEDDED, openStore, readFixture } from "./machines.ts";
 
 const RELEASE = "0.1.0";
 const OPEN = { ...EMBEDDED, store: openStore };
@@ -116,7 +116,9 @@ test("a newer session record is reported, even if its other fields are unreadabl
     const data = copyFixture(RELEASE, "sqlite", directory);
     const sql = "UPDATE _flaredb_sessions SET value = x'086342ff' WHERE key LIKE 'session/%'";
     execute(join(data, "app.db"), sql);
-    await assert.rejects(OPEN.sqlite(data), /session \d+ has format version 99.*run the release/);
+    const { sqliteBuild } = readFixture<{ sqliteBuild: string }>(RELEASE, "manifest.json");
+    const opening = OPEN.sqlite(data, { compatibleBuilds: [sqliteBuild] });
+    await assert.rejects(opening, /session \d+ has format version 99.*run the release/);
   }));
 
 /** Replaces text in the metadata of a snapshot file, and corrects its checksum. */
