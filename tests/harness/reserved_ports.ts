@@ -8,7 +8,7 @@
 
 import { readFileSync } from "node:fs";
 import { createServer, type Server } from "node:net";
-import { isPortFree } from "../../src/server/cli/common/addresses.ts";
+import { freePorts } from "../../src/server/cli/common/addresses.ts";
 
 const HOST = "127.0.0.1";
 
@@ -43,8 +43,7 @@ export async function reservePorts(count: number): Promise<number[]> {
     const lock = await listen(lockPort);
     if (lock === undefined) continue;
     const ports = Array.from({ length: count }, (_, at) => lockPort + 1 + at);
-    const free = await Promise.all(ports.map((port) => isPortFree(HOST, port)));
-    if (free.every((isFree) => isFree)) {
+    if ((await freePorts(HOST, ports)).length === count) {
       locks.push(lock);
       return ports;
     }

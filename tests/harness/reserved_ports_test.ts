@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { createServer, type Server } from "node:net";
 import { test } from "node:test";
 import { reservePorts, systemFirstPort } from "./reserved_ports.ts";
-import { isPortFree } from "../../src/server/cli/common/addresses.ts";
+import { freePorts } from "../../src/server/cli/common/addresses.ts";
 
 async function listenAnywhere(): Promise<Server> {
   const server = createServer();
@@ -15,7 +15,7 @@ test("reserved ports are free, distinct and outside the ephemeral range", async 
   const reserved = await Promise.all([6, 31, 1].map((count) => reservePorts(count)));
   const ports = reserved.flat();
   assert.equal(new Set(ports).size, 38);
-  for (const port of ports) assert.ok(await isPortFree("127.0.0.1", port));
+  assert.deepEqual(await freePorts("127.0.0.1", ports), ports);
   const others = await Promise.all(Array.from({ length: 50 }, listenAnywhere));
   try {
     const given = others.map((server) => (server.address() as { port: number }).port);
@@ -28,6 +28,6 @@ test("reserved ports are free, distinct and outside the ephemeral range", async 
 
 test("a reservation locks its block and cannot exceed the block size", async () => {
   const [first] = await reservePorts(1);
-  assert.equal(await isPortFree("127.0.0.1", first - 1), false);
+  assert.deepEqual(await freePorts("127.0.0.1", [first - 1]), []);
   await assert.rejects(reservePorts(32), RangeError);
 });

@@ -8,7 +8,6 @@
 
 import { appendFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { type Address, formatAddress } from "../../../src/server/cli/common/addresses.ts";
 import { type Credentials, memberIdOf } from "../../../src/server/etcd/mod.ts";
 import { TortureNetwork } from "./network.ts";
 import {
@@ -40,13 +39,13 @@ export const ELECTION_TIMEOUT_MS = 2 * 10 * TICK_MS;
 /** A set of addresses used by one member at a time. */
 interface Slot {
   /** Peer listen address. */
-  readonly listen: Address;
-  readonly client: Address;
+  readonly listen: string;
+  readonly client: string;
   /**
    * Proxies in front of `listen`. A replacement member uses the proxy that its predecessor did not,
    * because peer addresses must be unique.
    */
-  readonly proxies: readonly [Address, Address];
+  readonly proxies: readonly [string, string];
 }
 
 /** A member that is running or will be restarted. */
@@ -57,7 +56,7 @@ export interface Member {
   nodeId: number;
   readonly slot: Slot;
   /** Advertised peer address, which is one of the slot's proxies. */
-  readonly peer: Address;
+  readonly peer: string;
   readonly data: string;
   /** Whether the member was added after bootstrap. */
   readonly joins: boolean;
@@ -122,14 +121,13 @@ export class TortureCluster {
     const network = new TortureNetwork();
     const slots: Slot[] = [];
     for (const config of await allocateMembers(directory, count)) {
-      const [listen, client] = [config.peer, config.client].map((address) =>
-        addressOf(Number(address.split(":")[1]))
-      );
-      const proxies = [await network.listen(listen), await network.listen(listen)] as const;
+      const { peer: listen, client } = config;
+      const target = { port: Number(listen.split(":")[1]) };
+      const proxies = [await network.listen(target), await network.listen(target)] as const;
       slots.push({ listen, client, proxies: [addressOf(proxies[0]), addressOf(proxies[1])] });
     }
     // A new cluster numbers its members in the order of their peer addresses.
-    slots.sort((a, b) => formatAddress(a.proxies[0]) < formatAddress(b.proxies[0]) ? -1 : 1);
+    slots.sort((a, b) => a.proxies[0] < b.proxies[0] ? -1 : 1);
     const cluster = new TortureCluster(directory, slots, network, hasShortLogs);
     slots.forEach((slot, at) => cluster.#enroll(at + 1, slot, slot.proxies[0], false));
     for (const member of cluster.#members.values()) member.knownMembers = cluster.#list();
@@ -155,7 +153,7 @@ export class TortureCluster {
 
   /** Client addresses, which stay fixed across membership changes. */
   get endpoints(): string[] {
-    return this.#slots.map(({ client }) => formatAddress(client));
+    return this.#slots.map(({ client }) => client);
   }
 
   /** Data directories of the members. */
@@ -192,8 +190,8 @@ export class TortureCluster {
 
   #launch(config: MemberConfig): TestProcess {
     const member = this.#member(config.id);
-    const listen = formatAddress(member.slot.listen);
-    const proxies = this.#slots.flatMap(({ proxies }) => proxies).map(formatAddress);
+    const listen = member.slot.listen;
+    const proxies = this.#slots.flatMap(({ proxies }) => proxies);
     const [program, args] = selfCommand([
       ...flaredbArguments({ ...config, peer: listen }),
       ...["--initial-cluster", member.knownMembers, "--stop-with-stdin"],
@@ -256,7 +254,7 @@ export class TortureCluster {
   }
 
   /** Starts a newly added member whose advertised address is `peer`. */
-  join(id: number, slot: Slot, peer: Address): Promise<void> {
+  join(id: number, slot: Slot, peer: string): Promise<void> {
     this.#enroll(id, slot, peer, true);
     this.#member(id).knownMembers = this.#list();
     return this.startNode(id);
@@ -289,7 +287,7 @@ export class TortureCluster {
     return member;
   }
 
-  #enroll(id: number, slot: Slot, peer: Address, joins: boolean): void {
+  #enroll(id: number, slot: Slot, peer: string, joins: boolean): void {
     const data = join(this.#directory, `node-${id}`);
     this.#members.set(id, {
       ...{ id, slot, peer, data, joins },
@@ -329,10 +327,10 @@ export class TortureCluster {
   }
 }
 
-function addressOf(port: number): Address {
-  return { host: HOST, port };
+function addressOf(port: number): string {
+  return `${HOST}:${port}`;
 }
 
 function configOf({ id, peer, slot, data }: Member): MemberConfig {
-  return { id, peer: formatAddress(peer), client: formatAddress(slot.client), data };
+  return { id, peer, client: slot.client, data };
 }

@@ -5,7 +5,6 @@
  * @module
  */
 
-import { formatAddress } from "../../../src/server/cli/common/addresses.ts";
 import {
   EtcdClient,
   EtcdError,
@@ -25,8 +24,8 @@ const REMOVAL_TIMEOUT_MS = 5_000;
 export async function replaceLost(cluster: TortureCluster, lost: Member): Promise<void> {
   const { slot } = lost;
   const [primary, alternate] = slot.proxies;
-  const peer = formatAddress(lost.peer) === formatAddress(primary) ? alternate : primary;
-  const url = `http://${formatAddress(peer)}`;
+  const peer = lost.peer === primary ? alternate : primary;
+  const url = `http://${peer}`;
   let id = 0;
   await retry(cluster, async (client) => {
     const members = await listMembers(client);
@@ -48,7 +47,7 @@ export async function removeAndAdd(cluster: TortureCluster, id: number): Promise
     return true;
   });
   const { slot, peer } = await cluster.retire(id, REMOVAL_TIMEOUT_MS);
-  const url = `http://${formatAddress(peer)}`;
+  const url = `http://${peer}`;
   let next = 0;
   await retry(cluster, async (client) => {
     const members = await listMembers(client);

@@ -20,12 +20,8 @@ export class FakeTerminal implements Terminal {
     return this.controller.signal;
   }
 
-  out(text: string): void {
-    this.output += text;
-  }
-
-  outBytes(bytes: Uint8Array): void {
-    this.output += Buffer.from(bytes).toString("utf8");
+  out(data: string | Uint8Array): void {
+    this.output += Buffer.from(data).toString("utf8");
   }
 
   error(text: string): void {

@@ -6,37 +6,33 @@
 
 import type { Command } from "@commander-js/extra-typings";
 import { type EtcdClient, formatMemberId } from "../../etcd/client/mod.ts";
-import { type Call, jsonOption, type Output, runCall } from "../common/actions.ts";
+import { clientActions, type Output } from "../common/actions.ts";
 import { examples } from "../common/command.ts";
-import { addCallOptions } from "../common/endpoints.ts";
 import type { Terminal } from "../common/terminal.ts";
 
 /** Defines `flaredb alarm`. */
 export function defineAlarm(command: Command, terminal: Terminal): void {
-  const group = addCallOptions(command)
+  const group = command
     .description(
       "List or disarm alarms. NOSPACE means that a member has reached its storage quota, " +
         "and CORRUPT that members have inconsistent data. The cluster rejects writes while an " +
         "alarm is active, except for the CORRUPT alarm of a diverged member, which only that " +
         "member lists, until it is rebuilt or removed.",
     )
-    .addOption(jsonOption())
     .addHelpText("after", examples("flaredb alarm list", "flaredb alarm disarm"));
-  const run = (call: Call) => runCall(call, group.opts(), terminal);
+  const run = clientActions(group, terminal);
 
   group.command("list")
     .description("List active alarms")
-    .action(() => run(async (client) => describe(await client.alarms())));
+    .action(run(async (client) => describe(await client.alarms())));
 
   group.command("disarm")
     .description("Disarm all alarms; for NOSPACE, compact and defragment first")
-    .action(() =>
-      run(async (client) => {
-        const raised = await client.alarms();
-        for (const alarm of raised) await client.clearAlarm(alarm);
-        return describe(raised);
-      })
-    );
+    .action(run(async (client) => {
+      const raised = await client.alarms();
+      for (const alarm of raised) await client.clearAlarm(alarm);
+      return describe(raised);
+    }));
 }
 
 /** Alarm names, indexed by etcd's `AlarmType`. */
@@ -47,5 +43,5 @@ function describe(raised: Awaited<ReturnType<EtcdClient["alarms"]>>): Output {
     return { member: formatMemberId(memberId), alarm: NAMES[type] ?? String(type) };
   });
   const lines = alarms.map(({ member, alarm }) => `member ${member} alarm ${alarm}`);
-  return { text: lines.join("\n"), alarms };
+  return { text: lines, alarms };
 }

@@ -43,17 +43,23 @@ export function defineCert(command: Command, terminal: Terminal): void {
         "flaredb cert client --dir certs --cluster shop --name alice",
       ),
     );
-  const print = (files: PairFiles) => terminal.out(`${files.certificate}\n${files.privateKey}\n`);
-  const issue = async (request: NamedRequest) =>
-    print(await makeCertificate(request, group.opts().dir));
+  const save = (name: string, pair: KeyPair) =>
+    terminal.out(writePair(group.opts().dir, name, pair).join("\n") + "\n");
+  const issue = async (request: CertificateRequest) =>
+    save(request.commonName, await (await openCa(group.opts().dir)).issue(request));
 
   group.command("ca")
     .description("Generate a CA (ca.pem, ca.key)")
     .option("--name <name>", "common name", "flaredb CA")
     .option("--days <days>", "validity period", integer(1, DAYS_MAX), CA_DAYS_DEFAULT)
-    .action(async ({ name, days }) =>
-      print(await createCa(name, expiryAfter(days), group.opts().dir))
-    );
+    .action(async ({ name, days }) => {
+      const { CertificateAuthority } = await import("../../pki/ca.ts");
+      const ca = await CertificateAuthority.create({
+        commonName: name,
+        notAfter: expiryAfter(days),
+      });
+      save("ca", ca.keyPair);
+    });
 
   group.command("node")
     .description("Issue a node's peer and server certificate (node-NAME.pem, node-NAME.key)")
@@ -76,23 +82,17 @@ export function defineCert(command: Command, terminal: Terminal): void {
       if (name === "ca") throw new UsageError('--name "ca" is reserved for the CA');
       const dnsNames = [clientCertificateName(cluster, name)];
       const notAfter = expiryAfter(days);
-      return issue({ fileName: name, commonName: name, dnsNames, clientOnly: true, notAfter });
+      return issue({ commonName: name, dnsNames, clientOnly: true, notAfter });
     });
-}
-
-/** Certificate request with the base name of its output files. */
-interface NamedRequest extends CertificateRequest {
-  readonly fileName: string;
 }
 
 function nodeRequest(
   flags: { name: string; cluster: string; hosts: string; days: number },
-): NamedRequest {
+): CertificateRequest {
   const name = nodeCertificateName(flags.cluster, flags.name);
   const hosts = flags.hosts.split(",").map((host) => host.trim())
     .filter((host) => host !== "");
   return {
-    fileName: `node-${flags.name}`,
     commonName: `node-${flags.name}`,
     dnsNames: [name, ...hosts.filter((host) => isIP(host) === 0)],
     ipAddresses: hosts.filter((host) => isIP(host) !== 0),
@@ -104,33 +104,8 @@ function expiryAfter(days: number): Date {
   return new Date(Date.now() + days * DAY_MS);
 }
 
-/** Paths of a certificate and its private key. */
-interface PairFiles {
-  readonly certificate: string;
-  readonly privateKey: string;
-}
-
-async function createCa(
-  commonName: string,
-  notAfter: Date,
-  directory: string,
-): Promise<PairFiles> {
-  const files = newFiles(directory, "ca");
-  const { CertificateAuthority } = await import("../../pki/ca.ts");
-  const { keyPair } = await CertificateAuthority.create({ commonName, notAfter });
-  writePair(files, keyPair);
-  return files;
-}
-
-async function makeCertificate(request: NamedRequest, directory: string): Promise<PairFiles> {
-  const ca = await openCa(directory);
-  const files = newFiles(directory, request.fileName);
-  writePair(files, await ca.issue(request));
-  return files;
-}
-
 async function openCa(directory: string): Promise<CertificateAuthority> {
-  const { certificate, privateKey } = filesOf(directory, "ca");
+  const [certificate, privateKey] = filesOf(directory, "ca");
   let pair: KeyPair;
   try {
     pair = {
@@ -147,30 +122,22 @@ async function openCa(directory: string): Promise<CertificateAuthority> {
   return await CertificateAuthority.open(pair);
 }
 
-function filesOf(directory: string, name: string): PairFiles {
-  return {
-    certificate: join(directory, `${name}.pem`),
-    privateKey: join(directory, `${name}.key`),
-  };
+/** Returns the paths of a certificate and its private key. */
+function filesOf(directory: string, name: string): string[] {
+  return [join(directory, `${name}.pem`), join(directory, `${name}.key`)];
 }
 
 /**
- * Returns the paths for a new key pair.
+ * Writes both the certificate and the key, or neither, and returns their paths.
  *
  * @throws CommandFailedError if either file exists.
  */
-function newFiles(directory: string, name: string): PairFiles {
-  const files = filesOf(directory, name);
-  for (const path of [files.privateKey, files.certificate]) {
-    if (existsSync(path)) {
-      throw new CommandFailedError(`${path} already exists: remove it or use another --dir`);
-    }
+function writePair(directory: string, name: string, pair: KeyPair): string[] {
+  const [certificate, privateKey] = filesOf(directory, name);
+  const existing = [privateKey, certificate].find(existsSync);
+  if (existing !== undefined) {
+    throw new CommandFailedError(`${existing} already exists: remove it or use another --dir`);
   }
-  return files;
-}
-
-/** Writes both the certificate and the key, or neither. Never overwrites a file. */
-function writePair({ certificate, privateKey }: PairFiles, pair: KeyPair): void {
   const written: string[] = [];
   const write = (path: string, text: string, mode: number): void => {
     writeFileSync(path, text, { flag: "wx", mode });
@@ -180,6 +147,7 @@ function writePair({ certificate, privateKey }: PairFiles, pair: KeyPair): void 
     mkdirSync(join(privateKey, ".."), { recursive: true, mode: 0o700 });
     write(privateKey, pair.privateKey, KEY_MODE);
     write(certificate, pair.certificate, CERTIFICATE_MODE);
+    return [certificate, privateKey];
   } catch (error) {
     for (const path of written) rmSync(path, { force: true });
     throw failureOf("cannot write the certificate and key", error);

@@ -5,10 +5,9 @@
  */
 
 import type { Command } from "@commander-js/extra-typings";
-import type { EtcdClient } from "../../etcd/client/mod.ts";
-import { jsonOption, type Output, runCall } from "../common/actions.ts";
+import { jsonOption, showOutput } from "../common/actions.ts";
 import { examples, nonEmpty } from "../common/command.ts";
-import { addCallOptions } from "../common/endpoints.ts";
+import { addCallOptions, withClient } from "../common/endpoints.ts";
 import type { Terminal } from "../common/terminal.ts";
 
 /** Defines `flaredb del`. */
@@ -20,11 +19,12 @@ export function defineDel(command: Command, terminal: Terminal): void {
     .addOption(jsonOption())
     .addHelpText("after", examples("flaredb del greeting", "flaredb del user/ --prefix"))
     .action(async (key, flags) => {
-      const { prefix = false } = flags;
-      const erase = async (client: EtcdClient): Promise<Output> => {
-        const { deleted, header: { revision } } = await client.delete(key, { prefix });
-        return { text: `${deleted}`, revision, deleted };
-      };
-      await runCall(erase, flags, terminal, { exactlyOnce: true });
+      const { deleted, header: { revision } } = await withClient(
+        flags,
+        terminal,
+        (client) => client.delete(key, { prefix: flags.prefix }),
+        { exactlyOnce: true },
+      );
+      showOutput({ text: `${deleted}`, revision, deleted }, flags, terminal);
     });
 }

@@ -4,11 +4,8 @@
  * @module
  */
 
-import { Buffer } from "node:buffer";
 import { type Command, Option } from "@commander-js/extra-typings";
-import type { RangeResponse } from "../../etcd/client/mod.ts";
-import type { KeyValue } from "../../kv/model/mod.ts";
-import { jsonOption } from "../common/actions.ts";
+import { jsonOption, showOutput } from "../common/actions.ts";
 import { examples, integer } from "../common/command.ts";
 import { addCallOptions, withClient } from "../common/endpoints.ts";
 import { UsageError } from "../common/errors.ts";
@@ -48,33 +45,13 @@ export function defineGet(command: Command, terminal: Terminal): void {
       if (key === "" && !prefix) throw new UsageError("missing key; use --prefix to read all keys");
       const options = { prefix, limit, revision: flags.rev, serializable, keysOnly, countOnly };
       const response = await withClient(flags, terminal, (client) => client.get(key, options));
-      if (flags.json) terminal.out(JSON.stringify(describe(response)) + "\n");
-      else if (countOnly) terminal.out(`${response.count}\n`);
-      else print(response.kvs, keysOnly, flags.printValueOnly ?? false, terminal);
+      const { header: { revision }, count, more, kvs } = response;
+      const text = countOnly
+        ? `${count}`
+        : kvs.flatMap(({ key, value }) =>
+          keysOnly ? [key] : flags.printValueOnly ? [value] : [key, value]
+        );
+      const pairs = flags.json && kvs.map(jsonPair);
+      showOutput({ text, revision, count, more, kvs: pairs }, flags, terminal);
     });
-}
-
-const NEWLINE = Uint8Array.of(0x0a);
-
-function print(
-  pairs: readonly KeyValue[],
-  keysOnly: boolean,
-  valuesOnly: boolean,
-  terminal: Terminal,
-): void {
-  for (const { key, value } of pairs) {
-    const parts: Uint8Array[] = [];
-    if (!valuesOnly) parts.push(key, NEWLINE);
-    if (!keysOnly) parts.push(value, NEWLINE);
-    terminal.outBytes(Buffer.concat(parts));
-  }
-}
-
-function describe(response: RangeResponse) {
-  return {
-    revision: response.header.revision,
-    count: response.count,
-    more: response.more,
-    kvs: response.kvs.map(jsonPair),
-  };
 }

@@ -6,8 +6,9 @@
 
 import type { Command } from "@commander-js/extra-typings";
 import { initCluster } from "../../../../mod.ts";
-import { certificateDnsNames, type InitOptions, parseNodeName } from "../../../api/internal.ts";
+import { certificateDnsNames, parseNodeName } from "../../../api/internal.ts";
 import { CancelledError, TimedOutError } from "../../../api/node.ts";
+import type { TlsOptions } from "../../../api/transport_grpc.ts";
 import { type ClientTlsFlags, clientTlsOf } from "../common/client_tls.ts";
 import { examples, integer } from "../common/command.ts";
 import { CommandFailedError, EXIT_CODE, UsageError } from "../common/errors.ts";
@@ -45,7 +46,7 @@ export function defineInit(command: Command, terminal: Terminal): void {
 }
 
 /** Selects the trust model that fits the certificate. */
-function peerTlsOf(flags: ClientTlsFlags, address: string): InitOptions["tls"] {
+function peerTlsOf(flags: ClientTlsFlags, address: string): TlsOptions | undefined {
   if (/^(http|unix):/.test(address)) return undefined;
   const given = clientTlsOf(flags);
   if (given === undefined && !/^(https|unixs):/.test(address)) return undefined;

@@ -8,16 +8,8 @@ import { Buffer } from "node:buffer";
 import { setTimeout } from "node:timers/promises";
 import type { Command } from "@commander-js/extra-typings";
 import type { EtcdClient } from "../../etcd/client/mod.ts";
-import {
-  type Call,
-  jsonOption,
-  type Output,
-  type OutputFlags,
-  runCall,
-  showOutput,
-} from "../common/actions.ts";
+import { clientActions, type Output, type OutputFlags, showOutput } from "../common/actions.ts";
 import { examples, integer } from "../common/command.ts";
-import { addCallOptions } from "../common/endpoints.ts";
 import { CommandFailedError } from "../common/errors.ts";
 import { formatLeaseId, parseLeaseId } from "../common/lease_id.ts";
 import type { Terminal } from "../common/terminal.ts";
@@ -27,61 +19,52 @@ const TTL_MAX = 9_000_000_000;
 
 /** Defines `flaredb lease`. */
 export function defineLease(command: Command, terminal: Terminal): void {
-  const group = addCallOptions(command)
+  const group = command
     .description(
       "Manage leases. Keys attached with `flaredb put --lease` are deleted when their lease " +
         "expires or is revoked.",
     )
-    .addOption(jsonOption())
     .addHelpText(
       "after",
       examples("flaredb lease grant 60", "flaredb lease keep-alive 1b75fd3f3eb39e"),
     );
-  const run = (call: Call) => runCall(call, group.opts(), terminal);
+  const run = clientActions(group, terminal);
 
   group.command("grant")
     .description("Create a lease and print its ID")
     .argument("<ttl>", "time to live in seconds", integer(1, TTL_MAX))
-    .action((seconds) =>
-      run(async (client) => {
-        const { id, ttl } = await client.leaseGrant(seconds);
-        const name = formatLeaseId(id);
-        return { text: `lease ${name} granted with TTL(${ttl}s)`, id: name, ttl };
-      })
-    );
+    .action(run(async (client, seconds) => {
+      const { id, ttl } = await client.leaseGrant(seconds);
+      const name = formatLeaseId(id);
+      return { text: `lease ${name} granted with TTL(${ttl}s)`, id: name, ttl };
+    }));
 
   group.command("revoke")
     .description("Revoke a lease and delete its keys")
     .argument("<id>", "lease ID in hexadecimal", parseLeaseId)
-    .action((id) =>
-      run(async (client) => {
-        await client.leaseRevoke(id);
-        return { text: `lease ${formatLeaseId(id)} revoked`, id: formatLeaseId(id) };
-      })
-    );
+    .action(run(async (client, id) => {
+      await client.leaseRevoke(id);
+      return { text: `lease ${formatLeaseId(id)} revoked`, id: formatLeaseId(id) };
+    }));
 
   group.command("timetolive")
     .description("Print the remaining TTL of a lease")
     .argument("<id>", "lease ID in hexadecimal", parseLeaseId)
     .option("--keys", "also print the attached keys")
-    .action((id, { keys = false }) => run((client) => describeLease(id, client, keys)));
+    .action(run((client, id, { keys = false }) => describeLease(id, client, keys)));
 
   group.command("list")
     .description("List all leases")
-    .action(() =>
-      run(async (client) => {
-        const leases = (await client.leases()).map(formatLeaseId);
-        return { text: [`found ${leases.length} leases`, ...leases].join("\n"), leases };
-      })
-    );
+    .action(run(async (client) => {
+      const leases = (await client.leases()).map(formatLeaseId);
+      return { text: [`found ${leases.length} leases`, ...leases], leases };
+    }));
 
   group.command("keep-alive")
     .description("Renew a lease until interrupted")
     .argument("<id>", "lease ID in hexadecimal", parseLeaseId)
     .option("--once", "renew once and exit")
-    .action((id, flags) =>
-      run((client) => keepAlive(id, client, { ...group.opts(), ...flags }, terminal))
-    );
+    .action(run((client, id, _, self) => keepAlive(id, client, self.optsWithGlobals(), terminal)));
 }
 
 async function describeLease(id: bigint, client: EtcdClient, withKeys: boolean): Promise<Output> {

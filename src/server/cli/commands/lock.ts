@@ -6,10 +6,11 @@
 
 import { Buffer } from "node:buffer";
 import { spawn } from "node:child_process";
+import { once } from "node:events";
 import process from "node:process";
 import type { Command } from "@commander-js/extra-typings";
-import type { EtcdLock } from "../../etcd/client/mod.ts";
-import { jsonOption, type OutputFlags } from "../common/actions.ts";
+import type { EtcdClient, EtcdLock, LockOptions } from "../../etcd/client/mod.ts";
+import { jsonOption, type Output, showOutput } from "../common/actions.ts";
 import { examples, integer, type SetExitCode } from "../common/command.ts";
 import { addCallOptions, type CallFlags, withClient } from "../common/endpoints.ts";
 import {
@@ -20,12 +21,10 @@ import {
   UsageError,
 } from "../common/errors.ts";
 import { jsonBytes } from "../common/format.ts";
-import type { Terminal } from "../common/terminal.ts";
+import { type Terminal, whenAborted } from "../common/terminal.ts";
 
 const TTL_DEFAULT = 10;
 const TTL_MAX = 86_400;
-
-type LockFlags = CallFlags & OutputFlags & { readonly ttl: number };
 
 function addLockOptions(command: Command) {
   return addCallOptions(command)
@@ -53,11 +52,19 @@ export function defineLock(command: Command, terminal: Terminal, setExitCode: Se
       "after",
       examples("flaredb lock backup -- tar -czf backup.tgz data", "flaredb lock printer"),
     )
-    .action(async (name, argv, flags) => setExitCode(await runLock(name, argv, flags, terminal)));
+    .action((name, [program, ...args], flags) =>
+      withLock(flags, terminal, (client, options) => client.lock(name, options), async (lock) => {
+        if (program !== undefined) {
+          return setExitCode(await runHolding(lock, program, args, terminal));
+        }
+        showOutput(describe(lock.key), flags, terminal);
+        await hold(lock, terminal);
+      })
+    );
 }
 
 /** Defines `flaredb elect`. */
-export function defineElect(command: Command, terminal: Terminal, setExitCode: SetExitCode): void {
+export function defineElect(command: Command, terminal: Terminal): void {
   addLockOptions(command)
     .description(
       "Campaign in an election. Once elected, print the leader key and the proposal, and " +
@@ -74,89 +81,47 @@ export function defineElect(command: Command, terminal: Terminal, setExitCode: S
       if (listen !== (proposal === undefined)) {
         throw new UsageError("specify either a proposal or --listen");
       }
-      setExitCode(await runElect(name, proposal, flags, terminal));
-    });
-}
-
-async function runLock(
-  name: string,
-  [program, ...args]: readonly string[],
-  flags: LockFlags,
-  terminal: Terminal,
-): Promise<number> {
-  const options = { ttl: flags.ttl, signal: terminal.signal };
-  return await withClient(flags, terminal, async (client) => {
-    const lock = await unlessInterrupted(client.lock(name, options), terminal);
-    return await releasing(lock, async () => {
-      if (program !== undefined) return await runHolding(lock, program, args, terminal);
-      showKey(lock, undefined, flags, terminal);
-      return await hold(lock, terminal);
-    });
-  }, { handlesInterrupt: true });
-}
-
-async function runElect(
-  name: string,
-  proposal: string | undefined,
-  flags: LockFlags,
-  terminal: Terminal,
-): Promise<number> {
-  const options = { ttl: flags.ttl, signal: terminal.signal };
-  return await withClient(flags, terminal, async (client) => {
-    if (proposal === undefined) {
-      for await (const { key, value } of client.observe(name, { signal: terminal.signal })) {
-        showKey({ key }, value, flags, terminal);
+      if (proposal === undefined) {
+        return await withClient(flags, terminal, async (client) => {
+          for await (const { key, value } of client.observe(name, { signal: terminal.signal })) {
+            showOutput(describe(key, value), flags, terminal);
+          }
+        }, { handlesInterrupt: true });
       }
-      return EXIT_CODE.ok;
-    }
-    const leadership = await unlessInterrupted(client.campaign(name, proposal, options), terminal);
-    return await releasing(leadership, () => {
-      showKey(leadership, Buffer.from(proposal), flags, terminal);
-      return hold(leadership, terminal);
+      const campaign: Acquire = (client, options) => client.campaign(name, proposal, options);
+      await withLock(flags, terminal, campaign, async (leadership) => {
+        showOutput(describe(leadership.key, Buffer.from(proposal)), flags, terminal);
+        await hold(leadership, terminal);
+      });
     });
+}
+
+type Acquire = (client: EtcdClient, options: LockOptions) => Promise<EtcdLock>;
+
+/**
+ * Waits for a lock or election, runs `action`, and releases the lock even if the action fails.
+ *
+ * @throws CommandFailedError on Ctrl-C or SIGTERM during the wait.
+ */
+function withLock(
+  flags: CallFlags & { readonly ttl: number },
+  terminal: Terminal,
+  acquire: Acquire,
+  action: (lock: EtcdLock) => Promise<void>,
+): Promise<void> {
+  const { signal } = terminal;
+  return withClient(flags, terminal, async (client) => {
+    const lock = await acquire(client, { ttl: flags.ttl, signal }).catch((cause) => {
+      if (!signal.aborted) throw cause;
+      throw new CommandFailedError("interrupted while waiting for the lock or election", { cause });
+    });
+    await action(lock).finally(() => lock.release());
   }, { handlesInterrupt: true });
 }
 
-/** Awaits a lock or election, reporting Ctrl-C or SIGTERM as a command failure. */
-async function unlessInterrupted<Result>(
-  waiting: Promise<Result>,
-  { signal }: Terminal,
-): Promise<Result> {
-  try {
-    return await waiting;
-  } catch (error) {
-    if (signal.aborted) {
-      throw new CommandFailedError("interrupted while waiting for the lock or election", {
-        cause: error,
-      });
-    }
-    throw error;
-  }
-}
-
-/** Runs `action`, then releases the lock even if the action fails. */
-async function releasing(lock: EtcdLock, action: () => Promise<number>): Promise<number> {
-  try {
-    return await action();
-  } finally {
-    await lock.release();
-  }
-}
-
-function showKey(
-  { key }: { readonly key: Uint8Array },
-  value: Uint8Array | undefined,
-  flags: OutputFlags,
-  terminal: Terminal,
-): void {
-  if (flags.json) {
-    const fields = { ...jsonBytes("key", key), ...(value && jsonBytes("value", value)) };
-    return terminal.out(`${JSON.stringify(fields)}\n`);
-  }
-  for (const bytes of value === undefined ? [key] : [key, value]) {
-    terminal.outBytes(bytes);
-    terminal.out("\n");
-  }
+function describe(key: Uint8Array, value?: Uint8Array): Output {
+  const fields = { ...jsonBytes("key", key), ...(value && jsonBytes("value", value)) };
+  return { text: value === undefined ? [key] : [key, value], ...fields };
 }
 
 /**
@@ -164,13 +129,9 @@ function showKey(
  *
  * @throws CommandFailedError if the lock is lost first.
  */
-function hold(lock: EtcdLock, { signal }: Terminal): Promise<number> {
-  return new Promise((resolve, reject) => {
-    const end = (): void => lock.lost.aborted ? reject(lostError(lock)) : resolve(EXIT_CODE.ok);
-    const either = AbortSignal.any([lock.lost, signal]);
-    if (either.aborted) end();
-    else either.addEventListener("abort", end, { once: true });
-  });
+async function hold(lock: EtcdLock, { signal }: Terminal): Promise<void> {
+  await whenAborted(lock.lost, signal);
+  if (lock.lost.aborted) throw lostError(lock);
 }
 
 function lostError({ lost }: EtcdLock): CommandFailedError {
@@ -198,10 +159,7 @@ async function runHolding(
   lock.lost.addEventListener("abort", end);
   signal.addEventListener("abort", forwardSigterm);
   try {
-    const code = await new Promise<number | null>((resolve, reject) => {
-      child.once("error", reject);
-      child.once("close", resolve);
-    });
+    const [code] = await once(child, "close");
     if (lock.lost.aborted) throw lostError(lock);
     return code ?? EXIT_CODE.failed;
   } catch (error) {

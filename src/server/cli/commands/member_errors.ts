@@ -4,24 +4,21 @@
  * @module
  */
 
-import type { EtcdError, Member } from "../../etcd/client/mod.ts";
+import { EtcdError, type Member } from "../../etcd/client/mod.ts";
 import { CommandFailedError } from "../common/errors.ts";
 import { memberName } from "../common/member_id.ts";
 
 /**
- * Translates a server's membership error. Returns undefined for unrelated errors.
+ * Returns a rejection handler that translates a server's membership error, and rethrows others.
  *
  * @param member Member given on the command line, if any.
- * @param address Peer address given on the command line, or "".
+ * @param address Peer address given on the command line, if any.
  */
-export function memberFailure(
-  error: EtcdError,
-  members: readonly Member[],
-  member: Member | undefined,
-  address: string,
-): CommandFailedError | undefined {
-  const text = messageFor(error.reason, members, member, address);
-  return text === undefined ? undefined : new CommandFailedError(text, { cause: error });
+export function explain(members: readonly Member[], member: Member | undefined, address = "") {
+  return (cause: unknown): never => {
+    const text = cause instanceof EtcdError && messageFor(cause.reason, members, member, address);
+    throw text ? new CommandFailedError(text, { cause }) : cause;
+  };
 }
 
 function messageFor(

@@ -6,7 +6,7 @@
 
 import { Buffer } from "node:buffer";
 import type { Command } from "@commander-js/extra-typings";
-import { jsonOption } from "../common/actions.ts";
+import { jsonOption, showOutput } from "../common/actions.ts";
 import { examples, nonEmpty } from "../common/command.ts";
 import { addCallOptions, withClient } from "../common/endpoints.ts";
 import { CommandFailedError } from "../common/errors.ts";
@@ -38,13 +38,9 @@ export function definePut(command: Command, terminal: Terminal): void {
       );
       const { revision } = response.header;
       const previous = response.prevKv?.value;
-      if (flags.json) {
-        const before = previous === undefined ? {} : jsonBytes("previousValue", previous);
-        terminal.out(JSON.stringify({ revision, ...before }) + "\n");
-        return;
-      }
-      terminal.out(`OK, revision ${revision}\n`);
-      if (previous !== undefined) terminal.outBytes(Buffer.concat([previous, Uint8Array.of(0x0a)]));
+      const lines = [`OK, revision ${revision}`, ...previous ? [previous] : []];
+      const before = previous && jsonBytes("previousValue", previous);
+      showOutput({ text: lines, revision, ...before }, flags, terminal);
     });
 }
 

@@ -7,20 +7,18 @@
 import { Buffer } from "node:buffer";
 import { type Command, InvalidArgumentError } from "@commander-js/extra-typings";
 import { type Permission, PermissionType, prefixRangeEnd } from "../../kv/model/mod.ts";
-import { type Call, jsonOption, runCall } from "../common/actions.ts";
+import { clientActions } from "../common/actions.ts";
 import { examples } from "../common/command.ts";
-import { addCallOptions } from "../common/endpoints.ts";
 import { UsageError } from "../common/errors.ts";
 import type { Terminal } from "../common/terminal.ts";
 
 /** Defines `flaredb role`. */
 export function defineRole(command: Command, terminal: Terminal): void {
-  const group = addCallOptions(command)
+  const group = command
     .description(
       "Manage roles and permissions. A role grants its users read or write access to ranges " +
         "of keys.",
     )
-    .addOption(jsonOption())
     .addHelpText(
       "after",
       examples(
@@ -28,46 +26,38 @@ export function defineRole(command: Command, terminal: Terminal): void {
         "flaredb role grant-permission shop readwrite shop/ --prefix",
       ),
     );
-  const run = (call: Call) => runCall(call, group.opts(), terminal);
+  const run = clientActions(group, terminal);
 
   group.command("add <role>")
     .description("Create a role")
-    .action((role) =>
-      run(async ({ auth }) => {
-        await auth.addRole(role);
-        return { text: `Role ${role} created`, role };
-      })
-    );
+    .action(run(async ({ auth }, role) => {
+      await auth.addRole(role);
+      return { text: `Role ${role} created`, role };
+    }));
 
   group.command("delete <role>")
     .description("Delete a role")
-    .action((role) =>
-      run(async ({ auth }) => {
-        await auth.deleteRole(role);
-        return { text: `Role ${role} deleted`, role };
-      })
-    );
+    .action(run(async ({ auth }, role) => {
+      await auth.deleteRole(role);
+      return { text: `Role ${role} deleted`, role };
+    }));
 
   group.command("get <role>")
     .description("Print the permissions of a role")
-    .action((role) =>
-      run(async ({ auth }) => {
-        const found = await auth.permissionsOf(role);
-        const permissions = found.map(({ type, key, rangeEnd }) => {
-          return { type: TYPE_NAMES[type], key: textOf(key), rangeEnd: textOf(rangeEnd) };
-        });
-        return { text: describeRole(role, found), role, permissions };
-      })
-    );
+    .action(run(async ({ auth }, role) => {
+      const found = await auth.permissionsOf(role);
+      const permissions = found.map(({ type, key, rangeEnd }) => {
+        return { type: TYPE_NAMES[type], key: textOf(key), rangeEnd: textOf(rangeEnd) };
+      });
+      return { text: describeRole(role, found), role, permissions };
+    }));
 
   group.command("list")
     .description("List all roles")
-    .action(() =>
-      run(async ({ auth }) => {
-        const roles = await auth.roles();
-        return { text: roles.join("\n"), roles };
-      })
-    );
+    .action(run(async ({ auth }) => {
+      const roles = await auth.roles();
+      return { text: roles, roles };
+    }));
 
   group.command("grant-permission")
     .description("Grant a role access to a key or range")
@@ -77,13 +67,10 @@ export function defineRole(command: Command, terminal: Terminal): void {
     .argument("[end]", "end of the range (exclusive)")
     .option("--prefix", "select all keys with the prefix <key>")
     .option("--from-key", "select all keys greater than or equal to <key>")
-    .action((role, type, key, end, flags) => {
-      const range = rangeOf(key, end, flags);
-      return run(async ({ auth }) => {
-        await auth.grantPermission(role, { type, ...range });
-        return { text: `Role ${role} updated`, role };
-      });
-    });
+    .action(run(async ({ auth }, role, type, key, end, flags) => {
+      await auth.grantPermission(role, { type, ...rangeOf(key, end, flags) });
+      return { text: `Role ${role} updated`, role };
+    }));
 
   group.command("revoke-permission")
     .description("Revoke a permission; the key or range must match the grant")
@@ -92,14 +79,12 @@ export function defineRole(command: Command, terminal: Terminal): void {
     .argument("[end]", "end of the range (exclusive)")
     .option("--prefix", "select all keys with the prefix <key>")
     .option("--from-key", "select all keys greater than or equal to <key>")
-    .action((role, key, end, flags) => {
+    .action(run(async ({ auth }, role, key, end, flags) => {
       const range = rangeOf(key, end, flags);
-      return run(async ({ auth }) => {
-        await auth.revokePermission(role, range);
-        const keys = range.rangeEnd.length === 0 ? `key ${key}` : `range ${describeRange(range)}`;
-        return { text: `Permission of ${keys} is revoked from role ${role}`, role };
-      });
-    });
+      await auth.revokePermission(role, range);
+      const keys = range.rangeEnd.length === 0 ? `key ${key}` : `range ${describeRange(range)}`;
+      return { text: `Permission of ${keys} is revoked from role ${role}`, role };
+    }));
 }
 
 /** Permission type names, indexed by their protobuf enum value. */

@@ -35,11 +35,10 @@ export function defineStatus(command: Command, terminal: Terminal, setExitCode: 
 type EndpointReport = Awaited<ReturnType<typeof fetchStatus>>;
 
 async function runStatus(flags: CallFlags & OutputFlags, terminal: Terminal): Promise<number> {
-  const timeoutMs = flags.timeoutMs;
-  const { endpoints, ...security } = await connectionOf(flags, terminal);
+  const connection = await connectionOf(flags, terminal);
   const reports = await Promise.all(
-    endpoints.map((endpoint) =>
-      fetchStatus(endpoint, new EtcdClient({ ...security, endpoints: [endpoint], timeoutMs }))
+    connection.endpoints.map((endpoint) =>
+      fetchStatus(endpoint, new EtcdClient({ ...connection, endpoints: [endpoint] }))
     ),
   );
   const plain = reports.map((report) =>
@@ -90,64 +89,54 @@ async function fetchStatus(endpoint: string, client: EtcdClient) {
   }
 }
 
+type Status = Exclude<EndpointReport, { error: Error }>;
+
+/** Heading of a column, and its cell for an endpoint that has responded. */
+type Column = readonly [heading: string, cellOf: (status: Status) => string | number | undefined];
+
+const VERSION_COLUMNS: readonly Column[] = [
+  [
+    "APP VERSION",
+    (it) => it.appVersion ? `${it.appVersion} (cluster ${it.clusterAppVersion})` : "",
+  ],
+  [
+    "ROLLBACK LIMIT",
+    ({ rollbackLimit: { version, machineVersion: machine, libraryVersion: library } }) =>
+      [version, machine && `machine ${machine}`, library && `library ${library}`].filter(Boolean)
+        .join(", "),
+  ],
+  ["UPGRADE BLOCKERS", (it) => it.upgradeBlockers.join(", ")],
+];
+
 function rows(reports: readonly EndpointReport[]): string[][] {
-  const heading = "ENDPOINT,NODE,MEMBER,ROLE,VERSION,DB SIZE,REVISION,TERM,INDEX,APPLIED,ERRORS";
   // Only a key-value store has revisions. Its version matters only during an upgrade.
   const statuses = reports.flatMap((report) => "error" in report ? [] : [report]);
   const isStore = statuses.every(({ revision }) => revision !== undefined);
   const hasVersions = !isStore ||
     statuses.some((it) => it.appVersion !== it.clusterAppVersion || it.upgradeBlockers.length > 0);
-  const optional = [
-    column(
-      "APP VERSION",
-      reports,
-      ({ appVersion, clusterAppVersion }) =>
-        appVersion === 0 ? "" : `${appVersion} (cluster ${clusterAppVersion})`,
-    ),
-    column(
-      "ROLLBACK LIMIT",
-      reports,
-      ({ rollbackLimit: { version, machineVersion: machine, libraryVersion: library } }) =>
-        [version, machine && `machine ${machine}`, library && `library ${library}`]
-          .filter(Boolean).join(", "),
-    ),
-    column("UPGRADE BLOCKERS", reports, ({ upgradeBlockers }) => upgradeBlockers.join(", ")),
-  ].filter((cells) => hasVersions && cells.slice(1).some((text) => text !== "-"));
-  const revisionAt = heading.split(",").indexOf("REVISION");
-  return [heading.split(","), ...reports.map(row)]
-    .map((cells) => isStore ? cells : cells.toSpliced(revisionAt, 1))
-    .map((cells, at) => cells.toSpliced(5, 0, ...optional.map((column) => column[at])));
-}
-
-/** Returns the heading and the cells of a column. An empty cell is a dash. */
-function column(
-  heading: string,
-  reports: readonly EndpointReport[],
-  cellOf: (status: Exclude<EndpointReport, { error: Error }>) => string,
-): string[] {
-  return [heading, ...reports.map((report) => "error" in report ? "-" : cellOf(report) || "-")];
-}
-
-function row(report: EndpointReport): string[] {
-  if ("error" in report) {
-    return [report.endpoint, ..."-".repeat(9).split(""), "status unavailable"];
-  }
-  const { regions } = report;
-  const position = [report.revision, report.raftTerm, report.raftIndex, report.raftAppliedIndex];
-  return [
-    report.endpoint,
-    report.name ?? String(report.nodeId || "-"),
-    report.memberId,
-    regions
-      ? `leads ${regions.led} of ${regions.open} regions, ${regions.quiesced} quiesced`
-      : report.isLeader
-      ? "leader"
-      : report.leaderId === "0"
-      ? "no leader"
-      : "follower",
-    report.version || "-",
-    byteSize(report.dbSizeBytes),
-    ...position.map((value) => regions ? "-" : String(value ?? "-")),
-    report.errors.join("; ") || "-",
+  const columns: Column[] = [
+    ["NODE", (it) => it.name ?? (it.nodeId || "")],
+    ["MEMBER", (it) => it.memberId],
+    ["ROLE", roleOf],
+    ["VERSION", (it) => it.version],
+    ...VERSION_COLUMNS.filter(([, cellOf]) => hasVersions && statuses.some(cellOf)),
+    ["DB SIZE", (it) => byteSize(it.dbSizeBytes)],
+    ...isStore ? [["REVISION", (it) => it.revision] satisfies Column] : [],
+    ["TERM", (it) => it.regions ? "" : it.raftTerm],
+    ["INDEX", (it) => it.regions ? "" : it.raftIndex],
+    ["APPLIED", (it) => it.regions ? "" : it.raftAppliedIndex],
   ];
+  const row = (report: EndpointReport) => [
+    report.endpoint,
+    ...columns.map(([, cellOf]) => "error" in report ? "-" : `${cellOf(report)}` || "-"),
+    "error" in report ? "status unavailable" : report.errors.join("; ") || "-",
+  ];
+  return [["ENDPOINT", ...columns.map(([heading]) => heading), "ERRORS"], ...reports.map(row)];
+}
+
+function roleOf({ regions, isLeader, leaderId }: Status): string {
+  if (regions) {
+    return `leads ${regions.led} of ${regions.open} regions, ${regions.quiesced} quiesced`;
+  }
+  return isLeader ? "leader" : leaderId === "0" ? "no leader" : "follower";
 }

@@ -6,24 +6,22 @@
 
 import type { Command } from "@commander-js/extra-typings";
 import type { EtcdClient } from "../../etcd/client/mod.ts";
-import { type Call, jsonOption, runCall } from "../common/actions.ts";
+import { clientActions } from "../common/actions.ts";
 import { examples } from "../common/command.ts";
 import { splitUser } from "../common/credentials.ts";
-import { addCallOptions } from "../common/endpoints.ts";
 import { UsageError } from "../common/errors.ts";
 import { describeRole } from "./role.ts";
 import type { Terminal } from "../common/terminal.ts";
 
 /** Defines `flaredb user`. */
 export function defineUser(command: Command, terminal: Terminal): void {
-  const group = addCallOptions(command)
+  const group = command
     .description(
       "Manage users. Access control takes effect after `flaredb auth enable`. Users get " +
         "their permissions from roles; the root role has full access.",
     )
-    .addOption(jsonOption())
     .addHelpText("after", examples("flaredb user add alice", "flaredb user grant-role alice shop"));
-  const run = (call: Call) => runCall(call, group.opts(), terminal);
+  const run = clientActions(group, terminal);
 
   group.command("add")
     .description("Create a user; by default, read the password from a prompt or stdin")
@@ -35,39 +33,33 @@ export function defineUser(command: Command, terminal: Terminal): void {
       await run(async ({ auth }) => {
         await auth.addUser(name, password);
         return { text: `User ${name} created`, user: name };
-      });
+      })();
     });
 
   group.command("delete <user>")
     .description("Delete a user")
-    .action((user) =>
-      run(async ({ auth }) => {
-        await auth.deleteUser(user);
-        return { text: `User ${user} deleted`, user };
-      })
-    );
+    .action(run(async ({ auth }, user) => {
+      await auth.deleteUser(user);
+      return { text: `User ${user} deleted`, user };
+    }));
 
   group.command("get <user>")
     .description("Print the roles of a user")
     .option("--detail", "also print the permissions of each role")
-    .action((user, flags) =>
-      run(async (client) => {
-        const roles = await client.auth.rolesOf(user);
-        const text = flags.detail
-          ? await withDetail(user, roles, client)
-          : `User: ${user}\nRoles:${roles.map((role) => ` ${role}`).join("")}`;
-        return { text, user, roles };
-      })
-    );
+    .action(run(async (client, user, flags) => {
+      const roles = await client.auth.rolesOf(user);
+      const text = flags.detail
+        ? await withDetail(user, roles, client)
+        : `User: ${user}\nRoles:${roles.map((role) => ` ${role}`).join("")}`;
+      return { text, user, roles };
+    }));
 
   group.command("list")
     .description("List all users")
-    .action(() =>
-      run(async ({ auth }) => {
-        const users = await auth.users();
-        return { text: users.join("\n"), users };
-      })
-    );
+    .action(run(async ({ auth }) => {
+      const users = await auth.users();
+      return { text: users, users };
+    }));
 
   group.command("passwd <user>")
     .description("Change a password; read the new one from a prompt or stdin")
@@ -76,26 +68,22 @@ export function defineUser(command: Command, terminal: Terminal): void {
       await run(async ({ auth }) => {
         await auth.changePassword(user, password);
         return { text: "Password updated", user };
-      });
+      })();
     });
 
   group.command("grant-role <user> <role>")
     .description("Grant a role to a user")
-    .action((user, role) =>
-      run(async ({ auth }) => {
-        await auth.grantRole(user, role);
-        return { text: `Role ${role} is granted to user ${user}`, user, role };
-      })
-    );
+    .action(run(async ({ auth }, user, role) => {
+      await auth.grantRole(user, role);
+      return { text: `Role ${role} is granted to user ${user}`, user, role };
+    }));
 
   group.command("revoke-role <user> <role>")
     .description("Revoke a role from a user")
-    .action((user, role) =>
-      run(async ({ auth }) => {
-        await auth.revokeRole(user, role);
-        return { text: `Role ${role} is revoked from user ${user}`, user, role };
-      })
-    );
+    .action(run(async ({ auth }, user, role) => {
+      await auth.revokeRole(user, role);
+      return { text: `Role ${role} is revoked from user ${user}`, user, role };
+    }));
 }
 
 async function newUser(

@@ -4,10 +4,9 @@
  * @module
  */
 
-import { Buffer } from "node:buffer";
 import type { Command } from "@commander-js/extra-typings";
 import type { WatchEvent } from "../../etcd/client/mod.ts";
-import { jsonOption } from "../common/actions.ts";
+import { jsonOption, type Output, showOutput } from "../common/actions.ts";
 import { examples, integer } from "../common/command.ts";
 import { addCallOptions, withClient } from "../common/endpoints.ts";
 import { UsageError } from "../common/errors.ts";
@@ -41,29 +40,23 @@ export function defineWatch(command: Command, terminal: Terminal): void {
       }
       const options = {
         prefix,
-        ...(rangeEnd !== undefined && { rangeEnd }),
+        rangeEnd,
         startRevision: flags.rev ?? 0,
         prevKv: flags.prevKv,
         signal: terminal.signal,
       };
-      const show = flags.json ? asJson : asText;
       await withClient(flags, terminal, async (client) => {
-        for await (const event of client.watch(key, options)) terminal.outBytes(show(event));
+        for await (const event of client.watch(key, options)) {
+          showOutput(describe(event), flags, terminal);
+        }
       });
     });
 }
 
-const NEWLINE = Uint8Array.of(0x0a);
-
-function asText({ type, kv, prevKv }: WatchEvent): Uint8Array {
-  const lines = [Buffer.from(type === "put" ? "PUT" : "DELETE")];
-  if (prevKv !== undefined) lines.push(Buffer.from(prevKv.key), Buffer.from(prevKv.value));
-  lines.push(Buffer.from(kv.key));
-  if (type === "put") lines.push(Buffer.from(kv.value));
-  return Buffer.concat(lines.flatMap((line) => [line, NEWLINE]));
-}
-
-function asJson({ type, kv, prevKv }: WatchEvent): Uint8Array {
-  const before = prevKv === undefined ? {} : { prevKv: jsonPair(prevKv) };
-  return Buffer.from(JSON.stringify({ type, kv: jsonPair(kv), ...before }) + "\n");
+function describe({ type, kv, prevKv }: WatchEvent): Output {
+  const before = prevKv === undefined ? [] : [prevKv.key, prevKv.value];
+  const text = type === "put"
+    ? ["PUT", ...before, kv.key, kv.value]
+    : ["DELETE", ...before, kv.key];
+  return { text, type, kv: jsonPair(kv), prevKv: prevKv && jsonPair(prevKv) };
 }

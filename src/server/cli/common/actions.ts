@@ -4,16 +4,18 @@
  * @module
  */
 
-import { Option } from "@commander-js/extra-typings";
+import { Buffer } from "node:buffer";
+import { type Command, Option } from "@commander-js/extra-typings";
 import type { EtcdClient } from "../../etcd/client/mod.ts";
-import { type CallFlags, type ClientBehavior, withClient } from "./endpoints.ts";
+import { addCallOptions, withClient } from "./endpoints.ts";
 import type { Terminal } from "./terminal.ts";
 
-/** Result of a command: `text` is printed by default, the other fields with `--json`. */
-export type Output = { readonly text: string } & Readonly<Record<string, unknown>>;
+const NEWLINE = Uint8Array.of(0x0a);
 
-/** Request to a cluster. Resolves with undefined if it has printed its own output. */
-export type Call = (client: EtcdClient) => Promise<Output | undefined>;
+/** Result of a command: `text`, which may be a list of lines, or the other fields with `--json`. */
+export interface Output extends Readonly<Record<string, unknown>> {
+  readonly text: string | readonly (string | Uint8Array)[];
+}
 
 /** Parsed value of {@linkcode jsonOption}. */
 export interface OutputFlags {
@@ -25,15 +27,19 @@ export function jsonOption(): Option<"--json"> {
   return new Option("--json", "print each result as one line of JSON");
 }
 
-/** Runs a call and prints its result. */
-export async function runCall(
-  call: Call,
-  flags: CallFlags & OutputFlags,
-  terminal: Terminal,
-  use?: ClientBehavior,
-): Promise<void> {
-  const output = await withClient(flags, terminal, call, use);
-  if (output !== undefined) showOutput(output, flags, terminal);
+/**
+ * Adds the options of a client call and `--json` to a group. Returns a function that turns a call
+ * into the action of a subcommand. A call resolves with undefined if it has printed its own output.
+ */
+export function clientActions(group: Command, terminal: Terminal) {
+  const command = addCallOptions(group).addOption(jsonOption());
+  return <Args extends unknown[]>(
+    call: (client: EtcdClient, ...args: Args) => Promise<Output | undefined>,
+  ) =>
+  async (...args: Args): Promise<void> => {
+    const output = await withClient(command.opts(), terminal, (client) => call(client, ...args));
+    if (output !== undefined) showOutput(output, command.opts(), terminal);
+  };
 }
 
 /** Prints a result as text, or as one line of JSON with `--json`. */
@@ -42,6 +48,6 @@ export function showOutput(
   flags: OutputFlags,
   terminal: Terminal,
 ): void {
-  if (flags.json) terminal.out(`${JSON.stringify(fields)}\n`);
-  else if (text !== "") terminal.out(`${text}\n`);
+  const lines = flags.json ? [JSON.stringify(fields)] : [text].flat();
+  terminal.out(Buffer.concat(lines.flatMap((line) => [Buffer.from(line), NEWLINE])));
 }

@@ -4,14 +4,12 @@
  * @module
  */
 
-import { setTimeout } from "node:timers/promises";
 import { type Command, Option } from "@commander-js/extra-typings";
 import {
   AUTH_STATUS,
   type ConnectionProblemKind,
-  type Credentials,
   EtcdClient,
-  type EtcdClientTls,
+  type EtcdClientOptions,
   EtcdError,
   EtcdSession,
   EtcdStatus,
@@ -81,16 +79,6 @@ export function addCallOptions(command: Command, timeoutMs = TIMEOUT_MS_DEFAULT)
   return addConnectionOptions(command).addOption(timeoutOption(timeoutMs));
 }
 
-/** Resolved connection settings of a client command. */
-export interface Connection {
-  /** Client endpoints; never empty. */
-  readonly endpoints: readonly string[];
-  /** TLS certificates, if any are configured. */
-  readonly tls?: EtcdClientTls;
-  /** User name and password, if password authentication is used. */
-  readonly credentials?: Credentials;
-}
-
 /**
  * Resolves the connection settings from flags and environment variables.
  *
@@ -98,16 +86,15 @@ export interface Connection {
  * @throws CertificateError if a certificate file cannot be read.
  */
 export async function connectionOf(
-  flags: ConnectionFlags,
+  flags: Partial<CallFlags>,
   terminal: Terminal,
-): Promise<Connection> {
+): Promise<EtcdClientOptions> {
   const endpoints = flags.endpoints ?? environment("FLAREDB_ENDPOINTS");
-  const tls = clientTlsOf(flags);
-  const credentials = await credentialsOf(flags, terminal);
   return {
     endpoints: parseEndpoints("--endpoints", endpoints ?? ENDPOINT_DEFAULT),
-    ...(tls && { tls }),
-    ...(credentials && { credentials }),
+    tls: clientTlsOf(flags),
+    credentials: await credentialsOf(flags, terminal),
+    timeoutMs: flags.timeoutMs,
   };
 }
 
@@ -132,7 +119,7 @@ export async function withClient<Result>(
 ): Promise<Result> {
   const connection = await connectionOf(flags, terminal);
   const session = use.exactlyOnce === true ? new EtcdSession() : undefined;
-  const client = new EtcdClient({ ...connection, timeoutMs: flags.timeoutMs, session });
+  const client = new EtcdClient({ ...connection, session });
   const close = (): void => client.close();
   if (use.handlesInterrupt !== true) {
     terminal.signal.addEventListener("abort", close, { once: true });
@@ -219,44 +206,4 @@ function describeConnectionFailures(unreachable: readonly UnreachableEndpoint[])
   const failures = unreachable.map(({ endpoint, text }) => `${endpoint}: ${text}`);
   const hints = new Set(unreachable.map(({ kind }) => HINTS[kind]));
   return `cannot connect to ${failures.join("; ")}. ${[...hints].join(" ")}`;
-}
-
-/** Returns true if a write that failed with this error may succeed on retry. */
-export function isTransient(error: unknown): boolean {
-  if (!(error instanceof EtcdError)) return false;
-  const { UNAVAILABLE, DEADLINE_EXCEEDED, ABORTED, CANCELLED, INTERNAL, UNKNOWN } = GrpcStatus;
-  const transient = [UNAVAILABLE, DEADLINE_EXCEEDED, ABORTED, CANCELLED, INTERNAL, UNKNOWN];
-  // Backpressure is transient; an exceeded quota or an oversized message is not.
-  return transient.includes(error.status) ||
-    error.status === GrpcStatus.RESOURCE_EXHAUSTED && /too many requests/.test(error.reason);
-}
-
-/**
- * Polls the endpoints until one reports that it is the leader. Resolves with its 1-based position
- * in `endpoints`, or undefined if `signal` is aborted first.
- */
-export async function findLeader(
-  endpoints: readonly string[],
-  pollMs: number,
-  signal: AbortSignal,
-): Promise<number | undefined> {
-  while (!signal.aborted) {
-    const leads = await Promise.all(endpoints.map((endpoint) => isLeader(endpoint, pollMs)));
-    const found = leads.indexOf(true);
-    if (found >= 0) return found + 1;
-    // An abort rejects the timer; the loop then exits normally.
-    await setTimeout(pollMs, undefined, { signal }).catch(() => {});
-  }
-  return undefined;
-}
-
-/** Reads leadership from `/metrics`, which unlike the Status RPC never requires authentication. */
-async function isLeader(endpoint: string, pollMs: number): Promise<boolean> {
-  try {
-    const signal = AbortSignal.timeout(Math.max(1000, pollMs));
-    const response = await fetch(`http://${endpoint}/metrics`, { signal });
-    return /^etcd_server_is_leader 1$/m.test(await response.text());
-  } catch {
-    return false;
-  }
 }

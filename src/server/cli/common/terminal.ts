@@ -5,14 +5,16 @@
  * @module
  */
 
+import { Buffer } from "node:buffer";
+import { once } from "node:events";
 import process from "node:process";
+import { createInterface } from "node:readline";
+import { abortable } from "../../../api/internal_client.ts";
 
 /** Standard streams and interrupt signal of a command. */
 export interface Terminal {
   /** Writes to standard output. */
-  out(text: string): void;
-  /** Writes bytes to standard output. */
-  outBytes(bytes: Uint8Array): void;
+  out(data: string | Uint8Array): void;
   /** Writes to standard error. */
   error(text: string): void;
   /** Whether stderr is a TTY, which allows progress lines to be updated in place. */
@@ -30,81 +32,58 @@ export interface Terminal {
 /** Returns the terminal of the current process and installs SIGINT and SIGTERM handlers. */
 export function processTerminal(): Terminal {
   const controller = new AbortController();
+  const { signal } = controller;
   for (const name of ["SIGINT", "SIGTERM"] as const) {
     process.on(name, () => controller.abort(name));
   }
   // Ignore write errors, such as EPIPE after `head` has closed the pipe.
   for (const stream of [process.stdout, process.stderr]) stream.on("error", () => {});
   return {
-    out: (text) => void process.stdout.write(text),
-    outBytes: (bytes) => void process.stdout.write(bytes),
+    out: (data) => void process.stdout.write(data),
     error: (text) => void process.stderr.write(text),
     errorIsTerminal: process.stderr.isTTY === true,
     inputIsTerminal: process.stdin.isTTY === true,
-    secret: (question) => promptSecret(question, controller.signal),
-    input: () => untilAborted(process.stdin, controller.signal),
-    signal: controller.signal,
+    secret: (question) => process.stdin.isTTY ? promptSecret(question, signal) : readLine(signal),
+    input: () => readInput(signal),
+    signal,
   };
 }
 
-/** Input read past the end of the last password, kept for the next prompt. */
-let unread = "";
+/** Input read past the end of the last password. */
+const unread: Uint8Array[] = [];
 
-async function promptSecret(question: string, signal: AbortSignal): Promise<string> {
-  const { stdin, stderr } = process;
-  if (stdin.isTTY) {
-    stderr.write(question);
-    stdin.setRawMode(true);
-  }
-  const line = new SecretLine(unread);
-  try {
-    const chunks = line.isComplete
-      ? []
-      : untilAborted(stdin.iterator({ destroyOnReturn: false }), signal);
-    for await (const chunk of chunks) {
-      line.type(chunk.toString());
-      if (line.isComplete) break;
-    }
-  } finally {
-    if (stdin.isTTY) {
-      stdin.setRawMode(false);
-      stderr.write("\n");
-    }
-    stdin.pause();
-  }
-  unread = line.rest;
-  return line.text;
+async function* readInput(signal: AbortSignal): AsyncGenerator<Uint8Array, void, void> {
+  yield* unread.splice(0);
+  yield* untilAborted(process.stdin, signal);
 }
 
-/**
- * Minimal line editor for password entry in raw mode. Handles Enter, Backspace, Ctrl-C and Ctrl-D.
- */
-export class SecretLine {
-  /** Text entered so far. */
-  text = "";
-  /** Input received after the line terminator. */
-  rest = "";
-  /** Whether the line terminator has been received. */
-  isComplete = false;
-
-  constructor(typed = "") {
-    this.type(typed);
+async function readLine(signal: AbortSignal): Promise<string> {
+  let line = Buffer.alloc(0);
+  for await (const chunk of readInput(signal)) {
+    const end = chunk.indexOf(0x0a);
+    line = Buffer.concat([line, end < 0 ? chunk : chunk.subarray(0, end)]);
+    if (end < 0) continue;
+    unread.push(chunk.subarray(end + 1));
+    break;
   }
+  return line.toString().replace(/\r$/, "");
+}
 
-  /** Processes typed characters. */
-  type(typed: string): void {
-    for (const character of typed) {
-      if (this.isComplete) this.rest += character;
-      else if (character === "\n" || character === "\r" || character === "\x04") {
-        this.isComplete = true;
-      } else if (character === "\x7f" || character === "\b") this.text = this.text.slice(0, -1);
-      // In raw mode, Ctrl-C arrives as a character instead of a signal.
-      else if (character === "\x03") process.kill(process.pid, "SIGINT");
-      else this.text += character;
-    }
-    // Drop the LF of a CRLF line ending.
-    if (this.isComplete) this.rest = this.rest.replace(/^\n/, "");
-  }
+async function promptSecret(question: string, signal: AbortSignal): Promise<string> {
+  // Without an output stream, nothing is echoed.
+  const editor = createInterface({ input: process.stdin, terminal: true, signal });
+  // In raw mode, Ctrl-C arrives as a key instead of a signal.
+  editor.on("SIGINT", () => process.kill(process.pid, "SIGINT"));
+  process.stderr.write(question);
+  const { value = "" } = await editor[Symbol.asyncIterator]().next();
+  editor.close();
+  process.stderr.write("\n");
+  return value;
+}
+
+/** Resolves once one of the signals has aborted. */
+export async function whenAborted(...signals: AbortSignal[]): Promise<void> {
+  await Promise.race(signals.map((signal) => signal.aborted || once(signal, "abort")));
 }
 
 /** Yields chunks until `input` ends or `signal` is aborted, even during a pending read. */
@@ -112,16 +91,16 @@ export async function* untilAborted(
   input: AsyncIterable<Uint8Array>,
   signal: AbortSignal,
 ): AsyncGenerator<Uint8Array, void, void> {
-  const aborted = new Promise<{ done: true }>((resolve) => {
-    if (signal.aborted) resolve({ done: true });
-    else signal.addEventListener("abort", () => resolve({ done: true }), { once: true });
-  });
   const chunks = input[Symbol.asyncIterator]();
-  for (;;) {
-    // A pending TTY read cannot be canceled, so it is abandoned until the process exits.
-    const next = await Promise.race([chunks.next(), aborted]);
-    if (next.done === true) return;
-    yield next.value;
+  try {
+    for (;;) {
+      // A pending TTY read cannot be canceled, so it is abandoned until the process exits.
+      const next = await abortable(chunks.next(), signal, () => signal.reason);
+      if (next.done === true) return;
+      yield next.value;
+    }
+  } catch (error) {
+    if (!signal.aborted) throw error;
   }
 }
 

@@ -9,12 +9,13 @@
  */
 
 import { randomBytes } from "node:crypto";
+import { once } from "node:events";
 import { createServer, type IncomingMessage, request, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
-import { formatAddress } from "../common/addresses.ts";
 import type { DevNode } from "./node.ts";
 
-const HOST = "127.0.0.1";
+/** Address of the control server and the nodes. */
+export const HOST = "127.0.0.1";
 
 /** Running control server. */
 export interface DevControl {
@@ -27,11 +28,10 @@ export interface DevControl {
 export async function startControl(nodes: readonly DevNode[]): Promise<DevControl> {
   const secret = randomBytes(16).toString("hex");
   const server = createServer((incoming, response) => {
-    const { port } = server.address() as AddressInfo;
     const [, given, ...path] = (incoming.url ?? "").split("/");
     const origin = incoming.headers.origin ?? "";
     const isNodeOrigin = nodes.some(({ options: { client } }) =>
-      origin === `http://${formatAddress(client)}` || origin === `http://localhost:${client.port}`
+      origin === `http://${client}` || origin === `http://${client.replace(HOST, "localhost")}`
     );
     if (!isNodeOrigin || given !== secret || incoming.headers.host !== `${HOST}:${port}`) {
       return void response.writeHead(403).end();
@@ -42,9 +42,7 @@ export async function startControl(nodes: readonly DevNode[]): Promise<DevContro
     if (incoming.method === "OPTIONS") return void response.writeHead(204).end();
     void respond(nodes, path, incoming, response);
   });
-  await new Promise<void>((resolve, reject) => {
-    server.once("error", reject).listen(0, HOST, resolve);
-  });
+  await once(server.listen(0, HOST), "listening");
   const { port } = server.address() as AddressInfo;
   return {
     url: `http://${HOST}:${port}/${secret}`,
@@ -82,8 +80,9 @@ function proxy(
   response: ServerResponse,
 ): void {
   const { authorization } = incoming.headers;
-  const upstream = request({
-    ...{ host: client.host, port: client.port, method: incoming.method, path },
+  const upstream = request(`http://${client}`, {
+    method: incoming.method,
+    path,
     headers: authorization === undefined ? {} : { authorization },
   }, (upstreamResponse) => {
     const { "content-type": type = "text/plain" } = upstreamResponse.headers;

@@ -7,26 +7,26 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
+import { setTimeout } from "node:timers/promises";
 import { type Command, Option } from "@commander-js/extra-typings";
 import { VERSION } from "../../base/version.ts";
 import { endpointsOf, readStoredNode, runtimeName, runtimeWarning } from "../../../api/internal.ts";
-import { type Address, formatAddress, freePorts, isPortFree } from "../common/addresses.ts";
+import { freePorts } from "../common/addresses.ts";
 import { examples, integer, type SetExitCode } from "../common/command.ts";
-import { ENDPOINT_DEFAULT, findLeader } from "../common/endpoints.ts";
+import { ENDPOINT_DEFAULT } from "../common/endpoints.ts";
 import { CommandFailedError, EXIT_CODE, makeDataDirectory } from "../common/errors.ts";
 import { table } from "../common/format.ts";
 import { LOG_LEVELS, type LogLevel } from "../common/log.ts";
 import { displayedCommand } from "../common/runtime.ts";
-import type { Terminal } from "../common/terminal.ts";
-import type { ChildNodeOptions } from "./child_node.ts";
-import { startControl } from "./control.ts";
+import { type Terminal, whenAborted } from "../common/terminal.ts";
+import { HOST, startControl } from "./control.ts";
 import { DevNode } from "./node.ts";
 
-const HOST = "127.0.0.1";
 const NODE_COUNT = 3;
 const PORT_DEFAULT = 2379;
 const ELECTION_HEARTBEATS = 10;
 const LEADER_POLL_MS = 50;
+const POLL_TIMEOUT_MS = 1_000;
 
 /** Defines `flaredb dev`. */
 export function defineDev(command: Command, terminal: Terminal, setExitCode: SetExitCode): void {
@@ -91,17 +91,41 @@ async function runDev(flags: DevFlags, terminal: Terminal): Promise<number> {
   const data = persistentData === undefined
     ? mkdtempSync(join(tmpdir(), "flaredb-dev-"))
     : resolve(persistentData);
+  const nodes: DevNode[] = [];
+  const control = await startControl(nodes);
+  const allEnded = new AbortController();
+  const onEnd = () => nodes.every(({ state }) => state === "ended") && allEnded.abort();
   try {
-    const nodes = nodeOptions(data, ports, peerPorts(data, ports), extraArguments);
-    for (const node of nodes) makeDataDirectory(node.data);
+    const peers = peerPorts(data, ports).map((port) => `${HOST}:${port}`);
+    const directories = peers.map((_, at) => join(data, `node-${at + 1}`));
+    directories.forEach(makeDataDirectory);
     print(`flaredb ${VERSION} on ${runtimeName()}: starting ${NODE_COUNT} nodes\n`);
     const warning = runtimeWarning();
     if (warning !== undefined) print(`warning: ${warning}\n`);
-    return await supervise(nodes, print, terminal, (running, leader) => {
-      if (json) terminal.out(JSON.stringify({ nodes: running.map(describe), leader }) + "\n");
-      else terminal.out(summary(running, leader, data, flags));
-    });
+    const shared = { peers, extraArguments, control: control.url, onEnd };
+    for (const [at, data] of directories.entries()) {
+      const log = (line: string): void => print(`node ${at + 1} | ${line}\n`);
+      nodes.push(
+        new DevNode({ ...shared, id: at + 1, data, client: `${HOST}:${ports[2 * at]}`, log }),
+      );
+    }
+    const finished = AbortSignal.any([terminal.signal, allEnded.signal]);
+    const leader = await findLeader(nodes, finished);
+    if (leader !== undefined) {
+      if (json) terminal.out(JSON.stringify({ nodes: nodes.map(describe), leader }) + "\n");
+      else terminal.out(summary(nodes, leader, data, flags));
+    }
+    await whenAborted(terminal.signal, allEnded.signal);
+    if (!terminal.signal.aborted) {
+      print("All nodes exited unexpectedly.\n");
+      return EXIT_CODE.failed;
+    }
+    print("Stopping the cluster.\n");
+    await Promise.all(nodes.map((node) => node.stop()));
+    print("All nodes stopped.\n");
+    return EXIT_CODE.ok;
   } finally {
+    control.close();
     if (persistentData === undefined) rmSync(data, { recursive: true, force: true });
   }
 }
@@ -113,11 +137,10 @@ async function choosePorts(
 ): Promise<number[]> {
   const count = NODE_COUNT * 2;
   const base = flags.port ?? PORT_DEFAULT;
-  if (base === 0) return freePorts(HOST, count);
-  const ports = Array.from({ length: count }, (_, index) => base + index);
-  const free = await Promise.all(ports.map((port) => isPortFree(HOST, port)));
-  const taken = ports.filter((_, index) => !free[index]);
-  if (taken.length === 0) return ports;
+  const ports = Array.from({ length: count }, (_, index) => base === 0 ? 0 : base + index);
+  const free = await freePorts(HOST, ports);
+  if (free.length === count) return free;
+  const taken = ports.filter((port) => !free.includes(port));
   if (flags.port !== undefined) {
     throw new CommandFailedError(
       `address already in use: ${taken.map((port) => `${HOST}:${port}`).join(", ")}. ` +
@@ -125,7 +148,7 @@ async function choosePorts(
     );
   }
   print(`Default ports in use (${taken.join(", ")}); using free ports instead.\n`);
-  return freePorts(HOST, count);
+  return choosePorts({ port: 0 }, print);
 }
 
 /**
@@ -142,63 +165,20 @@ function peerPorts(data: string, ports: readonly number[]): number[] {
   return ports.filter((_, index) => index % 2 === 1).sort();
 }
 
-function nodeOptions(
-  data: string,
-  ports: readonly number[],
-  peerPorts: readonly number[],
-  extraArguments: readonly string[],
-): ChildNodeOptions[] {
-  const peers = peerPorts.map((port): Address => ({ host: HOST, port }));
-  return peers.map((peer, index) => ({
-    id: index + 1,
-    data: join(data, `node-${index + 1}`),
-    client: { host: HOST, port: ports[2 * index] },
-    peer,
-    peers,
-    extraArguments,
-  }));
+/** Polls the nodes until one is the leader. Resolves with its ID, or undefined if `signal` aborts. */
+async function findLeader(nodes: DevNode[], signal: AbortSignal): Promise<number | undefined> {
+  while (!signal.aborted) {
+    const leads = await Promise.all(nodes.map((node) => isLeader(node).catch(() => false)));
+    if (leads.includes(true)) return leads.indexOf(true) + 1;
+    await setTimeout(LEADER_POLL_MS);
+  }
 }
 
-/** Runs the nodes until interrupted or until all have exited. Returns the exit code. */
-async function supervise(
-  options: readonly ChildNodeOptions[],
-  print: (text: string) => void,
-  terminal: Terminal,
-  onFirstLeader: (nodes: readonly DevNode[], leader: number) => void,
-): Promise<number> {
-  const nodes: DevNode[] = [];
-  const control = await startControl(nodes);
-  const finished = new AbortController();
-  const allEnded = new Promise<void>((resolve) => {
-    const check = (): void => {
-      if (nodes.every(({ state }) => state === "ended")) resolve();
-    };
-    for (const child of options) {
-      const log = (line: string): void => print(`node ${child.id} | ${line}\n`);
-      nodes.push(new DevNode({ ...child, control: control.url }, log, check));
-    }
-  });
-  const stopped = new Promise<void>((resolve) => {
-    const stop = async (): Promise<void> => {
-      finished.abort();
-      print("Stopping the cluster.\n");
-      await Promise.all(nodes.map((node) => node.stop()));
-      resolve();
-    };
-    if (terminal.signal.aborted) void stop();
-    else terminal.signal.addEventListener("abort", () => void stop(), { once: true });
-  });
-  const endpoints = options.map(({ client }) => formatAddress(client));
-  const announced = findLeader(endpoints, LEADER_POLL_MS, finished.signal).then((leader) => {
-    if (leader !== undefined) onFirstLeader(nodes, leader);
-  });
-  await Promise.race([allEnded, stopped]);
-  const isStopping = finished.signal.aborted;
-  finished.abort();
-  await announced;
-  control.close();
-  print(isStopping ? "All nodes stopped.\n" : "All nodes exited unexpectedly.\n");
-  return isStopping ? EXIT_CODE.ok : EXIT_CODE.failed;
+/** Reads leadership from `/metrics`, which unlike the Status RPC never requires authentication. */
+async function isLeader({ options: { client } }: DevNode): Promise<boolean> {
+  const signal = AbortSignal.timeout(POLL_TIMEOUT_MS);
+  const response = await fetch(`http://${client}/metrics`, { signal });
+  return /^etcd_server_is_leader 1$/m.test(await response.text());
 }
 
 /** Formats the startup screen: members, dashboard URL and commands to try. */
@@ -206,7 +186,7 @@ function summary(nodes: readonly DevNode[], leader: number, data: string, flags:
   const rows = nodes.map(describe).map(({ id, client, peer, pid }) => {
     return [`${id}`, id === leader ? "leader" : "follower", client, peer, `${pid}`];
   });
-  const endpoint = formatAddress(nodes[0].options.client);
+  const endpoint = nodes[0].options.client;
   const option = endpoint === ENDPOINT_DEFAULT ? "" : ` --endpoints ${endpoint}`;
   const dataHint = flags.dataDir === undefined ? " (temporary; use --data-dir DIR to keep it)" : "";
   const logHint = flags.logLevel ? "" : " Use --log-level info to show the Raft logs.";
@@ -225,6 +205,6 @@ function summary(nodes: readonly DevNode[], leader: number, data: string, flags:
 }
 
 function describe(node: DevNode) {
-  const { id, client, peer, data } = node.options;
-  return { id, pid: node.pid, client: formatAddress(client), peer: formatAddress(peer), data };
+  const { id, client, peers, data } = node.options;
+  return { id, pid: node.pid, client, peer: peers[id - 1], data };
 }

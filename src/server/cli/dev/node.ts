@@ -1,72 +1,130 @@
 /**
- * Node of `flaredb dev` that can be stopped, paused and restarted.
+ * Node of `flaredb dev`: a `flaredb start` process that can be stopped, paused and restarted.
  *
  * @module
  */
 
-import { ChildNode, type ChildNodeOptions } from "./child_node.ts";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import process from "node:process";
+import { createInterface } from "node:readline";
+import { CONTROL_VARIABLE, selfCommand } from "../common/self_command.ts";
 
 const STOP_TIMEOUT_MS = 10_000;
 
-/** Tracks one node across restarts of its process. */
+/** Configuration of a node. Addresses are `host:port`. */
+export interface DevNodeOptions {
+  readonly id: number;
+  /** Data directory. */
+  readonly data: string;
+  readonly client: string;
+  /** Peer addresses of all members, including this node, ascending by node ID. */
+  readonly peers: readonly string[];
+  /** URL of the `flaredb dev` control server. If set, the node serves the dashboard. */
+  readonly control?: string;
+  /** Additional arguments for `flaredb start`. */
+  readonly extraArguments: readonly string[];
+  /** Receives each line of the node's stdout and stderr. */
+  readonly log: (line: string) => void;
+  /** Called when the process has exited unexpectedly. */
+  readonly onEnd?: () => void;
+}
+
+/** Tracks one node across restarts. Its process shuts down with the parent, even after SIGKILL. */
 export class DevNode {
-  readonly options: ChildNodeOptions;
-  readonly #log: (line: string) => void;
-  readonly #onEnd: () => void;
-  #child: ChildNode;
-  #isPaused = false;
-  #isStopped = false;
-
-  /** Starts the node. `onEnd` is called each time its process exits. */
-  constructor(options: ChildNodeOptions, log: (line: string) => void, onEnd: () => void) {
-    this.options = options;
-    this.#log = log;
-    this.#onEnd = onEnd;
-    this.#child = this.#run();
-  }
-
-  /** ID of the node's most recent process. */
-  get pid(): number {
-    return this.#child.pid;
-  }
-
+  readonly options: DevNodeOptions;
   /** Process state. `stopped` follows a call to `stop()`; `ended` is an unexpected exit. */
-  get state(): "running" | "paused" | "stopped" | "ended" {
-    if (this.#child.isRunning) return this.#isPaused ? "paused" : "running";
-    return this.#isStopped ? "stopped" : "ended";
+  state: "running" | "paused" | "stopped" | "ended" = "stopped";
+  /** ID of the node's most recent process, or 0 if spawning failed. */
+  pid = 0;
+  /** Resolves once the process has exited and its log is read. */
+  #exited = Promise.resolve();
+  #isStopping = false;
+
+  /** Starts the node. */
+  constructor(options: DevNodeOptions) {
+    this.options = options;
+    this.start();
   }
 
   /** Resumes a paused node, or restarts an exited node from its data directory. */
   start(): void {
-    if (this.#isPaused) this.#child.signal("SIGCONT");
-    this.#isPaused = false;
-    if (this.#child.isRunning) return;
-    this.#isStopped = false;
-    this.#child = this.#run();
+    const hasProcess = this.#signal("SIGCONT");
+    this.state = "running";
+    if (!hasProcess) this.#exited = this.#run();
   }
 
   /** Suspends the process with SIGSTOP, so that it appears hung to its peers. */
   pause(): void {
-    this.#child.signal("SIGSTOP");
-    this.#isPaused = this.#child.isRunning;
+    if (this.#signal("SIGSTOP")) this.state = "paused";
   }
 
-  /** Shuts the node down and waits for its process to exit. */
+  /** Sends SIGTERM, and SIGKILL after a timeout. Waits for the process to exit. */
   async stop(): Promise<void> {
-    this.#isStopped = true;
-    const ended = this.#child.stop(STOP_TIMEOUT_MS);
+    this.#isStopping = true;
+    this.#signal("SIGTERM");
     // A suspended process cannot handle SIGTERM until it is resumed.
-    if (this.#isPaused) this.#child.signal("SIGCONT");
-    this.#isPaused = false;
-    await ended;
+    this.#signal("SIGCONT");
+    const timer = setTimeout(() => this.#signal("SIGKILL"), STOP_TIMEOUT_MS);
+    await this.#exited;
+    clearTimeout(timer);
   }
 
-  #run(): ChildNode {
-    const child = new ChildNode(this.options, this.#log);
-    void child.ended.then((status) => {
-      if (!this.#isStopped) this.#log(`exited: ${status}`);
-      this.#onEnd();
-    });
-    return child;
+  /**
+   * Sends a signal, and returns whether there is a process. Avoids `child.kill()`, after which Deno
+   * misreports the exit status.
+   */
+  #signal(name: "SIGTERM" | "SIGKILL" | "SIGSTOP" | "SIGCONT"): boolean {
+    if (this.state === "stopped" || this.state === "ended") return false;
+    try {
+      if (this.pid !== 0) process.kill(this.pid, name);
+    } catch {
+      // The process has just exited, or the platform lacks the signal.
+    }
+    return true;
   }
+
+  async #run(): Promise<void> {
+    const { client, peers, data, control, log, onEnd } = this.options;
+    const permissions = { net: [client, ...peers], directories: [data], env: [CONTROL_VARIABLE] };
+    const [program, args] = selfCommand(startArguments(this.options), permissions);
+    const child = spawn(program, args, {
+      env: {
+        // Settings meant for another server would conflict with the flags.
+        ...Object.fromEntries(Object.entries(process.env).filter(([name]) => !/^ETCD_/.test(name))),
+        // NODE_NO_WARNINGS keeps Node's notice about experimental SQLite off the `dev` screen.
+        ...(control !== undefined && { [CONTROL_VARIABLE]: control, NODE_NO_WARNINGS: "1" }),
+      },
+    });
+    this.pid = child.pid ?? 0;
+    this.#isStopping = false;
+    // The child's stdin is never written to; it only closes to signal that the parent has exited.
+    child.stdin?.on("error", () => {});
+    for (const input of [child.stdout, child.stderr]) {
+      if (input) createInterface({ input }).on("line", log);
+    }
+    const status = await once(child, "close").then(
+      ([code, signal]) => signal === null ? `exit code ${code}` : `signal ${signal}`,
+      (error) => `failed to spawn: ${error.message}`,
+    );
+    this.state = this.#isStopping ? "stopped" : "ended";
+    if (this.#isStopping) return;
+    log(`exited: ${status}`);
+    onEnd?.();
+  }
+}
+
+function startArguments(options: DevNodeOptions): string[] {
+  const { id, data, client, peers } = options;
+  return [
+    "start",
+    `--name=node-${id}`,
+    `--data-dir=${data}`,
+    `--listen-peer-urls=http://${peers[id - 1]}`,
+    `--listen-client-urls=http://${client}`,
+    `--initial-cluster=${peers.map((peer, at) => `node-${at + 1}=http://${peer}`)}`,
+    "--stop-with-stdin",
+    ...(options.control === undefined ? [] : ["--ui"]),
+    ...options.extraArguments,
+  ];
 }

@@ -1,13 +1,17 @@
 /**
  * Write pipeline of `flaredb load`. Bounds the writes in flight, retries transient failures and
- * preserves the order of writes to each key. Writes with an unknown outcome are also retried, so
- * the `put` callback must deduplicate them.
+ * preserves the order of writes to each key. Writes with an unknown outcome are also retried, and
+ * the session deduplicates them.
  *
  * @module
  */
 
 import { Buffer } from "node:buffer";
 import { setTimeout } from "node:timers/promises";
+import { type EtcdClient, EtcdError, type EtcdSession, GrpcStatus } from "../../etcd/client/mod.ts";
+import { isTransient } from "../../etcd/client/endpoint.ts";
+import { describeFailure } from "../common/endpoints.ts";
+import { errorMessage } from "../common/errors.ts";
 import type { LoadRecord } from "./records.ts";
 
 /** Options for {@linkcode writeRecords}. */
@@ -18,20 +22,14 @@ export interface BatchWriterOptions {
   readonly stallTimeoutMs: number;
   /** Cancels the load. */
   readonly signal: AbortSignal;
-  /** Attempts one write. `attempt` starts at 0 and can be used to rotate endpoints. */
-  readonly put: (record: LoadRecord, attempt: number) => Promise<void>;
-  /** Called after the final attempt of a write, successful or not. */
-  readonly ended?: (record: LoadRecord) => void;
-  /** Returns true if a failed write should be retried. */
-  readonly isTransient: (error: unknown) => boolean;
-  /** Formats a write error for display. */
-  readonly describe: (error: unknown) => string;
+  /** Clients that take turns with writes and their retries. */
+  readonly clients: readonly Pick<EtcdClient, "put">[];
+  /** The session that all clients share. */
+  readonly session: EtcdSession;
   /** Called for each acknowledged write before it is counted. Throwing fails the write. */
   readonly acknowledged: (record: LoadRecord) => void;
   /** Called when a write has failed permanently. */
-  readonly failed: (record: LoadRecord, error: unknown) => void;
-  /** A monotonic clock, in milliseconds. */
-  readonly now: () => number;
+  readonly failed: (record: LoadRecord, reason: string) => void;
 }
 
 /** Progress of a bulk load, updated in place. */
@@ -51,6 +49,7 @@ export function initialLoadState(): LoadState {
   return { acknowledged: 0, failed: 0, retried: 0, inputBytes: 0, stoppedBecause: undefined };
 }
 
+const ATTEMPT_MS = 10_000;
 const BACKOFF_MS_MIN = 10;
 const BACKOFF_MS_MAX = 500;
 
@@ -60,109 +59,75 @@ const BACKOFF_MS_MAX = 500;
  * @throws Any error from reading the input, after the writes in flight have finished.
  */
 export async function writeRecords(
-  records: AsyncIterable<LoadRecord>,
+  records: AsyncGenerator<LoadRecord>,
   state: LoadState,
   options: BatchWriterOptions,
 ): Promise<void> {
-  const writer = new BatchWriter(records[Symbol.asyncIterator](), state, options);
-  await Promise.all(Array.from({ length: options.inFlight }, () => writer.work()));
-  if (writer.inputError !== undefined) throw writer.inputError;
-}
-
-class BatchWriter {
-  inputError: unknown;
-  readonly #records: AsyncIterator<LoadRecord>;
-  readonly #state: LoadState;
-  readonly #options: BatchWriterOptions;
+  const { clients, signal, stallTimeoutMs } = options;
+  const timeoutMs = Math.min(ATTEMPT_MS, stallTimeoutMs);
   /** Most recent in-flight write for each key. */
-  readonly #lastOfKey = new Map<string, Promise<void>>();
-  #lastAcknowledgedMs: number;
-  #ended = false;
+  const lastOfKey = new Map<string, Promise<void>>();
+  let acknowledgedAtMs = performance.now();
+  const isStopped = () => signal.aborted || state.stoppedBecause !== undefined;
 
-  constructor(records: AsyncIterator<LoadRecord>, state: LoadState, options: BatchWriterOptions) {
-    this.#records = records;
-    this.#state = state;
-    this.#options = options;
-    this.#lastAcknowledgedMs = options.now();
-  }
-
-  /** Worker loop: writes one record at a time until the input ends or the load is aborted. */
-  async work(): Promise<void> {
-    while (!this.#ended) {
-      if (this.#options.signal.aborted) return this.#stop("interrupted");
-      const record = await this.#next();
-      if (record === undefined) return;
-      const { buffer, byteOffset, length } = record.key;
-      const key = Buffer.from(buffer, byteOffset, length).toString("latin1");
-      const write = this.#writeAfter(this.#lastOfKey.get(key), record);
-      this.#lastOfKey.set(key, write);
-      await write;
-      if (this.#lastOfKey.get(key) === write) this.#lastOfKey.delete(key);
-    }
-  }
-
-  async #next(): Promise<LoadRecord | undefined> {
-    try {
-      const result = await this.#records.next();
-      if (result.done !== true) return result.value;
-      if (this.#options.signal.aborted) this.#stop("interrupted");
-    } catch (error) {
-      this.inputError ??= error;
-    }
-    this.#ended = true;
-    return undefined;
-  }
-
-  async #writeAfter(previous: Promise<void> | undefined, record: LoadRecord): Promise<void> {
-    if (previous !== undefined) await previous;
-    try {
-      await this.#write(record);
-    } finally {
-      this.#options.ended?.(record);
-    }
-  }
-
-  async #write(record: LoadRecord): Promise<void> {
+  async function writeAfter(previous: Promise<void> | undefined, record: LoadRecord) {
+    await previous;
+    const write = await options.session.begin();
     for (let attempt = 0;; attempt++) {
       try {
-        await this.#options.put(record, attempt);
-        this.#lastAcknowledgedMs = this.#options.now();
-        this.#options.acknowledged(record);
-        this.#state.acknowledged += 1;
-        this.#state.inputBytes = Math.max(this.#state.inputBytes, record.inputBytes);
-        return;
+        const client = clients[(record.line + attempt) % clients.length];
+        await client.put(record.key, record.value, { timeoutMs, write });
+        acknowledgedAtMs = performance.now();
+        options.acknowledged(record);
+        state.acknowledged += 1;
+        state.inputBytes = Math.max(state.inputBytes, record.inputBytes);
+        return write.end();
       } catch (error) {
-        if (!this.#options.isTransient(error) || this.#shouldAbort(error)) {
-          this.#state.failed += 1;
-          this.#options.failed(record, error);
-          return;
+        const reason = error instanceof EtcdError ? describeFailure(error) : errorMessage(error);
+        const waitedMs = performance.now() - acknowledgedAtMs;
+        if (isRetryable(error) && !isStopped() && waitedMs >= stallTimeoutMs) {
+          const seconds = Math.round(waitedMs / 1000);
+          state.stoppedBecause = `no write was acknowledged for ${seconds} s: ${reason}`;
         }
-        this.#state.retried += 1;
-        await backoff(attempt, this.#options.signal);
+        if (!isRetryable(error) || isStopped()) {
+          state.failed += 1;
+          options.failed(record, reason);
+          return write.end();
+        }
+        state.retried += 1;
+        await backoff(attempt, signal);
       }
     }
   }
 
-  /** Aborts the load if it was interrupted or has stalled. Returns true if retries must stop. */
-  #shouldAbort(error: unknown): boolean {
-    if (this.#state.stoppedBecause !== undefined) return true;
-    if (this.#options.signal.aborted) {
-      this.#stop("interrupted");
-      return true;
+  /** Worker loop: writes one record at a time until the input ends or the load is aborted. */
+  async function work(): Promise<void> {
+    for await (const record of records) {
+      if (isStopped()) return;
+      const key = Buffer.from(record.key).toString("latin1");
+      const written = writeAfter(lastOfKey.get(key), record);
+      lastOfKey.set(key, written);
+      await written;
+      if (lastOfKey.get(key) === written) lastOfKey.delete(key);
+      // Do not wait for more input.
+      if (isStopped()) return;
     }
-    const waitedMs = this.#options.now() - this.#lastAcknowledgedMs;
-    if (waitedMs < this.#options.stallTimeoutMs) return false;
-    this.#stop(
-      `no write was acknowledged for ${Math.round(waitedMs / 1000)} s: ` +
-        `${this.#options.describe(error)}`,
-    );
-    return true;
   }
 
-  #stop(reason: string): void {
-    this.#ended = true;
-    this.#state.stoppedBecause ??= reason;
+  const results = await Promise.allSettled(Array.from({ length: options.inFlight }, work));
+  // An interrupt may have ended stdin early.
+  if (signal.aborted) state.stoppedBecause ??= "interrupted";
+  for (const result of results) {
+    if (result.status === "rejected") throw result.reason;
   }
+}
+
+/** Returns true if a write that failed with this error may succeed on retry. */
+function isRetryable(error: unknown): boolean {
+  if (!(error instanceof EtcdError)) return false;
+  // Backpressure is transient; an exceeded quota or an oversized message is not.
+  return isTransient(error) || error.status === GrpcStatus.CANCELLED ||
+    error.status === GrpcStatus.RESOURCE_EXHAUSTED && /too many requests/.test(error.reason);
 }
 
 /** Waits with exponential backoff and jitter. Returns early if `signal` is aborted. */

@@ -6,24 +6,11 @@
 
 import { closeSync, createReadStream, openSync, statSync, writeFileSync } from "node:fs";
 import { type Command, Option } from "@commander-js/extra-typings";
-import { EtcdClient, EtcdError, EtcdSession, type SessionWrite } from "../../etcd/client/mod.ts";
+import { EtcdClient, type EtcdClientOptions, EtcdSession } from "../../etcd/client/mod.ts";
 import type { OutputFlags } from "../common/actions.ts";
 import { examples, integer, type SetExitCode } from "../common/command.ts";
-import {
-  addConnectionOptions,
-  type Connection,
-  type ConnectionFlags,
-  connectionOf,
-  describeFailure,
-  isTransient,
-} from "../common/endpoints.ts";
-import {
-  attempt,
-  CommandFailedError,
-  errorMessage,
-  EXIT_CODE,
-  failureOf,
-} from "../common/errors.ts";
+import { addConnectionOptions, type ConnectionFlags, connectionOf } from "../common/endpoints.ts";
+import { attempt, CommandFailedError, EXIT_CODE, failureOf } from "../common/errors.ts";
 import { jsonBytes } from "../common/format.ts";
 import { LoadProgress } from "./progress.ts";
 import { initialLoadState, type LoadState, writeRecords } from "./batch_writer.ts";
@@ -33,7 +20,6 @@ import type { Terminal } from "../common/terminal.ts";
 const IN_FLIGHT_DEFAULT = 64;
 const IN_FLIGHT_MAX = 4096;
 const STALL_TIMEOUT_MS_DEFAULT = 60_000;
-const ATTEMPT_MS = 10_000;
 const SESSION_END_MS_MAX = 1_000;
 const TERMINAL_INTERVAL_MS = 100;
 const LINE_INTERVAL_MS = 2_000;
@@ -90,14 +76,10 @@ interface LoadFlags extends ConnectionFlags, OutputFlags {
 
 async function runLoad(file: string, flags: LoadFlags, terminal: Terminal): Promise<number> {
   const { format = detectFormat(file), inFlight, stallTimeoutMs } = flags;
-  const timeoutMs = Math.min(ATTEMPT_MS, stallTimeoutMs);
   const input = openInput(file, terminal);
   const acknowledgedFile = openAcknowledged(flags.acknowledged);
   const session = new EtcdSession();
   const clients = openClients(await connectionOf(flags, terminal), session);
-  const writes = new Map<LoadRecord, SessionWrite>();
-  const describe = (error: unknown): string =>
-    error instanceof EtcdError ? describeFailure(error) : errorMessage(error);
   const state = initialLoadState();
   const progress = new LoadProgress(input.totalBytes, performance.now());
   const stopShowing = showProgress(progress, state, terminal);
@@ -106,22 +88,10 @@ async function runLoad(file: string, flags: LoadFlags, terminal: Terminal): Prom
       inFlight,
       stallTimeoutMs,
       signal: terminal.signal,
-      put: async (record, attempt) => {
-        const { key, value, line } = record;
-        const write = attempt === 0 ? await session.begin() : writes.get(record)!;
-        writes.set(record, write);
-        const client = clients[(line + attempt) % clients.length];
-        await client.put(key, value, { timeoutMs, write });
-      },
-      ended: (record) => {
-        writes.get(record)?.end();
-        writes.delete(record);
-      },
-      isTransient,
-      describe,
+      clients,
+      session,
       acknowledged: acknowledgedFile.add,
-      failed: (record, error) => showFailure(record, describe(error), state, terminal),
-      now: () => performance.now(),
+      failed: (record, reason) => showFailure(record, reason, state, terminal),
     });
   } catch (error) {
     throw failureOf(`cannot read ${file}`, error);
@@ -143,20 +113,18 @@ async function runLoad(file: string, flags: LoadFlags, terminal: Terminal): Prom
  * Creates one client per endpoint. Each prefers its own endpoint and fails over to the others,
  * which spreads the writes across all members.
  */
-function openClients({ endpoints, ...security }: Connection, session: EtcdSession): EtcdClient[] {
+function openClients(
+  { endpoints, ...security }: EtcdClientOptions,
+  session: EtcdSession,
+): EtcdClient[] {
   return endpoints.map((_, first) => {
     const rotated = [...endpoints.slice(first), ...endpoints.slice(0, first)];
     return new EtcdClient({ ...security, endpoints: rotated, session });
   });
 }
 
-interface Input {
-  readonly bytes: AsyncIterable<Uint8Array>;
-  /** Input size; undefined for stdin and pipes. */
-  readonly totalBytes: number | undefined;
-}
-
-function openInput(file: string, terminal: Terminal): Input {
+/** Returns the input and its size, which is undefined for stdin and pipes. */
+function openInput(file: string, terminal: Terminal) {
   if (file === "-") return { bytes: terminal.input(), totalBytes: undefined };
   return attempt(`cannot open ${file}`, () => {
     const stat = statSync(file);
@@ -172,17 +140,12 @@ function openInput(file: string, terminal: Terminal): Input {
   });
 }
 
-interface AcknowledgedFile {
-  readonly add: (record: LoadRecord) => void;
-  readonly close: () => void;
-}
-
 /** Opens the `--acknowledged` file. Writes are synchronous, so it never lags the reported count. */
-function openAcknowledged(file: string | undefined): AcknowledgedFile {
+function openAcknowledged(file: string | undefined) {
   if (file === undefined) return { add: () => {}, close: () => {} };
   const descriptor = attempt(`cannot open ${file}`, () => openSync(file, "a"));
   return {
-    add: ({ key, value }) => {
+    add: ({ key, value }: LoadRecord) => {
       const line = { ...jsonBytes("key", key), ...jsonBytes("value", value) };
       writeFileSync(descriptor, JSON.stringify(line) + "\n");
     },

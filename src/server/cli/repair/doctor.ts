@@ -60,10 +60,5 @@ async function cluster(target: string, flags: CallFlags, terminal: Terminal) {
     throw new UsageError(`no such directory: ${target}`);
   }
   const endpoints = parseEndpoints("the endpoint", target);
-  const timeoutMs = flags.timeoutMs;
-  return await examineCluster({
-    ...await connectionOf(flags, terminal),
-    endpoints,
-    timeoutMs,
-  });
+  return await examineCluster({ ...await connectionOf(flags, terminal), endpoints });
 }

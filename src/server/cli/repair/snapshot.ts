@@ -7,9 +7,10 @@
 import { resolve } from "node:path";
 import type { Command } from "@commander-js/extra-typings";
 import { BackupError, saveBackup } from "../../../api/backup.ts";
-import { examples, nonEmpty } from "../common/command.ts";
+import type { EtcdClient } from "../../etcd/client/mod.ts";
+import { examples, integer, nonEmpty } from "../common/command.ts";
 import { addCallOptions, type CallFlags, withClient } from "../common/endpoints.ts";
-import { failureOf, UsageError } from "../common/errors.ts";
+import { failureOf } from "../common/errors.ts";
 import { byteSize } from "../common/format.ts";
 import type { Terminal } from "../common/terminal.ts";
 import { defineRestore } from "./restore.ts";
@@ -35,8 +36,13 @@ export function defineSnapshot(command: Command, terminal: Terminal): void {
         "complete and durable. `etcdctl snapshot save` produces the same file.",
     )
     .argument("<file>", "output file")
-    .option("--region <id>", "region to save, on a multi-region node")
-    .action((file, flags) => save(flags, resolve(file), terminal));
+    .option("--region <id>", "region to save, on a multi-region node", integer(1))
+    .action(async (path, flags) => {
+      const file = resolve(path);
+      const save = (etcd: EtcdClient) => saveBackup(etcd, file, { regionId: flags.region });
+      const { bytes, index } = await withClient(flags, terminal, save).catch(failTo("save"));
+      terminal.out(`saved ${byteSize(bytes)} in ${file}, as of index ${index}\n`);
+    });
 
   defineRestore(command.command("restore"), terminal);
 
@@ -50,24 +56,6 @@ export function defineSnapshot(command: Command, terminal: Terminal): void {
     .argument("<file>", "output file")
     .option("--from <snapshot>", "convert this file from `flaredb snapshot save`", nonEmpty)
     .action((file, flags) => exportForEtcd(flags, resolve(file), terminal));
-}
-
-async function save(
-  flags: CallFlags & { region?: string },
-  file: string,
-  terminal: Terminal,
-): Promise<void> {
-  const regionId = flags.region === undefined ? undefined : Number(flags.region);
-  if (regionId !== undefined && !(Number.isSafeInteger(regionId) && regionId > 0)) {
-    throw new UsageError(`--region must be a positive integer: got "${flags.region}"`);
-  }
-  const { bytes, index } = await withClient(
-    flags,
-    terminal,
-    (etcd) => saveBackup(etcd, file, { regionId }),
-  )
-    .catch(failTo("save"));
-  terminal.out(`saved ${byteSize(bytes)} in ${file}, as of index ${index}\n`);
 }
 
 async function exportForEtcd(

@@ -7,8 +7,6 @@
 import type { Command } from "@commander-js/extra-typings";
 import { examples, integer, type SetExitCode } from "../common/command.ts";
 import { runDump } from "./storage_dump.ts";
-import { StoreVerifier } from "../../backup/mod.ts";
-import { storageChecks } from "../../../api/internal.ts";
 import { runVerify } from "./storage_verify.ts";
 import type { Terminal } from "../common/terminal.ts";
 
@@ -34,14 +32,6 @@ export function defineStorage(
         "flaredb storage dump data/node-1 --region 1 --from 100 --limit 10 --json",
       ),
     );
-  const dataOf = (directory: string) => {
-    const { logOnly, scratch } = group.opts();
-    return storageChecks(
-      directory,
-      { logOnly, scratchDirectory: scratch },
-      new StoreVerifier(scratch),
-    );
-  };
 
   group.command("verify <dir>")
     .summary("Check the integrity of a data directory")
@@ -58,7 +48,5 @@ export function defineStorage(
     .option("--from <index>", "first log index", integer(0))
     .option("--to <index>", "last log index", integer(0))
     .option("--limit <n>", "maximum number of entries per region", integer(0))
-    .action((directory, flags) =>
-      setExitCode(runDump(dataOf(directory), { ...group.opts(), ...flags }, terminal))
-    );
+    .action((directory, flags) => setExitCode(runDump(directory, group.opts(), flags, terminal)));
 }

@@ -7,51 +7,36 @@
 import { Buffer } from "node:buffer";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { type DumpRecord, dumpStorage, timeOf, type VerifyOptions } from "../../../api/internal.ts";
+import { type DumpRecord, dumpStorage, storageChecks, timeOf } from "../../../api/internal.ts";
+import { StoreVerifier } from "../../backup/mod.ts";
 import { decodeCommand, KV_FILE } from "../../kv/mod.ts";
 import { EXIT_CODE } from "../common/errors.ts";
 import type { Terminal } from "../common/terminal.ts";
 
-/** Number of characters buffered before output is flushed. */
-const CHUNK_LENGTH = 64 * 1024;
-
 /** Prints the selected records. Verification problems go to stderr and result in exit code 1. */
 export function runDump(
-  data: VerifyOptions,
-  flags: { json?: boolean; region?: number; from?: number; to?: number; limit?: number },
+  directory: string,
+  { json, logOnly, scratch }: { json?: boolean; logOnly?: boolean; scratch?: string },
+  flags: { region?: number; from?: number; to?: number; limit?: number },
   terminal: Terminal,
 ): number {
-  const write = flags.json ? jsonLine : textLine;
-  const isStore = existsSync(join(data.directory, KV_FILE));
-  let chunk = "";
+  const checks = { logOnly, scratchDirectory: scratch };
+  const data = storageChecks(directory, checks, new StoreVerifier(scratch));
+  const write = json ? jsonLine : textLine;
+  const isStore = existsSync(join(directory, KV_FILE));
   let isValid = true;
-  const flush = (): void => {
-    terminal.out(chunk);
-    chunk = "";
-  };
-  const options = {
-    ...data,
-    regionId: flags.region,
-    from: flags.from,
-    to: flags.to,
-    limit: flags.limit,
-  };
-  try {
-    dumpStorage(options, (record) => {
-      if (record.kind === "problem") {
-        if (isValid) terminal.error(WARNING);
-        isValid = false;
-        terminal.error(problemLine(record) + "\n");
-      }
-      const line = write(
-        record.kind === "entry" ? annotated(withoutHashes(record), isStore) : record,
-      );
-      if (line !== undefined) chunk += line + "\n";
-      if (chunk.length >= CHUNK_LENGTH) flush();
-    });
-  } finally {
-    flush();
-  }
+  const { region: regionId, from, to, limit } = flags;
+  dumpStorage({ ...data, regionId, from, to, limit }, (record) => {
+    if (record.kind === "problem") {
+      if (isValid) terminal.error(WARNING);
+      isValid = false;
+      terminal.error(problemLine(record) + "\n");
+    }
+    const line = write(
+      record.kind === "entry" ? annotated(withoutHashes(record), isStore) : record,
+    );
+    if (line !== undefined) terminal.out(line + "\n");
+  });
   return isValid ? EXIT_CODE.ok : EXIT_CODE.failed;
 }
 

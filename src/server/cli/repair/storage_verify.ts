@@ -8,7 +8,6 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { KV_FILE } from "../../kv/mod.ts";
 import { type VerifiedStore, verifyDataDirectory } from "../../backup/mod.ts";
-import type { RegionReport } from "../../../api/internal.ts";
 import type { StorageReport } from "../../../api/backup.ts";
 import { EXIT_CODE } from "../common/errors.ts";
 import { boundedTable, byteSize } from "../common/format.ts";
@@ -94,12 +93,12 @@ function describeWal(wal: NonNullable<StorageReport["wal"]>): string {
   return `, ${wal.transactions} transactions in ${wal.frames} frames${torn}`;
 }
 
-function describeRegions(regions: readonly RegionReport[]): string {
+function describeRegions(regions: StorageReport["regions"]): string {
   const heading = "  REGION,PEER,TERM,VOTE,LOG,LAST TERM,COMMIT,APPLIED,SNAPSHOT,VOTERS,LEARNERS";
   return boundedTable(heading.split(","), regions.map(row));
 }
 
-function row(region: RegionReport): string[] {
+function row(region: StorageReport["regions"][number]): string[] {
   const { hardState, confState, firstIndex, lastIndex } = region;
   const old = confState.votersOutgoing.length === 0 ? "" : ` from ${confState.votersOutgoing}`;
   return [

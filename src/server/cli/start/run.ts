@@ -6,7 +6,7 @@
 
 import { openSync, writeSync } from "node:fs";
 import process from "node:process";
-import { runtimeName, warnOfOpenPaths } from "../../../api/internal.ts";
+import { abortable, runtimeName, warnOfOpenPaths } from "../../../api/internal.ts";
 import { VERSION } from "../../base/version.ts";
 import { type Logger, RaftError } from "../../../api/raft.ts";
 import { type EtcdOptions, type RunningEtcd, ServerError, startEtcd } from "../../assembly/mod.ts";
@@ -20,7 +20,7 @@ import {
 } from "../common/errors.ts";
 import { jsonFormat, lineLogger, textFormat } from "../common/log.ts";
 import { privateKeyFiles } from "./auth_token.ts";
-import type { Terminal } from "../common/terminal.ts";
+import { type Terminal, whenAborted } from "../common/terminal.ts";
 import { etcdOptions } from "./etcd_options.ts";
 import { explainServerError } from "./server_errors.ts";
 import type { Settings } from "./settings.ts";
@@ -91,7 +91,9 @@ async function run(
     shutdown.then((reason) => logger.info(reason)),
     server.stopped,
   ]);
-  await stopWithin(server, STOP_TIMEOUT_MS);
+  // After the deadline, the process still waits for a sync that hangs in the kernel.
+  const timedOut = () => new CommandFailedError(`shutdown timed out after ${STOP_TIMEOUT_MS} ms`);
+  await abortable(server.stop(), AbortSignal.timeout(STOP_TIMEOUT_MS), timedOut);
   if (failure instanceof ServerError) throw explainServerError(failure);
   if (failure instanceof Error) {
     throw new CommandFailedError(`the node has stopped: ${failure.message}`, { cause: failure });
@@ -118,27 +120,9 @@ async function open(options: EtcdOptions): Promise<RunningEtcd | undefined> {
 /** Resolves with a log message on SIGINT or SIGTERM, or optionally when stdin closes. */
 function shutdownRequested(signal: AbortSignal, withStandardInput: boolean): Promise<string> {
   return new Promise((resolve) => {
-    const onSignal = (): void => resolve(`stopping: ${String(signal.reason)}`);
-    if (signal.aborted) onSignal();
-    else signal.addEventListener("abort", onSignal, { once: true });
+    void whenAborted(signal).then(() => resolve(`stopping: ${String(signal.reason)}`));
     if (!withStandardInput) return;
     const onEnd = (): void => resolve("stopping: stdin closed");
     process.stdin.on("end", onEnd).on("close", onEnd).on("error", onEnd).resume();
   });
-}
-
-/** Stops the server with a deadline. The process still waits for a sync that hangs in the kernel. */
-async function stopWithin(server: RunningEtcd, timeoutMs: number): Promise<void> {
-  let timer: ReturnType<typeof setTimeout> | undefined;
-  const timeout = new Promise<never>((_, reject) => {
-    timer = setTimeout(
-      () => reject(new CommandFailedError(`shutdown timed out after ${timeoutMs} ms`)),
-      timeoutMs,
-    );
-  });
-  try {
-    await Promise.race([server.stop(), timeout]);
-  } finally {
-    clearTimeout(timer);
-  }
 }

@@ -5,8 +5,7 @@
  */
 
 import { join } from "node:path";
-import { formatAddress } from "../../../../src/server/cli/common/addresses.ts";
-import { ChildNode } from "../../../../src/server/cli/dev/child_node.ts";
+import { DevNode } from "../../../../src/server/cli/dev/node.ts";
 import { EtcdClient } from "../../../../src/server/etcd/mod.ts";
 import { reservePorts } from "../../reserved_ports.ts";
 
@@ -37,16 +36,17 @@ export interface CompactionRun {
 export async function runCompactionEndurance(
   { directory, revisions, log }: CompactionRun,
 ): Promise<void> {
-  const [peer, client] = (await reservePorts(2)).map((port) => ({ host: "127.0.0.1", port }));
+  const [peer, client] = (await reservePorts(2)).map((port) => `127.0.0.1:${port}`);
   let output = "";
-  const child = new ChildNode({
-    ...{ id: 1, data: join(directory, "node"), peer, client, peers: [peer] },
+  const child = new DevNode({
+    ...{ id: 1, data: join(directory, "node"), client, peers: [peer] },
     extraArguments: [
       ...["--auto-compaction-mode", "revision"],
       ...["--auto-compaction-retention", String(KEYS)],
     ],
-  }, (line) => output = `${output}${line}\n`.slice(-4_000));
-  const etcd = new EtcdClient({ endpoints: [formatAddress(client)], timeoutMs: 60_000 });
+    log: (line) => output = `${output}${line}\n`.slice(-4_000),
+  });
+  const etcd = new EtcdClient({ endpoints: [client], timeoutMs: 60_000 });
   const start = performance.now();
   let [written, baselineBytes, nextSampleMs] = [0, 0, SAMPLE_MS];
   const checkSize = async (): Promise<void> => {
@@ -73,6 +73,6 @@ export async function runCompactionEndurance(
     throw new Error(`${error}\n${output}`, { cause: error });
   } finally {
     etcd.close();
-    await child.stop(20_000);
+    await child.stop();
   }
 }

@@ -3,7 +3,6 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseAuthToken } from "../../../../src/server/cli/start/auth_token.ts";
 import { EXIT_CODE, runCommandLine } from "../../../../src/server/cli/mod.ts";
-import { SecretLine } from "../../../../src/server/cli/common/terminal.ts";
 import { withServer } from "../../etcd/support.ts";
 import { fullTest } from "../../../harness/tiers.ts";
 import { FakeTerminal } from "../fake_terminal.ts";
@@ -59,12 +58,6 @@ fullTest(
       assert.equal(await run(`auth disable ${root}`), "Authentication Disabled\n");
     }),
 );
-
-test("the password prompt handles Backspace and ends at Enter", () => {
-  const line = new SecretLine("secreX");
-  line.type("\x7ft\r\nnext");
-  assert.deepEqual([line.text, line.isComplete, line.rest], ["secret", true, "next"]);
-});
 
 test("--auth-token accepts etcd's syntax", () => {
   assert.equal(parseAuthToken("simple"), "simple");

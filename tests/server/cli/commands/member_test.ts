@@ -28,7 +28,7 @@ test("invalid member arguments exit with 2 and an explanation", async () => {
     [["add", "4", "h:1"], /too many arguments for 'add'/],
     [["add", "h"], /must be HOST:PORT/],
     [["add", "h:0"], /must be from 1 to 65535/],
-    [["add", "h:70000"], /must be an integer from 0 to 65535/],
+    [["add", "h:70000"], /with a port up to 65535/],
     [
       ["add", "0.0.0.0:1"],
       /cannot advertise wildcard address .* with --listen-peer-urls 0\.0\.0\.0:1/,

@@ -3,20 +3,18 @@ import assert from "node:assert/strict";
 import { createServer } from "node:net";
 import { test } from "node:test";
 import {
-  formatAddress,
   freePorts,
-  isPortFree,
   parseAddress,
   parseEndpoints,
 } from "../../../../src/server/cli/common/addresses.ts";
 import { UsageError } from "../../../../src/server/cli/common/errors.ts";
 
 test("parseAddress() accepts an optional scheme and IPv6 hosts", () => {
-  assert.deepEqual(parseAddress("x", "127.0.0.1:2379"), { host: "127.0.0.1", port: 2379 });
-  assert.deepEqual(parseAddress("x", "http://a.example:1/"), { host: "a.example", port: 1 });
-  assert.deepEqual(parseAddress("x", "https://a.example:1"), { host: "a.example", port: 1 });
-  assert.deepEqual(parseAddress("x", "[::1]:80"), { host: "::1", port: 80 });
-  assert.equal(formatAddress({ host: "::1", port: 80 }), "[::1]:80");
+  const texts = ["127.0.0.1:2379", "http://a.example:1/", "https://a.example:1", "[::1]:80"];
+  assert.deepEqual(
+    texts.map((text) => parseAddress("x", text).address),
+    ["127.0.0.1:2379", "a.example:1", "a.example:1", "[::1]:80"],
+  );
 });
 
 test("parseAddress() rejects invalid addresses and names the option", () => {
@@ -49,13 +47,13 @@ test("parseEndpoints() preserves order and drops duplicates", () => {
   assert.throws(() => parseEndpoints("x", " , "), UsageError);
 });
 
-test("freePorts() returns distinct ports, and isPortFree() detects a bound port", async () => {
-  const ports = await freePorts("127.0.0.1", 6);
+test("freePorts() returns distinct ports, and omits a bound port", async () => {
+  const ports = await freePorts("127.0.0.1", [0, 0, 0, 0, 0, 0]);
   assert.equal(new Set(ports).size, 6);
   const server = createServer();
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   const { port } = server.address() as { port: number };
-  assert.equal(await isPortFree("127.0.0.1", port), false);
+  assert.deepEqual(await freePorts("127.0.0.1", [port]), []);
   await new Promise((resolve) => server.close(resolve));
-  assert.equal(await isPortFree("127.0.0.1", port), true);
+  assert.deepEqual(await freePorts("127.0.0.1", [port]), [port]);
 });

@@ -1,6 +1,9 @@
 /** Interruptible reads from standard input. */
 import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+import process from "node:process";
 import { test } from "node:test";
+import { fullTest } from "../../../harness/tiers.ts";
 import { untilAborted } from "../../../../src/server/cli/common/terminal.ts";
 
 test("untilAborted() ends on abort during a pending read", async () => {
@@ -24,4 +27,17 @@ test("untilAborted() yields all input if not aborted", async () => {
   const { signal } = new AbortController();
   for await (const chunk of untilAborted(two(), signal)) seen.push(chunk);
   assert.deepEqual(seen, [Uint8Array.of(1), Uint8Array.of(2)]);
+});
+
+fullTest("standard input continues after the passwords that were read from it", () => {
+  const module = new URL("../../../../src/server/cli/common/terminal.ts", import.meta.url);
+  const script = `import(${JSON.stringify(module)}).then(async ({ processTerminal }) => {
+    const terminal = processTerminal();
+    terminal.out(JSON.stringify([await terminal.secret(""), await terminal.secret("")]));
+    for await (const chunk of terminal.input()) terminal.out(chunk);
+  })`;
+  const args = [process.versions.deno === undefined ? "-e" : "eval", script];
+  const input = "first\r\nsecond\nkey\tvalue\n";
+  const { stdout, stderr } = spawnSync(process.execPath, args, { input, encoding: "utf8" });
+  assert.equal(stdout, '["first","second"]key\tvalue\n', stderr);
 });

@@ -9,6 +9,21 @@ import {
 } from "../../../../src/server/cli/load/batch_writer.ts";
 import type { LoadRecord } from "../../../../src/server/cli/load/records.ts";
 import { CommandFailedError } from "../../../../src/server/cli/common/errors.ts";
+import {
+  type EtcdClient,
+  EtcdError,
+  EtcdSession,
+  GrpcStatus,
+  type WriteOptions,
+} from "../../../../src/server/etcd/client/mod.ts";
+
+const UNAVAILABLE = new EtcdError({
+  status: GrpcStatus.UNAVAILABLE,
+  reason: "down",
+  endpoint: "a:1",
+  mayHaveTakenEffect: true,
+  retryable: false,
+});
 
 async function* recordsOf(keys: string[]): AsyncGenerator<LoadRecord, void, void> {
   const bytes = (text: string) => new TextEncoder().encode(text);
@@ -20,23 +35,28 @@ async function* recordsOf(keys: string[]): AsyncGenerator<LoadRecord, void, void
 const text = (bytes: Uint8Array) => new TextDecoder().decode(bytes);
 
 async function load(
-  records: AsyncIterable<LoadRecord>,
-  put: BatchWriterOptions["put"],
+  records: AsyncGenerator<LoadRecord>,
+  put: (record: Pick<LoadRecord, "key" | "value">, attempt: number) => Promise<void>,
   options: Partial<BatchWriterOptions> = {},
 ): Promise<{ state: LoadState; acknowledged: string[]; failed: string[] }> {
   const state = initialLoadState();
   const acknowledged: string[] = [];
   const failed: string[] = [];
+  const attempts = new Map<unknown, number>();
+  const client = {
+    put(key: Uint8Array, value: Uint8Array, { write }: WriteOptions) {
+      attempts.set(write, (attempts.get(write) ?? -1) + 1);
+      return put({ key, value }, attempts.get(write)!);
+    },
+  } as unknown as EtcdClient;
   await writeRecords(records, state, {
     inFlight: 4,
     stallTimeoutMs: 60_000,
     signal: new AbortController().signal,
-    put,
-    isTransient: () => true,
-    describe: (error) => (error as Error).message,
+    clients: [client],
+    session: new EtcdSession(),
     acknowledged: ({ key }) => acknowledged.push(text(key)),
     failed: ({ key }) => failed.push(text(key)),
-    now: () => 0,
     ...options,
   });
   return { state, acknowledged, failed };
@@ -65,7 +85,7 @@ test("writes to one key keep their order across retries", async () => {
   const written: string[] = [];
   await load(recordsOf(["a", "a", "b", "a"]), async ({ key, value }, attempt) => {
     await Promise.resolve();
-    if (text(value) === "0" && attempt < 2) throw new Error("transient");
+    if (text(value) === "0" && attempt < 2) throw UNAVAILABLE;
     if (text(key) === "a") written.push(text(value));
   });
   assert.deepEqual(written, ["0", "1", "3"]);
@@ -77,10 +97,9 @@ test("transient failures are retried, and a permanent failure does not stop othe
     ({ key }, attempt) => {
       if (text(key) === "key-7") return Promise.reject(new Error("permanent"));
       return attempt === 0 && text(key) === "key-9"
-        ? Promise.reject(new Error("transient"))
+        ? Promise.reject(UNAVAILABLE)
         : Promise.resolve();
     },
-    { isTransient: (error) => (error as Error).message === "transient" },
   );
   assert.deepEqual(failed, ["key-7"]);
   assert.equal(state.acknowledged, 49);
@@ -89,15 +108,14 @@ test("transient failures are retried, and a permanent failure does not stop othe
 });
 
 test("the load aborts if no write is acknowledged within the timeout", async () => {
-  let clock = 0;
   const { state, failed } = await load(
     recordsOf(keys),
-    () => Promise.reject(new Error("no response")),
-    { stallTimeoutMs: 1000, now: () => clock += 300 },
+    () => Promise.reject(UNAVAILABLE),
+    { stallTimeoutMs: 1 },
   );
   assert.equal(state.acknowledged, 0);
   assert.equal(failed.length, 4);
-  assert.match(state.stoppedBecause ?? "", /^no write was acknowledged for \d+ s: no response$/);
+  assert.match(state.stoppedBecause ?? "", /^no write was acknowledged for \d+ s: a:1: down$/);
 });
 
 test("an interrupt stops the load", async () => {
@@ -141,7 +159,6 @@ test("an input error ends the load after the writes in flight", async () => {
 
 test("a write whose acknowledgement callback throws counts as failed, not acknowledged", async () => {
   const { state, failed } = await load(recordsOf(["a", "b"]), () => Promise.resolve(), {
-    isTransient: () => false,
     acknowledged: ({ key }) => {
       if (text(key) === "a") throw new Error("disk full");
     },
