@@ -7,7 +7,7 @@
 
 import { join } from "node:path";
 import { type Node, open, type OpenOptions } from "../../mod.ts";
-import { adminPort } from "../../src/server/admin/mod.ts";
+import { adminPort } from "../../src/server/api/admin.ts";
 import { reservePorts } from "./reserved_ports.ts";
 import { withDirectory } from "./temporary_directory.ts";
 import { until } from "./wait.ts";

@@ -86,7 +86,12 @@ fullTest(
 
       const { id: nodeId, cluster: clusterId } = readStoredNode(node.data)!.identity;
       const serveAs = (nodeId: number, clusterId: string) =>
-        serve({ nodeId, clusterId, data: node.data, members: [{ nodeId, peer: "127.0.0.1:0" }] });
+        serve({
+          nodeId,
+          clusterId,
+          data: node.data,
+          members: [{ nodeId, address: "127.0.0.1:0" }],
+        });
       await assert.rejects(serveAs(nodeId, "bank"), new RegExp(`(?=.*bank).*${clusterId}`));
       await assert.rejects(serveAs(2, clusterId), /\b1\b.*\b2\b|\b2\b.*\b1\b/);
 

@@ -5,7 +5,7 @@ import { createServer } from "node:net";
 import { join } from "node:path";
 import { test } from "node:test";
 import type { MemberReport } from "../../src/server/dashboard/member_reports.ts";
-import { runCommandLine } from "../../src/server/cli/mod.ts";
+import { runCommandLine } from "../../src/server/cli/command_line.ts";
 import { FakeTerminal } from "../server/cli/fake_terminal.ts";
 import { fullTest } from "../harness/tiers.ts";
 import { isAlive, type Outcome, withSandbox } from "./support.ts";

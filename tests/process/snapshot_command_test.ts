@@ -9,7 +9,7 @@ import { test } from "node:test";
 import { reservePorts } from "../harness/reserved_ports.ts";
 import { restoreBackup } from "../../src/server/backup/mod.ts";
 import { runCommandLine } from "../../src/server/cli/command_line.ts";
-import { type RunningServer, startEtcd } from "../../src/server/assembly/mod.ts";
+import { type RunningServer, startEtcd } from "../../src/server/api/server.ts";
 import type { ServerMember } from "../../src/server/assembly/options.ts";
 import { serve } from "../../src/server/assembly/serve.ts";
 import { EtcdClient } from "../../src/server/etcd/mod.ts";
@@ -26,8 +26,8 @@ async function freeMembers(count: number): Promise<Required<Omit<ServerMember, "
   const ports = await reservePorts(2 * count);
   return Array.from({ length: count }, (_, at) => ({
     nodeId: at + 1,
-    peer: `127.0.0.1:${ports[2 * at]}`,
-    client: `127.0.0.1:${ports[2 * at + 1]}`,
+    address: `127.0.0.1:${ports[2 * at]}`,
+    clientAddress: `127.0.0.1:${ports[2 * at + 1]}`,
   }));
 }
 
@@ -47,19 +47,19 @@ test("a restored cluster has the same keys and revisions", LONG, async () => {
   try {
     const old = await freeMembers(1);
     running.push(await start(old, 1, "old", join(directory, "old")));
-    const client = new EtcdClient({ endpoints: [old[0].client], timeoutMs: 30_000 });
+    const client = new EtcdClient({ endpoints: [old[0].clientAddress], timeoutMs: 30_000 });
     for (let at = 0; at < 50; at++) await client.put(`key/${at % 20}`, `value ${at}`);
     const before = await client.get("key/", { prefix: true });
     client.close();
     const file = join(directory, "backup.db");
-    const saved = await run("snapshot", "save", file, "--endpoints", old[0].client);
+    const saved = await run("snapshot", "save", file, "--endpoints", old[0].clientAddress);
     assert.equal(saved.code, 0, saved.errors);
     assert.match(saved.output, /^saved .* as of index \d+\n$/);
     const bytes = await readFile(file);
     assert.equal(bytes.length % 512, 32, "etcdctl detects the checksum by this length");
 
     const members = await freeMembers(3);
-    const list = members.map(({ nodeId, peer }) => `${nodeId}=http://${peer}`).join(",");
+    const list = members.map(({ nodeId, address }) => `${nodeId}=http://${address}`).join(",");
     const restore = (id: number, from = file) =>
       run(
         "snapshot",
@@ -86,12 +86,12 @@ test("a restored cluster has the same keys and revisions", LONG, async () => {
     );
 
     assert.equal((await restore(3)).code, 0);
-    for (const { nodeId, client } of members) {
+    for (const { nodeId, clientAddress } of members) {
       const data = join(directory, `new-${nodeId}`);
-      running.push(await startEtcd({ data, clientListen: client, tickMs: 20 }));
+      running.push(await startEtcd({ data, clientListen: clientAddress, tickMs: 20 }));
     }
     for (const member of members) {
-      const reader = new EtcdClient({ endpoints: [member.client], timeoutMs: 60_000 });
+      const reader = new EtcdClient({ endpoints: [member.clientAddress], timeoutMs: 60_000 });
       const after = await reader.get("key/", { prefix: true });
       assert.deepEqual(after.kvs, before.kvs);
       assert.equal(after.header.revision, before.header.revision);
@@ -111,9 +111,9 @@ fullTest("nodes restored with different member lists do not form a cluster", LON
   try {
     const old = await freeMembers(1);
     running.push(await start(old, 1, "old", join(directory, "old")));
-    await run("put", "a", "1", "--endpoints", old[0].client);
+    await run("put", "a", "1", "--endpoints", old[0].clientAddress);
     const file = join(directory, "backup.db");
-    const saved = await run("snapshot", "save", file, "--endpoints", old[0].client);
+    const saved = await run("snapshot", "save", file, "--endpoints", old[0].clientAddress);
     assert.equal(saved.code, 0, saved.errors);
     const members = await freeMembers(2);
     for (const [nodeId, voters] of [[1, [1]], [2, [1, 2]]] as const) {
@@ -121,7 +121,7 @@ fullTest("nodes restored with different member lists do not form a cluster", LON
       await restoreBackup({ file, data, id: nodeId, cluster: "new", voters });
       running.push(await start(members, nodeId, "new", data));
     }
-    const client = new EtcdClient({ endpoints: [members[0].client], timeoutMs: 30_000 });
+    const client = new EtcdClient({ endpoints: [members[0].clientAddress], timeoutMs: 30_000 });
     const reason = await until("the bootstrap mismatch", async () => {
       const { errors } = await client.status();
       return errors.find((error) => error.includes("disagree"));
@@ -142,11 +142,11 @@ fullTest(
     const [member] = await freeMembers(1);
     const server = await start([member], 1, "old", join(directory, "node"));
     try {
-      await run("put", "a", "1", "--endpoints", member.client);
+      await run("put", "a", "1", "--endpoints", member.clientAddress);
       const backups = join(directory, "backups");
       await mkdir(backups);
       const file = join(backups, "backup.db");
-      const save = ["snapshot", "save", file, "--endpoints", member.client];
+      const save = ["snapshot", "save", file, "--endpoints", member.clientAddress];
       // Inject the fsync failure only for the directory, not for the file.
       const strace = ["-f", "-qq", "-o", "/dev/null", "-P", backups, "-e", "trace=fsync"];
       const command = commandOf("../../../src/server/cli/main.ts", save);
@@ -177,11 +177,11 @@ fullTest(
       const members = await freeMembers(1);
       const server = await start(members, 1, "old", join(directory, "old"));
       try {
-        const client = new EtcdClient({ endpoints: [members[0].client], timeoutMs: 30_000 });
+        const client = new EtcdClient({ endpoints: [members[0].clientAddress], timeoutMs: 30_000 });
         await client.put("a", "1");
         client.close();
         const file = join(directory, "etcdctl.db");
-        const endpoint = `--endpoints=${members[0].client}`;
+        const endpoint = `--endpoints=${members[0].clientAddress}`;
         const saved = await sandbox.runProgram("etcdctl", [endpoint, "snapshot", "save", file]);
         assert.equal(saved.code, 0, saved.stderr);
         const restored = await run(

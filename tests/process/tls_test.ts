@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { runCommandLine } from "../../src/server/cli/mod.ts";
+import { runCommandLine } from "../../src/server/cli/command_line.ts";
 import { selfCommand } from "../../src/server/cli/common/self_command.ts";
 import { CertificateAuthority } from "../../src/server/pki/ca.ts";
 import { GrpcTransport, type GrpcTransportOptions } from "../../src/transport/grpc/mod.ts";

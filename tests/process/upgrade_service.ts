@@ -7,7 +7,7 @@ import process from "node:process";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { open, RequestError } from "../../mod.ts";
-import { adminPort } from "../../src/server/admin/mod.ts";
+import { adminPort } from "../../src/server/api/admin.ts";
 import {
   type SqliteEntry,
   SqliteMachine,

@@ -4,8 +4,8 @@
  * @module
  */
 
-export { adminPort } from "../admin/mod.ts";
+export { adminPort } from "../admin/admin_port.ts";
 
-export type { AdminPortOptions } from "../admin/mod.ts";
+export type { AdminPortOptions } from "../admin/admin_port.ts";
 export type { AdminPort } from "../../../mod.ts";
 export type { Certificates, CertificateSource } from "../../api/transport_grpc.ts";

@@ -21,7 +21,6 @@ import {
   parseNodeName,
 } from "../../api/internal.ts";
 import type { EtcdServerTls } from "../etcd/mod.ts";
-import type { Logger } from "../../api/raft.ts";
 import { CertificateFiles, type NamedMember, type TlsOptions } from "../../api/transport_grpc.ts";
 import type { ResolvedOptions } from "./options.ts";
 import {
@@ -58,13 +57,16 @@ export async function openCertificates(
   members: () => readonly NamedMember[],
   isBarred?: (name: string, nodeId: number) => boolean,
 ): Promise<OpenCertificates> {
-  const { tls, logger } = options;
-  const self = options.members.find(({ nodeId }) => nodeId === options.nodeId)!;
+  const { tls, self, logger } = options;
   if (tls.peerAuto) {
-    await selfSign(tls.peer!, [self.peer ?? [], options.peerListen].flat(), options);
+    await selfSign(tls.peer!, [self.address ?? [], options.peerListen].flat(), options);
   }
   if (tls.clientAuto) {
-    const addresses = [self.client!, ...options.clientListen, ...options.clientHttpListen];
+    const addresses = [
+      self.clientAddress ?? [],
+      ...options.clientListen,
+      ...options.clientHttpListen,
+    ].flat();
     await selfSign(tls.client!, addresses, options);
   }
   const opened: (CertificateFiles | undefined)[] = [];
@@ -72,7 +74,7 @@ export async function openCertificates(
   let cluster: string | undefined;
   try {
     for (const files of [tls.peer, tls.peerClient, tls.client]) {
-      opened.push(files && openFiles(files, logger));
+      opened.push(files && new CertificateFiles({ ...files, logger }));
     }
     cluster = clusterOf(tls, opened[0], opened[2], self.name);
   } catch (error) {
@@ -167,9 +169,4 @@ function isUsable(files: TlsFiles, hosts: readonly string[]): boolean {
   } catch {
     return false;
   }
-}
-
-function openFiles(files: TlsFiles, logger: Logger): CertificateFiles {
-  const { ca, certificate, privateKey, crl } = files;
-  return new CertificateFiles({ ca, certificate, privateKey, crl, logger });
 }

@@ -8,7 +8,6 @@
 export const SERVER_DEFAULTS = {
   tickMs: 100,
   electionTick: 10,
-  heartbeatTick: 1,
   requestBytesMax: 1_572_864,
 };
 

@@ -33,7 +33,6 @@ import { GrpcTransport } from "../../api/transport_grpc.ts";
 import { STORE_VERSION } from "../kv/mod.ts";
 import { advertised } from "./advertised.ts";
 import { type OpenCertificates, openCertificates } from "./certificates.ts";
-import { SERVER_DEFAULTS } from "./defaults.ts";
 import { ServerError } from "./errors.ts";
 import {
   DEFAULT_NAME,
@@ -42,10 +41,8 @@ import {
   memberRecords,
   resolveInitialCluster,
 } from "./initial_cluster.ts";
-import { type EtcdOptions, type Identity, resolveOptions } from "./options.ts";
-
-/** Default listener: a free port on loopback. */
-export const FREE_PORT = "127.0.0.1:0";
+import { type EtcdOptions, FREE_PORT, type Identity, resolveOptions } from "./options.ts";
+import { hasTls } from "./security.ts";
 
 type IdentityOptions = EtcdOptions & { readonly data: string };
 
@@ -110,7 +107,7 @@ export function autoJoinOf({ initialCluster, initialClusterToken }: EtcdOptions)
   if (initialCluster === undefined) {
     throw new ConfigError("--auto-join needs --initial-cluster: list the same members everywhere");
   }
-  const listed = listedCluster({ initialCluster, initialClusterToken });
+  const listed = listedCluster(initialCluster, initialClusterToken);
   const members = memberRecords(listed);
   if (members.every(({ address }) => address !== undefined)) {
     return { cluster: listed.clusterId, members };
@@ -135,7 +132,7 @@ function automaticReplica(options: IdentityOptions): NamedReplica {
   if (listed !== undefined) resolveInitialCluster(options);
   const address = listed?.address ??
     advertised(
-      (urls ?? urlsOf([options.peerListen ?? []].flat(), hasPeerTls(options))).join(",") ||
+      (urls ?? urlsOf([options.peerListen ?? []].flat(), hasTls(options.tls, "peer"))).join(",") ||
         undefined,
     );
   if (address !== undefined) return { ...shared, name, address };
@@ -147,7 +144,7 @@ function automaticReplica(options: IdentityOptions): NamedReplica {
 
 /** Describes a member that was added. Its list gives only contacts, and not the cluster's ID. */
 function joiningReplica(initial: InitialCluster): NamedReplica {
-  const { name, peer: address } = initial.members[initial.nodeId - 1];
+  const { name, address } = initial.members[initial.nodeId - 1];
   const members = memberRecords(initial).filter((member) => member.name !== name);
   if (members.length > 0) return { cluster: "", name, address, members };
   throw new ServerError("MEMBERS_REQUIRED", "cannot join a cluster: no other member is listed");
@@ -155,7 +152,6 @@ function joiningReplica(initial: InitialCluster): NamedReplica {
 
 /** Runs the library's placement on the server's peer listeners. As in etcd, a refusal is fatal. */
 async function place(replica: NamedReplica, options: IdentityOptions): Promise<Identity> {
-  const { tickMs = SERVER_DEFAULTS.tickMs, electionTick = SERVER_DEFAULTS.electionTick } = options;
   const onRefusal = ({ refusalCode, refusal }: { refusalCode: string; refusal: string }): void => {
     if (options.autoJoin) return;
     throw new ServerError(
@@ -166,16 +162,9 @@ async function place(replica: NamedReplica, options: IdentityOptions): Promise<I
   let certificates: OpenCertificates | undefined;
   const placement = await placeByName(
     replica,
-    {
-      ...options,
-      version: STORE_VERSION,
-      tickMs,
-      electionTick,
-      onRefusal,
-      hasTls: hasPeerTls(options),
-    },
+    { ...options, version: STORE_VERSION, onRefusal, hasTls: hasTls(options.tls, "peer") },
     async ({ cluster, nodeId: id }) => {
-      const members = [{ nodeId: id, name: replica.name, peer: replica.address }];
+      const members = [{ nodeId: id, name: replica.name, address: replica.address }];
       const placeholder = { clusterId: cluster || "unknown", nodeId: id, members };
       const resolved = resolveOptions({ ...options, ...placeholder, logger: SILENT_LOGGER });
       makePrivateDirectory(options.data);
@@ -192,12 +181,8 @@ async function place(replica: NamedReplica, options: IdentityOptions): Promise<I
   ).finally(() => certificates?.close());
   const { cluster: clusterId, nodeId, join } = placement;
   const members = placement.members
-    .map(({ nodeId, name, address }) => ({ nodeId, name, peer: address }));
+    .map(({ nodeId, name, address }) => ({ nodeId, name, address }));
   return { clusterId, nodeId, members, join };
-}
-
-function hasPeerTls({ tls = {} }: IdentityOptions): boolean {
-  return tls.peer !== undefined || tls.peerAuto === true;
 }
 
 function initialClusterOf(options: IdentityOptions): InitialCluster {
@@ -215,7 +200,7 @@ function listenerUrls(options: IdentityOptions): string[] {
   const reachable = endpointsOf(peerListen, "peerListen").map(({ text, host }) =>
     isWildcard(host) ? text.replace(/[^/]+(?=:\d+$)/, "localhost") : text
   );
-  return [...new Set(urlsOf(reachable, hasPeerTls(options)))];
+  return [...new Set(urlsOf(reachable, hasTls(options.tls, "peer")))];
 }
 
 /** Returns this member's URLs in `initialCluster`, unless that is absent or no longer valid. */
@@ -223,7 +208,7 @@ function listedUrls(options: IdentityOptions): readonly string[] | undefined {
   if (options.initialCluster === undefined) return undefined;
   try {
     const { members, nodeId } = resolveInitialCluster(options);
-    return members[nodeId - 1].peerUrls;
+    return members[nodeId - 1].address.split(",");
   } catch (error) {
     if (error instanceof ConfigError) return undefined;
     throw error;
@@ -251,9 +236,9 @@ function fromRecords(
   const urls = options.initialAdvertisePeerUrls ?? listedUrls(options) ?? listenerUrls(options);
   const isRenewed = own?.address === undefined || endpointsOf(urls).some(({ port }) => port === 0);
   const peer = isRenewed && voters.length === 1 ? urls.join(",") : undefined;
-  const self = { nodeId: identity.id, name: own?.name ?? DEFAULT_NAME, peer };
+  const self = { nodeId: identity.id, name: own?.name ?? DEFAULT_NAME, address: peer };
   const others = records.filter((record) => record !== own && voters.includes(record.peerId))
-    .map(({ nodeId, name, address }) => ({ nodeId, name, peer: address }));
+    .map(({ nodeId, name, address }) => ({ nodeId, name, address }));
   const peerListen = options.peerListen ?? peer ?? own?.address;
   // Only a restored member needs the stored voters: they are its initial members for bootstrap.
   const { cluster: clusterId, id: nodeId } = identity;

@@ -47,17 +47,11 @@ export interface InitialClusterOptions {
   readonly initialAdvertisePeerUrls?: readonly string[];
 }
 
-/** A member listed in `initialCluster`. */
-export interface InitialMember {
-  /** Position in the order of peer addresses, starting at 1. */
-  readonly nodeId: number;
-  /** Member name. */
-  readonly name: string;
-  /** Peer URLs, sorted. */
-  readonly peerUrls: readonly string[];
-  /** The peer URLs as a member address: separated by commas. */
-  readonly peer: string;
-}
+/**
+ * A member listed in `initialCluster`. Its IDs are its position in the order of peer addresses,
+ * starting at 1, and its address has its sorted peer URLs.
+ */
+export type InitialMember = Required<Pick<MemberRecord, "peerId" | "nodeId" | "name" | "address">>;
 
 /** IDs and members of a new cluster. */
 export interface InitialCluster {
@@ -89,8 +83,7 @@ export function resolveInitialCluster(options: InitialClusterOptions): InitialCl
   const { name = DEFAULT_NAME, initialAdvertisePeerUrls: ownUrls } = options;
   const list = options.initialCluster ??
     (ownUrls ?? [DEFAULT_PEER_URL]).map((url) => `${name}=${url}`).join(",");
-  const members = parseInitialCluster(list);
-  const clusterId = clusterIdOf(members, options);
+  const { clusterId, members } = listedCluster(list, options.initialClusterToken);
   const self = members.find((member) => member.name === name);
   if (self === undefined) {
     throw new ConfigError(
@@ -100,12 +93,12 @@ export function resolveInitialCluster(options: InitialClusterOptions): InitialCl
   }
   const unlisted = ownUrls?.find((url) => {
     const endpoint = parseUrl("--initial-advertise-peer-urls", url);
-    return !endpointsOf(self.peer).some((listed) => mayBeEqual(endpoint, listed));
+    return !endpointsOf(self.address).some((listed) => mayBeEqual(endpoint, listed));
   });
   if (unlisted !== undefined) {
     throw new ConfigError(
       `--initial-advertise-peer-urls has ${unlisted}, but --initial-cluster lists "${name}" at ` +
-        `${self.peerUrls.join(", ")}: correct --name or the URLs`,
+        `${self.address}: correct --name or the URLs`,
     );
   }
   return { clusterId, nodeId: self.nodeId, members };
@@ -117,17 +110,13 @@ export function resolveInitialCluster(options: InitialClusterOptions): InitialCl
  * @throws ConfigError if the list is malformed.
  */
 export function listedCluster(
-  options: InitialClusterOptions & { readonly initialCluster: string },
+  list: string,
+  token = "etcd-cluster",
 ): Omit<InitialCluster, "nodeId"> {
-  const members = parseInitialCluster(options.initialCluster);
-  return { clusterId: clusterIdOf(members, options), members };
-}
-
-function clusterIdOf(members: readonly InitialMember[], options: InitialClusterOptions): string {
-  const sockets = members.map(({ peer }) => endpointsOf(peer).map(socketOf));
-  const inputs = [options.initialClusterToken ?? "etcd-cluster", sockets];
-  const hash = createHash("sha256").update(JSON.stringify(inputs)).digest("hex");
-  return `etcd-${hash.slice(0, 16)}`;
+  const members = parseInitialCluster(list);
+  const sockets = members.map(({ address }) => endpointsOf(address).map(socketOf));
+  const hash = createHash("sha256").update(JSON.stringify([token, sockets])).digest("hex");
+  return { clusterId: `etcd-${hash.slice(0, 16)}`, members };
 }
 
 /**
@@ -135,12 +124,7 @@ function clusterIdOf(members: readonly InitialMember[], options: InitialClusterO
  * without `--initial-cluster`, as in etcd.
  */
 export function memberRecords({ members }: Pick<InitialCluster, "members">): MemberRecord[] {
-  return members.map(({ nodeId, name, peer }) => ({
-    peerId: nodeId,
-    nodeId,
-    address: advertised(peer),
-    name,
-  }));
+  return members.map((member) => ({ ...member, address: advertised(member.address) }));
 }
 
 /**
@@ -176,8 +160,8 @@ function parseInitialCluster(list: string): InitialMember[] {
     }
   }
   return names.map((name, position) => {
-    const peerUrls = entries.flatMap((entry) => entry.name === name ? entry.endpoint.text : []);
-    return { nodeId: position + 1, name, peerUrls, peer: peerUrls.join(",") };
+    const urls = entries.flatMap((entry) => entry.name === name ? entry.endpoint.text : []);
+    return { peerId: position + 1, nodeId: position + 1, name, address: urls.join(",") };
   });
 }
 

@@ -15,20 +15,28 @@ import type { ServerOptions } from "./options.ts";
 /** Converts a node's fatal membership error to a `ServerError`. Other errors pass through. */
 export function toServerError(
   error: RaftError | undefined,
-  options: ServerOptions,
+  { nodeId, clusterId, data, autoJoin }: ServerOptions,
 ): RaftError | undefined {
   switch (error?.code) {
     case "DISK_LOST":
       // A restart resolves this, so it must not be reported as permanent.
-      if (options.autoJoin) {
+      if (autoJoin) {
         return new BootstrapError(
           "DISK_LOST",
           "the cluster was bootstrapped without this data directory: restart to join it",
         );
       }
-      return lostDataError(options);
+      return new ServerError(
+        "MEMBER_DATA_LOST",
+        `node ${nodeId} is a voter of the cluster "${clusterId}", but its data is not in ${data}. ` +
+          "A voter cannot safely rejoin without its log and vote",
+      );
     case "REMOVED":
-      return removedError(options);
+      return new ServerError(
+        "MEMBER_REMOVED",
+        `node ${nodeId} was removed from the cluster "${clusterId}", and its ID cannot be reused. ` +
+          `Its data in ${data} is obsolete`,
+      );
     case "NOT_AN_INITIAL_MEMBER":
       return new ServerError("JOIN_REQUIRED", error.message, { cause: error });
     default:
@@ -57,23 +65,5 @@ export function repeatedBootstrapError(
     `node ${nodeId} bootstrapped a new cluster in ${data}, but node ${foreignNodeId} shows that ` +
       `the cluster "${clusterId}" already exists. If the new cluster is intended, stop all ` +
       "members of the old one first",
-  );
-}
-
-/** Creates the error for a node that was removed from its cluster. */
-function removedError({ nodeId, clusterId, data }: ServerOptions): ServerError {
-  return new ServerError(
-    "MEMBER_REMOVED",
-    `node ${nodeId} was removed from the cluster "${clusterId}", and its ID cannot be reused. ` +
-      `Its data in ${data} is obsolete`,
-  );
-}
-
-/** Creates the error for a node that is a voter in its cluster but has no data. */
-function lostDataError({ nodeId, clusterId, data }: ServerOptions): ServerError {
-  return new ServerError(
-    "MEMBER_DATA_LOST",
-    `node ${nodeId} is a voter of the cluster "${clusterId}", but its data is not in ${data}. ` +
-      "A voter cannot safely rejoin without its log and vote",
   );
 }

@@ -5,6 +5,7 @@
  */
 
 import { checkOptionNames, type OptionNames } from "../../api/internal.ts";
+import { GRPC_SERVER_LIMITS } from "../client_port/mod.ts";
 import type { EtcdOptions } from "./options.ts";
 import type { ServerTls, TlsFiles } from "./security.ts";
 
@@ -67,24 +68,8 @@ const TLS_OPTIONS: OptionNames<ServerTls> = {
   hostNames: true,
 };
 
-const LIMITS: OptionNames<NonNullable<EtcdOptions["limits"]>> = {
-  connectionsMax: true,
-  streamsPerConnectionMax: true,
-  streamsMax: true,
-  requestsBytesMax: true,
-  requestsBytesPerConnectionMax: true,
-  responsesBytesMax: true,
-  responsesBytesPerConnectionMax: true,
-  watchesBytesMax: true,
-  stallTimeoutMs: true,
-  resetsMax: true,
-  resetsPerSecondMax: true,
-  firstByteTimeoutMs: true,
-  receiveTimeoutMs: true,
-  sendTimeoutMs: true,
-  keepaliveMs: true,
-  keepaliveTimeoutMs: true,
-};
+// The size of a message follows from `requestBytesMax`.
+const { messageBytesMax: _, ...LIMITS } = GRPC_SERVER_LIMITS;
 
 const TLS_FILES: OptionNames<TlsFiles> = {
   certificate: true,

@@ -14,35 +14,21 @@ import {
   NAME_LENGTH_MAX,
   SILENT_LOGGER,
 } from "../../api/internal.ts";
-import { ConfigError } from "../../api/raft.ts";
+import { ConfigError, type MemberRecord } from "../../api/raft.ts";
 import { withBoundPorts, withoutWildcards } from "./advertised.ts";
 import type { DashboardOptions } from "../dashboard/routes.ts";
 import { REQUEST_BYTES_BOUND, SERVER_DEFAULTS } from "./defaults.ts";
 import type { InitialClusterOptions } from "./initial_cluster.ts";
-import { checkSecurity, type ServerTls } from "./security.ts";
+import { checkSecurity, type ListenOption, peerAddresses, type ServerTls } from "./security.ts";
 
-/** ID and advertised addresses of a cluster member. */
-export interface ServerMember {
-  /** Node ID, a positive integer. */
-  readonly nodeId: number;
-  /**
-   * Advertised peer address: `host:port`, or up to 8 comma-separated URLs in the forms of
-   * `clientListen`. For the local node, port 0 stands for the bound port. If omitted, the stored
-   * address applies.
-   */
-  readonly peer?: string;
-  /**
-   * Name in the member list, up to 253 characters. Each member publishes its own when it starts.
-   *
-   * @default the stored name, or `node-<nodeId>`
-   */
-  readonly name?: string;
-  /**
-   * Advertised client address, in the same forms as `peer`. For the local node, defaults to the
-   * bound addresses of `clientListen`, without wildcards.
-   */
-  readonly client?: string;
-}
+/** Default listener: a free port on loopback. */
+export const FREE_PORT = "127.0.0.1:0";
+
+/**
+ * ID, name and advertised addresses of a member. Whatever is omitted keeps its stored value. For
+ * the local node, port 0 stands for the bound port.
+ */
+export type ServerMember = Pick<MemberRecord, "nodeId" | "name" | "address" | "clientAddress">;
 
 /** Options for {@linkcode startEtcd}. */
 export interface EtcdOptions extends InitialClusterOptions, EtcdApiOptions {
@@ -187,7 +173,6 @@ export interface Identity {
 export type ServerOptions = EtcdOptions & Identity & { readonly data: string };
 
 type DefaultedOption = keyof typeof SERVER_DEFAULTS | "tls" | "logger";
-type ListenOption = "peerListen" | "clientListen" | "clientHttpListen" | "metricsListen";
 
 /**
  * Server options with defaults applied. With auto-TLS, `tls.peer` and `tls.client` name the files
@@ -197,7 +182,7 @@ export type ResolvedOptions =
   & Omit<ServerOptions, ListenOption>
   & Required<Pick<ServerOptions, DefaultedOption>>
   & Record<ListenOption, readonly string[]>
-  & { readonly insecurePeer: boolean };
+  & { readonly self: ServerMember; readonly insecurePeer: boolean };
 
 /**
  * Applies defaults and validates the addresses. Each component validates its remaining options.
@@ -205,46 +190,43 @@ export type ResolvedOptions =
  * @throws ConfigError if this node is not listed, or an address is malformed or unprotected.
  */
 export function resolveOptions(options: ServerOptions): ResolvedOptions {
-  const self = options.members.find(({ nodeId }) => nodeId === options.nodeId);
-  if (self === undefined) {
+  const listed = options.members.find(({ nodeId }) => nodeId === options.nodeId);
+  if (listed === undefined) {
     throw new ConfigError(`nodeId ${options.nodeId} is not listed in members`);
   }
-  if (self.name !== undefined && (self.name === "" || self.name.length > NAME_LENGTH_MAX)) {
-    throw new ConfigError(`name must have 1 to ${NAME_LENGTH_MAX} characters: got "${self.name}"`);
+  const { name = listed.name, requestBytesMax = SERVER_DEFAULTS.requestBytesMax } = options;
+  if (name !== undefined && (name === "" || name.length > NAME_LENGTH_MAX)) {
+    throw new ConfigError(`name must have 1 to ${NAME_LENGTH_MAX} characters: got "${name}"`);
   }
   const listeners = (name: ListenOption, fallback: string | readonly string[]) =>
     endpointsOf(options[name] ?? fallback, name).map(({ text }) => text);
-  const peers = endpointsOf(
-    options.members.flatMap(({ peer }) => peer ?? []),
-    "a peer URL",
-  );
-  endpointsOf(options.members.flatMap(({ client }) => client ?? []), "advertiseClientUrls");
+  const client = options.advertiseClientUrls?.join(",") ?? listed.clientAddress;
+  endpointsOf(client ?? [], "advertiseClientUrls");
   const listen = {
-    peerListen: listeners("peerListen", self.peer ?? []),
-    clientListen: listeners("clientListen", self.client ?? "127.0.0.1:2379"),
+    peerListen: listeners("peerListen", listed.address ?? []),
+    clientListen: listeners("clientListen", client ?? FREE_PORT),
     clientHttpListen: listeners("clientHttpListen", []),
     metricsListen: listeners("metricsListen", []),
   };
   checkSecurity({ ...options, ...listen });
-  const { requestBytesMax = SERVER_DEFAULTS.requestBytesMax } = options;
   checkInteger("requestBytesMax", requestBytesMax, 1, REQUEST_BYTES_BOUND);
-  const { client = withoutWildcards(listen.clientListen) } = self;
-  withBoundPorts(self.peer ?? [], listen.peerListen, listen.peerListen);
-  withBoundPorts(client ?? [], listen.clientListen, listen.clientListen);
+  const self = { ...listed, name, clientAddress: client ?? withoutWildcards(listen.clientListen) };
+  withBoundPorts(self.address ?? [], listen.peerListen, listen.peerListen);
+  withBoundPorts(self.clientAddress ?? [], listen.clientListen, listen.clientListen);
   return {
     ...options,
     ...listen,
+    self,
     members: options.members
-      .map((member) => member === self ? { ...self, client } : member)
+      .map((member) => member === listed ? self : member)
       .sort((a, b) => a.nodeId - b.nodeId),
     // Choosing plaintext with an `http` URL also permits it for members that are added later.
-    insecurePeer: [...peers, ...endpointsOf(listen.peerListen)]
+    insecurePeer: endpointsOf(peerAddresses({ ...options, ...listen }))
       .some(({ text, isSecure }) => isSecure === false && !isLocal(text)),
     tls: resolveAutoTls(options),
     logger: options.logger ?? SILENT_LOGGER,
     tickMs: options.tickMs ?? SERVER_DEFAULTS.tickMs,
     electionTick: options.electionTick ?? SERVER_DEFAULTS.electionTick,
-    heartbeatTick: options.heartbeatTick ?? SERVER_DEFAULTS.heartbeatTick,
     requestBytesMax,
   };
 }

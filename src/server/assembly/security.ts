@@ -167,87 +167,48 @@ export interface ServerTls {
   readonly hostNames?: readonly string[];
 }
 
+/** The options that list listeners. */
+export type ListenOption = "peerListen" | "clientListen" | "clientHttpListen" | "metricsListen";
+
 /** Addresses that a server listens on or connects to, and their TLS configuration. */
-export interface ServerAddresses {
+export interface ServerAddresses extends Partial<Record<ListenOption, readonly string[]>> {
   readonly tls?: ServerTls;
-  readonly members: readonly { readonly peer?: string }[];
-  readonly peerListen: string | readonly string[];
-  readonly clientListen: string | readonly string[];
-  readonly clientHttpListen?: readonly string[];
-  readonly metricsListen?: readonly string[];
+  readonly members?: readonly { readonly address?: string }[];
 }
 
-const OPTION_NAMES = {
-  peerListen: "peerListen",
-  clientListen: "clientListen",
-  clientHttpListen: "clientHttpListen",
-  metricsListen: "metricsListen",
-  peerTls: "tls.peer",
-  peerCa: "tls.peer.ca",
-  peerCrl: "tls.peer.crl",
-  peerClient: "tls.peerClient",
-  peerCertificates: "tls.peerCertificates",
-  peerCommonNames: "tls.peerCommonNames",
-  peerNames: "tls.peerNames",
-  clientTls: "tls.client",
-  clientCrl: "tls.client.crl",
-  clientCertificates: "tls.clientCertificates",
-  clientCommonNames: "tls.clientCommonNames",
-  clientNames: "tls.clientNames",
-  autoValidityYears: "tls.autoValidityYears",
-};
-
-type OptionNames = typeof OPTION_NAMES;
-
 /** Returns every peer address that a server listens on or dials. */
-export function peerAddresses({ peerListen, members }: ServerAddresses): string[] {
-  return [peerListen, members.flatMap(({ peer }) => peer ?? [])].flat();
+export function peerAddresses({ peerListen = [], members = [] }: ServerAddresses): string[] {
+  return [...peerListen, ...members.flatMap(({ address }) => address ?? [])];
+}
+
+/** Whether a port has a configured or a self-signed certificate. */
+export function hasTls(tls: ServerTls | undefined, port: "peer" | "client"): boolean {
+  return tls?.[port] !== undefined || tls?.[`${port}Auto`] === true;
 }
 
 /**
  * Validates the TLS options, and requires TLS or an `http://` URL for every non-loopback address.
  *
- * @param optionNames Option names to use in error messages, such as command-line flags.
  * @throws ConfigError if an address is malformed or unprotected, or the options conflict.
  */
-export function checkSecurity(
-  options: ServerAddresses,
-  optionNames: Partial<OptionNames> = {},
-): void {
-  const names = { ...OPTION_NAMES, ...optionNames };
+export function checkSecurity(options: ServerAddresses): void {
   const { tls = {}, members, clientHttpListen = [], metricsListen = [] } = options;
-  checkTls(tls, names);
-  const hasPeerTls = tls.peer !== undefined || tls.peerAuto === true;
-  const hasClientTls = tls.client !== undefined || tls.clientAuto === true;
-  const inMembers = "a peer URL";
-  const peers = [
-    [names.peerListen, listenEndpoints(names.peerListen, options.peerListen, hasPeerTls)],
-    [
-      inMembers,
-      members.flatMap(({ peer }) => peer ? listenEndpoints(inMembers, peer, hasPeerTls) : []),
-    ],
+  checkTls(tls);
+  const lists = [
+    ["peer", "peerListen", [options.peerListen ?? []]],
+    ["peer", "a peer URL", peerAddresses({ members })],
+    ["client", "clientListen", [options.clientListen ?? []]],
+    ["client", "clientHttpListen", clientHttpListen],
+    ["client", "metricsListen", metricsListen],
   ] as const;
-  const clients = [
-    [names.clientListen, listenEndpoints(names.clientListen, options.clientListen, hasClientTls)],
-    [
-      names.clientHttpListen,
-      clientHttpListen.flatMap((url) => listenEndpoints(names.clientHttpListen, url, hasClientTls)),
-    ],
-  ] as const;
-  for (const address of metricsListen) listenEndpoints(names.metricsListen, address, hasClientTls);
-  const ports = [
-    ["peer", peers, hasPeerTls, names.peerTls],
-    ["client", clients, hasClientTls, names.clientTls],
-  ] as const;
-  for (const [port, addresses, hasTls, option] of ports) {
-    for (const [name, endpoints] of hasTls ? [] : addresses) {
-      const { text } = endpoints.find(needsProtection) ?? {};
-      if (text === undefined) continue;
-      throw new ConfigError(
-        `${port} traffic on a non-loopback address requires TLS: ${name} is ${text}. ` +
-          `Use ${option}, or http://${text} on a trusted network`,
-      );
-    }
+  for (const [port, name, addresses] of lists) {
+    const endpoints = addresses.flatMap((list) => listenEndpoints(name, list, hasTls(tls, port)));
+    const { text } = endpoints.find(needsProtection) ?? {};
+    if (text === undefined || hasTls(tls, port) || name === "metricsListen") continue;
+    throw new ConfigError(
+      `${port} traffic on a non-loopback address requires TLS: ${name} is ${text}. ` +
+        `Use tls.${port}, or http://${text} on a trusted network`,
+    );
   }
 }
 
@@ -260,31 +221,31 @@ function needsProtection({ text, isSecure }: Endpoint): boolean {
 }
 
 /** Rejects a setting that would have no effect, so that no restriction is silently dropped. */
-function checkTls(tls: ServerTls, names: OptionNames): void {
+function checkTls(tls: ServerTls): void {
   const { trust = "etcd", peer, client, peerCommonNames, peerNames } = tls;
   if (trust !== "flaredb" && trust !== "etcd") {
     throw new ConfigError(`tls.trust must be "flaredb" or "etcd": current value is "${trust}"`);
   }
-  const peerCa = [peer?.ca, names.peerCa];
-  const clientAuth = [requiresClientCertificates(tls), names.clientCertificates];
+  const peerCa = [peer?.ca, "tls.peer.ca"];
+  const clientAuth = [requiresClientCertificates(tls), "tls.clientCertificates"];
   const requirements = [
-    [tls.clientCertificates, names.clientCertificates, client?.ca, `${names.clientTls} with a CA`],
-    [tls.clientNames?.length, names.clientNames, ...clientAuth],
-    [tls.clientCommonNames?.length, names.clientCommonNames, ...clientAuth],
-    [client?.crl, names.clientCrl, ...clientAuth],
-    [tls.peerClient, names.peerClient, peer, names.peerTls],
-    [tls.peerCertificates, names.peerCertificates, ...peerCa],
-    [peerCommonNames?.length, names.peerCommonNames, ...peerCa],
-    [peerNames?.length, names.peerNames, ...peerCa],
-    [peer?.crl, names.peerCrl, ...peerCa],
+    [tls.clientCertificates, "tls.clientCertificates", client?.ca, "tls.client with a CA"],
+    [tls.clientNames?.length, "tls.clientNames", ...clientAuth],
+    [tls.clientCommonNames?.length, "tls.clientCommonNames", ...clientAuth],
+    [client?.crl, "tls.client.crl", ...clientAuth],
+    [tls.peerClient, "tls.peerClient", peer, "tls.peer"],
+    [tls.peerCertificates, "tls.peerCertificates", ...peerCa],
+    [peerCommonNames?.length, "tls.peerCommonNames", ...peerCa],
+    [peerNames?.length, "tls.peerNames", ...peerCa],
+    [peer?.crl, "tls.peer.crl", ...peerCa],
   ];
   for (const [isSet, name, isMet, requirement] of requirements) {
     if (isSet && !isMet) throw new ConfigError(`${name} requires ${requirement}`);
   }
   if (peerCommonNames?.length && peerNames?.length) {
-    throw new ConfigError(`${names.peerCommonNames} conflicts with ${names.peerNames}: set one`);
+    throw new ConfigError("tls.peerCommonNames conflicts with tls.peerNames: set one");
   }
-  checkInteger(names.autoValidityYears, tls.autoValidityYears ?? 1, 1, 100);
+  checkInteger("tls.autoValidityYears", tls.autoValidityYears ?? 1, 1, 100);
   protocolOptions(tls);
 }
 
@@ -294,10 +255,9 @@ export function requiresClientCertificates(tls: ServerTls): boolean {
     (tls.trust !== "flaredb" && tls.client?.ca !== undefined);
 }
 
-/** Whether a port has TLS, and whether it then authenticates callers. */
-function protectionOf(tls: ServerTls, port: "peer" | "client") {
-  const isMutual = port === "peer" ? tls.peer?.ca !== undefined : requiresClientCertificates(tls);
-  return { hasTls: tls[port] !== undefined, isMutual };
+/** Whether the TLS listeners of a port authenticate callers. */
+function isMutual(tls: ServerTls, port: "peer" | "client"): boolean {
+  return port === "peer" ? tls.peer?.ca !== undefined : requiresClientCertificates(tls);
 }
 
 /** Lists listeners with their transport security, for the startup log. */
@@ -306,10 +266,10 @@ export function describeListeners(
   tls: ServerTls,
   port: "peer" | "client",
 ): string {
-  const { hasTls, isMutual } = protectionOf(tls, port);
-  const mode = isMutual ? "mutual TLS" : "TLS, no client certificates";
+  const mode = isMutual(tls, port) ? "mutual TLS" : "TLS, no client certificates";
   return endpointsOf(addresses)
-    .map(({ text, isSecure = hasTls }) => `${text} (${isSecure ? mode : "no TLS"})`).join(" and ");
+    .map(({ text, isSecure }) => `${text} (${isSecure ?? hasTls(tls, port) ? mode : "no TLS"})`)
+    .join(" and ");
 }
 
 /** Describes which certificates are accepted, for the startup log. Undefined without TLS. */
@@ -333,7 +293,7 @@ export function describeTrust(
   const describe = (port: "peer" | "client", rule: string): string => {
     const endpoints = endpointsOf(port === "peer" ? peerListen : clientListen);
     const plaintext = endpoints.filter(({ isSecure }) => isSecure === false);
-    if (!protectionOf(tls, port).isMutual || plaintext.length === endpoints.length) {
+    if (!isMutual(tls, port) || plaintext.length === endpoints.length) {
       return `${port}s need no certificate`;
     }
     const except = oneOf("except on", plaintext.map(({ text }) => text));
@@ -346,17 +306,17 @@ export function describeTrust(
  * Returns the non-loopback listeners that accept unauthenticated connections, each with the reason.
  */
 export function unprotectedListeners(options: ServerAddresses): string[] {
-  const { tls = {}, clientHttpListen = [], metricsListen = [] } = options;
-  const ports = [
-    ["peer", options.peerListen, protectionOf(tls, "peer")],
-    ["client", options.clientListen, protectionOf(tls, "client")],
-    ["client HTTP", clientHttpListen, protectionOf(tls, "client")],
-    ["metrics", metricsListen, protectionOf(tls, "client")],
+  const { tls = {} } = options;
+  const listeners = [
+    ["peer", options.peerListen, "peer"],
+    ["client", options.clientListen, "client"],
+    ["client HTTP", options.clientHttpListen, "client"],
+    ["metrics", options.metricsListen, "client"],
   ] as const;
-  return ports.flatMap(([port, addresses, { hasTls, isMutual }]) =>
-    endpointsOf(addresses).flatMap(({ text, isSecure = hasTls }) => {
-      if (isLocal(text) || (isSecure && isMutual)) return [];
-      return `${port} listener ${text} ${isSecure ? "requires no certificate" : "has no TLS"}`;
+  return listeners.flatMap(([name, addresses = [], port]) =>
+    endpointsOf(addresses).flatMap(({ text, isSecure = hasTls(tls, port) }) => {
+      if (isLocal(text) || (isSecure && isMutual(tls, port))) return [];
+      return `${name} listener ${text} ${isSecure ? "requires no certificate" : "has no TLS"}`;
     })
   );
 }

@@ -75,10 +75,9 @@ export interface RunningServer {
  */
 export async function serve(serverOptions: ServerOptions): Promise<RunningServer> {
   const options = resolveOptions(serverOptions);
-  const { logger } = options;
+  const { self, tls, logger } = options;
   requireRestored(options.data);
   makePrivateDirectory(options.data);
-  const { tls } = options;
   const keys = [tls.peer, tls.peerClient, tls.client].flatMap((files) => files?.privateKey ?? []);
   warnOfEnvironment([options.data, ...keys], logger);
   let node: Node | undefined;
@@ -89,25 +88,32 @@ export async function serve(serverOptions: ServerOptions): Promise<RunningServer
   );
   const space = new DiskSpaceMonitor(options.data, logger);
   try {
-    const opened = await openNode(options, certificates.peerTls, logger);
+    const opened = await openNode(options, certificates.peerTls);
     node = opened.node;
     requireAddresses(node);
     const own: OwnAddresses = {};
     const etcd = await openApi(options, certificates, opened, space, own);
     const bound = { peer: opened.transport.addresses(), ...etcd.addresses() };
-    Object.assign(own, boundAddresses(options, bound));
+    own.address = withBoundPorts(self.address ?? [], options.peerListen, bound.peer);
+    own.clientAddress = withBoundPorts(
+      self.clientAddress ?? [],
+      options.clientListen,
+      bound.client,
+    );
     const stopping = new AbortController();
     void node.stopped.then(() => stopping.abort());
     logListeners(options, bound, certificates.cluster);
-    const { name, peer, client } = options.members.find(({ nodeId }) => nodeId === options.nodeId)!;
     const stored = node.members().find(({ nodeId }) => nodeId === options.nodeId);
-    warnOfUnreachable({ peer, client: client ?? stored?.clientAddress }, logger);
+    warnOfUnreachable(
+      { peer: self.address, client: self.clientAddress ?? stored?.clientAddress },
+      logger,
+    );
     const peerUrls = urlsOf(bound.peer, tls.peer !== undefined);
     // `members` has the configured address, which the others do not dial until it is replicated.
     const records = opened.storage.region(node.status().regionId)?.members().records;
     const dialed = records?.find(({ nodeId }) => nodeId === options.nodeId) ?? stored;
     if (node.members().length > 1) warnOfSchemeMismatch(dialed?.address, peerUrls, logger);
-    const published = { name, ...own, address: advertised(own.address) };
+    const published = { name: self.name, ...own, address: advertised(own.address) };
     const ready = publish(node, published, stopping.signal);
     // Tools that launch etcd wait for this log message.
     void ready.then((isReady) => isReady && logger.info("ready to serve client requests"));
@@ -156,22 +162,14 @@ interface OwnAddresses {
   clientAddress?: string;
 }
 
-function boundAddresses(options: ResolvedOptions, bound: BoundAddresses): OwnAddresses {
-  const { peer, client } = options.members.find(({ nodeId }) => nodeId === options.nodeId)!;
-  return {
-    address: withBoundPorts(peer ?? [], options.peerListen, bound.peer),
-    clientAddress: withBoundPorts(client ?? [], options.clientListen, bound.client),
-  };
-}
-
 /** Lists the members, with this node's bound addresses even before they are replicated. */
 function listMembers(node: Node, options: ResolvedOptions, own: OwnAddresses): ClusterMember[] {
   const { peer, client } = options.tls;
   return membersOf(node, options).map((member) => {
     if (member.nodeId !== options.nodeId) return member;
     // A wildcard peer address is listed, but never stored.
-    const given = options.members.find(({ nodeId }) => nodeId === options.nodeId)!.peer;
-    const address = own.address ?? (member.peerUrls.length === 0 ? given : undefined);
+    const address = own.address ??
+      (member.peerUrls.length === 0 ? options.self.address : undefined);
     return {
       ...member,
       ...(address && { peerUrls: urlsOf(address, peer !== undefined) }),
@@ -182,12 +180,13 @@ function listMembers(node: Node, options: ResolvedOptions, own: OwnAddresses): C
 
 function logListeners(options: ResolvedOptions, bound: BoundAddresses, cluster = "CLUSTER"): void {
   const { tls, logger } = options;
-  const listen = {
+  const exposed = unprotectedListeners({
+    tls,
     peerListen: bound.peer,
     clientListen: bound.client,
     clientHttpListen: bound.http,
-  };
-  const exposed = unprotectedListeners({ ...options, ...listen, metricsListen: bound.metrics });
+    metricsListen: bound.metrics,
+  });
   for (const text of exposed) logger.warn(`${text}: anyone who can reach it can connect`);
   const trust = describeTrust(tls, cluster, bound.peer, [...bound.client, ...bound.http]);
   if (trust !== undefined) logger.info(`TLS trust model ${trust}`);
@@ -203,26 +202,9 @@ function logListeners(options: ResolvedOptions, bound: BoundAddresses, cluster =
   );
 }
 
-/** Open Raft node and the components it was assembled from. */
-interface Components {
-  readonly node: Node;
-  readonly store: KvStore;
-  readonly storage: SqliteNodeStorage;
-  readonly transport: GrpcTransport;
-  readonly reports: MemberReports;
-  readonly probe: PeerProbe;
-  readonly requestLatency: RequestLatency;
-  readonly tracing: Tracing | undefined;
-  /** Resolves with the ID of the first caller from another cluster with the same ID. */
-  readonly foreignMember: Promise<number>;
-}
-
-async function openNode(
-  options: ResolvedOptions,
-  tls: TlsOptions | undefined,
-  logger: Logger,
-): Promise<Components> {
-  const { nodeId, clusterId } = options;
+/** Opens the Raft node, and returns it with the components that it is assembled from. */
+async function openNode(options: ResolvedOptions, tls: TlsOptions | undefined) {
+  const { nodeId, clusterId, logger } = options;
   const transport = new GrpcTransport({
     cluster: clusterId,
     id: nodeId,
@@ -230,14 +212,15 @@ async function openNode(
     ...(tls === undefined ? { insecure: true } : { tls }),
     logger,
   });
+  /** Resolves with the ID of the first caller from another cluster with the same ID. */
   const foreignMember = new Promise<number>((resolve) => transport.onForeignMember(resolve));
-  const { storage, store } = await openData(options, transport, logger);
-  const members = options.members.map(({ nodeId, name, peer, client }) => ({
+  const { storage, store } = await openData(options, transport);
+  const members = options.members.map(({ nodeId, name, address, clientAddress }) => ({
     peerId: nodeId,
     // A replica that loses its data finds its predecessor by name, even before that is published.
     ...(options.autoJoin && { name }),
-    address: advertised(peer),
-    clientAddress: ifBound(client),
+    address: advertised(address),
+    clientAddress: ifBound(clientAddress),
   }));
   const elections = new ElectionLog();
   const tracing = await openTracing(logger);
@@ -281,11 +264,9 @@ async function openTracing(logger: Logger): Promise<Tracing | undefined> {
 
 /** Opens the Raft log and the store. */
 async function openData(
-  options: ResolvedOptions,
+  { nodeId, clusterId, data, logger }: ResolvedOptions,
   transport: GrpcTransport,
-  logger: Logger,
-): Promise<{ storage: SqliteNodeStorage; store: KvStore }> {
-  const { nodeId, clusterId, data } = options;
+) {
   let storage: SqliteNodeStorage | undefined;
   try {
     storage = await SqliteNodeStorage.open({
@@ -339,7 +320,7 @@ function openStore(data: string, nodeId: number, logger: Logger): KvStore {
 async function openApi(
   options: ResolvedOptions,
   certificates: OpenCertificates,
-  components: Components,
+  components: Awaited<ReturnType<typeof openNode>>,
   space: DiskSpaceMonitor,
   own: OwnAddresses,
 ): Promise<EtcdServer> {
@@ -371,9 +352,9 @@ async function openApi(
     ...(hostNames && { hostNames }),
     clusterIdentity: () => transport.identity,
     tracing,
-    // A lease must outlast an election, as in etcd.
     // As in etcd, a request may outlast an election.
     requestTimeoutMs: 5_000 + 2 * Math.max(1_000, options.electionTick * options.tickMs),
+    // A lease must outlast an election, as in etcd.
     leaseTtlMin: Math.max(2, Math.ceil(1.5 * options.electionTick * options.tickMs / 1000)),
   });
   await etcd.start();

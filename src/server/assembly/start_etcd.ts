@@ -7,9 +7,9 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { FREE_PORT, resolveIdentity } from "./identity.ts";
+import { resolveIdentity } from "./identity.ts";
 import { checkEtcdOptionNames } from "./option_names.ts";
-import type { EtcdOptions, ServerOptions } from "./options.ts";
+import type { EtcdOptions } from "./options.ts";
 import { type RunningServer, serve } from "./serve.ts";
 
 /** Handle of a server started by {@linkcode startEtcd}. Disposing of it stops the server. */
@@ -50,7 +50,11 @@ export async function startEtcd(options: EtcdOptions = {}): Promise<RunningEtcd>
     if (options.data === undefined) rmSync(data, { recursive: true, force: true });
   };
   try {
-    const server = await serve(await serverOptions({ ...options, data }));
+    const server = await serve({
+      ...options,
+      data,
+      ...await resolveIdentity({ ...options, data }),
+    });
     const stop = () => server.stop().finally(removeTemporary);
     return {
       ...server,
@@ -63,19 +67,4 @@ export async function startEtcd(options: EtcdOptions = {}): Promise<RunningEtcd>
     removeTemporary();
     throw error;
   }
-}
-
-async function serverOptions(options: EtcdOptions & { data: string }): Promise<ServerOptions> {
-  const { name, advertiseClientUrls } = options;
-  const client = advertiseClientUrls?.join(",");
-  const base = { ...options, clientListen: options.clientListen ?? client ?? FREE_PORT };
-  const resolved = { ...base, ...await resolveIdentity(base) };
-  return {
-    ...resolved,
-    members: resolved.members.map((member) =>
-      member.nodeId !== resolved.nodeId
-        ? member
-        : { ...member, name: name ?? member.name, client: client ?? member.client }
-    ),
-  };
 }

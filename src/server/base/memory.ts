@@ -33,12 +33,16 @@ function availableMemory(): number {
   const heap = process.versions.bun === undefined
     ? getHeapStatistics().heap_size_limit - youngGenerationBytes
     : Infinity;
+  // The other half is left for the runtime and for garbage that has not been collected yet.
+  return Math.min(heap, cgroupLimit() / 2);
+}
+
+function cgroupLimit(): number {
   try {
-    // The other half is left for the runtime and for garbage that has not been collected yet.
-    return Math.min(heap, (process.constrainedMemory() || Infinity) / 2);
+    return process.constrainedMemory() || Infinity;
   } catch {
     // Deno may lack the permission to read the cgroup limit.
-    return heap;
+    return Infinity;
   }
 }
 
@@ -49,12 +53,7 @@ export function processMemory(): number {
   const state = (globalThis as unknown as DenoGlobals).Deno?.permissions.querySync(permission)
     .state;
   const machine = state === undefined || state === "granted" ? totalmem() : 0;
-  try {
-    return Math.min(process.constrainedMemory() || Infinity, machine || Infinity);
-  } catch {
-    // Deno may lack the permission to read the cgroup limit.
-    return machine || Infinity;
-  }
+  return Math.min(cgroupLimit(), machine || Infinity);
 }
 
 interface DenoGlobals {

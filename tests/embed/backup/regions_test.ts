@@ -4,7 +4,7 @@ import { readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { json, type Node, openMultiRegion, type ReplicaId } from "../../../mod.ts";
-import { adminPort } from "../../../src/server/admin/mod.ts";
+import { adminPort } from "../../../src/server/api/admin.ts";
 import { recoverRegions, saveBackup, verifyDataDirectory } from "../../../src/embed/backup/mod.ts";
 import { saveSoleMember } from "../../../src/embed/backup/single_member.ts";
 import { withLostNodes } from "../../../src/node/bootstrap/codec.ts";

@@ -3,7 +3,7 @@ import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { initCluster, type Node, open, type OpenOptions } from "../../../mod.ts";
-import { adminPort } from "../../../src/server/admin/mod.ts";
+import { adminPort } from "../../../src/server/api/admin.ts";
 import { restoreBackup, saveBackup } from "../../../src/embed/backup/mod.ts";
 import { runCommandLine } from "../../../src/server/cli/command_line.ts";
 import { discover } from "../../../src/node/join/codec.ts";

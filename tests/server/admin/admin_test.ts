@@ -5,7 +5,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { CertificateFiles } from "../../../mod.ts";
-import { adminPort } from "../../../src/server/admin/mod.ts";
+import { adminPort } from "../../../src/server/api/admin.ts";
 import { restoreBackup } from "../../../src/server/backup/mod.ts";
 import { fullTest } from "../../harness/tiers.ts";
 import { until } from "../../harness/wait.ts";

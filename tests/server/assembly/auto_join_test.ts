@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { EtcdClient } from "../../../src/server/etcd/client/mod.ts";
 import { SILENT_LOGGER } from "../../../src/raft/mod.ts";
-import { type RunningEtcd, startEtcd } from "../../../src/server/assembly/mod.ts";
+import { type RunningEtcd, startEtcd } from "../../../src/server/api/server.ts";
 import { createCertificates, flaredb } from "../../embed/open/support.ts";
 import { reservePorts } from "../../harness/reserved_ports.ts";
 import { fullTest } from "../../harness/tiers.ts";

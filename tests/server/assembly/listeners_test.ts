@@ -28,7 +28,7 @@ import { withDirectory } from "../../harness/temporary_directory.ts";
 
 const HTTP = "http://127.0.0.1:0";
 const HTTPS = "https://127.0.0.1:0";
-const SINGLE = { nodeId: 1, clusterId: "shop", members: [{ nodeId: 1, peer: HTTP }] };
+const SINGLE = { nodeId: 1, clusterId: "shop", members: [{ nodeId: 1, address: HTTP }] };
 
 /** Servers and clients in a temporary directory. */
 class Servers {
@@ -213,7 +213,7 @@ async function checkCluster(
   clientTls: () => EtcdClientTls,
 ): Promise<void> {
   const members = (await reservePorts(2))
-    .map((port, at) => ({ nodeId: at + 1, peer: `https://127.0.0.1:${port}` }));
+    .map((port, at) => ({ nodeId: at + 1, address: `https://127.0.0.1:${port}` }));
   const running: RunningServer[] = [];
   for (const { nodeId } of members) {
     const clientListen = [HTTPS, HTTPS];
@@ -365,10 +365,10 @@ test("plaintext beyond loopback needs an http:// URL, and is reported", () => {
     unprotectedListeners(resolveOptions({ ...SINGLE, data: "unused", ...options }));
   assert.deepEqual(exposed({ clientListen: [HTTP, "unix:///a"] }), []);
   assert.throws(() => exposed({ clientListen: [HTTP, "0.0.0.0:1"] }), /requires TLS/);
-  assert.throws(() => exposed({ members: [{ nodeId: 1, peer: "10.0.0.1:1" }] }), /requires TLS/);
+  assert.throws(() => exposed({ members: [{ nodeId: 1, address: "10.0.0.1:1" }] }), /requires TLS/);
   assert.deepEqual(
     exposed({
-      members: [{ nodeId: 1, peer: "http://10.0.0.1:1" }],
+      members: [{ nodeId: 1, address: "http://10.0.0.1:1" }],
       clientListen: ["http://0.0.0.0:2", "https://0.0.0.0:3"],
       tls: { clientAuto: true },
     }),

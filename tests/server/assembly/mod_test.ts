@@ -21,14 +21,14 @@ import { withSingleServer } from "./single_server.ts";
 
 test("serve() rejects invalid or insecure options before creating the data directory", () =>
   withDirectory(async (directory) => {
-    const self = { nodeId: 1, peer: "127.0.0.1:1" };
+    const self = { nodeId: 1, address: "127.0.0.1:1" };
     const base = { nodeId: 1, clusterId: "shop", data: join(directory, "data"), members: [self] };
     const cases: [Partial<ServerOptions>, RegExp][] = [
       [{ nodeId: 2 }, /nodeId 2 is not listed/],
       [{ members: [{ ...self, name: "n".repeat(254) }] }, /name must have 1 to 253 characters/],
       [{ clientListen: "2379" }, /clientListen must be/],
       [{ peerListen: "[::]:1" }, /requires TLS.*tls\.peer/],
-      [{ members: [self, { nodeId: 2, peer: "10.0.0.2:1" }] }, /requires TLS.*tls\.peer/],
+      [{ members: [self, { nodeId: 2, address: "10.0.0.2:1" }] }, /requires TLS.*tls\.peer/],
       [{ clientListen: "0.0.0.0:2" }, /requires TLS.*tls\.client/],
       [{ tls: { clientCertificates: true } }, /requires tls.client with a CA/],
     ];
@@ -53,7 +53,7 @@ test("a backup is restored once, with valid voters, into a directory that verifi
     await assert.rejects(restoreBackup(options), { code: "DATA_EXISTS" });
     assert.deepEqual(verifyDataDirectory(data).problems, []);
     const [port, clientPort] = await reservePorts(2);
-    const members = [{ nodeId: 1, peer: `127.0.0.1:${port}` }];
+    const members = [{ nodeId: 1, address: `127.0.0.1:${port}` }];
     const clientListen = `127.0.0.1:${clientPort}`;
     await (await serve({ nodeId: 1, clusterId: "restored", data, members, clientListen })).stop();
     const { problems, store } = verifyDataDirectory(data);

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { initCluster } from "../../../mod.ts";
 import { SILENT_LOGGER } from "../../../src/raft/mod.ts";
-import { type RunningEtcd, startEtcd } from "../../../src/server/assembly/mod.ts";
+import { type RunningEtcd, startEtcd } from "../../../src/server/api/server.ts";
 import { flaredb } from "../../embed/open/support.ts";
 import { withClient } from "../../harness/process_cluster.ts";
 import { reservePorts } from "../../harness/reserved_ports.ts";

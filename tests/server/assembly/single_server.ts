@@ -12,12 +12,12 @@ export async function withSingleServer<T>(
   clusterId = "shop",
 ): Promise<T> {
   const [peerPort, clientPort] = await reservePorts(2);
-  const [peer, client] = [peerPort, clientPort].map((port) => `127.0.0.1:${port}`);
+  const [address, clientAddress] = [peerPort, clientPort].map((port) => `127.0.0.1:${port}`);
   const server = await serve({
     nodeId,
     clusterId,
     data,
-    members: [{ nodeId, peer, client }],
+    members: [{ nodeId, address, clientAddress }],
     tickMs: 20,
   });
   const etcd = new EtcdClient({ endpoints: [`127.0.0.1:${clientPort}`], timeoutMs: 60_000 });

@@ -11,14 +11,14 @@ import {
   recoverCluster,
   restoreBackup,
 } from "../../../src/server/backup/mod.ts";
-import { runCommandLine } from "../../../src/server/cli/mod.ts";
+import { runCommandLine } from "../../../src/server/cli/command_line.ts";
 import { EtcdClient } from "../../../src/server/etcd/mod.ts";
 import { encodeCommand, KvStore, putRequest } from "../../../src/server/kv/mod.ts";
 import {
   memberRecords,
   resolveInitialCluster,
 } from "../../../src/server/assembly/initial_cluster.ts";
-import { type EtcdOptions, type RunningEtcd, startEtcd } from "../../../src/server/assembly/mod.ts";
+import { type EtcdOptions, type RunningEtcd, startEtcd } from "../../../src/server/api/server.ts";
 import { FakeTerminal } from "../cli/fake_terminal.ts";
 import { withClient } from "../../harness/process_cluster.ts";
 import { reservePorts } from "../../harness/reserved_ports.ts";

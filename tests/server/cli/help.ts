@@ -1,6 +1,6 @@
 /** Access to the generated help of `flaredb`. */
 import assert from "node:assert/strict";
-import { runCommandLine } from "../../../src/server/cli/mod.ts";
+import { runCommandLine } from "../../../src/server/cli/command_line.ts";
 import { FakeTerminal } from "./fake_terminal.ts";
 
 /** Returns the help of a command, such as `helpOf("member", "add")`. Fails for an unknown one. */

@@ -2,7 +2,8 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { EXIT_CODE, runCommandLine } from "../../../src/server/cli/mod.ts";
+import { EXIT_CODE } from "../../../src/server/cli/common/errors.ts";
+import { runCommandLine } from "../../../src/server/cli/command_line.ts";
 import { TimedOutError } from "../../../src/node/mod.ts";
 import { GrpcTransport } from "../../../src/transport/grpc/mod.ts";
 import { withListener } from "../etcd/listener.ts";

@@ -5,7 +5,7 @@
  */
 
 import { resolve } from "node:path";
-import type { AutoCompactionOptions, EtcdOptions } from "../../assembly/mod.ts";
+import type { AutoCompactionOptions, EtcdOptions } from "../../api/server.ts";
 import { environment } from "../common/client_tls.ts";
 import { toInteger } from "../common/command.ts";
 import { parseDuration } from "../common/duration.ts";
@@ -45,7 +45,7 @@ export function etcdOptions(settings: Settings): EtcdOptions & { readonly data: 
     initialAdvertisePeerUrls: settings["initial-advertise-peer-urls"],
     advertiseClientUrls: settings["advertise-client-urls"],
     ...listen,
-    tls: tlsOptions(settings, { members: [], ...listen }),
+    tls: tlsOptions(settings, listen),
     ...timing(settings),
     strictReconfigCheck: settings["strict-reconfig-check"],
     holdVersion: settings["hold-version"],

@@ -15,24 +15,24 @@ import { errorMessage, UsageError } from "../common/errors.ts";
 import type { Settings } from "./settings.ts";
 
 /** Flags that correspond to the server's security options, for error messages. */
-const FLAG_NAMES = {
-  peerListen: "--listen-peer-urls",
-  clientListen: "--listen-client-urls",
-  clientHttpListen: "--listen-client-http-urls",
-  metricsListen: "--listen-metrics-urls",
-  peerTls: "--peer-cert-file (see `flaredb cert`)",
-  peerCa: "--peer-trusted-ca-file",
-  peerCrl: "--peer-crl-file",
-  peerClient: "--peer-client-cert-file",
-  peerCertificates: "--peer-client-cert-auth",
-  peerCommonNames: "--peer-cert-allowed-cn",
-  peerNames: "--peer-cert-allowed-hostname",
-  clientTls: "--cert-file (see `flaredb cert`)",
-  clientCrl: "--client-crl-file",
-  clientCertificates: "--client-cert-auth and --trusted-ca-file",
-  clientCommonNames: "--client-cert-allowed-cn",
-  clientNames: "--client-cert-allowed-hostname",
-  autoValidityYears: "--self-signed-cert-validity",
+const FLAG_NAMES: Readonly<Record<string, string>> = {
+  "peerListen": "--listen-peer-urls",
+  "clientListen": "--listen-client-urls",
+  "clientHttpListen": "--listen-client-http-urls",
+  "metricsListen": "--listen-metrics-urls",
+  "tls.peer": "--peer-cert-file (see `flaredb cert`)",
+  "tls.peer.ca": "--peer-trusted-ca-file",
+  "tls.peer.crl": "--peer-crl-file",
+  "tls.peerClient": "--peer-client-cert-file",
+  "tls.peerCertificates": "--peer-client-cert-auth",
+  "tls.peerCommonNames": "--peer-cert-allowed-cn",
+  "tls.peerNames": "--peer-cert-allowed-hostname",
+  "tls.client": "--cert-file (see `flaredb cert`)",
+  "tls.client.crl": "--client-crl-file",
+  "tls.clientCertificates": "--client-cert-auth and --trusted-ca-file",
+  "tls.clientCommonNames": "--client-cert-allowed-cn",
+  "tls.clientNames": "--client-cert-allowed-hostname",
+  "tls.autoValidityYears": "--self-signed-cert-validity",
 };
 
 /**
@@ -51,9 +51,11 @@ export function tlsOptions(settings: Settings, addresses: ServerAddresses): Serv
     throw new UsageError("--client-cert-auth and --trusted-ca-file must be given together");
   }
   try {
-    checkSecurity({ ...addresses, tls }, FLAG_NAMES);
+    checkSecurity({ ...addresses, tls });
   } catch (error) {
-    throw new UsageError(errorMessage(error));
+    throw new UsageError(
+      errorMessage(error).replace(/\btls(\.\w+)+|\w+Listen\b/g, (name) => FLAG_NAMES[name] ?? name),
+    );
   }
   return tls;
 }

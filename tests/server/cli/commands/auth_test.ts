@@ -2,7 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseAuthToken } from "../../../../src/server/cli/start/auth_token.ts";
-import { EXIT_CODE, runCommandLine } from "../../../../src/server/cli/mod.ts";
+import { EXIT_CODE } from "../../../../src/server/cli/common/errors.ts";
+import { runCommandLine } from "../../../../src/server/cli/command_line.ts";
 import { withServer } from "../../etcd/support.ts";
 import { fullTest } from "../../../harness/tiers.ts";
 import { FakeTerminal } from "../fake_terminal.ts";

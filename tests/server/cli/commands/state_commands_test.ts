@@ -3,7 +3,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
-import { EXIT_CODE, runCommandLine } from "../../../../src/server/cli/mod.ts";
+import { EXIT_CODE } from "../../../../src/server/cli/common/errors.ts";
+import { runCommandLine } from "../../../../src/server/cli/command_line.ts";
 import { AlarmAction, encodeCommand } from "../../../../src/server/kv/mod.ts";
 import { type Served, withServer } from "../../etcd/support.ts";
 import { FakeTerminal } from "../fake_terminal.ts";

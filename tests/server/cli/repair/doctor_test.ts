@@ -13,7 +13,7 @@ import {
   diagnoseDirectory,
   type DirectoryReport,
 } from "../../../../src/server/cli/repair/doctor_data_directory.ts";
-import { runCommandLine } from "../../../../src/server/cli/mod.ts";
+import { runCommandLine } from "../../../../src/server/cli/command_line.ts";
 import { soleBootstrap } from "../../../../src/node/mod.ts";
 import { createConfState } from "../../../../src/raft/mod.ts";
 import { SqliteNodeStorage } from "../../../../src/storage/sqlite/mod.ts";

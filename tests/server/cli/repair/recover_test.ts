@@ -4,7 +4,7 @@ import { createHash } from "node:crypto";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { runCommandLine } from "../../../../src/server/cli/mod.ts";
+import { runCommandLine } from "../../../../src/server/cli/command_line.ts";
 import { encodeCommand, putRequest } from "../../../../src/server/kv/mod.ts";
 import {
   type ConfState,

@@ -115,7 +115,7 @@ function emptySnapshot(file: string): string {
 
 test("a directory of etcd or of an unfinished restore is neither served nor modified", () =>
   withPaths(async (path) => {
-    const members = [{ nodeId: 1, peer: "127.0.0.1:1", client: "127.0.0.1:2" }];
+    const members = [{ nodeId: 1, address: "127.0.0.1:1", clientAddress: "127.0.0.1:2" }];
     for (
       const [name, inside, message] of [
         ["etcd", "member/wal", /etcdctl snapshot save.*flaredb snapshot restore/],

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { test } from "node:test";
 import { serve } from "../../../../src/server/assembly/serve.ts";
-import { runCommandLine } from "../../../../src/server/cli/mod.ts";
+import { runCommandLine } from "../../../../src/server/cli/command_line.ts";
 import { KvStore } from "../../../../src/server/kv/mod.ts";
 import { FileSnapshotStore } from "../../../../src/storage/directory/file_store.ts";
 import { createConfState, createEntry } from "../../../../src/raft/mod.ts";
@@ -92,7 +92,7 @@ async function installInLog(data: string, index: number): Promise<void> {
 
 /** Starts a server that is expected to fail, and returns the error message. */
 async function startOf(data: string): Promise<string> {
-  const members = [{ nodeId: 3, peer: "127.0.0.1:0", client: "127.0.0.1:0" }];
+  const members = [{ nodeId: 3, address: "127.0.0.1:0", clientAddress: "127.0.0.1:0" }];
   return await serve({ nodeId: 3, clusterId: "tests", data, members }).then(
     (server) => server.stop().then(() => "started"),
     (error) => error.message,

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { explainServerError } from "../../../../src/server/cli/start/server_errors.ts";
-import { ServerError } from "../../../../src/server/assembly/mod.ts";
+import { ServerError } from "../../../../src/server/api/server.ts";
 
 test("a member that cannot take part gets the fix, and exit code 4 if a restart cannot help", () => {
   for (

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { test } from "node:test";
-import { runCommandLine } from "../../../../src/server/cli/mod.ts";
+import { runCommandLine } from "../../../../src/server/cli/command_line.ts";
 import { etcdOptions } from "../../../../src/server/cli/start/etcd_options.ts";
 import { readSettings } from "../../../../src/server/cli/start/sources.ts";
 import { withClient } from "../../../harness/process_cluster.ts";

@@ -54,8 +54,8 @@ test("a client's trace continues through the called member to the leader", async
   const addressOf = (at: number) => `127.0.0.1:${ports[at]}`;
   const members = [1, 2, 3].map((nodeId) => ({
     nodeId,
-    peer: addressOf(2 * nodeId - 2),
-    client: addressOf(2 * nodeId - 1),
+    address: addressOf(2 * nodeId - 2),
+    clientAddress: addressOf(2 * nodeId - 1),
   }));
   const servers = await Promise.all(members.map(({ nodeId }) =>
     serve({
