@@ -59,7 +59,7 @@ export {
   warnOfEnvironment,
 } from "../embed/monitor/mod.ts";
 export { warnOfOpenPaths } from "../embed/monitor/warnings.ts";
-export { type AdminTarget, type InitOptions, placeByName } from "../embed/open/mod.ts";
+export { type AdminTarget, placeByName } from "../embed/open/mod.ts";
 export { type BackupChunk, backupChunks, type OpenBackup } from "../storage/backup_format.ts";
 export { checkApplicationVersion, recordedMachine } from "../node/mod.ts";
 export { BACKUP_OPTIONS } from "../node/contract/option_names.ts";
@@ -88,9 +88,7 @@ export {
   type DumpRecord,
   dumpStorage,
   readStoredNode,
-  type RegionReport,
   type StoredNode,
-  type VerifyOptions,
   withReadOnlyPath,
 } from "../storage/sqlite/mod.ts";
 export {

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { Buffer } from "node:buffer";
+import { buffer } from "node:stream/consumers";
 import type { Command } from "@commander-js/extra-typings";
 import { jsonOption, showOutput } from "../common/actions.ts";
 import { examples, nonEmpty } from "../common/command.ts";
@@ -28,7 +28,9 @@ export function definePut(command: Command, terminal: Terminal): void {
     .addOption(jsonOption())
     .addHelpText("after", examples("flaredb put greeting hello", "flaredb put photo < photo.jpg"))
     .action(async (key, text, flags) => {
-      const value = text ?? await readAll(terminal);
+      const value = text ?? await buffer(terminal.input());
+      // An interrupt ends stdin early, so the value may be truncated.
+      if (terminal.signal.aborted) throw new CommandFailedError("interrupted: nothing was written");
       const { prevKv = false, lease = 0n } = flags;
       const response = await withClient(
         flags,
@@ -42,12 +44,4 @@ export function definePut(command: Command, terminal: Terminal): void {
       const before = previous && jsonBytes("previousValue", previous);
       showOutput({ text: lines, revision, ...before }, flags, terminal);
     });
-}
-
-async function readAll(terminal: Terminal): Promise<Uint8Array> {
-  const chunks: Uint8Array[] = [];
-  for await (const chunk of terminal.input()) chunks.push(chunk);
-  // An interrupt ends stdin early, so the value may be truncated.
-  if (terminal.signal.aborted) throw new CommandFailedError("interrupted: nothing was written");
-  return Buffer.concat(chunks);
 }

@@ -9,19 +9,13 @@ import { environment } from "./client_tls.ts";
 import { UsageError } from "./errors.ts";
 import type { Terminal } from "./terminal.ts";
 
-/** Values of `--user` and `--password`. */
-export interface CredentialFlags {
-  readonly user?: string;
-  readonly password?: string;
-}
-
 /**
  * Resolves the user name and password, prompting if needed. Returns undefined if no user is set.
  *
  * @throws UsageError if the user name is empty, or `--password` has no `--user`.
  */
 export async function credentialsOf(
-  flags: CredentialFlags,
+  flags: { readonly user?: string; readonly password?: string },
   terminal: Terminal,
 ): Promise<Credentials | undefined> {
   const given = flags.user ?? environment("FLAREDB_USER");

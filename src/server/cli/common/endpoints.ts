@@ -17,9 +17,9 @@ import {
   type UnreachableEndpoint,
 } from "../../etcd/client/mod.ts";
 import { parseEndpoints } from "./addresses.ts";
-import { type ClientTlsFlags, clientTlsOf, environment } from "./client_tls.ts";
+import { clientTlsOf, environment } from "./client_tls.ts";
 import { integer } from "./command.ts";
-import { type CredentialFlags, credentialsOf } from "./credentials.ts";
+import { credentialsOf } from "./credentials.ts";
 import { CommandFailedError, EXIT_CODE } from "./errors.ts";
 import type { Terminal } from "./terminal.ts";
 
@@ -31,15 +31,8 @@ const STATUS_MS_MAX = 1_000;
 
 const HELP_GROUP = "Connection options:";
 
-/** Parsed values of {@linkcode addConnectionOptions}. */
-export interface ConnectionFlags extends ClientTlsFlags, CredentialFlags {
-  readonly endpoints?: string;
-}
-
 /** Parsed values of {@linkcode addCallOptions}. */
-export interface CallFlags extends ConnectionFlags {
-  readonly timeoutMs: number;
-}
+export type CallFlags = ReturnType<ReturnType<typeof addCallOptions>["opts"]>;
 
 /**
  * Adds the TLS and authentication options. {@linkcode connectionOf} reads their environment

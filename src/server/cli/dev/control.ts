@@ -17,15 +17,8 @@ import type { DevNode } from "./node.ts";
 /** Address of the control server and the nodes. */
 export const HOST = "127.0.0.1";
 
-/** Running control server. */
-export interface DevControl {
-  /** Base URL, including the secret path prefix. */
-  readonly url: string;
-  close(): void;
-}
-
-/** Starts the control server on a free loopback port. */
-export async function startControl(nodes: readonly DevNode[]): Promise<DevControl> {
+/** Starts the control server on a free loopback port. Its `url` includes the secret path prefix. */
+export async function startControl(nodes: readonly DevNode[]) {
   const secret = randomBytes(16).toString("hex");
   const server = createServer((incoming, response) => {
     const [, given, ...path] = (incoming.url ?? "").split("/");

@@ -9,7 +9,7 @@ import { type Command, Option } from "@commander-js/extra-typings";
 import { EtcdClient, type EtcdClientOptions, EtcdSession } from "../../etcd/client/mod.ts";
 import type { OutputFlags } from "../common/actions.ts";
 import { examples, integer, type SetExitCode } from "../common/command.ts";
-import { addConnectionOptions, type ConnectionFlags, connectionOf } from "../common/endpoints.ts";
+import { addConnectionOptions, type CallFlags, connectionOf } from "../common/endpoints.ts";
 import { attempt, CommandFailedError, EXIT_CODE, failureOf } from "../common/errors.ts";
 import { jsonBytes } from "../common/format.ts";
 import { LoadProgress } from "./progress.ts";
@@ -67,7 +67,7 @@ export function defineLoad(command: Command, terminal: Terminal, setExitCode: Se
     .action(async (file, flags) => setExitCode(await runLoad(file, flags, terminal)));
 }
 
-interface LoadFlags extends ConnectionFlags, OutputFlags {
+interface LoadFlags extends Partial<CallFlags>, OutputFlags {
   readonly format?: LoadFormat;
   readonly inFlight: number;
   readonly stallTimeoutMs: number;

@@ -63,7 +63,7 @@ function perSecond(amount: number, ms: number): number {
 
 /** Formats an integer with thousands separators. */
 export function count(value: number): string {
-  return String(value).replace(/\B(?=(\d{3})+$)/g, ",");
+  return value.toLocaleString("en-US");
 }
 
 /** Formats a duration: `0.4 s`, `12 s`, `3 min 20 s`, `2 h 5 min`. */

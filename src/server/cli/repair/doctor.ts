@@ -40,25 +40,23 @@ export function defineDoctor(command: Command, terminal: Terminal, setExitCode: 
       examples("flaredb doctor 10.0.0.1:2379", "flaredb doctor /var/lib/flaredb"),
     )
     .action(async (target, flags) => {
-      const findings = existsSync(target)
-        ? diagnoseDirectory(await directory(target, terminal))
-        : diagnoseCluster(await cluster(target, flags, terminal));
+      const findings = await diagnose(target, flags, terminal);
       for (const finding of findings) terminal.out(`! ${finding}\n`);
       if (findings.length === 0) terminal.out(`${target}: no problems found\n`);
       else setExitCode(EXIT_CODE.failed);
     });
 }
 
-async function directory(target: string, terminal: Terminal) {
-  const report = await examineDirectory(resolve(target));
-  for (const note of report.data.notes) terminal.out(`Note: ${note}\n`);
-  return report;
-}
-
-async function cluster(target: string, flags: CallFlags, terminal: Terminal) {
+async function diagnose(target: string, flags: CallFlags, terminal: Terminal): Promise<string[]> {
+  if (existsSync(target)) {
+    const report = await examineDirectory(resolve(target));
+    for (const note of report.data.notes) terminal.out(`Note: ${note}\n`);
+    return diagnoseDirectory(report);
+  }
   if (target.includes("/") && !/^https?:/.test(target)) {
     throw new UsageError(`no such directory: ${target}`);
   }
   const endpoints = parseEndpoints("the endpoint", target);
-  return await examineCluster({ ...await connectionOf(flags, terminal), endpoints });
+  const connection = await connectionOf(flags, terminal);
+  return diagnoseCluster(await examineCluster({ ...connection, endpoints }));
 }

@@ -13,17 +13,11 @@ import { examples, nonEmpty } from "../common/command.ts";
 import { CommandFailedError, failureOf, UsageError } from "../common/errors.ts";
 import { boundedTable, table } from "../common/format.ts";
 import type { Terminal } from "../common/terminal.ts";
-import {
-  type BumpFlags,
-  bumpOf,
-  bumpOption,
-  markCompactedOption,
-  warnWithoutBump,
-} from "./revision_bump.ts";
+import { addBumpOptions, type BumpFlags, bumpOf, warnWithoutBump } from "./revision_bump.ts";
 
 /** Defines `flaredb recover`. */
 export function defineRecover(command: Command, terminal: Terminal): void {
-  command
+  addBumpOptions(command)
     .description(
       "Create a new single-member cluster from a surviving member after permanent loss of " +
         "quorum. The member keeps its ID and its original directory is not modified. Without " +
@@ -37,8 +31,6 @@ export function defineRecover(command: Command, terminal: Terminal): void {
     .option("--lost-nodes <ids>", "multi-region only: IDs of the lost nodes, comma-separated")
     .option("--all-nodes-listed", "multi-region only: confirm that the cluster has no other nodes")
     .option("--yes", "confirm recovery; acknowledged writes may be lost")
-    .addOption(bumpOption())
-    .addOption(markCompactedOption())
     .option("--scratch <dir>", "directory for temporary copies (default: system temp directory)")
     .addHelpText(
       "after",

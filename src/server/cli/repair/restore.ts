@@ -20,39 +20,10 @@ import { examples, integer, nonEmpty, toInteger } from "../common/command.ts";
 import { failureOf, UsageError } from "../common/errors.ts";
 import { byteSize } from "../common/format.ts";
 import type { Terminal } from "../common/terminal.ts";
-import {
-  type BumpFlags,
-  bumpOf,
-  bumpOption,
-  markCompactedOption,
-  warnWithoutBump,
-} from "./revision_bump.ts";
+import { addBumpOptions, bumpOf, warnWithoutBump } from "./revision_bump.ts";
 
-interface RestoreFlags extends BumpFlags {
-  readonly dataDir?: string;
-  readonly name?: string;
-  readonly initialCluster?: string;
-  readonly initialClusterToken?: string;
-  readonly initialAdvertisePeerUrls?: string;
-  readonly replayFrom?: string;
-  readonly toIndex?: number;
-  readonly toTime?: number;
-  readonly skipHashCheck?: boolean;
-  readonly walDir?: string;
-}
-
-/** Defines `flaredb snapshot restore`, which takes the options of `etcdutl snapshot restore`. */
-export function defineRestore(command: Command, terminal: Terminal): void {
-  command
-    .summary("Create a data directory from a snapshot")
-    .description(
-      "Create the data directory for one member, from a snapshot of FlareDB or of etcd 3.4 to " +
-        "3.7. Run this for every member with the same file, member list, replay target and " +
-        "revision bump. With automatic membership, run it for one member only, without a list. " +
-        "Membership is reset, and old members cannot connect. For a backup of an embedded " +
-        "state machine, the names are the `id` of `open`, and a token replaces its `cluster`.",
-    )
-    .argument("<file>", "snapshot file")
+function addOptions(command: Command) {
+  return addBumpOptions(command)
     .option("--data-dir <dir>", "new data directory (default: NAME.etcd)", nonEmpty)
     .option("--name <name>", `member name (default: ${DEFAULT_NAME})`, nonEmpty)
     .option("--initial-cluster <list>", "members as NAME=PEER-URL,… (default: this member)")
@@ -66,10 +37,24 @@ export function defineRestore(command: Command, terminal: Terminal): void {
     .option("--to-index <index>", "last index to replay (default: the whole log)", integer(1))
     .option("--to-time <time>", "last time to replay, such as 2026-01-31T09:30:00.250Z", timeMs)
     .option("--skip-hash-check", "accept an etcd snapshot whose SHA-256 is missing or wrong")
-    .addOption(bumpOption())
-    .addOption(markCompactedOption())
     .addOption(new Option("--wal-dir <dir>").hideHelp())
-    .addOption(new Option("--initial-memory-map-size <bytes>").hideHelp())
+    .addOption(new Option("--initial-memory-map-size <bytes>").hideHelp());
+}
+
+type RestoreFlags = ReturnType<ReturnType<typeof addOptions>["opts"]>;
+
+/** Defines `flaredb snapshot restore`, which takes the options of `etcdutl snapshot restore`. */
+export function defineRestore(command: Command, terminal: Terminal): void {
+  addOptions(command)
+    .summary("Create a data directory from a snapshot")
+    .description(
+      "Create the data directory for one member, from a snapshot of FlareDB or of etcd 3.4 to " +
+        "3.7. Run this for every member with the same file, member list, replay target and " +
+        "revision bump. With automatic membership, run it for one member only, without a list. " +
+        "Membership is reset, and old members cannot connect. For a backup of an embedded " +
+        "state machine, the names are the `id` of `open`, and a token replaces its `cluster`.",
+    )
+    .argument("<file>", "snapshot file")
     .addHelpText(
       "after",
       examples("flaredb snapshot restore backup.db --name a --replay-from old --to-index 1041"),

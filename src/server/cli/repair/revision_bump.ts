@@ -4,7 +4,7 @@
  * @module
  */
 
-import { Option } from "@commander-js/extra-typings";
+import type { Command } from "@commander-js/extra-typings";
 import { integer } from "../common/command.ts";
 import { UsageError } from "../common/errors.ts";
 import type { Terminal } from "../common/terminal.ts";
@@ -15,17 +15,15 @@ export interface BumpFlags {
   readonly markCompacted?: boolean;
 }
 
-/** Creates `--bump-revision`. */
-export function bumpOption() {
-  return new Option(
-    "--bump-revision <n>",
-    "add this to the revision; must exceed the number of lost writes, such as 1000000000",
-  ).argParser(integer(0));
-}
-
-/** Creates `--mark-compacted`. */
-export function markCompactedOption() {
-  return new Option("--mark-compacted", "compact all earlier revisions, so that watchers reload");
+/** Adds both options. */
+export function addBumpOptions(command: Command) {
+  return command
+    .option(
+      "--bump-revision <n>",
+      "add this to the revision; must exceed the number of lost writes, such as 1000000000",
+      integer(0),
+    )
+    .option("--mark-compacted", "compact all earlier revisions, so that watchers reload");
 }
 
 /**

@@ -7,16 +7,13 @@
 import { resolve } from "node:path";
 import type { AutoCompactionOptions, EtcdOptions } from "../../api/server.ts";
 import { environment } from "../common/client_tls.ts";
-import { toInteger } from "../common/command.ts";
 import { parseDuration } from "../common/duration.ts";
 import { UsageError } from "../common/errors.ts";
 import { CONTROL_VARIABLE } from "../common/self_command.ts";
 import { parseAuthToken } from "./auth_token.ts";
 import { tlsOptions } from "./server_tls.ts";
 import type { Settings } from "./settings.ts";
-
-const CLIENT_LISTEN = ["127.0.0.1:2379"];
-const PEER_LISTEN = ["127.0.0.1:2380"];
+import { integer } from "./value_types.ts";
 
 /** Minimum number of heartbeat intervals per election timeout, as in etcd. */
 const HEARTBEATS_MIN = 5;
@@ -29,8 +26,8 @@ const HEARTBEATS_MIN = 5;
 export function etcdOptions(settings: Settings): EtcdOptions & { readonly data: string } {
   const data = resolve(settings["data-dir"] ?? `${settings.name ?? "default"}.etcd`);
   const listen = {
-    peerListen: settings["listen-peer-urls"] ?? PEER_LISTEN,
-    clientListen: settings["listen-client-urls"] ?? CLIENT_LISTEN,
+    peerListen: settings["listen-peer-urls"],
+    clientListen: settings["listen-client-urls"],
     clientHttpListen: settings["listen-client-http-urls"],
     metricsListen: settings["listen-metrics-urls"],
   };
@@ -86,10 +83,7 @@ function autoCompactionOf(settings: Settings): AutoCompactionOptions | undefined
   const { "auto-compaction-mode": mode, "auto-compaction-retention": text = "0" } = settings;
   const name = "--auto-compaction-retention";
   if (mode === "revision") {
-    const retentionRevisions = toInteger(text, 0, Number.MAX_SAFE_INTEGER);
-    if (retentionRevisions === undefined) {
-      throw new UsageError(`${name} must be an integer in revision mode: got "${text}"`);
-    }
+    const retentionRevisions = integer("n", 0).parse(text, `${name} in revision mode`);
     return retentionRevisions === 0 ? undefined : { mode, retentionRevisions };
   }
   const retentionMs = parseDuration(name, /^\d+$/.test(text) ? `${text}h` : text);

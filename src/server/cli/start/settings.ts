@@ -53,8 +53,8 @@ const MEMBER = {
   },
   "listen-client-urls": {
     type: URLS,
-    help: "client listeners: http, https, unix or unixs URLs, or HOST:PORT " +
-      "(default: 127.0.0.1:2379)",
+    default: "127.0.0.1:2379",
+    help: "client listeners: http, https, unix or unixs URLs, or HOST:PORT",
   },
   "listen-client-http-urls": {
     type: URLS,
@@ -65,10 +65,7 @@ const MEMBER = {
     type: URLS,
     help: "client URLs in the member list (default: those of the listeners)",
   },
-  "listen-peer-urls": {
-    type: URLS,
-    help: "peer listeners (default: 127.0.0.1:2380)",
-  },
+  "listen-peer-urls": { type: URLS, default: "127.0.0.1:2380", help: "peer listeners" },
   "listen-metrics-urls": {
     type: URLS,
     help: "additional listeners that serve only metrics and health checks",
