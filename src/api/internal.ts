@@ -71,7 +71,6 @@ export {
   namedMembers,
   type NamedReplica,
   SYSTEM_CLOCK,
-  type UpgradeBlocker,
   wasBootstrappedAlone,
 } from "../node/mod.ts";
 export {
@@ -80,8 +79,8 @@ export {
   type TraceContext,
   TraceContexts,
 } from "../proto/generated/raft.ts";
-export { type DecodeOptions, fieldRule, type Init } from "../proto/mod.ts";
-export { checkInteger, type Rebuild, SILENT_LOGGER } from "../raft/mod.ts";
+export { type DecodeOptions, fieldRule } from "../proto/mod.ts";
+export { checkInteger, SILENT_LOGGER } from "../raft/mod.ts";
 export {
   checkWal,
   discardUnusedStorage,
@@ -121,13 +120,11 @@ export {
   certificateExpiryMs,
   certificateSource,
   checkCertificates,
-  type ClientCertificates,
   EXPIRY_WARNING_DAYS,
   nameInCluster,
   nodeCertificateName,
   parseNodeName,
   protocolOptions,
   serverContext,
-  type TlsProtocol,
 } from "../transport/tls/mod.ts";
 export { openBackup, requireRestored } from "../storage/directory/mod.ts";

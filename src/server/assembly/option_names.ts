@@ -5,7 +5,7 @@
  */
 
 import { checkOptionNames, type OptionNames } from "../../api/internal.ts";
-import { GRPC_SERVER_LIMITS } from "../client_port/mod.ts";
+import { GRPC_SERVER_LIMITS } from "../etcd/mod.ts";
 import type { EtcdOptions } from "./options.ts";
 import type { ServerTls, TlsFiles } from "./security.ts";
 

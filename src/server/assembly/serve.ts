@@ -87,12 +87,21 @@ export async function serve(serverOptions: ServerOptions): Promise<RunningServer
     (name, nodeId) => node?.isBarred(name, nodeId) ?? false,
   );
   const space = new DiskSpaceMonitor(options.data, logger);
+  const stopping = new AbortController();
+  let etcd: EtcdServer | undefined;
+  const stop = async () => {
+    stopping.abort();
+    space.stop();
+    await etcd?.close();
+    await node?.stop();
+    certificates.close();
+  };
   try {
     const opened = await openNode(options, certificates.peerTls);
     node = opened.node;
     requireAddresses(node);
     const own: OwnAddresses = {};
-    const etcd = await openApi(options, certificates, opened, space, own);
+    etcd = await openApi(options, certificates, opened, space, own);
     const bound = { peer: opened.transport.addresses(), ...etcd.addresses() };
     own.address = withBoundPorts(self.address ?? [], options.peerListen, bound.peer);
     own.clientAddress = withBoundPorts(
@@ -100,7 +109,6 @@ export async function serve(serverOptions: ServerOptions): Promise<RunningServer
       options.clientListen,
       bound.client,
     );
-    const stopping = new AbortController();
     void node.stopped.then(() => stopping.abort());
     logListeners(options, bound, certificates.cluster);
     const stored = node.members().find(({ nodeId }) => nodeId === options.nodeId);
@@ -118,13 +126,6 @@ export async function serve(serverOptions: ServerOptions): Promise<RunningServer
     // Tools that launch etcd wait for this log message.
     void ready.then((isReady) => isReady && logger.info("ready to serve client requests"));
     void ready.then(() => opened.probe.run(stopping.signal));
-    const stop = async () => {
-      stopping.abort();
-      space.stop();
-      await etcd.close();
-      await opened.node.stop();
-      certificates.close();
-    };
     let lostData: ServerError | undefined;
     void opened.foreignMember.then(async (nodeId) => {
       if (stopping.signal.aborted) return;
@@ -145,9 +146,7 @@ export async function serve(serverOptions: ServerOptions): Promise<RunningServer
       stop,
     };
   } catch (error) {
-    space.stop();
-    await node?.stop();
-    certificates.close();
+    await stop();
     // Prefer the node's own fatal error, such as its removal, over the failure that it caused.
     throw toServerError(await node?.stopped, options) ?? error;
   }
@@ -214,7 +213,7 @@ async function openNode(options: ResolvedOptions, tls: TlsOptions | undefined) {
   });
   /** Resolves with the ID of the first caller from another cluster with the same ID. */
   const foreignMember = new Promise<number>((resolve) => transport.onForeignMember(resolve));
-  const { storage, store } = await openData(options, transport);
+  const { storage, store } = await openData(options);
   const members = options.members.map(({ nodeId, name, address, clientAddress }) => ({
     peerId: nodeId,
     // A replica that loses its data finds its predecessor by name, even before that is published.
@@ -263,22 +262,13 @@ async function openTracing(logger: Logger): Promise<Tracing | undefined> {
 }
 
 /** Opens the Raft log and the store. */
-async function openData(
-  { nodeId, clusterId, data, logger }: ResolvedOptions,
-  transport: GrpcTransport,
-) {
-  let storage: SqliteNodeStorage | undefined;
+async function openData({ nodeId: id, clusterId: cluster, data, logger }: ResolvedOptions) {
+  const { checkpointBytes } = checkpointLimits(id);
+  const storage = await SqliteNodeStorage.open({ data, cluster, id, checkpointBytes });
   try {
-    storage = await SqliteNodeStorage.open({
-      data,
-      cluster: clusterId,
-      id: nodeId,
-      checkpointBytes: checkpointLimits(nodeId).checkpointBytes,
-    });
-    return { storage, store: openStore(data, nodeId, logger) };
+    return { storage, store: openStore(data, id, logger) };
   } catch (error) {
-    await storage?.close();
-    await transport.close();
+    await storage.close();
     throw error;
   }
 }

@@ -7,7 +7,12 @@
 export * from "./client/mod.ts";
 export { RequestLatency } from "./telemetry/call_metrics.ts";
 export type { Histogram } from "../../api/internal.ts";
-export type { HttpHandler, HttpRequest, HttpResponse } from "../client_port/mod.ts";
+export {
+  GRPC_SERVER_LIMITS,
+  type HttpHandler,
+  type HttpRequest,
+  type HttpResponse,
+} from "../client_port/mod.ts";
 export type { JwtOptions } from "./auth/jwt.ts";
 export { EtcdServer } from "./server.ts";
 export * from "./options.ts";

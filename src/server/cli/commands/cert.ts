@@ -8,7 +8,7 @@ import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node
 import { isIP } from "node:net";
 import { join } from "node:path";
 import type { Command } from "@commander-js/extra-typings";
-import type { CertificateAuthority, CertificateRequest, KeyPair } from "../../pki/ca.ts";
+import { CertificateAuthority, type CertificateRequest, type KeyPair } from "../../pki/ca.ts";
 import { clientCertificateName } from "../../pki/client_name.ts";
 import { nodeCertificateName } from "../../../api/internal.ts";
 import { examples, integer, nonEmpty } from "../common/command.ts";
@@ -53,7 +53,6 @@ export function defineCert(command: Command, terminal: Terminal): void {
     .option("--name <name>", "common name", "flaredb CA")
     .option("--days <days>", "validity period", integer(1, DAYS_MAX), CA_DAYS_DEFAULT)
     .action(async ({ name, days }) => {
-      const { CertificateAuthority } = await import("../../pki/ca.ts");
       const ca = await CertificateAuthority.create({
         commonName: name,
         notAfter: expiryAfter(days),
@@ -118,7 +117,6 @@ async function openCa(directory: string): Promise<CertificateAuthority> {
       { cause: error },
     );
   }
-  const { CertificateAuthority } = await import("../../pki/ca.ts");
   return await CertificateAuthority.open(pair);
 }
 

@@ -8,8 +8,8 @@
 
 import { Buffer } from "node:buffer";
 import { setTimeout } from "node:timers/promises";
-import { type EtcdClient, EtcdError, type EtcdSession, GrpcStatus } from "../../etcd/client/mod.ts";
-import { isTransient } from "../../etcd/client/endpoint.ts";
+import type { EtcdClient, EtcdSession } from "../../etcd/client/mod.ts";
+import { EtcdError, GrpcStatus, isTransient } from "../../etcd/client/mod.ts";
 import { describeFailure } from "../common/endpoints.ts";
 import { errorMessage } from "../common/errors.ts";
 import type { LoadRecord } from "./records.ts";

@@ -9,7 +9,7 @@ import type { Command } from "@commander-js/extra-typings";
 import { BackupError, saveBackup } from "../../../api/backup.ts";
 import type { EtcdClient } from "../../etcd/client/mod.ts";
 import { examples, integer, nonEmpty } from "../common/command.ts";
-import { addCallOptions, type CallFlags, withClient } from "../common/endpoints.ts";
+import { addCallOptions, withClient } from "../common/endpoints.ts";
 import { failureOf } from "../common/errors.ts";
 import { byteSize } from "../common/format.ts";
 import type { Terminal } from "../common/terminal.ts";
@@ -55,21 +55,17 @@ export function defineSnapshot(command: Command, terminal: Terminal): void {
     )
     .argument("<file>", "output file")
     .option("--from <snapshot>", "convert this file from `flaredb snapshot save`", nonEmpty)
-    .action((file, flags) => exportForEtcd(flags, resolve(file), terminal));
-}
-
-async function exportForEtcd(
-  flags: CallFlags & { from?: string },
-  file: string,
-  terminal: Terminal,
-): Promise<void> {
-  const { exportEtcdSnapshot } = await import("../../backup/mod.ts");
-  const options = { signal: terminal.signal };
-  const exporting = flags.from === undefined
-    ? withClient(flags, terminal, (etcd) => exportEtcdSnapshot(etcd, file, options))
-    : exportEtcdSnapshot(resolve(flags.from), file, options);
-  const { bytes, revision } = await exporting.catch(failTo("export"));
-  terminal.out(`exported ${byteSize(bytes)} to ${file}, as of revision ${revision}\n`);
+    .action(async (path, flags) => {
+      const { exportEtcdSnapshot } = await import("../../backup/mod.ts");
+      const file = resolve(path);
+      const exportFrom = (source: EtcdClient | string) =>
+        exportEtcdSnapshot(source, file, { signal: terminal.signal });
+      const exporting = flags.from === undefined
+        ? withClient(flags, terminal, exportFrom)
+        : exportFrom(resolve(flags.from));
+      const { bytes, revision } = await exporting.catch(failTo("export"));
+      terminal.out(`exported ${byteSize(bytes)} to ${file}, as of revision ${revision}\n`);
+    });
 }
 
 function failTo(action: string): (error: unknown) => never {

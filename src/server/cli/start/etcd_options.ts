@@ -5,7 +5,7 @@
  */
 
 import { resolve } from "node:path";
-import type { AutoCompactionOptions, EtcdOptions } from "../../api/server.ts";
+import type { EtcdOptions } from "../../assembly/mod.ts";
 import { environment } from "../common/client_tls.ts";
 import { parseDuration } from "../common/duration.ts";
 import { UsageError } from "../common/errors.ts";
@@ -79,7 +79,7 @@ function timing(settings: Settings) {
   return { tickMs, electionTick: Math.floor(electionMs / tickMs) };
 }
 
-function autoCompactionOf(settings: Settings): AutoCompactionOptions | undefined {
+function autoCompactionOf(settings: Settings): EtcdOptions["autoCompaction"] {
   const { "auto-compaction-mode": mode, "auto-compaction-retention": text = "0" } = settings;
   const name = "--auto-compaction-retention";
   if (mode === "revision") {

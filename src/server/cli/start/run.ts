@@ -9,7 +9,7 @@ import process from "node:process";
 import { abortable, runtimeName, warnOfOpenPaths } from "../../../api/internal.ts";
 import { VERSION } from "../../base/version.ts";
 import { type Logger, RaftError } from "../../../api/raft.ts";
-import { type EtcdOptions, type RunningEtcd, ServerError, startEtcd } from "../../api/server.ts";
+import { type EtcdOptions, type RunningEtcd, ServerError, startEtcd } from "../../assembly/mod.ts";
 import {
   attempt,
   CommandFailedError,

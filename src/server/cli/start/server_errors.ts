@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { ServerError } from "../../api/server.ts";
+import type { ServerError } from "../../assembly/mod.ts";
 import { CommandFailedError, EXIT_CODE } from "../common/errors.ts";
 
 const ADD_MEMBER = "run `flaredb member add URL`, and start with the printed command and an " +

@@ -9,6 +9,7 @@ export { GrpcStatus } from "../../../api/internal_client.ts";
 export { EtcdAuth } from "./auth.ts";
 export { AUTH_STATUS } from "../protocol/auth_statuses.ts";
 export * from "./client.ts";
+export { isTransient } from "./endpoint.ts";
 export * from "./options.ts";
 export { isEmbedded } from "../protocol/embedded.ts";
 export * from "../protocol/errors.ts";

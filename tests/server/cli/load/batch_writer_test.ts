@@ -132,13 +132,15 @@ test("an interrupt stops the load", async () => {
   assert.equal(state.stoppedBecause, "interrupted");
 });
 
-test("input truncated by an interrupt is not reported as complete", async () => {
+test("input truncated by an interrupt is neither written nor reported as complete", async () => {
   const controller = new AbortController();
   async function* cut() {
     yield* recordsOf(["a"]);
     controller.abort();
+    yield* recordsOf(["truncated"]);
   }
-  const { state } = await load(cut(), () => Promise.resolve(), { signal: controller.signal });
+  const { state, acknowledged } = await load(cut(), async () => {}, { signal: controller.signal });
+  assert.ok(!acknowledged.includes("truncated"));
   assert.equal(state.stoppedBecause, "interrupted");
 });
 
