@@ -31,8 +31,7 @@ import type {
   Workload,
 } from "./workload/machine.ts";
 import { Membership } from "./faults/membership.ts";
-import type { TraceSink } from "./world/trace.ts";
-import { World } from "./world/world.ts";
+import { type TraceSink, World } from "./world/world.ts";
 
 /** Simulation options. Equal options produce identical runs. */
 export interface SimulationOptions {
@@ -196,7 +195,7 @@ export async function simulate(options: SimulationOptions): Promise<SimulationRe
     faults.end();
     for (const region of cluster.regions) region.clients.end();
     const command = workload.encode(lastWrite.input);
-    const hasFaults = environment.faultIntervalUs !== Infinity;
+    const { hasFaults } = world;
     const random = new RandomStream(seed, STREAMS.drills);
     // Quiescence must also be reached without any request, so some of its runs make none.
     if (hasFaults && (!cluster.isMultiRegion || random.hits(500))) {
@@ -223,7 +222,7 @@ export async function simulate(options: SimulationOptions): Promise<SimulationRe
     run.isUndecided = checkHistories(cluster, workload.model, options.linearizabilityStepsMax);
   } catch (error) {
     run.violation = asViolation(error);
-    if (world.trace.verbose) world.line(run.violation.message);
+    world.log?.(run.violation.message);
   }
   for (const { replicas } of cluster.regions) {
     for (const replica of replicas.values()) replica.count();

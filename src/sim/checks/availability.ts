@@ -38,15 +38,14 @@ export async function runAvailabilityDrill(
   if (!isComplete() || isDamaged || !membership.isIdle) return;
   world.speedUp();
   // Let slow messages, writes and pauses end.
-  const { electionTick, tickUs } = world.environment;
-  const calmAt = world.now + 2 * electionTick * tickUs;
+  const calmAt = world.now + 2 * world.electionTimeoutUs;
   await waitFor(cluster, convergenceDeadline(cluster), () => {
     const isCalm = world.now >= calmAt && [...cluster.hosts.values()].every((host) => host.isCalm);
     return isCalm ? divergence(cluster, region) : "a node is paused";
   });
   if (!isComplete()) return;
   const [name, run] = random.pick(drillsFor(world.environment, random));
-  if (world.trace.verbose) world.line(`drill: ${name}`);
+  world.log?.(`drill: ${name}`);
   world.coverage.add("availability drills");
   await run(new Drill({ cluster, membership, region, command, random, name }));
   cluster.heal();

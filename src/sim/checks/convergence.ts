@@ -24,7 +24,6 @@ export async function converge(
   write: Operation,
 ): Promise<void> {
   const { world } = cluster;
-  const { electionTick, tickUs } = world.environment;
   const end = convergenceDeadline(cluster);
   const pending = [...cluster.hosts.values()].flatMap((host) =>
     [...host.calls].filter(({ timeoutMs }) => timeoutMs !== Infinity)
@@ -38,7 +37,7 @@ export async function converge(
       const reason = isCommitted ? divergence(cluster, region) : "no write is committed";
       if (reason !== undefined && world.now >= nextAttempt) {
         attempts.push(propose(cluster, region, workload.encode(write.input)));
-        nextAttempt = world.now + RETRY_ELECTION_TIMEOUTS * electionTick * tickUs;
+        nextAttempt = world.now + RETRY_ELECTION_TIMEOUTS * world.electionTimeoutUs;
       }
       return reason;
     });
@@ -52,8 +51,7 @@ export async function converge(
 
 /** Returns the virtual time by which a cluster without faults must have converged. */
 export function convergenceDeadline({ world }: Cluster): number {
-  const { electionTick, tickUs } = world.environment;
-  return world.now + 2 * electionTick * tickUs * ELECTION_TIMEOUTS_MAX;
+  return world.now + 2 * world.electionTimeoutUs * ELECTION_TIMEOUTS_MAX;
 }
 
 /** Checks that every member serves a linearizable read, even if a ReadIndex request is lost. */
@@ -84,8 +82,11 @@ function propose(cluster: Cluster, region: SimRegion, command: Uint8Array): Atte
   const replica = members[world.steps % members.length];
   // A proposal dropped by an overloaded leader stays pending until the term ends. Set a deadline so
   // that it does not block the retries.
-  const { electionTick, tickUs } = world.environment;
-  return cluster.propose(replica, command, RETRY_ELECTION_TIMEOUTS * electionTick * tickUs / 1_000);
+  return cluster.propose(
+    replica,
+    command,
+    RETRY_ELECTION_TIMEOUTS * world.electionTimeoutUs / 1_000,
+  );
 }
 
 /** Runs the world until `pendingReason` returns undefined. Fails the run after time `end`. */

@@ -221,7 +221,7 @@ async function lag(drill: Drill, member: Replica): Promise<void> {
 }
 
 function note({ cluster: { world } }: Drill, text: string): void {
-  if (world.trace.verbose) world.line(`drill: ${text}`);
+  world.log?.(`drill: ${text}`);
 }
 
 async function checkStopped(

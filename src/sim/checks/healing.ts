@@ -18,21 +18,19 @@ const WAITING_TIMEOUTS = 6;
 /** Wipes and restarts one voter of a converged cluster. */
 export async function checkHealing(cluster: Cluster, random: RandomStream): Promise<void> {
   const { world } = cluster;
-  const { electionTick, tickUs } = world.environment;
   const region = cluster.region(1);
   const { oracle } = region;
   const hosts = cluster.pods!.hosts.filter(({ id }) => oracle.configuration.voters.includes(id));
   // With fewer ticks, the steps of a replacement alone take longer.
-  if (hosts.length < 3 || electionTick < 7) return;
+  if (hosts.length < 3 || world.environment.electionTick < 7) return;
   world.speedUp();
-  const settled = world.now + electionTick * tickUs;
-  await world.run(() => world.now >= settled);
+  await world.runFor(world.electionTimeoutUs);
   const leader = cluster.leaderOf(region);
   if (leader === undefined || hosts.some(({ isCalm }) => !isCalm)) return;
   const { term } = leader.peer!;
   const host = random.hits(400) ? cluster.hostOf(leader) : random.pick(hosts);
   if (!cluster.pods!.mayLose(host.pod!.name)) return;
-  const end = world.now + HEALING_TIMEOUTS * electionTick * tickUs;
+  const end = world.now + HEALING_TIMEOUTS * world.electionTimeoutUs;
   cluster.forget(host);
   host.start();
   await world.run(() => oracle.isRemoved(host.id) || world.now > end);
@@ -57,7 +55,6 @@ export async function checkHealing(cluster: Cluster, random: RandomStream): Prom
  */
 export async function checkLostMajority(cluster: Cluster, random: RandomStream): Promise<void> {
   const { world } = cluster;
-  const { electionTick, tickUs } = world.environment;
   const { voters } = cluster.region(1).oracle.configuration;
   const hosts = cluster.pods!.hosts.filter(({ id }) => voters.includes(id))
     .sort((a, b) => a.pod!.name < b.pod!.name ? -1 : 1);
@@ -71,7 +68,7 @@ export async function checkLostMajority(cluster: Cluster, random: RandomStream):
   if (areSurvivorsDown) { for (const host of cluster.pods!.hosts) host.crash(false); }
   for (const host of wiped) host.start();
   cluster.pods!.init(random);
-  const end = world.now + WAITING_TIMEOUTS * electionTick * tickUs;
+  const end = world.now + WAITING_TIMEOUTS * world.electionTimeoutUs;
   await world.run(() => world.now > end);
   const isAllInitial = hosts[0].pod!.members.every(({ name }) =>
     wiped.some(({ pod }) => pod!.name === name)

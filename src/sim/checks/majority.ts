@@ -56,9 +56,8 @@ export async function expectProgress(
   command: Uint8Array,
 ): Promise<void> {
   const { world } = cluster;
-  const { electionTick, tickUs } = world.environment;
-  const retryUs = RETRY_ELECTION_TIMEOUTS * electionTick * tickUs;
-  if (world.trace.verbose) world.line(`nodes ${down.map(({ id }) => id)} stay down`);
+  const retryUs = RETRY_ELECTION_TIMEOUTS * world.electionTimeoutUs;
+  world.log?.(`nodes ${down.map(({ id }) => id)} stay down`);
   for (const region of cluster.regions) {
     const hasStaleVoter = runningVoters(cluster, region).some(isStale);
     const [writes, reads]: [Attempt[], ProbeRead[]] = [[], []];

@@ -27,9 +27,7 @@ export async function checkQuiescence(
   const { voters } = region.oracle.configuration;
   if (voters.length < 3 || !voters.every((id) => region.replicas.has(id))) return;
   const [name, run] = random.pick(Object.entries(DRILLS));
-  if (cluster.world.trace.verbose) {
-    cluster.world.line(`drill in region ${region.regionId}: ${name}`);
-  }
+  cluster.world.log?.(`drill in region ${region.regionId}: ${name}`);
   cluster.world.coverage.add("quiescence drills");
   await run(new Drill({ cluster, membership, region, command, random, name }));
   cluster.network.heal();

@@ -12,8 +12,7 @@ import { Clients } from "../workload/clients.ts";
 import { Host, type HostHandler } from "./host.ts";
 import { LogImage } from "../../storage/log_image.ts";
 import type { SimStateMachine, Workload } from "../workload/machine.ts";
-import { cutLinks, Network, type NetworkHandler } from "./network.ts";
-import type { Packet } from "./packet.ts";
+import { cutLinks, Network } from "./network.ts";
 import { Pods } from "./pods.ts";
 import { ProbeRead } from "../workload/calls.ts";
 import { type Attempt, RegionOracle } from "../checks/region_oracle.ts";
@@ -69,7 +68,7 @@ export interface ClusterOptions {
 }
 
 /** All nodes and regions of a run. */
-export class Cluster implements HostHandler, NetworkHandler {
+export class Cluster implements HostHandler {
   readonly world: World;
   readonly network: Network;
   readonly hosts = new Map<number, Host>();
@@ -89,7 +88,7 @@ export class Cluster implements HostHandler, NetworkHandler {
     this.network = new Network(
       options.world,
       new RandomStream(options.seed, STREAMS.network),
-      this,
+      (nodeId) => this.hosts.get(nodeId)?.transport,
     );
     this.#initialMembers = Array.from({ length: options.nodes }, (_, at) => at + 1);
     for (const _ of this.#initialMembers) this.#createHost(this.#initialMembers);
@@ -298,18 +297,6 @@ export class Cluster implements HostHandler, NetworkHandler {
     }
   }
 
-  deliver(packet: Packet): void {
-    this.hosts.get(packet.to)?.transport?.receive(packet);
-  }
-
-  unreachable(from: number, to: number): void {
-    this.hosts.get(from)?.transport?.deliver((handler) => handler.unreachable(to));
-  }
-
-  gone(from: number, to: number): void {
-    this.hosts.get(from)?.transport?.deliver((handler) => handler.gone?.(to));
-  }
-
   /** Ends a process while its OS stays up, so that the other nodes find it gone. */
   kill(host: Host): void {
     if (!host.isRunning) return;
@@ -318,18 +305,12 @@ export class Cluster implements HostHandler, NetworkHandler {
     this.network.refuse(links.filter(([from, to]) => this.network.link(to, from).cuts === 0));
   }
 
-  proposalsUnsent({ from, to, batch }: Packet): void {
-    this.hosts.get(from)?.transport?.deliver((handler) => {
-      for (const item of batch) handler.proposalUnsent!(to, item);
-    });
-  }
-
   stopped(host: Host): void {
     for (const region of this.regions) region.clients.hostEnded(host);
   }
 
   diskLost(host: Host): void {
-    if (this.world.trace.verbose) this.world.line(`node ${host.id} has lost its disk`);
+    this.world.log?.(`node ${host.id} has lost its disk`);
     for (const replica of host.replicas.values()) {
       this.region(replica.regionId).replicas.delete(replica.peerId);
     }

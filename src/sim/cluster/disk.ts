@@ -78,8 +78,7 @@ export class Disk {
    * disk, so slower disks could cause split votes forever (Raft §5.6).
    */
   repair(): void {
-    const { electionTick, tickUs } = this.#world.environment;
-    this.#latencyUsMax = Math.floor(electionTick * tickUs / 2);
+    this.#latencyUsMax = Math.floor(this.#world.electionTimeoutUs / 2);
     this.#stalledUntil = this.#fullUntil = 0;
     this.#failNext = false;
     this.slowness = 1;

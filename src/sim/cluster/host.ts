@@ -211,7 +211,7 @@ export class Host {
     this.#isCrashing = false;
     this.#pausedUntil = 0;
     this.#version = this.release.version;
-    if (this.#world.trace.verbose) this.#world.line(`node ${this.id} starts`);
+    this.#world.log?.(`node ${this.id} starts`);
     for (const replica of this.replicas.values()) {
       if (!replica.recover()) return this.#failStart("corrupt disks detected at startup");
     }
@@ -279,7 +279,7 @@ export class Host {
     });
     const replicas: ReplicaFactory = {
       open: ({ regionId }) => {
-        const mayFail = !this.isUp && environment.faultIntervalUs !== Infinity;
+        const mayFail = !this.isUp && this.#world.hasFaults;
         if (mayFail && this.#random.hits(OPEN_FAILURE_PER_MILLE)) throw new InjectedOpenError();
         return machineOf(this.replicas.get(regionId)!);
       },
@@ -389,9 +389,7 @@ export class Host {
       const { incarnation } = this;
       this.#changing.add(regionId);
       this.#world.requestFlush();
-      if (this.#world.trace.verbose) {
-        this.#world.line(`operator ${isDoomed ? "destroys" : "creates"} ${replica.name}`);
-      }
+      this.#world.log?.(`operator ${isDoomed ? "destroys" : "creates"} ${replica.name}`);
       const change = isDoomed
         ? node.destroyRegion(regionId)
         : node.createRegion(this.#placementOf(replica));
@@ -545,7 +543,7 @@ export class Host {
       }
       if (quiescedLeader !== 0 && replica.peer!.leader === 0) coverage.add("quiesced leaders lost");
       traceTurn(trace, replica, events.length, effects);
-      if (trace.verbose) this.#world.line(describeTurn(replica, events, effects));
+      this.#world.log?.(describeTurn(replica, events, effects));
       replica.checkDiverged(effects);
       inspect(replica, effects, this.#handler.replicasOf(replica.regionId));
       this.#handler.pods?.inspect(replica, events, effects);
@@ -634,7 +632,7 @@ export class Host {
    */
   crash(writesSurvive: boolean): void {
     if (!this.isRunning) return;
-    if (this.#world.trace.verbose) this.#world.line(`node ${this.id} crashes`);
+    this.#world.log?.(`node ${this.id} crashes`);
     this.isRunning = false;
     this.isUp = false;
     this.incarnation++;

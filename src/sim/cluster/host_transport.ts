@@ -18,25 +18,14 @@ import { NoResponseError } from "../../transport/contract.ts";
 import { NO_PROCESS, Processes, SECOND_PROCESS } from "../../transport/processes.ts";
 import { collect } from "./machines.ts";
 import type { Network, Stream } from "./network.ts";
-import {
-  type CloneObserver,
-  encodePacket,
-  messagesOf,
-  type Packet,
-  type Sender,
-} from "./packet.ts";
+import { overTheWire, type Packet, type Sender } from "./packet.ts";
 import type { World } from "../world/world.ts";
 
 /** Ticks to wait for a response before timing out. */
 const RESPONSE_TIMEOUT_TICKS = 6;
 
 /** Options for a `HostTransport`. */
-export interface HostTransportOptions {
-  readonly nodeId: number;
-  /** ID of the process, unique among those of the node. */
-  readonly process: string;
-  /** Set if the process runs on a cloned disk. */
-  readonly clone?: CloneObserver;
+export interface HostTransportOptions extends Sender {
   readonly world: World;
   readonly network: Network;
   /** Returns a node's transport, or undefined if the node is not running. */
@@ -45,8 +34,6 @@ export interface HostTransportOptions {
   readonly transportAt: ((address: string) => HostTransport | undefined) | undefined;
   /** Runs an action in the node's process: deferred while paused, dropped after a crash. */
   readonly enter: (action: () => void) => void;
-  /** Returns whether the process is still running. A crashed one sends nothing. */
-  readonly isRunning: () => boolean;
   /** Called when the node learns its cluster identity. */
   readonly identified: (identity: string) => void;
 }
@@ -68,7 +55,7 @@ export class HostTransport implements Transport {
     this.#processes = new Processes({
       probe: (nodeId) => [this.#probe(nodeId)],
       // As in production with default timing.
-      timeoutMs: world.environment.electionTick * world.environment.tickUs / 1_000,
+      timeoutMs: world.electionTimeoutUs / 1_000,
       sleep: (delayMs) =>
         new Promise((resolve) =>
           world.schedule(delayMs * 1_000, () => this.deliver(() => resolve()))
@@ -123,30 +110,21 @@ export class HostTransport implements Transport {
   }
 
   send(to: number, batch: readonly RegionMessage[]): void {
-    const { nodeId: from, network, world } = this.#options;
+    const { network, world } = this.#options;
     if (!this.#options.isRunning()) return;
-    const { batched, encodesMessages } = world.environment;
-    for (const messages of batched ? [batch] : batch.map((item) => [item])) {
-      const packet = {
-        sender: this.#sender,
-        identity: this.identity,
-        from,
-        to,
-        batch: messages,
-        frame: undefined,
-      };
-      network.send(encodesMessages ? encodePacket(packet) : packet);
+    for (const messages of world.environment.batched ? [batch] : batch.map((item) => [item])) {
+      network.send({ sender: this.#sender, identity: this.identity, to, batch: messages });
     }
   }
 
   /** Delivers a packet's messages, unless it comes from another cluster. */
-  receive(packet: Packet): void {
-    if (packet.identity !== this.identity) return;
-    const receive = (): void => this.#handler?.receive(packet.from, messagesOf(packet));
-    const { clone, isRunning } = packet.sender;
+  receive({ sender, identity, batch }: Packet): void {
+    if (identity !== this.identity) return;
+    const messages = this.#options.world.environment.encodesMessages ? overTheWire(batch) : batch;
+    const receive = (): void => this.#handler?.receive(sender.nodeId, messages);
     // Raft must tolerate late messages of an ended process, which other transports may deliver.
-    if (clone === undefined && !isRunning()) this.#options.enter(receive);
-    else this.#admit(packet.sender, receive);
+    if (sender.clone === undefined && !sender.isRunning()) this.#options.enter(receive);
+    else this.#admit(sender, receive);
   }
 
   /** Runs `accept` in this process if the production rule accepts the sender's process. */
@@ -303,8 +281,14 @@ export class HostTransport implements Transport {
     const { nodeId: from, network, world } = this.#options;
     return new Promise((resolve, reject) => {
       if (!this.#options.isRunning()) return;
+      // Most requests time out after their response, and an error is expensive to create.
+      let hasResponse = false;
       const fail = (reason: string): void =>
-        this.deliver(() => reject(new NoResponseError(to, reason, true)));
+        this.deliver(() => hasResponse || reject(new NoResponseError(to, reason, true)));
+      const succeed = (response: Uint8Array): void => {
+        hasResponse = true;
+        resolve(response);
+      };
       const timeoutUs = Math.min(
         timeoutMs * 1_000,
         RESPONSE_TIMEOUT_TICKS * world.environment.tickUs,
@@ -316,7 +300,7 @@ export class HostTransport implements Transport {
         const sendReply = (action: () => void): void => network.carry(to, from, action);
         other.#deliverFrom(this, (handler) => {
           respond(other, handler)?.then(
-            (response) => sendReply(() => this.deliver(() => resolve(response))),
+            (response) => sendReply(() => this.deliver(() => succeed(response))),
             (error) => sendReply(() => fail(String(error))),
           );
         }, (reason) => sendReply(() => fail(reason)));

@@ -6,20 +6,15 @@
  */
 
 import type { Message } from "../../raft/mod.ts";
+import type { TransportHandler } from "../../transport/contract.ts";
 import type { RandomStream } from "../world/random.ts";
-import { encodePacket, type Packet } from "./packet.ts";
+import type { Packet } from "./packet.ts";
 import type { World } from "../world/world.ts";
 
-/** Callbacks from the virtual network to the nodes. */
-export interface NetworkHandler {
-  /** Delivers a packet to its destination. */
-  deliver(packet: Packet): void;
-  /** Notifies the sender that packets to a node were lost. */
-  unreachable(from: number, to: number): void;
-  /** Notifies a node that another has closed its connections and refuses new ones. */
-  gone(from: number, to: number): void;
-  /** Notifies the sender that a packet of proposals was never sent. */
-  proposalsUnsent(packet: Packet): void;
+/** The transport of a running node. */
+interface Endpoint {
+  receive(packet: Packet): void;
+  deliver(action: (handler: TransportHandler) => void): void;
 }
 
 /** One direction between two nodes. */
@@ -56,7 +51,7 @@ const LINK_KEY = 4096;
 export class Network {
   readonly #world: World;
   readonly #random: RandomStream;
-  readonly #handler: NetworkHandler;
+  readonly #endpoint: (nodeId: number) => Endpoint | undefined;
   readonly #links = new Map<number, Link>();
   readonly #streams = new Set<Stream>();
   /** Time until which snapshots to each node make no progress. */
@@ -67,24 +62,31 @@ export class Network {
   /** True once random loss, duplication and delay spikes are disabled. */
   #healed = false;
 
-  constructor(world: World, random: RandomStream, handler: NetworkHandler) {
+  constructor(
+    world: World,
+    random: RandomStream,
+    endpoint: (nodeId: number) => Endpoint | undefined,
+  ) {
     this.#world = world;
     this.#random = random;
-    this.#handler = handler;
+    this.#endpoint = endpoint;
   }
 
   send(sent: Packet): void {
-    const link = this.link(sent.from, sent.to);
+    const { sender: { nodeId: from }, to } = sent;
+    const link = this.link(from, to);
     const packet = link.allows === undefined ? sent : this.#filterMessages(sent, link.allows);
     if (packet === undefined) return;
     if (link.cuts > 0 && packet.batch.every(({ message }) => message.type === "propose")) {
       this.#world.coverage.add("proposals never sent");
-      return this.#world.schedule(0, () => this.#handler.proposalsUnsent(packet));
+      return this.#notifyLater(0, from, (handler) => {
+        for (const item of packet.batch) handler.proposalUnsent!(to, item);
+      });
     }
     this.#archive[this.#archived++ % ARCHIVE_PACKETS] = packet;
     if (this.#isLost(link)) {
       if (!this.#random.hits(100)) return;
-      return this.#world.schedule(0, () => this.#handler.unreachable(packet.from, packet.to));
+      return this.#notifyLater(0, from, (handler) => handler.unreachable(to));
     }
     this.#transmit(packet, link);
     if (!this.#healed && this.#random.hits(this.#world.environment.duplicatePerMille)) {
@@ -134,7 +136,7 @@ export class Network {
     this.#world.coverage.add("links reset");
     for (const [from, to] of [[a, b], [b, a]]) {
       this.link(from, to).connection++;
-      this.#handler.unreachable(from, to);
+      this.#endpoint(from)?.deliver((handler) => handler.unreachable(to));
     }
     for (const stream of [...this.#streams]) {
       const { from, to } = stream;
@@ -149,7 +151,7 @@ export class Network {
       // The report follows the packets in flight, unless they are unusually slow.
       const { now, environment: { delayMaxUs } } = this.#world;
       const delayUs = delayMaxUs + this.#arrival(this.link(to, from)) - now;
-      this.#world.schedule(delayUs, () => this.#handler.gone(from, to));
+      this.#notifyLater(delayUs, from, (handler) => handler.gone?.(to));
     }
   }
 
@@ -159,7 +161,10 @@ export class Network {
     for (let done = 0; done < count; done++) {
       const packet = this.#random.pick(this.#archive);
       this.#world.coverage.add("packets replayed");
-      this.#world.schedule(this.#random.below(20_000), () => this.#handler.deliver(packet));
+      this.#world.schedule(
+        this.#random.below(20_000),
+        () => this.#endpoint(packet.to)?.receive(packet),
+      );
     }
   }
 
@@ -183,7 +188,9 @@ export class Network {
     const link = this.link(from, to);
     const held = link.held ?? [];
     link.held = undefined;
-    for (const packet of held) this.#world.schedule(0, () => this.#handler.deliver(packet));
+    for (const packet of held) {
+      this.#world.schedule(0, () => this.#endpoint(packet.to)?.receive(packet));
+    }
   }
 
   /** Heals all links and disables random network faults. */
@@ -198,6 +205,10 @@ export class Network {
     }
   }
 
+  #notifyLater(delayUs: number, nodeId: number, action: (handler: TransportHandler) => void): void {
+    this.#world.schedule(delayUs, () => this.#endpoint(nodeId)?.deliver(action));
+  }
+
   #transmit(packet: Packet, link: Link): void {
     const world = this.#world;
     const { connection } = link;
@@ -208,7 +219,7 @@ export class Network {
         world.coverage.add("packets dropped by a partition");
         return;
       }
-      if (link.held === undefined) this.#handler.deliver(packet);
+      if (link.held === undefined) this.#endpoint(packet.to)?.receive(packet);
       else link.held.push(packet);
     });
   }
@@ -218,9 +229,7 @@ export class Network {
     const batch = packet.batch.filter(({ message }) => allows(message));
     if (batch.length === packet.batch.length) return packet;
     this.#world.coverage.add("packets lost");
-    if (batch.length === 0) return undefined;
-    const rest = { ...packet, batch, frame: undefined };
-    return packet.frame === undefined ? rest : encodePacket(rest);
+    return batch.length === 0 ? undefined : { ...packet, batch };
   }
 
   #arrival(link: Link): number {

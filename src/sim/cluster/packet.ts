@@ -1,5 +1,5 @@
 /**
- * Packets of the virtual network: message batches, optionally in their wire encoding.
+ * Packets of the virtual network, and the processes that exchange them.
  *
  * @module
  */
@@ -24,9 +24,12 @@ export interface CloneObserver {
 /** A process that sends traffic. */
 export interface Sender {
   readonly nodeId: number;
+  /** ID of the process, unique among those of the node. */
   readonly process: string;
+  /** Returns whether the process is still running. A crashed one sends nothing. */
   readonly isRunning: () => boolean;
-  readonly clone: CloneObserver | undefined;
+  /** Set if the process runs on a cloned disk. */
+  readonly clone?: CloneObserver | undefined;
 }
 
 /** A batch of messages from one node to another. */
@@ -34,22 +37,13 @@ export interface Packet {
   readonly sender: Sender;
   /** The sender's cluster identity. */
   readonly identity: string;
-  readonly from: number;
   readonly to: number;
   readonly batch: readonly RegionMessage[];
-  /** Wire encoding of `batch`, if this run encodes messages. */
-  readonly frame: Uint8Array | undefined;
 }
 
-/** Adds the wire encoding to a packet. */
-export function encodePacket(packet: Packet): Packet {
-  return { ...packet, frame: encodeFrame(packet.batch) };
-}
-
-/** Returns a packet's messages, decoding the frame if present. */
-export function messagesOf({ frame, batch }: Packet): readonly RegionMessage[] {
-  if (frame === undefined) return batch;
-  const { messages, rejected } = decodeFrame(frame);
+/** Returns a batch as a receiver decodes it from its wire encoding. */
+export function overTheWire(batch: readonly RegionMessage[]): readonly RegionMessage[] {
+  const { messages, rejected } = decodeFrame(encodeFrame(batch));
   if (messages.length !== batch.length) {
     violated("no-exception", `decoding a frame dropped messages: ${rejected[0]}`);
   }

@@ -81,7 +81,7 @@ export class Pods implements PodHandler {
 
   constructor(cluster: PodCluster, initialIds: readonly number[], random: RandomStream) {
     this.#random = random;
-    this.#hasFaults = cluster.world.environment.faultIntervalUs !== Infinity;
+    this.#hasFaults = cluster.world.hasFaults;
     this.#cluster = cluster;
     this.#initial = initialIds.map((id) => {
       return { peerId: id, nodeId: id, name: `pod-${id}`, address: addressOf(`pod-${id}`) };

@@ -92,14 +92,14 @@ export class SnapshotFaults {
   taking({ peer, name, regionId }: Replica): void {
     if (peer === undefined) return;
     const [host, world] = [this.#host, this.#world];
-    const { electionTick, tickUs, inMemory } = world.environment;
+    const { tickUs, inMemory } = world.environment;
     const attempt = ++this.attempts;
     if (inMemory && host.clock.nowMs < (this.#failedAtMs.get(peer) ?? -Infinity) + BACKOFF_MS_MIN) {
       world.fail(new InvariantViolation("availability", `${name} retries a snapshot at once`));
     }
     if (world.now < this.slowUntil) {
       world.coverage.add("slow snapshots");
-      host.pause(3 * electionTick * tickUs);
+      host.pause(3 * world.electionTimeoutUs);
     }
     if (world.now >= this.failingUntil) return;
     world.coverage.add("failed snapshots");

@@ -9,14 +9,13 @@
 import { RandomStream } from "../world/random.ts";
 import { type Cluster, type SimRegion, STREAMS } from "../cluster/cluster.ts";
 import { FAULT_KINDS, type FaultKind } from "../world/environment.ts";
-import { traceFault } from "../world/fingerprint.ts";
 import type { CrashPoint, Host } from "../cluster/host.ts";
 import { startClone } from "./clones.ts";
 import { type Membership, randomSignal } from "./membership.ts";
 import { cutLinks, type Links, randomSplit } from "../cluster/network.ts";
 import type { Replica } from "../cluster/replica.ts";
-import { FaultContext, type Script, SCRIPTS } from "./targeted/mod.ts";
-import type { TargetedKind } from "./targeted/kinds.ts";
+import { FaultContext, type Script } from "./targeted/context.ts";
+import { SCRIPTS, type TargetedKind } from "./targeted/mod.ts";
 import type { World } from "../world/world.ts";
 
 /** A fault injected during a run. */
@@ -208,11 +207,9 @@ export class Faults {
       this.#deploy(host, { version, holdVersion: false }, random.skewed(1_000, 200_000));
     },
     "pause": ({ host, random }) => {
-      const { environment: { electionTick, tickUs }, coverage } = this.#world;
+      const { electionTimeoutUs, coverage } = this.#world;
       const durationUs = random.between(20_000, 600_000);
-      if (durationUs > electionTick * tickUs) {
-        coverage.add("pauses longer than an election timeout");
-      }
+      if (durationUs > electionTimeoutUs) coverage.add("pauses longer than an election timeout");
       host.pause(durationUs);
     },
     "slow-machine": ({ host, random }) => host.slowMachines(random.between(50_000, 500_000)),
@@ -257,8 +254,7 @@ export class Faults {
     this.#scheduleNext(0);
     this.#scheduleRepair();
     const random = new RandomStream(seed, STREAMS.earlyCrash);
-    const hasFaults = cluster.world.environment.faultIntervalUs !== Infinity;
-    if (hasFaults && cluster.newestVersion > 0 && random.hits(300)) {
+    if (cluster.world.hasFaults && cluster.newestVersion > 0 && random.hits(300)) {
       this.#crashAfterBootstrap(random);
     }
     if (cluster.isMultiRegion) {
@@ -320,8 +316,8 @@ export class Faults {
   #inject(number: number, kind: FaultKind, random: RandomStream): void {
     const world = this.#world;
     this.injected.push({ number, kind, timeUs: world.now });
-    traceFault(world.trace, number, kind);
-    if (world.trace.verbose) world.line(`fault ${number}: ${kind}`);
+    world.trace.addEvent(kind, number);
+    world.log?.(`fault ${number}: ${kind}`);
     const region = random.pick(this.#cluster.regions);
     const hosts = [...this.#cluster.hosts.values()].filter((host) => !host.isLost);
     if (hosts.length < 2) return;

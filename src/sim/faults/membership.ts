@@ -161,12 +161,12 @@ export class Membership {
     const issued = { ...command };
     const name = JSON.stringify(command);
     const end = (outcome: string, isSettled: boolean): void => {
-      if (world.trace.verbose) world.line(`${name} ${outcome}`);
+      world.log?.(`${name} ${outcome}`);
       if (!isSettled) return;
       this.#open.delete(open);
       roles!.commands.delete(issued);
     };
-    if (world.trace.verbose) world.line(`operator calls ${name} on ${through.name}`);
+    world.log?.(`operator calls ${name} on ${through.name}`);
     roles!.commands.add(issued);
     this.#cluster.hostOf(through).call({
       name,
@@ -404,7 +404,7 @@ export class Membership {
     const open = this.#opened(changes[0][1] === "removed");
     const { regionId, oracle: { requests }, world } = through;
     world.coverage.add("membership changes requested");
-    if (world.trace.verbose) world.line(`operator calls ${name} on ${through.name}`);
+    world.log?.(`operator calls ${name} on ${through.name}`);
     requests.requested(changes);
     this.#cluster.hostOf(through).call({
       name,
@@ -419,7 +419,7 @@ export class Membership {
       },
       reject: ({ message, mayHaveTakenEffect }) => {
         world.coverage.add("membership changes rejected");
-        if (world.trace.verbose) world.line(`${name} fails: ${message}`);
+        world.log?.(`${name} fails: ${message}`);
         if (!mayHaveTakenEffect) {
           this.#open.delete(open);
           requests.dropped(changes);
@@ -432,10 +432,10 @@ export class Membership {
   #sendToLeader(region: SimRegion, change: ConfChange | ConfChangeV2): void {
     const leader = this.#cluster.leaderOf(region);
     if (leader === undefined) return;
-    if (this.#cluster.world.trace.verbose) {
+    if (leader.world.log) {
       const steps = "changes" in change ? change.changes : [change];
       const text = steps.map(({ type, peerId }) => `${type} ${peerId}`).join(", ");
-      this.#cluster.world.line(`operator request to ${leader.name}: ${text || "leave"}`);
+      leader.world.log(`operator request to ${leader.name}: ${text || "leave"}`);
     }
     this.#forward(region, leader, change);
   }

@@ -11,7 +11,6 @@ import { formatSessionId } from "../../node/simulation.ts";
 import type { Call, PendingOperation } from "./calls.ts";
 import type { RandomStream } from "../world/random.ts";
 import { ClientSessions } from "./client_sessions.ts";
-import { traceResponse } from "../world/fingerprint.ts";
 import type { HistoryOperation } from "../checks/history.ts";
 import { violated } from "../errors.ts";
 import type { Host } from "../cluster/host.ts";
@@ -270,7 +269,7 @@ export class Clients {
     const { world, oracle } = this.#options;
     const { pending, attempt } = call;
     const isRetained = index < attempt!.committedIndex;
-    traceResponse(world.trace, isRetained ? "kept" : "applied", index);
+    world.trace.addEvent(isRetained ? "kept" : "applied", index);
     oracle.checkResponse(attempt!, index, result);
     if (isRetained) world.coverage.add("retained results returned");
     world.coverage.add("writes acknowledged");
@@ -280,7 +279,7 @@ export class Clients {
   #readable(call: Call, index: number): void {
     const { workload, world, regionId } = this.#options;
     const replica = call.host.replicas.get(regionId)!;
-    traceResponse(world.trace, "readable", index);
+    world.trace.addEvent("readable", index);
     inspectRead(replica, index, call.floor);
     world.coverage.add("reads served");
     if (replica.peer?.state !== "leader") world.coverage.add("reads served by followers");
@@ -291,7 +290,7 @@ export class Clients {
 
   #rejected(call: Call, { mayHaveTakenEffect, code }: RequestError): void {
     const { world, oracle } = this.#options;
-    traceResponse(world.trace, code, 0);
+    world.trace.addEvent(code, 0);
     const { attempt, pending } = call;
     if (code === "OVERLOADED") world.coverage.add("requests rejected by limits");
     if (code === "TIMED_OUT") world.coverage.add("requests timed out");

@@ -6,9 +6,8 @@
  */
 
 import type { CompactionOptions, PeerLimits, SessionLimits } from "../../node/mod.ts";
-import { TARGETED_KINDS, type TargetedKind } from "../faults/targeted/kinds.ts";
 
-/** Relative frequency of each untargeted fault. Targeted faults are weighted in `profiles.ts`. */
+/** Relative frequency of each kind of fault. */
 export const FAULT_WEIGHTS = {
   "partition": 8,
   "isolate-leader": 8,
@@ -50,19 +49,25 @@ export const FAULT_WEIGHTS = {
   "demote": 3,
   "remove": 4,
   "replace": 4,
+  // Targeted faults are scripts that wait for specific cluster states. `profiles.ts` enables them.
+  "split-majorities": 0,
+  "truncate-leader-log": 0,
+  "stall-disk-at-new-term": 0,
+  "slow-disks": 0,
+  "delay-heartbeat-responses": 0,
+  "reelect-during-read": 0,
+  "wipe-voter": 0,
+  "crash-during-install": 0,
 } as const;
 
 /**
  * A kind of fault.
  * @ignore
  */
-export type FaultKind = keyof typeof FAULT_WEIGHTS | TargetedKind;
+export type FaultKind = keyof typeof FAULT_WEIGHTS;
 
 /** All fault kinds, in the order used by `Environment.faultWeights`. */
-export const FAULT_KINDS: readonly FaultKind[] = [
-  ...Object.keys(FAULT_WEIGHTS) as FaultKind[],
-  ...TARGETED_KINDS,
-];
+export const FAULT_KINDS: readonly FaultKind[] = Object.keys(FAULT_WEIGHTS) as FaultKind[];
 
 /** Fault settings. Omitted settings are derived from the seed. */
 export interface FaultOptions {

@@ -1,7 +1,7 @@
 /**
- * Adds peer activity, client responses, faults and histories to a run's trace hash, and formats
- * peer activity for the readable trace. Event times, entries and applied state are hashed where
- * they occur.
+ * Adds peer activity and histories to a run's trace hash, and formats peer activity for the readable
+ * trace. Event times, faults, client responses, entries and applied state are hashed where they
+ * occur.
  *
  * @module
  */
@@ -29,16 +29,6 @@ export function traceTurn(
   trace.add(mix(mix(events, appends.length), messageErrors.length));
   for (const message of messages) trace.add(hashMessage(message));
   for (const message of snapshots) trace.add(hashMessage(message));
-}
-
-/** Hashes a client response: its outcome or error code, and its log index. */
-export function traceResponse(trace: Trace, outcome: string, index: number): void {
-  trace.add(mix(hashText(outcome), index));
-}
-
-/** Hashes an injected fault. */
-export function traceFault(trace: Trace, number: number, kind: string): void {
-  trace.add(mix(hashText(kind), number));
 }
 
 /** Hashes the run's client histories, coverage counts and any violated invariant. */

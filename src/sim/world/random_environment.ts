@@ -16,8 +16,6 @@ import {
 } from "./environment.ts";
 import { applyProfile, PROFILES } from "./profiles.ts";
 
-const WEIGHTS: Partial<Readonly<Record<FaultKind, number>>> = FAULT_WEIGHTS;
-
 /**
  * Disk stalls and leader changes in an otherwise fast cluster, so that a new leader overwrites
  * entries whose writes are still in flight.
@@ -130,7 +128,7 @@ export function drawEnvironment(random: RandomStream, faults: FaultOptions): Env
     startsWithinUs: random.hits(400) ? random.skewed(2_000, 100_000) : 1,
     faultIntervalUs: faults.intervalUs ?? random.between(10_000, 90_000),
     faultWeights: FAULT_KINDS.map((kind) => {
-      const drawn = random.hits(kindsPerMille) ? WEIGHTS[kind] ?? 0 : 0;
+      const drawn = random.hits(kindsPerMille) ? FAULT_WEIGHTS[kind] : 0;
       return weights === undefined ? drawn : weights[kind] ?? 0;
     }),
   };

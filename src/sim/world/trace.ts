@@ -1,24 +1,13 @@
 /**
- * A run's trace: a rolling hash of all events (see `fingerprint.ts`) and an optional readable log.
+ * A run's trace: a rolling hash of all events (see `fingerprint.ts`).
  *
  * @module
  */
 
-/** Receives the lines of a readable trace. */
-export type TraceSink = (line: string) => void;
-
 /** A rolling hash of a run, kept as two 32-bit values that are identical on every runtime. */
 export class Trace {
-  /** Whether a trace sink is attached. Check this before formatting a line. */
-  readonly verbose: boolean;
-  readonly #sink: TraceSink | undefined;
   #high = 0x811c_9dc5 | 0;
   #low = 0x1b87_3593 | 0;
-
-  constructor(sink?: TraceSink) {
-    this.#sink = sink;
-    this.verbose = sink !== undefined;
-  }
 
   /** Adds the low 32 bits of an integer to the hash. */
   add(value: number): void {
@@ -27,14 +16,14 @@ export class Trace {
     this.#low = Math.imul((this.#low ^ bits) + (this.#high >>> 15), 0x85eb_ca6b);
   }
 
+  /** Adds a named event, such as a fault or a client response, and its number or log index. */
+  addEvent(name: string, number: number): void {
+    this.add(mix(hashText(name), number));
+  }
+
   /** The hash so far: 16 hexadecimal digits. */
   digest(): string {
     return hex(this.#high ^ (this.#high >>> 13)) + hex(this.#low ^ (this.#low >>> 16));
-  }
-
-  /** Writes a line, at a virtual time in microseconds. */
-  line(timeUs: number, text: string): void {
-    this.#sink?.(`${(timeUs / 1000).toFixed(3).padStart(10)} ${text}`);
   }
 }
 
@@ -72,7 +61,7 @@ export function hashValue(value: unknown): number {
   const names = Object.keys(value);
   for (let position = 0; position < names.length; position++) {
     const part = (value as Record<string, unknown>)[names[position]];
-    if (part !== undefined) hash = mix(mix(hash, hashName(names[position])), hashValue(part));
+    if (part !== undefined) hash = mix(mix(hash, hashText(names[position])), hashValue(part));
   }
   return hash;
 }
@@ -80,18 +69,6 @@ export function hashValue(value: unknown): number {
 /** Hashes a number, using its string form if it is not a 32-bit integer. */
 function hashNumber(value: number): number {
   return value === (value | 0) ? mix(1, value) : hashText(String(value));
-}
-
-/** Cache of property name hashes. */
-const NAMES = new Map<string, number>();
-const NAMES_MAX = 1_000;
-
-function hashName(name: string): number {
-  const known = NAMES.get(name);
-  if (known !== undefined) return known;
-  const hash = hashText(name);
-  if (NAMES.size < NAMES_MAX) NAMES.set(name, hash);
-  return hash;
 }
 
 /** Mixes a number into a 32-bit hash. */

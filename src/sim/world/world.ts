@@ -5,10 +5,21 @@
  */
 
 import { setImmediate } from "node:timers/promises";
+import TinyQueue from "tinyqueue";
 import { Coverage } from "./coverage.ts";
 import type { Environment } from "./environment.ts";
-import { type Action, EventQueue } from "./event_queue.ts";
-import { Trace, type TraceSink } from "./trace.ts";
+import { Trace } from "./trace.ts";
+
+/** Receives the lines of a readable trace. */
+export type TraceSink = (line: string) => void;
+
+type Action = () => void;
+
+interface Scheduled {
+  readonly time: number;
+  readonly order: number;
+  readonly action: Action;
+}
 
 /** A pending wait for a condition, with a deadline. */
 interface Watch {
@@ -27,8 +38,16 @@ const MICROTASK_ROUNDS = 10;
 export class World {
   environment: Environment;
   readonly coverage: Coverage = new Coverage();
-  readonly trace: Trace;
-  readonly #queue: EventQueue = new EventQueue();
+  readonly trace: Trace = new Trace();
+  /** Writes a line of the readable trace, if there is one. */
+  readonly log: TraceSink | undefined;
+  /** Microseconds of virtual time since the start. */
+  now = 0;
+  /** Number of events run so far. */
+  steps = 0;
+  /** The order is total, so a seed's replay does not depend on the heap implementation. */
+  readonly #queue = new TinyQueue<Scheduled>([], (a, b) => a.time - b.time || a.order - b.order);
+  #nextOrder = 0;
   #watches: Watch[] = [];
   /** Actions to run after the current event's microtasks. */
   #soon: Action[] = [];
@@ -38,22 +57,20 @@ export class World {
   #externalWork: Promise<void>[] = [];
   #lastExternal: Promise<void> = Promise.resolve();
   #failure: { readonly error: unknown } | undefined;
-  #now = 0;
-  #steps = 0;
 
   constructor(environment: Environment, sink?: TraceSink) {
     this.environment = environment;
-    this.trace = new Trace(sink);
+    this.log = sink && ((text) => sink(`${(this.now / 1000).toFixed(3).padStart(10)} ${text}`));
   }
 
-  /** Microseconds of virtual time since the start. */
-  get now(): number {
-    return this.#now;
+  /** Whether the run injects faults. */
+  get hasFaults(): boolean {
+    return this.environment.faultIntervalUs !== Infinity;
   }
 
-  /** Number of events run so far. */
-  get steps(): number {
-    return this.#steps;
+  /** The shortest election timeout, in microseconds. */
+  get electionTimeoutUs(): number {
+    return this.environment.electionTick * this.environment.tickUs;
   }
 
   /** Makes the network, disks and state machines fast, so that checks can set tight deadlines. */
@@ -65,7 +82,7 @@ export class World {
 
   /** Schedules an action after `delayUs` microseconds of virtual time. */
   schedule(delayUs: number, action: Action): void {
-    this.#queue.push(this.#now + delayUs, action);
+    this.#queue.push({ time: this.now + delayUs, order: this.#nextOrder++, action });
   }
 
   /** Makes pending promise continuations run before the next event. */
@@ -103,16 +120,17 @@ export class World {
    * with false after `timeoutUs`. Does not add an event to the queue.
    */
   watch(holds: () => boolean, timeoutUs: number, then: (held: boolean) => void): void {
-    this.#watches.push({ holds, end: this.#now + timeoutUs, then });
+    this.#watches.push({ holds, end: this.now + timeoutUs, then });
   }
 
   /** Runs events in order until `isOver`, which is checked before each event, returns true. */
   async run(isOver: () => boolean): Promise<void> {
     while (!isOver()) {
-      this.#now = this.#queue.nextTime;
-      this.#steps++;
-      this.trace.add(this.#now);
-      this.#queue.pop()!();
+      const { time, action } = this.#queue.pop()!;
+      this.now = time;
+      this.steps++;
+      this.trace.add(this.now);
+      action();
       await this.#settle();
       if (this.#watches.length > 0) {
         this.#checkWatches();
@@ -120,6 +138,12 @@ export class World {
       }
       if (this.#failure !== undefined) throw this.#failure.error;
     }
+  }
+
+  /** Runs events for `durationUs` microseconds of virtual time. */
+  runFor(durationUs: number): Promise<void> {
+    const end = this.now + durationUs;
+    return this.run(() => this.now >= end);
   }
 
   async #settle(): Promise<void> {
@@ -137,17 +161,12 @@ export class World {
     }
   }
 
-  /** Writes a line of the readable trace; build it only when `trace.verbose`. */
-  line(text: string): void {
-    this.trace.line(this.#now, text);
-  }
-
   #checkWatches(): void {
     const watches = this.#watches;
     this.#watches = [];
     for (const watch of watches) {
       const held = watch.holds();
-      if (held || this.#now >= watch.end) watch.then(held);
+      if (held || this.now >= watch.end) watch.then(held);
       else this.#watches.push(watch);
     }
   }

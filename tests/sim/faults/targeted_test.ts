@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { Coverage, type Environment, type RareEvent, simulate } from "../../../src/sim/mod.ts";
-import { TARGETED_KINDS, type TargetedKind } from "../../../src/sim/faults/targeted/kinds.ts";
+import { SCRIPTS, type TargetedKind } from "../../../src/sim/faults/targeted/mod.ts";
 import { PROFILES } from "../../../src/sim/world/profiles.ts";
 import { fullTest } from "../../harness/tiers.ts";
 
@@ -31,7 +31,7 @@ const FAST: Partial<Environment> = {
   thinkMaxUs: 8_000,
 };
 
-for (const kind of TARGETED_KINDS) {
+for (const kind of Object.keys(SCRIPTS) as TargetedKind[]) {
   fullTest(`${kind} reaches its scenario within ${SEEDS} seeds without a violation`, async () => {
     const profile = PROFILES.find(({ weights }) => weights[kind] !== undefined)!;
     const environment = { ...FAST, ...profile.settings };

@@ -24,9 +24,6 @@ export interface WaitCondition {
 /** A running targeted fault, which yields each condition that it waits for. */
 export type Script = Generator<WaitCondition, void, boolean>;
 
-/** Creates a targeted fault's script. */
-export type ScriptFactory = (context: FaultContext) => Script;
-
 /** Waits until `holds` returns true or the timeout expires. */
 export function until(holds: () => boolean, timeoutUs: number): WaitCondition {
   return { holds, timeoutUs };
@@ -124,11 +121,6 @@ export class FaultContext {
   /** Asks a leader to transfer its leadership. */
   transfer(leader: Replica, to: Replica): void {
     this.#cluster.transfer(leader, to.peerId);
-  }
-
-  /** Makes a replica's transport report another's node as unreachable. */
-  unreachable(from: Replica, to: Replica): void {
-    this.#cluster.unreachable(from.nodeId, to.nodeId);
   }
 
   /** Issues a linearizable read on a replica. */

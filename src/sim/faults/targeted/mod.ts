@@ -8,15 +8,11 @@
 import { crashInstalling, hangAtNewTerm, slowDisks } from "./disks.ts";
 import { shortenTail, splitMajorities, wipeVoter } from "./elections.ts";
 import { delayHeartbeatResponses, reelectDuringRead } from "./reads.ts";
-import type { TargetedKind } from "./kinds.ts";
 import type { Replica } from "../../cluster/replica.ts";
-import type { Script, ScriptFactory } from "./context.ts";
-import { FaultContext } from "./context.ts";
-
-export { FaultContext, type Script };
+import type { FaultContext, Script } from "./context.ts";
 
 /** The script for each targeted fault. */
-export const SCRIPTS: Readonly<Record<TargetedKind, ScriptFactory>> = {
+export const SCRIPTS = {
   "split-majorities": splitMajorities,
   "truncate-leader-log": withLeader(shortenTail),
   "stall-disk-at-new-term": withLeader(hangAtNewTerm),
@@ -27,9 +23,12 @@ export const SCRIPTS: Readonly<Record<TargetedKind, ScriptFactory>> = {
   "crash-during-install": withLeader(crashInstalling),
 };
 
+/** Name of a targeted fault. */
+export type TargetedKind = keyof typeof SCRIPTS;
+
 /** Passes the current leader to a script, or skips the script if there is no leader. */
-function withLeader(script: (context: FaultContext, leader: Replica) => Script): ScriptFactory {
-  return function* (context) {
+function withLeader(script: (context: FaultContext, leader: Replica) => Script) {
+  return function* (context: FaultContext): Script {
     const leader = context.leader();
     if (leader !== undefined) yield* script(context, leader);
   };

@@ -208,7 +208,7 @@ class StoreRun {
       await this.#run();
     } catch (error) {
       violation = asViolation(error);
-      if (world.trace.verbose) world.line(violation.message);
+      world.log?.(violation.message);
     }
     for (const host of this.#cluster.hosts.values()) host.crash(false);
     const { seed } = this.#options;
