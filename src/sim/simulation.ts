@@ -197,23 +197,24 @@ export async function simulate(options: SimulationOptions): Promise<SimulationRe
     const command = workload.encode(lastWrite.input);
     const { hasFaults } = world;
     const random = new RandomStream(seed, STREAMS.drills);
+    const drills = { cluster, membership, command, random };
     // Quiescence must also be reached without any request, so some of its runs make none.
     if (hasFaults && (!cluster.isMultiRegion || random.hits(500))) {
       await checkBareMajority(cluster, command, new RandomStream(seed, STREAMS.majority));
     }
-    if (cluster.isMultiRegion) await checkQuiescence(cluster, membership, command, random);
-    await converge(cluster, workload, lastWrite);
+    if (cluster.isMultiRegion) await checkQuiescence(drills);
+    await converge(cluster, command);
     if (hasFaults && options.autoJoin) {
       await checkHealing(cluster, random);
-      await converge(cluster, workload, lastWrite);
+      await converge(cluster, command);
     } else if (hasFaults && !cluster.isMultiRegion && random.hits(DRILL_PER_MILLE)) {
-      await runAvailabilityDrill(cluster, membership, command, random);
-      await converge(cluster, workload, lastWrite);
+      await runAvailabilityDrill(drills);
+      await converge(cluster, command);
     }
     const injection = new RandomStream(seed, STREAMS.divergence);
     if (hasFaults && injection.hits(DIVERGENCE_PER_MILLE)) {
-      await runDivergenceDrill(cluster, membership, command, injection);
-      await converge(cluster, workload, lastWrite);
+      await runDivergenceDrill({ ...drills, random: injection });
+      await converge(cluster, command);
     }
     // The cluster does not recover from this drill, so it comes last.
     if (hasFaults && options.autoJoin && membership.isIdle) {

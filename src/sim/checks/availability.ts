@@ -5,15 +5,13 @@
  * @module
  */
 
-import type { MemberChangeResult, Node, RequestOptions } from "../../node/mod.ts";
-import type { Cluster } from "../cluster/cluster.ts";
+import type { Node, RequestOptions } from "../../node/mod.ts";
 import type { Replica } from "../cluster/replica.ts";
-import { type Membership, replacement } from "../faults/membership.ts";
-import { hasEntries } from "../faults/targeted/context.ts";
+import { hasNoEntries } from "../faults/targeted/context.ts";
 import type { Environment } from "../world/environment.ts";
 import type { RandomStream } from "../world/random.ts";
-import { convergenceDeadline, divergence, membersOf, waitFor } from "./convergence.ts";
-import { Drill, type Drills, type Outcome } from "./drill.ts";
+import { divergence, lostMember, membersOf, waitFor } from "./convergence.ts";
+import { Drill, type DrillOptions, type Drills } from "./drill.ts";
 import { expectProgress } from "./majority.ts";
 
 /** Maximum writes with which a drill tries to make the leader compact its log. */
@@ -21,33 +19,27 @@ const COMPACTING_WRITES_MAX = 80;
 /** Exceeds the lag at which a learner is promoted without waiting. */
 const BACKLOG_ENTRIES = 1_100;
 const UNUSED_PEER_ID = 999;
+const NO_DEADLINE: RequestOptions = { timeoutMs: Infinity };
 
-/** Runs one drill in a single-region cluster. `command` is a write for its state machine. */
-export async function runAvailabilityDrill(
-  cluster: Cluster,
-  membership: Membership,
-  command: Uint8Array,
-  random: RandomStream,
-): Promise<void> {
+/** Runs one drill in a single-region cluster. */
+export async function runAvailabilityDrill(options: DrillOptions): Promise<void> {
+  const { cluster, membership, random } = options;
   const { world, regions: [region] } = cluster;
-  const isComplete = (): boolean => {
-    const { voters, learners } = region.oracle.configuration;
-    return voters.length >= 3 && [...voters, ...learners].every((id) => region.replicas.has(id));
-  };
+  const isComplete = (): boolean =>
+    region.oracle.configuration.voters.length >= 3 && lostMember(region) === undefined;
   const isDamaged = [...cluster.hosts.values()].some((host) => host.snapshotFaults.mayLoseState);
   if (!isComplete() || isDamaged || !membership.isIdle) return;
   world.speedUp();
   // Let slow messages, writes and pauses end.
   const calmAt = world.now + 2 * world.electionTimeoutUs;
-  await waitFor(cluster, convergenceDeadline(cluster), () => {
+  await waitFor(cluster, () => {
     const isCalm = world.now >= calmAt && [...cluster.hosts.values()].every((host) => host.isCalm);
     return isCalm ? divergence(cluster, region) : "a node is paused";
   });
   if (!isComplete()) return;
   const [name, run] = random.pick(drillsFor(world.environment, random));
-  world.log?.(`drill: ${name}`);
   world.coverage.add("availability drills");
-  await run(new Drill({ cluster, membership, region, command, random, name }));
+  await run(new Drill(options, region, name));
   cluster.heal();
 }
 
@@ -109,7 +101,7 @@ const STORED_SNAPSHOT_DRILLS: Drills = {
       replica !== follower && voters.includes(replica.peerId)
     );
     const lagging = others.slice(0, Math.floor(voters.length / 2));
-    drill.filter([leader], lagging, (message) => !hasEntries(message));
+    drill.filter([leader], lagging, hasNoEntries);
     drill.write();
     await drill.ticks(1);
     const down = membersOf(region).filter((replica) => !lagging.includes(replica))
@@ -127,7 +119,7 @@ const STORED_SNAPSHOT_DRILLS: Drills = {
 const MEMBER_DRILLS: Drills = {
   async "the leader's process is killed"(drill) {
     const { cluster, leader, follower, followers, term } = drill;
-    if (drill.random.hits(500)) drill.filter([leader], [follower], (it) => !hasEntries(it));
+    if (drill.random.hits(500)) drill.filter([leader], [follower], hasNoEntries);
     await write(drill);
     if (leader.peer!.term > term) return;
     cluster.kill(cluster.hostOf(leader));
@@ -141,22 +133,21 @@ const MEMBER_DRILLS: Drills = {
     const rejected = followers.filter(({ peerId }) => voters.includes(peerId))
       .slice(0, (voters.length - 1) >> 1);
     drill.sever([leader], rejected);
-    drill.sever(rejected, [leader]);
     for (const { nodeId } of followers) cluster.network.reset(leader.nodeId, nodeId);
     drill.refuse(rejected);
     await drill.ticks(3 * drill.electionTick);
     if ([leader, ...followers].some(({ peer }) => peer!.term > term)) drill.fail("the term ends");
   },
   async "the majority consists of a stale voter and members that it does not know"(drill) {
-    const { cluster, region, follower } = drill;
+    const { cluster, membership, region, follower } = drill;
     const { voters } = region.oracle.configuration;
     cluster.hostOf(follower).crash(true);
     const added: Replica[] = [];
     for (const removed of voters.filter((id) => id !== follower.peerId)) {
       if (added.length === Math.floor(voters.length / 2)) break;
-      added.push(drill.membership.fresh(region));
-      const through = await leaderOf(drill);
-      await drill.succeeds("replace", replace(drill, through, removed, added.at(-1)!));
+      added.push(membership.fresh(region));
+      const [through, { peerId }] = [await leaderOf(drill), added.at(-1)!];
+      await drill.succeeds("replace", membership.replace(through, removed, peerId, NO_DEADLINE));
     }
     await drill.ticks(drill.random.below(3));
     const down = [...cluster.hosts.values()]
@@ -186,16 +177,18 @@ const MEMBER_DRILLS: Drills = {
     }
   },
   async "replace is repeated after a timeout, and after it took effect"(drill) {
-    const { cluster, region, leader, follower } = drill;
+    const { cluster, membership, region, leader, follower } = drill;
     const { voters } = region.oracle.configuration;
-    const added = drill.membership.fresh(region);
+    const added = membership.fresh(region);
     const through = drill.random.pick(membersOf(region).filter((each) => each !== follower));
     const removed = follower.peerId;
     cluster.hostOf(added).crash(true);
-    await drill.fails("replace", replace(drill, leader, removed, added, { timeoutMs: 30 }), 6);
+    const first = membership.replace(leader, removed, added.peerId, { timeoutMs: 30 });
+    await drill.fails("replace", first, 6);
     cluster.hostOf(added).start();
     for (const name of ["the second replace", "the third replace"]) {
-      const result = await drill.succeeds(name, replace(drill, through, removed, added));
+      const again = membership.replace(through, removed, added.peerId, NO_DEADLINE);
+      const result = await drill.succeeds(name, again);
       if (result.voters.length === voters.length && !result.voters.includes(removed)) continue;
       drill.fail(`${name} leaves voters ${result.voters}`);
     }
@@ -223,13 +216,12 @@ const MEMBER_DRILLS: Drills = {
   async "the leader is removed"(drill) {
     const { leader: { peerId }, region: { oracle } } = drill;
     const through = drill.random.pick([drill.leader, drill.follower]);
-    oracle.requests.requested([[peerId, "removed"]]);
-    const outcome = drill.call(through, (node, options) => node.remove(peerId, options));
+    const outcome = drill.membership.remove(through, peerId, false, NO_DEADLINE);
     const { index } = await drill.succeeds("remove", outcome);
     if (oracle.committedTerm(index) === drill.term) drill.fail("it does not hand over first");
   },
   async "a learner is promoted behind a backlog of uncommitted writes"(drill) {
-    const { cluster, leader, region: { oracle } } = drill;
+    const { cluster, leader } = drill;
     if (Object.keys(cluster.world.environment.limits).length > 0) return;
     const { peerId } = await addLearner(drill);
     // An empty append would be rejected, and a learner that is being probed is not promoted.
@@ -239,8 +231,7 @@ const MEMBER_DRILLS: Drills = {
     // Behind another change, the promotion is checked only after the backlog has committed.
     const backlog = leader.peer!.logEntries(leader.peer!.commitIndex + 1, Infinity);
     if (backlog.some(({ type }) => type !== "normal")) return cluster.network.heal();
-    oracle.requests.requested([[peerId, "voter"]]);
-    const outcome = drill.call(leader, (node, options) => node.promote(peerId, options));
+    const outcome = drill.membership.promote(leader, peerId, NO_DEADLINE);
     await drill.ticks(drill.electionTick + 2);
     cluster.network.heal();
     await drill.succeeds("promote", outcome);
@@ -255,26 +246,11 @@ async function leaderOf(drill: Drill): Promise<Replica> {
 
 /** Adds a learner and waits until it has caught up. */
 async function addLearner(drill: Drill): Promise<Replica> {
-  const { cluster, region, leader } = drill;
-  const learner = drill.membership.fresh(region);
-  const { peerId, nodeId } = learner;
-  region.oracle.requests.requested([[peerId, "learner"]]);
-  const call = drill.call(leader, (node, options) => node.addLearner({ peerId, nodeId }, options));
-  await drill.succeeds("addLearner", call);
-  await waitFor(cluster, convergenceDeadline(cluster), () => divergence(cluster, region));
+  const { cluster, membership, region, leader } = drill;
+  const learner = membership.fresh(region);
+  await drill.succeeds("addLearner", membership.addLearner(leader, learner.peerId, NO_DEADLINE));
+  await waitFor(cluster, () => divergence(cluster, region));
   return learner;
-}
-
-function replace(
-  drill: Drill,
-  through: Replica,
-  removed: number,
-  { peerId, nodeId }: Replica,
-  options?: RequestOptions,
-): Outcome<MemberChangeResult> {
-  drill.region.oracle.requests.requested(replacement(removed, peerId));
-  const by = { peerId, nodeId };
-  return drill.call(through, (node, options) => node.replace(removed, by, options), options);
 }
 
 function write(drill: Drill): Promise<void> {

@@ -7,7 +7,6 @@
 
 import type { Cluster, SimRegion } from "../cluster/cluster.ts";
 import { violated } from "../errors.ts";
-import type { Operation, Workload } from "../workload/machine.ts";
 import type { Attempt } from "./region_oracle.ts";
 import type { Replica } from "../cluster/replica.ts";
 
@@ -17,14 +16,11 @@ const STEPS_BETWEEN_CHECKS = 16;
 /** Election timeouts before retrying the final write, which a leader change may have lost. */
 const RETRY_ELECTION_TIMEOUTS = 5;
 
-/** Runs the cluster without faults until every region has converged and committed a write. */
-export async function converge(
-  cluster: Cluster,
-  workload: Workload,
-  write: Operation,
-): Promise<void> {
+/** Runs the cluster without faults until every region has converged and committed `command`. */
+export async function converge(cluster: Cluster, command: Uint8Array): Promise<void> {
   const { world } = cluster;
   const end = convergenceDeadline(cluster);
+  const retryUs = RETRY_ELECTION_TIMEOUTS * world.electionTimeoutUs;
   const pending = [...cluster.hosts.values()].flatMap((host) =>
     [...host.calls].filter(({ timeoutMs }) => timeoutMs !== Infinity)
       .map((call) => ({ host, call }))
@@ -32,20 +28,24 @@ export async function converge(
   for (const region of cluster.regions) {
     const attempts: Attempt[] = [];
     let nextAttempt = 0;
-    await waitFor(cluster, end, () => {
+    await waitFor(cluster, () => {
       const isCommitted = attempts.some(({ committedIndex }) => committedIndex > 0);
       const reason = isCommitted ? divergence(cluster, region) : "no write is committed";
       if (reason !== undefined && world.now >= nextAttempt) {
-        attempts.push(propose(cluster, region, workload.encode(write.input)));
-        nextAttempt = world.now + RETRY_ELECTION_TIMEOUTS * world.electionTimeoutUs;
+        const members = membersOf(region);
+        const through = members[world.steps % members.length];
+        // A proposal dropped by an overloaded leader stays pending until the term ends. Set a
+        // deadline so that it does not block the retries.
+        attempts.push(cluster.propose(through, command, retryUs / 1_000));
+        nextAttempt = world.now + retryUs;
       }
       return reason;
-    });
+    }, end);
     await serveReads(cluster, region, end);
   }
   for (const { host, call } of pending) {
     const reason = `node ${host.id} does not answer ${call.name}`;
-    await waitFor(cluster, end, () => host.calls.has(call) ? reason : undefined);
+    await waitFor(cluster, () => host.calls.has(call) ? reason : undefined, end);
   }
 }
 
@@ -66,34 +66,20 @@ async function serveReads(cluster: Cluster, region: SimRegion, end: number): Pro
   }
   for (const replica of members) {
     let read = cluster.probe(replica, Infinity);
-    await waitFor(cluster, end, () => {
+    await waitFor(cluster, () => {
       if (region.oracle.isRemoved(replica.peerId)) return undefined;
       // The pending-read limit may stay exhausted until earlier client reads time out.
-      if (read.isRejected) read = cluster.probe(replica, Infinity);
-      return read.isServed ? undefined : `${replica.name} does not serve reads`;
-    });
+      if (read.error) read = cluster.probe(replica, Infinity);
+      return read.value ? undefined : `${replica.name} does not serve reads`;
+    }, end);
   }
-}
-
-/** Proposes a command on an arbitrary member. */
-function propose(cluster: Cluster, region: SimRegion, command: Uint8Array): Attempt {
-  const { world } = cluster;
-  const members = membersOf(region);
-  const replica = members[world.steps % members.length];
-  // A proposal dropped by an overloaded leader stays pending until the term ends. Set a deadline so
-  // that it does not block the retries.
-  return cluster.propose(
-    replica,
-    command,
-    RETRY_ELECTION_TIMEOUTS * world.electionTimeoutUs / 1_000,
-  );
 }
 
 /** Runs the world until `pendingReason` returns undefined. Fails the run after time `end`. */
 export async function waitFor(
   cluster: Cluster,
-  end: number,
   pendingReason: () => string | undefined,
+  end = convergenceDeadline(cluster),
 ): Promise<void> {
   const { world } = cluster;
   for (;;) {
@@ -123,11 +109,7 @@ export function divergence(cluster: Cluster, region: SimRegion): string | undefi
   if (common > leader.agreedVersions.version && !releases.some(({ isHeld }) => isHeld)) {
     return `the version has not risen to ${common}`;
   }
-  for (const replica of members) {
-    const reason = difference(leaders[0], replica);
-    if (reason !== undefined) return reason;
-  }
-  return undefined;
+  return members.map((replica) => difference(leaders[0], replica)).find(Boolean);
 }
 
 function difference(leader: Replica, replica: Replica): string | undefined {
@@ -148,6 +130,12 @@ function difference(leader: Replica, replica: Replica): string | undefined {
     return `state of ${replica.name} differs from the leader's`;
   }
   return replica.reader?.lag;
+}
+
+/** Returns a voter or learner that has lost its disk, if any. */
+export function lostMember({ oracle, replicas }: SimRegion): number | undefined {
+  const { voters, learners } = oracle.configuration;
+  return [...voters, ...learners].find((id) => !replicas.has(id));
 }
 
 /** Returns the members that still have their disks. */

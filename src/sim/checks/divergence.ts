@@ -7,34 +7,26 @@
  */
 
 import type { Rebuild } from "../../raft/mod.ts";
-import type { Cluster } from "../cluster/cluster.ts";
-import type { Host } from "../cluster/host.ts";
+import type { Host, Outcome } from "../cluster/host.ts";
 import type { Replica } from "../cluster/replica.ts";
-import type { Membership } from "../faults/membership.ts";
-import type { RandomStream } from "../world/random.ts";
-import { divergence, membersOf } from "./convergence.ts";
+import { divergence, lostMember, membersOf } from "./convergence.ts";
 import { DivergenceOracle } from "./divergence_oracle.ts";
-import { Drill, type Outcome } from "./drill.ts";
+import { Drill, type DrillOptions } from "./drill.ts";
 
 /** Timeout of a request that a drill repeats or abandons. */
 const RETRY_MS = 500;
 
 /** Runs the drill, unless the region has a single voter or has lost a member. */
-export async function runDivergenceDrill(
-  cluster: Cluster,
-  membership: Membership,
-  command: Uint8Array,
-  random: RandomStream,
-): Promise<void> {
+export async function runDivergenceDrill(options: DrillOptions): Promise<void> {
+  const { cluster, command, random } = options;
   const region = random.pick(cluster.regions);
-  const { voters, learners } = region.oracle.configuration;
-  if (voters.length < 2 || ![...voters, ...learners].every((id) => region.replicas.has(id))) return;
+  if (region.oracle.configuration.voters.length < 2 || lostMember(region) !== undefined) return;
   if (divergence(cluster, region) !== undefined) return;
   const members = membersOf(region);
   const hosts = members.map((it) => cluster.hostOf(it));
   // A restart with a damaged file would add a second member without state.
   if (hosts.some((it) => it.snapshotFaults.mayLoseState || it.isCorrupted)) return;
-  const drill = new Drill({ cluster, membership, region, command, random, name: "divergence" });
+  const drill = new Drill(options, region, "divergence");
   const cause = random.pick(["member", "member", "leader", "release"]);
   const version = cluster.newestVersion;
   const victim = cause === "leader" ? drill.leader : random.pick(members);
@@ -52,7 +44,7 @@ export async function runDivergenceDrill(
   const oracle = new DivergenceOracle(kind, faulty, () => membersOf(region));
   region.oracle.divergence = oracle;
   cluster.world.coverage.add("divergences injected");
-  note(drill, `the ${kind} of ${faulty.map(({ name }) => name)} diverges`);
+  cluster.world.log?.(`drill: the ${kind} of ${faulty.map(({ name }) => name)} diverges`);
   // The leader seeds a member before the difference is detected.
   if (cause === "leader") await lag(drill, drill.follower);
   await repeat(drill, "no command is applied", () => oracle.index > 0, () => {
@@ -177,7 +169,7 @@ function rebuild(
   through: Replica,
   timeoutMs = RETRY_MS,
 ): Outcome<Rebuild> {
-  note(drill, `rebuilds ${target.name} from ${from?.name} through ${through.name}`);
+  target.world.log?.(`drill: rebuilds ${target.name} from ${from?.name} through ${through.name}`);
   return drill.call(through, async (node, options) => {
     const result = await node.rebuild(target.peerId, { ...options, source: from?.peerId });
     target.oracle.divergence!.rebuilt(target, { ...result, source: from?.peerId ?? result.source });
@@ -192,7 +184,9 @@ function check(drill: Drill, through: Replica, timeoutMs = RETRY_MS): Outcome<un
 /** Crashes and starts the nodes of replicas, optionally with another release. */
 async function restart(drill: Drill, replicas: readonly Replica[], version?: number) {
   const { cluster, random } = drill;
-  note(drill, `restarts ${replicas.map(({ name }) => name)} with release ${version}`);
+  cluster.world.log?.(
+    `drill: restarts ${replicas.map(({ name }) => name)} with release ${version}`,
+  );
   for (const host of replicas.map((it) => cluster.hostOf(it))) {
     host.crash(random.hits(500));
     if (version !== undefined) host.release = { version, holdVersion: false };
@@ -211,17 +205,13 @@ async function restart(drill: Drill, replicas: readonly Replica[], version?: num
 async function lag(drill: Drill, member: Replica): Promise<void> {
   const { cluster, region, random, command } = drill;
   const others = membersOf(region).filter((it) => it !== member);
-  note(drill, `isolates ${member.name}`);
-  drill.sever(others, [member]);
+  cluster.world.log?.(`drill: isolates ${member.name}`);
+  drill.sever(others, [member], "out");
   for (let ticks = 2 * drill.electionTick; ticks > 0; ticks--) {
     cluster.propose(random.pick(others), command, RETRY_MS);
     await drill.ticks(1);
   }
   cluster.network.heal();
-}
-
-function note({ cluster: { world } }: Drill, text: string): void {
-  world.log?.(`drill: ${text}`);
 }
 
 async function checkStopped(
@@ -250,21 +240,13 @@ async function checkStopped(
   const others = healthy.filter(({ peerId }) => voters.includes(peerId));
   const isNeeded = others.length === 2 && voters.includes(victim.peerId);
   const paused = isNeeded ? others.find(({ peer }) => peer!.state !== "leader") : undefined;
-  if (paused !== undefined) {
-    drill.sever([paused], [
-      victim,
-      ...healthy.filter((it) => it !== paused),
-    ]);
-  }
+  const rest = healthy.filter((it) => it !== paused);
+  if (paused !== undefined) drill.sever([paused], [victim, ...rest], "out");
   const attempts: { committedIndex: number }[] = [];
-  await repeat(
-    drill,
-    "no write is committed",
-    () => attempts.some((it) => it.committedIndex > 0),
-    () => {
-      attempts.push(cluster.propose(others.find((it) => it !== paused)!, command, RETRY_MS));
-    },
-  );
+  const isCommitted = () => attempts.some((it) => it.committedIndex > 0);
+  await repeat(drill, "no write is committed", isCommitted, () => {
+    attempts.push(cluster.propose(others.find((it) => it !== paused)!, command, RETRY_MS));
+  });
   cluster.network.heal();
 }
 

@@ -6,21 +6,14 @@
  */
 
 import type { Node, RequestError, RequestOptions } from "../../node/mod.ts";
-import type { Message } from "../../raft/mod.ts";
 import type { Cluster, SimRegion } from "../cluster/cluster.ts";
-import { cutLinks } from "../cluster/network.ts";
+import type { Outcome } from "../cluster/host.ts";
 import type { Replica } from "../cluster/replica.ts";
 import { violated } from "../errors.ts";
 import type { Membership } from "../faults/membership.ts";
+import { FaultContext } from "../faults/targeted/context.ts";
 import type { RandomStream } from "../world/random.ts";
-import { convergenceDeadline, membersOf, waitFor } from "./convergence.ts";
-
-/** The outcome of a call, filled in when the node responds. */
-export interface Outcome<Value> {
-  isSettled: boolean;
-  value?: Value;
-  error?: RequestError;
-}
+import { membersOf, waitFor } from "./convergence.ts";
 
 /** Drills, keyed by description. */
 export type Drills = Readonly<Record<string, (drill: Drill) => Promise<void>>>;
@@ -29,17 +22,13 @@ export type Drills = Readonly<Record<string, (drill: Drill) => Promise<void>>>;
 export interface DrillOptions {
   readonly cluster: Cluster;
   readonly membership: Membership;
-  readonly region: SimRegion;
+  /** A write for the regions' state machine. */
   readonly command: Uint8Array;
   readonly random: RandomStream;
-  readonly name: string;
 }
 
 /** The actors and operations of a drill in one converged region. */
-export class Drill {
-  readonly cluster: Cluster;
-  readonly membership: Membership;
-  readonly region: SimRegion;
+export class Drill extends FaultContext {
   readonly leader: Replica;
   readonly term: number;
   /** All other members, including learners. */
@@ -47,18 +36,18 @@ export class Drill {
   /** One voter among the followers. */
   readonly follower: Replica;
   readonly electionTick: number;
-  readonly random: RandomStream;
-  /** A write for the region's state machine. */
   readonly command: Uint8Array;
-  readonly #options: DrillOptions;
+  readonly #name: string;
 
-  constructor(options: DrillOptions) {
-    const { cluster, region, random } = this.#options = options;
-    this.cluster = cluster;
-    this.membership = options.membership;
-    this.region = region;
-    this.random = random;
-    this.command = options.command;
+  constructor(
+    { cluster, membership, command, random }: DrillOptions,
+    region: SimRegion,
+    name: string,
+  ) {
+    super(cluster, membership, region, random);
+    cluster.world.log?.(`drill in region ${region.regionId}: ${name}`);
+    this.#name = name;
+    this.command = command;
     this.leader = membersOf(region).find(({ peer }) => peer!.state === "leader")!;
     this.term = this.leader.peer!.term;
     this.followers = membersOf(region).filter((replica) => replica !== this.leader);
@@ -67,30 +56,15 @@ export class Drill {
     this.electionTick = cluster.world.environment.electionTick;
   }
 
-  /** Drops the messages from one group to another that `allows` rejects. */
-  filter(
-    from: readonly Replica[],
-    to: readonly Replica[],
-    allows: (message: Message) => boolean,
-  ): void {
-    for (const [a, b] of linksOf(from, to)) this.cluster.network.link(a, b).allows = allows;
-  }
-
-  /** Cuts the links from one group to another. */
-  sever(from: readonly Replica[], to: readonly Replica[]): void {
-    this.cluster.network.sever(linksOf(from, to));
-  }
-
   /** Makes replicas find the leader's node gone, although it is running. */
   refuse(replicas: readonly Replica[]): void {
-    this.cluster.network.refuse(linksOf(replicas, [this.leader]));
+    this.cluster.network.refuse(replicas.map(({ nodeId }) => [nodeId, this.leader.nodeId]));
   }
 
   /** Cuts `follower` off while it is paused, so that it does not notice the partition. */
   pauseAndIsolate(ticks: number): void {
-    const { follower, leader, followers, cluster } = this;
-    cluster.hostOf(follower).pause(ticks * cluster.world.environment.tickUs);
-    this.sever([leader, ...followers], [follower]);
+    this.hostOf(this.follower).pause(ticks * this.tickUs);
+    this.sever([this.leader, ...this.followers], [this.follower], "out");
   }
 
   /**
@@ -114,17 +88,8 @@ export class Drill {
     run: (node: Node, options: RequestOptions) => Promise<Value>,
     options: RequestOptions = {},
   ): Outcome<Value> {
-    const outcome: Outcome<Value> = { isSettled: false };
-    this.cluster.hostOf(through).call({
-      name: `a call of the drill "${this.#options.name}"`,
-      regionId: through.regionId,
-      timeoutMs: Infinity,
-      ...options,
-      run,
-      resolve: (value) => Object.assign(outcome, { isSettled: true, value }),
-      reject: (error) => Object.assign(outcome, { isSettled: true, error }),
-    });
-    return outcome;
+    const name = `a call of the drill "${this.#name}"`;
+    return this.cluster.call(through, { name, timeoutMs: Infinity, ...options, run });
   }
 
   /** Returns the result of a call that must succeed. */
@@ -137,18 +102,13 @@ export class Drill {
   /** Returns the error of a call that must fail within `ticks`. */
   async fails(name: string, outcome: Outcome<unknown>, ticks: number): Promise<RequestError> {
     const { world } = this.cluster;
-    const end = world.now + ticks * world.environment.tickUs;
+    const end = world.now + ticks * this.tickUs;
     await world.run(() => outcome.isSettled || world.now > end);
     return outcome.error ?? this.fail(`${name} does not fail within ${ticks} ticks`);
   }
 
   fail(problem: string): never {
-    violated("availability", `${this.#options.name}: ${problem}`);
-  }
-
-  /** Asks the leader to remove a member. */
-  remove({ peerId }: Replica): void {
-    this.membership.remove(this.leader, peerId, true);
+    violated("availability", `${this.#name}: ${problem}`);
   }
 
   /**
@@ -161,10 +121,10 @@ export class Drill {
     const running = this.followers.filter((replica) => cluster.hostOf(replica).isAwake);
     // Drop delayed packets, which would count as signs of life. Replayed ones take two ticks.
     for (const { nodeId } of running) cluster.network.reset(leader.nodeId, nodeId);
-    return waitFor(cluster, now + (electionTick + 4) * tickUs + turnMaxUs, () => {
+    return waitFor(cluster, () => {
       const late = running.find(({ peer }) => peer?.quiescedLeader === leader.peerId);
-      return late && `${this.#options.name}: ${late.name} still follows it`;
-    });
+      return late && `${this.#name}: ${late.name} still follows it`;
+    }, now + (electionTick + 4) * tickUs + turnMaxUs);
   }
 
   newLeader(): Promise<void> {
@@ -184,21 +144,10 @@ export class Drill {
   }
 
   until(problem: string, holds: () => boolean): Promise<void> {
-    const reason = `${this.#options.name}: ${problem}`;
-    return waitFor(
-      this.cluster,
-      convergenceDeadline(this.cluster),
-      () => holds() ? undefined : reason,
-    );
+    return waitFor(this.cluster, () => holds() ? undefined : `${this.#name}: ${problem}`);
   }
 
   ticks(count: number): Promise<void> {
-    const { world } = this.cluster;
-    const end = world.now + count * world.environment.tickUs;
-    return world.run(() => world.now >= end);
+    return this.cluster.world.runFor(count * this.tickUs);
   }
-}
-
-function linksOf(from: readonly Replica[], to: readonly Replica[]) {
-  return cutLinks(from.map(({ nodeId }) => nodeId), to.map(({ nodeId }) => nodeId), "out");
 }

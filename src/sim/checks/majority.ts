@@ -6,11 +6,10 @@
  */
 
 import type { Cluster, SimRegion } from "../cluster/cluster.ts";
-import type { Host } from "../cluster/host.ts";
+import type { Host, Outcome } from "../cluster/host.ts";
 import type { Replica } from "../cluster/replica.ts";
 import { violated } from "../errors.ts";
 import type { RandomStream } from "../world/random.ts";
-import type { ProbeRead } from "../workload/calls.ts";
 import { convergenceDeadline } from "./convergence.ts";
 import { isQuorum } from "./quorums.ts";
 import type { Attempt } from "./region_oracle.ts";
@@ -60,10 +59,10 @@ export async function expectProgress(
   world.log?.(`nodes ${down.map(({ id }) => id)} stay down`);
   for (const region of cluster.regions) {
     const hasStaleVoter = runningVoters(cluster, region).some(isStale);
-    const [writes, reads]: [Attempt[], ProbeRead[]] = [[], []];
+    const [writes, reads]: [Attempt[], Outcome<unknown>[]] = [[], []];
     let [end, retryAt] = [convergenceDeadline(cluster), 0];
     const isCommitted = (): boolean => writes.some(({ committedIndex }) => committedIndex > 0);
-    while (down.length > 0 && !(isCommitted() && reads.some(({ isServed }) => isServed))) {
+    while (down.length > 0 && !(isCommitted() && reads.some(({ value }) => value))) {
       const voters = runningVoters(cluster, region);
       if (!hasMajority(cluster, region)) {
         down.pop()!.start();

@@ -7,46 +7,35 @@
 
 import type { Message } from "../../raft/mod.ts";
 import type { Cluster, SimRegion } from "../cluster/cluster.ts";
-import type { Membership } from "../faults/membership.ts";
-import type { RandomStream } from "../world/random.ts";
-import { convergenceDeadline, divergence, membersOf, waitFor } from "./convergence.ts";
-import { Drill, type Drills } from "./drill.ts";
+import { convergenceDeadline, divergence, lostMember, membersOf, waitFor } from "./convergence.ts";
+import { Drill, type DrillOptions, type Drills } from "./drill.ts";
 
 /** Time for the clients' longest session timeout to pass on the session clock. */
 const SESSION_US_MAX = 5_000_000;
 
-/** Runs the liveness check and one drill. `command` is a write for the regions' state machine. */
-export async function checkQuiescence(
-  cluster: Cluster,
-  membership: Membership,
-  command: Uint8Array,
-  random: RandomStream,
-): Promise<void> {
+/** Runs the liveness check and one drill. */
+export async function checkQuiescence(options: DrillOptions): Promise<void> {
+  const { cluster, random } = options;
   await quiesce(cluster);
   const region = random.pick(cluster.regions);
   const { voters } = region.oracle.configuration;
   if (voters.length < 3 || !voters.every((id) => region.replicas.has(id))) return;
   const [name, run] = random.pick(Object.entries(DRILLS));
-  cluster.world.log?.(`drill in region ${region.regionId}: ${name}`);
   cluster.world.coverage.add("quiescence drills");
-  await run(new Drill({ cluster, membership, region, command, random, name }));
+  await run(new Drill(options, region, name));
   cluster.network.heal();
   await quiesce(cluster);
 }
 
 /** Waits until all sessions have expired, and all regions have converged and quiesced. */
 async function quiesce(cluster: Cluster): Promise<void> {
-  await waitFor(
-    cluster,
-    convergenceDeadline(cluster) + SESSION_US_MAX,
-    () => cluster.regions.map((region) => activity(cluster, region)).find(Boolean),
-  );
+  const reason = () => cluster.regions.map((region) => activity(cluster, region)).find(Boolean);
+  await waitFor(cluster, reason, convergenceDeadline(cluster) + SESSION_US_MAX);
 }
 
 /** Returns the reason why a region has not converged and quiesced, or undefined if it has. */
 function activity(cluster: Cluster, region: SimRegion): string | undefined {
-  const { voters, learners } = region.oracle.configuration;
-  const lost = [...voters, ...learners].find((id) => !region.replicas.has(id));
+  const lost = lostMember(region);
   if (lost !== undefined) return `lost peer ${lost} has not been replaced`;
   const reason = divergence(cluster, region);
   if (reason !== undefined) return `without requests, ${reason}`;
@@ -66,14 +55,14 @@ const isPreVote = ({ type }: Message): boolean => type === "pre-vote";
 /** Fault scenarios (drills) for a quiesced region, keyed by description. */
 const DRILLS: Drills = {
   async "the leader's node crashes"(drill) {
-    const host = drill.cluster.hostOf(drill.leader);
+    const host = drill.hostOf(drill.leader);
     host.crash(true);
     await drill.forgetsLeader();
     await drill.newLeader();
     host.start();
   },
   async "the leader's process is killed"(drill) {
-    const host = drill.cluster.hostOf(drill.leader);
+    const host = drill.hostOf(drill.leader);
     drill.cluster.kill(host);
     await drill.newLeader();
     host.start();
@@ -97,14 +86,14 @@ const DRILLS: Drills = {
     await drill.newLeader();
   },
   async "the leader's node restarts, and its replica cannot reach the others"(drill) {
-    const host = drill.cluster.hostOf(drill.leader);
+    const host = drill.hostOf(drill.leader);
     drill.filter([drill.leader], drill.followers, isNodeHeartbeat);
     host.crash(true);
     host.start();
     await drill.newLeader();
   },
   async "the leader receives no messages"(drill) {
-    drill.sever(drill.followers, [drill.leader]);
+    drill.sever(drill.followers, [drill.leader], "out");
     await drill.stepsDown();
   },
   async "the leader is replaced without noticing"(drill) {
@@ -149,7 +138,7 @@ const DRILLS: Drills = {
     const read = cluster.probe(leader, Infinity);
     await drill.ticks(1);
     cluster.network.heal();
-    await drill.until("the read is not served", () => read.isServed);
+    await drill.until("the read is not served", () => read.value !== undefined);
   },
   async "a follower misses a write, but no node heartbeat"(drill) {
     drill.filter([drill.leader], [drill.follower], isNodeHeartbeat);
@@ -172,7 +161,7 @@ const DRILLS: Drills = {
     const { leader } = drill;
     drill.pauseAndIsolate(4 * drill.electionTick);
     // The follower must stay silent, because a slow apply can outlast the pause.
-    drill.sever([drill.follower], [leader]);
+    drill.sever([drill.follower], [leader], "out");
     const isCommitted = drill.write();
     await drill.until(
       "a dead follower keeps the leader awake",
@@ -182,7 +171,7 @@ const DRILLS: Drills = {
   async "a paused follower misses its removal"(drill) {
     const { follower, region, cluster } = drill;
     drill.pauseAndIsolate(2 * drill.electionTick);
-    drill.remove(follower);
+    drill.membership.remove(drill.leader, follower.peerId, true);
     await drill.ticks(2 * drill.electionTick - 1);
     cluster.network.heal();
     if (!region.oracle.isRemoved(follower.peerId)) return;

@@ -9,12 +9,12 @@ import { type ConfState, createConfState, type PeerId } from "../../raft/mod.ts"
 import { FAULT_KINDS } from "../world/environment.ts";
 import { RandomStream } from "../world/random.ts";
 import { Clients } from "../workload/clients.ts";
-import { Host, type HostHandler } from "./host.ts";
+import { Host, type HostHandler, type NodeCall, type Outcome } from "./host.ts";
 import { LogImage } from "../../storage/log_image.ts";
 import type { SimStateMachine, Workload } from "../workload/machine.ts";
 import { cutLinks, Network } from "./network.ts";
 import { Pods } from "./pods.ts";
-import { ProbeRead } from "../workload/calls.ts";
+import { inspectRead } from "../checks/effect_checks.ts";
 import { type Attempt, RegionOracle } from "../checks/region_oracle.ts";
 import { Replica } from "./replica.ts";
 import { SessionOracle } from "../checks/session_oracle.ts";
@@ -166,18 +166,32 @@ export class Cluster implements HostHandler {
     }
   }
 
+  /** Returns a region's running replicas that have their disks. */
+  liveReplicas({ replicas }: SimRegion): Replica[] {
+    return [...replicas.values()].filter((replica) => this.isLive(replica));
+  }
+
+  /** Calls a method of a replica's node, in the replica's region. */
+  call<Value>(through: Replica, call: NodeCall<Value>): Outcome<Value> {
+    return this.hostOf(through).call({ regionId: through.regionId, ...call });
+  }
+
   /** Issues a linearizable read that is not recorded in the client history. */
-  probe(replica: Replica, timeoutMs: number = PROBE_TIMEOUT_MS): ProbeRead {
-    return new ProbeRead(this.hostOf(replica), replica, timeoutMs);
+  probe(replica: Replica, timeoutMs: number = PROBE_TIMEOUT_MS): Outcome<unknown> {
+    const floor = replica.oracle.commitIndex;
+    return this.call(replica, {
+      name: "read",
+      timeoutMs,
+      run: (node, options) => node.read(options),
+      resolve: ({ index }) => inspectRead(replica, index, floor),
+    });
   }
 
   /** Proposes a command that is not recorded in the client history. */
   propose(replica: Replica, command: Uint8Array, timeoutMs: number): Attempt {
-    const { regionId, oracle } = replica;
-    const attempt = oracle.propose(command);
-    this.hostOf(replica).call({
+    const attempt = replica.oracle.propose(command);
+    this.call(replica, {
       name: "propose",
-      regionId,
       timeoutMs,
       run: (node, options) => node.propose(attempt.command, options),
     });
@@ -186,9 +200,8 @@ export class Cluster implements HostHandler {
 
   /** Asks a replica to transfer the leadership. */
   transfer(through: Replica, to: PeerId, signal?: AbortSignal): void {
-    this.hostOf(through).call({
+    this.call(through, {
       name: `transferLeader(${to})`,
-      regionId: through.regionId,
       signal,
       run: (node, options) => node.transferLeader(to, options),
     });

@@ -94,6 +94,13 @@ export interface NodeCall<Value> extends RequestOptions {
   readonly reject?: (error: RequestError) => void;
 }
 
+/** The outcome of a call, filled in when the node responds. */
+export interface Outcome<Value> {
+  isSettled: boolean;
+  value?: Value;
+  error?: RequestError;
+}
+
 class InjectedOpenError extends Error {}
 
 /** One process and its disk. */
@@ -663,14 +670,16 @@ export class Host {
   }
 
   /** Calls a method of the node, after any pause. A call gets no response if the process crashes. */
-  call<Value>(call: NodeCall<Value>): void {
-    if (!this.isUp) return;
+  call<Value>(call: NodeCall<Value>): Outcome<Value> {
+    const outcome: Outcome<Value> = { isSettled: false };
+    if (!this.isUp) return outcome;
     const { incarnation } = this;
     const { regionId, timeoutMs, signal } = call;
     const world = this.#world;
     const respond = (action: () => void): void => {
       if (this.incarnation !== incarnation) return;
       this.calls.delete(call);
+      outcome.isSettled = true;
       try {
         action();
       } catch (error) {
@@ -690,6 +699,7 @@ export class Host {
         (value) =>
           respond(() => {
             checkAborted(true);
+            outcome.value = value;
             call.resolve?.(value);
           }),
         (error) =>
@@ -699,10 +709,12 @@ export class Host {
             if (error.code === "CANCELLED" && !wasAborted) {
               world.coverage.add("calls aborted in flight");
             }
+            outcome.error = error;
             call.reject?.(error);
           }),
       );
     });
+    return outcome;
   }
 
   /** Returns a signal that this process aborts after `delayUs`. */

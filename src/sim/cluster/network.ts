@@ -290,12 +290,11 @@ export class Network {
 /** Directed links: from node, to node. */
 export type Links = readonly (readonly [from: number, to: number])[];
 
-/** Returns the links from `a` to `b` (`out`), from `b` to `a` (`in`), or both. */
-export function cutLinks(
-  a: readonly number[],
-  b: readonly number[],
-  direction: "out" | "in" | "both",
-): Links {
+/** Selects the links from one group to another (`out`), the reverse ones (`in`), or both. */
+export type Direction = "out" | "in" | "both";
+
+/** Returns the links between the groups `a` and `b`. */
+export function cutLinks(a: readonly number[], b: readonly number[], direction: Direction): Links {
   const links: [number, number][] = [];
   for (const x of a) {
     for (const y of b) {

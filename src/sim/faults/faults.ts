@@ -375,7 +375,7 @@ export class Faults {
   }
 
   #randomReplica({ region, random }: Target): Replica | undefined {
-    const live = [...region.replicas.values()].filter((each) => this.#cluster.isLive(each));
+    const live = this.#cluster.liveReplicas(region);
     return live.length === 0 ? undefined : random.pick(live);
   }
 

@@ -13,22 +13,22 @@ import {
   type ConfChangeSingle,
   type ConfChangeTransition,
   type ConfChangeV2,
-  type ConfState,
   createEntry,
   createMessage,
   encodeConfChange,
   encodeConfChangeV2,
   type PeerId,
 } from "../../raft/mod.ts";
-import type { MemberChangeResult, Node, RequestOptions } from "../../node/mod.ts";
 import { ConfChangeContext } from "../../proto/generated/raft.ts";
+import type { MemberChangeResult, RequestOptions } from "../../node/mod.ts";
 import type { RandomStream } from "../world/random.ts";
 import type { Cluster, SimRegion } from "../cluster/cluster.ts";
-import type { Host } from "../cluster/host.ts";
+import type { Host, NodeCall, Outcome } from "../cluster/host.ts";
 import type { RoleChange } from "../checks/membership_oracle.ts";
+import type { Command } from "../checks/role_oracle.ts";
 import type { Pods } from "../cluster/pods.ts";
 import type { Replica } from "../cluster/replica.ts";
-import { drawCommand, type PodCommand } from "./operator.ts";
+import { drawCommand } from "./operator.ts";
 
 const VOTERS_MAX = 6;
 const LEARNERS_MAX = 2;
@@ -39,16 +39,8 @@ const TRANSITIONS: readonly ConfChangeTransition[] = ["auto", "joint-implicit", 
 
 const ROLES = { "add-node": "voter", "add-learner": "learner", "remove-node": "removed" } as const;
 
-/** A call of a membership method of `Node`. */
-interface MemberCall {
-  readonly name: string;
-  /** The role changes that the call may cause. It succeeds once the last has taken effect. */
-  readonly changes: readonly RoleChange[];
-  readonly run: (node: Node, options: RequestOptions) => Promise<MemberChangeResult>;
-  readonly signal?: AbortSignal | undefined;
-  /** Called if the call fails. */
-  readonly failed?: () => void;
-}
+type MemberCall = NodeCall<MemberChangeResult>;
+type MemberOutcome = Outcome<MemberChangeResult>;
 
 /** A request that may not have reached the log yet. */
 interface OpenRequest {
@@ -65,11 +57,6 @@ export function randomSignal(host: Host, random: RandomStream): AbortSignal | un
 
 /** Kinds of membership change that the simulator injects. */
 export type MembershipChange = "add-learner" | "promote" | "demote" | "remove" | "replace";
-
-/** Returns the role changes that replacing a voter involves. */
-export function replacement(removed: PeerId, added: PeerId): RoleChange[] {
-  return [[added, "learner"], [added, "voter"], [removed, "removed"]];
-}
 
 /** Changes the members of regions. */
 export class Membership {
@@ -98,39 +85,50 @@ export class Membership {
   change(region: SimRegion, kind: MembershipChange, random: RandomStream): void {
     const { pods } = this.#cluster;
     if (pods !== undefined) return this.#changePods(region, pods, kind, random);
-    const confState = region.oracle.configuration;
-    if (this.#reusesId(region, kind, random)) return;
-    const steps = this.#steps(region, confState, kind, random);
-    if (steps === undefined) return;
-    const through = this.#randomMember(region, random);
-    if (through === undefined) return;
-    const [{ peerId }] = steps;
-    const signal = randomSignal(this.#cluster.hostOf(through), random);
+    const { voters, learners, votersOutgoing } = region.oracle.configuration;
+    if (votersOutgoing.length > 0 || this.#reusesId(region, kind, random)) return;
+    const isComplete = this.#lost(region).length === 0;
+    const mayShrink = voters.length >= 3 && !this.#mayLoseState && isComplete;
+    const request = (send: (through: Replica, options: RequestOptions) => void): void => {
+      const through = this.#randomMember(region, random);
+      if (through) send(through, { signal: randomSignal(this.#cluster.hostOf(through), random) });
+    };
     switch (kind) {
-      case "add-learner":
-        return this.addLearner(through, peerId, signal);
-      case "promote":
-        return this.#call(through, {
-          name: `promote(${peerId})`,
-          changes: [[peerId, "voter"]],
-          signal,
-          run: (node, options) => node.promote(peerId, options),
+      case "add-learner": {
+        if (learners.length >= LEARNERS_MAX || voters.length >= VOTERS_MAX) return;
+        const { peerId } = this.fresh(region);
+        return request((through, options) => this.addLearner(through, peerId, options));
+      }
+      case "promote": {
+        if (learners.length === 0) return;
+        const peerId = random.pick(learners);
+        return request((through, options) => this.promote(through, peerId, options));
+      }
+      case "demote": {
+        if (!mayShrink) return;
+        const peerId = random.pick(voters);
+        return request(() => {
+          this.#opened(true);
+          this.#propose(region, { type: "add-learner", peerId }, random);
         });
-      case "demote":
-        this.#opened(true);
-        return this.#propose(region, steps, random);
-      case "remove":
-        return this.remove(through, peerId, false, signal);
+      }
+      case "remove": {
+        const isLearner = learners.length > 0 && random.hits(300);
+        if (!isLearner && !mayShrink) return;
+        const peerId = random.pick(isLearner ? learners : voters);
+        return request((through, options) => this.remove(through, peerId, false, options));
+      }
       case "replace": {
-        const [removed, [added = peerId]] = [steps[1].peerId, confState.learners];
-        return this.#replaceVoter(through, removed, added, signal, () => {
+        if (!isComplete) return;
+        const { peerId } = this.fresh(region);
+        const [removed, added] = [random.pick(voters), learners[0] ?? peerId];
+        const retry = (): void => {
           const again = this.#randomMember(region, random);
-          if (again === undefined || this.#lost(region, region.oracle.configuration).length > 0) {
-            return;
-          }
+          if (again === undefined || this.#lost(region).length > 0) return;
           this.#cluster.world.coverage.add("replacements retried");
-          this.#replaceVoter(again, removed, added);
-        });
+          this.replace(again, removed, added);
+        };
+        return request((through, options) => this.replace(through, removed, added, options, retry));
       }
     }
   }
@@ -145,83 +143,86 @@ export class Membership {
       const through = this.#randomMember(region, random);
       if (through === undefined) return;
       // No leader can tell at once that a voter has lost its disk, and the quorum would be gone.
-      const { configuration: { voters }, configuration } = region.oracle;
-      const isSafe = voters.length >= 3 && !this.#mayLoseState &&
-        this.#lost(region, configuration).every((id) => pods.nameOf(id) === command.name);
+      const isSafe = region.oracle.configuration.voters.length >= 3 && !this.#mayLoseState &&
+        this.#lost(region).every((id) => pods.nameOf(id) === command.name);
       if (command.kind !== "remove" || isSafe) {
-        this.#command(through, command, randomSignal(this.#cluster.hostOf(through), random));
+        const signal = randomSignal(this.#cluster.hostOf(through), random);
+        this.#command(through, command, command.run, { signal });
       }
       if (random.hits(700)) command = drawCommand(pods, random);
     } while (random.hits(500));
   }
 
-  #command(through: Replica, command: PodCommand, signal?: AbortSignal): void {
-    const { world, oracle: { roles } } = through;
-    const open = this.#opened(command.kind === "remove");
+  /** Issues a command of the pods' operator, which `RoleOracle` checks. */
+  #command<Value>(
+    through: Replica,
+    command: Command,
+    run: NodeCall<Value>["run"],
+    options: RequestOptions,
+  ): Outcome<Value> {
+    const { commands } = through.oracle.roles!;
     const issued = { ...command };
-    const name = JSON.stringify(command);
-    const end = (outcome: string, isSettled: boolean): void => {
-      world.log?.(`${name} ${outcome}`);
-      if (!isSettled) return;
-      this.#open.delete(open);
-      roles!.commands.delete(issued);
-    };
-    world.log?.(`operator calls ${name} on ${through.name}`);
-    roles!.commands.add(issued);
-    this.#cluster.hostOf(through).call({
-      name,
-      timeoutMs: REQUEST_TIMEOUT_MS,
-      signal,
-      run: command.run,
-      resolve: () => end("succeeds", true),
-      reject: (error) => end(`fails: ${error.message}`, !error.mayHaveTakenEffect),
+    commands.add(issued);
+    return this.#request(through, command.kind === "remove", {
+      ...options,
+      name: JSON.stringify(command),
+      run,
+      resolve: () => commands.delete(issued),
+      reject: ({ mayHaveTakenEffect }) => mayHaveTakenEffect || commands.delete(issued),
     });
   }
 
   /** Returns the leader or, at times, any running replica. */
   #randomMember(region: SimRegion, random: RandomStream): Replica | undefined {
-    const live = [...region.replicas.values()].filter((each) => this.#cluster.isLive(each));
+    const live = this.#cluster.liveReplicas(region);
     if (live.length > 0 && random.hits(300)) return random.pick(live);
     return this.#cluster.leaderOf(region);
   }
 
   /** Calls `Node.remove` on a replica's node. */
-  remove(through: Replica, peerId: PeerId, force: boolean, signal?: AbortSignal): void {
+  remove(through: Replica, peerId: PeerId, force: boolean, options: RequestOptions = {}) {
     const run: MemberCall["run"] = (node, options) => node.remove(peerId, { ...options, force });
     const name = this.#cluster.pods?.nameOf(peerId);
-    if (name !== undefined) return this.#command(through, { kind: "remove", name, run }, signal);
-    this.#call(through, {
+    if (name !== undefined) return this.#command(through, { kind: "remove", name }, run, options);
+    return this.#call(through, [[peerId, "removed"]], {
+      ...options,
       name: `remove(${peerId})`,
-      changes: [[peerId, "removed"]],
-      signal,
       run,
     });
   }
 
   /** Calls `Node.addLearner` on a replica's node. */
-  addLearner(through: Replica, peerId: PeerId, signal?: AbortSignal): void {
+  addLearner(through: Replica, peerId: PeerId, options?: RequestOptions): MemberOutcome {
     const nodeId = this.#cluster.nodeOf(through.regionId, peerId);
-    this.#call(through, {
+    return this.#call(through, [[peerId, "learner"]], {
+      ...options,
       name: `addLearner(${peerId})`,
-      changes: [[peerId, "learner"]],
-      signal,
       run: (node, options) => node.addLearner({ peerId, nodeId }, options),
     });
   }
 
-  #replaceVoter(
+  /** Calls `Node.promote` on a replica's node. */
+  promote(through: Replica, peerId: PeerId, options: RequestOptions): MemberOutcome {
+    return this.#call(through, [[peerId, "voter"]], {
+      ...options,
+      name: `promote(${peerId})`,
+      run: (node, options) => node.promote(peerId, options),
+    });
+  }
+
+  /** Calls `Node.replace` on a replica's node, and `reject` if that fails. */
+  replace(
     through: Replica,
     removed: PeerId,
     peerId: PeerId,
-    signal?: AbortSignal,
-    failed?: () => void,
-  ): void {
+    options?: RequestOptions,
+    reject?: () => void,
+  ): MemberOutcome {
     const nodeId = this.#cluster.nodeOf(through.regionId, peerId);
-    this.#call(through, {
+    return this.#call(through, [[peerId, "learner"], [peerId, "voter"], [removed, "removed"]], {
+      ...options,
       name: `replace(${removed}, ${peerId})`,
-      changes: replacement(removed, peerId),
-      signal,
-      failed,
+      reject,
       run: (node, options) => node.replace(removed, { peerId, nodeId }, options),
     });
   }
@@ -233,7 +234,7 @@ export class Membership {
       { type: "remove-node", peerId: removed },
     ];
     const context = this.#contextOf(region, changes);
-    this.#forward(region, leader, { transition: "auto", changes, context });
+    this.#forward(leader, { transition: "auto", changes, context });
   }
 
   /**
@@ -241,16 +242,15 @@ export class Membership {
    */
   #reusesId(region: SimRegion, kind: MembershipChange, random: RandomStream): boolean {
     const { world } = this.#cluster;
-    const { removed, configuration } = region.oracle;
-    if (kind !== "add-learner" || removed.length === 0) return false;
-    if (configuration.votersOutgoing.length > 0 || !random.hits(250)) return false;
+    const { removed } = region.oracle;
+    if (kind !== "add-learner" || removed.length === 0 || !random.hits(250)) return false;
     world.coverage.add("attempts to reuse a peer id");
     const peerId = random.pick(removed);
     const leader = this.#cluster.leaderOf(region);
     if (leader !== undefined && random.hits(300)) {
       this.addLearner(leader, peerId);
     } else {
-      this.#propose(region, [{ type: random.pick(["add-node", "add-learner"]), peerId }], random);
+      this.#propose(region, { type: random.pick(["add-node", "add-learner"]), peerId }, random);
     }
     return true;
   }
@@ -258,39 +258,34 @@ export class Membership {
   /** Performs operator repairs: leaves explicit joint configurations and replaces lost members. */
   repair(region: SimRegion): void {
     const { pods } = this.#cluster;
+    const leader = this.#cluster.leaderOf(region);
     if (pods !== undefined) {
-      const leader = this.#cluster.leaderOf(region);
       const learner = leader && pods.unclaimable(leader.peerId);
       if (leader !== undefined && learner !== undefined) this.remove(leader, learner, false);
       return pods.repair((host) => this.canLoseDisk(host.id));
     }
-    const { configuration } = region.oracle;
-    if (configuration.votersOutgoing.length > 0) {
-      if (!configuration.autoLeave) {
-        this.#sendToLeader(region, { transition: "auto", changes: [], context: undefined });
+    if (leader === undefined) return;
+    const { voters, votersOutgoing, learners, autoLeave } = region.oracle.configuration;
+    if (votersOutgoing.length > 0) {
+      if (!autoLeave) {
+        this.#forward(leader, { transition: "auto", changes: [], context: undefined });
       }
       return;
     }
-    const [lost] = this.#lost(region, configuration);
-    if (lost !== undefined) this.#replace(region, lost);
-  }
-
-  #replace(region: SimRegion, lost: PeerId): void {
-    const { voters, learners } = region.oracle.configuration;
-    const leader = this.#cluster.leaderOf(region);
-    if (leader === undefined) return;
-    if (!voters.includes(lost)) return this.remove(leader, lost, true);
+    const lost = this.#lost(region);
+    if (lost.length === 0) return;
+    if (!voters.includes(lost[0])) return void this.remove(leader, lost[0], true);
     this.#cluster.world.coverage.add("replacements of lost voters requested");
-    const [learner = this.fresh(region).peerId] = this.#healthy(region, learners);
-    this.#replaceVoter(leader, lost, learner);
+    const learner = learners.find((id) => !lost.includes(id)) ?? this.fresh(region).peerId;
+    this.replace(leader, lost[0], learner);
   }
 
   /** Whether a node may lose its state machines: all other disks and states must be intact. */
   canLoseState(nodeId: number): boolean {
-    return this.canLoseDisk(nodeId) && this.#cluster.regions.every((region) => {
-      const { configuration } = region.oracle;
-      return configuration.voters.length >= 3 && this.#lost(region, configuration).length === 0;
-    });
+    return this.canLoseDisk(nodeId) &&
+      this.#cluster.regions.every((region) =>
+        region.oracle.configuration.voters.length >= 3 && this.#lost(region).length === 0
+      );
   }
 
   get #mayLoseState(): boolean {
@@ -303,13 +298,12 @@ export class Membership {
     const mayShrink = [...this.#open].some(({ shrinks, until }) => shrinks && until >= now);
     if (mayShrink || this.#mayLoseState) return false;
     return this.#cluster.regions.every((region) => {
-      const { configuration } = region.oracle;
-      const { voters, votersOutgoing, learners } = configuration;
+      const { voters, votersOutgoing, learners } = region.oracle.configuration;
       const isMember = (id: PeerId): boolean =>
         this.#cluster.nodeOf(region.regionId, id) === nodeId;
       if (votersOutgoing.length > 0 || !this.#isSettled(region)) return false;
       if (!voters.some(isMember) && !learners.some(isMember)) return true;
-      const lost = this.#lost(region, configuration).filter((id) => !isMember(id)).length;
+      const lost = this.#lost(region).filter((id) => !isMember(id)).length;
       const minority = Math.floor((voters.length - 1) / 2);
       return lost + 1 <= minority;
     });
@@ -339,48 +333,14 @@ export class Membership {
     return oracle.changesAreDecided;
   }
 
-  #steps(
-    region: SimRegion,
-    confState: ConfState,
-    kind: MembershipChange,
-    random: RandomStream,
-  ): ConfChangeSingle[] | undefined {
-    const { voters, learners, votersOutgoing } = confState;
-    if (votersOutgoing.length > 0) return undefined;
-    const mayShrink = voters.length >= 3 && !this.#mayLoseState &&
-      this.#lost(region, confState).length === 0;
-    switch (kind) {
-      case "add-learner":
-        if (learners.length >= LEARNERS_MAX || voters.length >= VOTERS_MAX) return undefined;
-        return [{ type: "add-learner", peerId: this.fresh(region).peerId }];
-      case "promote":
-        if (learners.length === 0) return undefined;
-        return [{ type: "add-node", peerId: random.pick(learners) }];
-      case "demote":
-        if (!mayShrink) return undefined;
-        return [{ type: "add-learner", peerId: random.pick(voters) }];
-      case "remove":
-        if (learners.length > 0 && random.hits(300)) {
-          return [{ type: "remove-node", peerId: random.pick(learners) }];
-        }
-        return mayShrink ? [{ type: "remove-node", peerId: random.pick(voters) }] : undefined;
-      case "replace":
-        if (this.#lost(region, confState).length > 0) return undefined;
-        return [
-          { type: "add-node", peerId: this.fresh(region).peerId },
-          { type: "remove-node", peerId: random.pick(voters) },
-        ];
-    }
-  }
-
-  #propose(region: SimRegion, steps: readonly ConfChangeSingle[], random: RandomStream): void {
+  #propose(region: SimRegion, step: ConfChangeSingle, random: RandomStream): void {
     const transition = random.pick(TRANSITIONS);
-    const isSimple = steps.length === 1 && random.hits(500);
-    const context = this.#contextOf(region, steps);
-    this.#sendToLeader(
-      region,
-      isSimple ? { ...steps[0], context } : { transition, changes: steps, context },
-    );
+    const context = this.#contextOf(region, [step]);
+    const change = random.hits(500)
+      ? { ...step, context }
+      : { transition, changes: [step], context };
+    const leader = this.#cluster.leaderOf(region);
+    if (leader !== undefined) this.#forward(leader, change);
   }
 
   /** Encodes the peer-to-node mapping that every configuration change carries. */
@@ -400,52 +360,54 @@ export class Membership {
     return request;
   }
 
-  #call(through: Replica, { name, changes, run, signal, failed }: MemberCall): void {
-    const open = this.#opened(changes[0][1] === "removed");
-    const { regionId, oracle: { requests }, world } = through;
-    world.coverage.add("membership changes requested");
-    world.log?.(`operator calls ${name} on ${through.name}`);
+  /**
+   * Makes a call that `RequestOracle` checks.
+   *
+   * @param changes The role changes that it may cause. It succeeds once the last has taken effect.
+   */
+  #call(through: Replica, changes: readonly RoleChange[], call: MemberCall): MemberOutcome {
+    const { regionId, oracle: { requests }, world: { coverage } } = through;
+    coverage.add("membership changes requested");
     requests.requested(changes);
-    this.#cluster.hostOf(through).call({
-      name,
+    return this.#request(through, changes[0][1] === "removed", {
+      ...call,
       regionId,
-      timeoutMs: REQUEST_TIMEOUT_MS,
-      signal,
-      run,
       resolve: ({ index }) => {
-        this.#open.delete(open);
-        world.coverage.add("membership changes applied");
+        coverage.add("membership changes applied");
         requests.checkResponse(changes.at(-1)!, index);
       },
-      reject: ({ message, mayHaveTakenEffect }) => {
-        world.coverage.add("membership changes rejected");
-        world.log?.(`${name} fails: ${message}`);
-        if (!mayHaveTakenEffect) {
-          this.#open.delete(open);
-          requests.dropped(changes);
-        }
-        failed?.();
+      reject: (error) => {
+        coverage.add("membership changes rejected");
+        if (!error.mayHaveTakenEffect) requests.dropped(changes);
+        call.reject?.(error);
       },
     });
   }
 
-  #sendToLeader(region: SimRegion, change: ConfChange | ConfChangeV2): void {
-    const leader = this.#cluster.leaderOf(region);
-    if (leader === undefined) return;
-    if (leader.world.log) {
-      const steps = "changes" in change ? change.changes : [change];
-      const text = steps.map(({ type, peerId }) => `${type} ${peerId}`).join(", ");
-      leader.world.log(`operator request to ${leader.name}: ${text || "leave"}`);
-    }
-    this.#forward(region, leader, change);
+  /** Makes a call that stays open until its outcome is known. */
+  #request<Value>(through: Replica, shrinks: boolean, call: NodeCall<Value>): Outcome<Value> {
+    const open = this.#opened(shrinks);
+    const { log } = through.world;
+    log?.(`operator calls ${call.name} on ${through.name}`);
+    return this.#cluster.hostOf(through).call({
+      timeoutMs: REQUEST_TIMEOUT_MS,
+      ...call,
+      resolve: (value) => {
+        log?.(`${call.name} succeeds`);
+        this.#open.delete(open);
+        call.resolve?.(value);
+      },
+      reject: (error) => {
+        log?.(`${call.name} fails: ${error.message}`);
+        if (!error.mayHaveTakenEffect) this.#open.delete(open);
+        call.reject?.(error);
+      },
+    });
   }
 
   /** Delivers a configuration change to the leader as a forwarded proposal. */
-  #forward(
-    { regionId, oracle }: SimRegion,
-    leader: Replica,
-    change: ConfChange | ConfChangeV2,
-  ): void {
+  #forward(leader: Replica, change: ConfChange | ConfChangeV2): void {
+    const { regionId, oracle, world, name } = leader;
     const entry = "changes" in change
       ? createEntry({ type: "conf-change-v2", command: encodeConfChangeV2(change) })
       : createEntry({ type: "conf-change", command: encodeConfChange(change) });
@@ -453,6 +415,8 @@ export class Membership {
     const from = [...voters, ...votersOutgoing, ...learners].find((id) => id !== leader.peerId);
     if (from === undefined) return;
     const steps = "changes" in change ? change.changes : [change];
+    const text = steps.map(({ type, peerId }) => `${type} ${peerId}`).join(", ");
+    world.log?.(`operator request to ${name}: ${text || "leave"}`);
     for (const { peerId, type } of steps) {
       if (type !== "update-node") oracle.requests.requested([[peerId, ROLES[type]]]);
     }
@@ -463,16 +427,11 @@ export class Membership {
   }
 
   /** Members whose disk is lost, voters first. */
-  #lost(region: SimRegion, { voters, learners }: ConfState): PeerId[] {
-    const members = [...voters, ...learners];
-    const healthy = this.#healthy(region, members);
-    return members.filter((id) => !healthy.includes(id));
-  }
-
-  #healthy(region: SimRegion, members: readonly PeerId[]): PeerId[] {
-    return members.filter((id) => {
-      const replica = region.replicas.get(id);
-      return replica !== undefined && !this.#cluster.hostOf(replica).isCorrupted;
+  #lost({ oracle, replicas }: SimRegion): PeerId[] {
+    const { voters, learners } = oracle.configuration;
+    return [...voters, ...learners].filter((id) => {
+      const replica = replicas.get(id);
+      return replica === undefined || this.#cluster.hostOf(replica).isCorrupted;
     });
   }
 

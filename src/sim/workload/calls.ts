@@ -6,10 +6,8 @@
 
 import type { SessionCommand, SessionKey } from "../../node/mod.ts";
 import type { Host } from "../cluster/host.ts";
-import { inspectRead } from "../checks/effect_checks.ts";
 import type { Operation } from "./machine.ts";
 import type { Attempt } from "../checks/region_oracle.ts";
-import type { Replica } from "../cluster/replica.ts";
 
 /** A client operation, including all its retries. */
 export interface PendingOperation {
@@ -42,30 +40,4 @@ export interface ClientSession {
   sequence: number;
   /** Sequence number up to which the client no longer needs results. */
   acknowledged: number;
-}
-
-/**
- * A linearizable read outside the client history, used by targeted faults and the convergence
- * check.
- */
-export class ProbeRead {
-  /** Whether the read succeeded. */
-  isServed = false;
-  /** Whether the read failed. */
-  isRejected = false;
-
-  constructor(host: Host, replica: Replica, timeoutMs: number) {
-    const floor = replica.oracle.commitIndex;
-    host.call({
-      name: "read",
-      regionId: replica.regionId,
-      timeoutMs,
-      run: (node, options) => node.read(options),
-      resolve: ({ index }) => {
-        this.isServed = true;
-        inspectRead(replica, index, floor);
-      },
-      reject: () => this.isRejected = true,
-    });
-  }
 }

@@ -194,7 +194,7 @@ export class Clients {
     };
     if (attempt === undefined) {
       this.#noteEarlyRead(host);
-      return host.call({
+      return void host.call({
         ...request,
         name: "read",
         run: (node, options) => node.read(options),

@@ -8,7 +8,7 @@ import { drawEnvironment } from "../../../src/sim/world/random_environment.ts";
 import { Faults } from "../../../src/sim/faults/faults.ts";
 import { KvMachine } from "../../../src/sim/workload/kv_machine.ts";
 import { KvWorkload } from "../../../src/sim/workload/kv_workload.ts";
-import type { Operation, Workload } from "../../../src/sim/workload/machine.ts";
+import type { Workload } from "../../../src/sim/workload/machine.ts";
 import { Membership } from "../../../src/sim/faults/membership.ts";
 import { OpenChanges } from "../../../src/sim/checks/membership_oracle.ts";
 import { cutLinks } from "../../../src/sim/cluster/network.ts";
@@ -19,10 +19,11 @@ const STEPS_MAX = 20_000;
 
 const createWorkload = (): Workload => new KvWorkload() as unknown as Workload;
 
-const WRITE: Operation = {
-  kind: "write",
-  input: { compare: [], then: [{ type: "put", key: 1, value: 1 }], else: [] },
-};
+const WRITE = new KvWorkload().encode({
+  compare: [],
+  then: [{ type: "put", key: 1, value: 1 }],
+  else: [],
+});
 
 /** Returns a three-node cluster with an operator but no clients or faults. */
 function quietCluster(): Cluster {
@@ -87,7 +88,7 @@ test("a replaced voter keeps running until its vote is no longer needed", async 
   await world.run(() => world.now >= end);
   assert.equal(cluster.isLive(leaving), true);
   for (const [from, to] of links) network.link(from, to).cuts--;
-  await converge(cluster, createWorkload(), WRITE);
+  await converge(cluster, WRITE);
   await find(cluster, () => !cluster.isLive(leaving));
   assert.equal(oracle.configuration.votersOutgoing.length, 0);
 });
@@ -125,7 +126,7 @@ test("a member that was down while all others were replaced catches up without a
   }
   const { incarnation } = cutOff;
   for (const [from, to] of cuts) cluster.network.link(from, to).cuts--;
-  await converge(cluster, createWorkload(), WRITE);
+  await converge(cluster, WRITE);
   assert.equal(oracle.configuration.voters.includes(away.peerId), true);
   assert.equal(cutOff.incarnation, incarnation);
 });

@@ -11,8 +11,7 @@ import type { Cluster, SimRegion } from "../../cluster/cluster.ts";
 import type { RareEvent } from "../../world/coverage.ts";
 import type { Host } from "../../cluster/host.ts";
 import type { Membership } from "../membership.ts";
-import { cutLinks, type Links } from "../../cluster/network.ts";
-import type { ProbeRead } from "../../workload/calls.ts";
+import { cutLinks, type Direction, type Links } from "../../cluster/network.ts";
 import type { Replica } from "../../cluster/replica.ts";
 
 /** A condition that a fault script waits for. The `yield` returns false on timeout. */
@@ -34,13 +33,14 @@ export function delay(durationUs: number): WaitCondition {
   return { holds: () => false, timeoutUs: durationUs };
 }
 
-/** Whether a message is a non-empty append. */
-export function hasEntries({ type, entries }: Message): boolean {
-  return type === "append" && entries.length > 0;
+/** Whether a message is anything but a non-empty append. */
+export function hasNoEntries({ type, entries }: Message): boolean {
+  return type !== "append" || entries.length === 0;
 }
 
-/** The queries and fault operations available to a targeted fault in one region. */
+/** The queries and fault operations available to a targeted fault or a drill in one region. */
 export class FaultContext {
+  readonly cluster: Cluster;
   readonly region: SimRegion;
   readonly random: RandomStream;
   readonly membership: Membership;
@@ -48,35 +48,33 @@ export class FaultContext {
   readonly electionTimeoutUs: number;
   /** Tick interval, in microseconds. */
   readonly tickUs: number;
-  readonly #cluster: Cluster;
   readonly #undo = new Set<() => void>();
 
   constructor(cluster: Cluster, membership: Membership, region: SimRegion, random: RandomStream) {
-    this.#cluster = cluster;
+    this.cluster = cluster;
     this.membership = membership;
     this.region = region;
     this.random = random;
-    const { electionTick, tickUs } = cluster.world.environment;
-    this.tickUs = tickUs;
-    this.electionTimeoutUs = electionTick * tickUs;
+    this.tickUs = cluster.world.environment.tickUs;
+    this.electionTimeoutUs = cluster.world.electionTimeoutUs;
   }
 
-  /** Current virtual time, in microseconds. */
-  get now(): number {
-    return this.#cluster.world.now;
+  /** The number of voters that form a majority. */
+  get majority(): number {
+    return Math.floor(this.region.oracle.configuration.voters.length / 2) + 1;
   }
 
   /** The leader of the highest term, if it is a voter and the configuration is not joint. */
-  leader(): Replica | undefined {
+  stableLeader(): Replica | undefined {
     const { voters, votersOutgoing } = this.region.oracle.configuration;
-    const leader = this.#cluster.leaderOf(this.region);
+    const leader = this.cluster.leaderOf(this.region);
     if (leader === undefined || votersOutgoing.length > 0) return undefined;
     return voters.includes(leader.peerId) ? leader : undefined;
   }
 
   /** A leader of a later term than `term`. */
   laterLeader(term: number): Replica | undefined {
-    const leader = this.#cluster.leaderOf(this.region);
+    const leader = this.cluster.leaderOf(this.region);
     return leader !== undefined && leader.peer!.term > term ? leader : undefined;
   }
 
@@ -85,7 +83,7 @@ export class FaultContext {
     const found: Replica[] = [];
     for (const id of this.region.oracle.configuration.voters) {
       const replica = this.region.replicas.get(id);
-      if (replica === undefined || replica === of || !this.#cluster.isLive(replica)) continue;
+      if (replica === undefined || replica === of || !this.cluster.isLive(replica)) continue;
       found.splice(this.random.below(found.length + 1), 0, replica);
     }
     return found;
@@ -111,36 +109,26 @@ export class FaultContext {
   }
 
   isLive(replica: Replica): boolean {
-    return this.#cluster.isLive(replica);
+    return this.cluster.isLive(replica);
   }
 
   hostOf(replica: Replica): Host {
-    return this.#cluster.hostOf(replica);
+    return this.cluster.hostOf(replica);
   }
 
-  /** Asks a leader to transfer its leadership. */
-  transfer(leader: Replica, to: Replica): void {
-    this.#cluster.transfer(leader, to.peerId);
-  }
-
-  /** Issues a linearizable read on a replica. */
-  read(replica: Replica): ProbeRead {
-    return this.#cluster.probe(replica);
-  }
-
-  /** Partitions two groups of replicas. Returns a function that heals the partition. */
-  sever(a: readonly Replica[], b: readonly Replica[]): () => void {
-    return this.#undoable(this.#cluster.network.sever(linksOf(a, b, "both")));
+  /** Cuts the links between two groups, or only those from `a`. Returns an undo function. */
+  sever(a: readonly Replica[], b: readonly Replica[], direction: Direction = "both"): () => void {
+    return this.#undoable(this.cluster.network.sever(linksOf(a, b, direction)));
   }
 
   /** Drops messages between two groups unless `allows` accepts them. Returns an undo function. */
-  filterMessages(
+  filter(
     from: readonly Replica[],
     to: readonly Replica[],
     allows: (message: Message) => boolean,
   ): () => void {
     const links = linksOf(from, to, "out");
-    const { network } = this.#cluster;
+    const { network } = this.cluster;
     for (const [a, b] of links) network.link(a, b).allows = allows;
     return this.#undoable(() => {
       for (const [a, b] of links) network.link(a, b).allows = undefined;
@@ -150,7 +138,7 @@ export class FaultContext {
   /** Buffers messages from one group to another. Returns a function that delivers them. */
   hold(from: readonly Replica[], to: readonly Replica[]): () => void {
     const links = linksOf(from, to, "out");
-    const { network } = this.#cluster;
+    const { network } = this.cluster;
     for (const [a, b] of links) network.hold(a, b);
     return this.#undoable(() => {
       for (const [a, b] of links) network.release(a, b);
@@ -160,13 +148,13 @@ export class FaultContext {
   /** Stalls a replica's disk. Returns a function that resumes it. */
   stall(replica: Replica, durationUs: number): () => void {
     const { disk } = this.hostOf(replica);
-    disk.stallUntil(this.now + durationUs);
+    disk.stallUntil(this.cluster.world.now + durationUs);
     return this.#undoable(() => disk.resume());
   }
 
   /** Slows each disk by `latencyUs` and up to 30% more per transaction, until the script ends. */
   throttleDisks(latencyUs: number): void {
-    for (const { disk } of this.#cluster.hosts.values()) {
+    for (const { disk } of this.cluster.hosts.values()) {
       disk.throttleUs = this.random.between(latencyUs, Math.floor(1.3 * latencyUs));
       this.#undoable(() => disk.throttleUs = 0);
     }
@@ -174,29 +162,21 @@ export class FaultContext {
 
   /** Whether only one kind of fault acts on a single region, so that a script sees its own effects. */
   get isUndisturbed(): boolean {
-    const { faultWeights, lossPerMille } = this.#cluster.world.environment;
+    const { faultWeights, lossPerMille } = this.cluster.world.environment;
     return faultWeights.filter((weight) => weight > 0).length === 1 && lossPerMille <= 5 &&
-      !this.#cluster.isMultiRegion;
+      !this.cluster.isMultiRegion;
   }
 
   /** Crashes a replica's node and restarts it after `downUs`. */
   crash(replica: Replica, downUs: number): void {
     const host = this.hostOf(replica);
     host.crash(true);
-    this.#cluster.world.schedule(downUs, () => host.start());
-  }
-
-  /** Erases a node's disk and restarts the node with the same ID after `downUs`. */
-  forget(replica: Replica, downUs: number): void {
-    const host = this.hostOf(replica);
-    this.reached("restarts with an empty disk");
-    this.#cluster.forget(host);
-    this.#cluster.world.schedule(downUs, () => host.start());
+    this.cluster.world.schedule(downUs, () => host.start());
   }
 
   /** Records a coverage event. */
   reached(event: RareEvent): void {
-    this.#cluster.world.coverage.add(event);
+    this.cluster.world.coverage.add(event);
   }
 
   /** Undoes the script's remaining link and disk faults. */
@@ -228,17 +208,13 @@ export function* transferBack(
   for (let attempt = 0; attempt < attempts && !leadsAgain(); attempt++) {
     const successor = context.laterLeader(term);
     if (successor !== undefined && successor !== former) {
-      context.transfer(successor, former);
+      context.cluster.transfer(successor, former.peerId);
     }
     yield until(leadsAgain, 2 * context.tickUs);
   }
   return leadsAgain();
 }
 
-function linksOf(
-  a: readonly Replica[],
-  b: readonly Replica[],
-  direction: "out" | "both",
-): Links {
+function linksOf(a: readonly Replica[], b: readonly Replica[], direction: Direction): Links {
   return cutLinks(a.map(({ nodeId }) => nodeId), b.map(({ nodeId }) => nodeId), direction);
 }

@@ -8,7 +8,7 @@
 import { INITIAL_INDEX } from "../../../node/mod.ts";
 import type { Replica } from "../../cluster/replica.ts";
 import { violated } from "../../errors.ts";
-import { delay, type FaultContext, hasEntries, type Script, until } from "./context.ts";
+import { delay, type FaultContext, hasNoEntries, type Script, until } from "./context.ts";
 
 /**
  * Stalls the leader's disk while a new leader is elected, and completes the old writes once the old
@@ -18,11 +18,7 @@ import { delay, type FaultContext, hasEntries, type Script, until } from "./cont
 export function* hangAtNewTerm(context: FaultContext, leader: Replica): Script {
   const others = context.allExcept(leader);
   const { term } = leader.peer!;
-  const unblockOutgoing = context.filterMessages(
-    [leader],
-    others,
-    (message) => !hasEntries(message),
-  );
+  const unblockOutgoing = context.filter([leader], others, hasNoEntries);
   const resumeDisk = context.stall(leader, 20 * context.electionTimeoutUs);
   const hasTail = (): boolean =>
     leader.written.lastIndex > leader.durable.lastIndex &&
@@ -32,7 +28,7 @@ export function* hangAtNewTerm(context: FaultContext, leader: Replica): Script {
   const isReplaced = (): boolean => (context.laterLeader(term)?.peer?.commitIndex ?? 0) > 0;
   if (!(yield until(isReplaced, 5 * context.electionTimeoutUs))) return;
   const last = leader.written.lastIndex;
-  const unblockIncoming = context.filterMessages(others, [leader], ({ type }) => type !== "append");
+  const unblockIncoming = context.filter(others, [leader], ({ type }) => type !== "append");
   unblockOutgoing();
   heal();
   const knowsNewTerm = (): boolean => leader.written.state.hardState.currentTerm > term;

@@ -6,7 +6,14 @@
  */
 
 import type { Replica } from "../../cluster/replica.ts";
-import { type FaultContext, hasEntries, type Script, transferBack, until } from "./context.ts";
+import {
+  delay,
+  type FaultContext,
+  hasNoEntries,
+  type Script,
+  transferBack,
+  until,
+} from "./context.ts";
 
 /**
  * Partitions the outgoing majority from the incoming majority of a joint configuration. The leader
@@ -20,11 +27,11 @@ export function* splitMajorities(context: FaultContext): Script {
   }
   const promoted = context.learner();
   if (promoted === undefined) return;
-  const leader = context.leader();
+  const leader = context.stableLeader();
   if (leader === undefined) return;
   const others = context.otherVoters(leader);
   const { voters } = context.region.oracle.configuration;
-  const majority = Math.floor(voters.length / 2) + 1;
+  const { majority } = context;
   if (voters.length % 2 === 0 || others.length + 1 < voters.length) return;
   const leaderSide = [leader, ...others.slice(0, majority - 1)];
   const otherSide = others.slice(majority - 1);
@@ -52,20 +59,15 @@ export function* splitMajorities(context: FaultContext): Script {
  */
 export function* shortenTail(context: FaultContext, leader: Replica): Script {
   const [follower, ...rest] = context.otherVoters(leader);
-  const majority = Math.floor(context.region.oracle.configuration.voters.length / 2) + 1;
-  if (rest.length < majority) return;
+  if (rest.length < context.majority) return;
   const { term } = leader.peer!;
   const others = context.allExcept(leader, follower);
-  const unblockAppends = context.filterMessages(
-    [leader],
-    others,
-    (message) => !hasEntries(message),
-  );
+  const unblockAppends = context.filter([leader], others, hasNoEntries);
   const isAhead = (entries: number): boolean =>
     context.leads(leader) && follower.durable.lastIndex >= leader.peer!.commitIndex + entries;
   yield until(() => isAhead(5), 40_000);
   if (!isAhead(1)) return;
-  yield until(() => false, 3 * context.tickUs / 10);
+  yield delay(3 * context.tickUs / 10);
   const heal = context.sever([leader, follower], others);
   unblockAppends();
   const isReplaced = (): boolean => context.laterLeader(term) !== undefined;
@@ -75,7 +77,7 @@ export function* shortenTail(context: FaultContext, leader: Replica): Script {
   const length = leader.written.lastIndex;
   if (!(yield* transferBack(context, leader, term, 8))) return;
   if (leader.written.lastIndex <= length) context.reached("leaders re-elected with a shorter log");
-  yield until(() => false, 3 * context.tickUs);
+  yield delay(3 * context.tickUs);
 }
 
 /**
@@ -84,18 +86,20 @@ export function* shortenTail(context: FaultContext, leader: Replica): Script {
  */
 export function* wipeVoter(context: FaultContext, leader: Replica): Script {
   const [voter, ...rest] = context.otherVoters(leader);
-  const majority = Math.floor(context.region.oracle.configuration.voters.length / 2) + 1;
+  const { majority } = context;
   if (rest.length + 1 < majority) return;
   const leaderSide = [leader, ...rest.slice(0, majority - 2)];
   const lagging = rest.slice(majority - 2);
   if (lagging.length + 1 < majority || !context.membership.canLoseDisk(voter.nodeId)) return;
-  context.filterMessages([leader], lagging, (message) => !hasEntries(message));
+  context.filter([leader], lagging, hasNoEntries);
   const isAhead = (): boolean =>
     context.leads(leader) &&
     lagging.every(({ written }) => written.lastIndex < leader.peer!.commitIndex);
   if (!(yield until(isAhead, 60_000)) || !context.membership.canLoseDisk(voter.nodeId)) return;
   context.sever(leaderSide, context.allExcept(...leaderSide));
-  context.forget(voter, 2_000);
+  context.reached("restarts with an empty disk");
+  context.cluster.forget(context.hostOf(voter));
+  context.cluster.world.schedule(2_000, () => context.hostOf(voter).start());
   context.reached("wiped voters needed for a majority");
   yield until(
     () => lagging.some((replica) => context.leads(replica)),

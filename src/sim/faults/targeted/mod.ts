@@ -29,7 +29,7 @@ export type TargetedKind = keyof typeof SCRIPTS;
 /** Passes the current leader to a script, or skips the script if there is no leader. */
 function withLeader(script: (context: FaultContext, leader: Replica) => Script) {
   return function* (context: FaultContext): Script {
-    const leader = context.leader();
+    const leader = context.stableLeader();
     if (leader !== undefined) yield* script(context, leader);
   };
 }

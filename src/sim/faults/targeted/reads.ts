@@ -8,12 +8,26 @@
 import type { Replica } from "../../cluster/replica.ts";
 import { delay, type FaultContext, type Script, transferBack, until } from "./context.ts";
 
-/** Whether a leader of a later term has a higher commit index than `replica`. */
-function isOvertaken(context: FaultContext, replica: Replica): boolean {
-  if (!context.isLive(replica)) return false;
-  const { term, commitIndex } = replica.peer!;
-  const later = context.laterLeader(term);
-  return later !== undefined && later.peer!.commitIndex > commitIndex;
+/** Waits until `successor` campaigns. */
+function campaigns(context: FaultContext, successor: Replica) {
+  const holds = () => context.isLive(successor) && successor.peer!.state === "candidate";
+  return until(holds, 4 * context.tickUs);
+}
+
+/** Waits until `leader` still leads although a leader of a later term has a higher commit index. */
+function isOvertaken(context: FaultContext, leader: Replica) {
+  return until(() => {
+    if (!context.leads(leader)) return false;
+    const { term, commitIndex } = leader.peer!;
+    return (context.laterLeader(term)?.peer?.commitIndex ?? 0) > commitIndex;
+  }, 5 * context.tickUs);
+}
+
+/** Waits until a replica starts its next read round. */
+function startsRead(context: FaultContext, replica: Replica) {
+  const rounds = replica.peer!.counters.readRounds;
+  const holds = () => context.isLive(replica) && replica.peer!.counters.readRounds > rounds;
+  return until(holds, 5 * context.tickUs);
 }
 
 /**
@@ -24,20 +38,14 @@ function isOvertaken(context: FaultContext, replica: Replica): boolean {
 export function* delayHeartbeatResponses(context: FaultContext, leader: Replica): Script {
   const [successor] = context.otherVoters(leader);
   if (successor === undefined) return;
-  context.transfer(leader, successor);
-  const campaigns = (): boolean =>
-    context.isLive(successor) && successor.peer!.state === "candidate";
-  if (!(yield until(campaigns, 4 * context.tickUs)) || !context.leads(leader)) return;
+  context.cluster.transfer(leader, successor.peerId);
+  if (!(yield campaigns(context, successor)) || !context.leads(leader)) return;
   context.hold(context.allExcept(leader), [leader]);
-  context.read(leader);
-  const isStale = (): boolean => context.leads(leader) && isOvertaken(context, leader);
-  if (!(yield until(isStale, 5 * context.tickUs))) return;
-  const read = context.read(leader);
-  const rounds = leader.peer!.counters.readRounds;
-  const isReadStarted = (): boolean =>
-    context.isLive(leader) && leader.peer!.counters.readRounds > rounds;
-  if (!(yield until(isReadStarted, 5 * context.tickUs)) || !context.leads(leader)) return;
-  if (!read.isServed) context.reached("reads issued on a deposed leader");
+  context.cluster.probe(leader);
+  if (!(yield isOvertaken(context, leader))) return;
+  const read = context.cluster.probe(leader);
+  if (!(yield startsRead(context, leader)) || !context.leads(leader)) return;
+  if (read.value === undefined) context.reached("reads issued on a deposed leader");
 }
 
 /**
@@ -47,30 +55,23 @@ export function* delayHeartbeatResponses(context: FaultContext, leader: Replica)
  */
 export function* reelectDuringRead(context: FaultContext, leader: Replica): Script {
   const [successor, follower, ...rest] = context.otherVoters(leader);
-  const { voters } = context.region.oracle.configuration;
-  if (rest.length + 1 < Math.floor(voters.length / 2) + 1) return;
+  if (rest.length + 1 < context.majority) return;
   const { term } = leader.peer!;
   context.sever([follower], context.allExcept(follower, leader));
-  context.transfer(leader, successor);
-  const campaigns = (): boolean =>
-    context.isLive(successor) && successor.peer!.state === "candidate";
-  if (!(yield until(campaigns, 4 * context.tickUs)) || !context.leads(leader)) return;
+  context.cluster.transfer(leader, successor.peerId);
+  if (!(yield campaigns(context, successor)) || !context.leads(leader)) return;
   const releaseMessages = context.hold(context.allExcept(leader, follower), [leader]);
-  const isStale = (): boolean => context.leads(leader) && isOvertaken(context, leader);
-  if (!(yield until(isStale, 5 * context.tickUs)) || !context.isLive(follower)) return;
+  if (!(yield isOvertaken(context, leader)) || !context.isLive(follower)) return;
   if (follower.peer!.leader !== leader.peerId) return;
-  context.read(follower);
-  const rounds = follower.peer!.counters.readRounds;
-  const isReadStarted = (): boolean =>
-    context.isLive(follower) && follower.peer!.counters.readRounds > rounds;
-  if (!(yield until(isReadStarted, 5 * context.tickUs)) || follower.peer!.term > term) return;
-  context.filterMessages([leader], [follower], ({ type }) => type === "read-index-response");
+  context.cluster.probe(follower);
+  if (!(yield startsRead(context, follower)) || follower.peer!.term > term) return;
+  context.filter([leader], [follower], ({ type }) => type === "read-index-response");
   context.hostOf(follower).pause(15 * context.tickUs);
-  const end = context.now + 15 * context.tickUs;
+  const end = context.cluster.world.now + 15 * context.tickUs;
   yield delay(context.tickUs / 2);
   releaseMessages();
   if (yield* transferBack(context, leader, term, 6)) {
     context.reached("reads pending across a leader's re-election");
   }
-  yield delay(Math.max(0, end - context.now) + context.tickUs / 2);
+  yield delay(Math.max(0, end - context.cluster.world.now) + context.tickUs / 2);
 }

@@ -184,7 +184,7 @@ export class Member implements ReplicatedNode {
     const attempt = oracle.propose(command);
     return new Promise((resolve, reject) => {
       const submit = (): void =>
-        host.call({
+        void host.call({
           name: "propose",
           regionId,
           timeoutMs: timeoutMs / PACE,

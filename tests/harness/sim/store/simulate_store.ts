@@ -225,7 +225,7 @@ class StoreRun {
     this.#store.isOver = true;
     const random = new RandomStream(this.#options.seed, STREAMS.majority);
     await checkBareMajority(this.#cluster, NO_WORKLOAD.encode(undefined), random);
-    await converge(this.#cluster, NO_WORKLOAD, { kind: "write", input: undefined });
+    await converge(this.#cluster, NO_WORKLOAD.encode(undefined));
     await this.#expectWithin(TTL_MAX + LEASE_LATE_MAX, () => {
       const [id] = this.#store.oracle.reference.leases.keys();
       return id === undefined ? undefined : `abandoned lease ${id} has not expired`;
