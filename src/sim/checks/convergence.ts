@@ -67,7 +67,7 @@ async function serveReads(cluster: Cluster, region: SimRegion, end: number): Pro
   for (const replica of members) {
     let read = cluster.probe(replica, Infinity);
     await waitFor(cluster, () => {
-      if (region.oracle.isRemoved(replica.peerId)) return undefined;
+      if (region.oracle.removed.has(replica.peerId)) return undefined;
       // The pending-read limit may stay exhausted until earlier client reads time out.
       if (read.error) read = cluster.probe(replica, Infinity);
       return read.value ? undefined : `${replica.name} does not serve reads`;

@@ -21,7 +21,8 @@ export type Replicas = ReadonlyMap<PeerId, Replica>;
 
 /** Checks a peer's effects and records its writes in `replica.written`. */
 export function inspect(replica: Replica, effects: PeerEffects, replicas: Replicas): void {
-  checkFailure(replica, effects);
+  const { failure } = effects;
+  if (failure) violated("no-exception", `peer ${replica.name} failed: ${failure.message}`, failure);
   checkResponses(replica, effects);
   replica.confBefore = replica.confState;
   for (const message of effects.messages) inspectMessage(replica, message);
@@ -39,12 +40,6 @@ export function inspect(replica: Replica, effects: PeerEffects, replicas: Replic
   if (effects.apply !== undefined) inspectApply(replica, effects.apply, replicas);
 }
 
-function checkFailure(replica: Replica, effects: PeerEffects): void {
-  if (effects.failure === undefined) return;
-  const { failure } = effects;
-  violated("no-exception", `peer ${replica.name} failed: ${failure.message}`, failure);
-}
-
 const answered = new WeakSet<object>();
 
 /** Checks that no request gets a second response, which its promise would hide. */
@@ -60,11 +55,14 @@ function checkResponses({ name }: Replica, effects: PeerEffects): void {
 }
 
 function noteLeader(replica: Replica, term: number): void {
+  const { oracle, peer, written, world: { coverage } } = replica;
   if (term > replica.ledTerm) replica.ledTerm = term;
-  if (replica.oracle.leads(replica.peerId, term)) {
-    replica.world.coverage.add("elections");
-    if (replica.peer!.lacksState) replica.world.coverage.add("leaders without state");
-    noteInheritedEntries(replica);
+  if (!oracle.leads(replica.peerId, term)) return;
+  coverage.add("elections");
+  if (peer!.lacksState) coverage.add("leaders without state");
+  const nextTerm = written.termAt(peer!.commitIndex + 1);
+  if (nextTerm > 0 && nextTerm < peer!.term) {
+    coverage.add("leaders elected with old entries to commit");
   }
 }
 
@@ -72,15 +70,6 @@ function noteOtherLeaders(replica: Replica, replicas: Replicas): void {
   for (const other of replicas.values()) {
     if (other === replica || other.peer?.state !== "leader") continue;
     replica.world.coverage.add("concurrent leaders");
-  }
-}
-
-function noteInheritedEntries(replica: Replica): void {
-  const { peer, written, world } = replica;
-  const first = peer!.commitIndex + 1;
-  const term = written.termAt(first);
-  if (term > 0 && term < peer!.term) {
-    world.coverage.add("leaders elected with old entries to commit");
   }
 }
 
@@ -98,25 +87,17 @@ function inspectMessage(replica: Replica, message: Message): void {
         );
       }
       return noteLeader(replica, message.term);
-    case "vote": {
-      const { currentTerm, votedFor } = hardState;
-      if (currentTerm > message.term) return;
-      if (currentTerm === message.term && votedFor === replica.peerId) return;
-      return violated(
-        "durability",
-        `${replica.name} requests votes in term ${message.term} but has stored a vote for ` +
-          `${votedFor} in term ${currentTerm}`,
-      );
-    }
+    case "vote":
     case "vote-response": {
-      if (message.reject) return;
-      const isDurable = hardState.currentTerm > message.term ||
-        (hardState.currentTerm === message.term && hardState.votedFor === message.to);
-      if (isDurable) return;
+      const { currentTerm, votedFor } = hardState;
+      // A vote request implies the candidate's vote for itself.
+      const candidate = message.type === "vote" ? replica.peerId : message.to;
+      if (message.reject || currentTerm > message.term) return;
+      if (currentTerm === message.term && votedFor === candidate) return;
       return violated(
         "durability",
-        `${replica.name} votes for ${message.to} in term ${message.term} but has stored a vote ` +
-          `for ${hardState.votedFor} in term ${hardState.currentTerm}`,
+        `${replica.name} votes for ${candidate} in term ${message.term} but has stored a vote ` +
+          `for ${votedFor} in term ${currentTerm}`,
       );
     }
     case "append-response": {
@@ -236,17 +217,16 @@ function inspectPositions(replica: Replica, replicas: Replicas): void {
     checkChangesApplied(replica, replica.seenCommit + 1, "campaigns");
   }
   if (commitIndex > replica.seenCommit) inspectCommit(replica, commitIndex, replicas);
-  replica.seenTerm = term;
-  replica.seenCommit = commitIndex;
-  replica.seenApplied = lastApplied;
   const leads = peer.state === "leader";
-  if (leads && !(replica.seenState === "leader" && replica.wasTerm === term)) {
+  if (leads && !(replica.seenState === "leader" && replica.seenTerm === term)) {
     replica.oracle.checkComplete(replica.peerId, term, replica.written);
     noteOtherLeaders(replica, replicas);
   }
   if (replica.seenState === "leader" && !leads) replica.world.coverage.add("leaders stepped down");
+  replica.seenTerm = term;
+  replica.seenCommit = commitIndex;
+  replica.seenApplied = lastApplied;
   replica.seenState = peer.state;
-  replica.wasTerm = term;
 }
 
 function isCandidate(state: Peer["state"]): boolean {

@@ -33,8 +33,8 @@ export async function checkHealing(cluster: Cluster, random: RandomStream): Prom
   const end = world.now + HEALING_TIMEOUTS * world.electionTimeoutUs;
   cluster.forget(host);
   host.start();
-  await world.run(() => oracle.isRemoved(host.id) || world.now > end);
-  if (oracle.isRemoved(host.id)) {
+  await world.run(() => oracle.removed.has(host.id) || world.now > end);
+  if (oracle.removed.has(host.id)) {
     return world.coverage.add(
       host.id === leader.nodeId ? "wiped leaders back in time" : "wiped followers back in time",
     );

@@ -147,13 +147,6 @@ class Search<Input, Output, State> {
   }
 }
 
-/** A partition's model state while replaying a candidate order. */
-interface PartitionState<State> {
-  state: State;
-  /** Latest call time among the partition's operations replayed so far. */
-  calledAt: number;
-}
-
 /**
  * Whether this order of operations is a valid linearization: it respects real time and every
  * response matches the model. Runs in linear time, and log order usually passes. A false result is
@@ -163,21 +156,16 @@ export function isWitness<Input, Output, State>(
   ordered: readonly HistoryOperation<Input, Output>[],
   model: Model<Input, Output, State>,
 ): boolean {
-  const partitions = new Map<string, PartitionState<State>>();
-  for (const { call, return: returned, input, output } of ordered) {
-    const partition = model.partition(input);
-    let part = partitions.get(partition);
-    if (part === undefined) {
-      part = { state: model.initial(), calledAt: -Infinity };
-      partitions.set(partition, part);
+  for (const operations of Map.groupBy(ordered, ({ input }) => model.partition(input)).values()) {
+    let state = model.initial();
+    let lastCall = -Infinity;
+    for (const { call, return: returned, input, output } of operations) {
+      lastCall = Math.max(lastCall, call);
+      const next = model.step(state, input);
+      state = next.state;
+      if (returned === undefined) continue;
+      if (returned < lastCall || !model.equal(output as Output, next.output)) return false;
     }
-    part.calledAt = Math.max(part.calledAt, call);
-    const next = model.step(part.state, input);
-    if (returned !== undefined) {
-      if (returned < part.calledAt) return false;
-      if (!model.equal(output as Output, next.output)) return false;
-    }
-    part.state = next.state;
   }
   return true;
 }

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { ConfState, PeerId, RaftLogEntry } from "../../raft/mod.ts";
+import type { ConfState, PeerId } from "../../raft/mod.ts";
 import { violated } from "../errors.ts";
 
 /** A peer's role in a configuration. The outgoing half of a joint configuration is ignored. */
@@ -61,33 +61,5 @@ export class RequestOracle {
     if (balance >= 0 || !this.isEnabled) return;
     const [peerId, role] = change;
     violated("exactly-once", `peer ${peerId} became ${role} through a call that had no effect`);
-  }
-}
-
-/**
- * Configuration changes that some replica has written and that may still commit. The simulator does
- * not destroy disks while any exist, because the quorum could change.
- */
-export class OpenChanges {
-  #entries: RaftLogEntry[] = [];
-
-  /** Records a configuration change when it is first written. */
-  add(entry: RaftLogEntry): void {
-    this.#entries.push(entry);
-  }
-
-  /**
-   * Whether every change is committed or can no longer commit. A change cannot commit once another
-   * entry commits at its index, or any entry of a later term commits: all future leaders have that
-   * entry, and log terms never decrease (Raft §5.4).
-   *
-   * @param commitIndex The highest committed index.
-   * @param commitTerm The term at `commitIndex`, or 0 at the start of the log.
-   */
-  areDecided(commitIndex: number, commitTerm: number): boolean {
-    this.#entries = this.#entries.filter(({ index, term }) =>
-      index > commitIndex && term >= commitTerm
-    );
-    return this.#entries.length === 0;
   }
 }

@@ -174,7 +174,7 @@ const DRILLS: Drills = {
     drill.membership.remove(drill.leader, follower.peerId, true);
     await drill.ticks(2 * drill.electionTick - 1);
     cluster.network.heal();
-    if (!region.oracle.isRemoved(follower.peerId)) return;
+    if (!region.oracle.removed.has(follower.peerId)) return;
     await drill.until("the removed replica is not destroyed", () => follower.isDestroyed);
   },
 };

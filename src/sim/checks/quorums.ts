@@ -13,20 +13,7 @@ export function isQuorum(confState: ConfState, has: (id: PeerId) => boolean): bo
 }
 
 function isMajority(voters: readonly PeerId[], has: (id: PeerId) => boolean): boolean {
-  let count = 0;
-  for (const id of voters) if (has(id)) count++;
-  return 2 * count > voters.length;
-}
-
-/** Whether two configurations are equal. */
-export function sameConfState(a: ConfState, b: ConfState): boolean {
-  return a.autoLeave === b.autoLeave && sameIds(a.voters, b.voters) &&
-    sameIds(a.votersOutgoing, b.votersOutgoing) && sameIds(a.learners, b.learners) &&
-    sameIds(a.learnersNext, b.learnersNext);
-}
-
-function sameIds(a: readonly PeerId[], b: readonly PeerId[]): boolean {
-  return a.length === b.length && a.every((id, position) => id === b[position]);
+  return 2 * voters.filter(has).length > voters.length;
 }
 
 /** Whether every quorum of `a` shares a voter with every quorum of `b`. */

@@ -5,13 +5,15 @@
  * @module
  */
 
+import { isDeepStrictEqual } from "node:util";
 import type { ConfState, PeerId, RaftLogEntry } from "../../raft/mod.ts";
 import { type ApplyBatch, RequestError, type SessionCommand } from "../../node/mod.ts";
+import type { LogImage } from "../../storage/log_image.ts";
 import type { DivergenceOracle } from "./divergence_oracle.ts";
 import { violated } from "../errors.ts";
 import { markCommand, markOf } from "../cluster/replicated_state.ts";
-import { everyQuorumOverlaps, sameConfState } from "./quorums.ts";
-import { OpenChanges, RequestOracle } from "./membership_oracle.ts";
+import { everyQuorumOverlaps } from "./quorums.ts";
+import { RequestOracle } from "./membership_oracle.ts";
 import type { SessionOracle, SessionOutcome } from "./session_oracle.ts";
 import type { RoleOracle } from "./role_oracle.ts";
 import { VersionOracle } from "./version_oracle.ts";
@@ -54,6 +56,13 @@ export class RegionOracle {
   readonly requests: RequestOracle = new RequestOracle();
   /** The application versions that the log implies. */
   readonly versions: VersionOracle = new VersionOracle();
+  /** The highest index that is committed. */
+  commitIndex: number;
+  /** The newest configuration that any replica has applied, and its log index. */
+  configuration: ConfState;
+  configurationIndex: number;
+  /** IDs of members that were removed, in the order of their removal. */
+  readonly removed = new Set<PeerId>();
   readonly #known: KnownEntry[][] = [];
   readonly #committed: (KnownEntry | undefined)[] = [];
   /** The highest index that a leader of each term committed. */
@@ -67,52 +76,30 @@ export class RegionOracle {
   readonly #changes: (number | undefined)[] = [];
   /** Proposals, indexed by their command's unique prefix. */
   readonly #attempts: Attempt[] = [];
-  readonly #removed = new Set<PeerId>();
-  readonly #openChanges = new OpenChanges();
   /** The client sessions that the committed log implies. */
   readonly sessions: SessionOracle;
   /** Expected outcome of each committed entry, by index. */
   readonly #outcomes: (SessionOutcome | undefined)[] = [];
-  #decidedIndex: number;
-  #lastConfiguration = 0;
-  #commitIndex: number;
 
   constructor(initialIndex: number, initial: ConfState, sessions: SessionOracle) {
-    this.#commitIndex = this.#decidedIndex = initialIndex;
+    this.commitIndex = this.configurationIndex = initialIndex;
+    this.configuration = initial;
     this.sessions = sessions;
     this.#configurations.set(initialIndex, initial);
-    this.#lastConfiguration = initialIndex;
   }
 
-  /** The highest index that is committed. */
-  get commitIndex(): number {
-    return this.#commitIndex;
-  }
-
-  /** Whether every configuration change ever written is committed or can no longer commit. */
-  get changesAreDecided(): boolean {
-    const commitTerm = this.committedTerm(this.#commitIndex) ?? 0;
-    return this.#openChanges.areDecided(this.#commitIndex, commitTerm);
-  }
-
-  /** The newest configuration that any replica has applied. */
-  get configuration(): ConfState {
-    return this.#configurations.get(this.#lastConfiguration)!;
-  }
-
-  /** Log index of the newest applied configuration. */
-  get configurationIndex(): number {
-    return this.#lastConfiguration;
-  }
-
-  /** Whether an ID belonged to a member that was removed. */
-  isRemoved(peerId: PeerId): boolean {
-    return this.#removed.has(peerId);
-  }
-
-  /** IDs of members that were removed, in the order of their removal. */
-  get removed(): readonly PeerId[] {
-    return [...this.#removed];
+  /**
+   * Whether a configuration change that some replica has written is committed but not applied, or
+   * can still commit. It cannot once another entry commits at its index, or any entry of a later
+   * term commits: all future leaders have that entry, and log terms never decrease (Raft §5.4).
+   */
+  get hasOpenChange(): boolean {
+    const commitTerm = this.committedTerm(this.commitIndex) ?? 0;
+    return this.#known.slice(this.configurationIndex + 1).flat().some(({ entry }) => {
+      const { type, index, term } = entry;
+      if (type === "normal") return false;
+      return index > this.commitIndex ? term >= commitTerm : term === this.committedTerm(index);
+    });
   }
 
   /** Registers a client proposal and gives its command a unique prefix. */
@@ -201,7 +188,6 @@ export class RegionOracle {
     const hash = entryHash(entry);
     variants.push({ entry, previousTerm, hash });
     this.versions.write(entry);
-    if (entry.type !== "normal") this.#openChanges.add(entry);
     return hash;
   }
 
@@ -229,9 +215,8 @@ export class RegionOracle {
       violated("log-matching", `entry ${term}/${index} is committed but was never written`);
     }
     this.#committed[index] = known;
-    this.#commitIndex = Math.max(this.#commitIndex, index);
-    this.#checkAttempt(known.entry);
-    this.#decide();
+    this.commitIndex = Math.max(this.commitIndex, index);
+    this.#decide(known.entry);
     return true;
   }
 
@@ -241,11 +226,7 @@ export class RegionOracle {
   }
 
   /** Checks leader completeness: the leader has every entry committed in earlier terms. */
-  checkComplete(
-    leader: PeerId,
-    term: number,
-    log: { truncatedIndex: number; termAt(index: number): number },
-  ): void {
+  checkComplete(leader: PeerId, term: number, log: LogImage): void {
     let index = 0;
     for (const [earlier, committed] of this.#committedBy) {
       if (earlier < term) index = Math.max(index, committed);
@@ -345,10 +326,10 @@ export class RegionOracle {
     const confState = { ...applied, learners };
     const known = this.#configurations.get(index);
     if (known !== undefined) {
-      if (sameConfState(known, confState)) return false;
+      if (isDeepStrictEqual(known, confState)) return false;
       violated("equal-state", `replicas differ in the configuration at index ${index}`);
     }
-    if (index > this.#lastConfiguration) {
+    if (index > this.configurationIndex) {
       if (!everyQuorumOverlaps(this.configuration, confState)) {
         violated(
           "overlapping-quorums",
@@ -358,7 +339,8 @@ export class RegionOracle {
       }
       this.#checkIds(this.configuration, confState, index);
       this.requests.configured(this.configuration, confState, index);
-      this.#lastConfiguration = index;
+      this.configuration = confState;
+      this.configurationIndex = index;
     }
     this.#configurations.set(index, confState);
     return true;
@@ -370,11 +352,11 @@ export class RegionOracle {
     const earlier = [...before.voters, ...before.learners, ...before.votersOutgoing];
     for (const id of members) {
       if (!earlier.includes(id)) this.#addedAt.set(id, index);
-      if (!this.#removed.has(id)) continue;
+      if (!this.removed.has(id)) continue;
       violated("unique-peers", `removed peer ${id} is a member again at index ${index}`);
     }
     for (const id of earlier) {
-      if (!members.has(id)) this.#removed.add(id);
+      if (!members.has(id)) this.removed.add(id);
     }
   }
 
@@ -382,25 +364,18 @@ export class RegionOracle {
     return this.#known[index]?.find((known) => known.entry.term === term);
   }
 
-  /** Computes the expected outcome of newly committed entries, in log order. */
-  #decide(): void {
-    for (;;) {
-      const entry = this.#committed[this.#decidedIndex + 1]?.entry;
-      if (entry === undefined) return;
-      this.#decidedIndex++;
-      const attempt = entry.type !== "normal" || entry.command.length === 0
-        ? undefined
-        : this.#attempts[markOf(entry.command)];
-      this.versions.commit(entry, attempt?.requires);
-      if (entry.type !== "normal") continue;
-      const outcome = this.sessions.commit(entry, attempt?.session);
-      this.#outcomes[entry.index] = outcome;
-      if (attempt !== undefined && outcome.type === "applied") attempt.appliedIndex = entry.index;
-    }
+  /** Computes the expected outcome of the next committed entry. */
+  #decide(entry: RaftLogEntry): void {
+    const isCommand = entry.type === "normal" && entry.command.length > 0;
+    const attempt = isCommand ? this.#commitAttempt(entry) : undefined;
+    this.versions.commit(entry, attempt?.requires);
+    if (entry.type !== "normal") return;
+    const outcome = this.#outcomes[entry.index] = this.sessions.commit(entry, attempt?.session);
+    if (attempt !== undefined && outcome.type === "applied") attempt.appliedIndex = entry.index;
   }
 
-  #checkAttempt(entry: RaftLogEntry): void {
-    if (entry.type !== "normal" || entry.command.length === 0) return;
+  /** Checks that a command was proposed and may commit. Returns its proposal. */
+  #commitAttempt(entry: RaftLogEntry): Attempt {
     const attempt = this.#attempts[markOf(entry.command)];
     if (attempt === undefined) {
       violated(
@@ -415,6 +390,7 @@ export class RegionOracle {
       violated("exactly-once", `a command is committed at index ${entry.index} that ${before}`);
     }
     attempt.committedIndex = entry.index;
+    return attempt;
   }
 }
 

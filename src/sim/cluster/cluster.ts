@@ -5,7 +5,7 @@
  */
 
 import { INITIAL_INDEX, INITIAL_TERM, type NamedReplica, SESSION_LIMITS } from "../../node/mod.ts";
-import { type ConfState, createConfState, type PeerId } from "../../raft/mod.ts";
+import { createConfState, type PeerId } from "../../raft/mod.ts";
 import { FAULT_KINDS } from "../world/environment.ts";
 import { RandomStream } from "../world/random.ts";
 import { Clients } from "../workload/clients.ts";
@@ -213,14 +213,10 @@ export class Cluster implements HostHandler {
    */
   join(region: SimRegion): Replica {
     const free = this.isMultiRegion ? this.#freeHost(region) : undefined;
-    if (free !== undefined) {
-      const replica = this.#createReplica(region, free, 0, createConfState(), false);
-      free.reconcile();
-      return replica;
-    }
-    const host = this.#createHost([]);
-    const replica = this.#createReplica(region, host, 0, createConfState(), true);
-    host.start();
+    const host = free ?? this.#createHost([]);
+    const replica = this.#createReplica(region, host, free === undefined);
+    if (free === undefined) host.start();
+    else host.reconcile();
     return replica;
   }
 
@@ -228,7 +224,7 @@ export class Cluster implements HostHandler {
   addHost(id: number, pod: NamedReplica): Host {
     const host = this.#createHost([], id);
     host.pod = pod;
-    this.#createReplica(this.region(1), host, 0, createConfState(), true);
+    this.#createReplica(this.region(1), host, true);
     return host;
   }
 
@@ -243,7 +239,7 @@ export class Cluster implements HostHandler {
     return [...this.hosts.values()].find((host) => {
       if (!host.isUp || host.isCorrupted || host.isWiped || host.isChanging) return false;
       const replica = host.replicas.get(regionId);
-      return replica === undefined || (replica.isDestroyed && oracle.isRemoved(replica.peerId));
+      return replica === undefined || (replica.isDestroyed && oracle.removed.has(replica.peerId));
     });
   }
 
@@ -347,7 +343,6 @@ export class Cluster implements HostHandler {
     const { coverage, environment } = this.world;
     const sessions = new SessionOracle(coverage, environment.sessionLimits ?? SESSION_LIMITS);
     const oracle = new RegionOracle(INITIAL_INDEX, confState, sessions);
-    const replicas = new Map<PeerId, Replica>();
     const { world, seed, createWorkload, clients: count } = this.#options;
     const clients = new Clients({
       world,
@@ -359,16 +354,11 @@ export class Cluster implements HostHandler {
       pauses: this.isMultiRegion,
       hosts: () => this.#awakeHosts(regionId),
     });
-    const region = {
-      regionId,
-      oracle,
-      replicas,
-      allReplicas: new Map<PeerId, Replica>(),
-      clients,
-    };
+    const region = { regionId, oracle, clients, replicas: new Map(), allReplicas: new Map() };
     this.regions.push(region);
+    const initial = { index: INITIAL_INDEX, term: INITIAL_TERM, confState };
     for (const host of this.hosts.values()) {
-      this.#createReplica(region, host, INITIAL_INDEX, confState, regionId === 1);
+      this.#createReplica(region, host, regionId === 1, initial);
     }
   }
 
@@ -384,12 +374,10 @@ export class Cluster implements HostHandler {
   #createReplica(
     region: SimRegion,
     host: Host,
-    index: number,
-    confState: ConfState,
     isConfigured: boolean,
+    initial = { index: 0, term: 0, confState: createConfState() },
   ): Replica {
     const { regionId, oracle } = region;
-    const term = index === 0 ? 0 : INITIAL_TERM;
     const previous = host.replicas.get(regionId)?.peerId;
     const peerId = previous === undefined
       ? this.peerOn(regionId, host.id)
@@ -401,7 +389,7 @@ export class Cluster implements HostHandler {
       regionId,
       nodeId: host.id,
       peerId,
-      image: new LogImage({ index, term, confState }),
+      image: new LogImage(initial),
       isConfigured,
       createMachine: this.#options.createMachine,
     });

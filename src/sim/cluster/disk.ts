@@ -25,8 +25,6 @@ export class Disk {
   readonly #fail: (error: StorageError) => void;
   #waiting: DiskWrite[] = [];
   #inFlight: DiskWrite[] | undefined;
-  /** Incremented on each crash to invalidate the in-flight transaction. */
-  #generation = 0;
   #stalledUntil = 0;
   #fullUntil = 0;
   #failNext = false;
@@ -35,7 +33,7 @@ export class Disk {
   /** Time added to every transaction, in microseconds. */
   throttleUs = 0;
   #latencyUsMax = Infinity;
-  /** Generation of the completion timer. Only the latest timer takes effect. */
+  /** Generation of the completion timer. A later timer or a crash invalidates it. */
   #waits = 0;
 
   /** @param fail Called when a transaction fails. Must stop the process. */
@@ -86,7 +84,7 @@ export class Disk {
 
   /** Simulates a crash. Queued writes are lost; the in-flight transaction randomly survives. */
   crash(): void {
-    this.#generation++;
+    this.#waits++;
     this.#waiting = [];
     const lost = this.#inFlight;
     this.#inFlight = undefined;
@@ -110,10 +108,9 @@ export class Disk {
     const stall = Math.max(0, this.#stalledUntil - this.#world.now);
     const slowest = Math.min(diskMaxUs, this.#latencyUsMax);
     const latency = this.#random.between(diskMinUs, slowest) * this.slowness + this.throttleUs;
-    const generation = this.#generation;
     const wait = ++this.#waits;
     this.#world.schedule(stall + latency, () => {
-      if (this.#generation !== generation || this.#waits !== wait) return;
+      if (this.#waits !== wait) return;
       if (this.#world.now < this.#stalledUntil) this.#wait();
       else this.#complete();
     });
@@ -124,13 +121,8 @@ export class Disk {
     if (failure !== undefined) return this.#fail(failure);
     const writes = this.#inFlight!;
     this.#inFlight = undefined;
-    const generation = this.#generation;
     for (const write of writes) write.commit();
-    for (const write of writes) {
-      // A completion callback may have crashed the process.
-      if (this.#generation !== generation) return;
-      write.done();
-    }
+    for (const write of writes) write.done();
     if (this.#inFlight === undefined) this.#begin();
   }
 

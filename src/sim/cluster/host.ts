@@ -27,11 +27,10 @@ import {
   VersionError,
 } from "../../node/mod.ts";
 import { INTERNALS, type NodeInternals, Peer, type PeerOptions } from "../../node/simulation.ts";
-import type { PeerId, RaftError } from "../../raft/mod.ts";
+import { type PeerId, type RaftError, SILENT_LOGGER } from "../../raft/mod.ts";
 import type { RandomStream } from "../world/random.ts";
 import type { RareEvent } from "../world/coverage.ts";
 import { Disk } from "./disk.ts";
-import { SILENT_LOGGER } from "../../raft/mod.ts";
 import { InvariantViolation, violated } from "../errors.ts";
 import { describeTurn, traceTurn } from "../world/fingerprint.ts";
 import { HostClock } from "./host_clock.ts";
@@ -41,7 +40,6 @@ import { ChangeReader } from "../checks/changes.ts";
 import { inspect, type Replicas } from "../checks/effect_checks.ts";
 import { createMachine } from "./machines.ts";
 import type { Network } from "./network.ts";
-import { ObservedPeer } from "./observed_peer.ts";
 import type { Replica } from "./replica.ts";
 import { SnapshotFaults } from "./snapshot_faults.ts";
 import type { World } from "../world/world.ts";
@@ -480,11 +478,7 @@ export class Host {
         `node ${this.id} belongs to cluster ${identity}, but node ${other.id} to ${otherIdentity}`;
       this.#world.fail(new InvariantViolation("one-bootstrap", text));
     }
-    try {
-      this.#handler.pods?.identified(this, identity);
-    } catch (error) {
-      this.#world.fail(error);
-    }
+    this.#handler.pods?.identified(this, identity);
     this.#begin();
   }
 
@@ -515,7 +509,9 @@ export class Host {
   #observedPeer(options: PeerOptions): Peer {
     const { coverage } = this.#world;
     const replica = this.replicas.get(options.regionId)!;
-    const peer: Peer = new ObservedPeer(options, (events, handle) => {
+    const peer = new Peer(options);
+    peer.handle = (events, now) => {
+      const handle = () => Peer.prototype.handle.call(peer, events, now);
       if (replica.peer !== peer) return handle();
       if (events[0]?.type !== "stop") return this.#inspected(replica, events, handle);
       // Report an unexpected error now: the process may crash before the node has stopped.
@@ -525,7 +521,7 @@ export class Host {
       replica.crash(false);
       this.#world.requestFlush();
       return handle();
-    });
+    };
     if (this.isUp) coverage.add("replicas created on running nodes");
     if (this.isUp && this.contents.tombstones.has(replica.regionId)) {
       coverage.add("replicas created over a tombstone");

@@ -32,11 +32,11 @@ export interface MachineOptions {
 /** Creates a replica's state machine from its recovered state. */
 export function createMachine(options: MachineOptions): DurableStateMachine {
   const { inMemory } = options.replica.world.environment;
-  return inMemory ? new InMemory(options) : new OnDisk(options);
+  return inMemory ? new InMemory(options) : onDisk(options);
 }
 
-function codecOf({ replica }: MachineOptions): Codec | undefined {
-  return replica.world.environment.usesSessions ? JSON_RESULTS : undefined;
+function codecOf({ world }: Replica): Codec | undefined {
+  return world.environment.usesSessions ? JSON_RESULTS : undefined;
 }
 
 /** Concatenates a stream of snapshot chunks. */
@@ -46,63 +46,42 @@ export async function collect(chunks: AsyncIterable<Uint8Array>): Promise<Uint8A
   return new Uint8Array(Buffer.concat(buffers));
 }
 
-async function* chunksOf(buffers: readonly Uint8Array[]): AsyncGenerator<Uint8Array> {
+/** Streams buffers as snapshot chunks. */
+export async function* chunksOf(buffers: readonly Uint8Array[]): AsyncGenerator<Uint8Array> {
   for (const buffer of buffers) yield await Promise.resolve(buffer);
 }
 
-/** A state machine that persists its own state. */
-class OnDisk implements DurableStateMachine {
-  readonly resultCodec: Codec | undefined;
-  readonly #options: MachineOptions;
-
-  constructor(options: MachineOptions) {
-    this.#options = options;
-    this.resultCodec = codecOf(options);
-  }
-
-  lastApplied(): number {
-    return this.#options.replica.state.lastApplied();
-  }
-
-  durableIndex(): number {
-    return this.#options.replica.durableIndex;
-  }
-
-  sessionRows(): ReadonlyMap<string, Uint8Array> {
-    return this.#options.replica.state.sessionRows;
-  }
-
-  async apply(batch: ApplyBatch): Promise<unknown[]> {
-    const { replica, idle } = this.#options;
-    await idle();
-    const results = await replica.apply(batch, () => replica.state.apply(batch));
-    if (replica.random.hits(replica.world.environment.checkpointPerMille)) this.flush();
-    return results;
-  }
-
-  flush(): void {
-    const { replica, write } = this.#options;
+/** Creates a state machine that persists its own state. */
+function onDisk({ replica, write, idle, snapshotting }: MachineOptions): DurableStateMachine {
+  const flush = (): void => {
     const saved = replica.state.save();
     void write(() => replica.keep(saved));
-  }
-
-  digestChunks(): Iterable<string> {
-    return this.#options.replica.digestChunks();
-  }
-
-  snapshot(): SnapshotChunks {
-    this.#options.snapshotting();
-    const { state, peerId } = this.#options.replica;
-    return chunksOf([encodeRows(state.sessionRows), state.snapshot(peerId)]);
-  }
-
-  async restore(chunks: SnapshotChunks, lastApplied: number): Promise<void> {
-    const { replica, write } = this.#options;
-    const { rows, state } = await takeRows(chunks);
-    const saved = { index: lastApplied, rows, ...parseSnapshot(await collect(state)) };
-    await write(() => replica.keep(saved));
-    await replica.restore(saved, saved.takenBy);
-  }
+  };
+  return {
+    resultCodec: codecOf(replica),
+    lastApplied: () => replica.state.lastApplied(),
+    durableIndex: () => replica.durableIndex,
+    sessionRows: () => replica.state.sessionRows,
+    digestChunks: () => replica.digestChunks(),
+    flush,
+    async apply(batch) {
+      await idle();
+      const results = await replica.apply(batch, () => replica.state.apply(batch));
+      if (replica.random.hits(replica.world.environment.checkpointPerMille)) flush();
+      return results;
+    },
+    snapshot() {
+      snapshotting();
+      const { state, peerId } = replica;
+      return chunksOf([encodeRows(state.sessionRows), state.snapshot(peerId)]);
+    },
+    async restore(chunks, lastApplied) {
+      const { rows, state } = await takeRows(chunks);
+      const saved = { index: lastApplied, rows, ...parseSnapshot(await collect(state)) };
+      await write(() => replica.keep(saved));
+      await replica.restore(saved, saved.takenBy);
+    },
+  };
 }
 
 /** An in-memory state machine whose snapshots the node persists. */
@@ -133,7 +112,7 @@ class InMemory extends MemoryMachine {
     this.#restored = restored;
     this.#state = state;
     this.#options = options;
-    this.resultCodec = codecOf(options);
+    this.resultCodec = codecOf(options.replica);
   }
 
   override async apply(batch: ApplyBatch): Promise<unknown[]> {

@@ -16,7 +16,7 @@ import {
 import { decodeConfChange, type MemberRecord, toConfChangeV2 } from "../../raft/mod.ts";
 import type { RegionOracle } from "../checks/region_oracle.ts";
 import { nameOf, RoleOracle } from "../checks/role_oracle.ts";
-import { violated } from "../errors.ts";
+import { InvariantViolation, violated } from "../errors.ts";
 import type { RandomStream } from "../world/random.ts";
 import type { World } from "../world/world.ts";
 import type { Host, PodHandler } from "./host.ts";
@@ -48,8 +48,6 @@ interface PodCluster {
   readonly world: World;
   readonly hosts: ReadonlyMap<number, Host>;
   region(regionId: number): { readonly oracle: RegionOracle };
-  /** Returns the leader of a region that `region` returned. */
-  leaderOf(region: { readonly oracle: RegionOracle }): Replica | undefined;
   addHost(id: number, pod: NamedReplica): Host;
   lose(host: Host): void;
   diskLost(host: Host): void;
@@ -282,7 +280,8 @@ export class Pods implements PodHandler {
   identified(host: Host, identity: string): void {
     if (!this.hasCommitted) this.#identity = identity;
     if (this.#identity === identity) return;
-    violated("one-bootstrap", `node ${host.id} belongs to a second cluster ${identity}`);
+    const text = `node ${host.id} belongs to a second cluster ${identity}`;
+    this.#cluster.world.fail(new InvariantViolation("one-bootstrap", text));
   }
 
   /** Checks that a leader displaces no voter that responds, and adds none beside a dead one. */

@@ -84,7 +84,6 @@ export class Replica {
   seenCommit = 0;
   seenApplied = 0;
   seenState: Peer["state"] = "follower";
-  wasTerm = 0;
   /** Whether the replica stopped after its removal from the group. */
   isRetired = false;
   /** Whether the replica has read a damaged snapshot, and so may lack its state. */

@@ -55,17 +55,13 @@ export class ReplicatedState {
   readonly machine: SimStateMachine;
   /** Whether the state counts as wrong. Checkpoints and snapshots carry this injected fault. */
   isCorrupt = false;
-  #sessionRows = new Map<string, Uint8Array>();
+  /** Rows of the client session table. */
+  sessionRows = new Map<string, Uint8Array>();
   #digest = 0;
 
   /** Wraps an empty state machine. */
   constructor(machine: SimStateMachine) {
     this.machine = machine;
-  }
-
-  /** Rows of the client session table. */
-  get sessionRows(): ReadonlyMap<string, Uint8Array> {
-    return this.#sessionRows;
   }
 
   /** Applies a batch and returns one result per command. */
@@ -88,14 +84,16 @@ export class ReplicatedState {
 
   /** Applies changes to the session table. */
   updateRows(changes: SessionRowChanges): void {
-    for (const [key, value] of changes) this.#set(key, value);
-  }
-
-  /** Replaces the session table. */
-  replaceRows(rows: Iterable<readonly [string, Uint8Array]>): void {
-    this.#sessionRows = new Map();
-    this.#digest = 0;
-    for (const [key, value] of rows) this.#set(key, value);
+    for (const [key, value] of changes) {
+      const before = this.sessionRows.get(key);
+      if (before !== undefined) this.#digest ^= itemHash(key, before);
+      if (value === undefined) {
+        this.sessionRows.delete(key);
+      } else {
+        this.sessionRows.set(key, value);
+        this.#digest ^= itemHash(key, value);
+      }
+    }
   }
 
   lastApplied(): number {
@@ -105,7 +103,7 @@ export class ReplicatedState {
   /** Returns a checkpoint of the state machine and session table. */
   save(): SavedState {
     const { machine, isCorrupt } = this;
-    const rows = [...this.#sessionRows];
+    const rows = [...this.sessionRows];
     return { index: this.lastApplied(), rows, bytes: machine.save(), isCorrupt };
   }
 
@@ -120,24 +118,15 @@ export class ReplicatedState {
   /** Restores the state machine and session table from a checkpoint. */
   load({ index, rows, bytes, isCorrupt }: SavedState): void | Promise<void> {
     this.isCorrupt = isCorrupt;
-    this.replaceRows(rows);
+    this.sessionRows = new Map();
+    this.#digest = 0;
+    this.updateRows([...rows]);
     return this.machine.load(bytes, index);
   }
 
   /** Returns a hash of the state machine and session table. */
   digest(): number {
     return mix(this.machine.digest(), this.#digest);
-  }
-
-  #set(key: string, value: Uint8Array | undefined): void {
-    const before = this.#sessionRows.get(key);
-    if (before !== undefined) this.#digest ^= itemHash(key, before);
-    if (value === undefined) {
-      this.#sessionRows.delete(key);
-    } else {
-      this.#sessionRows.set(key, value);
-      this.#digest ^= itemHash(key, value);
-    }
   }
 }
 

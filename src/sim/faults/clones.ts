@@ -11,12 +11,11 @@
 import { type DurableStateMachine, Node, VersionError } from "../../node/mod.ts";
 import { INTERNALS, MemorySnapshotStore, type NodeInternals, Peer } from "../../node/simulation.ts";
 import { SILENT_LOGGER } from "../../raft/mod.ts";
+import { MemoryDisk, MemoryNodeStorage } from "../../storage/mod.ts";
 import type { Cluster } from "../cluster/cluster.ts";
 import type { Host } from "../cluster/host.ts";
-import { HostStorage } from "../cluster/host_storage.ts";
 import { HostTransport } from "../cluster/host_transport.ts";
 import type { Receiver } from "../cluster/packet.ts";
-import { Replica } from "../cluster/replica.ts";
 import { InvariantViolation } from "../errors.ts";
 import type { RandomStream } from "../world/random.ts";
 
@@ -111,15 +110,14 @@ class Clone {
       let cancel = after(intervalMs, repeat);
       return () => cancel();
     };
-    const copies = [...replicas.values()].filter(({ isCreated }) => isCreated).map((replica) =>
-      copyOf(replica, this.#random)
-    );
-    const disk = {
-      ...contents,
-      snapshots: new Set<never>(),
-      tombstones: new Map(contents.tombstones),
-    };
-    const byRegion = new Map(copies.map((copy) => [copy.regionId, copy]));
+    const stored = [...replicas.values()].filter(({ isCreated }) => isCreated);
+    const disk = new MemoryDisk();
+    disk.bootstrapRecord = contents.bootstrap;
+    for (const [regionId, peerId] of contents.tombstones) disk.tombstones.set(regionId, peerId);
+    for (const { regionId, peerId, durable } of stored) {
+      const data = { log: durable.clone(), snapshotData: new Uint8Array(), isDestroyed: false };
+      disk.regions.set(regionId, { regionId, peerId, ...data });
+    }
     const internals: NodeInternals = {
       electionsMax: 1,
       sessionLimits: undefined,
@@ -133,7 +131,7 @@ class Clone {
       heartbeatTick,
       tickMs: tickUs / 1_000,
       ...release,
-      storage: new HostStorage(id, disk, byRegion, (commit) => Promise.resolve(commit())),
+      storage: new MemoryNodeStorage({ cluster: "simulated", id }, disk),
       transport: new HostTransport({
         nodeId: id,
         process: `clone ${this.#random.epoch()}`,
@@ -149,14 +147,12 @@ class Clone {
           decided: (by, isAccepted) => this.#decided(by, isAccepted),
         },
       }),
-      regions: copies.map((copy) => ({
-        regionId: copy.regionId,
-        peerId: copy.peerId,
-        join: copy.joins,
-        members: copy.members.map((member) =>
-          member.peerId === copy.peerId ? { ...member, address: "clone:1" } : member
-        ),
-        machine: emptyMachine(copy.durable.truncatedIndex),
+      regions: stored.map(({ regionId, peerId, joins, members, durable }) => ({
+        regionId,
+        peerId,
+        join: joins,
+        members: members.map((it) => it.peerId === peerId ? { ...it, address: "clone:1" } : it),
+        machine: emptyMachine(durable.truncatedIndex),
       })),
       logger: SILENT_LOGGER,
       seed: this.#random.epoch(),
@@ -165,16 +161,6 @@ class Clone {
     };
     await Node.open(options);
   }
-}
-
-/** Copies a replica's durable log. */
-function copyOf(replica: Replica, random: RandomStream): Replica {
-  const { world, oracle, regionId, nodeId, peerId, durable: image, state, members } = replica;
-  const placement = { regionId, nodeId, peerId, isConfigured: true };
-  // The copy's state is never used, because no oracle follows a clone.
-  const createMachine = () => state.machine;
-  const copy = new Replica({ world, random, oracle, ...placement, image, createMachine });
-  return Object.assign(copy, { isCreated: true, joins: replica.joins, members });
 }
 
 /** Creates a state machine that keeps only its applied index. */

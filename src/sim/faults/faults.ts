@@ -14,7 +14,7 @@ import { startClone } from "./clones.ts";
 import { type Membership, randomSignal } from "./membership.ts";
 import { cutLinks, type Links, randomSplit } from "../cluster/network.ts";
 import type { Replica } from "../cluster/replica.ts";
-import { FaultContext, type Script } from "./targeted/context.ts";
+import { FaultContext } from "./targeted/context.ts";
 import { SCRIPTS, type TargetedKind } from "./targeted/mod.ts";
 import type { World } from "../world/world.ts";
 
@@ -60,10 +60,7 @@ export class Faults {
   readonly #seed: number;
   readonly #only: ReadonlySet<number> | undefined;
   /** Targeted faults in progress, at most one per region. */
-  readonly #scripts = new Map<
-    SimRegion,
-    { readonly script: Script; readonly context: FaultContext }
-  >();
+  readonly #scripts = new Map<SimRegion, FaultContext>();
   #isOver = false;
 
   /** Implementation of each untargeted fault kind. */
@@ -269,7 +266,7 @@ export class Faults {
   /** Stops injecting faults, heals active faults and restarts crashed nodes. */
   end(): void {
     this.#isOver = true;
-    for (const { context } of this.#scripts.values()) context.clear();
+    for (const context of this.#scripts.values()) context.clear();
     this.#cluster.heal();
   }
 
@@ -334,21 +331,16 @@ export class Faults {
     if (kind === "split-majorities" && this.#cluster.pods !== undefined) return;
     const context = new FaultContext(this.#cluster, this.#membership, region, random);
     const script = SCRIPTS[kind](context);
-    this.#scripts.set(region, { script, context });
-    this.#proceed(region, false);
-  }
-
-  /** Resumes a targeted fault's script until its next wait or its end. */
-  #proceed(region: SimRegion, held: boolean): void {
-    if (this.#isOver) return;
-    const { script, context } = this.#scripts.get(region)!;
-    const { done, value } = script.next(held);
-    if (done !== true) {
-      const { holds, timeoutUs } = value;
-      return this.#world.watch(holds, timeoutUs, (held) => this.#proceed(region, held));
-    }
-    context.clear();
-    this.#scripts.delete(region);
+    this.#scripts.set(region, context);
+    // Resumes the script until its next wait or its end.
+    const proceed = (held: boolean): void => {
+      if (this.#isOver) return;
+      const { done, value } = script.next(held);
+      if (done !== true) return this.#world.watch(value.holds, value.timeoutUs, proceed);
+      context.clear();
+      this.#scripts.delete(region);
+    };
+    proceed(false);
   }
 
   /** Temporarily increases delay or loss on a node's outgoing links. */

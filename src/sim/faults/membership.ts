@@ -243,9 +243,9 @@ export class Membership {
   #reusesId(region: SimRegion, kind: MembershipChange, random: RandomStream): boolean {
     const { world } = this.#cluster;
     const { removed } = region.oracle;
-    if (kind !== "add-learner" || removed.length === 0 || !random.hits(250)) return false;
+    if (kind !== "add-learner" || removed.size === 0 || !random.hits(250)) return false;
     world.coverage.add("attempts to reuse a peer id");
-    const peerId = random.pick(removed);
+    const peerId = random.pick([...removed]);
     const leader = this.#cluster.leaderOf(region);
     if (leader !== undefined && random.hits(300)) {
       this.addLearner(leader, peerId);
@@ -314,23 +314,12 @@ export class Membership {
    * can still commit. Superseded changes are ignored: they may stay in a removed peer's log
    * forever, so waiting for them could block progress.
    */
-  #isSettled(region: SimRegion): boolean {
-    const { oracle } = region;
-    const { configuration, configurationIndex } = oracle;
-    for (const id of [...configuration.voters, ...configuration.learners]) {
-      const replica = region.replicas.get(id);
-      if (replica !== undefined && replica.durable.state.confStateIndex < configurationIndex) {
-        return false;
-      }
-    }
-    for (const { written, durable, isRetired } of region.replicas.values()) {
-      if (isRetired) continue;
-      for (const entry of [...written.entries, ...durable.entries]) {
-        const isChange = entry.type !== "normal" && entry.index > configurationIndex;
-        if (isChange && oracle.committedTerm(entry.index) === entry.term) return false;
-      }
-    }
-    return oracle.changesAreDecided;
+  #isSettled({ oracle, replicas }: SimRegion): boolean {
+    const { configuration: { voters, learners }, configurationIndex } = oracle;
+    return !oracle.hasOpenChange &&
+      [...voters, ...learners].every((id) =>
+        (replicas.get(id)?.durable.state.confStateIndex ?? Infinity) >= configurationIndex
+      );
   }
 
   #propose(region: SimRegion, step: ConfChangeSingle, random: RandomStream): void {
@@ -440,7 +429,7 @@ export class Membership {
     const { voters, learners } = region.oracle.configuration;
     for (const replica of region.replicas.values()) {
       const { peerId, durable } = replica;
-      if (this.#cluster.hostOf(replica).isCorrupted || region.oracle.isRemoved(peerId)) continue;
+      if (this.#cluster.hostOf(replica).isCorrupted || region.oracle.removed.has(peerId)) continue;
       if (durable.lastIndex > 0 || voters.includes(peerId) || learners.includes(peerId)) continue;
       return replica;
     }

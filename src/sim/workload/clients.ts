@@ -9,15 +9,13 @@
 import type { RequestError } from "../../node/mod.ts";
 import { formatSessionId } from "../../node/simulation.ts";
 import type { Call, PendingOperation } from "./calls.ts";
-import type { RandomStream } from "../world/random.ts";
-import { ClientSessions } from "./client_sessions.ts";
+import { ClientSessions, type ClientSessionsOptions } from "./client_sessions.ts";
 import type { HistoryOperation } from "../checks/history.ts";
 import { violated } from "../errors.ts";
 import type { Host } from "../cluster/host.ts";
 import { inspectRead } from "../checks/effect_checks.ts";
 import type { Operation, Workload } from "./machine.ts";
-import type { Attempt, RegionOracle } from "../checks/region_oracle.ts";
-import type { World } from "../world/world.ts";
+import type { Attempt } from "../checks/region_oracle.ts";
 
 /** Per-mille probability that a read is serializable (served from local state). */
 const SERIALIZABLE_PER_MILLE = 100;
@@ -33,11 +31,7 @@ const PAUSE_PER_MILLE = 60;
 const PAUSE_US_MAX = 500_000;
 
 /** Options for a region's simulated clients. */
-export interface ClientsOptions {
-  readonly world: World;
-  readonly random: RandomStream;
-  readonly oracle: RegionOracle;
-  readonly regionId: number;
+export interface ClientsOptions extends ClientSessionsOptions {
   readonly workload: Workload;
   readonly count: number;
   /** Whether all clients pause at times, so that the region can quiesce. */

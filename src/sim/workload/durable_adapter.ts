@@ -15,6 +15,7 @@ import { join } from "node:path";
 import { checkOptionNames, type OptionNames } from "../../base/option_names.ts";
 import type { ApplyBatch, DurableStateMachine, LogCommand } from "../../node/mod.ts";
 import { ConfigError } from "../../raft/mod.ts";
+import { chunksOf } from "../cluster/machines.ts";
 import { violated } from "../errors.ts";
 import type { SimulationOptions } from "../simulation.ts";
 import type { RandomStream } from "../world/random.ts";
@@ -166,7 +167,7 @@ class DurableAdapter implements SimStateMachine {
     this.#saved = bytes;
     return this.#context.external(async () => {
       if (bytes.length === 0) return void await this.#apply({ commands: [], lastApplied });
-      await this.#files.machine.restore(chunksOf(bytes.slice(DIGEST_BYTES)), lastApplied);
+      await this.#files.machine.restore(chunksOf([bytes.slice(DIGEST_BYTES)]), lastApplied);
       await this.#reopen(lastApplied, lastApplied);
       if (digestIn(await this.#snapshot()) === digestIn(bytes)) return;
       violated("equal-state", `the state restored at index ${lastApplied} differs from its source`);
@@ -221,8 +222,4 @@ class DurableAdapter implements SimStateMachine {
 
 function digestIn(saved: Uint8Array): number {
   return saved.length === 0 ? 0 : new DataView(saved.buffer, saved.byteOffset).getInt32(0);
-}
-
-async function* chunksOf(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
-  yield await Promise.resolve(bytes);
 }

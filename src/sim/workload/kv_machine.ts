@@ -38,8 +38,8 @@ export class KvMachine implements SimStateMachine<KvOutput> {
   apply(batch: ApplyBatch): KvOutput[] {
     const results: KvOutput[] = [];
     for (const { bytes } of batch.commands) {
-      const { output, changed } = transact(this.#state, KV_COMMANDS.decode(bytes));
-      if (changed !== undefined) this.#add(changed.pairs, output.revision);
+      const { output, pairs } = transact(this.#state, KV_COMMANDS.decode(bytes));
+      if (pairs !== undefined) this.#add(pairs, output.revision);
       results.push(output);
     }
     this.#lastApplied = batch.lastApplied;

@@ -116,96 +116,62 @@ export class KvModel implements Model<KvInput, KvOutput, KvState> {
 
   /** Executes a transaction and returns the new state and the response. */
   step(state: KvState, input: KvInput): { readonly state: KvState; readonly output: KvOutput } {
-    const { output, changed } = transact(state, input);
-    return { state: changed === undefined ? state : this.#after(state, changed), output };
+    const { output, pairs } = transact(state, input);
+    if (pairs === undefined) return { state, output };
+    const key = `${state.id} ${JSON.stringify(pairs)}`;
+    const after = this.#states.get(key) ??
+      { id: this.#states.size + 1, revision: output.revision, pairs, before: state };
+    this.#states.set(key, after);
+    return { state: after, output };
   }
 
   /** Whether two responses are equal. */
   equal(a: KvOutput, b: KvOutput): boolean {
     return a.revision === b.revision && a.succeeded === b.succeeded && a.failure === b.failure &&
-      a.results.length === b.results.length &&
-      a.results.every((pairs, position) => samePairs(pairs, b.results[position]));
+      JSON.stringify(a.results) === JSON.stringify(b.results);
   }
 
   /** Returns the state's unique ID, for memoization. */
   stateKey(state: KvState): number {
     return state.id;
   }
-
-  #after(state: KvState, { pairs, changes }: BranchExecution): KvState {
-    const key = `${state.id} ${changes.join(" ")}`;
-    let after = this.#states.get(key);
-    if (after === undefined) {
-      const id = this.#states.size + 1;
-      after = { id, revision: state.revision + 1, pairs, before: state };
-      this.#states.set(key, after);
-    }
-    return after;
-  }
 }
 
-/** Executes a transaction without modifying `state`. Returns the response and any changes. */
+/** Executes a transaction without modifying `state`. Returns the response and any new pairs. */
 export function transact(
   state: KvState,
   input: KvInput,
-): { readonly output: KvOutput; readonly changed: BranchExecution | undefined } {
+): { readonly output: KvOutput; readonly pairs?: KvState["pairs"] | undefined } {
   const succeeded = input.compare.every((compare) => kvCompare(state.pairs[compare.key], compare));
   const operations = succeeded ? input.then : input.else;
-  const { revision } = state;
+  let { revision } = state;
   const failure = firstFailure(revision, operations);
-  if (failure !== undefined) {
-    return { output: { revision, succeeded, failure, results: [] }, changed: undefined };
-  }
-  const run = new BranchExecution(state);
-  const results = operations.map((operation) => run.execute(operation));
-  const changed = run.changes.length > 0 ? run : undefined;
-  const output = { revision: changed ? revision + 1 : revision, succeeded, failure, results };
-  return { output, changed };
+  if (failure !== undefined) return { output: { revision, succeeded, failure, results: [] } };
+  const pairs = state.pairs.slice();
+  const results = operations.map((operation) => {
+    const { key } = operation;
+    if (operation.type === "range") {
+      const source = operation.revision === 0 ? pairs : stateAt(state, operation.revision).pairs;
+      return existing(source, key, operation.end);
+    }
+    if (operation.type === "delete") {
+      const deleted = existing(pairs, key, operation.end);
+      if (deleted.length > 0) revision = state.revision + 1;
+      pairs.fill(undefined, key, operation.end);
+      return deleted;
+    }
+    const before = pairs[key];
+    const modify = revision = state.revision + 1;
+    const version = (before?.version ?? 0) + 1;
+    pairs[key] = { key, value: operation.value, version, create: before?.create ?? modify, modify };
+    return before === undefined ? [] : [before];
+  });
+  const output = { revision, succeeded, failure, results };
+  return { output, pairs: revision > state.revision ? pairs : undefined };
 }
 
-/** Working state of the transaction branch being executed. */
-class BranchExecution {
-  readonly pairs: (KvPair | undefined)[];
-  /** Unambiguous description of each mutation, used to intern the resulting state. */
-  readonly changes: string[] = [];
-  readonly #state: KvState;
-
-  constructor(state: KvState) {
-    this.#state = state;
-    this.pairs = state.pairs.slice();
-  }
-
-  execute(operation: KvOperation): KvPair[] {
-    if (operation.type === "put") return this.#put(operation.key, operation.value);
-    if (operation.type === "delete") return this.#delete(operation.key, operation.end);
-    const { key, end, revision } = operation;
-    return existing(this.#pairsAt(revision), key, end);
-  }
-
-  #put(key: number, value: number): KvPair[] {
-    const before = this.pairs[key];
-    const modify = this.#state.revision + 1;
-    const version = (before?.version ?? 0) + 1;
-    this.pairs[key] = { key, value, version, create: before?.create ?? modify, modify };
-    this.changes.push(`${key}=${value}`);
-    return before === undefined ? [] : [before];
-  }
-
-  #delete(first: number, end: number): KvPair[] {
-    const deleted = existing(this.pairs, first, end);
-    for (const { key } of deleted) {
-      this.pairs[key] = undefined;
-      this.changes.push(`${key}!`);
-    }
-    return deleted;
-  }
-
-  #pairsAt(revision: number): readonly (KvPair | undefined)[] {
-    if (revision === 0 || revision > this.#state.revision) return this.pairs;
-    let state = this.#state;
-    while (state.revision > revision) state = state.before!;
-    return state.pairs;
-  }
+function stateAt(state: KvState, revision: number): KvState {
+  return state.revision > revision ? stateAt(state.before!, revision) : state;
 }
 
 /** Whether a comparison holds for a key. */
@@ -238,13 +204,4 @@ function firstFailure(
 
 function existing(pairs: readonly (KvPair | undefined)[], first: number, end: number): KvPair[] {
   return pairs.slice(first, end).filter((pair) => pair !== undefined);
-}
-
-function samePairs(a: readonly KvPair[], b: readonly KvPair[]): boolean {
-  return a.length === b.length && a.every((pair, position) => samePair(pair, b[position]));
-}
-
-function samePair(a: KvPair, b: KvPair): boolean {
-  return a.key === b.key && a.value === b.value && a.version === b.version &&
-    a.create === b.create && a.modify === b.modify;
 }

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createEntry } from "../../../src/raft/mod.ts";
+import { SESSION_LIMITS } from "../../../src/node/mod.ts";
+import { createConfState, createEntry } from "../../../src/raft/mod.ts";
 import { RandomStream } from "../../../src/sim/world/random.ts";
 import { Cluster } from "../../../src/sim/cluster/cluster.ts";
 import { converge } from "../../../src/sim/checks/convergence.ts";
@@ -10,7 +11,9 @@ import { KvMachine } from "../../../src/sim/workload/kv_machine.ts";
 import { KvWorkload } from "../../../src/sim/workload/kv_workload.ts";
 import type { Workload } from "../../../src/sim/workload/machine.ts";
 import { Membership } from "../../../src/sim/faults/membership.ts";
-import { OpenChanges } from "../../../src/sim/checks/membership_oracle.ts";
+import { RegionOracle } from "../../../src/sim/checks/region_oracle.ts";
+import { SessionOracle } from "../../../src/sim/checks/session_oracle.ts";
+import { Coverage } from "../../../src/sim/world/coverage.ts";
 import { cutLinks } from "../../../src/sim/cluster/network.ts";
 import { World } from "../../../src/sim/world/world.ts";
 
@@ -131,16 +134,30 @@ test("a member that was down while all others were replaced catches up without a
   assert.equal(cutOff.incarnation, incarnation);
 });
 
-test("a change is open until it is committed, replaced, or a later term has committed anything", () => {
-  const changes = new OpenChanges();
-  assert.equal(changes.areDecided(1, 0), true);
-  changes.add(createEntry({ index: 9, term: 2, type: "conf-change" }));
-  assert.equal(changes.areDecided(1, 0), false);
-  assert.equal(changes.areDecided(8, 1), false);
-  assert.equal(changes.areDecided(8, 2), false, "its own leader may commit it next");
-  assert.equal(changes.areDecided(9, 2), true);
-  changes.add(createEntry({ index: 12, term: 2, type: "conf-change" }));
-  changes.add(createEntry({ index: 11, term: 3, type: "conf-change" }));
-  assert.equal(changes.areDecided(10, 3), false, "a change from the later term is pending");
-  assert.equal(changes.areDecided(11, 3), true);
+test("a change is open until it is applied, replaced, or a later term has committed anything", () => {
+  const voters = createConfState({ voters: [1, 2, 3] });
+  const oracle = new RegionOracle(1, voters, new SessionOracle(new Coverage(), SESSION_LIMITS));
+  const writeChange = (index: number, term: number) =>
+    oracle.written(createEntry({ index, term, type: "conf-change-v2" }), term);
+  const commit = (index: number, term: number): void => {
+    oracle.written(createEntry({ index, term }), term);
+    oracle.commits(index, term);
+  };
+  assert.equal(oracle.hasOpenChange, false);
+  writeChange(4, 2);
+  assert.equal(oracle.hasOpenChange, true);
+  commit(2, 1);
+  assert.equal(oracle.hasOpenChange, true);
+  commit(3, 2);
+  assert.equal(oracle.hasOpenChange, true, "its own leader may commit it next");
+  oracle.commits(4, 2);
+  assert.equal(oracle.hasOpenChange, true, "it is not applied yet");
+  oracle.configured(4, voters);
+  assert.equal(oracle.hasOpenChange, false);
+  writeChange(7, 2);
+  writeChange(6, 3);
+  commit(5, 3);
+  assert.equal(oracle.hasOpenChange, true, "a change from the later term is pending");
+  commit(6, 4);
+  assert.equal(oracle.hasOpenChange, false);
 });

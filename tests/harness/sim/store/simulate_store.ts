@@ -195,8 +195,8 @@ class StoreRun {
 
   /** Records which terms have a leader, for the lease expiry check. */
   #noteLeaders(): boolean {
-    for (const { seenState, wasTerm } of this.#cluster.region(1).replicas.values()) {
-      if (seenState === "leader") this.#store.oracle.times.leads(wasTerm);
+    for (const { seenState, seenTerm } of this.#cluster.region(1).replicas.values()) {
+      if (seenState === "leader") this.#store.oracle.times.leads(seenTerm);
     }
     return false;
   }
