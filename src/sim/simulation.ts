@@ -18,7 +18,7 @@ import type { Environment, FaultOptions } from "./world/environment.ts";
 import { drawEnvironment, withChurn } from "./world/random_environment.ts";
 import { InvariantViolation, violated } from "./errors.ts";
 import { Faults, type InjectedFault } from "./faults/faults.ts";
-import { traceEnd } from "./world/fingerprint.ts";
+import { hashValue } from "./world/trace.ts";
 import type { HistoryOperation } from "./checks/history.ts";
 import { KvMachine } from "./workload/kv_machine.ts";
 import { KvWorkload } from "./workload/kv_workload.ts";
@@ -230,7 +230,7 @@ export async function simulate(options: SimulationOptions): Promise<SimulationRe
   }
   const histories = cluster.regions.map((region) => region.clients.history);
   const { counts: coverage } = world.coverage;
-  traceEnd(world.trace, histories, coverage, run.violation);
+  world.trace.add(hashValue([histories, coverage, run.violation?.invariant]));
   const result = {
     seed,
     ...run,

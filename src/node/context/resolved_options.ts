@@ -71,7 +71,7 @@ export interface NodeInternals {
   /** Overrides the client session limits. */
   readonly sessionLimits: SessionLimits | undefined;
   readonly snapshots: SnapshotStore;
-  /** Creates a replica's peer. The simulator observes its effects through a subclass. */
+  /** Creates a replica's peer. The simulator observes its effects. */
   readonly createPeer: (options: PeerOptions) => Peer;
 }
 

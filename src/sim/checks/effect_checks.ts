@@ -128,7 +128,7 @@ function checkTime({ name, peer, world }: Replica, { term, context }: RaftLogEnt
 
 function inspectWrite(replica: Replica, write: LogWrite, leads: boolean): void {
   const { oracle, written, peer } = replica;
-  const { entries, snapshot } = write;
+  const { entries = [], snapshot } = write;
   if (snapshot !== undefined) {
     const { index, term, confState } = snapshot.metadata;
     if (oracle.committedTerm(index) !== term) {
@@ -139,29 +139,21 @@ function inspectWrite(replica: Replica, write: LogWrite, leads: boolean): void {
     }
     replica.confState = confState;
   }
-  if (entries !== undefined && entries.length > 0) {
-    const wasAlreadyLeader = leads && written.state.hardState.currentTerm === peer!.term &&
-      entries[0].term === peer!.term && replica.seenState === "leader";
-    if (wasAlreadyLeader && entries[0].index !== written.lastIndex + 1) {
-      violated(
-        "leader-append-only",
-        `leader ${replica.name} writes index ${
-          entries[0].index
-        } but its log ends at ${written.lastIndex}`,
-      );
-    }
+  const [first] = entries;
+  const wasAlreadyLeader = leads && written.state.hardState.currentTerm === peer!.term &&
+    first?.term === peer!.term && replica.seenState === "leader";
+  if (wasAlreadyLeader && first.index !== written.lastIndex + 1) {
+    violated(
+      "leader-append-only",
+      `leader ${replica.name} writes index ${first.index} but its log ends at ${written.lastIndex}`,
+    );
   }
-  if (leads) { for (const entry of entries ?? []) checkTime(replica, entry); }
+  if (leads) { for (const entry of entries) checkTime(replica, entry); }
   const replacedBefore = written.entriesReplaced;
   written.append(write);
   if (written.entriesReplaced > replacedBefore) {
     replica.world.coverage.add("written entries replaced");
   }
-  if (entries !== undefined) noteEntries(replica, entries, leads);
-}
-
-function noteEntries(replica: Replica, entries: readonly RaftLogEntry[], leads: boolean): void {
-  const { oracle, written, peer } = replica;
   for (const entry of entries) {
     const hash = oracle.written(entry, written.termAt(entry.index - 1));
     replica.world.trace.add(mix(hash, entry.index));

@@ -29,7 +29,7 @@ export async function checkBareMajority(
 ): Promise<void> {
   const hosts = [...cluster.hosts.values()].filter(({ isRunning }) => isRunning);
   // Bootstrap needs every initial member, and a joining node needs a member that it knows.
-  if (!cluster.isBootstrapped) return;
+  if (!hosts.every(({ hasBootstrapped }) => hasBootstrapped)) return;
   const rankOf = (host: Host): number =>
     [...host.replicas.values()].reduce(
       (rank, replica) => rank + (isStale(replica) ? 4 : replica.peer?.state === "leader" ? -2 : 0),

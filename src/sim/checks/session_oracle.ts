@@ -110,12 +110,9 @@ export class SessionOracle {
 
   /** Ends the session that was used least recently. */
   #evict(): void {
-    const sessions = [...this.#sessions];
-    const oldest = Math.min(...sessions.map(([, { usedIndex }]) => usedIndex));
+    const [[oldest]] = [...this.#sessions].sort(([, a], [, b]) => a.usedIndex - b.usedIndex);
     this.#coverage.add("sessions evicted");
-    for (const [index, { usedIndex }] of sessions) {
-      if (usedIndex === oldest) this.#end(index);
-    }
+    this.#end(oldest);
   }
 
   #command(

@@ -114,10 +114,6 @@ export class Cluster implements HostHandler {
     return this.regions[regionId - 1];
   }
 
-  replicasOf(regionId: number): ReadonlyMap<PeerId, Replica> {
-    return this.region(regionId).allReplicas;
-  }
-
   /** Returns the peer ID of a region's first or latest replica on a node. */
   peerOn(regionId: number, nodeId: number, isFirst = true): PeerId {
     const latest = isFirst ? undefined : this.hosts.get(nodeId)?.replicas.get(regionId);
@@ -267,11 +263,6 @@ export class Cluster implements HostHandler {
     for (const replica of host.replicas.values()) replica.forget();
   }
 
-  /** Whether every running node has completed bootstrap. */
-  get isBootstrapped(): boolean {
-    return [...this.hosts.values()].every((host) => !host.isRunning || host.hasBootstrapped);
-  }
-
   /** Whether a healthy initial member other than `host` has completed bootstrap. */
   isBootstrappedWithout(host: Host): boolean {
     if (this.pods !== undefined) return this.pods.mayLose(host.pod!.name);
@@ -352,7 +343,7 @@ export class Cluster implements HostHandler {
       workload: createWorkload(),
       count,
       pauses: this.isMultiRegion,
-      hosts: () => this.#awakeHosts(regionId),
+      hosts: () => this.#liveHosts(regionId),
     });
     const region = { regionId, oracle, clients, replicas: new Map(), allReplicas: new Map() };
     this.regions.push(region);
@@ -362,13 +353,11 @@ export class Cluster implements HostHandler {
     }
   }
 
-  #awakeHosts(regionId: number): Host[] {
-    const hosts: Host[] = [];
-    for (const host of this.hosts.values()) {
-      const replica = host.replicas.get(regionId);
-      if (replica !== undefined && this.isLive(replica)) hosts.push(host);
-    }
-    return hosts;
+  #liveHosts(regionId: number): Host[] {
+    return [...this.hosts.values()].filter(({ replicas }) => {
+      const replica = replicas.get(regionId);
+      return replica !== undefined && this.isLive(replica);
+    });
   }
 
   #createReplica(

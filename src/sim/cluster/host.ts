@@ -61,8 +61,7 @@ export interface HostHandler {
   readonly pods: PodHandler | undefined;
   /** All simulated nodes, by ID. */
   readonly hosts: ReadonlyMap<number, Host>;
-  /** Returns all past and present replicas of a region. */
-  replicasOf(regionId: number): Replicas;
+  region(regionId: number): { readonly allReplicas: Replicas };
   peerOn(regionId: number, nodeId: number, isFirst: boolean): PeerId;
   /** Called when the process stops. Its pending requests get no response. */
   stopped(host: Host): void;
@@ -548,7 +547,7 @@ export class Host {
       traceTurn(trace, replica, events.length, effects);
       this.#world.log?.(describeTurn(replica, events, effects));
       replica.checkDiverged(effects);
-      inspect(replica, effects, this.#handler.replicasOf(replica.regionId));
+      inspect(replica, effects, this.#handler.region(replica.regionId).allReplicas);
       this.#handler.pods?.inspect(replica, events, effects);
       const { applied, readable, changed, rejected } = effects;
       if (applied.length + readable.length + changed.length + rejected.length > 0) {

@@ -9,7 +9,7 @@
  */
 
 import { type DurableStateMachine, Node, VersionError } from "../../node/mod.ts";
-import { INTERNALS, MemorySnapshotStore, type NodeInternals, Peer } from "../../node/simulation.ts";
+import { INTERNALS } from "../../node/simulation.ts";
 import { SILENT_LOGGER } from "../../raft/mod.ts";
 import { MemoryDisk, MemoryNodeStorage } from "../../storage/mod.ts";
 import type { Cluster } from "../cluster/cluster.ts";
@@ -118,13 +118,6 @@ class Clone {
       const data = { log: durable.clone(), snapshotData: new Uint8Array(), isDestroyed: false };
       disk.regions.set(regionId, { regionId, peerId, ...data });
     }
-    const internals: NodeInternals = {
-      electionsMax: 1,
-      sessionLimits: undefined,
-      snapshots: new MemorySnapshotStore(),
-      createPeer: (options) => new Peer(options),
-      entropy: () => this.#random.epoch(),
-    };
     const options = {
       id,
       electionTick,
@@ -157,7 +150,7 @@ class Clone {
       logger: SILENT_LOGGER,
       seed: this.#random.epoch(),
       clock: { now: () => world.now / 1_000, wallMs: () => world.now / 1_000, after, every },
-      [INTERNALS]: internals,
+      [INTERNALS]: { electionsMax: 1, entropy: () => this.#random.epoch() },
     };
     await Node.open(options);
   }

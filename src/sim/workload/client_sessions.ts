@@ -34,12 +34,10 @@ export interface ClientSessionsOptions {
 /** The sessions of all clients of a region. */
 export class ClientSessions {
   readonly #options: ClientSessionsOptions;
-  readonly #random: RandomStream;
   readonly #sessions = new Map<number, ClientSession>();
 
   constructor(options: ClientSessionsOptions) {
     this.#options = options;
-    this.#random = options.random;
   }
 
   /**
@@ -86,9 +84,10 @@ export class ClientSessions {
   command(client: number): SessionCommand | undefined {
     const session = this.#sessions.get(client);
     if (session === undefined) return undefined;
-    const late = this.#random.hits(ACKNOWLEDGED_LATE_PER_MILLE) ? this.#random.below(LATE_MAX) : 0;
+    const { random } = this.#options;
+    const late = random.hits(ACKNOWLEDGED_LATE_PER_MILLE) ? random.below(LATE_MAX) : 0;
     session.acknowledged = Math.max(session.acknowledged, session.sequence - late);
-    session.sequence += this.#random.hits(SKIPPED_PER_MILLE) ? SESSION_WINDOW + LATE_MAX + 1 : 1;
+    session.sequence += random.hits(SKIPPED_PER_MILLE) ? SESSION_WINDOW + LATE_MAX + 1 : 1;
     return {
       session: session.key,
       sequence: session.sequence,

@@ -58,13 +58,9 @@ function isInHistory(recorded: Recorded): boolean {
   return recorded.operation.return !== undefined || appliedIndex(recorded) > 0;
 }
 
-function byLogOrder(
-  a: Recorded & { logIndex: number },
-  b: Recorded & { logIndex: number },
-): number {
-  if (a.logIndex !== b.logIndex) return a.logIndex - b.logIndex;
-  const isRead = ({ seenIndex }: Recorded): number => seenIndex === undefined ? 0 : 1;
-  return isRead(a) - isRead(b) || a.operation.call - b.operation.call;
+/** Returns an operation's position in the log. A read follows the write at its index. */
+function logPosition(recorded: Recorded): number {
+  return recorded.seenIndex === undefined ? appliedIndex(recorded) : recorded.seenIndex + 0.5;
 }
 
 /** The clients of a region. */
@@ -101,8 +97,8 @@ export class Clients {
    */
   get historyByLog(): HistoryOperation[] {
     return this.#recorded.filter(isInHistory)
-      .map((recorded) => ({ ...recorded, logIndex: recorded.seenIndex ?? appliedIndex(recorded) }))
-      .sort(byLogOrder).map(({ operation }) => operation);
+      .sort((a, b) => logPosition(a) - logPosition(b) || a.operation.call - b.operation.call)
+      .map(({ operation }) => operation);
   }
 
   /** Stops the clients and records in-flight writes as having an unknown outcome. */

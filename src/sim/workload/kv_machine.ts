@@ -1,6 +1,6 @@
 /**
  * The simulator's default state machine: the key-value store of `kv_model.ts`, with bounded
- * revision history and an incrementally updated digest.
+ * revision history.
  *
  * @module
  */
@@ -21,18 +21,11 @@ import { mix } from "../world/trace.ts";
 
 const SAVED: Codec<readonly { revision: number; pairs: readonly KvPair[] }[]> = json();
 
-/** Store state and a hash of its key-value pairs. */
-interface Version {
-  readonly state: KvState;
-  readonly hash: number;
-}
-
 /** A key-value store in memory. */
 export class KvMachine implements SimStateMachine<KvOutput> {
   /** Uncompacted revisions, oldest first. */
-  #versions: Version[] = [];
+  #states: KvState[] = [];
   #lastApplied = 0;
-  #digest = 0;
 
   /** Applies a batch of transactions. */
   apply(batch: ApplyBatch): KvOutput[] {
@@ -58,15 +51,14 @@ export class KvMachine implements SimStateMachine<KvOutput> {
 
   /** Serializes all uncompacted revisions. */
   save(): Uint8Array {
-    return SAVED.encode(this.#versions.map(({ state: { revision, pairs } }) => (
+    return SAVED.encode(this.#states.map(({ revision, pairs }) => (
       { revision, pairs: pairs.filter((pair) => pair !== undefined) }
     )));
   }
 
   /** Restores the state serialized by `save`. */
   load(bytes: Uint8Array, lastApplied: number): void {
-    this.#versions = [];
-    this.#digest = 0;
+    this.#states = [];
     for (const { revision, pairs: existing } of SAVED.decode(bytes)) {
       const pairs: (KvPair | undefined)[] = [];
       for (const pair of existing) pairs[pair.key] = pair;
@@ -75,23 +67,20 @@ export class KvMachine implements SimStateMachine<KvOutput> {
     this.#lastApplied = lastApplied;
   }
 
-  /** Returns a hash of all uncompacted revisions. */
+  /** Returns a hash of the latest revision. */
   digest(): number {
-    return this.#digest;
+    const { pairs, revision } = this.#state;
+    return pairs.reduce((hash, pair) => pair ? mix(hash, pairHash(pair)) : hash, revision);
   }
 
   get #state(): KvState {
-    return this.#versions.at(-1)?.state ?? EMPTY_KV_STATE;
+    return this.#states.at(-1) ?? EMPTY_KV_STATE;
   }
 
   /** Adds a revision and compacts the oldest if the history is full. */
   #add(pairs: KvState["pairs"], revision: number): void {
-    let hash = revision;
-    for (const pair of pairs) if (pair !== undefined) hash = mix(hash, pairHash(pair));
-    this.#versions.push({ state: { id: 0, revision, pairs, before: this.#state }, hash });
-    this.#digest ^= hash;
-    if (this.#versions.length <= KV_HISTORY_REVISIONS + 1) return;
-    this.#digest ^= this.#versions.shift()!.hash;
+    this.#states.push({ id: 0, revision, pairs, before: this.#state });
+    if (this.#states.length > KV_HISTORY_REVISIONS + 1) this.#states.shift();
   }
 }
 

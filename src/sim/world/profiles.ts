@@ -13,7 +13,7 @@ export interface Profile {
   /** Weights of the enabled fault kinds. */
   readonly weights: Partial<Readonly<Record<FaultKind, number>>>;
   /** Overrides for the randomly generated environment. */
-  readonly settings: Partial<Environment>;
+  readonly settings?: Partial<Environment>;
 }
 
 const EAGER_COMPACTION: Partial<Environment> = {
@@ -23,23 +23,17 @@ const EAGER_COMPACTION: Partial<Environment> = {
 
 /** All environment profiles. Each is chosen with equal probability. */
 export const PROFILES: readonly Profile[] = [
-  {
-    weights: { "split-majorities": 10, "crash": 1 },
-    settings: {},
-  },
-  { weights: { "truncate-leader-log": 10, "crash": 1 }, settings: {} },
-  { weights: { "stall-disk-at-new-term": 10, "replay": 1 }, settings: {} },
+  { weights: { "split-majorities": 10, "crash": 1 } },
+  { weights: { "truncate-leader-log": 10, "crash": 1 } },
+  { weights: { "stall-disk-at-new-term": 10, "replay": 1 } },
   { weights: { "slow-disks": 10 }, settings: { transactionWritesMax: Infinity } },
   {
     weights: { "crash-during-install": 10, "reset": 1 },
     settings: { ...EAGER_COMPACTION, inMemory: false },
   },
-  { weights: { "delay-heartbeat-responses": 10, "replay": 1 }, settings: {} },
-  { weights: { "reelect-during-read": 10, "crash": 1 }, settings: {} },
-  {
-    weights: { "wipe-voter": 10, "add-learner": 2, "promote": 2 },
-    settings: {},
-  },
+  { weights: { "delay-heartbeat-responses": 10, "replay": 1 } },
+  { weights: { "reelect-during-read": 10, "crash": 1 } },
+  { weights: { "wipe-voter": 10, "add-learner": 2, "promote": 2 } },
   {
     weights: { "upgrade": 6, "rollback": 4, "add-learner": 1, "promote": 1, "partition": 2 },
     settings: { faultIntervalUs: 80_000 },

@@ -56,7 +56,7 @@ export const WORLD_MUTANTS: readonly Mutant[] = [
     [
       "state machine results depend on batch boundaries",
       "this.#lastApplied = batch.lastApplied;\n    return results;",
-      "this.#lastApplied = batch.lastApplied;\n    if (batch.commands.length > 2) this.#digest ^= 1;\n    return results;",
+      "this.#lastApplied = batch.lastApplied;\n    if (batch.commands.length > 2) this.#add(this.#state.pairs, this.#state.revision + 1);\n    return results;",
     ],
     [
       "the state machine loses a field in a snapshot",
