@@ -5,6 +5,7 @@
  * @module
  */
 
+import { Buffer } from "node:buffer";
 import { SnapshotContext } from "../../proto/generated/raft.ts";
 import { type Message, NO_MEMBERS, type PeerId } from "../../raft/mod.ts";
 import { backupChunks, type BackupDescription } from "../../storage/backup_format.ts";
@@ -23,6 +24,9 @@ import { verbatim } from "../../base/verbatim.ts";
 
 const DISPUTED = "the leader's state is disputed: this replica keeps its own until the members " +
   "that differ are rebuilt, or the quorum needs it";
+
+/** Hexadecimal digits of a backup's checksum in its file name. */
+const NAME_CHECKSUM_LENGTH = 16;
 
 /** Dependencies of a `Replacement`. */
 export interface ReplacementDeps extends SnapshotRetentionDeps {
@@ -60,8 +64,8 @@ export function snapshotContext(leader: Peer, provenance: Provenance, to: PeerId
 /** The receiving side of the snapshots of one replica. */
 export class Replacement {
   readonly #deps: ReplacementDeps;
-  /** The index at which a file holds the current state. */
-  #keptIndex: number | undefined;
+  /** The file in which this process has saved the current state at `index`. */
+  #kept: { readonly index: number; readonly path: string } | undefined;
   /** The rebuild whose snapshot was accepted last, until the log has its outcome. */
   #rebuild: Attempt | undefined;
 
@@ -87,13 +91,16 @@ export class Replacement {
 
   /** Whether the quorum has needed this replica to give up the state that its dispute is about. */
   get isDisplaced(): boolean {
-    const { id, members } = this.#deps.peer;
+    const { peer } = this.#deps;
+    const { id, members } = peer;
     const dispute = findingOf(members, id);
     if (dispute === undefined || dispute.isStopped) return false;
     // A rebuild keeps the state too, and the log has its outcome.
     const rebuild = members.repairs!.rebuilds.find(({ peerId }) => peerId === id);
     const indexMin = Math.max(dispute.index, rebuild?.index ?? 0);
-    return this.#backups().some(({ index }) => index >= indexMin);
+    // The backup precedes the transfer, which may fail. An installed snapshot also replaces the log.
+    const base = peer.status().firstIndex - 1;
+    return this.#backups().some(({ index }) => index >= indexMin && index < base);
   }
 
   /** Records that the log has the outcome of the rebuild that began at `index`. */
@@ -103,7 +110,7 @@ export class Replacement {
 
   /** Records that the snapshot at `index` has replaced the state, or else has destroyed it. */
   replaced(index: number, isRestored: boolean): void {
-    this.#keptIndex = undefined;
+    this.#kept = undefined;
     if (this.#rebuild && index >= this.#rebuild.index) this.#rebuild.isRestored = isRestored;
   }
 
@@ -134,7 +141,7 @@ export class Replacement {
   isPrepared(message: Message): boolean {
     const decision = this.#decide(message);
     if (typeof decision === "string") return false;
-    return !decision.keepsState || this.#keptIndex === this.#deps.stateMachine.lastApplied();
+    return !decision.keepsState || this.#kept?.index === this.#deps.stateMachine.lastApplied();
   }
 
   #decide({ from, snapshot, context = new Uint8Array() }: Message) {
@@ -164,10 +171,11 @@ export class Replacement {
     const { stateMachine, stored } = this.#deps;
     return stored.exclusively(async () => {
       const index = stateMachine.lastApplied();
+      const known = this.#kept?.index === index ? this.#kept.path : undefined;
       // A replica applies no entry during its rebuild, so a later state was installed before a crash.
-      const earlier = this.#backups().findLast((it) => index >= rebuildIndex || it.index === index);
+      const earlier = this.#backups().findLast((it) => index >= rebuildIndex || it.path === known);
       const path = earlier?.path ?? await this.#write(message);
-      this.#keptIndex = index;
+      this.#kept = { index, path };
       return path;
     });
   }
@@ -194,10 +202,16 @@ export class Replacement {
         regionId,
         versions,
       };
-      for await (const { bytes } of backupChunks(description, stateMachine.snapshot())) {
+      let checksum = "";
+      for await (const { bytes, isEnd } of backupChunks(description, stateMachine.snapshot())) {
+        if (isEnd) checksum = Buffer.from(bytes).toString("hex");
         await writer.write(bytes);
       }
-      const path = await writer.keep(this.#prefix + index);
+      // The index does not identify a state: after a restart, a replay can produce another one.
+      const name = `${this.#prefix}${index}-${checksum.slice(0, NAME_CHECKSUM_LENGTH)}`;
+      const same = this.#backups().find(({ path }) => path.includes(name));
+      if (same !== undefined) await writer.discard();
+      const path = same?.path ?? await writer.keep(name);
       logger.warn(`the state that a snapshot will replace is kept in ${verbatim(path)}`);
       return path;
     } catch (error) {

@@ -235,7 +235,8 @@ export class DivergenceMonitor {
       : (await this.#ask([{ region, query, peerIds: [source] }]))[0].get(source);
     if (!report?.isReplaced) return;
     const text = `peer ${source} cannot be the source: the quorum needed it, so it has taken the ` +
-      "leader's state. To use its former state, restore the backup in its `replaced` directory";
+      "leader's state. To use its former state, restore the backup in its `replaced` directory. " +
+      "If it never installed that snapshot, move the backup elsewhere and retry";
     throw new MembershipError(
       "CANNOT_REBUILD",
       this.#deps.names.inText(text, region.regionId),

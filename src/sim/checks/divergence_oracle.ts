@@ -28,7 +28,7 @@ export class DivergenceOracle {
   readonly faulty: Set<Replica>;
   /** The first command that a faulty replica applied, or 0. */
   index = 0;
-  /** Whether each kept state is corrupt, by file name. */
+  /** Whether each kept state is corrupt, by file name without the checksum. */
   readonly kept = new Map<string, boolean>();
   readonly #members: () => Replica[];
   /** The findings and rebuilds after each configuration change, in log order. */

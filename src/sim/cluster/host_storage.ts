@@ -184,8 +184,9 @@ export class HostSnapshots extends MemorySnapshotStore {
       const chunks: Uint8Array[] = [];
       for await (const chunk of (await writer.seal()).read()) chunks.push(chunk);
       const kept = this.#faults.keeping(regionId);
-      // A backup ends with its length and its checksum.
-      await this.#write(() => kept.set(name, parseSnapshot(chunks.at(-3)!).isCorrupt));
+      // A backup ends with its length and its checksum, with which its name ends too.
+      const key = name.slice(0, name.lastIndexOf("-"));
+      await this.#write(() => kept.set(key, parseSnapshot(chunks.at(-3)!).isCorrupt));
       return name;
     };
     return { ...writer, seal, keep };

@@ -265,7 +265,20 @@ fullTest(
       await cluster.stop(displaced);
       await compactLog(leader);
       await cluster.stop(other);
-      await cluster.restart(displaced);
+      // A transfer that fails after the backup has replaced nothing.
+      let isKept = false;
+      const fail = () => (isKept = true, Promise.reject(new Error("full")));
+      const undo = override(Provenance.prototype, "add", fail);
+      try {
+        const { node } = await cluster.restart(displaced);
+        await until("the state is kept", () => isKept);
+        await assert.rejects(
+          node.rebuild(leader.id, { source: displaced, timeoutMs: 1 }),
+          ({ message }) => !/cannot be the source/.test(message),
+        );
+      } finally {
+        undo();
+      }
       const refusal = { code: "CANNOT_REBUILD", message: /cannot be the source.*`replaced`/ };
       for (let start = 0; start < 2; start++) {
         if (start > 0) await cluster.restart(displaced);
@@ -425,24 +438,29 @@ fullTest(
     }),
 );
 
-fullTest(
-  "a member that restarts between attempts to rebuild it keeps its state only once",
-  () =>
-    withSums({}, async (cluster) => {
-      const [{ node }, victim] = [cluster.member(1), cluster.member(2)];
-      await victim.node.propose({ driftsOn: [2] }, PATIENT);
-      await node.checkReplicas(PATIENT);
-      const undo = override(Provenance.prototype, "add", () => Promise.reject(new Error("full")));
-      await assert.rejects(node.rebuild(2, PATIENT).finally(undo), /full/);
-      await cluster.restart(2);
-      let keptAt = "";
-      // The leader rejects a rebuild until it has heard from the restarted member.
-      await until("the rebuild", () =>
-        node.rebuild(2, PATIENT).then((it) => keptAt = it.keptAt, () => false));
-      assert.equal(readdirSync(join(victim.data, "replaced")).length, 1);
-      assert.equal(await sumInBackup(keptAt), 3);
-    }),
-);
+for (const [name, sum, files] of [["the same state once", 3, 1], ["both states", 7, 2]] as const) {
+  fullTest(
+    `a member that restarts between attempts to rebuild it keeps ${name}`,
+    () =>
+      withSums({}, async (cluster) => {
+        const [{ node }, victim] = [cluster.member(1), cluster.member(2)];
+        await victim.node.propose({ driftsOn: [2] }, PATIENT);
+        await node.checkReplicas(PATIENT);
+        const undo = override(Provenance.prototype, "add", () => Promise.reject(new Error("full")));
+        await assert.rejects(node.rebuild(2, PATIENT).finally(undo), /full/);
+        const { machine } = await cluster.restart(2);
+        await until("the replay", () => machine.sum === 3);
+        // Another release may replay the same entries to another state.
+        machine.sum = sum;
+        let keptAt = "";
+        // The leader rejects a rebuild until it has heard from the restarted member.
+        await until("the rebuild", () =>
+          node.rebuild(2, PATIENT).then((it) => keptAt = it.keptAt, () => false));
+        assert.equal(readdirSync(join(victim.data, "replaced")).length, files);
+        assert.equal(await sumInBackup(keptAt), sum);
+      }),
+  );
+}
 
 fullTest(
   "a rebuild names the original state if its target restarts before it has reported success",
