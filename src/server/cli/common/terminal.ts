@@ -6,10 +6,10 @@
  */
 
 import { Buffer } from "node:buffer";
-import { once } from "node:events";
+import { on, once } from "node:events";
 import process from "node:process";
-import { createInterface } from "node:readline";
 import { abortable } from "../../../api/internal_client.ts";
+import { CommandFailedError } from "./errors.ts";
 
 /** Standard streams and interrupt signal of a command. */
 export interface Terminal {
@@ -43,7 +43,7 @@ export function processTerminal(): Terminal {
     error: (text) => void process.stderr.write(text),
     errorIsTerminal: process.stderr.isTTY === true,
     inputIsTerminal: process.stdin.isTTY === true,
-    secret: (question) => process.stdin.isTTY ? promptSecret(question, signal) : readLine(signal),
+    secret: (question) => process.stdin.isTTY ? promptSecret(question, signal) : readSecret(signal),
     input: () => readInput(signal),
     signal,
   };
@@ -57,28 +57,50 @@ async function* readInput(signal: AbortSignal): AsyncGenerator<Uint8Array, void,
   yield* untilAborted(process.stdin, signal);
 }
 
-async function readLine(signal: AbortSignal): Promise<string> {
+/** Reads up to and including the first of the ASCII characters in `ends`. */
+async function readLine(input: AsyncIterable<Uint8Array>, ends: string): Promise<string> {
   let line = Buffer.alloc(0);
-  for await (const chunk of readInput(signal)) {
-    const end = chunk.indexOf(0x0a);
-    line = Buffer.concat([line, end < 0 ? chunk : chunk.subarray(0, end)]);
-    if (end < 0) continue;
-    unread.push(chunk.subarray(end + 1));
+  for await (const chunk of input) {
+    const end = chunk.findIndex((byte) => ends.includes(String.fromCharCode(byte))) + 1;
+    line = Buffer.concat([line, end === 0 ? chunk : chunk.subarray(0, end)]);
+    if (end === 0) continue;
+    unread.push(chunk.subarray(end));
     break;
   }
-  return line.toString().replace(/\r$/, "");
+  return line.toString();
 }
 
+async function readSecret(signal: AbortSignal): Promise<string> {
+  return (await readLine(readInput(signal), "\n")).replace(/\r?\n?$/, "");
+}
+
+/** In raw mode, Ctrl-C arrives as a key instead of a signal. */
+const [CTRL_C, CTRL_D] = ["\x03", "\x04"];
+
+/**
+ * Reads a password in raw mode, which disables the echo. `node:readline` is unsuitable: Ctrl-Z
+ * enables the echo again, and Backspace becomes part of the password if `TERM` is `dumb`.
+ */
 async function promptSecret(question: string, signal: AbortSignal): Promise<string> {
-  // Without an output stream, nothing is echoed.
-  const editor = createInterface({ input: process.stdin, terminal: true, signal });
-  // In raw mode, Ctrl-C arrives as a key instead of a signal.
-  editor.on("SIGINT", () => process.kill(process.pid, "SIGINT"));
-  process.stderr.write(question);
-  const { value = "" } = await editor[Symbol.asyncIterator]().next();
-  editor.close();
-  process.stderr.write("\n");
-  return value;
+  const { stdin, stderr } = process;
+  // Unlike the stream's iterator, a data listener can stop reading, and leave the TTY to a child.
+  async function* keys() {
+    yield* unread.splice(0);
+    for await (const [chunk] of on(stdin.resume(), "data", { signal })) yield chunk;
+  }
+  stdin.setRawMode(true);
+  stderr.write(question);
+  // A signal or a read error ends the prompt as Ctrl-C does.
+  const line = await readLine(keys(), `\r\n${CTRL_C}${CTRL_D}`).catch(() => CTRL_C);
+  stdin.pause().setRawMode(false);
+  stderr.write("\n");
+  if (line.endsWith(CTRL_C)) throw new CommandFailedError("interrupted");
+  const password: string[] = [];
+  for (const key of line.slice(0, -1)) {
+    if (key === "\x7f" || key === "\b") password.pop();
+    else password.push(key);
+  }
+  return password.join("");
 }
 
 /** Resolves once one of the signals has aborted. */

@@ -29,15 +29,35 @@ test("untilAborted() yields all input if not aborted", async () => {
   assert.deepEqual(seen, [Uint8Array.of(1), Uint8Array.of(2)]);
 });
 
-fullTest("standard input continues after the passwords that were read from it", () => {
+/** Runs `body` with the `terminal` of a new process that receives `input`. */
+function runWithTerminal(body: string, input: string) {
   const module = new URL("../../../../src/server/cli/common/terminal.ts", import.meta.url);
   const script = `import(${JSON.stringify(module)}).then(async ({ processTerminal }) => {
     const terminal = processTerminal();
-    terminal.out(JSON.stringify([await terminal.secret(""), await terminal.secret("")]));
-    for await (const chunk of terminal.input()) terminal.out(chunk);
+    ${body}
   })`;
   const args = [process.versions.deno === undefined ? "-e" : "eval", script];
-  const input = "first\r\nsecond\nkey\tvalue\n";
-  const { stdout, stderr } = spawnSync(process.execPath, args, { input, encoding: "utf8" });
+  const env = { ...process.env, TERM: "dumb" };
+  return spawnSync(process.execPath, args, { input, env, encoding: "utf8" });
+}
+
+fullTest("standard input continues after the passwords that were read from it", () => {
+  const { stdout, stderr } = runWithTerminal(
+    `terminal.out(JSON.stringify([await terminal.secret(""), await terminal.secret("")]));
+    for await (const chunk of terminal.input()) terminal.out(chunk);`,
+    "first\r\nsecond\nkey\tvalue\n",
+  );
   assert.equal(stdout, '["first","second"]key\tvalue\n', stderr);
+});
+
+fullTest("a password prompt never echoes, and handles Backspace, pasted lines and Ctrl-C", () => {
+  const { stdout, stderr } = runWithTerminal(
+    `Object.defineProperty(process.stdin, "isTTY", { value: true });
+    process.stdin.setRawMode = (isRaw) => terminal.error(isRaw ? "<" : ">");
+    const secret = () => terminal.secret("?").catch((error) => error.code);
+    terminal.out(JSON.stringify([await secret(), await secret(), await secret()]));`,
+    "secre\u{1f511}\x7ft\ra\x1ab\rpartial\x03",
+  );
+  assert.deepEqual(JSON.parse(stdout), ["secret", "a\x1ab", "COMMAND_FAILED"]);
+  assert.ok(stderr.includes("<?>\n".repeat(3)), stderr);
 });
