@@ -9,7 +9,7 @@ import { isIP } from "node:net";
 import ipaddr from "ipaddr.js";
 import { Buffer } from "node:buffer";
 import { createHash, createPrivateKey, randomBytes, webcrypto } from "node:crypto";
-import { Integer, OctetString, Utf8String } from "asn1js";
+import { BitString, Integer, OctetString, Utf8String } from "asn1js";
 import {
   AttributeTypeAndValue,
   AuthorityKeyIdentifier,
@@ -67,9 +67,10 @@ export interface CertificateRequest {
 /** The `CryptoKey` type as PKI.js declares it. */
 type LibraryKey = Parameters<Certificate["sign"]>[0];
 
-interface Keys {
-  readonly publicKey: LibraryKey;
-  readonly privateKey: LibraryKey;
+/** A certificate and the key that signs in its name. */
+interface Issuer {
+  readonly certificate: Certificate;
+  readonly key: LibraryKey;
 }
 
 const CURVE = { name: "ECDSA", namedCurve: "P-256" } as const;
@@ -89,9 +90,9 @@ const OID = {
   clientAuth: "1.3.6.1.5.5.7.3.2",
 } as const;
 
-/** DER-encoded key usages: digitalSignature, and keyCertSign with cRLSign. */
-const DIGITAL_SIGNATURE = Uint8Array.of(0x03, 0x02, 0x07, 0x80);
-const SIGN_CERTIFICATES = Uint8Array.of(0x03, 0x02, 0x01, 0x06);
+/** Key usages: digitalSignature, and keyCertSign with cRLSign. */
+const DIGITAL_SIGNATURE = new BitString({ valueHex: Uint8Array.of(0x80), unusedBits: 7 });
+const SIGN_CERTIFICATES = new BitString({ valueHex: Uint8Array.of(0x06), unusedBits: 1 });
 
 const engine = new CryptoEngine({
   name: "node:crypto",
@@ -102,13 +103,11 @@ const engine = new CryptoEngine({
 export class CertificateAuthority {
   /** The CA's certificate and private key. */
   readonly keyPair: KeyPair;
-  readonly #own: Certificate;
-  readonly #signingKey: LibraryKey;
+  readonly #issuer: Issuer;
 
-  private constructor(keyPair: KeyPair, own: Certificate, signingKey: LibraryKey) {
+  private constructor(keyPair: KeyPair, issuer: Issuer) {
     this.keyPair = keyPair;
-    this.#own = own;
-    this.#signingKey = signingKey;
+    this.#issuer = issuer;
   }
 
   /**
@@ -117,15 +116,7 @@ export class CertificateAuthority {
    * @throws ConfigError if the request is invalid.
    */
   static async create(request: CertificateRequest): Promise<CertificateAuthority> {
-    const keys = await generateKeys();
-    const cert = newCertificate(request);
-    cert.issuer = distinguishedName(request.commonName);
-    await cert.subjectPublicKeyInfo.importKey(keys.publicKey, engine);
-    addExtension(cert, OID.basicConstraints, true, new BasicConstraints({ cA: true }));
-    addRawExtension(cert, OID.keyUsage, true, SIGN_CERTIFICATES);
-    addKeyIdentifiers(cert, cert);
-    await cert.sign(keys.privateKey, "SHA-256", engine);
-    return new CertificateAuthority(await toPem(cert, keys), cert, keys.privateKey);
+    return await CertificateAuthority.open(await createKeyPair(request, "ca"));
   }
 
   /**
@@ -139,11 +130,8 @@ export class CertificateAuthority {
       const key = await webcrypto.subtle.importKey("pkcs8", new Uint8Array(der), CURVE, false, [
         "sign",
       ]);
-      return new CertificateAuthority(
-        keyPair,
-        readCertificate(keyPair.certificate),
-        key as unknown as LibraryKey,
-      );
+      const certificate = readCertificate(keyPair.certificate);
+      return new CertificateAuthority(keyPair, { certificate, key: key as unknown as LibraryKey });
     } catch (cause) {
       throw new CertificateError(
         `the CA must be a certificate and an ECDSA P-256 key in PEM: ${errorMessage(cause)}`,
@@ -158,7 +146,7 @@ export class CertificateAuthority {
    * @throws ConfigError if the request is invalid.
    */
   async issue(request: CertificateRequest): Promise<KeyPair> {
-    return await issueLeaf(request, { certificate: this.#own, key: this.#signingKey });
+    return await createKeyPair(request, "leaf", this.#issuer);
   }
 }
 
@@ -168,38 +156,49 @@ export class CertificateAuthority {
  * @throws ConfigError if a host is invalid.
  */
 export function selfSignedCertificate(hosts: readonly string[], notAfter: Date): Promise<KeyPair> {
-  return issueLeaf({
+  return createKeyPair({
     // Unique, so that a bundle of several members' certificates can serve as a CA file.
     commonName: `flaredb-${randomBytes(8).toString("hex")}`,
     dnsNames: hosts.filter((host) => isIP(host) === 0),
     ipAddresses: hosts.filter((host) => isIP(host) !== 0),
     notAfter,
-  });
+  }, "leaf");
 }
 
-/** Issues an end-entity certificate, which is self-signed if there is no issuer. */
-async function issueLeaf(
+/** Generates a key and its certificate, which is self-signed if there is no issuer. */
+async function createKeyPair(
   request: CertificateRequest,
-  issuer?: { readonly certificate: Certificate; readonly key: LibraryKey },
+  kind: "ca" | "leaf",
+  issuer?: Issuer,
 ): Promise<KeyPair> {
-  const keys = await generateKeys();
+  const { publicKey, privateKey } = await webcrypto.subtle.generateKey(CURVE, true, [
+    "sign",
+    "verify",
+  ]);
   const cert = newCertificate(request);
-  cert.issuer = issuer?.certificate.subject ?? distinguishedName(request.commonName);
-  await cert.subjectPublicKeyInfo.importKey(keys.publicKey, engine);
-  addExtension(cert, OID.basicConstraints, true, new BasicConstraints({ cA: false }));
-  addRawExtension(cert, OID.keyUsage, true, DIGITAL_SIGNATURE);
-  const keyPurposes = request.clientOnly === true
-    ? [OID.clientAuth]
-    : [OID.serverAuth, OID.clientAuth];
-  addExtension(cert, OID.extKeyUsage, false, new ExtKeyUsage({ keyPurposes }));
-  addNames(cert, request);
-  addKeyIdentifiers(cert, issuer?.certificate ?? cert);
-  await cert.sign(issuer?.key ?? keys.privateKey, "SHA-256", engine);
-  return await toPem(cert, keys);
-}
-
-async function generateKeys(): Promise<Keys> {
-  return await webcrypto.subtle.generateKey(CURVE, true, ["sign", "verify"]) as unknown as Keys;
+  const signer = issuer ?? { certificate: cert, key: privateKey as unknown as LibraryKey };
+  cert.issuer = signer.certificate.subject;
+  await cert.subjectPublicKeyInfo.importKey(publicKey as unknown as LibraryKey, engine);
+  const add = (extnID: string, critical: boolean, value: { toBER(): ArrayBuffer }) =>
+    cert.extensions!.push(new Extension({ extnID, critical, extnValue: value.toBER() }));
+  add(OID.basicConstraints, true, new BasicConstraints({ cA: kind === "ca" }).toSchema());
+  add(OID.keyUsage, true, kind === "ca" ? SIGN_CERTIFICATES : DIGITAL_SIGNATURE);
+  if (kind === "leaf") {
+    const keyPurposes = request.clientOnly ? [OID.clientAuth] : [OID.serverAuth, OID.clientAuth];
+    add(OID.extKeyUsage, false, new ExtKeyUsage({ keyPurposes }).toSchema());
+    const names = alternativeNames(request);
+    if (names.length > 0) add(OID.subjectAltName, false, new GeneralNames({ names }).toSchema());
+  }
+  add(OID.subjectKeyIdentifier, false, keyIdentifier(cert));
+  const authority = new AuthorityKeyIdentifier({
+    keyIdentifier: keyIdentifier(signer.certificate),
+  });
+  add(OID.authorityKeyIdentifier, false, authority.toSchema());
+  await cert.sign(signer.key, "SHA-256", engine);
+  return {
+    certificate: pem("CERTIFICATE", cert.toSchema(true).toBER()),
+    privateKey: pem("PRIVATE KEY", await webcrypto.subtle.exportKey("pkcs8", privateKey)),
+  };
 }
 
 function newCertificate({ commonName, notBefore, notAfter }: CertificateRequest): Certificate {
@@ -217,10 +216,12 @@ function newCertificate({ commonName, notBefore, notAfter }: CertificateRequest)
   const serial = randomBytes(SERIAL_BYTES);
   // Make the serial number positive and exactly `SERIAL_BYTES` long.
   serial[0] = (serial[0] & 0x7f) | 0x40;
+  const value = new Utf8String({ value: commonName });
+  const typesAndValues = [new AttributeTypeAndValue({ type: OID.commonName, value })];
   return new Certificate({
     version: 2,
-    serialNumber: new Integer({ valueHex: arrayBuffer(serial) }),
-    subject: distinguishedName(commonName),
+    serialNumber: new Integer({ valueHex: serial }),
+    subject: new RelativeDistinguishedNames({ typesAndValues }),
     notBefore: time(begin),
     notAfter: time(notAfter),
     extensions: [],
@@ -231,22 +232,13 @@ function time(value: Date): Time {
   return new Time({ type: value.getUTCFullYear() <= UTC_TIME_YEAR_MAX ? 0 : 1, value });
 }
 
-function distinguishedName(commonName: string): RelativeDistinguishedNames {
-  const value = new Utf8String({ value: commonName });
-  return new RelativeDistinguishedNames({
-    typesAndValues: [new AttributeTypeAndValue({ type: OID.commonName, value })],
-  });
-}
-
-function addNames(cert: Certificate, { dnsNames = [], ipAddresses = [] }: CertificateRequest) {
-  const names = [
+function alternativeNames({ dnsNames = [], ipAddresses = [] }: CertificateRequest): GeneralName[] {
+  return [
     ...dnsNames.map((value) => new GeneralName({ type: 2, value: checkDnsName(value) })),
-    ...ipAddresses.map((address) => {
-      const valueHex = arrayBuffer(ipAddressBytes(address));
-      return new GeneralName({ type: 7, value: new OctetString({ valueHex }) });
-    }),
+    ...ipAddresses.map((address) =>
+      new GeneralName({ type: 7, value: new OctetString({ valueHex: ipAddressBytes(address) }) })
+    ),
   ];
-  if (names.length > 0) addExtension(cert, OID.subjectAltName, false, new GeneralNames({ names }));
 }
 
 function checkDnsName(name: string): string {
@@ -256,45 +248,10 @@ function checkDnsName(name: string): string {
   throw new ConfigError(`a name in a certificate must be a DNS name: current value is "${name}"`);
 }
 
-function addKeyIdentifiers(cert: Certificate, issuer: Certificate): void {
-  const own = new OctetString({ valueHex: keyIdentifier(cert) });
-  addRawExtension(cert, OID.subjectKeyIdentifier, false, new Uint8Array(own.toBER()));
-  const issuers = new OctetString({ valueHex: keyIdentifier(issuer) });
-  const identifier = new AuthorityKeyIdentifier({ keyIdentifier: issuers });
-  addExtension(cert, OID.authorityKeyIdentifier, false, identifier);
-}
-
 /** The identifier of a certificate's key (RFC 5280 §4.2.1.2). */
-function keyIdentifier(certificate: Certificate): ArrayBuffer {
+function keyIdentifier(certificate: Certificate): OctetString {
   const bits = certificate.subjectPublicKeyInfo.subjectPublicKey.valueBlock.valueHexView;
-  return arrayBuffer(createHash("sha1").update(bits).digest());
-}
-
-function addExtension(
-  cert: Certificate,
-  extnID: string,
-  critical: boolean,
-  value: { toSchema(): { toBER(): ArrayBuffer } },
-): void {
-  addRawExtension(cert, extnID, critical, new Uint8Array(value.toSchema().toBER()));
-}
-
-function addRawExtension(
-  cert: Certificate,
-  extnID: string,
-  critical: boolean,
-  der: Uint8Array,
-): void {
-  cert.extensions ??= [];
-  cert.extensions.push(new Extension({ extnID, critical, extnValue: arrayBuffer(der) }));
-}
-
-async function toPem(cert: Certificate, keys: Keys): Promise<KeyPair> {
-  const key = keys.privateKey as unknown as webcrypto.CryptoKey;
-  return {
-    certificate: pem("CERTIFICATE", cert.toSchema(true).toBER()),
-    privateKey: pem("PRIVATE KEY", await webcrypto.subtle.exportKey("pkcs8", key)),
-  };
+  return new OctetString({ valueHex: createHash("sha1").update(bits).digest() });
 }
 
 function pem(label: string, der: ArrayBuffer): string {
@@ -305,15 +262,11 @@ function pem(label: string, der: ArrayBuffer): string {
 function readCertificate(text: string): Certificate {
   const match = /-----BEGIN CERTIFICATE-----([^-]+)-----END CERTIFICATE-----/.exec(text);
   if (match === null) throw new CertificateError("no PEM certificate found");
-  return Certificate.fromBER(arrayBuffer(Buffer.from(match[1], "base64")));
-}
-
-function arrayBuffer(bytes: Uint8Array): ArrayBuffer {
-  return new Uint8Array(bytes).buffer;
+  return Certificate.fromBER(Buffer.from(match[1], "base64"));
 }
 
 /** Returns the 4 or 16 bytes of an IP address. */
-function ipAddressBytes(address: string): Uint8Array {
+function ipAddressBytes(address: string): Uint8Array<ArrayBuffer> {
   // ipaddr.js also accepts octal, shortened and zoned forms, which do not belong in a certificate.
   if (isIP(address) === 0 || address.includes("%")) {
     throw new ConfigError(`an IP address must be IPv4 or IPv6: current value is "${address}"`);
