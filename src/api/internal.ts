@@ -27,6 +27,7 @@ export {
   connect,
   type Connection,
   failureOf,
+  integrityProblems,
   PAGE_BYTES,
   RowWriter,
   type SqlParameter,

@@ -14,7 +14,6 @@ interface ColumnValues {
   readonly integer: number;
   /** A 64-bit integer, cast to text. */
   readonly long: string;
-  readonly text: string;
   readonly "text?": string | null;
   readonly bytes: Uint8Array;
   readonly "bytes?": Uint8Array | null;
@@ -56,8 +55,6 @@ function hasType(value: unknown, type: ColumnType): boolean {
       return value === null || value instanceof Uint8Array;
     case "long":
       return typeof value === "string" && /^-?\d{1,19}$/.test(value);
-    case "text":
-      return typeof value === "string";
     case "text?":
       return value === null || typeof value === "string";
   }

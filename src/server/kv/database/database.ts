@@ -13,6 +13,7 @@ import {
   databaseFilesCheck,
   errorMessage,
   failureOf,
+  integrityProblems,
   PAGE_BYTES,
   RowWriter,
   type SqlParameter,
@@ -140,6 +141,11 @@ export class Database {
   /** Returns the tables and indexes whose definitions differ from the given CREATE statements. */
   changedTables(created: readonly string[]): string[] {
     return changedTables(this.#connection, created);
+  }
+
+  /** Runs SQLite's integrity check, and describes the problems that it finds. */
+  integrityProblems(): string[] {
+    return integrityProblems(this.#connection);
   }
 
   /** Executes a statement that has no parameters. */

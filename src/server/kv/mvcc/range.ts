@@ -15,12 +15,14 @@ import {
 import { SortedVersions, type VersionOrder } from "./sorted_versions.ts";
 import {
   type KeyValue,
+  NO_BYTES,
+  NO_LEASE,
   type RangeRequest,
   type RangeResult,
   SortOrder,
   SortTarget,
 } from "../model/types.ts";
-import { keyOnlyOf, pairOf, type Version } from "./version.ts";
+import { pairOf, type Version } from "./version.ts";
 import type { VersionTable } from "./version_table.ts";
 import type { Meta } from "../database/schema.ts";
 
@@ -67,11 +69,7 @@ export function* readRange(
   return { kind: "range", revision, ...found };
 }
 
-interface Found {
-  readonly pairs: KeyValue[];
-  readonly more: boolean;
-  readonly count: number;
-}
+type Found = Omit<RangeResult, "kind" | "revision">;
 
 function findOne(
   versions: VersionTable,
@@ -160,8 +158,8 @@ function* chunksOf(versions: readonly Version[], bytesMax: number): Generator<Ve
  */
 function toResponsePair(version: Version, { keysOnly, sortTarget }: RangeRequest): KeyValue {
   if (!keysOnly) return pairOf(version);
-  const pair = keyOnlyOf(version);
-  return sortTarget === SortTarget.value ? { ...pair, lease: version.lease } : pair;
+  const lease = sortTarget === SortTarget.value ? version.lease : NO_LEASE;
+  return { ...pairOf(version), value: NO_BYTES, lease };
 }
 
 /** Whether a range request is in ascending key order and has no revision filters. */

@@ -5,7 +5,7 @@
  */
 
 import type { RowRef } from "../index/version_slots.ts";
-import { type KeyValue, NO_BYTES, NO_LEASE } from "../model/types.ts";
+import { type KeyValue, NO_BYTES } from "../model/types.ts";
 
 /** One version of a key: a copy of its index entry, and its value once that is loaded. */
 export interface Version extends RowRef {
@@ -30,9 +30,4 @@ export function pairOf(version: Version): KeyValue {
     value: version.value ?? NO_BYTES,
     lease: version.lease,
   };
-}
-
-/** Converts a version for a `keysOnly` response, omitting the value and, as in etcd, the lease. */
-export function keyOnlyOf({ key, createRevision, revision, version }: Version): KeyValue {
-  return { key, createRevision, modRevision: revision, version, value: NO_BYTES, lease: NO_LEASE };
 }

@@ -12,9 +12,6 @@ import { KvCorruptError } from "../model/errors.ts";
 import { isEmpty, SCHEMA_VERSION } from "../database/schema.ts";
 import { INDEX_BYTES_MAX } from "../store/options.ts";
 
-/** Maximum number of errors requested from SQLite's `integrity_check`. */
-const PAGE_PROBLEMS_MAX = 20;
-
 /** Summary of a verified key-value database. */
 export interface StoreReport {
   /** Schema version, or 0 if the database has no tables yet. */
@@ -54,9 +51,7 @@ export function verifyStore(
   try {
     database = new Database(location, READER);
     const empty = isEmpty(database);
-    for (const problem of pageProblems(database)) {
-      report(`SQLite's integrity check reports: ${problem}`);
-    }
+    for (const problem of database.integrityProblems()) report(problem);
     if (empty) return { ...emptyReport, appliedIndex: 0 };
     const index = new HistoryIndex(indexBytesMax);
     const { lastApplied: appliedIndex, revision } = checkTables(database, index, report) ?? {};
@@ -70,9 +65,4 @@ export function verifyStore(
   } finally {
     database?.close();
   }
-}
-
-function pageProblems(database: Database): string[] {
-  const rows = database.query(`PRAGMA integrity_check(${PAGE_PROBLEMS_MAX})`, ["text"]).all();
-  return rows.map(([found]) => found.replaceAll("\n", " ")).filter((found) => found !== "ok");
 }
