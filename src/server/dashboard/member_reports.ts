@@ -6,6 +6,7 @@
  */
 
 import process from "node:process";
+import { setTimeout } from "node:timers/promises";
 import type { Histogram, RequestLatency } from "../etcd/mod.ts";
 import type { KvStore } from "../kv/mod.ts";
 import type { Node, Observer, Transport } from "../../api/node.ts";
@@ -134,10 +135,7 @@ export class MemberReports {
       const response = nodeId === self ? undefined : this.#request(nodeId);
       return isNew && response !== undefined ? [response] : [];
     });
-    let timer: ReturnType<typeof setTimeout> | undefined;
-    const timeout = new Promise((resolve) => timer = setTimeout(resolve, FIRST_REPORTS_MS));
-    if (first.length > 0) await Promise.race([Promise.all(first), timeout]);
-    clearTimeout(timer);
+    await Promise.race([Promise.all(first), setTimeout(FIRST_REPORTS_MS, 0, { ref: false })]);
     const now = performance.now();
     return nodeIds.map((nodeId) => {
       if (nodeId === self) return { nodeId, ageMs: 0, report: reportOf(this.#sources) };

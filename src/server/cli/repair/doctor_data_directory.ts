@@ -4,7 +4,8 @@
  * @module
  */
 
-import { closeSync, fdatasyncSync, openSync, rmSync, writeSync } from "node:fs";
+import { fdatasyncSync, rmSync, writeSync } from "node:fs";
+import { open } from "node:fs/promises";
 import { join } from "node:path";
 import {
   FREE_FRACTION_MIN,
@@ -50,32 +51,24 @@ export async function examineDirectory(
   return {
     data,
     isOpenToOthers: isOpenToOthers(directory),
-    syncMs: syncMsOf(directory),
+    syncMs: await medianSyncMs(join(directory, "sync-time.tmp")).catch(errorMessage),
     freeFraction: total === 0 ? 1 : free / total,
   };
 }
 
-function syncMsOf(directory: string): number | string {
-  try {
-    return medianSyncMs(join(directory, "sync-time.tmp"));
-  } catch (error) {
-    return errorMessage(error);
-  }
-}
-
 /** Times synced writes of one page to a scratch file. */
-function medianSyncMs(path: string): number {
-  const file = openSync(path, "w");
+async function medianSyncMs(path: string): Promise<number> {
+  const file = await open(path, "w");
   try {
     const samples = Array.from({ length: SYNC_SAMPLES }, () => {
       const start = performance.now();
-      writeSync(file, new Uint8Array(4096));
-      fdatasyncSync(file);
+      writeSync(file.fd, new Uint8Array(4096));
+      fdatasyncSync(file.fd);
       return performance.now() - start;
     });
     return samples.sort((a, b) => a - b)[SYNC_SAMPLES >> 1];
   } finally {
-    closeSync(file);
+    await file.close();
     rmSync(path, { force: true });
   }
 }

@@ -32,9 +32,7 @@ export function runDump(
       isValid = false;
       terminal.error(problemLine(record) + "\n");
     }
-    const line = write(
-      record.kind === "entry" ? annotated(withoutHashes(record), isStore) : record,
-    );
+    const line = write(record.kind === "entry" ? annotated(record, isStore) : record);
     if (line !== undefined) terminal.out(line + "\n");
   });
   return isValid ? EXIT_CODE.ok : EXIT_CODE.failed;
@@ -93,11 +91,8 @@ function textLine(record: Printed): string | undefined {
 function formatValue(value: string | number | Uint8Array | null): string {
   if (!(value instanceof Uint8Array)) return String(value);
   // Escape backslashes and all bytes outside printable ASCII in hexadecimal.
-  let text = "";
-  for (const byte of value) {
-    const plain = byte >= 0x20 && byte < 0x7f && byte !== 0x5c;
-    text += plain ? String.fromCharCode(byte) : `\\x${byte.toString(16).padStart(2, "0")}`;
-  }
+  const text = Buffer.from(value).toString("latin1")
+    .replace(/[^ -~]|\\/g, (byte) => `\\x${byte.charCodeAt(0).toString(16).padStart(2, "0")}`);
   return `"${text}" (${value.length} B)`;
 }
 
@@ -108,24 +103,23 @@ type Printed =
   | Exclude<DumpRecord, Entry>
   | Entry & { readonly time?: string | undefined; readonly operation?: string | undefined };
 
-/** Adds the leader's time and, for the key-value store, the kind of command. */
+/** Adds the leader's time and, for the key-value store, the kind of command. Masks secrets. */
 function annotated(entry: Entry, isStore: boolean): Printed {
   const timeMs = timeOf(entry.context);
   const isDecodable = isStore && entry.type === "normal" && entry.command.length > 0;
   const kind = isDecodable ? decodeCommand(entry.command).kind : undefined;
   return {
     ...entry,
+    command: withoutHashes(entry.command),
     time: timeMs === 0 ? undefined : new Date(timeMs).toISOString(),
     operation: kind === "rejected" ? undefined : kind,
   };
 }
 
 /** Masks password hashes in a log entry, since they could be brute-forced offline. */
-function withoutHashes(entry: Entry): Entry {
-  const text = Buffer.from(entry.command).toString("latin1");
-  const hidden = text.replace(/(?<=\$2a\$\d\d\$)[./A-Za-z\d]{53}/g, "*".repeat(53));
-  if (hidden === text) return entry;
-  return { ...entry, command: Buffer.from(hidden, "latin1") };
+function withoutHashes(command: Uint8Array): Uint8Array {
+  const text = Buffer.from(command).toString("latin1");
+  return Buffer.from(text.replace(/(?<=\$2a\$\d\d\$)[./A-Za-z\d]{53}/g, "*".repeat(53)), "latin1");
 }
 
 function base64(bytes: Uint8Array): string {

@@ -430,7 +430,7 @@ export class Executor {
       if (this.#meter.isSpent) yield;
       const failure = operation.kind === "txn"
         ? yield* this.#checkBranch(operation.request, path, kept)
-        : this.#checkOperation(operation, kept);
+        : this.#checkOperation(operation) ?? this.#checkKept(operation, kept);
       if (failure !== undefined) return failure;
     }
     return undefined;
