@@ -13,6 +13,7 @@ export {
   createPrivateFile,
   databaseFilesCheck,
   isOpenToOthers,
+  readInto,
   rewriteFile,
   syncDirectory,
 } from "../base/files.ts";

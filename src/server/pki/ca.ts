@@ -8,7 +8,7 @@
 import { isIP } from "node:net";
 import ipaddr from "ipaddr.js";
 import { Buffer } from "node:buffer";
-import { createHash, createPrivateKey, randomBytes, webcrypto } from "node:crypto";
+import { createHash, createPrivateKey, randomBytes, webcrypto, X509Certificate } from "node:crypto";
 import { BitString, Integer, OctetString, Utf8String } from "asn1js";
 import {
   AttributeTypeAndValue,
@@ -130,7 +130,9 @@ export class CertificateAuthority {
       const key = await webcrypto.subtle.importKey("pkcs8", new Uint8Array(der), CURVE, false, [
         "sign",
       ]);
-      const certificate = readCertificate(keyPair.certificate);
+      const certificate = Certificate.fromBER(
+        new Uint8Array(new X509Certificate(keyPair.certificate).raw),
+      );
       return new CertificateAuthority(keyPair, { certificate, key: key as unknown as LibraryKey });
     } catch (cause) {
       throw new CertificateError(
@@ -257,12 +259,6 @@ function keyIdentifier(certificate: Certificate): OctetString {
 function pem(label: string, der: ArrayBuffer): string {
   const lines = Buffer.from(der).toString("base64").match(/.{1,64}/g) ?? [];
   return `-----BEGIN ${label}-----\n${lines.join("\n")}\n-----END ${label}-----\n`;
-}
-
-function readCertificate(text: string): Certificate {
-  const match = /-----BEGIN CERTIFICATE-----([^-]+)-----END CERTIFICATE-----/.exec(text);
-  if (match === null) throw new CertificateError("no PEM certificate found");
-  return Certificate.fromBER(Buffer.from(match[1], "base64"));
 }
 
 /** Returns the 4 or 16 bytes of an IP address. */

@@ -6,8 +6,9 @@
  */
 
 import { Buffer } from "node:buffer";
-import { fstatSync, readSync } from "node:fs";
+import { fstatSync } from "node:fs";
 import { BackupError } from "../../../api/backup.ts";
+import { readInto } from "../../../api/internal.ts";
 import {
   BUCKET_BYTES,
   BUCKET_FLAG,
@@ -174,11 +175,8 @@ export class BoltReader {
   }
 
   #read(buffer: Buffer, position: number): Buffer {
-    for (let done = 0; done < buffer.length;) {
-      const bytes = readSync(this.#file, buffer, done, buffer.length - done, position + done);
-      if (bytes === 0) throw this.#truncated(fstatSync(this.#file).size);
-      done += bytes;
-    }
+    const { length } = readInto(this.#file, buffer, position);
+    if (length < buffer.length) throw this.#truncated(fstatSync(this.#file).size);
     this.bytesRead += buffer.length;
     return buffer;
   }
