@@ -42,6 +42,7 @@ export {
 export { ConfigError, RaftError } from "./src/raft/mod.ts";
 export { CertificateFiles } from "./src/transport/tls/mod.ts";
 
+export type * from "./src/api/types/node.ts";
 export type {
   AdminPort,
   NodeOf,
@@ -51,80 +52,7 @@ export type {
   OpenOptions,
 } from "./src/embed/open/mod.ts";
 export type { MetricsRegistry } from "./src/embed/monitor/mod.ts";
-export type {
-  ApplyBatch,
-  BackupOptions,
-  Change,
-  ChangesOptions,
-  ClientSession,
-  Clock,
-  Codec,
-  CompactionOptions,
-  CreateRegionOptions,
-  Digestible,
-  Divergence,
-  DurableStateMachine,
-  Leadership,
-  LeaderTask,
-  LeaderTaskOptions,
-  LogCommand,
-  MachineDescriptor,
-  Member,
-  MemberChangeResult,
-  MemberStatus,
-  NewMember,
-  Node,
-  NodeOptions,
-  NodeStatus,
-  NodeSummary,
-  Observer,
-  Peer,
-  PeerLimits,
-  PeerStatus,
-  ProposalOptions,
-  ProposalResult,
-  ReadOptions,
-  ReadResult,
-  RegionOptions,
-  RemovalOptions,
-  ReplicaCheck,
-  ReplicaFactory,
-  ReplicaId,
-  ReplicaMachine,
-  RequestOptions,
-  SessionEndOptions,
-  SessionIdOptions,
-  SessionOptions,
-  SessionPosition,
-  SessionStatus,
-  StateMachine,
-  StopOptions,
-} from "./src/node/mod.ts";
-export type {
-  ConfState,
-  EntryType,
-  HardState,
-  InitialState,
-  Logger,
-  LogStorage,
-  MemberList,
-  MemberRecord,
-  Message,
-  MessageType,
-  PeerId,
-  RaftLogEntry,
-  Role,
-  Snapshot,
-  SnapshotMetadata,
-} from "./src/raft/mod.ts";
-export type {
-  LogWrite,
-  NodeIdentity,
-  NodeStorage,
-  RaftStorage,
-  RegionInit,
-  ReplicaFacts,
-} from "./src/storage/mod.ts";
+export type { Node } from "./src/node/mod.ts";
 export type {
   CertificateFilesOptions,
   Certificates,
@@ -132,16 +60,3 @@ export type {
   NamedMember,
 } from "./src/transport/tls/mod.ts";
 export type { TlsOptions } from "./src/transport/grpc/mod.ts";
-export type {
-  IncomingSnapshot,
-  OutgoingSnapshot,
-  SnapshotChunks,
-  SnapshotOutcome,
-  SnapshotProgress,
-  SnapshotSink,
-  SnapshotTransfer,
-  Transport,
-  TransportCounters,
-  TransportHandler,
-} from "./src/transport/mod.ts";
-export type { RegionMessage } from "./src/transport/wire/mod.ts";

@@ -17,8 +17,9 @@ export const EXPORTS_LIST = "src/api/exports.txt";
 /**
  * Returns the list: one line for each name, with the entry points that export it.
  *
- * @throws Error if an entry point uses `export *`, or if one name has two declarations. The
- * exception is a backup function of the library that the server extends for its store.
+ * @throws Error if an entry point uses `export *` on anything but a list in `src/api/types`, or if
+ * one name has two declarations. The exception is a backup function of the library that the server
+ * extends for its store.
  */
 export function exportsList(): string {
   const [library, server] = packages();
@@ -32,7 +33,7 @@ export function exportsList(): string {
   const names = new Map<string, { target: ts.Symbol; subpaths: string[] }>();
   for (const [subpath, path] of entries) {
     const file = program.getSourceFile(join(PROJECT_ROOT, path))!;
-    if (/^export (type )?\*/m.test(file.text)) {
+    if (/^export (type )?\*(?! from "\.(\/src\/api)?\/types\/)/m.test(file.text)) {
       throw new Error(`${path} uses export *: list the names`);
     }
     for (const symbol of checker.getExportsOfModule(checker.getSymbolAtLocation(file)!)) {

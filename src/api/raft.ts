@@ -90,31 +90,24 @@ export {
   UnavailableError,
 } from "../raft/mod.ts";
 
+export type * from "./types/log.ts";
 export type {
   BasicStatus,
   ConfChange,
   ConfChangeSingle,
   ConfChangeV2,
   Config,
-  ConfState,
-  EntryType,
   HardState,
   InitialState,
   Logger,
   LogStorage,
-  MemberList,
-  MemberRecord,
   Message,
   MessageType,
-  PeerId,
   Proposal,
   RaftEvent,
-  RaftLogEntry,
   ReadState,
   Ready,
   Role,
-  Snapshot,
-  SnapshotMetadata,
   SoftState,
   Status,
 } from "../raft/mod.ts";

@@ -7,25 +7,5 @@
 
 export { MemoryNodeStorage, MemoryStorage, StorageError } from "../storage/mod.ts";
 
-export type {
-  ConfState,
-  EntryType,
-  HardState,
-  InitialState,
-  LogStorage,
-  MemberList,
-  MemberRecord,
-  PeerId,
-  RaftError,
-  RaftLogEntry,
-  Snapshot,
-  SnapshotMetadata,
-} from "../raft/mod.ts";
-export type {
-  LogWrite,
-  NodeIdentity,
-  NodeStorage,
-  RaftStorage,
-  RegionInit,
-  ReplicaFacts,
-} from "../storage/mod.ts";
+export type * from "./types/storage.ts";
+export type { RaftError } from "../raft/mod.ts";

@@ -14,29 +14,9 @@
 
 export { storageConformance } from "../storage/conformance/mod.ts";
 
+export type * from "./types/storage.ts";
 export type {
   ConformanceCase,
   ConformanceOptions,
   StorageUnderTest,
 } from "../storage/conformance/mod.ts";
-export type {
-  ConfState,
-  EntryType,
-  HardState,
-  InitialState,
-  LogStorage,
-  MemberList,
-  MemberRecord,
-  PeerId,
-  RaftLogEntry,
-  Snapshot,
-  SnapshotMetadata,
-} from "../raft/mod.ts";
-export type {
-  LogWrite,
-  NodeIdentity,
-  NodeStorage,
-  RaftStorage,
-  RegionInit,
-  ReplicaFacts,
-} from "../storage/mod.ts";

@@ -13,26 +13,6 @@
 export { DataDirectory } from "../storage/directory/mod.ts";
 export { SqliteNodeStorage } from "../storage/sqlite/mod.ts";
 
-export type {
-  ConfState,
-  EntryType,
-  HardState,
-  InitialState,
-  Logger,
-  LogStorage,
-  MemberList,
-  MemberRecord,
-  PeerId,
-  RaftLogEntry,
-  Snapshot,
-  SnapshotMetadata,
-} from "../raft/mod.ts";
-export type {
-  LogWrite,
-  NodeIdentity,
-  NodeStorage,
-  RaftStorage,
-  RegionInit,
-  ReplicaFacts,
-} from "../storage/mod.ts";
+export type * from "./types/storage.ts";
+export type { Logger } from "../raft/mod.ts";
 export type { SqliteStorageOptions } from "../storage/sqlite/mod.ts";

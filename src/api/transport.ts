@@ -12,29 +12,6 @@ export {
   TransportError,
 } from "../transport/mod.ts";
 
-export type {
-  ConfState,
-  EntryType,
-  MemberList,
-  MemberRecord,
-  Message,
-  MessageType,
-  PeerId,
-  RaftError,
-  RaftLogEntry,
-  Snapshot,
-  SnapshotMetadata,
-} from "../raft/mod.ts";
-export type {
-  IncomingSnapshot,
-  MemoryNetworkOptions,
-  OutgoingSnapshot,
-  SnapshotChunks,
-  SnapshotOutcome,
-  SnapshotProgress,
-  SnapshotSink,
-  SnapshotTransfer,
-  Transport,
-  TransportHandler,
-} from "../transport/mod.ts";
-export type { RegionMessage } from "../transport/wire/mod.ts";
+export type * from "./types/transport.ts";
+export type { RaftError } from "../raft/mod.ts";
+export type { MemoryNetworkOptions } from "../transport/mod.ts";

@@ -21,19 +21,8 @@
 export { CertificateFiles } from "../transport/tls/mod.ts";
 export { GrpcTransport } from "../transport/grpc/mod.ts";
 
-export type {
-  ConfState,
-  EntryType,
-  Logger,
-  MemberList,
-  MemberRecord,
-  Message,
-  MessageType,
-  PeerId,
-  RaftLogEntry,
-  Snapshot,
-  SnapshotMetadata,
-} from "../raft/mod.ts";
+export type * from "./types/transport.ts";
+export type { Logger } from "../raft/mod.ts";
 export type {
   CertificateFilesOptions,
   Certificates,
@@ -41,16 +30,4 @@ export type {
   NamedMember,
 } from "../transport/tls/mod.ts";
 export type { GrpcTransportOptions, TlsOptions } from "../transport/grpc/mod.ts";
-export type {
-  IncomingSnapshot,
-  OutgoingSnapshot,
-  SnapshotChunks,
-  SnapshotOutcome,
-  SnapshotProgress,
-  SnapshotSink,
-  SnapshotTransfer,
-  Transport,
-  TransportCounters,
-  TransportHandler,
-} from "../transport/mod.ts";
-export type { RegionMessage } from "../transport/wire/mod.ts";
+export type { TransportCounters } from "../transport/mod.ts";

@@ -24,16 +24,5 @@
 export { WireError } from "../proto/mod.ts";
 export { decodeMessage, encodeMessage } from "../transport/wire/mod.ts";
 
-export type {
-  ConfState,
-  EntryType,
-  MemberList,
-  MemberRecord,
-  Message,
-  MessageType,
-  PeerId,
-  RaftError,
-  RaftLogEntry,
-  Snapshot,
-  SnapshotMetadata,
-} from "../raft/mod.ts";
+export type * from "./types/log.ts";
+export type { Message, MessageType, RaftError } from "../raft/mod.ts";

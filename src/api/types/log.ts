@@ -1,0 +1,16 @@
+/**
+ * The types of log entries and snapshots.
+ *
+ * @module
+ */
+
+export type {
+  ConfState,
+  EntryType,
+  MemberList,
+  MemberRecord,
+  PeerId,
+  RaftLogEntry,
+  Snapshot,
+  SnapshotMetadata,
+} from "../../raft/mod.ts";

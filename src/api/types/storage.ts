@@ -1,0 +1,16 @@
+/**
+ * The types of the storage contract.
+ *
+ * @module
+ */
+
+export type * from "./log.ts";
+export type { HardState, InitialState, LogStorage } from "../../raft/mod.ts";
+export type {
+  LogWrite,
+  NodeIdentity,
+  NodeStorage,
+  RaftStorage,
+  RegionInit,
+  ReplicaFacts,
+} from "../../storage/mod.ts";
