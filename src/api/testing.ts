@@ -7,7 +7,7 @@
 export { TestCluster } from "../embed/testing/mod.ts";
 
 export type * from "./types/node.ts";
-export type { AdminPort, OpenNodeOptions } from "../embed/open/mod.ts";
+export type { AdminPort, NodeOf, OpenNodeOptions, OpenOptions } from "../embed/open/mod.ts";
 export type { MetricsRegistry } from "../embed/monitor/mod.ts";
 export type { Node } from "../node/mod.ts";
 export type { RaftError } from "../raft/mod.ts";
@@ -15,4 +15,3 @@ export type { MemberContext, TestClusterOptions, TestMember } from "../embed/tes
 export type { Certificates, CertificateSource, NamedMember } from "../transport/tls/mod.ts";
 export type { TlsOptions } from "../transport/grpc/mod.ts";
 export type { MemoryNetwork, MemoryNetworkOptions } from "../transport/mod.ts";
-export type { NodeOf } from "../embed/open/mod.ts";
