@@ -170,7 +170,7 @@ export async function startTicking(components: NodeComponents): Promise<() => vo
   await transport.start(router);
   bootstrap.start();
   await status.checkNotLost();
-  if (components.calls.isStopped) return () => {};
+  if (components.shutdown.hasBegun) return () => {};
   for (const region of regions.values()) {
     const { peerId, voters } = region.peer.status();
     // A sole voter can campaign without waiting for the election timeout.
@@ -204,13 +204,13 @@ export async function startTicking(components: NodeComponents): Promise<() => vo
  * @param handoverMs Maximum wait for each of these steps, in milliseconds. Defaults to one election timeout.
  */
 export async function handOver(components: NodeComponents, handoverMs?: number): Promise<void> {
-  const { electionTick, tickMs, regions, transfers, calls, tasks } = components;
+  const { electionTick, tickMs, regions, transfers, shutdown, clock, tasks } = components;
   const electionMs = electionTick * tickMs;
   tasks.stop();
   if (handoverMs === 0) return;
   if (tasks.isRunning) await tasks.drain(handoverMs ?? electionMs);
-  if (calls.isStopped) return;
-  const deadline = calls.now() + (handoverMs ?? electionMs);
+  if (shutdown.hasBegun) return;
+  const deadline = clock.now() + (handoverMs ?? electionMs);
   await Promise.allSettled([...regions.values()].map(({ regionId, peer, inbox }) => {
     const to = peer.successor;
     if (to === NO_PEER) return undefined;
@@ -283,7 +283,7 @@ export async function stopComponents(
 ): Promise<void> {
   const { options, checked, regions, notifier, tasks, lifecycle } = components;
   Object.assign(components.shutdown, { hasBegun: true, cause: error });
-  const now = components.calls.now();
+  const now = components.clock.now();
   for (const region of regions.values()) {
     rejectEnded(region.stop(error, now));
     region.feed.stop(error && new StoppedError(false, { cause: error }));

@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { RaftError, Role } from "../../raft/mod.ts";
+import type { RaftError } from "../../raft/mod.ts";
 import type { LeaderState } from "../contract/events.ts";
 import type { Observer, Peer } from "../contract/observer.ts";
 import type { NodeCounters } from "../contract/status.ts";
@@ -23,8 +23,7 @@ export class Notifier {
   readonly #counters: NodeCounters;
   readonly #once = new Set<string>();
   /** Role and leader last reported to the observer, by region ID. */
-  readonly #roles = new Map<number, Role>();
-  readonly #leaders = new Map<number, string>();
+  readonly #reported = new Map<number, LeaderState>();
 
   constructor(nodeId: number, names: MemberNames, observer: Observer, counters: NodeCounters) {
     this.#nodeId = nodeId;
@@ -55,13 +54,14 @@ export class Notifier {
 
   leaderState(peer: Peer, state: LeaderState, leaderNodeId: number): void {
     const { leaderPeerId, role, term } = state;
-    if (this.#roles.get(peer.regionId) !== role) {
-      this.#roles.set(peer.regionId, role);
+    const before = this.#reported.get(peer.regionId);
+    this.#reported.set(peer.regionId, state);
+    if (before?.role !== role) {
       this.#notify(() => this.#observer.roleChanged?.(observed(peer), role, term));
     }
-    const leader = `${leaderPeerId}/${leaderPeerId === 0 ? 0 : term}`;
-    if (this.#leaders.get(peer.regionId) === leader) return;
-    this.#leaders.set(peer.regionId, leader);
+    if (before?.leaderPeerId === leaderPeerId && (leaderPeerId === 0 || before.term === term)) {
+      return;
+    }
     if (leaderPeerId !== 0) this.#counters.leaderChanges++;
     this.#names.logger(peer.regionId).info(
       leaderPeerId === 0
@@ -80,8 +80,7 @@ export class Notifier {
 
   /** Forgets a destroyed region. */
   release(regionId: number): void {
-    this.#roles.delete(regionId);
-    this.#leaders.delete(regionId);
+    this.#reported.delete(regionId);
   }
 
   failed(error: RaftError): void {

@@ -6,7 +6,7 @@
 
 import type { MemberList, MemberRecord, PeerId } from "../../raft/mod.ts";
 import type { Transport } from "../../transport/contract.ts";
-import type { CheckedMember } from "./resolved_options.ts";
+import type { CheckedMember } from "../region/recovery.ts";
 import type { PeerDirectory } from "../common/peer_directory.ts";
 import { isSame, NO_VERSIONS } from "../common/versions.ts";
 import type { MemberChange } from "../contract/events.ts";

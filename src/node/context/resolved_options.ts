@@ -5,18 +5,13 @@
  */
 
 import { checkOptionNames } from "../../base/option_names.ts";
-import {
-  checkInteger,
-  ConfigError,
-  type Logger,
-  type PeerId,
-  SILENT_LOGGER,
-} from "../../raft/mod.ts";
+import { checkInteger, ConfigError, SILENT_LOGGER } from "../../raft/mod.ts";
 import { checkReachable, isLocal } from "../../transport/address.ts";
-import { type Clock, SYSTEM_CLOCK } from "../contract/clock.ts";
+import { SYSTEM_CLOCK } from "../contract/clock.ts";
 import { checkCompaction, type CheckedCompaction } from "../log_compaction/policy.ts";
 import { handledOnly } from "../contract/handlers.ts";
 import { MemoryMachine } from "../region/memory_machine.ts";
+import type { Placement } from "../region/recovery.ts";
 import type { Member, NodeOptions, RegionOptions, ReplicaMachine } from "../contract/options.ts";
 import { unpredictableSeed } from "../common/random.ts";
 import {
@@ -35,17 +30,6 @@ import { MemorySnapshotStore } from "../snapshots/memory_store.ts";
 import type { SnapshotStore } from "../../storage/snapshot_store.ts";
 import type { Codec, DurableStateMachine } from "../contract/state_machine.ts";
 import { NAME_LENGTH_MAX } from "../../base/member_name.ts";
-
-/** A member with its node ID filled in. */
-export type CheckedMember = Member & { readonly nodeId: number };
-
-/** A replica's IDs and its region's members, with defaults applied. */
-export interface Placement {
-  readonly regionId: number;
-  readonly peerId: PeerId;
-  readonly members: readonly CheckedMember[];
-  readonly join: boolean;
-}
 
 /** A replica's state machine, adapted to the durable interface. */
 export interface CheckedMachine {
@@ -75,21 +59,14 @@ export interface NodeInternals {
   readonly createPeer: (options: PeerOptions) => Peer;
 }
 
+type Timing = "tickMs" | "electionTick" | "heartbeatTick" | "requestTimeoutMs" | "checkIntervalMs";
+type Defaulted = Timing | "snapshotSendsMax" | "quiesce" | "logger" | "seed" | "clock";
+
 /** Options for a node with defaults applied. */
-export interface CheckedNodeOptions extends NodeInternals {
-  readonly checkIntervalMs: number;
+export interface CheckedNodeOptions extends NodeInternals, Required<Pick<NodeOptions, Defaulted>> {
   readonly nodeId: number;
-  readonly snapshotSendsMax: number;
   readonly compaction: CheckedCompaction;
   readonly regions: readonly CheckedRegion[];
-  readonly quiesce: boolean;
-  readonly tickMs: number;
-  readonly electionTick: number;
-  readonly heartbeatTick: number;
-  readonly requestTimeoutMs: number;
-  readonly logger: Logger;
-  readonly seed: number;
-  readonly clock: Clock;
 }
 
 /**

@@ -4,15 +4,7 @@
  * @module
  */
 
-import {
-  type Finding,
-  NO_PEER,
-  type PeerId,
-  type Rebuild,
-  type ReplicationStatus,
-  type Role,
-  type Status,
-} from "../../raft/mod.ts";
+import type { Finding, PeerId, Rebuild, ReplicationStatus, Role } from "../../raft/mod.ts";
 
 /**
  * Client session counters.
@@ -164,29 +156,6 @@ export interface PeerStatus {
   readonly problem: string | undefined;
   /** Replica counters since startup. */
   readonly counters: Readonly<PeerCounters>;
-}
-
-/**
- * Converts the Raft core's status to `PeerStatus` fields.
- *
- * @param nodeOf Returns the node that hosts a peer, or 0.
- */
-export function describeCore(status: Status, nodeOf: (peerId: PeerId) => number) {
-  const { softState, hardState, confState, firstIndex, lastIndex, progress } = status;
-  const { leader, role } = softState;
-  return {
-    role,
-    leaderPeerId: leader,
-    leaderNodeId: leader === NO_PEER ? 0 : nodeOf(leader),
-    term: hardState.currentTerm,
-    commitIndex: hardState.commitIndex,
-    firstIndex,
-    lastIndex,
-    voters: confState.voters,
-    learners: confState.learners,
-    votersOutgoing: confState.votersOutgoing,
-    progress,
-  };
 }
 
 /**

@@ -30,14 +30,13 @@ import type { SnapshotSender } from "../snapshots/sender.ts";
 import type { Calls } from "../requests/calls.ts";
 import type { LeaderTasks } from "../requests/leader_tasks.ts";
 import { hostRegion, type HostRegionOptions } from "./open.ts";
-import { regionInitOf } from "../region/recovery.ts";
+import { type Placement, regionInitOf } from "../region/recovery.ts";
 import type { Region } from "../region/region.ts";
 import {
   type CheckedMachine,
   type CheckedRegion,
   checkMachine,
   checkPlacement,
-  type Placement,
 } from "../context/resolved_options.ts";
 import type { NodeStorage } from "../../storage/contract.ts";
 import { verbatim } from "../../base/verbatim.ts";
@@ -124,7 +123,7 @@ export class RegionLifecycle {
       );
     }
     const deadline = calls.deadline(options);
-    if (!bootstrap.isComplete && !calls.isStopped) {
+    if (!bootstrap.isComplete && !this.#deps.shutdown.hasBegun) {
       await bootstrap.wait("region creation", deadline, options.signal);
     }
     const addressed = placement.members.map((member) => members.withAddress(member));
@@ -141,7 +140,7 @@ export class RegionLifecycle {
   async destroy(regionId: number, peerId?: PeerId): Promise<void> {
     const { regions, bootstrap, calls, options: { storage } } = this.#deps;
     checkInteger("regionId", regionId, 1);
-    if (!bootstrap.isComplete && !calls.isStopped) {
+    if (!bootstrap.isComplete && !this.#deps.shutdown.hasBegun) {
       await bootstrap.wait("region destruction", calls.deadline({}), undefined);
     }
     await this.#change(regionId, async () => {
@@ -269,7 +268,7 @@ export class RegionLifecycle {
           `${verbatim(failure.message)}; to retry, repeat createRegion or restart the node`,
       );
       this.#deps.regions.get(regionId)?.feed.stop(new UnknownRegionError(regionId));
-      this.#dropPlaceholder(regionId);
+      this.#remove(regionId);
       this.#deps.members.release(regionId);
       await this.#closeMachine(regionId);
       throw error;
@@ -289,7 +288,7 @@ export class RegionLifecycle {
 
   /** Stops a region and removes it from all components. */
   #release(region: Region): void {
-    const { regions, directory, members, scheduler, calls } = this.#deps;
+    const { directory, members, scheduler } = this.#deps;
     const { regionId, peer } = region;
     const mayHaveLed = peer.state === "leader" || peer.leader === 0;
     if (mayHaveLed && !peer.isRemoved(peer.id)) {
@@ -297,10 +296,7 @@ export class RegionLifecycle {
         scheduler.wakeRemote(region, to, directory.nodeOf(regionId, to));
       }
     }
-    regions.delete(regionId);
-    scheduler.remove(region);
-    this.#deps.divergence.release(region);
-    rejectEnded(region.destroy(calls.now()));
+    this.#remove(regionId);
     region.feed.stop(new UnknownRegionError(region.regionId));
     const { tasks, transfers, sender, receiver, notifier } = this.#deps;
     const destroyed = () => new UnknownRegionError(regionId, true);
@@ -381,23 +377,23 @@ export class RegionLifecycle {
   /** Adds a region, replacing its placeholder. Returns the result of `Scheduler.add`. */
   #host(region: Region): boolean {
     const { regions, members, scheduler } = this.#deps;
-    this.#dropPlaceholder(region.regionId);
+    this.#remove(region.regionId);
     regions.set(region.regionId, region);
     members.refresh(region.peer);
     this.#deps.divergence.changed(region, false);
     return scheduler.add(region);
   }
 
-  /** Removes the region that stood in until bootstrap, if there is one. */
-  #dropPlaceholder(regionId: number): void {
-    const { regions, scheduler, calls } = this.#deps;
-    const placeholder = regions.get(regionId);
-    if (placeholder === undefined) return;
+  /** Stops and removes a region, or the placeholder that stood in until bootstrap, if there is one. */
+  #remove(regionId: number): void {
+    const { regions, scheduler, divergence, clock } = this.#deps;
+    const region = regions.get(regionId);
+    if (region === undefined) return;
     regions.delete(regionId);
-    scheduler.remove(placeholder);
-    this.#deps.divergence.release(placeholder);
+    scheduler.remove(region);
+    divergence.release(region);
     // Otherwise an event in its inbox would schedule it again.
-    rejectEnded(placeholder.stop(undefined, calls.now()));
+    rejectEnded(region.destroy(clock.now()));
   }
 
   async #closeMachine(regionId: number): Promise<void> {
@@ -444,7 +440,7 @@ export class RegionLifecycle {
   }
 
   #throwIfStopped(mayHaveTakenEffect: boolean): void {
-    if (this.#deps.calls.isStopped) throw new StoppedError(mayHaveTakenEffect);
+    if (this.#deps.shutdown.hasBegun) throw new StoppedError(mayHaveTakenEffect);
   }
 }
 

@@ -65,7 +65,7 @@ import { Quiescence } from "./quiescence.ts";
 import { ReadQueue } from "./reads.ts";
 import { type Phase, ReplicaState } from "./replica_state.ts";
 import { SnapshotRequests } from "./snapshot_request.ts";
-import { describeCore, PeerCounters, type PeerStatus } from "../contract/status.ts";
+import { PeerCounters, type PeerStatus } from "../contract/status.ts";
 import { markedFailure } from "../common/member_names.ts";
 
 /** Events that wake a quiesced replica, apart from messages. */
@@ -537,15 +537,27 @@ export class Peer {
   /** Returns the current status and counters. */
   status(): PeerStatus {
     const { version, machineVersion, build } = this.agreedVersions;
-    const core = describeCore(this.#core.status(), this.#context.nodeOf);
+    const { softState, hardState, confState, firstIndex, lastIndex, progress } = this.#core
+      .status();
+    const { voters, learners, votersOutgoing } = confState;
     // The leader does not wait for a replica of a new region, nor for one that is still joining.
-    const isAsked = !this.#isNew && [...core.voters, ...core.learners].includes(this.id);
+    const isAsked = !this.#isNew && [...voters, ...learners].includes(this.id);
     const limit = isAsked ? this.members.announced ?? this.agreedVersions : this.versions;
     return {
       regionId: this.regionId,
       peerId: this.id,
       nodeId: this.nodeId,
-      ...core,
+      role: softState.role,
+      leaderPeerId: softState.leader,
+      leaderNodeId: softState.leader === NO_PEER ? 0 : this.#context.nodeOf(softState.leader),
+      term: hardState.currentTerm,
+      commitIndex: hardState.commitIndex,
+      firstIndex,
+      lastIndex,
+      voters,
+      learners,
+      votersOutgoing,
+      progress,
       lastApplied: this.lastApplied,
       version: this.versions.version,
       clusterVersion: version,

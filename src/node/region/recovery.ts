@@ -28,14 +28,17 @@ type StoredLog = Pick<
   "regionId" | "peerId" | "firstIndex" | "lastIndex" | "term" | "initialState"
 >;
 
-/** Options for `openRegion`. */
-export interface RegionRecovery {
+/** A member with its node ID filled in. */
+export type CheckedMember = Member & { readonly nodeId: number };
+
+/** A replica's IDs and its region's members, with defaults applied. */
+export interface Placement {
   /** ID of the region. */
   readonly regionId: number;
   /** ID of the local replica. */
   readonly peerId: PeerId;
   /** The initial members. */
-  readonly members: readonly Member[];
+  readonly members: readonly CheckedMember[];
   /** Whether the replica joins a running region. */
   readonly join: boolean;
 }
@@ -49,7 +52,7 @@ export interface RegionRecovery {
  */
 export async function openRegion(
   storage: NodeStorage,
-  region: RegionRecovery,
+  region: Placement,
 ): Promise<RaftStorage> {
   const { regionId, peerId } = region;
   const existing = storage.region(regionId);
@@ -69,7 +72,7 @@ export async function openRegion(
  * @param storesMembers Whether to include the members, for a region that no configuration lists.
  * @throws RecoveryError if this peer is neither joining nor an initial member.
  */
-export function regionInitOf(region: RegionRecovery, storesMembers = false): RegionInit {
+export function regionInitOf(region: Placement, storesMembers = false): RegionInit {
   const { regionId, peerId, members, join } = region;
   const stored = storesMembers && { members: memberListOf(members) };
   if (join && !stored) return { regionId, peerId };
@@ -91,8 +94,8 @@ export function regionInitOf(region: RegionRecovery, storesMembers = false): Reg
   return { regionId, peerId, initial };
 }
 
-function memberListOf(members: readonly Member[]): MemberList {
-  const records = members.map(({ peerId, nodeId = peerId, address, clientAddress }) => ({
+function memberListOf(members: readonly CheckedMember[]): MemberList {
+  const records = members.map(({ peerId, nodeId, address, clientAddress }) => ({
     peerId,
     nodeId,
     ...(address !== undefined && { address }),

@@ -52,11 +52,6 @@ export class Calls {
     this.#deps = deps;
   }
 
-  /** Whether the node has stopped accepting requests. */
-  get isStopped(): boolean {
-    return this.#deps.shutdown.hasBegun;
-  }
-
   /** The monotonic clock, in milliseconds. */
   now(): number {
     return this.#deps.clock.now();

@@ -275,7 +275,12 @@ clusterTest("a restore that a crash interrupts still expires the sessions", 1, a
   await c.stop(1);
   await withStorage(c, 1, async (storage) => {
     const snapshots = new FileSnapshotStore(join(c.data(1), "snapshots"));
-    const init = regionInitOf({ ...at(3), peerId: 1, members: [{ peerId: 1 }], join: false }, true);
+    const init = regionInitOf({
+      ...at(3),
+      peerId: 1,
+      members: [{ peerId: 1, nodeId: 1 }],
+      join: false,
+    }, true);
     const crash = (write: Promise<unknown>) => write.then(() => Promise.reject(new Error("crash")));
     const seeding = seedRegion({ storage, snapshots }, init, await openBackup(file), crash);
     await assert.rejects(seeding, /crash/);
