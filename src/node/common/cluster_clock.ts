@@ -78,7 +78,8 @@ export class ClusterClock {
     this.#lastTimeMs = lastTimeMs;
     const { now, wallMs } = this.#readLocal();
     const isNear = ({ offsetMs }: Sample) => agree(now + offsetMs, wallMs);
-    const isConfirmed = this.#samples.size > 1 && [...this.#samples.values()].every(isNear);
+    const hasLostOthers = this.#samples.size === 1 && this.#sharedOffsetMs !== undefined;
+    const isConfirmed = !hasLostOthers && [...this.#samples.values()].every(isNear);
     if (isConfirmed && this.#steppedAt === undefined) return wallMs;
     const agreedMs = now + this.#votersOffset(new Set([this.#nodeId, ...voterNodes()]), now);
     return agree(agreedMs, wallMs) ? wallMs : agreedMs;
