@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { Buffer } from "node:buffer";
 import { connect } from "node:http2";
 import { test } from "node:test";
 import * as grpc from "@grpc/grpc-js";
@@ -15,6 +16,7 @@ import {
   rangeRequest,
   type TxnRequest,
 } from "../../../src/server/kv/mod.ts";
+import { BareClient } from "../client_port/support.ts";
 import {
   MembershipError,
   OverloadedError,
@@ -347,4 +349,33 @@ test("start() fails with LISTEN if the address is in use", () =>
       withServer(() => Promise.resolve(), { listen: served.address }),
       { code: "LISTEN" },
     );
+  }));
+
+test("a call that half-closes without a request fails as in etcd", () =>
+  withServer(async ({ address }) => {
+    const cardinality =
+      "cardinality violation: received no request message from non-client-streaming RPC";
+    const client = new BareClient(address);
+    try {
+      for (
+        const [path, ...expected] of [
+          ["/v3lockpb.Lock/Lock", "2", "EOF"],
+          ["/v3electionpb.Election/Campaign", "2", "EOF"],
+          ["/v3electionpb.Election/Observe", "13", cardinality],
+          ["/etcdserverpb.KV/RangeStream", "13", cardinality],
+          ["/etcdserverpb.Maintenance/Snapshot", "13", cardinality],
+          ["/grpc.health.v1.Health/Watch", "13", cardinality],
+        ]
+      ) {
+        const { status, message } = await client.call(path, Buffer.alloc(0));
+        assert.deepEqual([status, message], expected, path);
+      }
+    } finally {
+      await client.destroy();
+    }
+    // In the JSON gateway, an empty body is an empty request.
+    for (const route of ["maintenance/snapshot", "lock/lock"]) {
+      const response = await fetch(`http://${address}/v3/${route}`, { method: "POST" });
+      assert.match(await response.text(), /"(blob|key)":/, route);
+    }
   }));

@@ -18,9 +18,10 @@ import type { NodeSummary } from "../../../api/node.ts";
 import { givenName, memberIdOf } from "../protocol/member_id.ts";
 import { isEmbedded } from "../protocol/embedded.ts";
 import type { Member, ResponseHeader, StatusResponse } from "../protocol/messages.ts";
+import { API_METHODS } from "../protocol/services.ts";
 import { EtcdStatus } from "../protocol/statuses.ts";
 import { describeFinding, otherProblem } from "./divergence.ts";
-import { knowsLeader } from "./leader_lookup.ts";
+import { knowsLeader, runningStatus } from "./leader_lookup.ts";
 import {
   type ClusterMember,
   type MemberOptions,
@@ -31,6 +32,13 @@ import { statusOfError } from "../rpc/status_errors.ts";
 
 /** Maximum age of the cached Raft term in the headers of read responses. */
 const TERM_AGE_MS_MAX = 100;
+
+/** etcd's statuses for a call that the client half-closes without a request. */
+const NO_UNARY_REQUEST = { code: GrpcStatus.UNKNOWN, details: "EOF" };
+const NO_STREAM_REQUEST = {
+  code: GrpcStatus.INTERNAL,
+  details: "cardinality violation: received no request message from non-client-streaming RPC",
+};
 
 /** The properties of the state machine that responses report. */
 interface ReportedState {
@@ -91,10 +99,11 @@ export class MemberHandlers<Options extends MemberOptions = MemberOptions> {
     { path, request, response }: Served<Request, Response, Uint8Array>,
     serve: (request: Request, call: StreamCall<Request, Response>) => Promise<void>,
   ): void {
+    const isUnary = API_METHODS.get(path)?.responseStream === false;
     const handle = async (call: StreamCall<Request, Response>): Promise<void> => {
       try {
         for await (const message of call.requests) return await serve(message, call);
-        throw new CallRejection({ code: GrpcStatus.INVALID_ARGUMENT, details: "missing request" });
+        throw new CallRejection(isUnary ? NO_UNARY_REQUEST : NO_STREAM_REQUEST);
       } catch (error) {
         if (!call.signal.aborted) throw error;
       }
@@ -177,7 +186,8 @@ export class MemberHandlers<Options extends MemberOptions = MemberOptions> {
   #recentTerm(): number {
     const now = Date.now();
     if (Math.abs(now - this.#termReadAt) > TERM_AGE_MS_MAX) {
-      this.#term = this.options.node.status().term;
+      // Timers also build headers, and must not throw once the node has stopped.
+      this.#term = runningStatus(this.options.node)?.term ?? this.#term;
       this.#termReadAt = now;
     }
     return this.#term;

@@ -387,3 +387,15 @@ test("watches beyond watchesBytesMax are rejected until others end", () =>
     one.cancel();
     other.cancel();
   }, { limits: { watchesBytesMax: 2_500 } }));
+
+test("progress notifications do not crash the server after its node has stopped", () =>
+  withReference(async (client, { node }) => {
+    const stream = watch(client, { key: "a", progressNotify: true });
+    await stream.next();
+    node.status = () => {
+      throw new Error("the node has stopped");
+    };
+    // The interval is longer than the time for which the term is cached.
+    assert.deepEqual(await lines(stream, 3), ["0 | B", "0 | B", "0 | B"]);
+    stream.cancel();
+  }, { watchProgressMs: 120 }));
