@@ -26,7 +26,6 @@ import {
   Listener,
   serverContext,
   type ServerTls,
-  SILENT_LOGGER,
   type StatusError,
   ThrottledLog,
 } from "../../api/internal.ts";
@@ -64,36 +63,16 @@ export interface GrpcServerOptions {
   readonly tls: ServerTls | "insecure";
   /** gRPC methods to serve. */
   readonly methods: Methods;
-  /**
-   * Handler for non-gRPC requests.
-   *
-   * @default responds with 404
-   */
-  readonly http?: HttpHandler;
-  /**
-   * Returns whether a request target is served under a lowercase host name. Prevents DNS rebinding.
-   *
-   * @default () => false
-   */
-  readonly isKnownAs?: (name: string, path: string) => boolean;
-  /**
-   * Maps a handler error other than `CallRejection` to a gRPC status.
-   *
-   * @default `INTERNAL`, without details of the error
-   */
-  readonly statusOf?: (error: unknown) => StatusError;
-  /**
-   * Resource limits.
-   *
-   * @default GRPC_SERVER_LIMITS
-   */
-  readonly limits?: GrpcServerLimits;
-  /**
-   * Receives warnings about exceeded limits.
-   *
-   * @default no logging
-   */
-  readonly logger?: Logger;
+  /** Handler for non-gRPC requests. */
+  readonly http: HttpHandler;
+  /** Returns whether a request target is served under a lowercase host name. Prevents DNS rebinding. */
+  readonly isKnownAs: (name: string, path: string) => boolean;
+  /** Maps a handler error other than `CallRejection` to a gRPC status. */
+  readonly statusOf: (error: unknown) => StatusError;
+  /** Resource limits that differ from `GRPC_SERVER_LIMITS`. */
+  readonly limits: GrpcServerLimits;
+  /** Receives warnings about exceeded limits. */
+  readonly logger: Logger;
 }
 
 /** Options of one listener of a `GrpcServer`. */
@@ -128,7 +107,7 @@ const TICK_MS_MAX = 1_000;
 
 /** Serves gRPC and HTTP on any number of listeners, which share its limits. */
 export class GrpcServer {
-  readonly #tls: ServerTls | "insecure";
+  readonly #options: GrpcServerOptions;
   readonly #methods: ReadonlyMap<string, { readonly method: Method; readonly counts: CallCounts }>;
   readonly #context: ServerContext;
   /** Logs exceeded limits, at most once per minute and limit. */
@@ -138,8 +117,6 @@ export class GrpcServer {
   readonly #connections = new Map<string, Connection>();
   readonly #ports = new WeakMap<Connection, Port>();
   readonly #listeners: Listener[] = [];
-  readonly #http: HttpHandler;
-  readonly #isKnownAs: (name: string, path: string) => boolean;
   readonly #http1: Http1Server;
   readonly #http2: Http2Server;
   readonly #tickMs: number;
@@ -154,13 +131,12 @@ export class GrpcServer {
    * @throws CertificateError if a certificate is invalid.
    */
   constructor(options: GrpcServerOptions) {
-    const { tls, methods, http = notFound, isKnownAs = () => false } = options;
-    const limits = checkLimits(options.limits ?? {});
-    this.#tls = tls;
+    const { tls, methods, logger, statusOf } = options;
+    const limits = checkLimits(options.limits);
+    this.#options = options;
     this.#methods = new Map(
       [...methods].map(([path, method]) => [path, { method, counts: newCallCounts() }]),
     );
-    const { logger = SILENT_LOGGER, statusOf = () => CALL_FAILED } = options;
     this.#rejections = new ThrottledLog(logger, () => performance.now(), { isPeriodic: true });
     this.#context = {
       limits,
@@ -196,8 +172,6 @@ export class GrpcServer {
       // Report invalid certificates now instead of in `listen`.
       serverContext(certificateSource(certificates).current(), clientCertificates, protocol);
     }
-    this.#http = http;
-    this.#isKnownAs = isKnownAs;
     // The runtime must not answer a request by itself, because that would bypass admission.
     // An `import` would also load Node's WebSocket client, which takes 30 ms.
     const { createServer } = process.getBuiltinModule("node:http");
@@ -243,12 +217,12 @@ export class GrpcServer {
    * socket. Rejects with the system error.
    */
   async listen(address: string, { isPlaintext, only }: ListenOptions = {}): Promise<number> {
-    const tls = isPlaintext ? "insecure" : this.#tls;
+    const tls = isPlaintext ? "insecure" : this.#options.tls;
     const handler = only === "grpc" ? onlyGrpc : only === "http" ? undefined : only;
     // DNS rebinding cannot reach a Unix socket.
-    const isKnown = handler || address.startsWith("unix://") ? () => true : this.#isKnownAs;
+    const isKnown = handler || address.startsWith("unix://") ? () => true : this.#options.isKnownAs;
     const hosts = { isKnown, log: (text: string) => this.#rejections.warn("host", text) };
-    const http = new HttpAdapter(handler ?? this.#http, tls !== "insecure", hosts);
+    const http = new HttpAdapter(handler ?? this.#options.http, tls !== "insecure", hosts);
     const port: Port = { tls, http, servesGrpc: only === undefined || only === "grpc" };
     const listener = new Listener(tls, this.#context.limits.firstByteTimeoutMs, {
       accepted: (socket) => this.#accept(socket, port),
@@ -448,11 +422,6 @@ const STOPPED: StatusError = {
   details: "grpc: the server has stopped",
 };
 
-const CALL_FAILED: StatusError = {
-  code: GrpcStatus.INTERNAL,
-  details: "grpc: the call failed",
-};
-
 const MALFORMED_TIMEOUT: StatusError = {
   code: GrpcStatus.INTERNAL,
   details: "grpc: grpc-timeout is malformed",
@@ -465,10 +434,6 @@ function unknownEncoding(encoding: string): StatusError {
 
 function onlyGrpc() {
   return textResponse(415, "this port serves only gRPC: use an HTTP listener\n");
-}
-
-function notFound() {
-  return textResponse(404, "404 page not found\n");
 }
 
 function http2Options(limits: CheckedLimits) {

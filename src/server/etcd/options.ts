@@ -321,34 +321,20 @@ export interface EtcdServerOptions extends EtcdApiOptions {
   /**
    * Returns a value that all members share and that changes with each bootstrap or restore. A JWT
    * is valid only while it and `clusterId` are unchanged.
-   *
-   * @default only `clusterId` counts
    */
-  readonly clusterIdentity?: () => string;
+  readonly clusterIdentity: () => string;
   /**
    * Time in milliseconds that calls in flight may continue after `close()`.
    *
    * @default 500
    */
   readonly closeGraceMs?: number;
-  /**
-   * Returns the counters for `Diagnostics.Counters` and `/metrics`.
-   *
-   * @default no counters
-   */
-  readonly counters?: () => Counters;
-  /**
-   * Returns duration histograms by their names in `/metrics`.
-   *
-   * @default no histograms
-   */
-  readonly durations?: () => Parameters<typeof raftMetrics>[2];
-  /**
-   * Returns the connections to the other members, for `/metrics`.
-   *
-   * @default only the totals from `counters`
-   */
-  readonly peers?: () => readonly PeerMetrics[];
+  /** Returns the counters for `Diagnostics.Counters` and `/metrics`. */
+  readonly counters: () => Counters;
+  /** Returns duration histograms by their names in `/metrics`. */
+  readonly durations: () => Parameters<typeof raftMetrics>[2];
+  /** Returns the connections to the other members, for `/metrics`. */
+  readonly peers: () => readonly PeerMetrics[];
   /**
    * OpenTelemetry tracing of client calls.
    *
@@ -445,13 +431,9 @@ export function checkServerOptions(options: EtcdServerOptions): CheckedServerOpt
     snapshotStallMs: options.snapshotStallMs ?? TIMEOUT_DEFAULTS.snapshotStallMs,
     watchProgressMs: options.watchProgressMs ?? 600_000,
     leaseTtlMin: options.leaseTtlMin ?? 2,
-    clusterIdentity: options.clusterIdentity ?? (() => ""),
     authToken: options.authToken ?? "simple",
     authTokenTtlMs: options.authTokenTtlMs ?? 300_000,
     closeGraceMs: options.closeGraceMs ?? TIMEOUT_DEFAULTS.closeGraceMs,
-    counters: options.counters ?? (() => ({})),
-    durations: options.durations ?? (() => ({})),
-    peers: options.peers ?? (() => []),
     paths: options.paths ?? {},
     logger: options.logger ?? SILENT_LOGGER,
     version: SERVER_VERSION,

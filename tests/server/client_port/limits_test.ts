@@ -6,7 +6,7 @@ import { connect, type Socket } from "node:net";
 import { test } from "node:test";
 import { clearInterval, setInterval, setTimeout } from "node:timers";
 import { GrpcServer, textResponse } from "../../../src/server/client_port/mod.ts";
-import { echo, framed, outcomeOf, streaming, unary, withMethods } from "./support.ts";
+import { BARE_SERVER, echo, framed, outcomeOf, streaming, unary, withMethods } from "./support.ts";
 import { until } from "../../harness/wait.ts";
 
 const ECHO = { "/test/Echo": echo };
@@ -261,7 +261,7 @@ test("a greedy client cannot starve a client at another address", () => {
 
 test("limits must be positive integers", () => {
   for (const value of [0, -1, 1.5, Number.NaN, 2 ** 53]) {
-    const options = { tls: "insecure" as const, methods: new Map(), limits: { streamsMax: value } };
+    const options = { ...BARE_SERVER, limits: { streamsMax: value } };
     assert.throws(() => new GrpcServer(options), { code: "INVALID_CONFIG" });
   }
 });

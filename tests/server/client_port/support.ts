@@ -15,11 +15,24 @@ import {
   GrpcServer,
   type GrpcServerLimits,
   type GrpcServerOptions,
+  GrpcStatus,
   type Method,
   type StreamMethod,
+  textResponse,
   type UnaryMethod,
 } from "../../../src/server/client_port/mod.ts";
 import { SILENT_LOGGER } from "../../../src/raft/mod.ts";
+
+/** Options of a plaintext server without methods or HTTP routes. */
+export const BARE_SERVER: GrpcServerOptions = {
+  tls: "insecure",
+  methods: new Map(),
+  http: () => textResponse(404, "404 page not found\n"),
+  isKnownAs: () => false,
+  statusOf: () => ({ code: GrpcStatus.INTERNAL, details: "grpc: the call failed" }),
+  limits: {},
+  logger: SILENT_LOGGER,
+};
 
 const bytes = {
   decode: (message: Uint8Array) => message,
@@ -157,7 +170,7 @@ export async function withMethods<T>(
 ): Promise<T> {
   const warnings: string[] = [];
   const server = new GrpcServer({
-    tls: "insecure",
+    ...BARE_SERVER,
     methods: new Map(Object.entries(methods)),
     limits,
     logger: { ...SILENT_LOGGER, warn: (text) => void warnings.push(text) },

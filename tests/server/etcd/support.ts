@@ -82,6 +82,16 @@ export class SingleNode implements ReplicatedNode {
   }
 }
 
+/** Options of a plaintext loopback server whose node reports no metrics. */
+export const LOOPBACK = {
+  listen: "127.0.0.1:0",
+  tls: "insecure",
+  clusterIdentity: () => "",
+  counters: () => ({}),
+  durations: () => ({}),
+  peers: () => [],
+} satisfies Partial<EtcdServerOptions>;
+
 /** A running test server with its client, node and store. */
 export interface Served {
   readonly client: EtcdClient;
@@ -109,8 +119,7 @@ export async function withServer<T>(
       member(2, [`http://${address}`]),
       member(1, ["http://127.0.0.1:1"]),
     ],
-    listen: "127.0.0.1:0",
-    tls: "insecure",
+    ...LOOPBACK,
     ...options,
   });
   address = await server.start();

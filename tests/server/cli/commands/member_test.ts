@@ -13,6 +13,7 @@ import type {
 } from "../../../../src/server/etcd/mod.ts";
 import { MembershipError, type MembershipErrorCode } from "../../../../src/node/mod.ts";
 import { FakeTerminal } from "../fake_terminal.ts";
+import { LOOPBACK } from "../../etcd/support.ts";
 
 async function run(...args: string[]): Promise<{ code: number; out: string; err: string }> {
   const terminal = new FakeTerminal();
@@ -112,8 +113,7 @@ async function withMembers(
       member(3, { name: "", clientUrls: [], isLearner: true }),
     ],
     membership,
-    listen: "127.0.0.1:0",
-    tls: "insecure",
+    ...LOOPBACK,
   });
   const address = await server.start();
   try {

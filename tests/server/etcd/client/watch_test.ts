@@ -11,7 +11,7 @@ import {
 } from "../../../../src/server/etcd/mod.ts";
 import { CallRejection } from "../../../../src/server/client_port/mod.ts";
 import { streaming, unary, withMethods } from "../../client_port/support.ts";
-import { withServer } from "../support.ts";
+import { LOOPBACK, withServer } from "../support.ts";
 
 const decoder = new TextDecoder();
 
@@ -118,8 +118,7 @@ test("a watch resumes on another server without gaps or duplicates", () =>
       store,
       clusterId: "test",
       members: () => [],
-      listen: "127.0.0.1:0",
-      tls: "insecure",
+      ...LOOPBACK,
     });
     const endpoints = [address, await other.start()];
     const client = new EtcdClient({ endpoints, timeoutMs: 5_000 });

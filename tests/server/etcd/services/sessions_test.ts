@@ -28,7 +28,7 @@ import { Node, SESSION_WINDOW } from "../../../../src/node/mod.ts";
 import { MemoryNodeStorage } from "../../../../src/storage/memory.ts";
 import { SqliteNodeStorage } from "../../../../src/storage/sqlite/mod.ts";
 import { MemoryNetwork } from "../../../../src/transport/mod.ts";
-import { withServer } from "../support.ts";
+import { LOOPBACK, withServer } from "../support.ts";
 import { until } from "../../../harness/wait.ts";
 
 /** A single-member cluster with an in-memory Raft log, an on-disk store and a server. */
@@ -54,8 +54,7 @@ async function withMember(body: (member: Member) => Promise<void>): Promise<void
     store,
     clusterId: "sessions",
     members: () => [],
-    listen: "127.0.0.1:0",
-    tls: "insecure",
+    ...LOOPBACK,
   });
   try {
     const address = await server.start();
