@@ -1,11 +1,10 @@
 /**
- * Tracks resource usage per client IP address, so that one client cannot exhaust the server.
+ * Identifies clients by IP address, so that one client cannot exhaust the server.
  *
  * @module
  */
 
 import { isIPv4 } from "node:net";
-import { newShares, type Shares } from "./connection.ts";
 import { UNIX_ADDRESS } from "../../api/internal.ts";
 
 /**
@@ -22,23 +21,4 @@ export function addressKey(remoteAddress: string): string {
   const gap = new Array<string>(Math.max(0, 8 - before.length - after.length)).fill("0");
   return [...before, ...gap, ...after].slice(0, 4).map((group) => parseInt(group, 16).toString(16))
     .join(":");
-}
-
-/** Resource usage of each connected client address. */
-export class Addresses {
-  readonly #shares = new Map<string, Shares>();
-
-  /** Returns the usage counters of an address, creating them if needed. */
-  sharesOf(remoteAddress: string): Shares {
-    const key = addressKey(remoteAddress);
-    let shares = this.#shares.get(key);
-    if (shares === undefined) this.#shares.set(key, shares = newShares());
-    return shares;
-  }
-
-  /** Removes an address's counters if it has no connections left. */
-  forget(remoteAddress: string): void {
-    const key = addressKey(remoteAddress);
-    if (this.#shares.get(key)?.connections.used === 0) this.#shares.delete(key);
-  }
 }

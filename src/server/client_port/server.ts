@@ -29,7 +29,7 @@ import {
   type StatusError,
   ThrottledLog,
 } from "../../api/internal.ts";
-import { Addresses } from "./addresses.ts";
+import { addressKey } from "./addresses.ts";
 import {
   CONNECTION_BYTES,
   HEADER_BYTES_MAX,
@@ -45,7 +45,7 @@ import {
 } from "./admission.ts";
 import { rejectStream, respondWithoutBody } from "./call.ts";
 import { type CallCounts, newCallCounts, type ServerCounts } from "./call_counts.ts";
-import { Connection, type ServerContext } from "./connection.ts";
+import { Connection, newShares, type ServerContext, type Shares } from "./connection.ts";
 import { HttpAdapter } from "./http.ts";
 import { type HttpHandler, textResponse } from "./http_messages.ts";
 import { coalesceWrites } from "./write_coalescing.ts";
@@ -112,7 +112,8 @@ export class GrpcServer {
   readonly #context: ServerContext;
   /** Logs exceeded limits, at most once per minute and limit. */
   readonly #rejections: ThrottledLog;
-  readonly #addresses = new Addresses();
+  /** Resource usage of each connected client address. */
+  readonly #addresses = new Map<string, Shares>();
   /** Keyed by local and remote address, which a connection's TCP and TLS sockets share. */
   readonly #connections = new Map<string, Connection>();
   readonly #ports = new WeakMap<Connection, Port>();
@@ -246,7 +247,8 @@ export class GrpcServer {
     // A socket that has already disconnected has no remote address.
     if (remoteAddress === undefined || this.#closing !== undefined) return false;
     const { budgets: { connections }, limits } = this.#context;
-    const address = this.#addresses.sharesOf(remoteAddress);
+    const client = addressKey(remoteAddress);
+    const address = this.#addresses.get(client) ?? newShares();
     if (!connections.hasCapacity(address.connections, 1)) {
       const { used } = address.connections;
       const left = limits.connectionsMax - connections.used;
@@ -260,7 +262,14 @@ export class GrpcServer {
     const key = connectionKey(socket);
     this.#connections.set(key, connection);
     this.#ports.set(connection, port);
-    socket.once("close", () => this.#forget(key, connection, remoteAddress));
+    this.#addresses.set(client, address);
+    socket.once("close", () => {
+      // A new connection may reuse the client's port before the old socket's `close` event fires.
+      if (this.#connections.get(key) === connection) this.#connections.delete(key);
+      connection.release();
+      if (address.connections.used === 0) this.#addresses.delete(client);
+      if (this.#connections.size === 0) this.#allClosed?.();
+    });
     return true;
   }
 
@@ -361,14 +370,6 @@ export class GrpcServer {
   #tick(): void {
     for (const connection of this.#connections.values()) connection.tick(this.#tickMs);
     this.#context.budgets.responses.tick(this.#tickMs);
-  }
-
-  #forget(key: string, connection: Connection, remoteAddress: string): void {
-    // A new connection may reuse the client's port before the old socket's `close` event fires.
-    if (this.#connections.get(key) === connection) this.#connections.delete(key);
-    connection.release();
-    this.#addresses.forget(remoteAddress);
-    if (this.#connections.size === 0) this.#allClosed?.();
   }
 
   /**
