@@ -4,8 +4,6 @@
  * @module
  */
 
-import { GRPC_STATUS_NAMES } from "../../api/internal.ts";
-
 /** Call counters for one method. */
 export interface CallCounts {
   /** Number of calls started. */
@@ -24,8 +22,8 @@ export interface Traffic {
 
 /** Server counters since startup. */
 export interface ServerCounts {
-  /** Call counters by method path. */
-  readonly calls: ReadonlyMap<string, Readonly<CallCounts>>;
+  /** Live call counters by method path. A gateway adds its calls to them. */
+  readonly calls: ReadonlyMap<string, CallCounts>;
   /** Bytes received and sent. */
   readonly traffic: Readonly<Traffic>;
   /** Current usage and size of each memory budget, in bytes. */
@@ -34,9 +32,4 @@ export interface ServerCounts {
   readonly waits: number;
   /** Number of stalled connections closed to free response memory. */
   readonly evictions: number;
-}
-
-/** Returns zeroed call counters. */
-export function newCallCounts(): CallCounts {
-  return { started: 0, ended: GRPC_STATUS_NAMES.map(() => 0) };
 }

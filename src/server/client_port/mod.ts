@@ -8,7 +8,7 @@
 export { addressKey } from "./addresses.ts";
 export * from "./http_messages.ts";
 export { GRPC_SERVER_LIMITS, type GrpcServerLimits } from "./limits.ts";
-export { type CallCounts, newCallCounts, type ServerCounts, type Traffic } from "./call_counts.ts";
+export type { ServerCounts } from "./call_counts.ts";
 export {
   CallRejection,
   GRPC_STATUS_NAMES,

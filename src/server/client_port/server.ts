@@ -22,6 +22,7 @@ import {
   CallRejection,
   certificateSource,
   connectionKey,
+  GRPC_STATUS_NAMES,
   GrpcStatus,
   Listener,
   serverContext,
@@ -44,7 +45,7 @@ import {
   TOO_MANY_CALLS,
 } from "./admission.ts";
 import { rejectStream, respondWithoutBody } from "./call.ts";
-import { type CallCounts, newCallCounts, type ServerCounts } from "./call_counts.ts";
+import type { CallCounts, ServerCounts } from "./call_counts.ts";
 import { Connection, newShares, type ServerContext, type Shares } from "./connection.ts";
 import { HttpAdapter } from "./http.ts";
 import { type HttpHandler, textResponse } from "./http_messages.ts";
@@ -108,7 +109,7 @@ const TICK_MS_MAX = 1_000;
 /** Serves gRPC and HTTP on any number of listeners, which share its limits. */
 export class GrpcServer {
   readonly #options: GrpcServerOptions;
-  readonly #methods: ReadonlyMap<string, { readonly method: Method; readonly counts: CallCounts }>;
+  readonly #methods: ReadonlyMap<string, CallCounts & { readonly method: Method }>;
   readonly #context: ServerContext;
   /** Logs exceeded limits, at most once per minute and limit. */
   readonly #rejections: ThrottledLog;
@@ -136,7 +137,9 @@ export class GrpcServer {
     const limits = checkLimits(options.limits);
     this.#options = options;
     this.#methods = new Map(
-      [...methods].map(([path, method]) => [path, { method, counts: newCallCounts() }]),
+      [...methods].map((
+        [path, method],
+      ) => [path, { method, started: 0, ended: GRPC_STATUS_NAMES.map(() => 0) }]),
     );
     this.#rejections = new ThrottledLog(logger, () => performance.now(), { isPeriodic: true });
     this.#context = {
@@ -189,28 +192,19 @@ export class GrpcServer {
 
   /** Returns the cumulative call and traffic counters. */
   counts(): ServerCounts {
-    const calls = [...this.#methods].map(([path, { counts }]) => [path, counts] as const);
-    const { budgets, limits, traffic } = this.#context;
+    const { budgets, traffic } = this.#context;
     const { connections, streams, refused, requests, backlog, responses, watches } = budgets;
     const memory = [
-      {
-        budget: "connections",
-        used: connections.used * CONNECTION_BYTES,
-        limit: limits.connectionsMax * CONNECTION_BYTES,
-      },
-      { budget: "calls", used: streams.used * SLOT_BYTES, limit: limits.streamsMax * SLOT_BYTES },
-      {
-        budget: "refused",
-        used: refused.used * REFUSAL_BYTES,
-        limit: REFUSED_CALLS_MAX * REFUSAL_BYTES,
-      },
-      { budget: "backlog", used: backlog.used, limit: limits.requestsBytesMax },
-      { budget: "requests", used: requests.used, limit: limits.requestsBytesMax },
-      { budget: "responses", used: responses.main.used, limit: limits.responsesBytesMax },
-      { budget: "watches", used: watches.used, limit: limits.watchesBytesMax },
+      usageOf("connections", connections, CONNECTION_BYTES),
+      usageOf("calls", streams, SLOT_BYTES),
+      usageOf("refused", refused, REFUSAL_BYTES),
+      usageOf("backlog", backlog),
+      usageOf("requests", requests),
+      usageOf("responses", responses.main),
+      usageOf("watches", watches),
     ];
     const { waits, evictions } = responses;
-    return { calls: new Map(calls), traffic, memory, waits, evictions };
+    return { calls: this.#methods, traffic, memory, waits, evictions };
   }
 
   /**
@@ -361,10 +355,10 @@ export class GrpcServer {
     const timeoutMs = readTimeoutMs(headers["grpc-timeout"] as string | undefined);
     if (timeoutMs === undefined) return rejectCall(stream, connection, slots, MALFORMED_TIMEOUT);
     const deadline = timeoutMs === Infinity ? Infinity : Date.now() + timeoutMs;
-    const { method, counts } = served;
+    const { method } = served;
     if (method.kind === "unary") {
-      new UnaryCall(stream, headers, connection, deadline, method, counts, slots).start();
-    } else new OpenStreamCall(stream, headers, connection, deadline, method, counts, slots).start();
+      new UnaryCall(stream, headers, connection, deadline, method, served, slots).start();
+    } else new OpenStreamCall(stream, headers, connection, deadline, method, served, slots).start();
   }
 
   #tick(): void {
@@ -402,6 +396,11 @@ export class GrpcServer {
       };
     });
   }
+}
+
+/** Returns the usage and the size of a budget in bytes. */
+function usageOf(budget: string, { used, total }: Budget, unitBytes = 1) {
+  return { budget, used: used * unitBytes, limit: total * unitBytes };
 }
 
 /** Rejects a call that has already acquired its slots. */

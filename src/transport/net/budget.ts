@@ -38,14 +38,14 @@ const USED_TO_FREE_RATIO_MAX = 3;
 
 /** A resource limit shared by all connections. */
 export class Budget {
-  readonly #total: number;
+  readonly total: number;
   readonly #perConnection: number;
   #used = 0;
   #waiting: Waiter[] = [];
 
   /** @param perConnection Limit per connection. A connection's only allocation may exceed it. */
   constructor(total: number, perConnection: number = total) {
-    this.#total = total;
+    this.total = total;
     this.#perConnection = perConnection;
   }
 
@@ -57,7 +57,7 @@ export class Budget {
   /** Whether this share of the budget can reserve `amount` more. */
   hasCapacity(share: Share, amount: number): boolean {
     if (share.used > 0 && share.used + amount > this.#perConnection) return false;
-    const free = this.#total - this.#used;
+    const free = this.total - this.#used;
     return amount <= free && (share.address ?? share).used < USED_TO_FREE_RATIO_MAX * free;
   }
 

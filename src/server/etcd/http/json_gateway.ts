@@ -9,12 +9,11 @@ import { Buffer } from "node:buffer";
 import { type Codec, LONGEST_TIMER_MS } from "../../../api/internal.ts";
 import {
   type Call,
-  type CallCounts,
   CallRejection,
   GrpcStatus,
   type HttpRequest,
   type HttpResponse,
-  newCallCounts,
+  type ServerCounts,
   type StreamCall,
   type StreamMethod,
   type UnaryMethod,
@@ -121,12 +120,13 @@ function errorLine(failure: Failure): string {
 
 /** Serves gRPC methods as JSON over HTTP. */
 export class JsonGateway {
-  /** Calls by method path. As in etcd, a request with invalid JSON is not counted. */
-  readonly counts: Map<string, CallCounts> = new Map();
   readonly #handlers: MemberHandlers;
+  readonly #counts: () => ServerCounts;
 
-  constructor(handlers: MemberHandlers) {
+  /** @param counts As in etcd, JSON calls count as gRPC calls, unless their JSON is invalid. */
+  constructor(handlers: MemberHandlers, counts: () => ServerCounts) {
     this.#handlers = handlers;
+    this.#counts = counts;
   }
 
   /** Handles an HTTP request. Errors become JSON error responses. */
@@ -181,8 +181,7 @@ export class JsonGateway {
 
   /** Counts a call and its status, and returns `outcome`. */
   #count<Result>(path: string, { signal }: HttpRequest, outcome: Promise<Result>): Promise<Result> {
-    const counts = this.counts.get(path) ?? newCallCounts();
-    this.counts.set(path, counts);
+    const counts = this.#counts().calls.get(path)!;
     counts.started++;
     const { promise: code, resolve: end } = Promise.withResolvers<number>();
     outcome.then(() => end(GrpcStatus.OK), (error) => end(this.#failure(error).code));

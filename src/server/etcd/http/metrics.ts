@@ -8,18 +8,14 @@
 import { readdirSync, readFileSync } from "node:fs";
 import process from "node:process";
 import type { Metric } from "prom-client";
-import {
-  GRPC_STATUS_NAMES,
-  GrpcStatus,
-  newCallCounts,
-  type ServerCounts,
-} from "../../client_port/mod.ts";
+import { GrpcStatus, type ServerCounts } from "../../client_port/mod.ts";
 import { type Labels, type Metrics, raftMetrics } from "../../../api/internal.ts";
 import { API_METHODS } from "../protocol/services.ts";
 import type { EtcdHandlers } from "../services/kv.ts";
 import { formatMemberId, memberIdOf } from "../protocol/member_id.ts";
 import { isEmbedded } from "../protocol/embedded.ts";
 import { METHODS } from "../protocol/methods.ts";
+import { GO_STATUS_NAMES } from "../rpc/status_errors.ts";
 import type { Lessor } from "../lease/lessor.ts";
 import {
   type CheckedServerOptions,
@@ -66,20 +62,13 @@ export function memberMetrics(options: MemberOptions, counts: ServerCounts): Met
 
 /** Collects the metrics of an etcd server. */
 export function serverMetrics(
-  grpc: ServerCounts,
-  jsonCalls: ServerCounts["calls"],
+  counts: ServerCounts,
   handlers: EtcdHandlers,
   lessor: Lessor,
 ): Metrics {
   const { options } = handlers;
-  // As in etcd, JSON calls count as gRPC calls.
-  const calls = new Map([...grpc.calls].map(([path, { started, ended }]) => {
-    const json = jsonCalls.get(path) ?? newCallCounts();
-    const sum = ended.map((count, code) => count + json.ended[code]);
-    return [path, { started: started + json.started, ended: sum }];
-  }));
-  const metrics = memberMetrics(options, { ...grpc, calls });
-  const watch = calls.get(METHODS.watch.path)!;
+  const metrics = memberMetrics(options, counts);
+  const watch = counts.calls.get(METHODS.watch.path)!;
   const streams = watch.ended.reduce((open, count) => open - count, watch.started);
   metrics.addAs("gauge", "etcd_debugging_mvcc_watch_stream_total", "Open watch streams.", streams);
   addStore(metrics, options.store, handlers);
@@ -188,7 +177,7 @@ function addCalls(metrics: Metrics, counts: ServerCounts): void {
     for (const [code, count] of ended.entries()) {
       // Dashboards subtract handled from started calls, so export the OK series even at zero.
       if (count > 0 || code === GrpcStatus.OK) {
-        handled.push([{ grpc_code: CODES[code]!, ...labels }, count]);
+        handled.push([{ grpc_code: GO_STATUS_NAMES[code], ...labels }, count]);
       }
     }
   }
@@ -205,12 +194,6 @@ function addCalls(metrics: Metrics, counts: ServerCounts): void {
   metrics.add("flaredb_client_response_waits_total", "Waits for response memory.", waits);
   metrics.add("flaredb_client_evictions_total", "Stalled connections closed.", evictions);
 }
-
-/** gRPC status names in Go's spelling, such as `InvalidArgument`. */
-const CODES = GRPC_STATUS_NAMES.map((name) =>
-  name === "OK" ? name : name === "CANCELLED" ? "Canceled" : name.toLowerCase()
-    .replace(/(?:^|_)(.)/g, (_, letter: string) => letter.toUpperCase())
-);
 
 function callLabels(path: string): Labels {
   const [grpc_service, grpc_method] = path.slice(1).split("/") as [string, string];

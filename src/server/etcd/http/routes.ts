@@ -34,11 +34,11 @@ export function httpHandlers(
   counts: () => ServerCounts,
 ): { client: HttpHandler; probes: HttpHandler } {
   const { store, paths } = handlers.options;
-  const gateway = new JsonGateway(handlers);
+  const gateway = new JsonGateway(handlers, counts);
   const monitoring = monitoringHandler(handlers, {
     read: () => store.as(MEMBER).range(rangeRequest({ key: Uint8Array.of(0), limit: 1 })),
     alarms: () => store.alarms.map(({ type }) => alarmName(type)),
-    metrics: () => serverMetrics(counts(), gateway.counts, handlers, lessor),
+    metrics: () => serverMetrics(counts(), handlers, lessor),
   });
   const client: HttpHandler = async (request) => {
     const { url } = request;

@@ -4,12 +4,18 @@
  * @module
  */
 
-import { GrpcStatus, type StatusError } from "../../../api/internal.ts";
+import { GRPC_STATUS_NAMES, GrpcStatus, type StatusError } from "../../../api/internal.ts";
 import { KvAccessError, type KvFailure } from "../../kv/mod.ts";
 import { RaftError } from "../../../api/raft.ts";
 import { AUTH_STATUS } from "../protocol/auth_statuses.ts";
 import { EtcdStatus } from "../protocol/statuses.ts";
 import { ReadTimeout } from "../reads/read_scheduler.ts";
+
+/** gRPC status names in Go's spelling, such as `InvalidArgument`. */
+export const GO_STATUS_NAMES: readonly string[] = GRPC_STATUS_NAMES.map((name) =>
+  name === "OK" ? name : name === "CANCELLED" ? "Canceled" : name.toLowerCase()
+    .replace(/(?:^|_)(.)/g, (_, letter: string) => letter.toUpperCase())
+);
 
 /** Returns the gRPC status for a command that the store rejected. */
 export function statusOfFailure(failure: KvFailure): StatusError {

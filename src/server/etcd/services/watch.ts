@@ -14,6 +14,7 @@ import { KvAccessError, type KvEvent, type Watch, type WatchSink } from "../../k
 import { AUTH_STATUS } from "../protocol/auth_statuses.ts";
 import type { DuplexCall, DuplexHandler } from "../rpc/duplex.ts";
 import { duplexMethod, readStreamed } from "../rpc/grpc_methods.ts";
+import { GO_STATUS_NAMES } from "../rpc/status_errors.ts";
 import type { ResponseHeader } from "../protocol/messages.ts";
 import { METHODS } from "../protocol/methods.ts";
 import { FRAME_OVERHEAD_BYTES } from "../options.ts";
@@ -341,15 +342,8 @@ function watchBytes({ key, rangeEnd }: WatchCreateRequest): number {
 
 /** Formats an auth error as etcd's watch cancel reason. The Go client matches on this text. */
 function denialOf({ code, details }: StatusError): string {
-  return `rpc error: code = ${GO_CODES[code] ?? "Unknown"} desc = ${details}`;
+  return `rpc error: code = ${GO_STATUS_NAMES[code]} desc = ${details}`;
 }
-
-/** Go's names for the gRPC codes of auth errors. */
-const GO_CODES: Readonly<Record<number, string>> = {
-  [GrpcStatus.INVALID_ARGUMENT]: "InvalidArgument",
-  [GrpcStatus.PERMISSION_DENIED]: "PermissionDenied",
-  [GrpcStatus.UNAUTHENTICATED]: "Unauthenticated",
-};
 
 /** Returns the end index of the next fragment, which contains at least one event. */
 function endOfFragment(encoded: readonly Uint8Array[], start: number, bytesMax: number): number {
