@@ -8,7 +8,7 @@
 import { Buffer } from "node:buffer";
 import { type Call, CallRejection, GrpcStatus } from "../../client_port/mod.ts";
 import { type AuthChange, encodeCommand, MEMBER } from "../../kv/mod.ts";
-import type { Logger } from "../../../api/raft.ts";
+import { ThrottledLog } from "../../../api/internal.ts";
 import { AUTH_STATUS } from "../protocol/auth_statuses.ts";
 import { METHODS } from "../protocol/methods.ts";
 import {
@@ -23,13 +23,10 @@ import { authLimit } from "../capacity/command_limits.ts";
 /** Maximum size of a user name, which must fit in an unauthenticated request. */
 export const USER_NAME_BYTES_MAX = 1024;
 
-/** Minimum interval between log lines about failed logins, in milliseconds. */
-const FAILURE_LOG_INTERVAL_MS = 10_000;
-
 /** Registers the methods of the Auth service. */
 export function addAuthMethods(handlers: EtcdHandlers): void {
   const { store, logger } = handlers.options;
-  const logFailure = failureLog(logger);
+  const failures = new ThrottledLog(logger, () => performance.now(), { isPeriodic: true });
   for (const [name, method] of Object.entries(METHODS.auth)) {
     handlers.add(method, async (request, call) => {
       const change = await withoutPassword({ method: name, request } as AuthChange, call);
@@ -49,7 +46,8 @@ export function addAuthMethods(handlers: EtcdHandlers): void {
   add(METHODS.authenticate, async (request, call) => {
     const token = await logIn(request, call, handlers);
     if (token === undefined) {
-      logFailure(request.name, call.peer);
+      const user = JSON.stringify(request.name.slice(0, 64));
+      failures.warn("login", `authentication failed for user ${user} from ${call.peer}`);
       throw new CallRejection(AUTH_STATUS["login-failed"]);
     }
     return { header: handlers.header(), token };
@@ -70,18 +68,6 @@ export function addAuthMethods(handlers: EtcdHandlers): void {
     const roles = handlers.storeOf(call).roleNames();
     return { header: handlers.header(), roles };
   });
-}
-
-/** Returns a function that logs failed logins at a bounded rate. */
-function failureLog(logger: Logger): (name: string, peer: string) => void {
-  let [failures, loggedAt] = [0, -Infinity];
-  return (name, peer) => {
-    failures++;
-    if (performance.now() - loggedAt < FAILURE_LOG_INTERVAL_MS) return;
-    loggedAt = performance.now();
-    const user = JSON.stringify(name.slice(0, 64));
-    logger.warn(`authentication failed for user ${user} from ${peer} (${failures} since startup)`);
-  };
 }
 
 function invalid(problem: string): CallRejection {

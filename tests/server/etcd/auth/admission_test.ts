@@ -131,7 +131,7 @@ test("failed logins are logged at a bounded rate", () => {
     const client = as("");
     await Promise.all([1, 2, 3].map(() => client.rejection("Auth/Authenticate", { name: "a\nb" })));
     assert.equal(lines.length, 1);
-    assert.match(lines[0], /^authentication failed for user "a\\nb" from 127\.0\.0\.1:\d+ \(1 /);
+    assert.match(lines[0], /^authentication failed for user "a\\nb" from 127\.0\.0\.1:\d+$/);
   }, { logger: { ...SILENT_LOGGER, warn: (line) => void lines.push(line) } });
 });
 
