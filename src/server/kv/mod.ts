@@ -23,3 +23,4 @@ export { type Privilege, StoreView } from "./store/view.ts";
 export { type IncrementalRead, PAIR_BYTES } from "./mvcc/range_cursor.ts";
 export { type StoreReport, verifyStore } from "./verify/verify.ts";
 export type { StoreCounts } from "./store/counts.ts";
+export { findRange, type KeyRange, mergeRanges, rangeOf } from "./model/key_range.ts";

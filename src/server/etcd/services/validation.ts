@@ -7,8 +7,12 @@
 import { Buffer } from "node:buffer";
 import {
   type DeleteRangeRequest,
+  findRange,
+  type KeyRange,
+  mergeRanges,
   NO_LEASE,
   type PutRequest,
+  rangeOf,
   type RangeRequest,
   SortOrder,
   SortTarget,
@@ -109,10 +113,12 @@ function checkOperation(operation: TxnOperation, operationsMax: number): StatusE
   }
 }
 
-/** The keys that a branch writes, as Latin-1 strings, which sort in byte order. */
+/** The keys that a branch writes. */
 interface Writes {
-  readonly puts: Set<string>;
-  readonly deletes: DeletedRanges;
+  /** Keys by their Latin-1 strings. */
+  readonly puts: Map<string, Uint8Array>;
+  /** Merged ranges. */
+  deletes: readonly KeyRange[];
 }
 
 /**
@@ -120,88 +126,37 @@ interface Writes {
  * and deleted. The two branches of a nested transaction do not conflict with each other.
  */
 function collectWrites(operations: readonly TxnOperation[]): Writes | undefined {
-  const writes: Writes = { puts: new Set(), deletes: new DeletedRanges() };
-  for (const operation of operations) {
-    if (operation.kind === "delete-range") writes.deletes.add(deletion(operation.request));
-  }
+  const writes: Writes = { puts: new Map(), deletes: mergeRanges(operations.flatMap(deletedBy)) };
   for (const operation of operations) {
     if (operation.kind !== "txn") continue;
     const success = collectWrites(operation.request.success);
     const failure = collectWrites(operation.request.failure);
     if (success === undefined || failure === undefined) return undefined;
-    if (!addPuts(writes, new Set([...success.puts, ...failure.puts]))) return undefined;
-    writes.deletes.addAll(success.deletes);
-    writes.deletes.addAll(failure.deletes);
+    if (!addPuts(writes, new Map([...success.puts, ...failure.puts]).values())) return undefined;
+    const deletes = [...success.deletes, ...failure.deletes];
+    if (deletes.length > 0) writes.deletes = mergeRanges([...writes.deletes, ...deletes]);
   }
   for (const operation of operations) {
-    if (operation.kind !== "put") continue;
-    if (!addPuts(writes, [latin1(operation.request.key)])) return undefined;
+    if (operation.kind === "put" && !addPuts(writes, [operation.request.key])) return undefined;
   }
   return writes;
 }
 
-function addPuts(writes: Writes, puts: Iterable<string>): boolean {
-  for (const key of puts) {
-    if (writes.puts.has(key) || writes.deletes.has(key)) return false;
-    writes.puts.add(key);
+function addPuts({ puts, deletes }: Writes, keys: Iterable<Uint8Array>): boolean {
+  for (const key of keys) {
+    const text = latin1(key);
+    if (puts.has(text) || findRange(deletes, key) !== undefined) return false;
+    puts.set(text, key);
   }
   return true;
 }
 
-/** The half-open key range `[from, end)`. */
-interface DeletedRange {
-  readonly from: string;
-  readonly end: string;
-}
-
-/** A set of deleted key ranges, sorted and merged lazily on lookup. */
-class DeletedRanges {
-  #ranges: DeletedRange[] = [];
-  #isSorted = true;
-
-  add(range: DeletedRange): void {
-    if (range.end <= range.from) return;
-    this.#ranges.push(range);
-    this.#isSorted = false;
-  }
-
-  addAll(other: DeletedRanges): void {
-    for (const range of other.#ranges) this.add(range);
-  }
-
-  /** Whether any deleted range contains the key. */
-  has(key: string): boolean {
-    if (!this.#isSorted) this.#sort();
-    let [low, high] = [0, this.#ranges.length];
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if (this.#ranges[middle].from <= key) low = middle + 1;
-      else high = middle;
-    }
-    const last = this.#ranges[low - 1];
-    return last !== undefined && key < last.end;
-  }
-
-  #sort(): void {
-    const sorted = this.#ranges.sort((a, b) => a.from < b.from ? -1 : a.from > b.from ? 1 : 0);
-    this.#ranges = [];
-    for (const range of sorted) {
-      const last = this.#ranges.at(-1);
-      if (last === undefined || last.end < range.from) {
-        this.#ranges.push(range);
-      } else if (range.end > last.end) {
-        this.#ranges[this.#ranges.length - 1] = { from: last.from, end: range.end };
-      }
-    }
-    this.#isSorted = true;
-  }
-}
-
-function deletion({ key, rangeEnd }: DeleteRangeRequest): DeletedRange {
-  const from = latin1(key);
-  if (rangeEnd.length === 0) return { from, end: from + "\0" };
+/** Returns the range that an operation deletes directly, unless it is empty. */
+function deletedBy(operation: TxnOperation): KeyRange[] {
+  if (operation.kind !== "delete-range") return [];
+  const range = rangeOf(operation.request.key, operation.request.rangeEnd);
   // As in etcd, an unbounded range counts as empty here, so it never conflicts with a put.
-  return { from, end: latin1(rangeEnd) };
+  return range.end !== undefined && Buffer.compare(range.key, range.end) < 0 ? [range] : [];
 }
 
 function latin1(bytes: Uint8Array): string {

@@ -44,3 +44,27 @@ export function compareEnds(a: Uint8Array | undefined, b: Uint8Array | undefined
   if (a === undefined) return b === undefined ? 0 : 1;
   return b === undefined ? -1 : compareBytes(a, b);
 }
+
+/** Sorts ranges, and merges those that overlap or are adjacent. */
+export function mergeRanges(ranges: readonly KeyRange[]): KeyRange[] {
+  const merged: KeyRange[] = [];
+  for (const range of ranges.toSorted((a, b) => compareBytes(a.key, b.key))) {
+    const last = merged.at(-1);
+    if (last === undefined || compareEnds(last.end, range.key) < 0) merged.push(range);
+    else if (compareEnds(last.end, range.end) < 0) {
+      merged[merged.length - 1] = { key: last.key, end: range.end };
+    }
+  }
+  return merged;
+}
+
+/** Returns the range that contains `key`, if any, from the result of {@linkcode mergeRanges}. */
+export function findRange(merged: readonly KeyRange[], key: Uint8Array): KeyRange | undefined {
+  let [low, high] = [0, merged.length];
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if (compareBytes(merged[middle].key, key) <= 0) low = middle + 1;
+    else high = middle;
+  }
+  return low > 0 && compareEnds(merged[low - 1].end, key) > 0 ? merged[low - 1] : undefined;
+}

@@ -5,7 +5,7 @@
  */
 
 import { type Permission, PermissionType } from "../model/auth_messages.ts";
-import { compareBytes, compareEnds, type KeyRange, rangeOf } from "../model/key_range.ts";
+import { compareEnds, findRange, type KeyRange, mergeRanges, rangeOf } from "../model/key_range.ts";
 
 /** Type of access to a key. */
 export type KeyAccess = "read" | "write";
@@ -17,10 +17,11 @@ export class KeyPermissions {
   /** @param permissions Permissions of all the user's roles, in any order. */
   constructor(permissions: readonly Permission[]) {
     const allowing = (type: number) =>
-      merge(
+      mergeRanges(
         permissions.filter((grant) =>
           grant.type === type || grant.type === PermissionType.readWrite
-        ),
+        )
+          .map(({ key, rangeEnd }) => rangeOf(key, rangeEnd)),
       );
     this.#ranges = {
       read: allowing(PermissionType.read),
@@ -36,23 +37,6 @@ export class KeyPermissions {
 
   /** Returns the merged permitted range that contains `key`, or undefined if access is denied. */
   rangeWith(use: KeyAccess, key: Uint8Array): KeyRange | undefined {
-    return this.#ranges[use].find((range) =>
-      compareBytes(range.key, key) <= 0 && compareEnds(range.end, key) > 0
-    );
+    return findRange(this.#ranges[use], key);
   }
-}
-
-/** Merges overlapping and adjacent ranges. */
-function merge(permissions: readonly Permission[]): KeyRange[] {
-  const ranges = permissions.map(({ key, rangeEnd }) => rangeOf(key, rangeEnd))
-    .sort((a, b) => compareBytes(a.key, b.key));
-  const merged: KeyRange[] = [];
-  for (const range of ranges) {
-    const last = merged.at(-1);
-    if (last === undefined || compareEnds(last.end, range.key) < 0) merged.push(range);
-    else if (compareEnds(last.end, range.end) < 0) {
-      merged[merged.length - 1] = { key: last.key, end: range.end };
-    }
-  }
-  return merged;
 }
