@@ -34,7 +34,15 @@ function serveOurs(): Promise<number> {
     encode: same,
     handle: (_request, _call, respond) => respond(null, RESPONSE),
   };
-  const server = new GrpcServer({ tls: "insecure", methods: new Map([[PATH, method]]) });
+  const server = new GrpcServer({
+    tls: "insecure",
+    methods: new Map([[PATH, method]]),
+    http: () => ({ status: 404, body: "" }),
+    isKnownAs: () => false,
+    statusOf: (error) => ({ code: grpc.status.INTERNAL, details: String(error) }),
+    limits: {},
+    logger: console,
+  });
   return server.listen("127.0.0.1:0");
 }
 

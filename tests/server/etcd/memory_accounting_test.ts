@@ -17,6 +17,7 @@ import { GrpcServer } from "../../../src/server/client_port/mod.ts";
 import { dashboardRoutes } from "../../../src/server/dashboard/routes.ts";
 import { http1Bytes, http2Bytes, type RawRequest } from "../client_port/raw_requests.ts";
 import { framed } from "../client_port/support.ts";
+import { LOOPBACK } from "./support.ts";
 import { garbageCollector } from "../../harness/garbage_collector.ts";
 import { fullTest } from "../../harness/tiers.ts";
 import { until } from "../../harness/wait.ts";
@@ -140,7 +141,7 @@ async function withListeners(
       assert.equal(stored.status, 200, await stored.text());
       const member = { node, store, clusterId: "test", members: () => [] };
       const closeAdmin = await serveAdmin({
-        ...checkServerOptions({ ...member, listen: "127.0.0.1:0", tls: "insecure" }),
+        ...checkServerOptions({ ...member, ...LOOPBACK }),
         dataBytes: () => 0,
         backup: () => ({ chunks: endlessBackup(), estimatedBytes: 0, logBytes: () => 0 }),
       });
