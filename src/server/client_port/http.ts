@@ -5,10 +5,12 @@
  */
 
 import { Buffer } from "node:buffer";
+import { once } from "node:events";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { IncomingHttpHeaders, ServerHttp2Stream } from "node:http2";
 import type { Readable, Writable } from "node:stream";
 import { clearTimeout, setTimeout } from "node:timers";
+import { setTimeout as sleep } from "node:timers/promises";
 import { CallRejection, GrpcStatus } from "../../api/internal.ts";
 import type { Refusal } from "./admission.ts";
 import { DRAIN_MS_MAX, stopReading } from "./call.ts";
@@ -135,8 +137,6 @@ class HttpCall implements TimedCall {
   /** Whether written data is waiting for the client. */
   #isSending = false;
   #waitedMs = 0;
-  /** Ends the current wait for the client. */
-  #wake = (): void => {};
 
   constructor(exchange: Exchange, connection: Connection, slots: number) {
     const { method, source, sink } = exchange;
@@ -253,20 +253,9 @@ class HttpCall implements TimedCall {
   /** Waits briefly for the end of a discarded body: closing on unread data resets the connection. */
   async #drainRequest(): Promise<void> {
     if (this.#isOver) return;
-    const timer = setTimeout(() => this.#wake(), DRAIN_MS_MAX);
-    await this.#until(this.#exchange.source, "end");
-    clearTimeout(timer);
-  }
-
-  /** Resolves on an event of `stream`, or when the call closes. */
-  #until(stream: Readable | Writable, event: string): Promise<void> {
-    return new Promise((resolve) => {
-      const wake = (): void => {
-        stream.off(event, wake);
-        resolve();
-      };
-      stream.on(event, this.#wake = wake);
-    });
+    const { signal } = this.#ended;
+    const timeout = sleep(DRAIN_MS_MAX, undefined, { signal });
+    await Promise.race([once(this.#exchange.source, "end", { signal }), timeout]).catch(() => {});
   }
 
   /** Charges outgoing bytes to the response budget, in place of any reservation. */
@@ -289,7 +278,7 @@ class HttpCall implements TimedCall {
     const bytes = Buffer.byteLength(part);
     this.#charge(bytes);
     this.#isSending = !sink.write(part);
-    if (this.#isSending && !this.#isOver) await this.#until(sink, "drain");
+    if (this.#isSending) await once(sink, "drain", { signal: this.#ended.signal }).catch(() => {});
     this.#isSending = false;
     this.#waitedMs = 0;
     this.#hold(-bytes);
@@ -323,7 +312,6 @@ class HttpCall implements TimedCall {
     } else connection.releaseRequest(bytes);
     this.#hold(-this.#heldBytes);
     this.#ended.abort();
-    this.#wake();
   }
 }
 
