@@ -406,7 +406,7 @@ export const TIMEOUT_DEFAULTS = {
   requestTimeoutMs: 7_000,
   snapshotStallMs: 30_000,
   closeGraceMs: 500,
-} as const;
+};
 
 /**
  * Validates server options and applies defaults.
@@ -414,43 +414,34 @@ export const TIMEOUT_DEFAULTS = {
  * @throws ConfigError if a limit is invalid.
  */
 export function checkServerOptions(options: EtcdServerOptions): CheckedServerOptions {
-  const checked: CheckedServerOptions = {
+  const integers = {
+    requestBytesMax: 1.5 * 1024 * 1024,
+    responseBytesMax: memoryBudget(RESPONSE_BYTES_DEFAULT),
+    ignoreValueBytesMax: IGNORE_VALUE_BYTES_DEFAULT,
+    backupWalBytesMax: SNAPSHOT_LOG_BYTES_DEFAULT,
+    txnOperationsMax: 128,
+    watchProgressMs: 600_000,
+    leaseTtlMin: 2,
+    authTokenTtlMs: 300_000,
+    ...TIMEOUT_DEFAULTS,
+  };
+  for (const name of Object.keys(integers) as (keyof typeof integers)[]) {
+    integers[name] = options[name] ?? integers[name];
+    const isTimer = name === "snapshotStallMs" || name === "watchProgressMs";
+    checkInteger(name, integers[name], 1, isTimer ? LONGEST_TIMER_MS : undefined);
+  }
+  return {
     ...options,
+    ...integers,
     node: options.tracing?.node(options.node) ?? options.node,
-    requestBytesMax: options.requestBytesMax ?? 1.5 * 1024 * 1024,
-    responseBytesMax: options.responseBytesMax ?? memoryBudget(RESPONSE_BYTES_DEFAULT),
-    ignoreValueBytesMax: options.ignoreValueBytesMax ?? IGNORE_VALUE_BYTES_DEFAULT,
-    backupWalBytesMax: options.backupWalBytesMax ?? SNAPSHOT_LOG_BYTES_DEFAULT,
     quotaBackendBytes: options.quotaBackendBytes ?? 0,
-    requestTimeoutMs: options.requestTimeoutMs ?? TIMEOUT_DEFAULTS.requestTimeoutMs,
-    txnOperationsMax: options.txnOperationsMax ?? 128,
     limits: options.limits ?? {},
     hostNames: options.hostNames ?? [],
     httpListen: options.httpListen ?? [],
     metricsListen: options.metricsListen ?? [],
-    snapshotStallMs: options.snapshotStallMs ?? TIMEOUT_DEFAULTS.snapshotStallMs,
-    watchProgressMs: options.watchProgressMs ?? 600_000,
-    leaseTtlMin: options.leaseTtlMin ?? 2,
     authToken: options.authToken ?? "simple",
-    authTokenTtlMs: options.authTokenTtlMs ?? 300_000,
-    closeGraceMs: options.closeGraceMs ?? TIMEOUT_DEFAULTS.closeGraceMs,
     paths: options.paths ?? {},
     logger: options.logger ?? SILENT_LOGGER,
     version: SERVER_VERSION,
   };
-  const limits = [
-    "requestBytesMax",
-    "responseBytesMax",
-    "ignoreValueBytesMax",
-    "backupWalBytesMax",
-    "requestTimeoutMs",
-    "txnOperationsMax",
-    "leaseTtlMin",
-    "authTokenTtlMs",
-    "closeGraceMs",
-  ] as const;
-  for (const name of limits) checkInteger(name, checked[name], 1);
-  checkInteger("snapshotStallMs", checked.snapshotStallMs, 1, LONGEST_TIMER_MS);
-  checkInteger("watchProgressMs", checked.watchProgressMs, 1, LONGEST_TIMER_MS);
-  return checked;
 }

@@ -5,8 +5,6 @@
  * @module
  */
 
-import { memoryBudget } from "../../base/memory.ts";
-
 const MIB = 1024 * 1024;
 
 /** Maximum bytes that a write transaction compares: keys, values that are read, and 64 per key. */
@@ -20,13 +18,3 @@ export const AUTH_BYTES_MAX: number = 32 * MIB;
 
 /** Number of active alarms at which a client can raise no more. */
 export const ALARMS_MAX = 1_024;
-
-/** Returns the limit on leases for this process. */
-export function leaseLimit(): number {
-  return memoryBudget(LEASES_MAX);
-}
-
-/** Returns the limit on the size of users and roles for this process, in bytes. */
-export function authLimit(): number {
-  return memoryBudget(AUTH_BYTES_MAX);
-}

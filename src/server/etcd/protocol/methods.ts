@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { AuthMethod, TxnRequest } from "../../kv/model/mod.ts";
+import { AUTH_FIELDS, type AuthMethod, type TxnRequest } from "../../kv/model/mod.ts";
 import { TXN_MESSAGE_DEPTH, txnFromProto, txnToProto } from "../../kv/model/request_codec.ts";
 import * as pb from "../../proto/generated/etcd.ts";
 import type { DecodeOptions, Method } from "../../../api/internal.ts";
@@ -87,19 +87,12 @@ function transaction<Proto, Request>(
   };
 }
 
-const AUTH_CHANGES: Record<AuthMethod, ApiMethod<unknown, { header: pb.ResponseHeader }>> = {
-  AuthEnable: writeMethod(pb.AuthService.AuthEnable),
-  AuthDisable: writeMethod(pb.AuthService.AuthDisable),
-  UserAdd: writeMethod(pb.AuthService.UserAdd),
-  UserDelete: writeMethod(pb.AuthService.UserDelete),
-  UserChangePassword: writeMethod(pb.AuthService.UserChangePassword),
-  UserGrantRole: writeMethod(pb.AuthService.UserGrantRole),
-  UserRevokeRole: writeMethod(pb.AuthService.UserRevokeRole),
-  RoleAdd: writeMethod(pb.AuthService.RoleAdd),
-  RoleDelete: writeMethod(pb.AuthService.RoleDelete),
-  RoleGrantPermission: writeMethod(pb.AuthService.RoleGrantPermission),
-  RoleRevokePermission: writeMethod(pb.AuthService.RoleRevokePermission),
-};
+const AUTH_CHANGES = Object.fromEntries(
+  Object.keys(AUTH_FIELDS).map((name) => [
+    name,
+    writeMethod<unknown, unknown>(pb.AuthService[name as AuthMethod]),
+  ]),
+) as Record<AuthMethod, ApiMethod<unknown, { header: pb.ResponseHeader }>>;
 
 /** Methods of the etcd API, `flaredb.v1.Sessions` and `flaredb.v1.Diagnostics`. */
 export const METHODS = {

@@ -18,7 +18,8 @@ import {
   verifyPassword,
 } from "../auth/passwords.ts";
 import type { EtcdHandlers } from "./kv.ts";
-import { authLimit } from "../capacity/command_limits.ts";
+import { memoryBudget } from "../../base/memory.ts";
+import { AUTH_BYTES_MAX } from "../capacity/command_limits.ts";
 
 /** Maximum size of a user name, which must fit in an unauthenticated request. */
 export const USER_NAME_BYTES_MAX = 1024;
@@ -30,7 +31,7 @@ export function addAuthMethods(handlers: EtcdHandlers): void {
   for (const [name, method] of Object.entries(METHODS.auth)) {
     handlers.add(method, async (request, call) => {
       const change = await withoutPassword({ method: name, request } as AuthChange, call);
-      const command = encodeCommand("auth", change, { limit: authLimit() });
+      const command = encodeCommand("auth", change, { limit: memoryBudget(AUTH_BYTES_MAX) });
       return { header: await handlers.propose(command, call) };
     });
   }

@@ -8,7 +8,8 @@
 import { type Call, CallRejection } from "../../client_port/mod.ts";
 import * as pb from "../../proto/generated/etcd.ts";
 import { encodeCommand, type IncrementalRead } from "../../kv/mod.ts";
-import { leaseLimit } from "../capacity/command_limits.ts";
+import { memoryBudget } from "../../base/memory.ts";
+import { LEASES_MAX } from "../capacity/command_limits.ts";
 import type { DuplexCall, DuplexHandler } from "../rpc/duplex.ts";
 import type { Encoded } from "../protocol/codec.ts";
 import { duplexMethod, ENCODED, readStreamed } from "../rpc/grpc_methods.ts";
@@ -80,7 +81,9 @@ export async function grantLease(
   for (;;) {
     const id = requestedId === 0n ? randomId() : requestedId;
     try {
-      const command = encodeCommand("lease-grant", { id, ttl }, { limit: leaseLimit() });
+      const command = encodeCommand("lease-grant", { id, ttl }, {
+        limit: memoryBudget(LEASES_MAX),
+      });
       const propose = () => handlers.propose(command, call);
       const header = await handlers.quota.charge(ROW_OVERHEAD_BYTES, propose);
       return { header, id, ttl, error: "" };

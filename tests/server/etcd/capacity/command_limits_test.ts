@@ -4,10 +4,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
   ALARMS_MAX,
-  authLimit,
+  AUTH_BYTES_MAX,
   COMPARED_BYTES_MAX,
-  leaseLimit,
+  LEASES_MAX,
 } from "../../../../src/server/etcd/capacity/command_limits.ts";
+import { memoryBudget } from "../../../../src/server/base/memory.ts";
 import { decodeCommand, encodeCommand, withCaller } from "../../../../src/server/kv/mod.ts";
 import { ANONYMOUS, CERTIFICATE_REVISION } from "../../../../src/server/kv/model/caller.ts";
 import { withUsers } from "../users.ts";
@@ -64,7 +65,7 @@ test("a lease beyond the limit is rejected until another is revoked", async () =
     await client.call("Lease/LeaseRevoke", { ID: 1 });
     await grant(3);
   });
-  assert.deepEqual(attached, [leaseLimit()]);
+  assert.deepEqual(attached, [memoryBudget(LEASES_MAX)]);
 });
 
 test("users, roles and permissions beyond the limit are rejected until some are deleted", async () => {
@@ -84,7 +85,7 @@ test("users, roles and permissions beyond the limit are rejected until some are 
     await client.call("Auth/RoleDelete", { role: "a" });
     await client.call("Auth/RoleAdd", { name: "b" });
   });
-  assert.deepEqual(attached, [authLimit()]);
+  assert.deepEqual(attached, [memoryBudget(AUTH_BYTES_MAX)]);
 });
 
 test("an alarm beyond the limit is rejected", async () => {
