@@ -27,6 +27,7 @@ import {
 import { LOG_FILE } from "../directory/mod.ts";
 import { checkOwner } from "../region_state.ts";
 import { corruptError, toStorageError, withStorageErrors } from "./disk_errors.ts";
+import { checkTables, throwingReport } from "./load.ts";
 import { bootstrapChecksum, identityChecksum } from "./rows.ts";
 import { APPLICATION_ID, FORMAT_VERSION, TABLES } from "./schema.ts";
 import { scanWal, type WalScan } from "./wal.ts";
@@ -146,7 +147,9 @@ export function readExisting<T>(
   if (databasePages(path) === 0) return undefined;
   rollBack(path);
   return whileConnected(path, { readOnly: true }, (database) => {
-    return readVersion(database, path) === 0 ? undefined : read(database);
+    if (readVersion(database, path) === 0) return undefined;
+    checkTables(database, throwingReport(path));
+    return read(database);
   });
 }
 

@@ -54,6 +54,13 @@ export function throwingReport(path: string): (found: string) => never {
   };
 }
 
+/** Reports changed definitions. Call it first: a query would fail on them with a generic error. */
+export function checkTables(database: Connection, report: ReportCorruption): void {
+  for (const name of changedTables(database, TABLES)) {
+    report(`the definition of ${name} is corrupt`);
+  }
+}
+
 /**
  * Loads all regions and reports any corruption. The result is valid only if nothing was reported.
  */
@@ -62,9 +69,6 @@ export function loadRegions(
   cacheBytesMax: number,
   report: ReportCorruption,
 ): LoadedRegion[] {
-  for (const name of changedTables(database, TABLES)) {
-    report(`the definition of ${name} is corrupt`);
-  }
   const regions = new Map<number, LoadingRegion>();
   const corruptedSlots = new Set<number>();
   for (const row of database.prepare(`SELECT ${REGION_COLUMNS} FROM raft_state`).all()) {

@@ -19,6 +19,8 @@ import {
 import type { Context } from "./context.ts";
 import { peerCertificate, type ServerStream } from "./server.ts";
 
+const REPLACED = "another process has replaced the sender";
+
 /** One call of `Deliver` or `SendSnapshot`. */
 export abstract class PeerStream {
   protected readonly context: Context;
@@ -69,10 +71,7 @@ export abstract class PeerStream {
     try {
       if (nodeId === undefined) this.checkHello(decodeHello(bytes));
       else if (this.context.processes.isAccepted(nodeId, this.process)) this.receive(nodeId, bytes);
-      else {this.end(
-          GrpcStatus.ABORTED,
-          `another process has replaced the sender as node ${nodeId}`,
-        );}
+      else this.end(GrpcStatus.ABORTED, `${REPLACED} as node ${nodeId}`);
     } catch (error) {
       if (!(error instanceof WireError)) throw error;
       if (nodeId === undefined) return this.rejectHandshake(error.message);

@@ -112,12 +112,12 @@ function dumpEntries(
 ): void {
   const to = Math.min(options.to ?? INDEX_MAX, INDEX_MAX);
   const from = Math.max(options.from ?? 0, state.truncatedIndex + 1);
-  if (from > to) return;
   let left = options.limit ?? Infinity;
+  if (from > to || left <= 0) return;
   for (const row of pager.rows([slot, from], [slot, to])) {
-    if (left-- <= 0) return;
     const entry = decodeEntry(regionId, row);
     if (entry === undefined) emit({ kind: "corrupt", table: "raft_log", row });
     else emit({ kind: "entry", regionId, ...entry });
+    if (--left <= 0) return;
   }
 }

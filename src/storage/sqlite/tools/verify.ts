@@ -16,7 +16,7 @@ import type { RegionState } from "../../region_state.ts";
 import { type Connection, integrityProblems } from "../../../base/sqlite.ts";
 import { CORRUPT_ADVICE, toStorageError } from "../disk_errors.ts";
 import { checkWal, readBootstrapRecord, readIdentity, readVersion } from "../files.ts";
-import { loadRegions, loadTombstones } from "../load.ts";
+import { checkTables, loadRegions, loadTombstones } from "../load.ts";
 import { withDirectoryLock } from "../lock.ts";
 import { withReadOnlyConnection } from "./read_only.ts";
 import type { RegionRow } from "../rows.ts";
@@ -219,6 +219,7 @@ function inspect(database: Connection, path: string, problems: Problems): LogCon
     first("PRAGMA freelist_count") * first("PRAGMA page_size")
   );
   problems.attempt(() => integrityProblems(database).forEach(report));
+  problems.attempt(() => checkTables(database, report));
   const identity = problems.attempt(() => readIdentity(database, path));
   const bootstrap = problems.attempt(() => readBootstrapRecord(database, path));
   problems.attempt(() => loadTombstones(database, path));

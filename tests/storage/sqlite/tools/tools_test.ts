@@ -221,3 +221,30 @@ test("dump emits the node, its regions and the entries that match its filters", 
     assert.equal(dump({ directory, limit: 0 }).length, 3);
     assert.equal(dump({ directory, regionId: 99 }).length, 1);
   }));
+
+test("open reports a renamed column of any table as corruption", () =>
+  withDirectory(async (directory) => {
+    for (const table of ["raft_log", "raft_state", "raft_tombstone", "node_bootstrap"]) {
+      const data = join(directory, table);
+      await makeStorage(data);
+      change(data, `ALTER TABLE ${table} RENAME COLUMN checksum TO checksun`);
+      await assert.rejects(SqliteNodeStorage.open({ data, ...identity }), {
+        code: "STORAGE_CORRUPT",
+        message: new RegExp(`definition of ${table}`),
+      });
+    }
+  }));
+
+test("dump with limit 0 lists all regions although the log is unreadable", () =>
+  withDirectory(async (directory) => {
+    await makeStorage(directory);
+    const path = join(directory, "raft.db");
+    const database = new DatabaseSync(path);
+    const sql = "SELECT rootpage FROM sqlite_schema WHERE name = 'raft_log'";
+    const end = Number(database.prepare(sql).get()!.rootpage) * 4096;
+    database.close();
+    writeFileSync(path, readFileSync(path).fill(0, end - 4096, end));
+    const records = dump({ directory, limit: 0 });
+    assert.equal(records[0].kind, "problem");
+    assert.equal(records.filter(({ kind }) => kind === "region").length, 2);
+  }));
