@@ -40,7 +40,7 @@ export interface Connection {
    */
   prepare(sql: string): Statement;
   /** Executes one statement. Unlike the driver's `exec`, reports error codes on all runtimes. */
-  run(sql: string): void;
+  run(sql: string, ...parameters: SqlParameter[]): void;
   /**
    * Prevents the WAL checkpoint on close. After a failed WAL sync, the next sync would falsely
    * succeed, and a checkpoint would copy frames that exist only in the page cache.
@@ -82,7 +82,7 @@ export function connect(path: string | URL, options: ConnectionOptions = {}): Co
   return {
     driver: connection,
     prepare: (sql) => prepare(connection, sql),
-    run: (sql) => void connection.prepare(sql).all(),
+    run: (sql, ...parameters) => prepare(connection, sql).run(...parameters),
     keepLog: () => void (keepsLog = true),
     close: () => {
       if (!open) return;

@@ -6,22 +6,8 @@
  */
 
 import { checkOptionNames, type OptionNames } from "../base/option_names.ts";
-import type {
-  ConfState,
-  InitialState,
-  MemberList,
-  PeerId,
-  RaftLogEntry,
-  Snapshot,
-} from "../raft/mod.ts";
-import type {
-  LogWrite,
-  NodeIdentity,
-  NodeStorage,
-  RaftStorage,
-  RegionInit,
-  ReplicaFacts,
-} from "./contract.ts";
+import type { ConfState, MemberList, PeerId, RaftLogEntry, Snapshot } from "../raft/mod.ts";
+import type { LogWrite, NodeIdentity, NodeStorage, RaftStorage, RegionInit } from "./contract.ts";
 import { LogImage } from "./log_image.ts";
 import { closedError, destroyedError, StorageError } from "./errors.ts";
 import {
@@ -30,6 +16,8 @@ import {
   checkNewRegion,
   checkOwner,
   checkRegionInit,
+  RegionReads,
+  type RegionState,
   snapshotMetadata,
 } from "./region_state.ts";
 
@@ -76,11 +64,7 @@ export class MemoryDisk {
  * await storage.append({ entries, hardState });
  * ```
  */
-export class MemoryStorage implements RaftStorage {
-  /** ID of the region (Raft group). */
-  readonly regionId: number;
-  /** ID of this replica within the region. */
-  readonly peerId: PeerId;
+export class MemoryStorage extends RegionReads implements RaftStorage {
   readonly #region: MemoryRegion;
   readonly #owner: MemoryNodeStorage | undefined;
   #failure: StorageError | undefined = undefined;
@@ -88,31 +72,14 @@ export class MemoryStorage implements RaftStorage {
   /** Creates a region. Only {@linkcode MemoryNodeStorage} passes `owner` and `region`. */
   constructor(init: RegionInit, owner?: MemoryNodeStorage, region?: MemoryRegion) {
     checkRegionInit(init);
-    this.regionId = init.regionId;
-    this.peerId = init.peerId;
+    super(init);
     this.#owner = owner;
     this.#region = region ?? createMemoryRegion(init);
   }
 
-  /** Returns the saved hard state and configuration. */
-  initialState(): InitialState {
-    const { hardState, confState } = this.#log.state;
-    return { hardState, confState };
-  }
-
-  /** Returns the index of the entry that produced the current configuration. */
-  confStateIndex(): number {
-    return this.#log.state.confStateIndex;
-  }
-
-  /** Returns the member list as of `confStateIndex()`. */
-  members(): MemberList {
-    return this.#log.state.members;
-  }
-
-  /** Returns the durable facts about this replica. */
-  facts(): ReplicaFacts {
-    return this.#log.state.facts;
+  /** @internal */
+  protected override state(): RegionState {
+    return this.#log.state;
   }
 
   /** Returns the entries in [low, high), limited to `sizeMax` bytes but at least one entry. */
@@ -123,16 +90,6 @@ export class MemoryStorage implements RaftStorage {
   /** Returns the term of the entry at `index`. */
   term(index: number): number {
     return this.#log.term(index);
-  }
-
-  /** Returns the first log index that has not been compacted. */
-  firstIndex(): number {
-    return this.#log.truncatedIndex + 1;
-  }
-
-  /** Returns the index of the last log entry. */
-  lastIndex(): number {
-    return this.#log.lastIndex;
   }
 
   /** Returns the latest snapshot. */

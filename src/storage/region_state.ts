@@ -9,10 +9,12 @@ import {
   type ConfState,
   createConfState,
   type HardState,
+  type InitialState,
   type MemberList,
   NO_MEMBERS,
   NO_PEER,
   PEER_ID_MAX,
+  type PeerId,
   type RaftLogEntry,
   type Snapshot,
   type SnapshotMetadata,
@@ -51,6 +53,56 @@ export interface RegionState {
   readonly snapshot: SnapshotMetadata | undefined;
   /** Durable facts about the replica. */
   readonly facts: ReplicaFacts;
+}
+
+/**
+ * The reads of a `RaftStorage` that need only the region's state.
+ * @ignore
+ */
+export abstract class RegionReads {
+  /** ID of the region (Raft group). */
+  readonly regionId: number;
+  /** ID of this replica within the region. */
+  readonly peerId: PeerId;
+
+  constructor({ regionId, peerId }: RegionInit) {
+    this.regionId = regionId;
+    this.peerId = peerId;
+  }
+
+  /** @internal Returns the current state. Throws if the storage is closed or the region destroyed. */
+  protected abstract state(): RegionState;
+
+  /** Returns the saved hard state and configuration. */
+  initialState(): InitialState {
+    const { hardState, confState } = this.state();
+    return { hardState, confState };
+  }
+
+  /** Returns the index of the entry that produced the current configuration. */
+  confStateIndex(): number {
+    return this.state().confStateIndex;
+  }
+
+  /** Returns the member list as of `confStateIndex()`. */
+  members(): MemberList {
+    return this.state().members;
+  }
+
+  /** Returns the durable facts about this replica. */
+  facts(): ReplicaFacts {
+    return this.state().facts;
+  }
+
+  /** Returns the first log index that has not been compacted. */
+  firstIndex(): number {
+    return this.state().truncatedIndex + 1;
+  }
+
+  /** Returns the index of the last log entry. */
+  lastIndex(): number {
+    return this.state().lastIndex;
+  }
 }
 
 /** Returns the term at an index between `truncatedIndex` and `lastIndex`. */

@@ -22,7 +22,9 @@ function createRegions(directory: string, count: number): void {
     `INSERT INTO raft_state (${REGION_COLUMNS.join(", ")}) VALUES (${parameters})`,
   );
   database.run("BEGIN");
-  for (let slot = 1; slot <= count; slot++) insert.run(...encodeRegion(slot, slot, 1, state));
+  for (let slot = 1; slot <= count; slot++) {
+    insert.run(...encodeRegion({ slot, regionId: slot, peerId: 1 }, state));
+  }
   database.run("COMMIT");
   database.close();
 }

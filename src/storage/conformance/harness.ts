@@ -85,12 +85,13 @@ export const IDENTITY: NodeIdentity = { cluster: "conformance", id: 1 };
 
 /** An open storage under test, with helpers to reopen it. */
 export class Scenario {
-  readonly #subject: StorageUnderTest;
-  #node: NodeStorage;
+  readonly subject: StorageUnderTest;
+  /** The storage that was opened last. */
+  node: NodeStorage;
 
   private constructor(subject: StorageUnderTest, node: NodeStorage) {
-    this.#subject = subject;
-    this.#node = node;
+    this.subject = subject;
+    this.node = node;
   }
 
   /** Runs a case on a new storage, then disposes of the storage. */
@@ -108,18 +109,9 @@ export class Scenario {
     }
   }
 
-  get node(): NodeStorage {
-    return this.#node;
-  }
-
-  /** Tries to open the same data again, without closing the current storage. */
-  open(identity: NodeIdentity): Promise<NodeStorage> {
-    return this.#subject.open(identity);
-  }
-
   /** Makes the next write fail. */
   breakDisk(): void {
-    if (this.#subject.breakDisk !== undefined) return this.#subject.breakDisk();
+    if (this.subject.breakDisk !== undefined) return this.subject.breakDisk();
     throw new ConformanceError(
       "the storage under test has no breakDisk method: implement it, or pass " +
         "{ canBreakDisk: false } to skip this case",
@@ -127,14 +119,14 @@ export class Scenario {
   }
 
   async reopen(): Promise<NodeStorage> {
-    await this.#node.close();
-    this.#node = await this.#subject.open(IDENTITY);
-    return this.#node;
+    await this.node.close();
+    this.node = await this.subject.open(IDENTITY);
+    return this.node;
   }
 
   /** Creates a region. The region and peer IDs default to 1. */
   create(init: Partial<RegionInit> = {}): Promise<RaftStorage> {
-    return this.#node.createRegion({ regionId: 1, peerId: 1, ...init });
+    return this.node.createRegion({ regionId: 1, peerId: 1, ...init });
   }
 
   /** Reopens the storage and returns the given region. */

@@ -148,7 +148,7 @@ export const NODE_CASES: Cases = {
     expectEqual([...(await scenario.reopen()).tombstones()], [[2, 6]], "the later tombstones");
   },
   "an open storage cannot be opened a second time": async (region, scenario) => {
-    await expectRejects(scenario.open(IDENTITY), "STORAGE_LOCKED", "opening it again");
+    await expectRejects(scenario.subject.open(IDENTITY), "STORAGE_LOCKED", "opening it again");
     await region.append({ entries: entriesOf(1, 3, 1) });
     expectContents(await scenario.reopenRegion(), { entries: entriesOf(1, 3, 1) });
   },
@@ -156,7 +156,7 @@ export const NODE_CASES: Cases = {
     await region.append({ entries: entriesOf(1, 3, 1) });
     await scenario.node.close();
     for (const wrong of [{ cluster: "other", id: 1 }, { ...IDENTITY, id: 2 }]) {
-      await expectRejects(scenario.open(wrong), "STORAGE_IDENTITY", JSON.stringify(wrong));
+      await expectRejects(scenario.subject.open(wrong), "STORAGE_IDENTITY", JSON.stringify(wrong));
     }
     expectContents(await scenario.reopenRegion(), { entries: entriesOf(1, 3, 1) });
   },

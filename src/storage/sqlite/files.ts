@@ -258,14 +258,9 @@ function prepareTables(database: Connection, identity: NodeIdentity): void {
     for (const sql of TABLES) database.run(sql);
     database.run(`PRAGMA application_id = ${APPLICATION_ID}`);
     database.run(`PRAGMA user_version = ${FORMAT_VERSION}`);
-    database
-      .prepare("REPLACE INTO node_identity VALUES (1, ?, ?, ?, ?)")
-      .run(
-        identity.cluster,
-        identity.id,
-        FORMAT_VERSION,
-        identityChecksum(identity, FORMAT_VERSION),
-      );
+    const row = [identity.cluster, identity.id, FORMAT_VERSION];
+    const checksum = identityChecksum(identity, FORMAT_VERSION);
+    database.run("REPLACE INTO node_identity VALUES (1, ?, ?, ?, ?)", ...row, checksum);
   } else {
     // BEGIN IMMEDIATE succeeds on a read-only file, so test write access with a no-op write.
     database.run("DELETE FROM node_identity WHERE false");

@@ -10,7 +10,6 @@ import type { PeerId } from "../../raft/mod.ts";
 import type { RegionState } from "../region_state.ts";
 import { changedTables, type Connection, type SqlValue } from "../../base/sqlite.ts";
 import { corruptError } from "./disk_errors.ts";
-import { addRow, type RowRange } from "./leftover_rows.ts";
 import { LogCache } from "./log_cache.ts";
 import {
   decodeEntry,
@@ -31,8 +30,6 @@ const SLOT_MIN = -(SLOT_MAX + 1);
 export interface LoadedRegion extends RegionRow {
   /** The most recent log entries. */
   readonly cache: LogCache;
-  /** Rows that still await deletion after a compaction or snapshot. */
-  readonly leftover: RowRange[];
 }
 
 /** State of a region whose rows are still being loaded. */
@@ -122,7 +119,6 @@ function checkRegion(row: SqlValue[], report: ReportCorruption): LoadingRegion |
   return {
     ...decoded,
     cache: new LogCache(state.truncatedIndex + 1),
-    leftover: [],
     lastIndex: state.truncatedIndex,
     lastTerm: state.truncatedTerm,
   };
@@ -152,7 +148,8 @@ function checkRow(
   cacheBytesMax: number,
   report: ReportCorruption,
 ): void {
-  if (index <= region.state.truncatedIndex) return addRow(region.leftover, index);
+  // The row awaits deletion after a compaction or snapshot.
+  if (index <= region.state.truncatedIndex) return;
   const { regionId, lastIndex, lastTerm } = region;
   if (index !== lastIndex + 1) {
     report(

@@ -227,7 +227,7 @@ export class SqliteNodeStorage implements NodeStorage {
     await group.promise;
     const cache = new LogCache(state.truncatedIndex + 1);
     this.#reserved.delete(regionId);
-    return this.#add({ ...ids, state, cache, leftover: [] });
+    return this.#add({ ...ids, state, cache });
   }
 
   /** Deletes a region, if it exists, and stores its tombstone in the same transaction. */

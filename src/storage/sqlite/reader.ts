@@ -6,11 +6,12 @@
 
 import { entrySize, type RaftLogEntry } from "../../raft/mod.ts";
 import { slabAllocator } from "../../base/slab_allocator.ts";
-import type { Connection } from "../../base/sqlite.ts";
+import type { Connection, Statement } from "../../base/sqlite.ts";
 import { withStorageErrors } from "./disk_errors.ts";
 import { readSnapshotData, throwingReport } from "./load.ts";
 import { decodeEntry, type RegionKey } from "./rows.ts";
 import { RowPager } from "./row_pager.ts";
+import { KEY_INDEX_SQL, KEY_SQL } from "./schema.ts";
 
 /** Size of the buffers that small entries share. */
 const SLAB_BYTES = 16 * 1024;
@@ -21,6 +22,7 @@ export class LogReader {
   readonly #action: string;
   readonly #corrupt: (found: string) => never;
   readonly #pager: RowPager;
+  readonly #lowest: Statement;
   readonly #allocate = slabAllocator(SLAB_BYTES);
 
   /** `path` identifies the database in error messages. */
@@ -29,6 +31,10 @@ export class LogReader {
     this.#action = `read ${path}`;
     this.#corrupt = throwingReport(path);
     this.#pager = new RowPager(database);
+    this.#lowest = database.prepare(
+      `SELECT ${KEY_INDEX_SQL} FROM raft_log WHERE key BETWEEN ${KEY_SQL} AND ${KEY_SQL} ` +
+        "ORDER BY key LIMIT 1",
+    );
   }
 
   /**
@@ -63,6 +69,12 @@ export class LogReader {
       if (entries.length < high - low) this.#corrupt(`${nextRow()} is missing`);
       return { entries, bytes };
     });
+  }
+
+  /** Returns the lowest index from `low` to `high` (inclusive) that has a row, if any. */
+  lowestRow(slot: number, low: number, high: number): number | undefined {
+    const row = withStorageErrors(this.#action, () => this.#lowest.first(slot, low, slot, high));
+    return row?.[0] as number | undefined;
   }
 
   /** Returns the data of the stored snapshot at `index`. */

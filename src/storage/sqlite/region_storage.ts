@@ -9,19 +9,18 @@ import {
   CompactedError,
   type ConfState,
   entrySize,
-  type InitialState,
   type MemberList,
-  type PeerId,
   type RaftLogEntry,
   type Snapshot,
   UnavailableError,
 } from "../../raft/mod.ts";
-import type { LogWrite, RaftStorage, ReplicaFacts } from "../contract.ts";
+import type { LogWrite, RaftStorage } from "../contract.ts";
 import { closedError, destroyedError, StorageError } from "../errors.ts";
 import {
   afterAppend,
   afterCompact,
   afterConfState,
+  RegionReads,
   type RegionState,
   snapshotMetadata,
 } from "../region_state.ts";
@@ -31,7 +30,6 @@ import type {
   RegionWrite,
   WriteGroup,
 } from "./writer/group_commit.ts";
-import { LeftoverRows } from "./leftover_rows.ts";
 import type { LogCache } from "./log_cache.ts";
 import type { LogReader } from "./reader.ts";
 import { INDEX_MAX } from "./schema.ts";
@@ -70,11 +68,7 @@ export interface SharedDatabase {
 }
 
 /** SQLite storage for one region. Created by `SqliteNodeStorage`. */
-export class SqliteRaftStorage implements RaftStorage, GroupMember {
-  /** ID of the region (Raft group). */
-  readonly regionId: number;
-  /** ID of this replica within the region. */
-  readonly peerId: PeerId;
+export class SqliteRaftStorage extends RegionReads implements RaftStorage, GroupMember {
   /** Identifies the region in `raft_log` keys. */
   readonly slot: number;
   readonly #shared: SharedDatabase;
@@ -94,73 +88,40 @@ export class SqliteRaftStorage implements RaftStorage, GroupMember {
   #overdueTo = 0;
   /** Commit index of the last durable write since open. */
   #durableCommit = 0;
-  readonly #leftover: LeftoverRows;
+  /** Rows at or below this index are deleted, or their deletion is queued. */
+  #sweptTo = 0;
   #failure: StorageError | undefined = undefined;
   #isDestroyed = false;
-  readonly #termAt = (index: number): number => this.#lookUpTerm(index);
+  readonly #termAt = (index: number): number => this.#lookUpTerm(this.#state, index);
 
   /** Wraps a region that has been loaded and validated. */
   constructor(region: LoadedRegion, shared: SharedDatabase) {
-    this.regionId = region.regionId;
-    this.peerId = region.peerId;
+    super(region);
     this.slot = region.slot;
     this.#shared = shared;
     this.#committer = shared.committer;
     this.#cache = region.cache;
     this.#state = region.state;
-    this.#leftover = new LeftoverRows(region.leftover, region.state.truncatedIndex + 1);
     this.#sweepTo = region.state.truncatedIndex;
     this.#sweep(this.#sweepTo);
   }
 
-  /** Returns the saved hard state and configuration. */
-  initialState(): InitialState {
-    this.#checkOpen();
-    const { hardState, confState } = this.#state;
-    return { hardState, confState };
-  }
-
-  /** Returns the index of the entry that produced the current configuration. */
-  confStateIndex(): number {
-    this.#checkOpen();
-    return this.#state.confStateIndex;
-  }
-
-  /** Returns the member list as of `confStateIndex()`. */
-  members(): MemberList {
-    this.#checkOpen();
-    return this.#state.members;
-  }
-
-  /** Returns the durable facts about this replica. */
-  facts(): ReplicaFacts {
-    this.#checkOpen();
-    return this.#state.facts;
-  }
-
-  /** Returns the first log index that has not been compacted. */
-  firstIndex(): number {
-    this.#checkOpen();
-    return this.#state.truncatedIndex + 1;
-  }
-
-  /** Returns the index of the last log entry. */
-  lastIndex(): number {
-    this.#checkOpen();
-    return this.#state.lastIndex;
+  protected override state(): RegionState {
+    if (this.#committer.closing) throw closedError();
+    if (this.#isDestroyed) throw destroyedError(this.regionId);
+    return this.#state;
   }
 
   /** Returns the term of the entry at `index`. */
   term(index: number): number {
-    this.#checkOpen();
-    return this.#lookUpTerm(index);
+    return this.#lookUpTerm(this.state(), index);
   }
 
   /** Returns the entries in [low, high), limited to `sizeMax` bytes but at least one entry. */
   entries(low: number, high: number, sizeMax: number): RaftLogEntry[] {
-    this.#checkOpen();
-    if (low <= this.#state.truncatedIndex) throw new CompactedError();
-    if (high > this.#state.lastIndex + 1) throw new UnavailableError();
+    const { truncatedIndex, lastIndex } = this.state();
+    if (low <= truncatedIndex) throw new CompactedError();
+    if (high > lastIndex + 1) throw new UnavailableError();
     let result: RaftLogEntry[] = [];
     let size = 0;
     const cached = this.#cache.firstIndex;
@@ -179,8 +140,7 @@ export class SqliteRaftStorage implements RaftStorage, GroupMember {
 
   /** Returns the latest snapshot. */
   snapshot(): Snapshot {
-    this.#checkOpen();
-    const metadata = snapshotMetadata(this.#state, this.#termAt);
+    const metadata = snapshotMetadata(this.state(), this.#termAt);
     if (this.#state.snapshot === undefined) return { metadata, data: NO_BYTES };
     const data = this.#snapshotData ??
       this.#reading(() => this.#shared.reader.snapshotData(this, metadata.index));
@@ -276,7 +236,6 @@ export class SqliteRaftStorage implements RaftStorage, GroupMember {
   #install(group: WriteGroup, before: RegionState, snapshot: Snapshot): void {
     const { index } = snapshot.metadata;
     if (index < before.lastIndex) this.#delete(group, index + 1, before.lastIndex);
-    this.#leftover.replaceLog(index, Math.min(index, before.lastIndex));
     this.#cache.reset(index + 1);
     this.#saveSnapshot(group, index, snapshot.data);
   }
@@ -292,9 +251,10 @@ export class SqliteRaftStorage implements RaftStorage, GroupMember {
     if (first < write.lowIndex) write.lowIndex = first;
     const sweptRows = write.appendedRows < LARGE_APPEND_ROWS ? 0 : write.appendedRows;
     write.appendedRows += entries.length;
-    if (write.appendedRows >= LARGE_APPEND_ROWS) {
-      const rows = this.#leftover.take(this.#sweepTo, write.appendedRows - sweptRows);
-      if (rows !== undefined) this.#delete(group, rows.low, rows.high);
+    if (write.appendedRows >= LARGE_APPEND_ROWS && this.#sweptTo < this.#sweepTo) {
+      const low = this.#sweptTo + 1;
+      this.#sweptTo = Math.min(this.#sweptTo + write.appendedRows - sweptRows, this.#sweepTo);
+      this.#delete(group, low, this.#sweptTo);
     }
     const copy = entries.slice();
     group.operations.push((transaction) => transaction.append(this, copy));
@@ -323,17 +283,17 @@ export class SqliteRaftStorage implements RaftStorage, GroupMember {
 
   /** Queues deletion of the next batch of obsolete rows, at or below a durable truncated index. */
   #sweep(truncatedIndex: number): void {
-    if (this.#committer.closing || this.#isDestroyed) return;
-    const rows = this.#leftover.take(truncatedIndex, SWEEP_ROWS);
-    if (rows === undefined) return;
-    const { low, high } = rows;
+    if (this.#sweptTo >= truncatedIndex || this.#committer.closing || this.#isDestroyed) return;
+    // A snapshot can be far ahead of the log that it replaces, so skip the indexes without a row.
+    const low = this.#shared.reader.lowestRow(this.slot, this.#sweptTo + 1, truncatedIndex);
+    this.#sweptTo = Math.min((low ?? Infinity) + SWEEP_ROWS - 1, truncatedIndex);
+    if (low === undefined) return;
     const group = this.#record(this.#state);
-    this.#delete(group, low, high);
-    group.bytes += (high - low + 1) * SWEPT_ROW_BYTES;
+    this.#delete(group, low, this.#sweptTo);
+    group.bytes += (this.#sweptTo - low + 1) * SWEPT_ROW_BYTES;
   }
 
-  #lookUpTerm(index: number): number {
-    const state = this.#state;
+  #lookUpTerm(state: RegionState, index: number): number {
     if (index < state.truncatedIndex) throw new CompactedError();
     if (index > state.lastIndex) throw new UnavailableError();
     if (index === state.lastIndex) return state.lastTerm;
@@ -354,11 +314,6 @@ export class SqliteRaftStorage implements RaftStorage, GroupMember {
       if (error instanceof StorageError) this.#failure ??= error;
       throw error;
     }
-  }
-
-  #checkOpen(): void {
-    if (this.#committer.closing) throw closedError();
-    if (this.#isDestroyed) throw destroyedError(this.regionId);
   }
 }
 

@@ -115,6 +115,9 @@ export interface RegionRow extends RegionKey {
   readonly state: RegionState;
 }
 
+/** The immutable columns of `raft_state`. */
+export type RegionIds = Omit<RegionRow, "state">;
+
 /** The columns of `raft_state`, in the order of {@linkcode encodeRegion}. */
 export const REGION_COLUMNS: readonly string[] = [
   "slot",
@@ -167,9 +170,7 @@ function metadataFields(metadata: SnapshotMetadata): SnapshotMetadata {
 
 /** Encodes a region as a `raft_state` row, with the checksum last. */
 export function encodeRegion(
-  slot: number,
-  regionId: number,
-  peerId: PeerId,
+  { slot, regionId, peerId }: RegionIds,
   state: RegionState,
 ): SqlValue[] {
   const row: SqlValue[] = [

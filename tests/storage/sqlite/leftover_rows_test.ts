@@ -12,7 +12,6 @@ import {
 } from "../../../src/raft/mod.ts";
 import type { RaftStorage } from "../../../src/storage/mod.ts";
 import { SqliteNodeStorage } from "../../../src/storage/sqlite/mod.ts";
-import { addRow, LeftoverRows, type RowRange } from "../../../src/storage/sqlite/leftover_rows.ts";
 import { withDirectory } from "../../harness/temporary_directory.ts";
 
 /** Long timeout, because the tests write thousands of rows. */
@@ -127,68 +126,51 @@ test(
     }),
 );
 
-/** Reference model that tracks which log indexes have a row. */
-class LogModel {
-  readonly rows = new Set<number>();
-  lastIndex = 0;
-  truncatedIndex = 0;
-
-  append(count: number): void {
-    for (let i = 0; i < count; i++) this.rows.add(++this.lastIndex);
-  }
-
-  install(index: number): void {
-    for (let row = index + 1; row <= this.lastIndex; row++) this.rows.delete(row);
-    this.truncatedIndex = this.lastIndex = index;
-  }
-
-  /** Asserts that all rows in the range exist and are obsolete, then deletes them. */
-  take({ low, high }: RowRange): void {
-    assert.ok(low <= high && high <= this.truncatedIndex, `${low} to ${high} lies below the log`);
-    for (let row = low; row <= high; row++) {
-      assert.ok(this.rows.delete(row), `row ${row} was there`);
-    }
-  }
-
-  restarted(): LeftoverRows {
-    const found: RowRange[] = [];
-    for (const row of [...this.rows].sort((a, b) => a - b)) {
-      if (row <= this.truncatedIndex) addRow(found, row);
-    }
-    return new LeftoverRows(found, this.truncatedIndex + 1);
-  }
-}
-
 const STEP = fc.record({
-  kind: fc.constantFrom("append", "compact", "install", "install beyond", "take", "restart"),
-  amount: fc.integer({ min: 0, max: 30 }),
+  kind: fc.constantFrom("append", "append", "compact", "install", "install beyond", "restart"),
+  amount: fc.integer({ min: 0, max: 80 }),
+  waits: fc.boolean(),
 });
 
-test("LeftoverRows returns each obsolete row exactly once, and no other rows", () =>
-  fc.assert(fc.property(fc.array(STEP, { maxLength: 60 }), (steps) => {
-    const model = new LogModel();
-    let leftover = model.restarted();
-    for (const { kind, amount } of steps) {
-      const within = Math.min(model.lastIndex, model.truncatedIndex + amount);
-      if (kind === "append") model.append(amount);
-      else if (kind === "compact") model.truncatedIndex = within;
-      else if (kind === "restart") leftover = model.restarted();
-      else if (kind === "take") {
-        const range = leftover.take(model.truncatedIndex, amount + 1);
-        if (range !== undefined) model.take(range);
-      } else {
-        const index = kind === "install" ? within : model.lastIndex + amount;
-        leftover.replaceLog(index, Math.min(index, model.lastIndex));
-        model.install(index);
-      }
-    }
-    for (;;) {
-      const range = leftover.take(model.truncatedIndex, 7);
-      if (range === undefined) break;
-      model.take(range);
-    }
-    assert.equal([...model.rows].filter((row) => row <= model.truncatedIndex).length, 0);
-  })));
+test("every obsolete row is deleted, and no other row", SLOW, () =>
+  fc.assert(
+    fc.asyncProperty(fc.array(STEP, { minLength: 10, maxLength: 30 }), (steps) =>
+      withDirectory(async (directory) => {
+        let storage = await open(directory);
+        await storage.createRegion({ regionId: 1, peerId: 1 });
+        for (const { kind, amount, waits } of steps) {
+          const region = storage.region(1)!;
+          const last = region.lastIndex();
+          const within = Math.min(last, region.firstIndex() + amount);
+          let write: Promise<unknown>;
+          if (kind === "restart") {
+            await storage.close();
+            storage = await open(directory);
+            continue;
+          } else if (kind === "compact") {
+            write = region.compact(within);
+          } else if (kind === "install") {
+            write = region.append({ snapshot: snapshotAt(within) });
+          } else if (kind === "append") {
+            write = region.append({ entries: entriesOf(last + 1, last + amount) });
+          } else write = region.append({ snapshot: snapshotAt(last + 100 * amount) });
+          if (waits) {
+            await write;
+          }
+        }
+        const region = storage.region(1)!;
+        // Each transaction without entries is followed by the deletion of another batch.
+        for (let batch = 0; batch < steps.length + 2; batch++) {
+          await region.append({});
+        }
+        const [first, last] = [region.firstIndex(), region.lastIndex()];
+        await storage.close();
+        assert.equal(rowsIn(directory), last - first + 1);
+        // Opening verifies that the log has no gap.
+        await (await open(directory)).close();
+      })),
+    { numRuns: 10 },
+  ));
 
 test("deletion keeps up with transactions that mix large and small appends", () =>
   withDirectory(async (directory) => {

@@ -199,7 +199,7 @@ for (const [description, change, message] of STATES) {
       const state = { ...row.state, ...change(row.state) };
       database
         .prepare(`REPLACE INTO raft_state VALUES (${REGION_COLUMNS.map(() => "?")})`)
-        .run(...encodeRegion(row.slot, row.regionId, row.peerId, state));
+        .run(...encodeRegion(row, state));
       database.close();
       const error = await expectOpenError(directory);
       assert.equal(error.code, "STORAGE_CORRUPT");

@@ -10,7 +10,7 @@ import { Histogram } from "../../../base/histogram.ts";
 import { closedError, type StorageError } from "../../errors.ts";
 import type { RegionState } from "../../region_state.ts";
 import { toStorageError } from "../disk_errors.ts";
-import type { RegionRow } from "../rows.ts";
+import type { RegionIds } from "../rows.ts";
 import {
   BUSY_BYTES,
   excessPages,
@@ -32,7 +32,7 @@ export interface RegionWrite {
 }
 
 /** A region that participates in group commits. */
-export interface GroupMember extends Omit<RegionRow, "state"> {
+export interface GroupMember extends RegionIds {
   /** Called once `write` is durable. */
   committed(write: RegionWrite): void;
 }

@@ -14,8 +14,8 @@ import {
   entryChecksum,
   entryTypeNumber,
   REGION_COLUMNS,
+  type RegionIds,
   type RegionKey,
-  type RegionRow,
   snapshotChecksum,
   tombstoneChecksum,
 } from "../rows.ts";
@@ -30,8 +30,6 @@ const FIXED_COLUMNS = 3;
 /** Writes that run later, within a transaction. */
 export type WriteOperation = (transaction: Transaction) => void;
 
-type RegionIds = Omit<RegionRow, "state">;
-
 /** Runs transactions. Only the operation passed to `run` may call the other methods. */
 export class Transaction {
   readonly #database: Connection;
@@ -39,16 +37,11 @@ export class Transaction {
   readonly #changes: Statement;
   readonly #begin: Statement;
   readonly #commit: Statement;
-  readonly #rollback: Statement;
   readonly #entries: RowWriter;
   readonly #delete: Statement;
-  readonly #createRegion: Statement;
   readonly #saveRegion: Statement;
-  readonly #deleteRegion: Statement;
-  readonly #saveTombstone: Statement;
   readonly #saveSnapshot: Statement;
   readonly #deleteSnapshot: Statement;
-  readonly #saveBootstrapRecord: Statement;
 
   constructor(database: Connection, path: string) {
     const columns = REGION_COLUMNS.slice(FIXED_COLUMNS);
@@ -57,7 +50,6 @@ export class Transaction {
     this.#changes = database.prepare("SELECT changes()");
     this.#begin = database.prepare("BEGIN IMMEDIATE");
     this.#commit = database.prepare("COMMIT");
-    this.#rollback = database.prepare("ROLLBACK");
     const row = `(${KEY_SQL}, ?, ?, ?, ?, ?)`;
     // Any failure rolls back the whole transaction, so `OR FAIL` safely avoids SQLite's statement
     // journal, which accounts for 5% of the log's cost on Deno 2.9.3.
@@ -65,18 +57,11 @@ export class Transaction {
     this.#delete = database.prepare(
       `DELETE FROM raft_log WHERE key BETWEEN ${KEY_SQL} AND ${KEY_SQL}`,
     );
-    this.#createRegion = database.prepare(
-      `INSERT INTO raft_state (${REGION_COLUMNS.join(", ")}) ` +
-        `VALUES (${REGION_COLUMNS.map(() => "?").join(", ")})`,
-    );
     this.#saveRegion = database.prepare(
       `UPDATE raft_state SET ${columns.map((name) => `${name} = ?`).join(", ")} WHERE slot = ?`,
     );
-    this.#deleteRegion = database.prepare("DELETE FROM raft_state WHERE slot = ?");
-    this.#saveTombstone = database.prepare("REPLACE INTO raft_tombstone VALUES (?, ?, ?)");
     this.#saveSnapshot = database.prepare("REPLACE INTO raft_snapshot VALUES (?, ?, ?, ?)");
     this.#deleteSnapshot = database.prepare("DELETE FROM raft_snapshot WHERE slot = ?");
-    this.#saveBootstrapRecord = database.prepare("REPLACE INTO node_bootstrap VALUES (1, ?, ?)");
   }
 
   /** Executes `operation` as one transaction. On error, rolls back and rethrows. */
@@ -93,7 +78,7 @@ export class Transaction {
 
   #undo(): void {
     try {
-      this.#rollback.run();
+      this.#database.run("ROLLBACK");
     } catch {
       // SQLite already rolled back, as it does after most failures. Report the original error.
     }
@@ -104,24 +89,26 @@ export class Transaction {
     this.#delete.run(slot, low, slot, high);
   }
 
-  createRegion({ slot, regionId, peerId }: RegionIds, state: RegionState): void {
-    this.#createRegion.run(...encodeRegion(slot, regionId, peerId, state));
+  createRegion(ids: RegionIds, state: RegionState): void {
+    const values = REGION_COLUMNS.map(() => "?");
+    const sql = `INSERT INTO raft_state (${REGION_COLUMNS}) VALUES (${values})`;
+    this.#database.run(sql, ...encodeRegion(ids, state));
   }
 
   /** Updates the row of an existing region. */
-  saveRegion({ slot, regionId, peerId }: RegionIds, state: RegionState): void {
-    const values = encodeRegion(slot, regionId, peerId, state).slice(FIXED_COLUMNS);
-    this.#saveRegion.run(...values, slot);
-    this.#checkFound(regionId);
+  saveRegion(ids: RegionIds, state: RegionState): void {
+    this.#saveRegion.run(...encodeRegion(ids, state).slice(FIXED_COLUMNS), ids.slot);
+    this.#checkFound(ids.regionId);
   }
 
   /** Deletes all rows of a region and stores its tombstone. */
   destroyRegion({ slot, regionId, peerId }: RegionIds): void {
     this.delete(slot, 0, INDEX_MAX);
     this.#deleteSnapshot.run(slot);
-    this.#deleteRegion.run(slot);
+    this.#database.run("DELETE FROM raft_state WHERE slot = ?", slot);
     this.#checkFound(regionId);
-    this.#saveTombstone.run(regionId, peerId, tombstoneChecksum(regionId, peerId));
+    const checksum = tombstoneChecksum(regionId, peerId);
+    this.#database.run("REPLACE INTO raft_tombstone VALUES (?, ?, ?)", regionId, peerId, checksum);
   }
 
   /** Throws unless the last statement changed the row of a region. */
@@ -137,7 +124,8 @@ export class Transaction {
   }
 
   saveBootstrapRecord(record: string): void {
-    this.#saveBootstrapRecord.run(record, bootstrapChecksum(record));
+    const sql = "REPLACE INTO node_bootstrap VALUES (1, ?, ?)";
+    this.#database.run(sql, record, bootstrapChecksum(record));
   }
 
   /** Releases up to `pagesMax` free pages from the database file. */
