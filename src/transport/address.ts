@@ -24,15 +24,6 @@ const PATH_BYTES_MAX = 103;
 const HOST_NAME = /^[A-Za-z0-9._-]+$/;
 const IP_V6 = /^[0-9a-fA-F:.]{2,45}(?:%[A-Za-z0-9._-]{1,32})?$/;
 
-/**
- * Whether `text` is a valid `host:port`. The host may be an IPv4 address, a bracketed IPv6 address,
- * or a name of up to 253 letters, digits, `_`, `-` and dots.
- */
-export function isHostPort(text: string): boolean {
-  const { port } = parseAddress(text);
-  return port >= 0 && port <= PORT_MAX;
-}
-
 /** A parsed endpoint. */
 export interface Endpoint {
   /** The endpoint as written, without a trailing slash. */
@@ -53,10 +44,10 @@ export interface Endpoint {
 /** Parses one endpoint. Returns undefined if it is malformed. */
 export function parseEndpoint(text: string): Endpoint | undefined {
   const [, scheme, address = text] = /^(https?):\/\/(.*?)\/?$/.exec(text) ?? [];
-  if (isHostPort(address)) {
-    if (scheme === undefined) return { text, address, isSecure: undefined, ...parseAddress(text) };
-    const isSecure = scheme === "https";
-    return { text: `${scheme}://${address}`, address, isSecure, ...parseAddress(address) };
+  const tcp = parseAddress(address);
+  if (tcp.port <= PORT_MAX) {
+    if (scheme === undefined) return { text, address, isSecure: undefined, ...tcp };
+    return { text: `${scheme}://${address}`, address, isSecure: scheme === "https", ...tcp };
   }
   const [, unix, path] = /^(unixs?):(?:\/\/|(?!\/\/))([^\p{C}\s,]+)$/u.exec(text) ?? [];
   if (path === undefined || new TextEncoder().encode(path).length > PATH_BYTES_MAX) {
@@ -165,7 +156,11 @@ export function isLocal(address: string): boolean {
   );
 }
 
-/** Splits an address into its unbracketed host and its port. The port is NaN for invalid input. */
+/**
+ * Splits an address into its unbracketed host and its port. The port is NaN for invalid input. The
+ * host may be an IPv4 address, a bracketed IPv6 address, or a name of up to 253 letters, digits,
+ * `_`, `-` and dots.
+ */
 function parseAddress(address: string): { host: string; port: number } {
   const [, inBrackets, name = "", port] = /^(?:\[(.+)\]|(.+)):(\d{1,5})$/.exec(String(address)) ??
     [];

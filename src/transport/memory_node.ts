@@ -7,7 +7,6 @@
 import { clearTimeout, setTimeout } from "node:timers";
 import { ASK_BYTES_MAX, decodeFrame, encodeFrame, WireError } from "./wire/mod.ts";
 import type {
-  IncomingSnapshot,
   OutgoingSnapshot,
   RegionMessage,
   SnapshotSink,
@@ -17,7 +16,6 @@ import type {
 } from "./contract.ts";
 import { TransportCounters } from "./counters.ts";
 import { NoResponseError, TransportError } from "./errors.ts";
-import { failedTransfer } from "./failed_transfer.ts";
 import { transferSnapshot } from "./memory_snapshot.ts";
 import { errorMessage } from "../base/error_message.ts";
 
@@ -122,19 +120,10 @@ export class MemoryNode implements Transport {
   }
 
   sendSnapshot(nodeId: number, snapshot: OutgoingSnapshot): SnapshotTransfer {
-    const linkError = (): string | undefined => this.#linkError(nodeId) ?? this.#mismatch(nodeId);
-    let item: RegionMessage;
-    try {
-      item = decodeFrame(encodeFrame([snapshot])).messages[0]!;
-    } catch (error) {
-      if (!(error instanceof WireError)) throw error;
-      this.#counts.snapshotsFailed++;
-      return failedTransfer(snapshot, error.message);
-    }
     const transfer = transferSnapshot({
       later: (step) => this.#network.report(step),
-      linkError,
-      offer: () => this.#network.find(nodeId)!.receiveSnapshot(this.nodeId, item),
+      linkError: () => this.#linkError(nodeId) ?? this.#mismatch(nodeId),
+      offer: () => this.#network.find(nodeId)!.#offer(this.nodeId, encodeFrame([snapshot])),
       onStored: (bytes) => {
         this.#counts.snapshotBytesSent += bytes;
         const receiver = this.#network.find(nodeId);
@@ -150,20 +139,14 @@ export class MemoryNode implements Transport {
   }
 
   /** Offers an incoming snapshot to the handler. Returns a sink or a rejection reason. */
-  receiveSnapshot(fromNodeId: number, snapshot: IncomingSnapshot): SnapshotSink | string {
-    const response = this.#offerToHandler(fromNodeId, snapshot);
+  #offer(fromNodeId: number, frame: Uint8Array): SnapshotSink | string {
+    const [snapshot] = decodeFrame(frame).messages;
+    const response =
+      this.#callHandler((handler) =>
+        handler.receiveSnapshot?.(fromNodeId, snapshot) ?? "the receiver does not accept snapshots"
+      ) ?? "the receiver's snapshot handler failed";
     if (typeof response === "string") this.#counts.snapshotsRejected++;
     return response;
-  }
-
-  #offerToHandler(fromNodeId: number, snapshot: IncomingSnapshot): SnapshotSink | string {
-    try {
-      return this.#handler?.receiveSnapshot?.(fromNodeId, snapshot) ??
-        "the receiver does not accept snapshots";
-    } catch {
-      this.#counts.handlerErrors++;
-      return "the receiver's snapshot handler failed";
-    }
   }
 
   /** Sends a request. A one-way partition drops either the request or its response. */
@@ -308,10 +291,10 @@ export class MemoryNode implements Transport {
     });
   }
 
-  #callHandler(callback: (handler: TransportHandler) => void): void {
+  #callHandler<Result>(callback: (handler: TransportHandler) => Result): Result | undefined {
     if (this.#handler === undefined || this.#closed) return;
     try {
-      callback(this.#handler);
+      return callback(this.#handler);
     } catch {
       this.#counts.handlerErrors++;
     }

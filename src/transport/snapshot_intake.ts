@@ -12,9 +12,6 @@ import { errorMessage } from "../base/error_message.ts";
 import type { SnapshotChunk, SnapshotEnd } from "./wire/mod.ts";
 import type { SnapshotSink } from "./contract.ts";
 
-/** Result of validating a snapshot chunk. */
-export type ChunkResult = "accepted" | "corrupt" | "gap";
-
 /** Receiver-side state of one snapshot transfer. */
 export class SnapshotIntake {
   /** Bytes the sink has stored. */
@@ -22,24 +19,26 @@ export class SnapshotIntake {
   /** Whether the snapshot is complete and the sink has accepted it. */
   done = false;
   readonly #sink: SnapshotSink;
+  readonly #onFailure: (reason: string) => void;
   readonly #hash: Hash = createHash("sha256");
   #acceptedBytes = 0;
   #over = false;
   #work: Promise<void> = Promise.resolve();
 
-  constructor(sink: SnapshotSink) {
+  /** @param onFailure Called after a failed write or verification has aborted the sink. */
+  constructor(sink: SnapshotSink, onFailure: (reason: string) => void) {
+    this.#onFailure = onFailure;
     this.#sink = sink;
   }
 
   /**
-   * Queues a chunk for the sink, then calls `stored` or `failed`. The chunk's buffer may be freed
-   * after the write.
+   * Queues a chunk for the sink, then calls `stored`. Its buffer may be freed after the write.
    *
-   * @returns `"corrupt"` for a CRC mismatch, `"gap"` for an unexpected offset, or `"accepted"`.
+   * @returns The problem of a chunk that is not accepted: an unexpected offset or a CRC mismatch.
    */
-  take(chunk: SnapshotChunk, stored: () => void, failed: (reason: string) => void): ChunkResult {
+  take(chunk: SnapshotChunk, stored: () => void): "out of order" | "corrupt" | undefined {
     const { offset, data } = chunk;
-    if (offset !== this.#acceptedBytes) return "gap";
+    if (offset !== this.#acceptedBytes) return "out of order";
     if (crc32(data) !== chunk.crc32) return "corrupt";
     const bytes = data.length;
     this.#acceptedBytes += bytes;
@@ -49,32 +48,23 @@ export class SnapshotIntake {
       this.storedBytes += bytes;
       freeBytes(data);
       stored();
-    }, failed);
-    return "accepted";
+    });
   }
 
-  /** Verifies the total size and SHA-256, finishes the sink, then calls `done` or `failed`. */
-  finish(end: SnapshotEnd, done: () => void, failed: (reason: string) => void): void {
-    this.#enqueue(
-      async () => {
-        if (this.done) return done();
-        const { totalBytes, sha256 } = end;
-        if (totalBytes !== this.storedBytes) {
-          throw new Error(
-            `snapshot size mismatch: expected ${totalBytes} bytes, received ${this.storedBytes}`,
-          );
-        }
-        if (!this.#hash.copy().digest().equals(sha256)) {
-          throw new Error("snapshot checksum mismatch");
-        }
-        await this.#sink.finish();
-        this.done = true;
-        this.#over = true;
-        done();
-      },
-      failed,
-      true,
-    );
+  /** Verifies the total size and SHA-256, finishes the sink, then calls `done`. */
+  finish({ totalBytes, sha256 }: SnapshotEnd, done: () => void): void {
+    this.#enqueue(async () => {
+      if (totalBytes !== this.storedBytes) {
+        throw new Error(
+          `snapshot size mismatch: expected ${totalBytes} bytes, received ${this.storedBytes}`,
+        );
+      }
+      if (!this.#hash.digest().equals(sha256)) throw new Error("snapshot checksum mismatch");
+      await this.#sink.finish();
+      this.done = true;
+      this.#over = true;
+      done();
+    });
   }
 
   /** Resolves when all queued chunks are written, so that `storedBytes` is the resume offset. */
@@ -89,20 +79,16 @@ export class SnapshotIntake {
     this.#work = this.#work.then(() => this.#sink.abort(reason));
   }
 
-  #enqueue(
-    action: () => Promise<void>,
-    failed: (reason: string) => void,
-    evenIfDone = false,
-  ): void {
+  #enqueue(action: () => Promise<void>): void {
     this.#work = this.#work.then(async () => {
-      if (this.#over && !(evenIfDone && this.done)) return;
+      if (this.#over) return;
       try {
         await action();
       } catch (error) {
         const reason = errorMessage(error);
         this.#over = true;
         this.#sink.abort(reason);
-        failed(reason);
+        this.#onFailure(reason);
       }
     });
   }

@@ -37,7 +37,8 @@ export class SnapshotWindow {
   readonly #throttle: SnapshotThrottle;
   readonly #hash: Hash = createHash("sha256");
   #closed = false;
-  readonly #waiting = new Set<() => void>();
+  /** Resumes `read` if it waits for room in the window. */
+  #wake = (): void => {};
 
   /** @param windowBytes Maximum unacknowledged bytes. May be exceeded by one source chunk. */
   constructor(chunks: SnapshotChunks, windowBytes: number, throttle: SnapshotThrottle) {
@@ -58,7 +59,7 @@ export class SnapshotWindow {
     let sliceStart = this.readBytes;
     while (!this.#closed) {
       if (this.readBytes - this.storedBytes >= this.#windowBytes) {
-        await new Promise<void>((resolve) => this.#waiting.add(resolve));
+        await new Promise<void>((resolve) => this.#wake = resolve);
         continue;
       }
       const next = await this.#throttle.work(() => this.#source.next());
@@ -116,10 +117,5 @@ export class SnapshotWindow {
       this.readBytes = start + data.length;
       this.unacknowledged.push({ start, end: this.readBytes, frame });
     }
-  }
-
-  #wake(): void {
-    for (const resolve of this.#waiting) resolve();
-    this.#waiting.clear();
   }
 }

@@ -139,14 +139,14 @@ export function processRejection(nodeId: number): StreamRejection {
   return { counter: "rejectedProcess", reason, publicReason: SECOND_PROCESS };
 }
 
-/** Counts and logs a rejection, and returns the reason to send to the caller. */
+/** Counts and logs the rejection of `peer` (`address:port`), and returns the reason to send to it. */
 export function recordRejection(
   context: Context,
-  sender: string,
+  peer: string,
   { counter, reason, publicReason = reason, isExpected }: StreamRejection,
 ): string {
   if (isExpected) context.counters[counter]++;
-  else context.recordRejection(counter, sender, reason);
+  else context.recordRejection(counter, nameOf(undefined, peer), reason);
   return publicReason;
 }
 

@@ -7,6 +7,7 @@
 import { Client, type ClientDuplexStream, connectivityState, status } from "@grpc/grpc-js";
 import { isIP } from "node:net";
 import type { ConnectionOptions } from "node:tls";
+import { errorMessage } from "../../base/error_message.ts";
 import { CHANNEL_OPTIONS, channelTarget, ClosableCredentials } from "../net/channel_options.ts";
 import type { StatusError } from "../net/status.ts";
 import {
@@ -17,8 +18,8 @@ import {
 } from "../tls/mod.ts";
 import { ASK_BYTES_MAX } from "../wire/mod.ts";
 import { endpointsOf } from "../address.ts";
-import { ANY_NODE } from "./context.ts";
-import { type CheckedOptions, FRAME_OVERHEAD_BYTES } from "./options.ts";
+import { ANY_NODE, type Context } from "./context.ts";
+import { FRAME_OVERHEAD_BYTES } from "./options.ts";
 import { resolvedChannel, SYSTEM_RESOLVER } from "./resolver.ts";
 import { CONNECTION_REJECTED, RAFT_SERVICE, type RaftMethod } from "./service.ts";
 
@@ -27,8 +28,9 @@ export type ClientStream = ClientDuplexStream<Uint8Array, Uint8Array>;
 
 /** Callbacks of a stream. Neither runs after its client is closed. */
 export interface StreamListener {
+  /** If it throws, the message is taken to be malformed, and `ended` is called. */
   message(bytes: Uint8Array): void;
-  /** Runs after the last message. A connection failure is `UNAVAILABLE`. */
+  /** Runs after the last message, and must close the client. A lost connection is `UNAVAILABLE`. */
   ended(status: StatusError): void;
 }
 
@@ -46,15 +48,11 @@ export class PeerClient extends Client {
   readonly #skipEndpoint: () => void;
 
   /**
-   * @param cursors Index of the endpoint to dial for each node. It advances if this client never
+   * The node's entry in `dialCursors` selects the endpoint. It advances if this client never
    * connects, so that the next client tries the node's next endpoint.
    */
-  constructor(
-    options: CheckedOptions,
-    nodeId: number,
-    address: string,
-    cursors: Map<number, number> = new Map(),
-  ) {
+  constructor(context: Pick<Context, "options" | "dialCursors">, nodeId: number, address: string) {
+    const { options, dialCursors: cursors } = context;
     const endpoints = endpointsOf(address);
     const index = (cursors.get(nodeId) ?? 0) % endpoints.length;
     const endpoint = endpoints[index];
@@ -100,9 +98,19 @@ export class PeerClient extends Client {
     const { path, requestSerialize, responseDeserialize } = method;
     const stream = this.makeBidiStreamRequest(path, requestSerialize, responseDeserialize);
     let result: StatusError = { code: status.OK, details: "" };
-    stream.on("data", (bytes) => this.#isClosed || listener.message(bytes));
+    stream.on("data", (bytes) => {
+      try {
+        if (!this.#isClosed) listener.message(bytes);
+      } catch (error) {
+        const details = `cannot decode the peer's response: ${errorMessage(error)}`;
+        listener.ended({ code: status.INTERNAL, details });
+      }
+    });
     stream.on("error", (error: StatusError) => result = this.#summarize(error));
-    stream.on("end", () => this.#isClosed || listener.ended(result));
+    stream.on("end", () => {
+      const details = result.details || "the peer closed the stream";
+      if (!this.#isClosed) listener.ended({ code: result.code, details });
+    });
     return stream;
   }
 

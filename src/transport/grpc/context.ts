@@ -147,11 +147,6 @@ export class Context {
     }
   }
 
-  /** Synchronously delivers messages to the handler. */
-  receive(fromNodeId: number, batch: readonly RegionMessage[]): void {
-    this.callHandler((handler) => handler.receive(fromNodeId, batch));
-  }
-
   /** Asynchronously notifies the handler. */
   report(call: (handler: TransportHandler) => void): void {
     this.#reports.push(call);
@@ -174,11 +169,11 @@ export class Context {
     for (const call of reports) this.callHandler(call);
   }
 
-  /** Synchronously notifies the handler. Counts and logs an exception. */
-  callHandler(call: (handler: TransportHandler) => void): void {
+  /** Synchronously calls the handler. Counts and logs an exception, and then returns undefined. */
+  callHandler<Result>(call: (handler: TransportHandler) => Result): Result | undefined {
     if (this.handler === undefined) return;
     try {
-      call(this.handler);
+      return call(this.handler);
     } catch (error) {
       this.counters.handlerErrors++;
       const text = error instanceof Error ? error.stack ?? error.message : String(error);

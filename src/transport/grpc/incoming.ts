@@ -148,7 +148,7 @@ class IncomingStream extends PeerStream {
     const { messages, rejected } = decodeFrame(bytes, options.messageBytesMax);
     for (const error of rejected) this.recordInvalid(error);
     counters.messagesReceived += messages.length;
-    if (messages.length > 0) this.context.receive(nodeId, messages);
+    if (messages.length > 0) this.context.callHandler((it) => it.receive(nodeId, messages));
     this.#confirm(bytes.length);
   }
 

@@ -204,10 +204,10 @@ export class OutgoingLink {
     this.#state = "connecting";
     const { options } = this.#context;
     this.#sinceMs = options.nowMs();
-    this.#client = new PeerClient(options, this.#nodeId, this.address, this.#context.dialCursors);
+    this.#client = new PeerClient(this.#context, this.#nodeId, this.address);
     this.#call = this.#client.openStream(RAFT_SERVICE.deliver, {
       message: (bytes) => this.#reply(bytes),
-      ended: ({ details }) => this.#fail(details || "the peer closed the stream"),
+      ended: ({ details }) => this.#fail(details),
     });
     this.#call.write(encodeHello(this.#context.hello(this.#nodeId)));
     this.#timer = setTimeout(() => {
@@ -216,17 +216,13 @@ export class OutgoingLink {
   }
 
   #reply(bytes: Uint8Array): void {
-    try {
-      const { welcome, receivedBytes, probe, stopping } = decodeReply(bytes);
-      if (welcome !== undefined && this.#state === "connecting") this.#checkWelcome(welcome);
-      if (probe && this.#state !== "draining") this.#call?.write(new Uint8Array());
-      if (receivedBytes > 0) this.#confirm(receivedBytes);
-      if (stopping) {
-        this.#stoppedAtMs = this.#context.options.nowMs();
-        this.#context.logger.info(`node ${this.#nodeId} is shutting down`);
-      }
-    } catch (error) {
-      this.#fail(`cannot decode the peer's response: ${(error as Error).message}`);
+    const { welcome, receivedBytes, probe, stopping } = decodeReply(bytes);
+    if (welcome !== undefined && this.#state === "connecting") this.#checkWelcome(welcome);
+    if (probe && this.#state !== "draining") this.#call?.write(new Uint8Array());
+    if (receivedBytes > 0) this.#confirm(receivedBytes);
+    if (stopping) {
+      this.#stoppedAtMs = this.#context.options.nowMs();
+      this.#context.logger.info(`node ${this.#nodeId} is shutting down`);
     }
   }
 

@@ -115,8 +115,7 @@ export abstract class PeerStream {
   /** Fails the stream with `FAILED_PRECONDITION`, and counts and logs the rejection. */
   protected reject(rejection: StreamRejection): void {
     if (!this.call.writable) return;
-    const details = recordRejection(this.context, nameOf(undefined, this.#peer), rejection);
-    this.end(GrpcStatus.FAILED_PRECONDITION, details);
+    this.end(GrpcStatus.FAILED_PRECONDITION, recordRejection(this.context, this.#peer, rejection));
   }
 
   /** Ends the stream with an error status, unless it has ended already. */

@@ -15,16 +15,15 @@ import {
   decodeAskResponse,
   encodeAskRequest,
   encodeAskResponse,
-  type Hello,
 } from "../wire/mod.ts";
 import { NoResponseError } from "../errors.ts";
 import { NO_PROCESS, SECOND_PROCESS_DIALED } from "../processes.ts";
 import {
   callerRejection,
-  nameOf,
   processRejection,
   recordRejection,
   rejectionOf,
+  type StreamRejection,
 } from "./admission.ts";
 import { PeerClient } from "./client.ts";
 import { ANY_NODE, type Context } from "./context.ts";
@@ -85,12 +84,7 @@ export class RequestClient {
     const idle = reuse ? this.#takeIdle(nodeId) : undefined;
     if (idle?.address === address) return idle;
     idle?.client.close();
-    const client = new PeerClient(
-      this.#context.options,
-      nodeId,
-      address,
-      this.#context.dialCursors,
-    );
+    const client = new PeerClient(this.#context, nodeId, address);
     return { client, address, openedAt: performance.now() };
   }
 
@@ -192,11 +186,13 @@ export function serveRequest(
  * @throws CallRejection if either fails.
  */
 async function respond(context: Context, call: AskCall): Promise<Uint8Array> {
-  const { hello, body, probe } = open(context, call);
+  const peer = call.getPeer();
+  const { hello, body, probe } = open(context, call, peer);
   if (probe) return new Uint8Array();
-  if (hello.toNode !== ANY_NODE && !context.processes.isAccepted(hello.fromNode, hello.process)) {
-    await checkProcess(context, call, hello);
-  }
+  const { fromNode, process } = hello;
+  const isAccepted = hello.toNode === ANY_NODE || context.processes.isAccepted(fromNode, process) ||
+    await new Promise((done) => context.processes.check(fromNode, process, false, done));
+  if (!isAccepted) throw handshakeRejection(context, peer, processRejection(fromNode));
   const { handler, counters, log } = context;
   if (handler === undefined) throw rejection(GrpcStatus.UNAVAILABLE, "the node is shutting down");
   if (hello.toNode === ANY_NODE) {
@@ -210,34 +206,22 @@ async function respond(context: Context, call: AskCall): Promise<Uint8Array> {
     throw rejection(GrpcStatus.FAILED_PRECONDITION, "the node has no request handler");
   }
   try {
-    return await handler.respond(hello.fromNode, body);
+    return await handler.respond(fromNode, body);
   } catch (error) {
     counters.handlerErrors++;
     const text = errorMessage(error);
-    log.warn("respond", `failed to handle a request from node ${hello.fromNode}: ${text}`);
+    log.warn("respond", `failed to handle a request from node ${fromNode}: ${text}`);
     throw rejection(GrpcStatus.UNKNOWN, text);
   }
 }
 
-/** @throws CallRejection if the caller is a second process of its node. */
-async function checkProcess(context: Context, call: AskCall, hello: Hello): Promise<void> {
-  const { fromNode, process } = hello;
-  const sender = nameOf(undefined, call.getPeer());
-  if (await new Promise((done) => context.processes.check(fromNode, process, false, done))) return;
-  const details = recordRejection(context, sender, processRejection(fromNode));
-  throw rejection(GrpcStatus.FAILED_PRECONDITION, details);
-}
-
-function open(context: Context, call: AskCall): AskRequest {
-  const peer = call.getPeer();
-  const sender = nameOf(undefined, peer);
+function open(context: Context, call: AskCall, peer: string): AskRequest {
   let request: AskRequest;
   try {
     request = decodeAskRequest(call.request);
   } catch (error) {
-    const { message } = error as Error;
-    context.recordRejection("rejectedHandshake", sender, message);
-    throw rejection(GrpcStatus.FAILED_PRECONDITION, message);
+    const reason = errorMessage(error);
+    throw handshakeRejection(context, peer, { counter: "rejectedHandshake", reason });
   }
   // A node without a cluster identity may send requests, which it needs to bootstrap or join.
   const identity = request.hello.identity && context.identity;
@@ -255,7 +239,11 @@ function open(context: Context, call: AskCall): AskRequest {
     // The request was meant for the former member at this address.
     context.callHandler((handler) => handler.misdirected?.(request.body));
   }
-  throw rejection(GrpcStatus.FAILED_PRECONDITION, recordRejection(context, sender, rejected));
+  throw handshakeRejection(context, peer, rejected);
+}
+
+function handshakeRejection(context: Context, peer: string, cause: StreamRejection): CallRejection {
+  return rejection(GrpcStatus.FAILED_PRECONDITION, recordRejection(context, peer, cause));
 }
 
 function rejection(code: StatusError["code"], details: string): CallRejection {

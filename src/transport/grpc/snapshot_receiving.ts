@@ -14,7 +14,6 @@ import {
   type SnapshotChunk,
   type SnapshotEnd,
 } from "../wire/mod.ts";
-import type { SnapshotSink } from "../contract.ts";
 import { GrpcStatus } from "../net/status.ts";
 import { SnapshotIntake } from "../snapshot_intake.ts";
 import type { Context } from "./context.ts";
@@ -70,9 +69,19 @@ export class IncomingSnapshots {
       this.#context.counters.snapshotsResumed++;
       return known;
     }
-    const sink = this.#openSink(nodeId, begin);
+    const { regionId, message } = begin;
+    const sink =
+      this.#context.callHandler((handler) =>
+        handler.receiveSnapshot?.(nodeId, { regionId, message }) ??
+          "the receiver does not accept snapshots"
+      ) ?? "the receiver's snapshot handler failed";
     if (typeof sink === "string") return sink;
-    const transfer = { key, intake: new SnapshotIntake(sink), stream, timer: undefined };
+    const intake = new SnapshotIntake(sink, (reason) => {
+      const text = `failed to receive a snapshot from node ${nodeId}: ${verbatim(reason)}`;
+      this.#context.log.warn(`snapshot:node ${nodeId}`, text);
+      this.drop(transfer, reason);
+    });
+    const transfer = { key, intake, stream, timer: undefined };
     this.#transfers.set(key, transfer);
     return transfer;
   }
@@ -105,18 +114,6 @@ export class IncomingSnapshots {
       transfer.intake.abort(reason);
     }
     transfer.stream?.abort(reason);
-  }
-
-  #openSink(nodeId: number, { regionId, message }: SnapshotBegin): SnapshotSink | string {
-    const { handler, log, counters } = this.#context;
-    try {
-      return handler?.receiveSnapshot?.(nodeId, { regionId, message }) ??
-        "the receiver does not accept snapshots";
-    } catch (error) {
-      counters.handlerErrors++;
-      log.warn("handler", `the transport handler's receiveSnapshot threw an error: ${error}`);
-      return "the receiver's snapshot handler failed";
-    }
   }
 }
 
@@ -170,25 +167,23 @@ class SnapshotStream extends PeerStream {
     // If the transfer is already complete, the final acknowledgement was lost. Resend it.
     if (transfer.intake.done) return this.#respond(transfer);
     const bytes = chunk.data.length;
-    const result = transfer.intake.take(chunk, () => {
+    const problem = transfer.intake.take(chunk, () => {
       this.context.counters.snapshotBytesReceived += bytes;
       this.context.countTraffic(this.nodeId!, "receivedBytes", bytes);
       this.#respond(transfer);
-    }, (reason) => this.#fail(transfer, reason));
-    if (result === "accepted") return;
-    const text = result === "gap"
-      ? `snapshot chunk at offset ${chunk.offset} is out of order`
-      : `snapshot chunk at offset ${chunk.offset} is corrupt`;
+    });
+    if (problem === undefined) return;
+    const text = `snapshot chunk at offset ${chunk.offset} is ${problem}`;
     this.context.recordRejection("rejectedMalformed", this.name, text);
     this.end(GrpcStatus.DATA_LOSS, text);
   }
 
   #conclude(transfer: Transfer, end: SnapshotEnd): void {
-    const wasDone = transfer.intake.done;
+    if (transfer.intake.done) return this.#respond(transfer);
     transfer.intake.finish(end, () => {
-      if (!wasDone) this.context.counters.snapshotsReceived++;
+      this.context.counters.snapshotsReceived++;
       this.#respond(transfer);
-    }, (reason) => this.#fail(transfer, reason));
+    });
   }
 
   /** Reports progress to the sender on the transfer's current stream. */
@@ -196,14 +191,6 @@ class SnapshotStream extends PeerStream {
     const { storedBytes, done } = transfer.intake;
     const call = transfer.stream?.call;
     if (call?.writable) call.write(SNAPSHOT_REPLY.encode({ storedBytes, done }));
-  }
-
-  #fail(transfer: Transfer, reason: string): void {
-    this.context.log.warn(
-      `snapshot:${this.name}`,
-      `failed to receive a snapshot from ${this.name}: ${verbatim(reason)}`,
-    );
-    this.#receiver.drop(transfer, reason);
   }
 
   protected ended(): void {

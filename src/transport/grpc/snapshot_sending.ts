@@ -62,17 +62,17 @@ const NON_RETRYABLE: ReadonlySet<number> = new Set([
 
 /** The transfer of one snapshot to one node. */
 export class GrpcSnapshotTransfer implements SnapshotTransfer {
-  readonly done: Promise<SnapshotOutcome>;
+  readonly #outcome = Promise.withResolvers<SnapshotOutcome>();
+  readonly #closed = Promise.withResolvers<void>();
+  readonly done = this.#outcome.promise;
   /** Resolves once the transfer's connection is closed, which may be later than `done`. */
-  readonly released: Promise<void>;
+  readonly released = this.#closed.promise;
   readonly #context: Context;
   readonly #nodeId: number;
   readonly #address: string;
   readonly #begin: SnapshotFrame;
   readonly #window: SnapshotWindow;
   readonly #backoff: Backoff;
-  #report!: (outcome: SnapshotOutcome) => void;
-  #reportReleased!: () => void;
   #attempt: Attempt | undefined;
   #timer: Timer | undefined;
   #stallTimer: Timer | undefined;
@@ -93,8 +93,6 @@ export class GrpcSnapshotTransfer implements SnapshotTransfer {
     this.#window = new SnapshotWindow(chunks, options.windowBytes, throttle);
     this.#chunkBytesMax = options.snapshotChunkBytes;
     this.#backoff = new Backoff(options.backoffMs, options.backoffMsMax);
-    this.done = new Promise((resolve) => this.#report = resolve);
-    this.released = new Promise((resolve) => this.#reportReleased = resolve);
     this.#expectProgress();
     this.#connect();
   }
@@ -103,23 +101,18 @@ export class GrpcSnapshotTransfer implements SnapshotTransfer {
     return { storedBytes: this.#window.storedBytes, resumptions: this.#resumptions };
   }
 
-  abort(reason: string): void {
-    this.#fail(reason);
-  }
-
   /** Aborts the transfer without waiting for the receiver to be notified. */
   close(): void {
-    this.#fail("the node is shutting down");
+    this.abort("the node is shutting down");
     this.#release();
   }
 
   #connect(): void {
     const { options } = this.#context;
-    const client = new PeerClient(options, this.#nodeId, this.#address, this.#context.dialCursors);
+    const client = new PeerClient(this.#context, this.#nodeId, this.#address);
     const call = client.openStream(RAFT_SERVICE.sendSnapshot, {
       message: (bytes) => this.#reply(attempt, bytes),
-      ended: ({ code, details }) =>
-        this.#lost(details || "the peer closed the stream", NON_RETRYABLE.has(code)),
+      ended: ({ code, details }) => this.#lost(details, NON_RETRYABLE.has(code)),
     });
     const attempt: Attempt = {
       client,
@@ -136,18 +129,14 @@ export class GrpcSnapshotTransfer implements SnapshotTransfer {
     try {
       call.write(encodeSnapshotFrame(this.#begin));
     } catch (error) {
-      this.#fail(`cannot encode the snapshot metadata: ${(error as Error).message}`);
+      this.abort(`cannot encode the snapshot metadata: ${(error as Error).message}`);
     }
   }
 
   #reply(attempt: Attempt, bytes: Uint8Array): void {
     if (this.#over) return;
-    try {
-      if (attempt.welcomed) this.#stored(attempt, bytes);
-      else this.#welcome(attempt, bytes);
-    } catch (error) {
-      this.#lost(`cannot decode the peer's response: ${(error as Error).message}`);
-    }
+    if (attempt.welcomed) this.#stored(attempt, bytes);
+    else this.#welcome(attempt, bytes);
   }
 
   #welcome(attempt: Attempt, bytes: Uint8Array): void {
@@ -164,7 +153,7 @@ export class GrpcSnapshotTransfer implements SnapshotTransfer {
     );
     attempt.call.pause();
     this.#context.processes.check(this.#nodeId, welcome.process, true, (isAccepted) => {
-      if (!isAccepted) this.#fail(SECOND_PROCESS_DIALED);
+      if (!isAccepted) this.abort(SECOND_PROCESS_DIALED);
       attempt.call.resume();
     });
   }
@@ -173,7 +162,7 @@ export class GrpcSnapshotTransfer implements SnapshotTransfer {
     const { storedBytes, done } = SNAPSHOT_REPLY.decode(bytes);
     const before = this.#window.storedBytes;
     if (!this.#window.stored(storedBytes)) {
-      return this.#fail(
+      return this.abort(
         `cannot resume the snapshot at offset ${storedBytes}: the send buffer starts at ${before}`,
       );
     }
@@ -195,7 +184,7 @@ export class GrpcSnapshotTransfer implements SnapshotTransfer {
     if (this.#reading) return;
     this.#reading = true;
     this.#window.read(() => this.#chunkBytesMax, () => this.#flush()).catch((error) => {
-      this.#fail(`cannot read the snapshot: ${errorMessage(error)}`);
+      this.abort(`cannot read the snapshot: ${errorMessage(error)}`);
     });
   }
 
@@ -221,7 +210,7 @@ export class GrpcSnapshotTransfer implements SnapshotTransfer {
     const hasBegun = this.#attempt?.sentBytes !== undefined;
     this.#release();
     if (this.#over) return;
-    if (isFinal) return this.#fail(reason);
+    if (isFinal) return this.abort(reason);
     if (hasBegun) this.#resumptions++;
     const { log } = this.#context;
     log.warn(
@@ -238,12 +227,12 @@ export class GrpcSnapshotTransfer implements SnapshotTransfer {
     clearTimeout(this.#stallTimer);
     const { snapshotStallMs } = this.#context.options;
     this.#stallTimer = setTimeout(
-      () => this.#fail(`the snapshot transfer made no progress for ${snapshotStallMs} ms`),
+      () => this.abort(`the snapshot transfer made no progress for ${snapshotStallMs} ms`),
       snapshotStallMs,
     );
   }
 
-  #fail(reason: string): void {
+  abort(reason: string): void {
     if (this.#over) return;
     const attempt = this.#attempt;
     this.#finish({ ok: false, reason }, attempt?.welcomed === true);
@@ -262,7 +251,7 @@ export class GrpcSnapshotTransfer implements SnapshotTransfer {
     this.#window.close();
     if (outcome.ok) this.#context.counters.snapshotsSent++;
     else this.#context.counters.snapshotsFailed++;
-    this.#report(outcome);
+    this.#outcome.resolve(outcome);
   }
 
   #release(): void {
@@ -270,6 +259,6 @@ export class GrpcSnapshotTransfer implements SnapshotTransfer {
     const attempt = this.#attempt;
     this.#attempt = undefined;
     attempt?.client.close();
-    if (this.#over) this.#reportReleased();
+    if (this.#over) this.#closed.resolve();
   }
 }

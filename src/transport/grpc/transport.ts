@@ -22,7 +22,6 @@ import { IncomingStreams } from "./incoming.ts";
 import { checkOptions, type GrpcTransportOptions } from "./options.ts";
 import { OutgoingLink } from "./outgoing.ts";
 import { RequestClient, serveRequest } from "./requests.ts";
-import { failedTransfer } from "../failed_transfer.ts";
 import { PeerServer } from "./server.ts";
 import { IncomingSnapshots } from "./snapshot_receiving.ts";
 import { GrpcSnapshotTransfer } from "./snapshot_sending.ts";
@@ -192,7 +191,12 @@ export class GrpcTransport implements Transport {
     const known = this.#links.get(nodeId);
     if (known === undefined) {
       this.#context.counters.snapshotsFailed++;
-      return failedTransfer(snapshot, `the address of node ${nodeId} is not known`);
+      snapshot.chunks[Symbol.asyncIterator]().return?.()?.then(undefined, () => {});
+      return {
+        done: Promise.resolve({ ok: false, reason: `the address of node ${nodeId} is not known` }),
+        progress: () => ({ storedBytes: 0, resumptions: 0 }),
+        abort: () => {},
+      };
     }
     const sender = new GrpcSnapshotTransfer(this.#context, nodeId, known.address, snapshot);
     this.#senders.add(sender);
@@ -212,16 +216,11 @@ export class GrpcTransport implements Transport {
     options?: { readonly reuseConnection?: boolean },
   ): Promise<Uint8Array> {
     const address = this.#links.get(nodeId)?.address;
-    if (address !== undefined) {
-      return this.#requestClient.request(
-        nodeId,
-        address,
-        request,
-        timeoutMs,
-        options?.reuseConnection,
-      );
+    if (address === undefined) {
+      return Promise.reject(new NoResponseError(nodeId, "its address is not known", false));
     }
-    return Promise.reject(new NoResponseError(nodeId, "its address is not known", false));
+    const reuse = options?.reuseConnection;
+    return this.#requestClient.request(nodeId, address, request, timeoutMs, reuse);
   }
 
   /**

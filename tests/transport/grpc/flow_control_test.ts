@@ -35,7 +35,7 @@ test("a write stays pending until it reaches the connection", async () => {
     listen: "127.0.0.1:0",
     insecure: true,
   });
-  const client = new PeerClient(options, 2, await server.start());
+  const client = new PeerClient({ options, dialCursors: new Map() }, 2, await server.start());
   try {
     const call = client.openStream(RAFT_SERVICE.deliver, { message() {}, ended() {} });
     const hadConnected = await new Promise((resolve) => {
