@@ -63,26 +63,9 @@ export interface ReplicatedNode
 }
 
 /** The part of `KvStore` that the server uses. Keys are accessible only through `as(caller)`. */
-export type ReadableStore = Pick<
+export type ReadableStore = Omit<
   KvStore,
-  | "as"
-  | "expectReads"
-  | "recoveryIndex"
-  | "authState"
-  | "revision"
-  | "size"
-  | "counts"
-  | "usage"
-  | "valueBytes"
-  | "isIndexFull"
-  | "logBytes"
-  | "lastApplied"
-  | "compactedRevision"
-  | "compacted"
-  | "alarms"
-  | "leases"
-  | "onLeaseChange"
-  | "onLogin"
+  "apply" | "restore" | "snapshot" | "digestChunks" | "sessionRows" | "flush" | "close"
 >;
 
 /** A cluster member, as input to `MemberList` responses. By default, it is a voter. */

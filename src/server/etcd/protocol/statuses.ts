@@ -7,8 +7,8 @@
 import { GrpcStatus } from "../../../api/internal_client.ts";
 import type { GrpcStatusName, StatusError } from "../../../api/internal.ts";
 
-/** Error messages, grouped by gRPC status code. */
-export const ETCD_STATUS_TEXTS = {
+/** Error statuses that the server can return, by name. */
+export const EtcdStatus = statusesOf({
   INVALID_ARGUMENT: {
     keyNotProvided: "etcdserver: key is not provided",
     keyNotFound: "etcdserver: key not found",
@@ -70,22 +70,12 @@ export const ETCD_STATUS_TEXTS = {
   },
   UNIMPLEMENTED: { sessionsUnsupported: "flaredb: client sessions are not supported" },
   CANCELLED: { cancelled: "etcdserver: request canceled" },
-} as const;
-
-/** Name of an error status that the server can return. */
-export type EtcdStatusName = {
-  [Code in keyof typeof ETCD_STATUS_TEXTS]: keyof (typeof ETCD_STATUS_TEXTS)[Code];
-}[keyof typeof ETCD_STATUS_TEXTS];
-
-/** Error statuses that the server can return, by name. */
-export const EtcdStatus: Readonly<Record<EtcdStatusName, StatusError>> = statusesOf(
-  ETCD_STATUS_TEXTS,
-);
+});
 
 /** Converts messages grouped by gRPC code into statuses keyed by name. */
-export function statusesOf<Name extends string>(
-  texts: Readonly<Partial<Record<GrpcStatusName, Readonly<Partial<Record<Name, string>>>>>>,
-): Readonly<Record<Name, StatusError>> {
+export function statusesOf<Texts extends Partial<Record<GrpcStatusName, Record<string, string>>>>(
+  texts: Texts,
+): Readonly<Record<{ [Code in keyof Texts]: keyof Texts[Code] }[keyof Texts], StatusError>> {
   const statuses = Object.entries(texts).flatMap(([code, named]) =>
     Object.entries(named).map(([name, details]) => {
       return [name, { code: GrpcStatus[code as GrpcStatusName], details }];
