@@ -4,17 +4,10 @@
  * @module
  */
 
-import {
-  GrpcServer,
-  type GrpcServerOptions,
-  type ListenOptions,
-  type ServerTls,
-} from "../../client_port/mod.ts";
+import type { GrpcServer, ListenOptions, ServerTls } from "../../client_port/mod.ts";
 import { clientCheck } from "../../pki/client_name.ts";
 import { allowListRejection, endpointsOf, withPort } from "../../../api/internal.ts";
 import { ListenError } from "../protocol/errors.ts";
-import { isServedAs } from "../http/routes.ts";
-import type { MemberHandlers } from "../member/handlers.ts";
 import type { MemberOptions } from "../options.ts";
 
 /** Builds the TLS settings, including the name check for client certificates. */
