@@ -113,7 +113,7 @@ export const RESTORE_OPTIONS: OptionNames<RestoreOptions> = {
  * @throws BackupError `DATA_EXISTS` if the directory already contains data.
  * @throws BackupError `BACKUP` if the file is truncated or corrupted.
  * @throws BackupError `LOG_UNUSABLE` if the log does not lead from the backup to the target.
- * @throws StorageError if `replayFrom` has no readable storage, or its node is running.
+ * @throws StorageError if `replayFrom` has no readable storage, or it or `data` is in use.
  */
 export async function restoreBackup(options: RestoreOptions): Promise<RestoredBackup> {
   checkOptionNames(options, RESTORE_OPTIONS);

@@ -9,13 +9,14 @@ import { dirname, join, resolve } from "node:path";
 import { makePrivateDirectory, syncDirectory } from "../../base/files.ts";
 import { BackupError } from "../../storage/backup_error.ts";
 import { ETCD_PATHS, LOG_FILE, STAGING } from "../../storage/directory/mod.ts";
-import { LOCK_FILE } from "../../storage/sqlite/mod.ts";
+import { LOCK_FILE, lockDirectory } from "../../storage/sqlite/mod.ts";
 
 /**
  * Runs `build` on a staging directory and moves its files into `path`. On failure, removes the
  * directories that it created.
  *
  * @throws BackupError `DATA_EXISTS` if `path` contains node data, or a file would be overwritten.
+ * @throws StorageError `STORAGE_LOCKED` if another restore or recovery is writing to `path`.
  */
 export async function createDataDirectory<Result>(
   path: string,
@@ -24,9 +25,12 @@ export async function createDataDirectory<Result>(
   const directory = resolve(path);
   requireAbsent(directory, [LOG_FILE, `${LOG_FILE}-wal`, "kv.db", "snapshots", ...ETCD_PATHS]);
   const staging = join(directory, STAGING);
-  rmSync(staging, { recursive: true, force: true });
   const created = missingDirectories(directory);
+  makePrivateDirectory(directory);
+  // Without the lock, two calls would delete and publish each other's incomplete files.
+  const unlock = lockDirectory(directory, "exclusive");
   try {
+    rmSync(staging, { recursive: true, force: true });
     makePrivateDirectory(staging);
     const result = await build(staging);
     const others = readdirSync(staging).filter((name) => name !== LOG_FILE && name !== LOCK_FILE);
@@ -39,7 +43,12 @@ export async function createDataDirectory<Result>(
     syncDirectory(dirname(directory));
     return result;
   } finally {
-    rmSync(staging, { recursive: true, force: true });
+    try {
+      rmSync(staging, { recursive: true, force: true });
+    } finally {
+      unlock();
+    }
+    if (!existsSync(join(directory, LOG_FILE))) rmSync(join(directory, LOCK_FILE), { force: true });
     for (const path of created) {
       if (existsSync(path) && readdirSync(path).length === 0) rmdirSync(path);
     }

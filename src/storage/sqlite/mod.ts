@@ -12,7 +12,7 @@ export { SqliteNodeStorage, type SqliteStorageOptions } from "./node_storage.ts"
 export { VALUE_BYTES_MAX } from "./region_storage.ts";
 export { INDEX_MAX, SLOT_MAX } from "./schema.ts";
 export { checkWal } from "./files.ts";
-export { LOCK_FILE, withDirectoryLock } from "./lock.ts";
+export { LOCK_FILE, lockDirectory, withDirectoryLock } from "./lock.ts";
 export { discardUnusedStorage, readStoredNode, type StoredNode } from "./tools/stored_node.ts";
 export { withReadOnlyConnection, withReadOnlyPath } from "./tools/read_only.ts";
 export {

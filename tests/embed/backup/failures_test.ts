@@ -1,7 +1,15 @@
 /** Backups, restores and bootstraps that must fail, and what they leave behind. */
 
 import assert from "node:assert/strict";
-import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { test } from "node:test";
 import {
   inspectSurvivor,
@@ -11,6 +19,8 @@ import {
   saveBackup,
   verifyDataDirectory,
 } from "../../../src/embed/backup/mod.ts";
+import { createDataDirectory } from "../../../src/embed/backup/staging.ts";
+import { SqliteNodeStorage } from "../../../src/storage/sqlite/mod.ts";
 import { PAGE_BYTES } from "../../../src/base/sqlite.ts";
 import { backupChunks } from "../../../src/storage/backup_format.ts";
 import { fullTest } from "../../harness/tiers.ts";
@@ -249,6 +259,32 @@ fullTest(
       assert.deepEqual(await read(await start(cluster, custom, "a", 1, [1, 2], { data })), ["a"]);
     }),
 );
+
+test("a restore or recovery excludes others and nodes from its directory until it ends", () =>
+  withLoopbackCluster({}, async (cluster) => {
+    const { path } = cluster;
+    const [survivor, lost] = await Promise.all(
+      [1, 2].map((id) => start(cluster, memory(), "old", id, [1, 2])),
+    );
+    await write(survivor, 2);
+    await saveBackup(survivor.node, path("backup"), LONG);
+    await stop(survivor, lost);
+    const data = path("new-1");
+    const options = { file: path("backup"), data, id: 1, cluster: "new", voters: [1] };
+    const unfinished = createDataDirectory(data, async (staging) => {
+      writeFileSync(`${staging}/first`, "");
+      const locked = { code: "STORAGE_LOCKED" };
+      await assert.rejects(restoreBackup(options), locked);
+      await assert.rejects(recoverCluster([inspectSurvivor(path("old-1"))], data), locked);
+      await assert.rejects(SqliteNodeStorage.open({ data, id: 1, cluster: "new" }), locked);
+      assert.deepEqual(readdirSync(staging), ["first"]);
+      fail();
+    });
+    await assert.rejects(unfinished, { message: "injected" });
+    assert.ok(!existsSync(data));
+    await restoreBackup(options);
+    assert.deepEqual(await read(await start(cluster, memory(), "new", 1, [1])), ["0", "1"]);
+  }));
 
 test("verification fails for a corrupt or missing snapshot only if the log cannot replace it", () =>
   withLoopbackCluster({}, async (cluster) => {
