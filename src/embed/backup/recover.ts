@@ -28,6 +28,8 @@ export interface Survivor {
   readonly directory: string;
   /** Cluster ID and node ID. */
   readonly identity: NodeIdentity;
+  /** Distinguishes clusters of one name; empty before bootstrap. */
+  readonly fingerprint: string;
   /** Raft state and log bounds. */
   readonly region: RegionReport;
   /** Format of the state machine: `"kv"` for the key-value store. */
@@ -50,7 +52,7 @@ export function inspectSurvivor(directory: string, scratchDirectory?: string): S
 
 /** Like {@linkcode inspectSurvivor}, for a directory whose verification gave `report`. */
 export function survivorOf(directory: string, report: DataDirectoryReport): Survivor {
-  const { identity, regions, machine, notes } = requireValid(directory, report);
+  const { identity, fingerprint, regions, machine, notes } = requireValid(directory, report);
   if (machine?.format === "multi-region" || regions.length > 1) {
     throw new BackupError(
       "SURVIVOR_UNUSABLE",
@@ -65,7 +67,7 @@ export function survivorOf(directory: string, report: DataDirectoryReport): Surv
       `${directory} has an empty Raft log: use the directory of another member`,
     );
   }
-  return { directory, identity, region, format: machine?.format ?? "unknown", notes };
+  return { directory, identity, fingerprint, region, format: machine?.format ?? "unknown", notes };
 }
 
 /** Returns `report`, or throws `SURVIVOR_UNUSABLE` if the directory is locked or corrupted. */
@@ -99,6 +101,7 @@ export function hasQuorum(
  */
 export function checkRecovery(survivors: readonly Survivor[]): void {
   if (survivors.length === 0) throw new ConfigError("survivors must list at least one member");
+  requireOneCluster(survivors);
   requireLostQuorum(survivors);
   requireMostUpToDate(survivors);
 }
@@ -139,15 +142,25 @@ function requireLostQuorum(survivors: readonly Survivor[]): void {
   }
 }
 
-/** Requires that all survivors belong to one cluster and the first has the most up-to-date log. */
+/** Rejects directories of different clusters, whose logs and memberships cannot be compared. */
+export function requireOneCluster(
+  survivors: readonly Pick<DataDirectoryReport, "directory" | "identity" | "fingerprint">[],
+): void {
+  const known = survivors.find(({ fingerprint }) => fingerprint !== "") ?? survivors[0];
+  for (const { directory, identity, fingerprint } of survivors) {
+    const isSame = fingerprint === "" || fingerprint === known.fingerprint;
+    if (isSame && identity?.cluster === known.identity?.cluster) continue;
+    throw new BackupError(
+      "SURVIVOR_UNUSABLE",
+      `${directory} and ${known.directory} belong to different clusters: list only the members ` +
+        "of one, and no directory from before a restore or recovery",
+    );
+  }
+}
+
+/** Requires that the first survivor has the most up-to-date log. */
 function requireMostUpToDate([chosen, ...others]: readonly Survivor[]): void {
-  for (const { directory, identity, region } of others) {
-    if (identity.cluster !== chosen.identity.cluster) {
-      throw new BackupError(
-        "SURVIVOR_UNUSABLE",
-        `${directory} and ${chosen.directory} belong to different clusters`,
-      );
-    }
+  for (const { directory, region } of others) {
     const { lastTerm, lastIndex } = chosen.region;
     if ((region.lastTerm - lastTerm || region.lastIndex - lastIndex) <= 0) continue;
     throw new BackupError(

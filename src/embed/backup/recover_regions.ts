@@ -17,7 +17,7 @@ import { checkOptionNames, type OptionNames } from "../../base/option_names.ts";
 import { checkInteger, ConfigError, type PeerId } from "../../raft/mod.ts";
 import type { RaftStorage } from "../../storage/mod.ts";
 import { type RegionReport, SqliteNodeStorage } from "../../storage/sqlite/mod.ts";
-import { hasQuorum, requireValid } from "./recover.ts";
+import { hasQuorum, requireOneCluster, requireValid } from "./recover.ts";
 import { appendInNewTerm, membersAtEnd, saveSoleMember } from "./single_member.ts";
 import { verifyWith } from "./verify.ts";
 
@@ -145,16 +145,14 @@ function inspect({ data, others = [], lostNodes, scratchDirectory }: RecoverRegi
   const reports = [data, ...others].map((directory) =>
     requireValid(directory, verifyWith(directory, { scratchDirectory }))
   );
+  requireOneCluster(reports);
   const identity = reports[0].identity!;
   const nodeIds = new Set<number>();
   const replicas = new Map<number, Replica[]>();
   for (const { directory, machine, regions, ...report } of reports) {
-    const { id: nodeId, cluster } = report.identity!;
-    if (machine?.format !== "multi-region" || cluster !== identity.cluster) {
-      throw new BackupError(
-        "SURVIVOR_UNUSABLE",
-        `${directory} is not a multi-region node of cluster "${identity.cluster}"`,
-      );
+    const nodeId = report.identity!.id;
+    if (machine?.format !== "multi-region") {
+      throw new BackupError("SURVIVOR_UNUSABLE", `${directory} is not a multi-region node`);
     }
     if (lostNodes.includes(nodeId) || nodeIds.has(nodeId)) {
       throw new ConfigError(`node ${nodeId} in ${directory} is listed twice, or also as lost`);

@@ -9,7 +9,13 @@ import { existsSync } from "node:fs";
 import { isAbsolute, join } from "node:path";
 import { checkOptionNames, type OptionNames } from "../../base/option_names.ts";
 import { errorMessage } from "../../base/error_message.ts";
-import { INITIAL_INDEX, type MachineDescriptor, recordedMachine } from "../../node/mod.ts";
+import {
+  decodeBootstrapRecord,
+  fingerprintOf,
+  INITIAL_INDEX,
+  type MachineDescriptor,
+  recordedMachine,
+} from "../../node/mod.ts";
 import { verifyDatabase } from "../sqlite_machine/verify.ts";
 import {
   type LogContents,
@@ -51,6 +57,8 @@ export interface DataDirectoryOptions {
 export interface DataDirectoryReport extends StorageReport {
   /** The state machine that the node last ran; undefined if it is unknown or skipped. */
   readonly machine: MachineDescriptor | undefined;
+  /** Distinguishes clusters of one name, such as a restored one; empty if unknown or skipped. */
+  readonly fingerprint: string;
   /** Findings that do not prevent a start, and state that could not be verified. */
   readonly notes: readonly string[];
 }
@@ -89,7 +97,7 @@ export function verifyWith(
   const all = [...report.regions.flatMap(divergenceNotes), ...check.unverified, ...check.notes];
   const notes = all.slice(0, NOTES_MAX);
   if (all.length > NOTES_MAX) notes.push(`${all.length - NOTES_MAX} more notes omitted`);
-  const result = { ...report, machine: check.machine, notes };
+  const result = { ...report, machine: check.machine, fingerprint: check.fingerprint, notes };
   const [unverified] = check.unverified;
   if (unverifiedAs === "note" || unverified === undefined || !report.valid) return result;
   return { ...result, valid: false, problems: [`${unverified}; set logOnly to skip the state`] };
@@ -119,6 +127,7 @@ const NOTES_MAX = 20;
 /** Verifies the state machines that a directory's bootstrap record or replicas describe. */
 class MachineCheck {
   machine: MachineDescriptor | undefined;
+  fingerprint = "";
   readonly notes = new Set<string>();
   /** Describes the state that could not be verified. */
   readonly unverified = new Set<string>();
@@ -139,7 +148,10 @@ class MachineCheck {
   }
 
   #check({ bootstrap, regions }: LogContents, problems: Problems): (number | undefined)[] {
-    this.machine = problems.attempt(() => recordedMachine(bootstrap));
+    problems.attempt(() => {
+      this.machine = recordedMachine(bootstrap);
+      if (bootstrap) this.fingerprint = fingerprintOf(decodeBootstrapRecord(bootstrap));
+    });
     const durableIndex = this.#verifyDurable(this.machine ?? this.#verifier?.machine, problems);
     if (regions?.length === 0 && (durableIndex ?? 0) > INITIAL_INDEX) {
       problems.add(`the state machine has applied index ${durableIndex}, but has no log`);

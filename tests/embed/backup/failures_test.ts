@@ -286,6 +286,30 @@ test("a restore or recovery excludes others and nodes from its directory until i
     assert.deepEqual(await read(await start(cluster, memory(), "new", 1, [1])), ["0", "1"]);
   }));
 
+test("recovery rejects a directory from before a restore, although it has the same name", () =>
+  withLoopbackCluster({}, async (cluster) => {
+    const { path } = cluster;
+    const [ids, file] = [[1, 2], path("backup")];
+    const old = await Promise.all(ids.map((id) => start(cluster, memory(), "a", id, ids)));
+    await saveBackup(old[0].node, file, LONG);
+    await stop(...old);
+    const restored = await Promise.all(ids.map(async (id) => {
+      const data = path(`new-${id}`);
+      await restoreBackup({ file, data, id, voters: ids });
+      return await start(cluster, memory(), "a", id, ids, { data });
+    }));
+    await write(restored[0], 1);
+    await stop(...restored);
+    // Comparing them would choose between unrelated logs, or count them as a quorum.
+    for (const names of [["new-1", "a-1"], ["a-1", "new-1"], ["new-1", "a-2"]]) {
+      const survivors = names.map((name) => inspectSurvivor(path(name)));
+      await assert.rejects(recoverCluster(survivors, path("recovered")), {
+        code: "SURVIVOR_UNUSABLE",
+        message: /different clusters/,
+      });
+    }
+  }));
+
 test("verification fails for a corrupt or missing snapshot only if the log cannot replace it", () =>
   withLoopbackCluster({}, async (cluster) => {
     await restore(cluster, await start(cluster, memory(["a"]), "old", 1, [1]));

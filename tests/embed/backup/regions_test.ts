@@ -7,7 +7,7 @@ import { json, type Node, openMultiRegion, type ReplicaId } from "../../../mod.t
 import { adminPort } from "../../../src/server/api/admin.ts";
 import { recoverRegions, saveBackup, verifyDataDirectory } from "../../../src/embed/backup/mod.ts";
 import { saveSoleMember } from "../../../src/embed/backup/single_member.ts";
-import { withLostNodes } from "../../../src/node/bootstrap/codec.ts";
+import { soleBootstrap, withLostNodes } from "../../../src/node/bootstrap/codec.ts";
 import { seedRegion } from "../../../src/node/lifecycle/seed.ts";
 import { regionInitOf } from "../../../src/node/region/recovery.ts";
 import { FileSnapshotStore } from "../../../src/storage/directory/file_store.ts";
@@ -213,6 +213,18 @@ clusterTest("an interrupted recovery can be repeated", 2, async (c) => {
   );
   const node = await c.start(1);
   assert.deepEqual([await add(node, 1, 1), await add(node, 2, 1)], [2, 2]);
+});
+
+clusterTest("recovery rejects a node of another cluster with the same name", 2, async (c) => {
+  await create(c, 1, [1, 2]);
+  await c.stop(1, 2);
+  await withStorage(c, 2, (storage) => {
+    return storage.saveBootstrapRecord(soleBootstrap(2, { format: "multi-region" }));
+  });
+  await assert.rejects(
+    recoverRegions({ data: c.data(1), others: [c.data(2)], lostNodes: [3] }),
+    { code: "SURVIVOR_UNUSABLE", message: /different clusters/ },
+  );
 });
 
 clusterTest("verify checks the state machine of every region", 1, async (c, kind) => {
