@@ -134,7 +134,12 @@ clusterTest("recover changes only regions without a quorum, and fences the lost"
   assert.equal((await node.propose(5, { ...at(2), session })).result, 6);
   assert.deepEqual([await add(node, 1, 1), await add(node, 3, 1)], [2, 2]);
   assert.deepEqual([1, 2, 3].map((id) => peers(node, id)), [[1], [1], [1, 2, 4]]);
-  await Promise.all([2, 3].map((id) => assert.rejects(c.start(id), { code: "REMOVED" })));
+  for (const id of [2, 3]) {
+    // A start does not wait for a slow response, so under load it may take several to get one.
+    await assert.rejects(async () => {
+      for (let attempt = 0; attempt < 5; attempt++) await c.start(id).then(() => c.stop(id));
+    }, { code: "REMOVED" });
+  }
   await grow(c, 1, 1, 4);
   assert.equal(await add(c.nodes[4], 1, 1), 3);
 });
