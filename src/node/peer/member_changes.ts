@@ -157,9 +157,12 @@ export class MemberChanges implements CallerQueue<MemberChangeRequest> {
       return this.#rejectTarget(change.peerId, status) ??
         this.#transfer(queued, change.peerId, status, effects);
     }
-    const pending = this.#pending?.request.change.kind;
-    const isBusy = BACKGROUND_CHANGES.includes(pending) || leadTransferee !== NO_PEER;
-    if (isBusy || !peer.hasAppliedTerm) return "wait";
+    if (BACKGROUND_CHANGES.includes(this.#pending?.request.change.kind)) {
+      // The time that another change takes does not count against a peer that is catching up.
+      queued.catchUp = undefined;
+      return "wait";
+    }
+    if (leadTransferee !== NO_PEER || !peer.hasAppliedTerm) return "wait";
     // A member that joined earlier could not tell that the region is new.
     if (change.kind !== "upgrade" && peer.awaitsVersion) return "wait";
     const obstacle = this.#rejection(queued, change, status);

@@ -21,6 +21,8 @@ const LEARNER = 2;
 class Leader {
   readonly #storage: MemoryStorage;
   readonly #peer: Peer;
+  /** While set, collects the completions of writes and applies instead of delivering them. */
+  stalled?: PeerEvent[];
 
   constructor() {
     const confState = createConfState({ voters: [1], learners: [LEARNER] });
@@ -43,7 +45,7 @@ class Leader {
     return this.#storage.lastIndex();
   }
 
-  /** Handles an event and completes the resulting writes and applies synchronously. */
+  /** Handles an event and completes the resulting writes and applies, unless stalled. */
   handle(event: PeerEvent): PeerEffects {
     const first = this.#peer.handle([event], 0);
     for (let effects = first; effects.appends.length > 0 || effects.apply !== undefined;) {
@@ -55,7 +57,10 @@ class Leader {
       if (effects.apply?.type === "batch") {
         const results = effects.apply.batch.commands.map(() => undefined);
         events.push({ type: "applied", results });
+      } else if (effects.apply !== undefined) {
+        events.push({ type: "configuration-saved" });
       }
+      if (this.stalled?.push(...events)) break;
       effects = this.#peer.handle(events, 0);
     }
     return first;
@@ -114,5 +119,26 @@ test("a learner that keeps pace is promoted, however many entries are in flight"
   leader.acknowledge(committed - 1);
   assert.equal(leader.lastIndex, before);
   leader.acknowledge(committed);
+  assert.equal(leader.lastIndex, before + 1);
+});
+
+test("a slow background change does not use up the time that a learner has to catch up", () => {
+  const leader = new Leader();
+  const known = leader.lastIndex;
+  leader.acknowledge(known);
+  leader.propose(2 * PROMOTION_LAG_MAX);
+  assert.equal(leader.promote(), undefined);
+  const stalled: PeerEvent[] = leader.stalled = [];
+  const change = { kind: "update", member: { peerId: LEARNER, nodeId: LEARNER } } as const;
+  const request = new MemberChangeRequest(change, () => [], DEADLINE);
+  leader.handle({ type: "change-members", request });
+  for (let tick = 0; tick < 20; tick++) {
+    leader.handle({ type: "tick" });
+    leader.acknowledge(known);
+  }
+  leader.stalled = undefined;
+  for (const event of stalled) leader.handle(event);
+  const before = leader.lastIndex;
+  leader.acknowledge(before);
   assert.equal(leader.lastIndex, before + 1);
 });
