@@ -129,6 +129,8 @@ const MEMBER_DRILLS: Drills = {
   },
   async "a firewall rejects a minority, and a proxy resets the other connections"(drill) {
     const { cluster, leader, followers, region: { oracle }, term } = drill;
+    // The reset may drop a heartbeat, so the next one must arrive within the election timeout.
+    if (drill.electionTick <= 2 * cluster.world.environment.heartbeatTick) return;
     const { voters } = oracle.configuration;
     const rejected = followers.filter(({ peerId }) => voters.includes(peerId))
       .slice(0, (voters.length - 1) >> 1);
