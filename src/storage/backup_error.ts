@@ -11,7 +11,7 @@ import { RaftError } from "../raft/errors.ts";
  *
  * - `BACKUP`: a backup cannot be created, or its file is unreadable, corrupt or not a backup.
  * - `BACKUP_INTERRUPTED`: the member installed a snapshot during the backup. Retry it.
- * - `DATA_EXISTS`: the target directory of a restore or recovery already contains data.
+ * - `DATA_EXISTS`: the target of a backup, restore or recovery already contains data.
  * - `LOG_UNUSABLE`: the log given for a replay does not lead from the backup to the target.
  * - `RESTORE_REQUIRED`: a data directory holds etcd's data or an unfinished restore.
  * - `BACKUP_NOT_DURABLE`: the backup file is complete, but its directory could not be synced.

@@ -5,6 +5,7 @@
  */
 
 import { randomBytes } from "node:crypto";
+import { existsSync } from "node:fs";
 import { lstat, readdir, rename, rm } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { checkOptionNames } from "../../base/option_names.ts";
@@ -14,7 +15,7 @@ import { createPrivateFile, syncDirectory } from "../../base/files.ts";
 import type { BackupOptions } from "../../node/mod.ts";
 import { CancelledError } from "../../node/contract/errors.ts";
 import { BackupError } from "../../storage/backup_error.ts";
-import { openBackup } from "../../storage/directory/mod.ts";
+import { LOG_FILE, NODE_PATHS, openBackup } from "../../storage/directory/mod.ts";
 
 /** A client that downloads backups from remote members, such as `EtcdClient`. */
 export interface BackupClient {
@@ -42,6 +43,7 @@ export interface SavedBackup {
  * @param options Options for `Node.backup`. A client uses only `signal` and `regionId`.
  * @throws The errors of `Node.backup`, or EtcdError if no endpoint delivers a backup.
  * @throws CancelledError if `signal` aborts. `file` is then unchanged.
+ * @throws BackupError `DATA_EXISTS` if `file` is a node's log or store, or an open database.
  * @throws BackupError `BACKUP_NOT_DURABLE` if the file's directory cannot be synced.
  */
 export async function saveBackup(
@@ -70,6 +72,7 @@ export async function replaceFile<Result>(
   write: (partial: string) => Promise<Result>,
   signal?: AbortSignal,
 ): Promise<Result> {
+  requireNotDatabase(file);
   await removeAbandoned(file);
   // A unique name keeps overlapping saves from publishing each other's incomplete file.
   const partial = `${file}.${randomBytes(4).toString("hex")}.part`;
@@ -85,6 +88,15 @@ export async function replaceFile<Result>(
   }
   syncParent(file);
   return result;
+}
+
+/** Judges by names, because closing a descriptor would release this process's SQLite locks. */
+function requireNotDatabase(file: string): void {
+  const database = file.replace(/-(wal|shm)$/, "");
+  const isOfNode = NODE_PATHS.includes(basename(database)) &&
+    existsSync(join(dirname(file), LOG_FILE));
+  if (!isOfNode && !existsSync(`${database}-wal`)) return;
+  throw new BackupError("DATA_EXISTS", `${file} belongs to a database: save to another path`);
 }
 
 /** Time without a write after which a temporary file is considered abandoned. */

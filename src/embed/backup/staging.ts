@@ -8,7 +8,7 @@ import { existsSync, readdirSync, renameSync, rmdirSync, rmSync } from "node:fs"
 import { dirname, join, resolve } from "node:path";
 import { makePrivateDirectory, syncDirectory } from "../../base/files.ts";
 import { BackupError } from "../../storage/backup_error.ts";
-import { ETCD_PATHS, LOG_FILE, STAGING } from "../../storage/directory/mod.ts";
+import { ETCD_PATHS, LOG_FILE, NODE_PATHS, STAGING } from "../../storage/directory/mod.ts";
 import { LOCK_FILE, lockDirectory } from "../../storage/sqlite/mod.ts";
 
 /**
@@ -23,7 +23,7 @@ export async function createDataDirectory<Result>(
   build: (staging: string) => Promise<Result>,
 ): Promise<Result> {
   const directory = resolve(path);
-  requireAbsent(directory, [LOG_FILE, `${LOG_FILE}-wal`, "kv.db", "snapshots", ...ETCD_PATHS]);
+  requireAbsent(directory, [...NODE_PATHS, ...ETCD_PATHS]);
   const staging = join(directory, STAGING);
   const created = missingDirectories(directory);
   makePrivateDirectory(directory);

@@ -14,6 +14,9 @@ export const STAGING = "flaredb-staging";
 /** The Raft log, which a restore or recovery moves into place last. */
 export const LOG_FILE = "raft.db";
 
+/** The files and directories in which a node keeps its data. */
+export const NODE_PATHS: readonly string[] = [LOG_FILE, `${LOG_FILE}-wal`, "kv.db", "snapshots"];
+
 /** Paths that exist only in a data directory of etcd. */
 export const ETCD_PATHS: readonly string[] = ["member/snap", "member/wal"];
 
