@@ -94,6 +94,8 @@ function handleRejection(raft: Raft, peer: ReplicationState, message: Message): 
 
 /** Updates a peer's match index, advances the commit index and sends further entries. */
 function handleAcknowledgement(raft: Raft, peer: ReplicationState, index: number): void {
+  // Index 0 answers a message of an earlier term, and says nothing about the peer's log.
+  if (index === 0) return;
   // An acknowledgement at the existing match index still ends probe mode (the probe was lost) or
   // snapshot mode (an up-to-date peer requested the snapshot).
   const endsWait = peer.matchIndex === index &&

@@ -163,6 +163,14 @@ test("a peer that needs compacted entries gets a snapshot, and appends pause", (
   assert.deepEqual(leader.drive().filter((m) => m.to === 2), []);
 });
 
+test("the response to a message of an earlier term causes no snapshot", () => {
+  const leader = compactedLeader();
+  leader.step(message("append-response", { term: 2, index: 0 }));
+  assert.deepEqual(leader.drive(), []);
+  const { state, nextIndex } = progress(leader, 2);
+  assert.deepEqual([state, nextIndex], ["probe", 11]);
+});
+
 test("an inactive peer gets no snapshot", () => {
   const member = new Member(1, newStorage(1, THREE, { index: 10, term: 1 }), {
     checkQuorum: true,
