@@ -61,7 +61,7 @@ export class SnapshotRequests {
   /** Returns whether the core may process a message. */
   admits(message: Message): boolean {
     const { type, from, requestSnapshot } = message;
-    const { core, state, isSnapshotFailing } = this.#deps;
+    const { core, peer, state, isSnapshotFailing } = this.#deps;
     if (!state.serves) {
       if (type === "append" || type === "heartbeat") this.#hasLed = false;
       if (type === "append") {
@@ -75,7 +75,9 @@ export class SnapshotRequests {
       if (isResponse && this.#isResigning) return false;
     }
     if (requestSnapshot === 0) return true;
-    if (state.serves && !isSnapshotFailing() && !this.#missesRebuildEnd(from)) return true;
+    // Only its complete log shows a follower that the region is new.
+    const canSend = state.serves && !isSnapshotFailing() && !peer.awaitsVersion;
+    if (canSend && !this.#missesRebuildEnd(from)) return true;
     const { softState, hardState } = core.basicStatus();
     if (softState.role !== "leader" || message.term !== hardState.currentTerm) return true;
     // The core would send this follower no entries until it has had its snapshot.

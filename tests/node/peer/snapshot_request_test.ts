@@ -2,7 +2,8 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { PeerEffects, PeerEvent } from "../../../src/node/mod.ts";
+import { INITIAL_TERM, type PeerEffects, type PeerEvent } from "../../../src/node/mod.ts";
+import { NO_VERSIONS } from "../../../src/node/common/versions.ts";
 import {
   createConfState,
   createEntry,
@@ -103,3 +104,33 @@ test("a replica without state votes once its leader is gone, but lets others cam
   assert.deepEqual(replica.handle({ type: "campaign" }), []);
   assert.equal(replica.peer.state, "follower");
 });
+
+for (const version of [0, 1]) {
+  const outcome = version === 0 ? "serves" : "declines";
+  test(`a new region's leader of version ${version} ${outcome} a snapshot request`, () => {
+    const confState = createConfState({ voters: [1], learners: [2] });
+    const initial = { index: 1, term: INITIAL_TERM, confState };
+    const storage = new MemoryStorage({ regionId: 1, peerId: 1, initial });
+    const ids = { id: 1, nodeId: 1, regionId: 1, epoch: 1 };
+    const versions = { ...NO_VERSIONS, version, isHeld: false };
+    const peer = new Peer({ ...ids, storage, versions, lastApplied: 1, random: () => 0 });
+    for (let events: PeerEvent[] = [{ type: "campaign" }]; events.length > 0;) {
+      const { appends } = peer.handle(events, 0);
+      for (const { write } of appends) void storage.append(write);
+      events = appends.map(({ id }) => ({ type: "appended", id }));
+    }
+    assert.equal(peer.awaitsVersion, version > 0);
+    const request = createMessage({
+      type: "append-response",
+      from: 2,
+      to: 1,
+      term: peer.term,
+      index: 1,
+      reject: true,
+      requestSnapshot: 1,
+    });
+    peer.handle([{ type: "messages", messages: [request] }], 0);
+    // After a snapshot, the follower could lead without waiting for the first version.
+    assert.equal(peer.status().progress!.get(2)!.state, version === 0 ? "snapshot" : "probe");
+  });
+}
