@@ -398,7 +398,8 @@ export class Host {
         ? node.destroyRegion(regionId)
         : node.createRegion(this.#placementOf(replica));
       change.then(() => this.#changing.delete(regionId), (error) => {
-        if (this.incarnation === incarnation) this.#world.fail(error);
+        // A node whose disk has failed stops just before its process ends.
+        if (this.incarnation === incarnation && error.code !== "STOPPED") this.#world.fail(error);
       });
     }
   }
