@@ -269,18 +269,22 @@ export class MemberChanges implements CallerQueue<MemberChangeRequest> {
     });
   }
 
-  /** Completes the pending change once applied, or rejects it if its entry was overwritten. */
+  /** Completes the pending change once applied, or rejects it if its entry is gone. */
   settleApplied(entries: readonly RaftLogEntry[], effects: PeerEffects): void {
     const pending = this.#pending;
     if (pending === undefined) return;
-    const entry = entries.find(({ index }) => index === pending.index);
-    if (entry !== undefined && entry.term !== pending.term) {
-      this.#pending = undefined;
-      const text = "the change was lost when the leader changed";
-      return reject(pending.request, new MembershipError("DROPPED", text, false), effects);
+    if (!pending.applied) {
+      // No entry of the change's term can follow one of a later term.
+      const entry = entries.find(({ index, term }) =>
+        index >= pending.index || term > pending.term
+      );
+      if (entry === undefined) return;
+      if (entry.index !== pending.index || entry.term !== pending.term) {
+        this.#pending = undefined;
+        return reject(pending.request, lostChange(entry.index > pending.index), effects);
+      }
+      pending.applied = true;
     }
-    if (entry !== undefined) pending.applied = true;
-    if (!pending.applied) return;
     const { confState } = this.#deps.core.status();
     // A joint consensus change completes only when the joint configuration ends.
     if (confState.votersOutgoing.length > 0) return;
@@ -455,6 +459,14 @@ function catchUpOf(queued: Queued, peerId: PeerId, { hardState }: Status) {
   if (queued.catchUp?.peerId === peerId) return queued.catchUp;
   const index = hardState.commitIndex;
   return queued.catchUp = { peerId, index, ticks: 0, hasResponded: false };
+}
+
+/** A snapshot does not show whether it contains a change. */
+function lostChange(isInSnapshot: boolean): MembershipError {
+  const text = "the leader changed, and a snapshot replaced the change: check the member list";
+  return isInSnapshot
+    ? new MembershipError("OUTCOME_UNKNOWN", text, true)
+    : new MembershipError("DROPPED", "the change was lost when the leader changed", false);
 }
 
 function cannotLead(peerId: PeerId, problem: string): MembershipError {

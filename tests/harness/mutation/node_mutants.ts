@@ -231,8 +231,8 @@ export const NODE_MUTANTS: readonly Mutant[] = [
   ...mutantsOf("node/peer/member_changes.ts", [
     [
       "reports success for an overwritten configuration change",
-      "const entry = entries.find(({ index }) => index === pending.index);",
-      "const entry = entries[0];",
+      "entry.index !== pending.index || entry.term !== pending.term",
+      "false",
     ],
     [
       "promotes a learner while a voter is dead",

@@ -299,3 +299,39 @@ test("replace() swaps a voter atomically, and the result survives restarts", asy
     assert.equal(error.code, "PEER_ID_USED");
   });
 });
+
+for (const [code, writes] of [["DROPPED", 0], ["OUTCOME_UNKNOWN", 60]] as const) {
+  const fate = writes === 0 ? "truncated" : "covered by a snapshot";
+  test(`a former leader's change that is ${fate} fails, and blocks no later change`, async () => {
+    const compaction = { ...COMPACTION, laggingEntriesMax: 20 };
+    await withResource(await ManualCluster.open({ node: { compaction } }), async (cluster) => {
+      const old = await cluster.leader();
+      const node = cluster.node(old);
+      await write(cluster, old, 1);
+      cluster.isolate(old);
+      // These put the change beyond the end of the next leader's log.
+      const timedOut = Array.from(
+        { length: 10 },
+        () => assert.rejects(node.propose(command("lost"), { timeoutMs: 100 })),
+      );
+      await settle();
+      const change = node.addLearner({ peerId: 4, address: "memory:1" }, { timeoutMs: Infinity });
+      const failed = assert.rejects(change, { code, mayHaveTakenEffect: writes > 0 });
+      await cluster.complete(Promise.all(timedOut));
+      const next = await cluster.leader(cluster.others(old));
+      for (let done = 0; done < writes; done += 10) await write(cluster, next, 10);
+      const { lastIndex } = node.status();
+      await cluster.until(
+        "the log is compacted",
+        () => writes === 0 || cluster.node(next).status().firstIndex > lastIndex,
+      );
+      cluster.network.heal();
+      await cluster.until("it follows", () => node.status().leaderPeerId === next);
+      await cluster.complete(node.read());
+      await cluster.complete(node.transferLeader(old));
+      await cluster.complete(failed);
+      const added = await cluster.complete(node.addLearner({ peerId: 5, address: "memory:1" }));
+      assert.deepEqual(added.learners, [5]);
+    });
+  });
+}
