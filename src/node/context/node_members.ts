@@ -261,10 +261,13 @@ export class NodeMembers {
       : 0;
     const added = change.kind === "add-learner" ? change.member : undefined;
     const replaced = change.kind === "swap" ? change.removed : added?.replaces;
-    const members = this.records(peer).map((addresses): MemberRecord => {
-      const { peerId } = addresses;
-      const { versions, joinToken, becomesVoter, replaces, isSelfAdded } = peer.recordOf(peerId) ??
-        {};
+    const members = this.records(peer).map((local): MemberRecord => {
+      const { peerId } = local;
+      const recorded: Partial<MemberRecord> = peer.recordOf(peerId) ?? {};
+      const { versions, joinToken, becomesVoter, replaces, isSelfAdded } = recorded;
+      // The leader's options may be stale, so they never replace a replicated address.
+      const { address = local.address, clientAddress = local.clientAddress } = recorded;
+      const addresses = { ...local, address, clientAddress };
       if (!learners.includes(peerId) || peerId === promoted) return { ...addresses, versions };
       const learner = { ...addresses, versions, joinToken };
       if (peerId === added?.peerId) {

@@ -135,6 +135,27 @@ test("an address update reaches all members and preserves voting status", () =>
     );
   }));
 
+test("a leader's stale options do not replace a member's replicated address", () =>
+  withCluster(async (cluster) => {
+    const leader = await cluster.leader();
+    const [stale, moved] = cluster.others(leader);
+    const addressAt = (nodeId: number) =>
+      cluster.node(nodeId).members().find(({ peerId }) => peerId === moved)!.address;
+    await cluster.complete(cluster.node(leader).addLearner({ peerId: 4, address: "memory:4" }));
+    await cluster.ticks(2);
+    await cluster.complete(cluster.node(leader).updateMember({ peerId: moved, address: "new:1" }));
+    await cluster.until("the new address is known", () => addressAt(stale) === "new:1");
+    await cluster.crash(stale);
+    const node = await cluster.start(stale);
+    await cluster.complete(node.transferLeader(stale, LONG));
+    assert.equal(addressAt(stale), "memory:1");
+    await cluster.complete(node.remove(4));
+    for (const nodeId of [leader, moved]) {
+      await cluster.until("the change is applied", () => members(cluster, nodeId) === "1 2 3");
+      assert.equal(addressAt(nodeId), "new:1");
+    }
+  }));
+
 test("a wildcard address is rejected before the change is proposed", () =>
   withCluster(async (cluster) => {
     const node = cluster.node(await cluster.leader());
