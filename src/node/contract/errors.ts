@@ -172,7 +172,7 @@ export class ApplyError extends RequestError {
  * - `NOT_A_LEARNER`: the peer to promote is already a voter.
  * - `PEER_ID_USED`: the ID belonged to a removed member.
  * - `NOT_CAUGHT_UP`: the learner is too far behind to be promoted. Retry later.
- * - `OUTCOME_UNKNOWN`: the leader's response was lost. Check the member list before retrying.
+ * - `OUTCOME_UNKNOWN`: the result of the change was lost. Check the member list before retrying.
  * - `CANNOT_LEAD`: the target of a leadership transfer is a learner, lags or does not respond.
  * - `CANNOT_REBUILD`: the rebuild has no usable source, or has failed. No data was deleted.
  * - `OUTDATED`: a member's finding, or the end of its rebuild, no longer applies. Only logged.
