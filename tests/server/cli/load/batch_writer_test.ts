@@ -108,9 +108,15 @@ test("transient failures are retried, and a permanent failure does not stop othe
 });
 
 test("the load aborts if no write is acknowledged within the timeout", async () => {
+  // No write fails before all four are in flight, because the timeout may already have passed.
+  const allInFlight = Promise.withResolvers<void>();
   const { state, failed } = await load(
     recordsOf(keys),
-    () => Promise.reject(UNAVAILABLE),
+    async ({ key }) => {
+      if (text(key) === "key-3") allInFlight.resolve();
+      await allInFlight.promise;
+      throw UNAVAILABLE;
+    },
     { stallTimeoutMs: 1 },
   );
   assert.equal(state.acknowledged, 0);
