@@ -597,9 +597,9 @@ for (const fix of ["rebuild", "remove"]) {
         const again = await run("doctor", first.endpoints[0]);
         assert.equal(again.match(/has diverged/g)?.length, 1, again);
         assert.match(await cli("status"), finding);
-        const read = () =>
-          call(victim.endpoints, (it) => it.get("k", { serializable: true, timeoutMs: 500 }));
-        await assert.rejects(read());
+        const read = (timeoutMs: number) =>
+          call(victim.endpoints, (it) => it.get("k", { serializable: true, timeoutMs }));
+        await assert.rejects(read(500));
         assert.deepEqual(await probes(victim), [503, 503, 503, 503]);
         for (const server of [first, second]) {
           await call(server.endpoints, (client) => client.put("k", "more"));
@@ -621,7 +621,7 @@ for (const fix of ["rebuild", "remove"]) {
         assert.deepEqual(await divergedCounts(first), [0, 0]);
         if (fix === "remove") return;
         await until("it is ready", async () => (await probes(victim)).every((it) => it === 200));
-        await read();
+        await read(OPTIONS.timeoutMs);
         assert.doesNotMatch(await run("doctor", first.endpoints[0]), /diverged|alarm|compared/);
       }),
   );

@@ -10,13 +10,16 @@ import { withListener } from "../etcd/listener.ts";
 import { withServer } from "../etcd/support.ts";
 import { FakeTerminal } from "./fake_terminal.ts";
 
-/** Runs a `get` that is expected to fail, and returns its stderr. */
+/**
+ * Runs a `get` that is expected to fail, and returns its stderr. Most failures are reported at
+ * the timeout, which must leave a busy machine enough time to connect and get a response.
+ */
 async function failedGet(
   address: string,
   exitCode: number = EXIT_CODE.unavailable,
 ): Promise<string> {
   const terminal = new FakeTerminal();
-  const args = ["get", "a", "--endpoints", address, "--timeout-ms", "500"];
+  const args = ["get", "a", "--endpoints", address, "--timeout-ms", "2000"];
   assert.equal(await runCommandLine(args, terminal), exitCode, terminal.errors);
   return terminal.errors;
 }

@@ -8,6 +8,7 @@ import { readSource } from "../../../../scripts/project_files.ts";
 import { reservePorts } from "../../../harness/reserved_ports.ts";
 import { pageModule } from "../../../../scripts/generate/dashboard.ts";
 import { IN_CHROMIUM, openBrowser } from "../../../harness/chromium.ts";
+import { withClient } from "../../../harness/process_cluster.ts";
 import { type DevCluster, Sandbox, withSandbox } from "../../../process/support.ts";
 import { FULL_TIER, fullTest } from "../../../harness/tiers.ts";
 import { TIMEOUT_MS, until } from "../../../harness/wait.ts";
@@ -157,7 +158,21 @@ testDashboard("every view fits a phone screen", async (page) => {
   }
 });
 
+/** Runs in the page, and counts its pending fetches and body reads in `globalThis.inFlight`. */
+function countInFlight(): void {
+  const state = Object.assign(globalThis, { inFlight: 0 });
+  const counted = <Args extends unknown[], Result>(run: (...args: Args) => Promise<Result>) =>
+    function (this: unknown, ...args: Args): Promise<Result> {
+      state.inFlight++;
+      return run.apply(this, args).finally(() => state.inFlight--);
+    };
+  const { json, text } = Response.prototype;
+  Object.assign(Response.prototype, { json: counted(json), text: counted(text) });
+  Object.assign(globalThis, { fetch: counted(fetch) });
+}
+
 testDashboard("a hidden tab sends no requests", async (page) => {
+  await page.addInitScript(countInFlight);
   await page.clock.install();
   await page.reload();
   await page.getByRole("link", { name: "Changes" }).click();
@@ -167,8 +182,8 @@ testDashboard("a hidden tab sends no requests", async (page) => {
       document.dispatchEvent(new Event("visibilitychange"));
     }, isVisible);
   await show(false);
-  // Let any in-flight poll finish.
-  await page.clock.runFor(5_000);
+  // A poll that has begun sends its remaining requests as the responses arrive, in real time.
+  await until("the last poll to finish", () => page.evaluate<boolean>("inFlight === 0"));
   const urls: string[] = [];
   page.on("request", (request) => urls.push(request.url()));
   await page.clock.runFor(60_000);
@@ -182,6 +197,10 @@ testDashboard("a hidden tab sends no requests", async (page) => {
 testDashboard("large key listings are paginated", async (page) => {
   const keys = Array.from({ length: 500 }, (_, i) => `many/${1000 + i}\t${i}\n`).join("");
   await flaredb(["load", "-"], `${keys}other\t1\n`);
+  // The dashboard's reads are serializable, so its node must have applied the keys first.
+  await withClient([dev.nodes[0].client], (client) => client.get("other"), {
+    timeoutMs: TIMEOUT_MS,
+  });
   const limits: number[] = [];
   page.on("request", (request) => {
     if (request.url().endsWith("/v3/kv/range")) limits.push(request.postDataJSON().limit);

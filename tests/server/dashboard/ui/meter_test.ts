@@ -33,11 +33,18 @@ test("quantile() interpolates within a bucket", () => {
 test("Meter computes rates between reports and resets when a member restarts", () => {
   const meter = new Meter();
   // Two member status reports with past timestamps, one second apart.
-  const at = (ageMs: number, latest: MemberReport) =>
-    meter.read([{ nodeId: 1, ageMs, report: latest }]);
+  const at = (ageMs: number, latest: MemberReport) => {
+    const { now } = performance;
+    performance.now = () => 10_000;
+    try {
+      return meter.read([{ nodeId: 1, ageMs, report: latest }]);
+    } finally {
+      performance.now = now;
+    }
+  };
   assert.equal(at(1500, report(1, [500, 0, 0, 0])).reads.perSecond, 0);
   const { perSecond, median } = at(500, report(1, [500, 40, 0, 0])).reads;
-  assert.ok(perSecond > 30 && perSecond < 50, `${perSecond}`);
+  assert.equal(perSecond, 40);
   assert.equal(median, 1.5);
   assert.equal(at(0, report(1, [7, 0, 0, 0], { startedAt: 2 })).reads.perSecond, 0);
 });
