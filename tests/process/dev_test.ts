@@ -8,7 +8,7 @@ import type { MemberReport } from "../../src/server/dashboard/member_reports.ts"
 import { runCommandLine } from "../../src/server/cli/command_line.ts";
 import { FakeTerminal } from "../server/cli/fake_terminal.ts";
 import { fullTest } from "../harness/tiers.ts";
-import { isAlive, type Outcome, withSandbox } from "./support.ts";
+import { isAlive, type Outcome, STABLE_LEADER, withSandbox } from "./support.ts";
 import { killPid } from "../harness/process.ts";
 import { until } from "../harness/wait.ts";
 
@@ -23,7 +23,7 @@ fullTest(
   "dev prints one line of JSON, serves all commands, and Ctrl-C leaves no process",
   () =>
     withSandbox(async (sandbox) => {
-      const dev = await sandbox.dev();
+      const dev = await sandbox.dev(STABLE_LEADER);
       assert.deepEqual(dev.nodes.map(({ id }) => id), [1, 2, 3]);
       assert.ok([1, 2, 3].includes(dev.leader));
       assert.equal(new Set(dev.nodes.flatMap(({ client, peer }) => [client, peer])).size, 6);

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import process from "node:process";
 import { formatMemberId, memberIdOf } from "../../src/server/etcd/mod.ts";
 import { fullTest } from "../harness/tiers.ts";
-import { type DevNode, hasProgram, type Outcome, withSandbox } from "./support.ts";
+import { type DevNode, hasProgram, type Outcome, STABLE_LEADER, withSandbox } from "./support.ts";
 import { clusterIdOf, withClient } from "../harness/process_cluster.ts";
 import { killPid } from "../harness/process.ts";
 import { until } from "../harness/wait.ts";
@@ -16,7 +16,7 @@ fullTest(
   { skip },
   () =>
     withSandbox(async (sandbox) => {
-      const dev = await sandbox.dev();
+      const dev = await sandbox.dev(STABLE_LEADER);
       const down = dev.nodes.find(({ id }) => id !== dev.leader)!;
       await until("all members have published their client URLs", async () => {
         const { members } = await withClient([down.client], (client) =>
@@ -70,7 +70,7 @@ function idOf({ nodes }: { nodes: readonly DevNode[] }, nodeId: number): string 
 
 fullTest("etcdctl moves the leader", { skip }, () =>
   withSandbox(async (sandbox) => {
-    const dev = await sandbox.dev();
+    const dev = await sandbox.dev(STABLE_LEADER);
     const all = `--endpoints=${dev.nodes.map(({ client }) => client).join(",")}`;
     const target = dev.nodes.find(({ id }) => id !== dev.leader)!;
     const moved = await sandbox.runProgram("etcdctl", [all, "move-leader", idOf(dev, target.id)]);

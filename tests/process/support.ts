@@ -14,6 +14,9 @@ import { killPid, TestProcess } from "../harness/process.ts";
 /** Ports used by `flaredb dev`: a client port and a peer port for each of three nodes. */
 const DEV_PORTS = 6;
 
+/** Flags of `flaredb dev` for tests that rely on its first leader: an election timeout of 2 s. */
+export const STABLE_LEADER: readonly string[] = ["--heartbeat-interval", "200"];
+
 /** Exit code and output of a process. */
 export interface Outcome {
   readonly code: number | null;
@@ -73,7 +76,8 @@ export class Sandbox {
    */
   async dev(args: readonly string[] = [], port?: number): Promise<DevCluster> {
     port ??= (await reservePorts(DEV_PORTS))[0];
-    const own = ["--json", "--port", String(port), "--heartbeat-interval", "50"];
+    const timing = args.includes("--heartbeat-interval") ? [] : ["--heartbeat-interval", "50"];
+    const own = ["--json", "--port", String(port), ...timing];
     const started = this.flaredb(["dev", ...own, ...args]);
     const line = await until("a line of JSON from flaredb dev", () => {
       if (!started.isRunning) throw new Error(`flaredb dev exited early: ${started.transcript()}`);
