@@ -187,14 +187,27 @@ test("node errors map to etcd's errors and set mayHaveTakenEffect", () =>
       ],
       [new TimedOutError("proposal", false), "UNAVAILABLE", "no leader", false],
     ];
-    for (const [failure, code, reason, mayHaveTakenEffect] of outcomes) {
-      node.failure = failure;
-      node.leaderNodeId = reason === "no leader" ? 0 : 2;
-      assert.deepEqual(await statusOf(client.put("a", "1", { timeoutMs: 400 })), [
-        code,
-        `etcdserver: ${reason}`,
-        mayHaveTakenEffect,
-      ]);
+    // Each attempt uses half of the timeout, so that retries end without racing a real deadline.
+    const timeoutMs = 60_000;
+    const [now, propose] = [performance.now.bind(performance), node.propose.bind(node)];
+    let skippedMs = 0;
+    performance.now = () => now() + skippedMs;
+    node.propose = (...call) => {
+      skippedMs += timeoutMs / 2;
+      return propose(...call);
+    };
+    try {
+      for (const [failure, code, reason, mayHaveTakenEffect] of outcomes) {
+        node.failure = failure;
+        node.leaderNodeId = reason === "no leader" ? 0 : 2;
+        assert.deepEqual(await statusOf(client.put("a", "1", { timeoutMs })), [
+          code,
+          `etcdserver: ${reason}`,
+          mayHaveTakenEffect,
+        ]);
+      }
+    } finally {
+      performance.now = now;
     }
   }));
 

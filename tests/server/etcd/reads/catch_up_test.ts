@@ -65,11 +65,10 @@ test("a member serves no local state until it has applied the log that it starte
   return withServer(async ({ address, client, node: own, store }) => {
     node = own;
     node.failure = new TimedOutError("read", false);
-    const read = () => client.get("a", { serializable: true, timeoutMs: 200 });
-    await assert.rejects(read());
+    await assert.rejects(client.get("a", { serializable: true, timeoutMs: 200 }));
     await assert.rejects(create(address, [{ key: "a" }]), { code: 14 });
     status.lastApplied = 5;
-    await read();
+    await client.get("a", { serializable: true });
     assert.equal(
       Number((await create(address, [{ key: "a" }]))[0].header.revision),
       store.revision,

@@ -42,6 +42,8 @@ test("range-comparing transactions have limited concurrency, and other writes by
     const single = client.txn(comparing(""));
     await until("the single-key comparison", () => held.length === COSTLY_WRITES_MAX + 1);
     await late;
+    // The response to a later call proves that the cancellation has arrived.
+    await client.status();
     let proposed = 0;
     await until("all proposals", () => {
       proposed += held.length;

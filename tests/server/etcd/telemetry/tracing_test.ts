@@ -69,10 +69,15 @@ test("a client's trace continues through the called member to the leader", async
       heartbeatTick: 1,
     })
   ));
-  const call = async (nodeId: number, path: string, body: object) => {
+  const call = async (
+    nodeId: number,
+    path: string,
+    body: object,
+    headers: HeadersInit = HEADERS,
+  ) => {
     const response = await fetch(`http://127.0.0.1:${ports[2 * nodeId - 1]}/v3/${path}`, {
       method: "POST",
-      headers: HEADERS,
+      headers,
       body: JSON.stringify(body),
     });
     const text = await response.text();
@@ -91,7 +96,8 @@ test("a client's trace continues through the called member to the leader", async
     }
   };
   try {
-    await inOneTerm(1, () => call(1, "lease/grant", { ID: "7", TTL: "600" }));
+    // The grant is outside the trace, because the leader may end its span after the response.
+    await inOneTerm(1, () => call(1, "lease/grant", { ID: "7", TTL: "600" }, {}));
     for (const { nodeId } of members) {
       await inOneTerm(nodeId, async (isLeader) => {
         const atLeader = (span: string) => isLeader ? [] : [span];
