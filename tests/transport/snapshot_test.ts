@@ -316,14 +316,15 @@ test("the sender reads at most one window ahead of a slow receiver", async () =>
 });
 
 test("a stalled snapshot transfer is aborted on both sides", async () => {
-  await withGrpc({ snapshotStallMs: 200, windowBytes: 16 * KIB }, async (pair) => {
+  // The timeout also covers the time until the first chunk, which is long on a busy machine.
+  await withGrpc({ snapshotStallMs: 2000, windowBytes: 16 * KIB }, async (pair) => {
     const { sender, recorder, proxy } = pair;
     const transfer = sender.sendSnapshot(2, { ...OFFER, chunks: new Source(100_000, KIB) });
     await until("the first chunk", () => (recorder.offers[0]?.sink.bytes ?? 0) > 0);
     await proxy.close();
     assert.deepEqual(await transfer.done, {
       ok: false,
-      reason: "the snapshot transfer made no progress for 200 ms",
+      reason: "the snapshot transfer made no progress for 2000 ms",
     });
     await until("the abort", () => recorder.offers[0].sink.ended !== undefined);
     assert.match(recorder.offers[0].sink.ended!, /did not reconnect/);

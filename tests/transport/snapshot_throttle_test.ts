@@ -25,10 +25,11 @@ test("a time slice ends after 0.5 ms of work, excluding idle time", async () => 
 test("a pause satisfies both the rate limit and the CPU share", async () => {
   const pauseMs = async (bytesPerSecondMax: number, bytes: number, workMs: number) => {
     let worked = 0;
+    // The first time slice starts in the constructor, and counts toward the rate limit.
+    const start = performance.now();
     // Use the real clock plus simulated work time.
     const throttle = new SnapshotThrottle(bytesPerSecondMax, () => performance.now() + worked);
     throttle.work(() => worked += workMs);
-    const start = performance.now();
     await throttle.pause(bytes);
     return performance.now() - start;
   };
@@ -38,8 +39,8 @@ test("a pause satisfies both the rate limit and the CPU share", async () => {
 });
 
 test("throughput over many time slices stays below the rate limit", async () => {
-  const throttle = new SnapshotThrottle(1_000_000, () => performance.now());
   const start = performance.now();
+  const throttle = new SnapshotThrottle(1_000_000, () => performance.now());
   for (let turn = 0; turn < 20; turn++) await throttle.pause(5_000);
   assert.ok(performance.now() - start >= 90, "100 KB at 1 MB/s take 100 ms");
 });

@@ -161,7 +161,11 @@ fullTest(
     }),
 );
 
-const SHORT_LOG = { compaction: { entriesMax: 4, keepEntries: 0, laggingEntriesMax: 1 } };
+const SHORT_LOG = {
+  compaction: { entriesMax: 4, keepEntries: 0, laggingEntriesMax: 1 },
+  // A slow sync must not change the leader: a running member could then need a snapshot too.
+  electionTick: 30,
+};
 
 /** Proposes until a member that is down needs a snapshot. */
 async function compactLog({ node }: TestCluster<Sum>["members"][number]): Promise<void> {

@@ -13,6 +13,7 @@ import {
 import type { RaftStorage } from "../../../src/storage/mod.ts";
 import { SqliteNodeStorage } from "../../../src/storage/sqlite/mod.ts";
 import { withDirectory } from "../../harness/temporary_directory.ts";
+import { until } from "../../harness/wait.ts";
 
 /** Long timeout, because the tests write thousands of rows. */
 const SLOW = { timeout: 300_000 };
@@ -40,8 +41,9 @@ function open(directory: string): Promise<SqliteNodeStorage> {
   return SqliteNodeStorage.open({ data: directory, ...identity });
 }
 
-/** Waits until background deletion has finished, and returns the total transaction count. */
-async function transactionsOf(storage: SqliteNodeStorage, directory: string): Promise<number> {
+/** Waits until background deletion has left `rows` rows, and gives it time to go on needlessly. */
+async function deletion(storage: SqliteNodeStorage, directory: string, rows: number) {
+  await until(`${rows} rows are left`, () => rowsIn(directory) <= rows);
   const file = await openFile(join(directory, "probe"), "w");
   let transactions: number;
   do {
@@ -52,10 +54,9 @@ async function transactionsOf(storage: SqliteNodeStorage, directory: string): Pr
     }
   } while (storage.counters().transactions > transactions);
   await file.close();
-  return transactions;
 }
 
-/** Counts the `raft_log` rows of a closed storage. */
+/** Counts the `raft_log` rows that are committed. */
 function rowsIn(directory: string): number {
   const database = new DatabaseSync(join(directory, "raft.db"));
   try {
@@ -72,10 +73,11 @@ test("a snapshot far beyond an empty log is installed in a few transactions", ()
     await region.append({ snapshot: snapshotAt(1_000_000) });
     await region.append({ entries: entriesOf(1_000_001, 1_000_010) });
     await region.compact(1_000_008);
-    const transactions = await transactionsOf(storage, directory);
-    // One transaction each for the region, snapshot, entries, compaction and row deletion.
-    assert.equal(transactions, 5);
+    await deletion(storage, directory, 2);
+    // The last transaction is counted once it is synced, which close() waits for.
     await storage.close();
+    // One transaction each for the region, snapshot, entries, compaction and row deletion.
+    assert.equal(storage.counters().transactions, 5);
     assert.equal(rowsIn(directory), 2);
   }));
 
@@ -89,10 +91,10 @@ test(
       await region.append({ entries: entriesOf(1, 5000) });
       const before = storage.counters().transactions;
       await region.append({ snapshot: snapshotAt(1_000_000) });
-      const added = await transactionsOf(storage, directory) - before;
-      // One transaction for the snapshot, then five that delete up to 1,024 rows each.
-      assert.equal(added, 1 + 5);
+      await deletion(storage, directory, 0);
       await storage.close();
+      // One transaction for the snapshot, then five that delete up to 1,024 rows each.
+      assert.equal(storage.counters().transactions - before, 1 + 5);
       assert.equal(rowsIn(directory), 0);
     }),
 );
@@ -114,14 +116,15 @@ test(
       await storage.close();
       assert.ok(rowsIn(directory) > 3000, "obsolete rows remain when the storage is closed");
       storage = await open(directory);
-      const transactions = await transactionsOf(storage, directory);
-      assert.ok(transactions > 2 && transactions < 10, `${transactions} transactions`);
+      await deletion(storage, directory, 7);
       region = storage.region(1) as RaftStorage;
       assert.deepEqual(
         region.entries(2_000_001, 2_000_008, Infinity),
         entriesOf(2_000_001, 2_000_007),
       );
       await storage.close();
+      const { transactions } = storage.counters();
+      assert.ok(transactions > 2 && transactions < 10, `${transactions} transactions`);
       assert.equal(rowsIn(directory), 7);
     }),
 );

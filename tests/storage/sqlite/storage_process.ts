@@ -8,7 +8,7 @@
  * - `hold` keeps the storage open.
  * - `write` appends, truncates and compacts, printing `<index> <term>` for each acknowledged
  *   append.
- * - `grow` is like `write`, but lets the WAL grow instead of checkpointing frequently.
+ * - `grow` is like `write`, but lets the WAL grow instead of checkpointing.
  *
  * @module
  */
@@ -53,7 +53,7 @@ async function main(mode: string, directory: string): Promise<void> {
       data: directory,
       cluster: "tests",
       id: 1,
-      checkpointBytes: mode === "write" ? 128 * 1024 : undefined,
+      checkpointBytes: mode === "write" ? 128 * 1024 : 2 ** 30,
     });
   } catch (error) {
     if (!(error instanceof StorageError)) throw error;

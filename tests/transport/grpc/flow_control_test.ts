@@ -334,7 +334,8 @@ test("a node that stops cleanly causes no warning, unless it stays down", () =>
     let now = 0;
     const logger = new Lines();
     const a = await start(1, { logger, nowMs: () => now });
-    const b = await start(2);
+    // A drain that times out would close the connection before the announcement is sent.
+    const b = await start(2, { drainMs: 60_000 });
     a.transport.addNode(2, b.transport.address());
     b.transport.addNode(1, a.transport.address());
     a.transport.send(2, [heartbeat(1)]);

@@ -84,6 +84,10 @@ test("with TLS, a silent connection times out while a peer's connection stays op
     const authority = await createTestCa();
     const a = await start(1, await secured(authority, 1));
     const b = await start(2, { ...await secured(authority, 2), connectTimeoutMs: 300 });
+    // On a busy machine the first attempt may time out too, which drops its message.
+    a.transport.addNode(2, b.transport.address());
+    a.transport.send(2, [heartbeat(1)]);
+    await until("the connection", () => a.transport.counters().connectionsOpened > 0);
     await delivers(a, b, 2);
     const silent = connect(Number(b.transport.address().split(":")[1]), "127.0.0.1").resume();
     let closed = false;
@@ -213,7 +217,9 @@ test("a rejection does not reveal the cluster name to a node of another cluster"
     const peerName = (nodeId: number) =>
       nodeCertificateName(nodeId === 1 ? "test" : "bakery", nodeId);
     const tls = { certificates: trusting(authority, own), peerName };
-    const foreign = await start(2, { cluster: "bakery", tls, logger });
+    // A second attempt would be counted too.
+    const oneAttempt = { backoffMs: 1_000_000, backoffMsMax: 1_000_000 };
+    const foreign = await start(2, { cluster: "bakery", tls, logger, ...oneAttempt });
     await fails(foreign, a, 1);
     assert.match(
       logger.warnings.join("\n"),
