@@ -90,7 +90,7 @@ export async function replaceFile<Result>(
   return result;
 }
 
-/** Judges by names, because closing a descriptor would release this process's SQLite locks. */
+/** Checks only file names, because closing the file would release this process's SQLite locks. */
 function requireNotDatabase(file: string): void {
   const database = file.replace(/-(wal|shm)$/, "");
   const isOfNode = NODE_PATHS.includes(basename(database)) &&
