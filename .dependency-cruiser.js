@@ -119,7 +119,7 @@ const ENTRY_POINTS = [
   "transport/grpc/mod.ts",
   "node/contract/clock.ts",
   "node/contract/errors.ts",
-  "node/contract/option_names.ts",
+  "node/contract/options.ts",
   "node/sessions/sequence_numbers.ts",
   "node/simulation.ts",
   "node/lifecycle/seed.ts",

@@ -64,7 +64,7 @@ export { warnOfOpenPaths } from "../embed/monitor/warnings.ts";
 export { type AdminTarget, placeByName } from "../embed/open/mod.ts";
 export { type BackupChunk, backupChunks, type OpenBackup } from "../storage/backup_format.ts";
 export { checkApplicationVersion, recordedMachine } from "../node/mod.ts";
-export { BACKUP_OPTIONS } from "../node/contract/option_names.ts";
+export { BACKUP_OPTIONS } from "../node/contract/options.ts";
 export type { DigestChunk } from "../node/contract/state_machine.ts";
 export {
   type AutoJoin,

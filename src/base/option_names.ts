@@ -6,7 +6,10 @@
 
 import { ConfigError } from "../raft/errors.ts";
 
-/** The names of an options type. The compiler rejects a literal that lacks or adds one. */
+/**
+ * An `OptionTable` of names only, for a type without defaults or bounds. The compiler rejects a
+ * literal that lacks or adds a name.
+ */
 export type OptionNames<Options> = Readonly<Record<keyof Options, true>>;
 
 /** Likely guesses that do not resemble the option's name. */
@@ -26,7 +29,7 @@ const SIMILARITY_MIN = 0.5;
  * Checks that `options` has no keys other than those of `known`. Allocates nothing on success.
  *
  * @param options An options object, or undefined if it was omitted.
- * @param known An `OptionNames` literal, or an object of defaults.
+ * @param known The table of the options type.
  * @param path Name of the enclosing option, if `options` is nested.
  * @throws ConfigError that suggests the closest known name, or if `options` is not an object.
  */

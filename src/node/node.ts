@@ -27,29 +27,45 @@ import {
   checkMemberAddresses,
   checkNodeOptions,
 } from "./context/resolved_options.ts";
-import type { Change, ChangesOptions } from "./contract/changes.ts";
+import { type Change, CHANGES_OPTIONS, type ChangesOptions } from "./contract/changes.ts";
 import type { MemberChangeResult, ProposalResult, ReadResult } from "./contract/events.ts";
 import type { CommandType, OfType, ResultFor } from "./contract/handlers.ts";
-import type { Leadership, LeaderTask, LeaderTaskOptions } from "./contract/leader_task.ts";
+import {
+  LEADER_TASK_OPTIONS,
+  type Leadership,
+  type LeaderTask,
+  type LeaderTaskOptions,
+} from "./contract/leader_task.ts";
 import { MembershipError } from "./contract/errors.ts";
-import * as names from "./contract/option_names.ts";
 import { streamBackup } from "./requests/backup_stream.ts";
-import type {
-  BackupOptions,
-  CreateRegionOptions,
-  Member,
-  MemberStatus,
-  NewMember,
-  NodeOptions,
-  ProposalOptions,
-  ReadOptions,
-  RebuildOptions,
-  RemovalOptions,
-  RequestOptions,
-  SessionEndOptions,
-  SessionIdOptions,
-  SessionOptions,
-  StopOptions,
+import {
+  BACKUP_OPTIONS,
+  type BackupOptions,
+  CREATE_REGION_OPTIONS,
+  type CreateRegionOptions,
+  type Member,
+  type MemberStatus,
+  NEW_MEMBER_OPTIONS,
+  type NewMember,
+  type NodeOptions,
+  PROPOSAL_OPTIONS,
+  type ProposalOptions,
+  READ_OPTIONS,
+  type ReadOptions,
+  REBUILD_OPTIONS,
+  type RebuildOptions,
+  REMOVAL_OPTIONS,
+  type RemovalOptions,
+  REQUEST_OPTIONS,
+  type RequestOptions,
+  SESSION_END_OPTIONS,
+  SESSION_ID_OPTIONS,
+  SESSION_OPTIONS,
+  type SessionEndOptions,
+  type SessionIdOptions,
+  type SessionOptions,
+  STOP_OPTIONS,
+  type StopOptions,
 } from "./contract/options.ts";
 import {
   closeResources,
@@ -179,7 +195,7 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
     options: ProposalOptions = {},
   ): Promise<ProposalResult<ResultFor<Command, Result, Type>>> {
     try {
-      checkOptionNames(options, names.PROPOSAL_OPTIONS);
+      checkOptionNames(options, PROPOSAL_OPTIONS);
     } catch (error) {
       return Promise.reject(error);
     }
@@ -197,7 +213,7 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
    */
   read(options: ReadOptions = {}): Promise<ReadResult> {
     try {
-      checkOptionNames(options, names.READ_OPTIONS);
+      checkOptionNames(options, READ_OPTIONS);
     } catch (error) {
       return Promise.reject(error);
     }
@@ -221,7 +237,7 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
    * and `ConfigError` if `structuredClone` cannot copy a result.
    */
   changes(options: ChangesOptions = {}): AsyncIterableIterator<Change<Command, Result>> {
-    checkOptionNames(options, names.CHANGES_OPTIONS);
+    checkOptionNames(options, CHANGES_OPTIONS);
     const region = this.#components.calls.region(options.regionId);
     region.throwIfDiverged();
     return region.feed.open(options.signal) as AsyncIterableIterator<Change<Command, Result>>;
@@ -242,7 +258,7 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
     task: (leadership: Leadership) => unknown,
     options: LeaderTaskOptions = {},
   ): LeaderTask {
-    checkOptionNames(options, names.LEADER_TASK_OPTIONS);
+    checkOptionNames(options, LEADER_TASK_OPTIONS);
     const { calls, tasks } = this.#components;
     const { regionId, peer } = calls.region(options.regionId);
     return tasks.add(task, options, regionId, peer.establishedTerm);
@@ -258,7 +274,7 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
    * `BACKUP_INTERRUPTED` if this member installs a snapshot meanwhile.
    */
   backup(options: BackupOptions = {}): AsyncGenerator<Uint8Array, void> {
-    checkOptionNames(options, names.BACKUP_OPTIONS);
+    checkOptionNames(options, BACKUP_OPTIONS);
     return streamBackup(this.#components, options);
   }
 
@@ -298,7 +314,7 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
    * ```
    */
   async openSession(options: SessionOptions = {}): Promise<ClientSession<Command, Result>> {
-    checkOptionNames(options, names.SESSION_OPTIONS);
+    checkOptionNames(options, SESSION_OPTIONS);
     return await this.#components.sessions.open(options);
   }
 
@@ -309,7 +325,7 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
    * @returns The session ID, valid on any member.
    */
   async openSessionId(options: SessionIdOptions = {}): Promise<string> {
-    checkOptionNames(options, names.SESSION_ID_OPTIONS);
+    checkOptionNames(options, SESSION_ID_OPTIONS);
     return await this.#components.sessions.openId(options);
   }
 
@@ -319,7 +335,7 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
    * @throws ConfigError if the ID is malformed. See `propose` for other errors.
    */
   async closeSessionId(id: string, options: SessionEndOptions = {}): Promise<void> {
-    checkOptionNames(options, names.SESSION_END_OPTIONS);
+    checkOptionNames(options, SESSION_END_OPTIONS);
     await this.#components.sessions.closeId(id, options);
   }
 
@@ -391,7 +407,7 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
    * ```
    */
   async addLearner(member: NewMember, options: RequestOptions = {}): Promise<MemberChangeResult> {
-    checkOptionNames(options, names.REQUEST_OPTIONS);
+    checkOptionNames(options, REQUEST_OPTIONS);
     const change = { kind: "add-learner", member: this.#recordOf(member, options) } as const;
     return await this.#components.calls.changeMembers(change, options);
   }
@@ -408,7 +424,7 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
     member: PeerId | string,
     options: RequestOptions = {},
   ): Promise<MemberChangeResult> {
-    checkOptionNames(options, names.REQUEST_OPTIONS);
+    checkOptionNames(options, REQUEST_OPTIONS);
     const peerId = typeof member === "string"
       ? (await this.#named(member, options)).at(-1)!
       : member;
@@ -424,7 +440,7 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
     member: Partial<Pick<Member, "peerId" | "address" | "clientAddress" | "name">>,
     options: RequestOptions = {},
   ): Promise<MemberChangeResult> {
-    checkOptionNames(options, names.REQUEST_OPTIONS);
+    checkOptionNames(options, REQUEST_OPTIONS);
     const { calls, members } = this.#components;
     const { address, clientAddress, name } = member;
     const { peerId = name ? (await this.#named(name, options)).at(-1)! : undefined! } = member;
@@ -444,7 +460,7 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
    * `addLearner` for other errors.
    */
   async remove(member: PeerId | string, options: RemovalOptions = {}): Promise<MemberChangeResult> {
-    checkOptionNames(options, names.REMOVAL_OPTIONS);
+    checkOptionNames(options, REMOVAL_OPTIONS);
     const { force = false } = options;
     const peerId = typeof member === "string" ? (await this.#named(member, options))[0] : member;
     return await this.#components.calls.changeMembers({ kind: "remove", peerId, force }, options);
@@ -463,7 +479,7 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
     by: NewMember,
     options: RequestOptions = {},
   ): Promise<MemberChangeResult> {
-    checkOptionNames(options, names.REQUEST_OPTIONS);
+    checkOptionNames(options, REQUEST_OPTIONS);
     const replaces = typeof voter === "string" ? (await this.#named(voter, options))[0] : voter;
     checkInteger("peerId", replaces, 1);
     const { calls, members, forwarding } = this.#components;
@@ -486,7 +502,7 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
    * @throws TimedOutError or CancelledError. A transfer that has begun may still complete.
    */
   async transferLeader(to: PeerId | string, options: RequestOptions = {}): Promise<void> {
-    checkOptionNames(options, names.REQUEST_OPTIONS);
+    checkOptionNames(options, REQUEST_OPTIONS);
     await this.#components.calls.transferLeader(this.#idOf("to", to, options), options);
   }
 
@@ -498,7 +514,7 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
    * @throws The errors of `propose`.
    */
   async checkReplicas(options: RequestOptions = {}): Promise<ReplicaCheck> {
-    checkOptionNames(options, names.REQUEST_OPTIONS);
+    checkOptionNames(options, REQUEST_OPTIONS);
     return await this.#components.divergence.check(options);
   }
 
@@ -513,7 +529,7 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
    * @throws TimedOutError or CancelledError. A rebuild that has begun continues: repeat the call.
    */
   async rebuild(member: PeerId | string, options: RebuildOptions = {}): Promise<Rebuild> {
-    checkOptionNames(options, { ...names.REQUEST_OPTIONS, source: true });
+    checkOptionNames(options, REBUILD_OPTIONS);
     const peerId = this.#idOf("peerId", member, options);
     const source = options.source === undefined ? 0 : this.#idOf("source", options.source, options);
     return await this.#components.divergence.rebuild(peerId, source, options);
@@ -555,7 +571,7 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
    * ```
    */
   async createRegion(options: CreateRegionOptions): Promise<void> {
-    checkOptionNames(options, names.CREATE_REGION_OPTIONS);
+    checkOptionNames(options, CREATE_REGION_OPTIONS);
     await this.#components.lifecycle.create(options);
   }
 
@@ -642,7 +658,7 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
    * `requestTimeoutMs`. Idempotent.
    */
   async stop(options: StopOptions = {}): Promise<void> {
-    checkOptionNames(options, names.STOP_OPTIONS);
+    checkOptionNames(options, STOP_OPTIONS);
     if (!this.#components.shutdown.hasBegun) await handOver(this.#components, options.handoverMs);
     await this.#shutDown(undefined);
   }
@@ -677,7 +693,7 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
 
   /** Validates a new member. */
   #recordOf(member: NewMember, { regionId }: RequestOptions): MemberRecord {
-    checkOptionNames(member, names.NEW_MEMBER_OPTIONS);
+    checkOptionNames(member, NEW_MEMBER_OPTIONS);
     const { name, address, clientAddress, becomesVoter, replaces } = member;
     const { peerId = name ? this.nextPeerId(regionId) : undefined!, nodeId = peerId } = member;
     checkInteger("peerId", peerId, 1);

@@ -9,6 +9,7 @@ import type { EventSink } from "./events.ts";
 import { type Logger, SILENT_LOGGER } from "./logger.ts";
 import type { LogStorage } from "./storage.ts";
 import { PEER_ID_MAX, type PeerId } from "./types.ts";
+import { applyOptionTable, type OptionTable } from "./option_table.ts";
 
 /**
  * How read-only requests are confirmed (thesis §6.4).
@@ -180,7 +181,33 @@ export type CheckedConfig = Required<Omit<Config, "events">> & {
   readonly events: EventSink | undefined;
 };
 
-const MESSAGE_BYTES_DEFAULT = 1024 * 1024;
+/** The table of `Config`. Sizes may be `Infinity`, so `checkConfig` validates them itself. */
+export const CONFIG_OPTIONS = {
+  id: { required: true, min: 1, max: PEER_ID_MAX },
+  storage: true,
+  random: true,
+  heartbeatTick: { default: 1, min: 1 },
+  electionTick: { default: 10, min: 1 },
+  applied: { default: 0, min: 0 },
+  asyncStorageWrites: { default: false },
+  maxSizePerMessage: { default: 1024 * 1024 },
+  maxCommittedSizePerReady: true,
+  maxUncommittedSize: true,
+  maxInflightMessages: { default: 256, min: 1 },
+  maxInflightBytes: true,
+  maxInflightEntries: { default: 0, min: 0 },
+  checkQuorum: { default: false },
+  preVote: { default: false },
+  readOnly: { default: "safe" },
+  disableProposalForwarding: { default: false },
+  disableConfChangeValidation: { default: false },
+  stepDownOnRemoval: { default: false },
+  priority: { default: 0, min: -Number.MAX_SAFE_INTEGER },
+  groupCommit: { default: false },
+  commitByVote: { default: false },
+  logger: { default: SILENT_LOGGER },
+  events: true,
+} satisfies OptionTable<Config>;
 
 /**
  * Validates the options and fills in defaults.
@@ -188,40 +215,17 @@ const MESSAGE_BYTES_DEFAULT = 1024 * 1024;
  * @throws ConfigError if an option is invalid.
  */
 export function checkConfig(config: Config): CheckedConfig {
-  const maxSizePerMessage = config.maxSizePerMessage ?? MESSAGE_BYTES_DEFAULT;
+  const values = applyOptionTable(config, CONFIG_OPTIONS);
   const checked: CheckedConfig = {
+    ...values,
     id: config.id,
     storage: config.storage,
     random: config.random,
-    electionTick: config.electionTick ?? 10,
-    heartbeatTick: config.heartbeatTick ?? 1,
-    applied: config.applied ?? 0,
-    asyncStorageWrites: config.asyncStorageWrites ?? false,
-    maxSizePerMessage,
-    maxCommittedSizePerReady: config.maxCommittedSizePerReady || maxSizePerMessage || 1,
+    maxCommittedSizePerReady: config.maxCommittedSizePerReady || values.maxSizePerMessage || 1,
     maxUncommittedSize: config.maxUncommittedSize || Infinity,
-    maxInflightMessages: config.maxInflightMessages ?? 256,
     maxInflightBytes: config.maxInflightBytes || Infinity,
-    maxInflightEntries: config.maxInflightEntries ?? 0,
-    checkQuorum: config.checkQuorum ?? false,
-    preVote: config.preVote ?? false,
-    readOnly: config.readOnly ?? "safe",
-    disableProposalForwarding: config.disableProposalForwarding ?? false,
-    disableConfChangeValidation: config.disableConfChangeValidation ?? false,
-    stepDownOnRemoval: config.stepDownOnRemoval ?? false,
-    priority: config.priority ?? 0,
-    groupCommit: config.groupCommit ?? false,
-    commitByVote: config.commitByVote ?? false,
-    logger: config.logger ?? SILENT_LOGGER,
     events: config.events,
   };
-  checkInteger("id", checked.id, 1, PEER_ID_MAX);
-  checkInteger("heartbeatTick", checked.heartbeatTick, 1);
-  checkInteger("electionTick", checked.electionTick, 1);
-  checkInteger("applied", checked.applied, 0);
-  checkInteger("maxInflightMessages", checked.maxInflightMessages, 1);
-  checkInteger("maxInflightEntries", checked.maxInflightEntries, 0);
-  checkInteger("priority", checked.priority, -Number.MAX_SAFE_INTEGER);
   checkSize("maxSizePerMessage", checked.maxSizePerMessage);
   checkSize("maxCommittedSizePerReady", checked.maxCommittedSizePerReady);
   checkSize("maxUncommittedSize", checked.maxUncommittedSize);
@@ -257,22 +261,6 @@ export function checkConfig(config: Config): CheckedConfig {
     throw new ConfigError(`random must be a function: current value is ${String(config.random)}`);
   }
   return checked;
-}
-
-/**
- * Validates an integer option.
- *
- * @throws ConfigError if `value` is not an integer from `min` to `max`.
- */
-export function checkInteger(
-  name: string,
-  value: number,
-  min: number,
-  max: number = Number.MAX_SAFE_INTEGER,
-): void {
-  if (Number.isSafeInteger(value) && value >= min && value <= max) return;
-  const range = max === Number.MAX_SAFE_INTEGER ? `>= ${min}` : `from ${min} to ${max}`;
-  throw new ConfigError(`${name} must be an integer ${range}: current value is ${String(value)}`);
 }
 
 function checkSize(name: string, value: number): void {

@@ -20,6 +20,7 @@ export { type Proposal, RawNode } from "./raw_node.ts";
 export * from "./membership/changer.ts";
 export * from "./membership/codec.ts";
 export * from "./membership/restore.ts";
+export * from "./option_table.ts";
 export * from "./quorum/joint.ts";
 export * from "./quorum/majority.ts";
 export { Inflights } from "./replication/inflights.ts";

@@ -5,7 +5,7 @@
  * @module
  */
 
-import { checkInteger, type Config } from "./config.ts";
+import type { Config } from "./config.ts";
 import {
   LocalMessageError,
   MessageRejectedError,
@@ -57,6 +57,7 @@ import {
   type ReadState,
   type SoftState,
 } from "./types.ts";
+import { checkInteger } from "./option_table.ts";
 
 /** One proposed command. */
 export interface Proposal {

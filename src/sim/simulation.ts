@@ -5,7 +5,7 @@
  */
 
 import { checkOptionNames, type OptionNames } from "../base/option_names.ts";
-import { checkInteger, ConfigError } from "../raft/mod.ts";
+import { applyOptionTable, checkInteger, ConfigError, type OptionTable } from "../raft/mod.ts";
 import { RandomStream } from "./world/random.ts";
 import { Cluster, STREAMS } from "./cluster/cluster.ts";
 import { runAvailabilityDrill } from "./checks/availability.ts";
@@ -139,7 +139,6 @@ export interface SimulationResult {
   readonly isUndecided: boolean;
 }
 
-const STEPS_DEFAULT = 3_000;
 /** Per-mille probability that a single-region run ends with an availability drill. */
 const DRILL_PER_MILLE = 700;
 /** Per-mille probability that a run ends with injected divergence. Until then, none may be reported. */
@@ -174,9 +173,9 @@ export async function simulate(options: SimulationOptions): Promise<SimulationRe
   const cluster = new Cluster({
     world,
     seed,
-    nodes: options.nodes ?? 3,
-    regions: options.regions ?? 1,
-    clients: options.clients ?? 4,
+    nodes: options.nodes ?? SIMULATION_OPTIONS.nodes.default,
+    regions: options.regions ?? SIMULATION_OPTIONS.regions.default,
+    clients: options.clients ?? SIMULATION_OPTIONS.clients.default,
     autoJoin: options.autoJoin,
     createMachine: () => machine(context),
     createWorkload,
@@ -185,7 +184,7 @@ export async function simulate(options: SimulationOptions): Promise<SimulationRe
   const faults = new Faults(cluster, membership, seed, options.faults?.only);
   const run = { violation: undefined as InvariantViolation | undefined, isUndecided: false };
   try {
-    let steps = options.steps ?? STEPS_DEFAULT;
+    let steps = options.steps ?? SIMULATION_OPTIONS.steps.default;
     if (cluster.pods !== undefined) {
       // Pods poll each other before they bootstrap, and a replacement takes several round trips.
       await world.run(() => world.steps >= steps || cluster.pods!.hasCommitted);
@@ -249,13 +248,13 @@ export async function simulate(options: SimulationOptions): Promise<SimulationRe
   return result;
 }
 
-const OPTION_NAMES: OptionNames<SimulationOptions> = {
-  seed: true,
-  nodes: true,
-  regions: true,
+const SIMULATION_OPTIONS = {
+  seed: { required: true, min: 0 },
+  nodes: { default: 3, min: 1, max: 7 },
+  regions: { default: 1, min: 1, max: 2 },
   autoJoin: true,
-  steps: true,
-  clients: true,
+  steps: { default: 3_000, min: 1 },
+  clients: { default: 4, min: 0, max: 64 },
   faults: true,
   environment: true,
   machine: true,
@@ -263,7 +262,7 @@ const OPTION_NAMES: OptionNames<SimulationOptions> = {
   workload: true,
   trace: true,
   linearizabilityStepsMax: true,
-};
+} satisfies OptionTable<SimulationOptions>;
 
 const FAULT_NAMES: OptionNames<FaultOptions> = {
   intervalUs: true,
@@ -274,14 +273,10 @@ const FAULT_NAMES: OptionNames<FaultOptions> = {
 };
 
 function checkOptions(options: SimulationOptions): void {
-  checkOptionNames(options, OPTION_NAMES);
+  checkOptionNames(options, SIMULATION_OPTIONS);
   checkOptionNames(options.faults, FAULT_NAMES, "faults");
-  const { nodes = 3, regions = 1, steps = STEPS_DEFAULT, clients = 4 } = options;
-  checkInteger("seed", options.seed, 0);
-  checkInteger("nodes", nodes, 1, 7);
-  checkInteger("regions", regions, 1, options.autoJoin ? 1 : 2);
-  checkInteger("steps", steps, 1);
-  checkInteger("clients", clients, 0, 64);
+  const { regions } = applyOptionTable(options, SIMULATION_OPTIONS);
+  if (options.autoJoin) checkInteger("regions", regions, 1, 1);
   for (const number of options.faults?.only ?? []) {
     checkInteger("faults.only", number, 0);
   }

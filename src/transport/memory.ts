@@ -6,8 +6,8 @@
  */
 
 import { setImmediate } from "node:timers";
-import { checkOptionNames, type OptionNames } from "../base/option_names.ts";
-import { checkInteger } from "../raft/mod.ts";
+import { checkOptionNames } from "../base/option_names.ts";
+import { applyOptionTable, type OptionTable } from "../raft/mod.ts";
 import type { Transport } from "./contract.ts";
 import { TransportError } from "./errors.ts";
 import { type Delivery, type Envelope, MemoryNode } from "./memory_node.ts";
@@ -35,9 +35,10 @@ interface Event {
   readonly delivery: Delivery | undefined;
 }
 
-const QUEUE_MESSAGES_MAX = 16_384;
-
-const OPTION_NAMES: OptionNames<MemoryNetworkOptions> = { mode: true, queueMessagesMax: true };
+const NETWORK_OPTIONS = {
+  mode: { default: "auto" },
+  queueMessagesMax: { default: 16_384, min: 1 },
+} satisfies OptionTable<MemoryNetworkOptions>;
 
 /** Connects the transports of many nodes in one process. */
 export class MemoryNetwork {
@@ -56,10 +57,10 @@ export class MemoryNetwork {
    * @throws ConfigError if `queueMessagesMax` is not a positive integer.
    */
   constructor(options: MemoryNetworkOptions = {}) {
-    checkOptionNames(options, OPTION_NAMES);
-    this.#mode = options.mode ?? "auto";
-    this.#queueMessagesMax = options.queueMessagesMax ?? QUEUE_MESSAGES_MAX;
-    checkInteger("queueMessagesMax", this.#queueMessagesMax, 1);
+    checkOptionNames(options, NETWORK_OPTIONS);
+    const { mode, queueMessagesMax } = applyOptionTable(options, NETWORK_OPTIONS);
+    this.#mode = mode;
+    this.#queueMessagesMax = queueMessagesMax;
   }
 
   /** Creates a node's transport. A node ID can be reused after its transport is closed. */

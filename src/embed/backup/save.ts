@@ -9,7 +9,7 @@ import { existsSync } from "node:fs";
 import { lstat, readdir, rename, rm } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { checkOptionNames } from "../../base/option_names.ts";
-import { BACKUP_OPTIONS } from "../../node/contract/option_names.ts";
+import { BACKUP_OPTIONS } from "../../node/contract/options.ts";
 import { errorMessage } from "../../base/error_message.ts";
 import { createPrivateFile, syncDirectory } from "../../base/files.ts";
 import type { BackupOptions } from "../../node/mod.ts";

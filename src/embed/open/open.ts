@@ -5,9 +5,9 @@
  * @module
  */
 
-import { checkOptionNames, type OptionNames, pickOptions } from "../../base/option_names.ts";
+import { checkOptionNames, pickOptions } from "../../base/option_names.ts";
 import type { MetricsRegistry } from "../monitor/mod.ts";
-import { SHARED_OPTIONS } from "../../node/contract/option_names.ts";
+import { SHARED_OPTIONS } from "../../node/contract/options.ts";
 import {
   type Codec,
   type DurableStateMachine,
@@ -21,7 +21,13 @@ import {
   type ReplicaId,
   type StateMachine,
 } from "../../node/mod.ts";
-import { checkInteger, ConfigError, type Logger, mapLogger } from "../../raft/mod.ts";
+import {
+  checkInteger,
+  ConfigError,
+  type Logger,
+  mapLogger,
+  type OptionTable,
+} from "../../raft/mod.ts";
 import { SqliteNodeStorage } from "../../storage/sqlite/mod.ts";
 import { isLocal } from "../../transport/address.ts";
 import type { Transport } from "../../transport/contract.ts";
@@ -149,7 +155,7 @@ export interface OpenDurableOptions<Command = Uint8Array, Result = unknown>
 }
 
 /** The option names of `open`. */
-export const OPEN_OPTIONS: OptionNames<OpenOptions> = {
+export const OPEN_OPTIONS = {
   ...SHARED_OPTIONS,
   data: true,
   members: true,
@@ -164,7 +170,7 @@ export const OPEN_OPTIONS: OptionNames<OpenOptions> = {
   machine: true,
   commands: true,
   results: true,
-};
+} satisfies OptionTable<OpenOptions>;
 
 const {
   initialNodes: _initialNodes,
@@ -172,10 +178,10 @@ const {
   signal: _signal,
   ...COMMON_OPTIONS
 } = OPEN_OPTIONS;
-const MULTI_REGION_OPTIONS: OptionNames<OpenMultiRegionOptions> = {
+const MULTI_REGION_OPTIONS = {
   ...COMMON_OPTIONS,
   destroy: true,
-};
+} satisfies OptionTable<OpenMultiRegionOptions>;
 
 /**
  * Opens one node of a cluster that replicates a state machine.

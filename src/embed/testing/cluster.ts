@@ -29,11 +29,15 @@ import {
   StoppedError,
   TimedOutError,
 } from "../../node/mod.ts";
-import { checkInteger, ConfigError, type RaftError } from "../../raft/mod.ts";
+import {
+  checkInteger,
+  CONFIG_OPTIONS,
+  ConfigError,
+  type OptionTable,
+  type RaftError,
+} from "../../raft/mod.ts";
 import { MemoryNetwork } from "../../transport/mod.ts";
 
-const TICK_MS_DEFAULT = 20;
-const TIMEOUT_MS_DEFAULT = 30_000;
 const POLL_MS = 5;
 const HANDOVER_MS = 1_000;
 
@@ -98,12 +102,14 @@ export interface TestClusterOptions<Machine> extends
   readonly onStart?: ((member: TestMember<Machine>) => unknown) | undefined;
 }
 
-const OPTION_NAMES: OptionNames<TestClusterOptions<unknown>> = {
+const CLUSTER_OPTIONS = {
   ...OPEN_OPTIONS,
-  size: true,
-  timeoutMs: true,
+  cluster: { default: "test" },
+  tickMs: { default: 20, min: 1 },
+  size: { default: 3, min: 1 },
+  timeoutMs: { default: 30_000 },
   onStart: true,
-};
+} satisfies OptionTable<TestClusterOptions<unknown>>;
 
 /**
  * An in-process cluster whose members can be stopped, restarted and partitioned. It uses real time
@@ -150,7 +156,7 @@ export class TestCluster<Machine extends TestMachine> implements AsyncDisposable
 
   private constructor(options: TestClusterOptions<Machine>, size: number) {
     this.#options = options;
-    this.#timeoutMs = options.timeoutMs ?? TIMEOUT_MS_DEFAULT;
+    this.#timeoutMs = options.timeoutMs ?? CLUSTER_OPTIONS.timeoutMs.default;
     this.#size = size;
   }
 
@@ -162,9 +168,9 @@ export class TestCluster<Machine extends TestMachine> implements AsyncDisposable
   static async open<Machine extends TestMachine>(
     options: TestClusterOptions<Machine>,
   ): Promise<TestCluster<Machine>> {
-    checkOptionNames(options, OPTION_NAMES);
-    const { size = 3, machine } = options;
-    checkInteger("size", size, 1);
+    checkOptionNames(options, CLUSTER_OPTIONS);
+    const { size = CLUSTER_OPTIONS.size.default, machine } = options;
+    checkInteger("size", size, CLUSTER_OPTIONS.size.min);
     if (typeof machine !== "function") {
       throw new ConfigError("machine must be a function that creates a member's state machine");
     }
@@ -417,8 +423,8 @@ export class TestCluster<Machine extends TestMachine> implements AsyncDisposable
       id,
       data,
       machine,
-      cluster: options.cluster ?? "test",
-      tickMs: options.tickMs ?? TICK_MS_DEFAULT,
+      cluster: options.cluster ?? CLUSTER_OPTIONS.cluster.default,
+      tickMs: options.tickMs ?? CLUSTER_OPTIONS.tickMs.default,
       // Equal seeds would give equal election timeouts, and so repeated split votes.
       seed: seed === undefined ? undefined : seed + id,
       members: Object.fromEntries(seedIds.map((id) => [id, addressOf(id)])),
@@ -436,7 +442,10 @@ export class TestCluster<Machine extends TestMachine> implements AsyncDisposable
   /** @param needsAll Whether a member's failure ends the wait. */
   async #waitForLeader(timeoutMs: number, needsAll: boolean): Promise<TestMember<Machine>> {
     const end = performance.now() + timeoutMs;
-    const { tickMs = TICK_MS_DEFAULT, electionTick = 10 } = this.#options;
+    const {
+      tickMs = CLUSTER_OPTIONS.tickMs.default,
+      electionTick = CONFIG_OPTIONS.electionTick.default,
+    } = this.#options;
     do {
       this.#checkOpen();
       for (const member of this.#members.values()) {

@@ -5,23 +5,23 @@
  */
 
 import { checkOptionNames } from "../../base/option_names.ts";
-import { checkInteger, ConfigError, SILENT_LOGGER } from "../../raft/mod.ts";
+import { applyOptionTable, checkInteger, ConfigError } from "../../raft/mod.ts";
 import { checkReachable, isLocal } from "../../transport/address.ts";
-import { SYSTEM_CLOCK } from "../contract/clock.ts";
 import { checkCompaction, type CheckedCompaction } from "../log_compaction/policy.ts";
 import { handledOnly } from "../contract/handlers.ts";
 import { MemoryMachine } from "../region/memory_machine.ts";
 import type { Placement } from "../region/recovery.ts";
-import type { Member, NodeOptions, RegionOptions, ReplicaMachine } from "../contract/options.ts";
-import { unpredictableSeed } from "../common/random.ts";
 import {
+  type Member,
   MEMBER_OPTIONS,
   NODE_OPTIONS,
-  OBSERVER_METHODS,
+  type NodeOptions,
   REGION_OPTIONS,
-} from "../contract/option_names.ts";
+  type RegionOptions,
+  type ReplicaMachine,
+} from "../contract/options.ts";
+import { unpredictableSeed } from "../common/random.ts";
 import { checkLimits } from "../contract/limits.ts";
-import { ELECTION_TICK_DEFAULT } from "../peer/core.ts";
 import { Peer } from "../peer/peer.ts";
 import type { PeerOptions } from "../contract/peer_options.ts";
 import { NODE_REGION_ID } from "../../transport/contract.ts";
@@ -30,6 +30,7 @@ import { MemorySnapshotStore } from "../snapshots/memory_store.ts";
 import type { SnapshotStore } from "../../storage/snapshot_store.ts";
 import type { Codec, DurableStateMachine } from "../contract/state_machine.ts";
 import { NAME_LENGTH_MAX } from "../../base/member_name.ts";
+import { OBSERVER_METHODS } from "../contract/observer.ts";
 
 /** A replica's state machine, adapted to the durable interface. */
 export interface CheckedMachine {
@@ -43,8 +44,6 @@ export interface CheckedRegion extends Placement, CheckedMachine {}
 
 /** Key of the internal option through which the simulator supplies `NodeInternals`. */
 export const INTERNALS: unique symbol = Symbol("node internals");
-
-const CHECK_INTERVAL_MS_DEFAULT = 3_600_000;
 
 /** Settings that only the simulator overrides. */
 export interface NodeInternals {
@@ -75,11 +74,6 @@ export interface CheckedNodeOptions extends NodeInternals, Required<Pick<NodeOpt
  */
 export const ELECTIONS_MAX = 64;
 
-/** Default tick interval in milliseconds. */
-export const TICK_MS_DEFAULT = 100;
-const REQUEST_TIMEOUT_MS_DEFAULT = 5_000;
-const SNAPSHOT_SENDS_MAX_DEFAULT = 2;
-
 /**
  * Validates node options and fills in defaults. The Raft core validates its own options.
  *
@@ -91,7 +85,7 @@ export function checkNodeOptions(
   checkOptionNames(options, NODE_OPTIONS);
   checkObserver(options.observer);
   const { id: nodeId, storage, cluster } = options;
-  checkInteger("id", nodeId, 1);
+  const values = applyOptionTable(options, NODE_OPTIONS);
   if (storage.identity.id !== nodeId) {
     throw new ConfigError(
       `id must be ${storage.identity.id} to match the storage: current value is ${nodeId}`,
@@ -109,17 +103,6 @@ export function checkNodeOptions(
         "pass the path to new DataDirectory()",
     );
   }
-  const tickMs = options.tickMs ?? TICK_MS_DEFAULT;
-  const requestTimeoutMs = options.requestTimeoutMs ?? REQUEST_TIMEOUT_MS_DEFAULT;
-  checkInteger("tickMs", tickMs, 1);
-  checkInteger("requestTimeoutMs", requestTimeoutMs, 1);
-  const snapshotSendsMax = options.snapshotSendsMax ?? SNAPSHOT_SENDS_MAX_DEFAULT;
-  checkInteger("snapshotSendsMax", snapshotSendsMax, 1);
-  const { checkIntervalMs = CHECK_INTERVAL_MS_DEFAULT } = options;
-  checkInteger("checkIntervalMs", checkIntervalMs, 0);
-  if (options.sessionClockMs !== undefined) {
-    checkInteger("sessionClockMs", options.sessionClockMs, 1);
-  }
   for (const [id, address] of Object.entries(options.nodes ?? {})) {
     checkInteger("each key of nodes", Number(id), 1);
     checkMemberAddresses(`nodes[${id}] `, { address }, options.localOnly);
@@ -128,39 +111,36 @@ export function checkNodeOptions(
   if (replicas !== undefined && typeof replicas?.open !== "function") {
     throw new ConfigError("replicas.open must be a function that returns a state machine");
   }
-  checkInteger("version", options.version ?? 0, 0);
-  if (typeof (options.holdVersion ?? false) !== "boolean") {
+  if (typeof values.holdVersion !== "boolean") {
     throw new ConfigError(`holdVersion must be a boolean: current value is ${options.holdVersion}`);
   }
-  if (options.seed !== undefined) checkInteger("seed", options.seed, 0);
   const regions = checkRegions(options);
   if (options.autoJoin !== undefined && options.quiesce) {
     throw new ConfigError("autoJoin needs heartbeats to tell which members respond: unset quiesce");
   }
-  const { heartbeatTick = 1, electionTick = ELECTION_TICK_DEFAULT } = options;
+  const { heartbeatTick, electionTick } = values;
   if (regions.length === 0) {
     // Validate these now: a node without regions has no `Peer` that would.
-    checkInteger("heartbeatTick", heartbeatTick, 1);
     checkInteger("electionTick", electionTick, heartbeatTick + 1);
     checkLimits(options.limits);
   }
   return {
     nodeId,
-    snapshotSendsMax,
+    snapshotSendsMax: values.snapshotSendsMax,
     compaction: checkCompaction(options.compaction),
     regions,
     quiesce: options.quiesce ?? (replicas !== undefined || regions.length > 1),
     electionsMax: ELECTIONS_MAX,
-    tickMs,
+    tickMs: values.tickMs,
     electionTick,
     heartbeatTick,
-    requestTimeoutMs,
-    logger: options.logger ?? SILENT_LOGGER,
+    requestTimeoutMs: values.requestTimeoutMs,
+    logger: values.logger,
     seed: options.seed ?? unpredictableSeed(),
-    clock: options.clock ?? SYSTEM_CLOCK,
+    clock: values.clock,
     entropy: unpredictableSeed,
     sessionLimits: undefined,
-    checkIntervalMs,
+    checkIntervalMs: values.checkIntervalMs,
     snapshots: storage.directory?.openSnapshots() ?? new MemorySnapshotStore(),
     createPeer: (peerOptions) => new Peer(peerOptions),
     ...options[INTERNALS],
@@ -193,12 +173,11 @@ function checkRegions({ regions, replicas, id: nodeId, localOnly }: NodeOptions)
  * @throws ConfigError if one is invalid.
  */
 export function checkPlacement(
-  region: Omit<RegionOptions, keyof ReplicaMachine>,
+  region: Pick<RegionOptions, "regionId" | "peerId" | "members" | "join">,
   nodeId: number,
   localOnly: boolean | undefined,
 ): Placement {
-  const regionId = region.regionId ?? 1;
-  checkInteger("regionId", regionId, 1);
+  const { regionId, join } = applyOptionTable(region, REGION_OPTIONS);
   if (regionId === NODE_REGION_ID) {
     throw new ConfigError(`regionId ${regionId} is reserved: choose a lower ID`);
   }
@@ -231,7 +210,7 @@ export function checkPlacement(
         `current value is ${peerId}`,
     );
   }
-  return { regionId, peerId, members, join: region.join ?? false };
+  return { regionId, peerId, members, join };
 }
 
 /**

@@ -5,6 +5,7 @@
  */
 
 import type { CommandType, ResultFor } from "./handlers.ts";
+import type { OptionNames } from "../../base/option_names.ts";
 
 /**
  * An event of `Node.changes`: an applied command, or a request to reload the state because commands
@@ -62,3 +63,6 @@ export interface ChangesOptions {
   /** Ends the iteration with `CancelledError`. */
   readonly signal?: AbortSignal | undefined;
 }
+
+/** The table of `ChangesOptions`. */
+export const CHANGES_OPTIONS: OptionNames<ChangesOptions> = { regionId: true, signal: true };

@@ -4,6 +4,9 @@
  * @module
  */
 
+import { LONGEST_TIMER_MS } from "../../base/timers.ts";
+import type { OptionTable } from "../../raft/mod.ts";
+
 /** The argument of one run of a leader task. */
 export interface Leadership {
   /** Aborted when this member stops leading, the task is stopped or fails, or the node stops. */
@@ -33,6 +36,13 @@ export interface LeaderTaskOptions {
    */
   readonly onError?: ((error: unknown) => unknown) | undefined;
 }
+
+/** The table of `LeaderTaskOptions`. */
+export const LEADER_TASK_OPTIONS = {
+  regionId: true,
+  retryMs: { default: 1_000, min: 1, max: LONGEST_TIMER_MS },
+  onError: true,
+} satisfies OptionTable<LeaderTaskOptions>;
 
 /** A task registered with `Node.whileLeader`. */
 export interface LeaderTask {

@@ -5,7 +5,7 @@
  */
 
 import { checkOptionNames } from "../../base/option_names.ts";
-import { checkInteger } from "../../raft/mod.ts";
+import { applyOptionTable, type OptionTable } from "../../raft/mod.ts";
 
 /** Backpressure and batching limits of a replica. */
 export interface PeerLimits {
@@ -75,25 +75,25 @@ export type CheckedLimits = Required<PeerLimits>;
 
 const MIB = 1024 * 1024;
 
-const DEFAULTS: CheckedLimits = {
-  pendingProposalsMax: 16_384,
-  pendingProposalBytesMax: 64 * MIB,
-  pendingReadsMax: 65_536,
-  commandBytesMax: 1.5 * MIB,
-  proposalEntriesMax: 1024,
-  appendBytesMax: MIB,
-  inflightMessagesMax: 256,
-  inflightBytesMax: 8 * MIB,
-  inflightEntriesMax: 4096,
-  uncommittedBytesMax: 128 * MIB,
-  applyBytesMax: 4 * MIB,
-};
-
 /**
  * Upper bound on `pendingProposalsMax`, set by the leader's deduplication window (see
  * `../peer/forwarded_proposals.ts`).
  */
 export const PENDING_PROPOSALS_BOUND = 32_768;
+
+const LIMIT_OPTIONS = {
+  pendingProposalsMax: { default: 16_384, min: 1, max: PENDING_PROPOSALS_BOUND },
+  pendingProposalBytesMax: { default: 64 * MIB, min: 1 },
+  pendingReadsMax: { default: 65_536, min: 1 },
+  commandBytesMax: { default: 1.5 * MIB, min: 1 },
+  proposalEntriesMax: { default: 1024, min: 1 },
+  appendBytesMax: { default: MIB, min: 1 },
+  inflightMessagesMax: { default: 256, min: 1 },
+  inflightBytesMax: { default: 8 * MIB, min: 1 },
+  inflightEntriesMax: { default: 4096, min: 1 },
+  uncommittedBytesMax: { default: 128 * MIB, min: 1 },
+  applyBytesMax: { default: 4 * MIB, min: 1 },
+} satisfies OptionTable<PeerLimits>;
 
 /**
  * Validates limits and fills in defaults.
@@ -101,37 +101,8 @@ export const PENDING_PROPOSALS_BOUND = 32_768;
  * @throws ConfigError if a limit is invalid.
  */
 export function checkLimits(limits: PeerLimits = {}): CheckedLimits {
-  const checked = checkIntegers("limits", limits, DEFAULTS, () => 1);
-  checkInteger(
-    "limits.pendingProposalsMax",
-    checked.pendingProposalsMax,
-    1,
-    PENDING_PROPOSALS_BOUND,
-  );
-  return checked;
-}
-
-/**
- * Validates integer options and fills in defaults.
- *
- * @param path Name of the enclosing option.
- * @param minimumOf Returns the minimum value of an option.
- * @throws ConfigError if an option is invalid.
- */
-export function checkIntegers<Name extends string>(
-  path: string,
-  given: Readonly<Partial<Record<Name, number>>>,
-  defaults: Readonly<Record<Name, number>>,
-  minimumOf: (name: Name) => number,
-): Record<Name, number> {
-  checkOptionNames(given, defaults, path);
-  const checked: Record<Name, number> = { ...defaults };
-  for (const name of Object.keys(defaults) as Name[]) {
-    const value = given[name] ?? defaults[name];
-    checkInteger(`${path}.${name}`, value, minimumOf(name));
-    checked[name] = value;
-  }
-  return checked;
+  checkOptionNames(limits, LIMIT_OPTIONS, "limits");
+  return applyOptionTable(limits, LIMIT_OPTIONS, "limits");
 }
 
 /** Log compaction thresholds and retention. */
@@ -168,3 +139,13 @@ export interface CompactionOptions {
    */
   readonly laggingBytesMax?: number;
 }
+
+/** The table of `CompactionOptions`. */
+export const COMPACTION_OPTIONS = {
+  entriesMax: { default: 50_000, min: 1 },
+  bytesMax: { default: 64 * MIB, min: 1 },
+  keepEntries: { default: 10_000, min: 0 },
+  keepBytes: { default: 16 * MIB, min: 0 },
+  laggingEntriesMax: { default: 1_000_000, min: 1 },
+  laggingBytesMax: { default: 512 * MIB, min: 1 },
+} satisfies OptionTable<CompactionOptions>;

@@ -6,6 +6,7 @@
 
 import type { PeerId, RaftError, Role } from "../../raft/mod.ts";
 import type { LogCommand } from "./state_machine.ts";
+import type { OptionNames } from "../../base/option_names.ts";
 
 /** One replica of a region. An `Observer` event names the local one that it refers to. */
 export interface Peer {
@@ -43,3 +44,12 @@ export interface Observer {
   /** The node stopped. `error` is undefined after a normal `stop()`. */
   stopped?(nodeId: number, error: RaftError | undefined): void;
 }
+
+/** The methods of `Observer`. */
+export const OBSERVER_METHODS: OptionNames<Observer> = {
+  leaderChanged: true,
+  roleChanged: true,
+  committed: true,
+  removed: true,
+  stopped: true,
+};

@@ -4,13 +4,21 @@
  * @module
  */
 
-import type { Logger, MemberRecord, PeerId } from "../../raft/mod.ts";
+import {
+  CONFIG_OPTIONS,
+  type Logger,
+  type MemberRecord,
+  type OptionTable,
+  type PeerId,
+  SILENT_LOGGER,
+} from "../../raft/mod.ts";
 import type { NodeStorage } from "../../storage/contract.ts";
 import type { Transport } from "../../transport/contract.ts";
-import type { Clock } from "./clock.ts";
+import { type Clock, SYSTEM_CLOCK } from "./clock.ts";
 import type { CompactionOptions, PeerLimits } from "./limits.ts";
 import type { Observer } from "./observer.ts";
 import type { Codec, DurableStateMachine, StateMachine } from "./state_machine.ts";
+import type { OptionNames } from "../../base/option_names.ts";
 
 /** The IDs and addresses of a region member. */
 export interface Member {
@@ -59,6 +67,17 @@ export interface NewMember extends Omit<Member, "peerId"> {
   readonly replaces?: PeerId;
 }
 
+/** The table of `NewMember`. */
+export const NEW_MEMBER_OPTIONS: OptionNames<NewMember> = {
+  peerId: true,
+  nodeId: true,
+  address: true,
+  clientAddress: true,
+  name: true,
+  becomesVoter: true,
+  replaces: true,
+};
+
 /** A member of a region as one node sees it. */
 export interface MemberStatus {
   /** ID of the replica within its region. */
@@ -82,6 +101,20 @@ export interface MemberStatus {
   /** Whether this node believes the member is the leader. */
   readonly leader: boolean;
 }
+
+/** The keys of `Member`, and of `MemberStatus` so that `members` can be `node.members()`. */
+export const MEMBER_OPTIONS: OptionNames<Member & MemberStatus> = {
+  peerId: true,
+  nodeId: true,
+  address: true,
+  clientAddress: true,
+  name: true,
+  replaces: true,
+  version: true,
+  holdVersion: true,
+  voter: true,
+  leader: true,
+};
 
 /** Options for a node's replica of one region (Raft group). */
 export interface RegionOptions {
@@ -125,6 +158,17 @@ export interface RegionOptions {
   readonly join?: boolean;
 }
 
+/** The table of `RegionOptions`. */
+export const REGION_OPTIONS = {
+  machine: true,
+  commands: true,
+  results: true,
+  regionId: { default: 1, min: 1 },
+  peerId: true,
+  members: true,
+  join: { default: false },
+} satisfies OptionTable<RegionOptions>;
+
 /** Identifies a replica. */
 export interface ReplicaId {
   /** ID of the region. */
@@ -149,19 +193,6 @@ export interface ReplicaFactory {
    * machines that persist their own state. Called again at each start, so it must be idempotent.
    */
   readonly destroy?: ((replica: ReplicaId) => void | Promise<void>) | undefined;
-}
-
-/** Options for `Node.createRegion`. `timeoutMs` and `signal` limit only the wait for bootstrap. */
-export interface CreateRegionOptions
-  extends Pick<RegionOptions, "peerId" | "members" | "join">, RequestOptions {
-  /** Region ID, from 1 to 2^53-2. */
-  readonly regionId: number;
-  /**
-   * Path of a backup file to start from, of any region or cluster. `members` must list only this
-   * node, which must not host the region. Client sessions in the backup expire.
-   * @default the region starts empty
-   */
-  readonly backup?: string | undefined;
 }
 
 /** The options of `Node.open`. */
@@ -298,6 +329,42 @@ export interface NodeOptions {
   readonly clock?: Clock;
 }
 
+/** The options of `Node.open` that `open` also has. */
+export const SHARED_OPTIONS = {
+  id: { required: true, min: 1 },
+  cluster: true,
+  version: { default: 0, min: 0 },
+  holdVersion: { default: false },
+  snapshotSendsMax: { default: 2, min: 1 },
+  initialNodes: true,
+  quiesce: true,
+  tickMs: { default: 100, min: 1 },
+  electionTick: CONFIG_OPTIONS.electionTick,
+  heartbeatTick: CONFIG_OPTIONS.heartbeatTick,
+  requestTimeoutMs: { default: 5_000, min: 1 },
+  sessionClockMs: { default: 10_000, min: 1 },
+  checkIntervalMs: { default: 3_600_000, min: 0 },
+  compaction: true,
+  limits: true,
+  logger: { default: SILENT_LOGGER },
+  observer: true,
+  onStop: true,
+  seed: { min: 0 },
+  clock: { default: SYSTEM_CLOCK },
+} satisfies Partial<OptionTable<NodeOptions>>;
+
+/** The table of `NodeOptions`. */
+export const NODE_OPTIONS = {
+  ...SHARED_OPTIONS,
+  storage: true,
+  transport: true,
+  localOnly: true,
+  autoJoin: true,
+  nodes: true,
+  regions: true,
+  replicas: true,
+} satisfies OptionTable<NodeOptions>;
+
 /** Options common to all requests. */
 export interface RequestOptions {
   /**
@@ -314,6 +381,35 @@ export interface RequestOptions {
   readonly timeoutMs?: number | undefined;
 }
 
+/** The table of `RequestOptions`. */
+export const REQUEST_OPTIONS: OptionNames<RequestOptions> = {
+  regionId: true,
+  signal: true,
+  timeoutMs: true,
+};
+
+/** Options for `Node.createRegion`. `timeoutMs` and `signal` limit only the wait for bootstrap. */
+export interface CreateRegionOptions
+  extends Pick<RegionOptions, "peerId" | "members" | "join">, RequestOptions {
+  /** Region ID, from 1 to 2^53-2. */
+  readonly regionId: number;
+  /**
+   * Path of a backup file to start from, of any region or cluster. `members` must list only this
+   * node, which must not host the region. Client sessions in the backup expire.
+   * @default the region starts empty
+   */
+  readonly backup?: string | undefined;
+}
+
+/** The table of `CreateRegionOptions`. */
+export const CREATE_REGION_OPTIONS: OptionNames<CreateRegionOptions> = {
+  ...REQUEST_OPTIONS,
+  peerId: true,
+  members: true,
+  join: true,
+  backup: true,
+};
+
 /** Options of `Node.read`. */
 export interface ReadOptions extends RequestOptions {
   /**
@@ -324,6 +420,12 @@ export interface ReadOptions extends RequestOptions {
    */
   readonly waitForApply?: boolean;
 }
+
+/** The table of `ReadOptions`. */
+export const READ_OPTIONS: OptionNames<ReadOptions> = {
+  ...REQUEST_OPTIONS,
+  waitForApply: true,
+};
 
 /** A command's position in a client session, for services that proxy remote clients. */
 export interface SessionPosition {
@@ -359,6 +461,19 @@ export interface ProposalOptions extends RequestOptions {
     | undefined;
 }
 
+/** The table of `ProposalOptions`. */
+export const PROPOSAL_OPTIONS: OptionNames<ProposalOptions> = {
+  ...REQUEST_OPTIONS,
+  session: true,
+  requires: true,
+};
+
+/** The `ProposalOptions` that a `ClientSession` accepts. */
+export const SESSION_PROPOSAL_OPTIONS: OptionNames<Omit<ProposalOptions, "session">> = {
+  ...REQUEST_OPTIONS,
+  requires: true,
+};
+
 /** Options for opening a client session. */
 export interface SessionOptions extends RequestOptions {
   /**
@@ -368,6 +483,12 @@ export interface SessionOptions extends RequestOptions {
    */
   readonly idleTimeoutMs?: number;
 }
+
+/** The table of `SessionOptions`. */
+export const SESSION_OPTIONS = {
+  ...REQUEST_OPTIONS,
+  idleTimeoutMs: { default: 300_000, min: 1, max: 30 * 24 * 3_600_000 },
+} satisfies OptionTable<SessionOptions>;
 
 /** Options for opening a session on behalf of a remote client. */
 export interface SessionIdOptions extends SessionOptions {
@@ -379,11 +500,23 @@ export interface SessionIdOptions extends SessionOptions {
   readonly owner?: number;
 }
 
+/** The table of `SessionIdOptions`. */
+export const SESSION_ID_OPTIONS = {
+  ...SESSION_OPTIONS,
+  owner: true,
+} satisfies OptionTable<SessionIdOptions>;
+
 /** Options for closing a remote client's session. */
 export interface SessionEndOptions extends RequestOptions {
   /** Client identity. If set, it must match the owner that opened the session. */
   readonly owner?: number;
 }
+
+/** The table of `SessionEndOptions`. */
+export const SESSION_END_OPTIONS: OptionNames<SessionEndOptions> = {
+  ...REQUEST_OPTIONS,
+  owner: true,
+};
 
 /** Options for removing a member. */
 export interface RemovalOptions extends RequestOptions {
@@ -393,6 +526,12 @@ export interface RemovalOptions extends RequestOptions {
    */
   readonly force?: boolean;
 }
+
+/** The table of `RemovalOptions`. */
+export const REMOVAL_OPTIONS: OptionNames<RemovalOptions> = {
+  ...REQUEST_OPTIONS,
+  force: true,
+};
 
 /**
  * Options for rebuilding a member.
@@ -407,6 +546,9 @@ export interface RebuildOptions extends RequestOptions {
   readonly source?: PeerId | string | undefined;
 }
 
+/** The table of `RebuildOptions`. */
+export const REBUILD_OPTIONS: OptionNames<RebuildOptions> = { ...REQUEST_OPTIONS, source: true };
+
 /** The options of `Node.stop`. */
 export interface StopOptions {
   /**
@@ -417,6 +559,11 @@ export interface StopOptions {
   readonly handoverMs?: number;
 }
 
+/** The table of `StopOptions`. */
+export const STOP_OPTIONS: OptionNames<StopOptions> = {
+  handoverMs: true,
+};
+
 /** Options for `Node.backup`. `timeoutMs` limits the wait to catch up, not the stream. */
 export interface BackupOptions extends RequestOptions {
   /**
@@ -426,3 +573,9 @@ export interface BackupOptions extends RequestOptions {
    */
   readonly stale?: boolean;
 }
+
+/** The table of `BackupOptions`. */
+export const BACKUP_OPTIONS: OptionNames<BackupOptions> = {
+  ...REQUEST_OPTIONS,
+  stale: true,
+};

@@ -22,10 +22,8 @@ import { decodeBootstrapRecord } from "../bootstrap/codec.ts";
 import { unpredictableSeed } from "../common/random.ts";
 import { checkSupported, NO_VERSIONS } from "../common/versions.ts";
 import { SYSTEM_CLOCK } from "../contract/clock.ts";
-import type { AutoJoin, NodeOptions } from "../contract/options.ts";
+import { type AutoJoin, NODE_OPTIONS, type NodeOptions } from "../contract/options.ts";
 import { callerAddress } from "../membership/request_codec.ts";
-import { ELECTION_TICK_DEFAULT } from "../peer/core.ts";
-import { TICK_MS_DEFAULT } from "../context/resolved_options.ts";
 import {
   decodeDiscoveryRequest,
   discover,
@@ -152,7 +150,7 @@ export function storedPlacement(stored: StoredMember, replica: NamedReplica): Pl
  * @throws The transport's error if it cannot listen, or the reason of `signal`.
  */
 export async function findPlacement(options: PlacementOptions): Promise<Placement> {
-  const { transport, signal, clock = SYSTEM_CLOCK, tickMs = TICK_MS_DEFAULT } = options;
+  const { transport, signal, clock = SYSTEM_CLOCK, tickMs = NODE_OPTIONS.tickMs.default } = options;
   try {
     const initial = initialPlacement(options);
     if (initial !== undefined && !options.isAutomatic) return initial;
@@ -219,7 +217,7 @@ class Search {
 
   constructor(options: PlacementOptions) {
     const { entropy = unpredictableSeed, stored, members } = this.#options = options;
-    this.#electionTick = options.electionTick ?? ELECTION_TICK_DEFAULT;
+    this.#electionTick = options.electionTick ?? NODE_OPTIONS.electionTick.default;
     this.#token = `${entropy()}-${entropy()}`;
     this.#disk = stored?.bootstrap && decodeBootstrapRecord(stored.bootstrap).disk;
     for (const { name, address } of members) {

@@ -18,11 +18,11 @@ import type { NodeStorage, RaftStorage, RegionInit } from "../../storage/contrac
 import { restoredBootstrap } from "../bootstrap/codec.ts";
 import { encodeProposalId, sessionPartOf } from "../common/envelope.ts";
 import type { MachineDescriptor } from "../contract/state_machine.ts";
-import { SESSION_TIMEOUT_MS_MAX } from "../sessions/limits.ts";
 import { encodeSessionEntry } from "../sessions/operation.ts";
 import type { SnapshotStore, StoredSnapshot } from "../../storage/snapshot_store.ts";
 import type { OpenBackup } from "../../storage/backup_format.ts";
 import { INITIAL_INDEX, INITIAL_TERM } from "../common/initial_position.ts";
+import { SESSION_OPTIONS } from "../contract/options.ts";
 
 /** The starting point of a restored cluster, which must be the same on all of its members. */
 export interface Seed
@@ -135,7 +135,7 @@ async function beginLog(
   const { index, term } = replayed.at(-1) ?? { index: commitIndex, term: INITIAL_TERM };
   // The first new entry expires all sessions, whose clients may have seen writes after the backup.
   // Every member has these entries, so the first leader commits them.
-  const expiry = encodeSessionEntry({ elapsedMs: SESSION_TIMEOUT_MS_MAX });
+  const expiry = encodeSessionEntry({ elapsedMs: SESSION_OPTIONS.idleTimeoutMs.max });
   const context = hasSessions ? encodeProposalId(0, 0, 0, 0, expiry) : undefined;
   const entries = [createEntry({ index: index + 1, term, context })];
   if (command !== undefined) entries.push(createEntry({ index: index + 2, term, command }));

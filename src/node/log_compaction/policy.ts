@@ -4,22 +4,12 @@
  * @module
  */
 
-import { entrySize, type RaftLogEntry } from "../../raft/mod.ts";
-import { checkIntegers, type CompactionOptions } from "../contract/limits.ts";
+import { applyOptionTable, entrySize, type RaftLogEntry } from "../../raft/mod.ts";
+import { COMPACTION_OPTIONS, type CompactionOptions } from "../contract/limits.ts";
+import { checkOptionNames } from "../../base/option_names.ts";
 
 /** The options with defaults applied. */
 export type CheckedCompaction = Required<CompactionOptions>;
-
-const MIB = 1024 * 1024;
-
-const DEFAULTS: CheckedCompaction = {
-  entriesMax: 50_000,
-  bytesMax: 64 * MIB,
-  keepEntries: 10_000,
-  keepBytes: 16 * MIB,
-  laggingEntriesMax: 1_000_000,
-  laggingBytesMax: 512 * MIB,
-};
 
 /**
  * Validates compaction options and fills in defaults.
@@ -27,12 +17,8 @@ const DEFAULTS: CheckedCompaction = {
  * @throws ConfigError if an option is invalid.
  */
 export function checkCompaction(options: CompactionOptions = {}): CheckedCompaction {
-  const checked = checkIntegers(
-    "compaction",
-    options,
-    DEFAULTS,
-    (name) => name.startsWith("keep") ? 0 : 1,
-  );
+  checkOptionNames(options, COMPACTION_OPTIONS, "compaction");
+  const checked = applyOptionTable(options, COMPACTION_OPTIONS, "compaction");
   // Retention must stay below the trigger threshold, or compaction would discard nothing.
   checked.keepEntries = Math.min(checked.keepEntries, Math.floor(checked.entriesMax / 2));
   checked.keepBytes = Math.min(checked.keepBytes, Math.floor(checked.bytesMax / 2));

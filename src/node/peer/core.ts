@@ -14,9 +14,6 @@ import {
 import type { CheckedLimits } from "../contract/limits.ts";
 import type { PeerOptions } from "../contract/peer_options.ts";
 
-/** Default election timeout, in ticks. */
-export const ELECTION_TICK_DEFAULT = 10;
-
 const NO_BYTES = new Uint8Array(0);
 
 /** Returns the metadata of a snapshot taken now, or undefined if unavailable. */
@@ -53,8 +50,8 @@ export function createCore(
     id: options.id,
     storage: coreStorage(options.storage, describe),
     random: options.random,
-    electionTick: options.electionTick ?? ELECTION_TICK_DEFAULT,
-    heartbeatTick: options.heartbeatTick ?? 1,
+    electionTick: options.electionTick,
+    heartbeatTick: options.heartbeatTick,
     // Also raises the commit index, whose updates are written lazily and may have been lost.
     applied: options.lastApplied,
     asyncStorageWrites: true,

@@ -11,6 +11,7 @@
 
 import {
   CompactedError,
+  CONFIG_OPTIONS,
   type MemberList,
   type MemberRecord,
   type Message,
@@ -31,7 +32,7 @@ import { Followers } from "./followers.ts";
 import { SendPolicy } from "./send_policy.ts";
 import { AppendQueue } from "./append_queue.ts";
 import { ApplyQueue } from "./apply_queue.ts";
-import { createCore, ELECTION_TICK_DEFAULT } from "./core.ts";
+import { createCore } from "./core.ts";
 import type { CallerQueue, ErrorOf, PeerContext } from "./context.ts";
 import { CoreInput } from "./core_input.ts";
 import { CoreOutput } from "./core_output.ts";
@@ -147,7 +148,9 @@ export class Peer {
    * @internal
    */
   constructor(options: PeerOptions) {
-    const { id, epoch, storage, electionTick = ELECTION_TICK_DEFAULT, heartbeatTick = 1 } = options;
+    const { id, epoch, storage } = options;
+    const { electionTick = CONFIG_OPTIONS.electionTick.default } = options;
+    const { heartbeatTick = CONFIG_OPTIONS.heartbeatTick.default } = options;
     const { logger = SILENT_LOGGER, nodeOf = () => 0, wallMs = () => 0 } = options;
     const { isWatched = () => false, isSnapshotFailing = () => false } = options;
     this.id = id;

@@ -6,7 +6,7 @@
  */
 
 import { checkOptionNames } from "../../base/option_names.ts";
-import { checkInteger } from "../../raft/mod.ts";
+import { applyOptionTable, checkInteger } from "../../raft/mod.ts";
 import {
   OverloadedError,
   RequestError,
@@ -18,20 +18,18 @@ import type { ProposalResult } from "../contract/events.ts";
 import type { CommandType, OfType, ResultFor } from "../contract/handlers.ts";
 import { inDoubt, throwIfCancelled } from "../common/cancellation.ts";
 import { EPOCH_BOUND } from "../common/integers.ts";
-import { REQUEST_OPTIONS, SESSION_PROPOSAL_OPTIONS } from "../contract/option_names.ts";
-import type {
-  ProposalOptions,
-  RequestOptions,
-  SessionEndOptions,
-  SessionIdOptions,
-  SessionOptions,
-  SessionPosition,
-} from "../contract/options.ts";
 import {
-  SESSION_TIMEOUT_MS_DEFAULT,
-  SESSION_TIMEOUT_MS_MAX,
-  SESSION_WINDOW,
-} from "../sessions/limits.ts";
+  type ProposalOptions,
+  REQUEST_OPTIONS,
+  type RequestOptions,
+  SESSION_OPTIONS,
+  SESSION_PROPOSAL_OPTIONS,
+  type SessionEndOptions,
+  type SessionIdOptions,
+  type SessionOptions,
+  type SessionPosition,
+} from "../contract/options.ts";
+import { SESSION_WINDOW } from "../sessions/limits.ts";
 import { formatSessionId, parseSessionId, type SessionKey } from "../sessions/operation.ts";
 import { SequenceNumbers } from "../sessions/sequence_numbers.ts";
 import type { Calls } from "./calls.ts";
@@ -193,7 +191,8 @@ export class ClientSessions {
   /** Opens a session for callers on this node. */
   async open<Command, Result>(options: SessionOptions): Promise<ClientSession<Command, Result>> {
     const { electionTick, tickMs } = this.#context;
-    const { regionId, idleTimeoutMs = SESSION_TIMEOUT_MS_DEFAULT } = options;
+    const { regionId } = options;
+    const { idleTimeoutMs } = applyOptionTable(options, SESSION_OPTIONS);
     const session = new ClientSession<Command, Result>(await this.#open(options), {
       node: this.#node,
       regionId,
@@ -235,8 +234,7 @@ export class ClientSessions {
   }
 
   async #open(options: SessionIdOptions): Promise<SessionKey> {
-    const { idleTimeoutMs: timeoutMs = SESSION_TIMEOUT_MS_DEFAULT } = options;
-    checkInteger("idleTimeoutMs", timeoutMs, 1, SESSION_TIMEOUT_MS_MAX);
+    const { idleTimeoutMs: timeoutMs } = applyOptionTable(options, SESSION_OPTIONS);
     const open = {
       nonce: this.#context.entropy() % EPOCH_BOUND,
       owner: ownerOf(options),

@@ -7,14 +7,17 @@
 import process from "node:process";
 import { errorMessage } from "../../base/error_message.ts";
 import { LONGEST_TIMER_MS } from "../../base/timers.ts";
-import { checkInteger, ConfigError, type Logger } from "../../raft/mod.ts";
+import { applyOptionTable, ConfigError, type Logger } from "../../raft/mod.ts";
 import { inRootContext } from "../common/async_context.ts";
 import type { Clock } from "../contract/clock.ts";
 import { CancelledError, StoppedError, UnknownRegionError } from "../contract/errors.ts";
-import type { Leadership, LeaderTask, LeaderTaskOptions } from "../contract/leader_task.ts";
+import {
+  LEADER_TASK_OPTIONS,
+  type Leadership,
+  type LeaderTask,
+  type LeaderTaskOptions,
+} from "../contract/leader_task.ts";
 import { verbatim } from "../../base/verbatim.ts";
-
-const RETRY_MS_DEFAULT = 1_000;
 
 type Work = (leadership: Leadership) => unknown;
 
@@ -40,11 +43,11 @@ export class LeaderTasks {
 
   /** Registers a task. `term` is the region's current `Peer.establishedTerm`. */
   add(work: Work, options: LeaderTaskOptions, regionId: number, term: number): LeaderTask {
-    const { retryMs = RETRY_MS_DEFAULT, onError } = options;
+    const { onError } = options;
     if (typeof work !== "function") {
       throw new ConfigError(`task must be a function: current value is ${String(work)}`);
     }
-    checkInteger("retryMs", retryMs, 1, LONGEST_TIMER_MS);
+    const { retryMs } = applyOptionTable(options, LEADER_TASK_OPTIONS);
     if (this.#isStopped) return { stop: () => Promise.resolve() };
     const report = (error: unknown, term: number): void => {
       const failed = `a leader task of region ${regionId} failed in term ${term}`;

@@ -27,12 +27,3 @@ export const SESSION_LIMITS: SessionLimits = Object.freeze({
   sessionResultBytesMax: 256 * 1024,
   resultBytesMax: 64 * 1024 * 1024,
 });
-
-/** Default idle timeout of a session, in milliseconds. */
-export const SESSION_TIMEOUT_MS_DEFAULT = 300_000;
-
-/** Maximum idle timeout of a session, in milliseconds (30 days). */
-export const SESSION_TIMEOUT_MS_MAX = 2_592_000_000;
-
-/** Default interval at which the leader advances the session clock, in milliseconds. */
-export const SESSION_CLOCK_MS_DEFAULT = 10_000;

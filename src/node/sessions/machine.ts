@@ -22,10 +22,11 @@ import type {
   SessionRowChanges,
 } from "../contract/state_machine.ts";
 import { SessionCounters, type SessionStatus } from "../contract/status.ts";
-import { SESSION_CLOCK_MS_DEFAULT, type SessionLimits } from "./limits.ts";
+import type { SessionLimits } from "./limits.ts";
 import { decodeSessionEntry, encodeSessionEntry } from "./operation.ts";
 import type { CachedResult } from "./session.ts";
 import { REJECTIONS, type SessionOutcome, SessionTable } from "./table.ts";
+import { NODE_OPTIONS } from "../contract/options.ts";
 
 /** The state machine methods that sessions use. */
 export type SessionStateMachine = Pick<
@@ -75,7 +76,7 @@ export class SessionMachine {
    */
   constructor(
     machine: SessionStateMachine,
-    clockMs: number = SESSION_CLOCK_MS_DEFAULT,
+    clockMs: number = NODE_OPTIONS.sessionClockMs.default,
     limits?: SessionLimits,
   ) {
     this.#machine = machine;

@@ -6,9 +6,9 @@
  */
 
 import { join, resolve } from "node:path";
-import { checkOptionNames, type OptionNames } from "../../base/option_names.ts";
+import { checkOptionNames } from "../../base/option_names.ts";
 import type { Histogram } from "../../base/histogram.ts";
-import type { PeerId } from "../../raft/mod.ts";
+import type { OptionTable, PeerId } from "../../raft/mod.ts";
 import type { NodeIdentity, NodeStorage, RaftStorage, RegionInit } from "../contract.ts";
 import { closedError, StorageError } from "../errors.ts";
 import {
@@ -65,17 +65,17 @@ export interface SqliteStorageOptions extends NodeIdentity {
   readonly databaseBytesMax?: number;
 }
 
-const CACHE_BYTES = 16 * 1024 * 1024;
+const MIB = 1024 * 1024;
 
-const OPTION_NAMES: OptionNames<SqliteStorageOptions> = {
+const STORAGE_OPTIONS = {
   id: true,
   cluster: true,
   data: true,
-  cacheBytesMax: true,
-  transactionBytesMax: true,
-  checkpointBytes: true,
-  databaseBytesMax: true,
-};
+  cacheBytesMax: { default: 16 * MIB, min: 0 },
+  transactionBytesMax: { default: 8 * MIB, min: 1 },
+  checkpointBytes: { default: 4 * MIB, min: PAGE_BYTES },
+  databaseBytesMax: { min: PAGE_BYTES },
+} satisfies OptionTable<SqliteStorageOptions>;
 
 /** Durable storage in SQLite (WAL mode, every transaction synced): one database, many regions. */
 export class SqliteNodeStorage implements NodeStorage {
@@ -103,15 +103,16 @@ export class SqliteNodeStorage implements NodeStorage {
     writer: LogWriter,
     unlock: () => void,
   ) {
-    const { cluster, id, cacheBytesMax = CACHE_BYTES } = options;
+    const { cluster, id, cacheBytesMax = STORAGE_OPTIONS.cacheBytesMax.default } = options;
     this.identity = { cluster, id };
     this.directory = new DataDirectory(resolve(options.data));
     this.#unlock = unlock;
     this.#writer = writer;
     const path = join(this.directory.path, LOG_FILE);
     this.#committer = new GroupCommitter(writer, {
-      transactionBytesMax: options.transactionBytesMax ?? 8 * 1024 * 1024,
-      checkpointBytes: options.checkpointBytes ?? 4 * 1024 * 1024,
+      transactionBytesMax: options.transactionBytesMax ??
+        STORAGE_OPTIONS.transactionBytesMax.default,
+      checkpointBytes: options.checkpointBytes ?? STORAGE_OPTIONS.checkpointBytes.default,
     }, path);
     const reader = new LogReader(database, path);
     this.#shared = { committer: this.#committer, reader, cacheBytesMax };
@@ -284,7 +285,7 @@ export class SqliteNodeStorage implements NodeStorage {
 }
 
 function checkOptions(options: SqliteStorageOptions): void {
-  checkOptionNames(options, OPTION_NAMES);
+  checkOptionNames(options, STORAGE_OPTIONS);
   if (typeof options.data !== "string" || options.data === "") {
     throw new StorageError(
       "STORAGE_OPTION",
@@ -292,10 +293,12 @@ function checkOptions(options: SqliteStorageOptions): void {
     );
   }
   checkIdentity(options);
-  checkStorageInteger("cacheBytesMax", options.cacheBytesMax ?? 0, 0);
-  checkStorageInteger("transactionBytesMax", options.transactionBytesMax ?? 1, 1);
-  checkStorageInteger("checkpointBytes", options.checkpointBytes ?? PAGE_BYTES, PAGE_BYTES);
-  checkStorageInteger("databaseBytesMax", options.databaseBytesMax ?? PAGE_BYTES, PAGE_BYTES);
+  // `applyOptionTable` would throw a `ConfigError`, but callers expect `STORAGE_OPTION`.
+  for (const [name, row] of Object.entries(STORAGE_OPTIONS)) {
+    if (row === true) continue;
+    const value = options[name as keyof SqliteStorageOptions] ?? row.min;
+    checkStorageInteger(name, value as number, row.min);
+  }
 }
 
 /**

@@ -6,7 +6,14 @@
 
 import { checkOptionNames, type OptionNames } from "../../base/option_names.ts";
 import { LONGEST_TIMER_MS } from "../../base/timers.ts";
-import { checkInteger, ConfigError, type Logger, SILENT_LOGGER } from "../../raft/mod.ts";
+import {
+  applyOptionTable,
+  checkInteger,
+  ConfigError,
+  type Logger,
+  type OptionTable,
+  SILENT_LOGGER,
+} from "../../raft/mod.ts";
 import { type Endpoint, listenEndpoints } from "../address.ts";
 import { PeerTrust, type TlsOptions } from "./trust.ts";
 
@@ -171,7 +178,32 @@ export function receiveBytesMax({ messageBytesMax }: CheckedOptions): number {
 const KIB = 1024;
 const MIB = 1024 * KIB;
 const GIB = 1024 * MIB;
-const ANY = Number.MAX_SAFE_INTEGER;
+
+const TRANSPORT_OPTIONS = {
+  cluster: true,
+  id: { required: true, min: 1 },
+  listen: true,
+  tls: true,
+  insecure: true,
+  messageBytesMax: { default: 64 * MIB, min: KIB, max: GIB },
+  frameBytesMax: { default: MIB, min: KIB, max: 64 * MIB },
+  queueBytesMax: { min: 1 },
+  queueMessagesMax: { default: 16_384, min: 1 },
+  windowBytes: { default: 4 * MIB, min: KIB },
+  snapshotChunkBytes: { default: 256 * KIB, min: KIB, max: MIB },
+  snapshotBytesPerSecondMax: { default: 32 * MIB, min: 64 * KIB },
+  snapshotStallMs: { default: 60_000, min: 1, max: LONGEST_TIMER_MS },
+  connectionsMax: { default: 256, min: 2, max: 2 ** 31 - 1 },
+  connectTimeoutMs: { default: 5000, min: 1, max: LONGEST_TIMER_MS },
+  keepaliveMs: { default: 10_000, min: 1000, max: LONGEST_TIMER_MS },
+  keepaliveTimeoutMs: { default: 5000, min: 1, max: LONGEST_TIMER_MS },
+  drainMs: { default: 250, min: 0, max: LONGEST_TIMER_MS },
+  backoffMs: { default: 50, min: 1, max: LONGEST_TIMER_MS },
+  // Its lower bound is `backoffMs`, so `checkOptions` validates it.
+  backoffMsMax: { default: 2000 },
+  nowMs: { default: () => performance.now() },
+  logger: { default: SILENT_LOGGER },
+} satisfies OptionTable<GrpcTransportOptions>;
 
 const TLS_OPTION_NAMES: OptionNames<TlsOptions> = {
   certificates: true,
@@ -192,40 +224,14 @@ const TLS_OPTION_NAMES: OptionNames<TlsOptions> = {
  * @throws CertificateError if the certificates are invalid.
  */
 export function checkOptions(options: GrpcTransportOptions): CheckedOptions {
-  type Name = keyof GrpcTransportOptions;
-  const integer = (name: Name, fallback: number, min: number, max: number): number => {
-    const value = (options[name] ?? fallback) as number;
-    checkInteger(name, value, min, max);
-    return value;
-  };
-  const messageBytesMax = integer("messageBytesMax", 64 * MIB, KIB, GIB);
-  const backoffMs = integer("backoffMs", 50, 1, LONGEST_TIMER_MS);
-  const limits = {
-    messageBytesMax,
-    frameBytesMax: integer("frameBytesMax", MIB, KIB, 64 * MIB),
-    queueBytesMax: integer("queueBytesMax", 2 * messageBytesMax, 1, ANY),
-    queueMessagesMax: integer("queueMessagesMax", 16_384, 1, ANY),
-    windowBytes: integer("windowBytes", 4 * MIB, KIB, ANY),
-    snapshotChunkBytes: integer("snapshotChunkBytes", 256 * KIB, KIB, MIB),
-    snapshotBytesPerSecondMax: integer("snapshotBytesPerSecondMax", 32 * MIB, 64 * KIB, ANY),
-    snapshotStallMs: integer("snapshotStallMs", 60_000, 1, LONGEST_TIMER_MS),
-    connectionsMax: integer("connectionsMax", 256, 2, 2 ** 31 - 1),
-    backoffMs,
-    backoffMsMax: integer("backoffMsMax", 2000, backoffMs, LONGEST_TIMER_MS),
-    connectTimeoutMs: integer("connectTimeoutMs", 5000, 1, LONGEST_TIMER_MS),
-    keepaliveMs: integer("keepaliveMs", 10_000, 1000, LONGEST_TIMER_MS),
-    keepaliveTimeoutMs: integer("keepaliveTimeoutMs", 5000, 1, LONGEST_TIMER_MS),
-    drainMs: integer("drainMs", 250, 0, LONGEST_TIMER_MS),
-  };
-  const { id, cluster, tls, insecure } = options;
-  const nowMs = options.nowMs ?? (() => performance.now());
-  const logger = options.logger ?? SILENT_LOGGER;
-  const common = { ...limits, id, cluster, nowMs, logger };
-  const known: Record<Name, unknown> = { ...common, listen: options.listen, tls, insecure };
-  checkOptionNames(options, known);
+  checkOptionNames(options, TRANSPORT_OPTIONS);
+  const values = applyOptionTable(options, TRANSPORT_OPTIONS);
+  checkInteger("backoffMsMax", values.backoffMsMax, values.backoffMs, LONGEST_TIMER_MS);
+  const { id, cluster, tls } = options;
+  const queueBytesMax = options.queueBytesMax ?? 2 * values.messageBytesMax;
+  const common = { ...values, id, cluster, queueBytesMax };
   checkOptionNames(tls, TLS_OPTION_NAMES, "tls");
   checkName(cluster);
-  checkInteger("id", id, 1);
   const listen = listenEndpoints("listen", options.listen, tls !== undefined);
   checkSecurity(options);
   return { ...common, listen, tls: tls && new PeerTrust(tls, cluster, id, listen) };

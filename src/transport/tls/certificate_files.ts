@@ -6,9 +6,9 @@
 
 import type { Buffer } from "node:buffer";
 import { clearInterval, setInterval } from "node:timers";
-import { checkOptionNames, type OptionNames } from "../../base/option_names.ts";
+import { checkOptionNames } from "../../base/option_names.ts";
 import { LONGEST_TIMER_MS } from "../../base/timers.ts";
-import { checkInteger, type Logger, SILENT_LOGGER } from "../../raft/mod.ts";
+import { applyOptionTable, type Logger, type OptionTable, SILENT_LOGGER } from "../../raft/mod.ts";
 import { type Certificates, type CertificateSource, checkCertificates } from "./certificates.ts";
 import { RevocationFile } from "./crl.ts";
 import { CertificateError } from "./errors.ts";
@@ -53,15 +53,15 @@ export interface CertificateFilesOptions {
 
 type Contents = readonly (Buffer | undefined)[];
 
-const OPTION_NAMES: OptionNames<CertificateFilesOptions> = {
+const FILES_OPTIONS = {
   ca: true,
   certificate: true,
   privateKey: true,
   crl: true,
-  pollMs: true,
-  logger: true,
+  pollMs: { default: 2_000, min: 10, max: LONGEST_TIMER_MS },
+  logger: { default: SILENT_LOGGER },
   nowMs: true,
-};
+} satisfies OptionTable<CertificateFilesOptions>;
 
 /**
  * A certificate source that polls PEM files.
@@ -95,11 +95,10 @@ export class CertificateFiles implements CertificateSource {
    * @throws ConfigError if `pollMs` is out of range.
    */
   constructor(options: CertificateFilesOptions) {
-    checkOptionNames(options, OPTION_NAMES);
-    const { pollMs = 2_000 } = options;
-    checkInteger("pollMs", pollMs, 10, LONGEST_TIMER_MS);
+    checkOptionNames(options, FILES_OPTIONS);
+    const { pollMs, logger } = applyOptionTable(options, FILES_OPTIONS);
     this.#options = options;
-    this.#logger = options.logger ?? SILENT_LOGGER;
+    this.#logger = logger;
     this.#paths = [options.ca, options.certificate, options.privateKey];
     this.#used = this.#paths.map((path) =>
       path === undefined ? undefined : readCertificateFile(path)

@@ -7,7 +7,6 @@ import {
   type ApplyBatch,
   type ClientSession,
   type Node,
-  SESSION_TIMEOUT_MS_MAX,
   SESSION_WINDOW,
   SessionError,
   SessionMachine,
@@ -18,6 +17,7 @@ import { type ClusterOptions, ManualCluster, settle } from "../../harness/manual
 import { withResource } from "../../harness/with_resource.ts";
 import { command, ListMachine } from "../../harness/list_machine.ts";
 import { NUMBER_CODEC, SessionListMachine } from "./machine.ts";
+import { SESSION_OPTIONS } from "../../../src/node/contract/options.ts";
 
 const SESSIONS: ClusterOptions = {
   machine: (state) => new SessionListMachine(state) as unknown as ListMachine,
@@ -461,7 +461,7 @@ test("invalid session positions and timeouts are rejected", () =>
       await assert.rejects(node.propose(command("a"), { session }), { code: "INVALID_CONFIG" });
     }
     await assert.rejects(node.openSession({ idleTimeoutMs: 0 }), { code: "INVALID_CONFIG" });
-    const timeoutMs = SESSION_TIMEOUT_MS_MAX;
+    const timeoutMs = SESSION_OPTIONS.idleTimeoutMs.max;
     await assert.rejects(node.openSession({ idleTimeoutMs: timeoutMs + 1 }), {
       code: "INVALID_CONFIG",
     });
