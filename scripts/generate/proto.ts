@@ -16,10 +16,10 @@ const FIELD_RULES: Readonly<
   Record<string, { name?: string } & Partial<Pick<FieldRule, "overflow" | "always" | "lazy">>>
 > = {
   "eraftpb.Entry.entry_type": { name: "type" },
-  "eraftpb.Member.id": { name: "peerId" },
   "eraftpb.Snapshot.metadata": { always: true },
   "eraftpb.SnapshotMetadata.conf_state": { always: true },
   "flaredb.raft.v1.Frame.messages": { lazy: true },
+  "flaredb.raft.v1.Member.id": { name: "peerId" },
   "flaredb.raft.v1.RegionMessage.message": { lazy: true },
   "flaredb.raft.v1.SessionCommand.session": { always: true },
   "eraftpb.Message.msg_type": { name: "type" },
@@ -94,6 +94,7 @@ const BUNDLES = [
       "EntryFields",
       "Frame",
       "MemberChangeResponse",
+      "MemberList",
       "MemberStatusResponse",
       "Message",
       "PeerRequest",

@@ -42,6 +42,7 @@ export type {
   Survivor,
 } from "../embed/backup/mod.ts";
 export type { BackupOptions, MachineDescriptor, RequestOptions } from "../node/mod.ts";
-export type { MemberRecord, PeerId, RaftError, Versions } from "../raft/mod.ts";
+export type { PeerId, RaftError } from "../raft/mod.ts";
+export type { MemberRecord, Versions } from "../base/members.ts";
 export type { NodeIdentity } from "../storage/mod.ts";
 export type { StorageReport } from "../storage/sqlite/mod.ts";

@@ -103,7 +103,7 @@ export {
   socketOf,
   urlsOf,
   withPort,
-} from "../transport/address.ts";
+} from "../base/address.ts";
 export { Budget, PIECE_BYTES, Share } from "../transport/net/budget.ts";
 export {
   type ClientCheck,

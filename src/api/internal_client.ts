@@ -17,7 +17,7 @@ export { SequenceNumbers } from "../node/sessions/sequence_numbers.ts";
 export { bundle, type Codec, type Method } from "../proto/codec.ts";
 export { NO_BYTES, WireError } from "../proto/mod.ts";
 export { ConfigError, RaftError } from "../raft/errors.ts";
-export { isWildcard, parseEndpoint } from "../transport/address.ts";
+export { isWildcard, parseEndpoint } from "../base/address.ts";
 export {
   CHANNEL_OPTIONS,
   channelTarget,

@@ -5,6 +5,7 @@
  * @module
  */
 
+export { decodeMemberList, encodeMemberList } from "../base/members.ts";
 export { MemoryNodeStorage, MemoryStorage, StorageError } from "../storage/mod.ts";
 
 export type * from "./types/storage.ts";

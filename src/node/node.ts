@@ -14,14 +14,8 @@
 import type { Histogram } from "../base/histogram.ts";
 import { checkOptionNames } from "../base/option_names.ts";
 import { PeerRequest } from "../proto/generated/raft.ts";
-import {
-  checkInteger,
-  type MemberRecord,
-  type PeerId,
-  type RaftError,
-  type RaftLogEntry,
-  type Rebuild,
-} from "../raft/mod.ts";
+import { checkInteger, type PeerId, type RaftError, type RaftLogEntry } from "../raft/mod.ts";
+import type { MemberRecord, Rebuild } from "../base/members.ts";
 import {
   type CheckedNodeOptions,
   checkMemberAddresses,

@@ -32,6 +32,7 @@ import type { SnapshotReceiver } from "./snapshots/receiver.ts";
 import { QUIESCENCE_FEATURE } from "./scheduling/liveness.ts";
 import type { Scheduler } from "./scheduling/scheduler.ts";
 import type { NodeContext } from "./context/node_context.ts";
+import { snapshotMembers } from "../base/members.ts";
 
 /**
  * Message types forwarded to the leader whose `from` is the reader or transferee, not the sender.
@@ -139,7 +140,7 @@ export class Router implements TransportHandler {
       notifier.messageRejected(region.peer, rejection);
       return rejection.message;
     }
-    const tooOld = tooOldError(region.peer.versions, message.snapshot?.metadata.members);
+    const tooOld = tooOldError(region.peer.versions, snapshotMembers(message.snapshot?.metadata));
     if (tooOld !== undefined) {
       // Only the current leader's offer proves the cluster's version. It repeats a rejected one.
       const isLeader = message.from === region.peer.leader && message.term === region.peer.term;

@@ -66,121 +66,6 @@ export interface ConfState {
   readonly autoLeave: boolean;
 }
 
-/** A member's node and addresses, as recorded in the log. Opaque to the Raft core. */
-export interface MemberRecord {
-  /** Replica ID. */
-  readonly peerId: PeerId;
-  /** ID of the node that hosts the replica. */
-  readonly nodeId: number;
-  /** The node's peer address as `host:port`, if known. */
-  readonly address?: string;
-  /** The node's client address, if known. */
-  readonly clientAddress?: string;
-  /** The member's name, if it has one. */
-  readonly name?: string;
-  /** The leader makes this learner a voter as soon as it has caught up. */
-  readonly becomesVoter?: boolean;
-  /** The voter to remove atomically when this learner is promoted. */
-  readonly replaces?: PeerId;
-  /** Identifies the process that was given this learner's ID, if one has asked for it. */
-  readonly joinToken?: string;
-  /** Whether this learner joined without the operator, and so displaces no voter that responds. */
-  readonly isSelfAdded?: boolean;
-  /** The versions that the member has published, if any. */
-  readonly versions?: Versions;
-}
-
-/**
- * The versions that a member supports, or that a group has agreed on. Opaque to the Raft core.
- * @ignore
- */
-export interface Versions {
-  /** Application version. */
-  readonly version: number;
-  /** The state machine's own version. */
-  readonly machineVersion: number;
-  /** Version of the library's own formats. */
-  readonly libraryVersion: number;
-  /** The state machine's build, or the empty string. Agreed only while equal on all members. */
-  readonly build: string;
-  /** Whether the member holds back changes of the agreed versions. */
-  readonly isHeld: boolean;
-}
-
-/** Member addresses and removed IDs, which the host stores alongside the configuration. */
-export interface MemberList {
-  /**
-   * Member records in ascending ID order. Initial members are absent until the first membership
-   * change.
-   */
-  readonly records: readonly MemberRecord[];
-  /** IDs of removed members, in ascending order. They must never be reused. */
-  readonly removed: readonly PeerId[];
-  /** Names that only removed members had, sorted. They stay out until they are added again. */
-  readonly removedNames?: readonly string[];
-  /** The members whose state differs, and their rebuilds. */
-  readonly repairs?: Repairs;
-  /** Changes of the agreed versions, ascending. Each applies to the entries after its index. */
-  readonly upgrades?: readonly { readonly index: number; readonly versions: Versions }[];
-  /** The upgrade that the last configuration change announced, if it did. */
-  readonly announced?: Versions;
-}
-
-/**
- * A member whose state differs from that of other members. Opaque to the Raft core.
- * @ignore
- */
-export interface Finding {
-  /** Peer ID of the member. */
-  readonly peerId: PeerId;
-  /** Index of the command whose outcome differed, or of the check at which the digest did. */
-  readonly index: number;
-  /** True if a majority outvoted the member, which stopped serving. False if there is no majority. */
-  readonly isStopped: boolean;
-  /** The members that it differs from. For a stopped member, the majority that outvoted it. */
-  readonly differsFrom: readonly PeerId[];
-  /** The difference: the command's exception, or the tables if the digest knows them. */
-  readonly cause: string;
-  /** Index of the log entry that recorded the finding. */
-  readonly recordedAt: number;
-}
-
-/**
- * The latest rebuild of a member. Opaque to the Raft core.
- * @ignore
- */
-export interface Rebuild {
-  /** Peer ID of the member whose state is replaced. */
-  readonly peerId: PeerId;
-  /** Peer ID of the member whose state replaces it. */
-  readonly source: PeerId;
-  /** Index of the log entry that began the rebuild. */
-  readonly index: number;
-  /** Whether it has yet to succeed or fail. */
-  readonly isRunning: boolean;
-  /** Why it failed, or the empty string. */
-  readonly failure: string;
-  /** Path, on the member's host, of the backup of its former state. Empty if it had none. */
-  readonly keptAt: string;
-}
-
-/**
- * The findings and rebuilds of a group, each in ascending order of peer ID.
- * @ignore
- */
-export interface Repairs {
-  /** The members that differ from others. */
-  readonly findings: readonly Finding[];
-  /** The latest rebuild of each member. At most one is running. */
-  readonly rebuilds: readonly Rebuild[];
-}
-
-/** The empty member list of a group whose membership has never changed. */
-export const NO_MEMBERS: MemberList = Object.freeze({
-  records: Object.freeze([]),
-  removed: Object.freeze([]),
-});
-
 /** The log position and configuration that a snapshot represents. */
 export interface SnapshotMetadata {
   /** The last entry the snapshot includes. */
@@ -190,9 +75,11 @@ export interface SnapshotMetadata {
   /** Configuration as of the last included entry. */
   readonly confState: ConfState;
   /**
-   * Member list. Absent if the host keeps none or another Raft implementation made the snapshot.
+   * The host's encoded member list, such as addresses, which is opaque to the core. Absent if the
+   * host keeps none, which differs from empty. `Node`, and this library's storages and transports,
+   * require the encoding of `encodeMemberList`.
    */
-  readonly members?: MemberList;
+  readonly members?: Uint8Array;
 }
 
 /** A snapshot (Raft §7). `data` is opaque to the core. */

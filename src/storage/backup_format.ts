@@ -19,7 +19,7 @@
 
 import { Buffer } from "node:buffer";
 import { createHash } from "node:crypto";
-import type { Versions } from "../raft/mod.ts";
+import type { Versions } from "../base/members.ts";
 
 /** Metadata in the header of a backup. */
 export interface BackupDescription {

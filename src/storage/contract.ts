@@ -19,12 +19,12 @@ import type {
   ConfState,
   HardState,
   LogStorage,
-  MemberList,
   PeerId,
   RaftLogEntry,
   Snapshot,
   SnapshotMetadata,
 } from "../raft/mod.ts";
+import type { MemberList } from "../base/members.ts";
 import type { OpenBackup } from "./backup_format.ts";
 import type { SnapshotStore } from "./snapshot_store.ts";
 
@@ -77,8 +77,9 @@ export interface LogWrite {
   readonly hardState?: HardState | undefined;
   /**
    * Snapshot received from the leader. Replaces the whole log, the configuration and, if its
-   * metadata includes them, the members. Its index must be at least the commit index and becomes
-   * the new commit index. Entries in the same write are appended after the snapshot.
+   * metadata includes them, the members (see `decodeMemberList`). Its index must be at least the
+   * commit index and becomes the new commit index. Entries in the same write are appended after the
+   * snapshot.
    */
   readonly snapshot?: Snapshot | undefined;
   /** New values for `facts()`. Each given field replaces the stored one; the others are kept. */

@@ -9,12 +9,12 @@ import {
   CompactedError,
   type ConfState,
   entrySize,
-  type MemberList,
   type RaftLogEntry,
   type Snapshot,
   type SnapshotMetadata,
   UnavailableError,
 } from "../raft/mod.ts";
+import type { MemberList } from "../base/members.ts";
 import type { LogWrite } from "./contract.ts";
 import {
   afterAppend,

@@ -6,7 +6,8 @@
  */
 
 import { checkOptionNames, type OptionNames } from "../base/option_names.ts";
-import type { ConfState, MemberList, PeerId, RaftLogEntry, Snapshot } from "../raft/mod.ts";
+import type { ConfState, PeerId, RaftLogEntry, Snapshot } from "../raft/mod.ts";
+import type { MemberList } from "../base/members.ts";
 import type { LogWrite, NodeIdentity, NodeStorage, RaftStorage, RegionInit } from "./contract.ts";
 import { LogImage } from "./log_image.ts";
 import { closedError, destroyedError, StorageError } from "./errors.ts";

@@ -10,8 +10,6 @@ import {
   createConfState,
   type HardState,
   type InitialState,
-  type MemberList,
-  NO_MEMBERS,
   NO_PEER,
   PEER_ID_MAX,
   type PeerId,
@@ -19,6 +17,7 @@ import {
   type Snapshot,
   type SnapshotMetadata,
 } from "../raft/mod.ts";
+import { encodeMemberList, type MemberList, NO_MEMBERS, snapshotMembers } from "../base/members.ts";
 import {
   type LogWrite,
   NO_FACTS,
@@ -27,6 +26,7 @@ import {
   type ReplicaFacts,
 } from "./contract.ts";
 import { StorageError, type StorageErrorCode } from "./errors.ts";
+import { errorMessage } from "../base/error_message.ts";
 
 /** A region's persistent state, excluding log entries. Immutable: each write creates a copy. */
 export interface RegionState {
@@ -116,7 +116,7 @@ export function createRegionState(initial: SnapshotMetadata | undefined): Region
     hardState: { currentTerm: 0, votedFor: NO_PEER, commitIndex: index },
     confState: initial?.confState ?? createConfState(),
     confStateIndex: index,
-    members: initial?.members ?? NO_MEMBERS,
+    members: snapshotMembers(initial) ?? NO_MEMBERS,
     truncatedIndex: index,
     truncatedTerm: term,
     lastIndex: index,
@@ -156,7 +156,7 @@ function afterInstall(state: RegionState, metadata: SnapshotMetadata): RegionSta
   return {
     ...createRegionState(metadata),
     hardState: withCommit(state.hardState, index),
-    members: metadata.members ?? state.members,
+    members: snapshotMembers(metadata) ?? state.members,
     facts: state.facts,
   };
 }
@@ -337,7 +337,7 @@ export function snapshotMetadata(state: RegionState, termAt: TermLookup): Snapsh
   if (state.snapshot !== undefined) return state.snapshot;
   const index = Math.max(state.truncatedIndex, state.confStateIndex);
   const { confState, members } = state;
-  return { index, term: termAt(index), confState, members };
+  return { index, term: termAt(index), confState, members: encodeMemberList(members) };
 }
 
 /** Throws `STORAGE_OPTION` if the cluster ID or node ID is invalid. */
@@ -404,6 +404,14 @@ export function checkNewRegion(
 function checkMetadata(metadata: SnapshotMetadata): void {
   checkStorageInteger("the index of a snapshot", metadata.index, 0);
   checkStorageInteger("the term of a snapshot", metadata.term, 0);
+  try {
+    snapshotMembers(metadata);
+  } catch (error) {
+    fail(
+      "STORAGE_OPTION",
+      `the members of a snapshot are malformed (${errorMessage(error)}): use encodeMemberList`,
+    );
+  }
 }
 
 function withCommit(hardState: HardState, commitIndex: number): HardState {

@@ -11,6 +11,7 @@ import { withResource } from "../harness/with_resource.ts";
 import { command } from "../harness/list_machine.ts";
 import { join } from "./support/join.ts";
 import { snapshotMessage } from "./support/snapshot_messages.ts";
+import { encodeMemberList } from "../../src/base/members.ts";
 
 function open(): Promise<ManualCluster> {
   return ManualCluster.open();
@@ -235,7 +236,7 @@ test("a snapshot that is too new stops a replica only if its known leader offers
         isHeld: false,
       };
       const members = { records: [], removed: [], upgrades: [{ index: 5, versions }] };
-      const metadata = { ...snapshot!.metadata, members };
+      const metadata = { ...snapshot!.metadata, members: encodeMemberList(members) };
       const message = createMessage({ ...fields, snapshot: { ...snapshot!, metadata } });
       const chunks = { async *[Symbol.asyncIterator]() {} };
       const outcome = await transport.sendSnapshot(to, { regionId: 1, message, chunks }).done;

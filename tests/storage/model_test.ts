@@ -7,10 +7,10 @@ import {
   createEntry,
   entrySize,
   type HardState,
-  NO_MEMBERS,
   type RaftLogEntry,
   type Snapshot,
 } from "../../src/raft/mod.ts";
+import { encodeMemberList, NO_MEMBERS } from "../../src/base/members.ts";
 import {
   MemoryDisk,
   MemoryNodeStorage,
@@ -190,7 +190,7 @@ function check(model: Model, storage: RaftStorage, { a, b, size }: Step): void {
       index,
       term: termAt(model, index),
       confState: model.confState,
-      members: NO_MEMBERS,
+      members: encodeMemberList(NO_MEMBERS),
     },
     data: new Uint8Array(0),
   };

@@ -1,7 +1,7 @@
 /** Tests of address validation and classification. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { checkReachable, isLoopback, isWildcard } from "../../src/transport/address.ts";
+import { checkReachable, isLoopback, isWildcard } from "../../src/base/address.ts";
 
 /** Alternative spellings of loopback hosts. */
 const LOOPBACK = [

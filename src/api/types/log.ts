@@ -7,8 +7,6 @@
 export type {
   ConfState,
   EntryType,
-  MemberList,
-  MemberRecord,
   PeerId,
   RaftLogEntry,
   Snapshot,

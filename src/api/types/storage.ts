@@ -14,3 +14,4 @@ export type {
   RegionInit,
   ReplicaFacts,
 } from "../../storage/mod.ts";
+export type { MemberList, MemberRecord } from "../../base/members.ts";

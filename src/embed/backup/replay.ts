@@ -9,13 +9,8 @@ import { TOO_NEW_ADVICE } from "../../base/library_version.ts";
 import { BackupError } from "../../storage/backup_error.ts";
 import type { OpenBackup } from "../../storage/backup_format.ts";
 import { carriesCommand, decodeBootstrapRecord, fingerprintOf, timeOf } from "../../node/mod.ts";
-import {
-  checkInteger,
-  ConfigError,
-  createEntry,
-  type MemberList,
-  type RaftLogEntry,
-} from "../../raft/mod.ts";
+import { checkInteger, ConfigError, createEntry, type RaftLogEntry } from "../../raft/mod.ts";
+import type { MemberList } from "../../base/members.ts";
 import {
   dumpStorage,
   type LogContents,

@@ -7,7 +7,8 @@
 import { checkOptionNames, type OptionNames } from "../../base/option_names.ts";
 import { type Seed, seedStorage } from "../../node/lifecycle/seed.ts";
 import { INITIAL_INDEX, isName, type MachineDescriptor } from "../../node/mod.ts";
-import { ConfigError, type MemberRecord } from "../../raft/mod.ts";
+import { ConfigError } from "../../raft/mod.ts";
+import type { MemberRecord } from "../../base/members.ts";
 import { SqliteNodeStorage } from "../../storage/sqlite/mod.ts";
 import { originOf, readReplay } from "./replay.ts";
 import { createDataDirectory } from "./staging.ts";

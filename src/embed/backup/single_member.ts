@@ -13,11 +13,11 @@ import {
   createConfState,
   createEntry,
   decodeConfChange,
-  type MemberList,
   type PeerId,
   type RaftLogEntry,
   toConfChangeV2,
 } from "../../raft/mod.ts";
+import type { MemberList } from "../../base/members.ts";
 import type { NodeIdentity, RaftStorage } from "../../storage/mod.ts";
 import { LOCK_FILE, SqliteNodeStorage, withDirectoryLock } from "../../storage/sqlite/mod.ts";
 import { createDataDirectory } from "./staging.ts";

@@ -8,7 +8,7 @@ import { checkOptionNames } from "../../base/option_names.ts";
 import { BootstrapError, CancelledError, requestInit, TimedOutError } from "../../node/mod.ts";
 import { checkInteger } from "../../raft/mod.ts";
 import { certificateDnsNames, certificateSource, parseNodeName } from "../../transport/tls/mod.ts";
-import { checkReachable } from "../../transport/address.ts";
+import { checkReachable } from "../../base/address.ts";
 import { GrpcTransport, type TlsOptions } from "../../transport/grpc/mod.ts";
 
 /** Delay between two requests, in milliseconds. */

@@ -29,7 +29,7 @@ import {
   type OptionTable,
 } from "../../raft/mod.ts";
 import { SqliteNodeStorage } from "../../storage/sqlite/mod.ts";
-import { isLocal } from "../../transport/address.ts";
+import { isLocal } from "../../base/address.ts";
 import type { Transport } from "../../transport/contract.ts";
 import { GrpcTransport, type TlsOptions } from "../../transport/grpc/mod.ts";
 import { namedReplica, placeByName } from "./names.ts";

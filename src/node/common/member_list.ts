@@ -8,17 +8,10 @@
 
 import * as pb from "../../proto/generated/raft.ts";
 import { WireError } from "../../proto/mod.ts";
-import {
-  type ConfChangeV2,
-  type MemberList,
-  type MemberRecord,
-  NO_PEER,
-  type PeerId,
-} from "../../raft/mod.ts";
-import { isAddress, sharesEndpoint } from "../../transport/address.ts";
-import { isId } from "./payloads.ts";
+import { type ConfChangeV2, NO_PEER, type PeerId } from "../../raft/mod.ts";
+import { fromMember, hasIds, type MemberList, type MemberRecord } from "../../base/members.ts";
+import { sharesEndpoint } from "../../base/address.ts";
 import { withoutMembers } from "./repairs.ts";
-import { NAME_LENGTH_MAX } from "../../base/member_name.ts";
 
 /** The decoded context of a configuration change. */
 export type ChangeContext = Omit<pb.ConfChangeContext, "members"> & {
@@ -88,26 +81,4 @@ export function decodeChangeContext(context: Uint8Array | undefined): ChangeCont
     if (error instanceof WireError) return undefined;
     throw error;
   }
-}
-
-/** Converts `eraftpb.Member` to a record, omitting default values and invalid addresses. */
-export function fromMember(member: pb.Member): MemberRecord {
-  const { peerId, nodeId, address, clientAddress, name, becomesVoter, replaces } = member;
-  return {
-    peerId,
-    nodeId,
-    ...(isAddress(address) && { address }),
-    ...(isAddress(clientAddress) && { clientAddress }),
-    ...(name !== "" && name.length <= NAME_LENGTH_MAX && { name }),
-    ...(becomesVoter && { becomesVoter }),
-    ...(isId(replaces) && { replaces }),
-    ...(member.joinToken !== "" && { joinToken: member.joinToken }),
-    ...(member.isSelfAdded && { isSelfAdded: true }),
-    ...(member.versions && { versions: member.versions }),
-  };
-}
-
-/** Returns whether a member has a valid peer ID and node ID. */
-export function hasIds(member: pb.Member): boolean {
-  return isId(member.peerId) && isId(member.nodeId);
 }

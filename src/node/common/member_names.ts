@@ -10,7 +10,8 @@
 
 import { errorMessage } from "../../base/error_message.ts";
 import { unmarked, verbatim } from "../../base/verbatim.ts";
-import { type Logger, mapLogger, type MemberRecord, type RaftError } from "../../raft/mod.ts";
+import { type Logger, mapLogger, type RaftError } from "../../raft/mod.ts";
+import type { MemberRecord } from "../../base/members.ts";
 
 const MEMBERS = /\b(node|peer)(?: (\d+)|s (\d+(?:(?:, | and )\d+)*))\b/g;
 

@@ -5,7 +5,8 @@
  * @module
  */
 
-import type { Finding, MemberList, PeerId, Rebuild, Repairs } from "../../raft/mod.ts";
+import type { PeerId } from "../../raft/mod.ts";
+import type { Finding, MemberList, Rebuild, Repairs } from "../../base/members.ts";
 import { MembershipError } from "../contract/errors.ts";
 import type { RepairRequest } from "../contract/events.ts";
 

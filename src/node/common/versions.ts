@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { MemberList, Versions } from "../../raft/mod.ts";
+import type { MemberList, Versions } from "../../base/members.ts";
 import { VersionError } from "../contract/errors.ts";
 
 /** The versions of a member that sets none, and of a region that has agreed on none. */

@@ -4,7 +4,8 @@
  * @module
  */
 
-import type { MemberList, MemberRecord, PeerId } from "../../raft/mod.ts";
+import type { PeerId } from "../../raft/mod.ts";
+import type { MemberList, MemberRecord } from "../../base/members.ts";
 import type { Transport } from "../../transport/contract.ts";
 import type { CheckedMember } from "../region/recovery.ts";
 import type { PeerDirectory } from "../common/peer_directory.ts";

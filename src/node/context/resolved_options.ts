@@ -6,7 +6,7 @@
 
 import { checkOptionNames } from "../../base/option_names.ts";
 import { applyOptionTable, checkInteger, ConfigError } from "../../raft/mod.ts";
-import { checkReachable, isLocal } from "../../transport/address.ts";
+import { checkReachable, isLocal } from "../../base/address.ts";
 import { checkCompaction, type CheckedCompaction } from "../log_compaction/policy.ts";
 import { handledOnly } from "../contract/handlers.ts";
 import { MemoryMachine } from "../region/memory_machine.ts";

@@ -5,19 +5,8 @@
  * @module
  */
 
-import type {
-  ConfState,
-  Finding,
-  MemberList,
-  MemberRecord,
-  Message,
-  PeerId,
-  RaftError,
-  RaftLogEntry,
-  Rebuild,
-  Role,
-  Versions,
-} from "../../raft/mod.ts";
+import type { ConfState, Message, PeerId, RaftError, RaftLogEntry, Role } from "../../raft/mod.ts";
+import type { Finding, MemberList, MemberRecord, Rebuild, Versions } from "../../base/members.ts";
 import type { LogWrite } from "../../storage/contract.ts";
 import { type RequestError, StoppedError } from "./errors.ts";
 import type { ApplyBatch } from "./state_machine.ts";

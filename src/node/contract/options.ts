@@ -7,11 +7,11 @@
 import {
   CONFIG_OPTIONS,
   type Logger,
-  type MemberRecord,
   type OptionTable,
   type PeerId,
   SILENT_LOGGER,
 } from "../../raft/mod.ts";
+import type { MemberRecord } from "../../base/members.ts";
 import type { NodeStorage } from "../../storage/contract.ts";
 import type { Transport } from "../../transport/contract.ts";
 import { type Clock, SYSTEM_CLOCK } from "./clock.ts";

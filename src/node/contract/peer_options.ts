@@ -4,7 +4,8 @@
  * @module
  */
 
-import type { LogStorage, PeerId, Versions } from "../../raft/mod.ts";
+import type { LogStorage, PeerId } from "../../raft/mod.ts";
+import type { Versions } from "../../base/members.ts";
 import type { RaftStorage } from "../../storage/contract.ts";
 import type { Peer } from "./observer.ts";
 import type { NodeOptions } from "./options.ts";

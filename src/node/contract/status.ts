@@ -4,7 +4,8 @@
  * @module
  */
 
-import type { Finding, PeerId, Rebuild, ReplicationStatus, Role } from "../../raft/mod.ts";
+import type { PeerId, ReplicationStatus, Role } from "../../raft/mod.ts";
+import type { Finding, Rebuild } from "../../base/members.ts";
 
 /**
  * Client session counters.

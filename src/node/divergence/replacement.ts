@@ -7,7 +7,8 @@
 
 import { Buffer } from "node:buffer";
 import { SnapshotContext } from "../../proto/generated/raft.ts";
-import { type Message, NO_MEMBERS, type PeerId } from "../../raft/mod.ts";
+import type { Message, PeerId } from "../../raft/mod.ts";
+import { NO_MEMBERS, snapshotMembers } from "../../base/members.ts";
 import { backupChunks, type BackupDescription } from "../../storage/backup_format.ts";
 import { decodePayload } from "../common/payloads.ts";
 import { findingOf, runningRebuild } from "../common/repairs.ts";
@@ -146,7 +147,8 @@ export class Replacement {
 
   #decide({ from, snapshot, context = new Uint8Array() }: Message) {
     const { peer, stateMachine } = this.#deps;
-    const { index, members = NO_MEMBERS } = snapshot!.metadata;
+    const { index } = snapshot!.metadata;
+    const members = snapshotMembers(snapshot!.metadata) ?? NO_MEMBERS;
     const { sources, isDisputed, isNeeded } = decodePayload(SnapshotContext, context);
     // A replica that lags learns of its stop or its rebuild from the offer.
     const list = index >= peer.confStateIndex ? members : peer.members;

@@ -6,7 +6,8 @@
  * @module
  */
 
-import type { Finding, PeerId } from "../../raft/mod.ts";
+import type { PeerId } from "../../raft/mod.ts";
+import type { Finding } from "../../base/members.ts";
 import { isMajority, type Voters } from "../common/quorum.ts";
 import type { Outcomes } from "./outcome_log.ts";
 import { NEWER_RELEASE } from "./provenance.ts";

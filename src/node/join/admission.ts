@@ -10,7 +10,7 @@
 
 import { type JoinRequest, PeerRequest } from "../../proto/generated/raft.ts";
 import { NO_PEER, RaftError } from "../../raft/mod.ts";
-import { sharesEndpoint } from "../../transport/address.ts";
+import { sharesEndpoint } from "../../base/address.ts";
 import type { BootstrapCoordinator } from "../bootstrap/coordinator.ts";
 import { fingerprintOf } from "../bootstrap/codec.ts";
 import { isSameReplica } from "../common/member_list.ts";

@@ -8,10 +8,9 @@
 import { errorMessage } from "../../base/error_message.ts";
 import * as pb from "../../proto/generated/raft.ts";
 import type { Init } from "../../proto/mod.ts";
-import type { MemberRecord } from "../../raft/mod.ts";
-import { isAddress } from "../../transport/address.ts";
+import { fromMember, hasIds, type MemberRecord } from "../../base/members.ts";
+import { isAddress } from "../../base/address.ts";
 import type { Transport } from "../../transport/contract.ts";
-import { fromMember, hasIds } from "../common/member_list.ts";
 import { decodePayload } from "../common/payloads.ts";
 import { NodeRequestError } from "../contract/errors.ts";
 import { isName } from "../../base/member_name.ts";

@@ -10,13 +10,8 @@
 
 import { abortable } from "../../base/abortable.ts";
 import { LIBRARY_VERSION } from "../../base/library_version.ts";
-import {
-  ConfigError,
-  type ConfState,
-  type MemberList,
-  type MemberRecord,
-  NO_MEMBERS,
-} from "../../raft/mod.ts";
+import { ConfigError, type ConfState } from "../../raft/mod.ts";
+import { type MemberList, type MemberRecord, NO_MEMBERS } from "../../base/members.ts";
 import type { Transport } from "../../transport/contract.ts";
 import { decodeBootstrapRecord } from "../bootstrap/codec.ts";
 import { unpredictableSeed } from "../common/random.ts";

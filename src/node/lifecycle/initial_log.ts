@@ -5,7 +5,8 @@
  * @module
  */
 
-import { createConfState, NO_MEMBERS } from "../../raft/mod.ts";
+import { createConfState } from "../../raft/mod.ts";
+import { NO_MEMBERS } from "../../base/members.ts";
 import { NO_FACTS, type RaftStorage, type RegionInit } from "../../storage/contract.ts";
 
 /** Returns a read-only view of a region's initial state. */

@@ -8,12 +8,11 @@
 import {
   createConfState,
   createEntry,
-  type MemberList,
-  type MemberRecord,
   RaftError,
   type RaftLogEntry,
   type SnapshotMetadata,
 } from "../../raft/mod.ts";
+import { encodeMemberList, type MemberList, type MemberRecord } from "../../base/members.ts";
 import type { NodeStorage, RaftStorage, RegionInit } from "../../storage/contract.ts";
 import { restoredBootstrap } from "../bootstrap/codec.ts";
 import { encodeProposalId, sessionPartOf } from "../common/envelope.ts";
@@ -64,7 +63,12 @@ export async function seedStorage(
     ...(removedNames?.length && { removedNames }),
     ...(upgrades?.length && { upgrades }),
   };
-  const initial = { index, term, confState: createConfState({ voters }), members };
+  const initial = {
+    index,
+    term,
+    confState: createConfState({ voters }),
+    members: encodeMemberList(members),
+  };
   if (seed.state !== undefined) {
     await storeState(storage.directory.openSnapshots(), regionId, initial, seed.state());
   }

@@ -5,7 +5,8 @@
  * @module
  */
 
-import type { MemberRecord, PeerId } from "../../raft/mod.ts";
+import type { PeerId } from "../../raft/mod.ts";
+import type { MemberRecord } from "../../base/members.ts";
 import { cancellable, inDoubt, throwIfCancelled } from "../common/cancellation.ts";
 import { operationOf } from "../peer/member_changes.ts";
 import { NoResponseError } from "../../transport/contract.ts";

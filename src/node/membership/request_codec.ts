@@ -7,7 +7,8 @@
 
 import * as pb from "../../proto/generated/raft.ts";
 import type { Init } from "../../proto/mod.ts";
-import type { MemberRecord, RaftError } from "../../raft/mod.ts";
+import type { RaftError } from "../../raft/mod.ts";
+import { fromMember, hasIds, type MemberRecord } from "../../base/members.ts";
 import {
   MembershipError,
   type MembershipErrorCode,
@@ -16,10 +17,9 @@ import {
   RequestError,
   TimedOutError,
 } from "../contract/errors.ts";
-import { isAddress } from "../../transport/address.ts";
+import { isAddress } from "../../base/address.ts";
 import type { MemberChange, MemberChangeResult } from "../contract/events.ts";
 import { decodePayload, isId } from "../common/payloads.ts";
-import { fromMember, hasIds } from "../common/member_list.ts";
 
 /** Indexed by `MemberStatusResponse.Role`. */
 export const ROLES = ["none", "voter", "learner", "removed"] as const;

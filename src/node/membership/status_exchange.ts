@@ -12,7 +12,7 @@
 import { MemberStatusResponse, PeerRequest } from "../../proto/generated/raft.ts";
 import type { MemberStatusRequest } from "../../proto/generated/raft.ts";
 import { NO_PEER, type PeerId } from "../../raft/mod.ts";
-import { isAddress } from "../../transport/address.ts";
+import { isAddress } from "../../base/address.ts";
 import { BootstrapError, NodeRequestError } from "../contract/errors.ts";
 import type { NodeContext } from "../context/node_context.ts";
 import type { Region } from "../region/region.ts";

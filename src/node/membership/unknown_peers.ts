@@ -10,7 +10,7 @@
  */
 
 import { type MessageType, NO_PEER, type PeerId } from "../../raft/mod.ts";
-import { checkReachable } from "../../transport/address.ts";
+import { checkReachable } from "../../base/address.ts";
 import type { NodeContext } from "../context/node_context.ts";
 import type { Region } from "../region/region.ts";
 import type { ReportedStatus } from "./request_codec.ts";

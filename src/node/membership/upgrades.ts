@@ -4,7 +4,8 @@
  * @module
  */
 
-import type { PeerId, Versions } from "../../raft/mod.ts";
+import type { PeerId } from "../../raft/mod.ts";
+import type { Versions } from "../../base/members.ts";
 import { commonVersions, isSame, nextVersions, NO_VERSIONS, supports } from "../common/versions.ts";
 import { quorumOf } from "../common/quorum.ts";
 import { NoResponseError } from "../../transport/contract.ts";

@@ -13,14 +13,13 @@ import {
   type ConfChangeV2,
   type ConfState,
   decodeConfChange,
-  type MemberList,
   type Message,
   RaftInvariantError,
   type RaftLogEntry,
   type SnapshotMetadata,
   toConfChangeV2,
-  type Versions,
 } from "../../raft/mod.ts";
+import { decodeMemberList, type MemberList, type Versions } from "../../base/members.ts";
 import { isCheck, sessionPartOf, timeOf } from "../common/envelope.ts";
 import { EnvelopeError, resultCountError } from "../contract/errors.ts";
 import type { ApplyWork } from "../contract/events.ts";
@@ -141,7 +140,7 @@ export class ApplyQueue {
   supersede({ index, members }: SnapshotMetadata): void {
     this.#entries = this.#entries.filter((entry) => entry.index > index);
     this.#confStateIndex = Math.max(this.#confStateIndex, index);
-    this.#members = members ?? this.#members;
+    if (members !== undefined) this.#members = decodeMemberList(members);
   }
 
   /**

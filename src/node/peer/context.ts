@@ -4,7 +4,8 @@
  * @module
  */
 
-import type { MemberList, MemberRecord, PeerId, RawNode, Versions } from "../../raft/mod.ts";
+import type { PeerId, RawNode } from "../../raft/mod.ts";
+import type { MemberList, MemberRecord, Versions } from "../../base/members.ts";
 import type { RequestError } from "../contract/errors.ts";
 import type { PeerEffects, RejectedRequest } from "../contract/events.ts";
 import type { CheckedLimits } from "../contract/limits.ts";

@@ -18,7 +18,6 @@ import {
   ConfChangeError,
   createMessage,
   decodeConfChange,
-  type MemberList,
   type Message,
   type MessageType,
   NO_PEER,
@@ -27,6 +26,7 @@ import {
   type RaftLogEntry,
   toConfChangeV2,
 } from "../../raft/mod.ts";
+import type { MemberList } from "../../base/members.ts";
 import { EnvelopeError, PeerMessageError } from "../contract/errors.ts";
 import type { PeerEffects } from "../contract/events.ts";
 import { ForwardedProposals } from "./forwarded_proposals.ts";

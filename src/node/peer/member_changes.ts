@@ -18,8 +18,6 @@ import {
   type ConfChangeV2,
   type ConfState,
   createMessage,
-  type MemberList,
-  type MemberRecord,
   type Message,
   NO_PEER,
   type PeerId,
@@ -27,6 +25,7 @@ import {
   type RaftLogEntry,
   type Status,
 } from "../../raft/mod.ts";
+import type { MemberList, MemberRecord } from "../../base/members.ts";
 import { MembershipError, NotLeaderError, type RequestError } from "../contract/errors.ts";
 import type {
   MemberChange,

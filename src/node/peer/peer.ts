@@ -12,8 +12,6 @@
 import {
   CompactedError,
   CONFIG_OPTIONS,
-  type MemberList,
-  type MemberRecord,
   type Message,
   NO_PEER,
   type PeerId,
@@ -25,8 +23,13 @@ import {
   SILENT_LOGGER,
   type SnapshotMetadata,
   UnavailableError,
-  type Versions,
 } from "../../raft/mod.ts";
+import {
+  encodeMemberList,
+  type MemberList,
+  type MemberRecord,
+  type Versions,
+} from "../../base/members.ts";
 import { Failover } from "./failover.ts";
 import { Followers } from "./followers.ts";
 import { SendPolicy } from "./send_policy.ts";
@@ -409,7 +412,12 @@ export class Peer {
     }
     const { confState } = this.#core.status();
     try {
-      return { index, term: this.#context.storage.term(index), confState, members: this.members };
+      return {
+        index,
+        term: this.#context.storage.term(index),
+        confState,
+        members: encodeMemberList(this.members),
+      };
     } catch (error) {
       if (error instanceof CompactedError || error instanceof UnavailableError) return undefined;
       throw error;

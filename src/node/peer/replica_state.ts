@@ -6,7 +6,8 @@
  * @module
  */
 
-import type { MemberList, PeerId } from "../../raft/mod.ts";
+import type { PeerId } from "../../raft/mod.ts";
+import type { MemberList } from "../../base/members.ts";
 import { findingOf, runningRebuild } from "../common/repairs.ts";
 
 /** A replica's current use of its state. */

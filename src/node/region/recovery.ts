@@ -8,7 +8,8 @@
  * @module
  */
 
-import { createConfState, type Logger, type MemberList, type PeerId } from "../../raft/mod.ts";
+import { createConfState, type Logger, type PeerId } from "../../raft/mod.ts";
+import { encodeMemberList, type MemberList, snapshotMembers } from "../../base/members.ts";
 import type { NodeStorage, RaftStorage, RegionInit } from "../../storage/contract.ts";
 import { RecoveryError, REPLACE_ADVICE, StateMachineError } from "../contract/errors.ts";
 import { observeChunks } from "../snapshots/chunks.ts";
@@ -74,7 +75,7 @@ export async function openRegion(
  */
 export function regionInitOf(region: Placement, storesMembers = false): RegionInit {
   const { regionId, peerId, members, join } = region;
-  const stored = storesMembers && { members: memberListOf(members) };
+  const stored = storesMembers && { members: encodeMemberList(memberListOf(members)) };
   if (join && !stored) return { regionId, peerId };
   if (join) {
     return {
@@ -219,7 +220,8 @@ export async function recoverMemory(
     logger.error(`${location} is corrupt: invalid footer`);
   }
   for (const newest of valid) {
-    const { index, term, confState, members } = newest.metadata;
+    const { index, term, confState } = newest.metadata;
+    const members = snapshotMembers(newest.metadata);
     if (index < base || index > storage.lastIndex() || storage.term(index) !== term) continue;
     let isTouched = false;
     try {

@@ -10,9 +10,9 @@ import {
   type Message,
   type PeerId,
   RaftError,
-  type Repairs,
   type SnapshotMetadata,
 } from "../../raft/mod.ts";
+import type { Repairs } from "../../base/members.ts";
 import type { RaftStorage } from "../../storage/contract.ts";
 import type { Clock } from "../contract/clock.ts";
 import type { CheckedCompaction } from "../log_compaction/policy.ts";

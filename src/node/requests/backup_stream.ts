@@ -15,6 +15,7 @@ import { backupChunks } from "../../storage/backup_format.ts";
 import type { BootstrapCoordinator } from "../bootstrap/coordinator.ts";
 import type { NodeContext } from "../context/node_context.ts";
 import type { Calls } from "./calls.ts";
+import { snapshotMembers } from "../../base/members.ts";
 
 /** Interval between attempts while a region cannot take a snapshot. */
 const POLL_MS = 20;
@@ -63,7 +64,7 @@ export async function* streamBackup(
     index: snapshot.metadata.index,
     term: snapshot.metadata.term,
     regionId,
-    versions: snapshot.metadata.members?.upgrades?.at(-1)?.versions,
+    versions: snapshotMembers(snapshot.metadata)?.upgrades?.at(-1)?.versions,
   };
   const state = closedOnAbort(snapshot.chunks, signal);
   const chunks = backupChunks(description, state);

@@ -13,7 +13,8 @@ import {
   ComparisonResponse,
   PeerRequest,
 } from "../../proto/generated/raft.ts";
-import type { PeerId, Rebuild } from "../../raft/mod.ts";
+import type { PeerId } from "../../raft/mod.ts";
+import type { Rebuild } from "../../base/members.ts";
 import { inDoubt, throwIfCancelled } from "../common/cancellation.ts";
 import { CHECK_COMMAND } from "../common/envelope.ts";
 import { decodePayload } from "../common/payloads.ts";

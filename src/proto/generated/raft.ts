@@ -10,30 +10,30 @@ import { bundle, type Codec, type Lazy } from "../codec.ts";
 const codec = /* @__PURE__ */ bundle(() => ({
   "eraftpb.EntryType": {"values":{"EntryNormal":0,"EntryConfChange":1,"EntryConfChangeV2":2}},
   "eraftpb.Entry": {"fields":{"type":{"id":1,"type":".eraftpb.EntryType","options":{"protoName":"entry_type"}},"term":{"id":2,"type":"uint64"},"index":{"id":3,"type":"uint64"},"data":{"id":4,"type":"bytes"},"syncLog":{"id":5,"type":"bool","options":{"protoName":"sync_log"}},"context":{"id":6,"type":"bytes"}}},
-  "eraftpb.SnapshotMetadata": {"fields":{"confState":{"id":1,"type":".eraftpb.ConfState","options":{"protoName":"conf_state","always":true}},"index":{"id":2,"type":"uint64"},"term":{"id":3,"type":"uint64"},"members":{"id":15,"type":".eraftpb.MemberList"}}},
-  "eraftpb.MemberList": {"fields":{"records":{"id":1,"type":".eraftpb.Member","rule":"repeated"},"removed":{"id":2,"type":"uint64","rule":"repeated"},"upgrades":{"id":3,"type":".eraftpb.Upgrade","rule":"repeated"},"removedNames":{"id":4,"type":"string","rule":"repeated","options":{"protoName":"removed_names"}},"announced":{"id":5,"type":".eraftpb.Versions"},"repairs":{"id":6,"type":".eraftpb.Repairs"}}},
-  "eraftpb.Repairs": {"fields":{"findings":{"id":1,"type":".eraftpb.Finding","rule":"repeated"},"rebuilds":{"id":2,"type":".eraftpb.Rebuild","rule":"repeated"}}},
-  "eraftpb.Finding": {"fields":{"peerId":{"id":1,"type":"uint64","options":{"protoName":"peer_id"}},"index":{"id":2,"type":"uint64"},"isStopped":{"id":3,"type":"bool","options":{"protoName":"is_stopped"}},"differsFrom":{"id":4,"type":"uint64","rule":"repeated","options":{"protoName":"differs_from"}},"cause":{"id":5,"type":"string"},"recordedAt":{"id":6,"type":"uint64","options":{"protoName":"recorded_at"}}}},
-  "eraftpb.Rebuild": {"fields":{"peerId":{"id":1,"type":"uint64","options":{"protoName":"peer_id"}},"source":{"id":2,"type":"uint64"},"index":{"id":3,"type":"uint64"},"isRunning":{"id":4,"type":"bool","options":{"protoName":"is_running"}},"failure":{"id":5,"type":"string"},"keptAt":{"id":6,"type":"string","options":{"protoName":"kept_at"}}}},
-  "eraftpb.Member": {"fields":{"peerId":{"id":1,"type":"uint64","options":{"protoName":"id"}},"nodeId":{"id":2,"type":"uint64","options":{"protoName":"node_id"}},"address":{"id":3,"type":"string"},"clientAddress":{"id":4,"type":"string","options":{"protoName":"client_address"}},"becomesVoter":{"id":5,"type":"bool","options":{"protoName":"becomes_voter"}},"replaces":{"id":6,"type":"uint64"},"name":{"id":7,"type":"string"},"joinToken":{"id":8,"type":"string","options":{"protoName":"join_token"}},"isSelfAdded":{"id":9,"type":"bool","options":{"protoName":"is_self_added"}},"versions":{"id":15,"type":".eraftpb.Versions"}}},
-  "eraftpb.Versions": {"fields":{"version":{"id":1,"type":"uint64"},"machineVersion":{"id":2,"type":"uint64","options":{"protoName":"machine_version"}},"build":{"id":3,"type":"string"},"isHeld":{"id":4,"type":"bool","options":{"protoName":"is_held"}},"libraryVersion":{"id":5,"type":"uint64","options":{"protoName":"library_version"}}}},
-  "eraftpb.Upgrade": {"fields":{"index":{"id":1,"type":"uint64"},"versions":{"id":2,"type":".eraftpb.Versions"}}},
+  "eraftpb.SnapshotMetadata": {"fields":{"confState":{"id":1,"type":".eraftpb.ConfState","options":{"protoName":"conf_state","always":true}},"index":{"id":2,"type":"uint64"},"term":{"id":3,"type":"uint64"},"members":{"id":15,"type":"bytes"}},"oneofs":{"_members":{"oneof":["members"]}}},
   "eraftpb.Snapshot": {"fields":{"data":{"id":1,"type":"bytes"},"metadata":{"id":2,"type":".eraftpb.SnapshotMetadata","options":{"always":true}}}},
   "eraftpb.MessageType": {"values":{"MsgHup":0,"MsgBeat":1,"MsgPropose":2,"MsgAppend":3,"MsgAppendResponse":4,"MsgRequestVote":5,"MsgRequestVoteResponse":6,"MsgSnapshot":7,"MsgHeartbeat":8,"MsgHeartbeatResponse":9,"MsgUnreachable":10,"MsgSnapStatus":11,"MsgCheckQuorum":12,"MsgTransferLeader":13,"MsgTimeoutNow":14,"MsgReadIndex":15,"MsgReadIndexResp":16,"MsgRequestPreVote":17,"MsgRequestPreVoteResponse":18}},
   "eraftpb.Message": {"fields":{"type":{"id":1,"type":".eraftpb.MessageType","options":{"protoName":"msg_type"}},"to":{"id":2,"type":"uint64"},"from":{"id":3,"type":"uint64"},"term":{"id":4,"type":"uint64"},"logTerm":{"id":5,"type":"uint64","options":{"protoName":"log_term"}},"index":{"id":6,"type":"uint64"},"entries":{"id":7,"type":".eraftpb.Entry","rule":"repeated"},"commit":{"id":8,"type":"uint64"},"snapshot":{"id":9,"type":".eraftpb.Snapshot"},"reject":{"id":10,"type":"bool"},"rejectHint":{"id":11,"type":"uint64","options":{"protoName":"reject_hint"}},"context":{"id":12,"type":"bytes"},"requestSnapshot":{"id":13,"type":"uint64","options":{"protoName":"request_snapshot"}},"deprecatedPriority":{"id":14,"type":"uint64","options":{"protoName":"deprecated_priority"}},"commitTerm":{"id":15,"type":"uint64","options":{"protoName":"commit_term"}},"priority":{"id":16,"type":"int64","options":{"overflow":"reject"}}}},
   "eraftpb.ConfState": {"fields":{"voters":{"id":1,"type":"uint64","rule":"repeated"},"learners":{"id":2,"type":"uint64","rule":"repeated"},"votersOutgoing":{"id":3,"type":"uint64","rule":"repeated","options":{"protoName":"voters_outgoing"}},"learnersNext":{"id":4,"type":"uint64","rule":"repeated","options":{"protoName":"learners_next"}},"autoLeave":{"id":5,"type":"bool","options":{"protoName":"auto_leave"}}}},
+  "flaredb.raft.v1.MemberList": {"fields":{"records":{"id":1,"type":".flaredb.raft.v1.Member","rule":"repeated"},"removed":{"id":2,"type":"uint64","rule":"repeated"},"upgrades":{"id":3,"type":".flaredb.raft.v1.Upgrade","rule":"repeated"},"removedNames":{"id":4,"type":"string","rule":"repeated","options":{"protoName":"removed_names"}},"announced":{"id":5,"type":".flaredb.raft.v1.Versions"},"repairs":{"id":6,"type":".flaredb.raft.v1.Repairs"}}},
+  "flaredb.raft.v1.Repairs": {"fields":{"findings":{"id":1,"type":".flaredb.raft.v1.Finding","rule":"repeated"},"rebuilds":{"id":2,"type":".flaredb.raft.v1.Rebuild","rule":"repeated"}}},
+  "flaredb.raft.v1.Finding": {"fields":{"peerId":{"id":1,"type":"uint64","options":{"protoName":"peer_id"}},"index":{"id":2,"type":"uint64"},"isStopped":{"id":3,"type":"bool","options":{"protoName":"is_stopped"}},"differsFrom":{"id":4,"type":"uint64","rule":"repeated","options":{"protoName":"differs_from"}},"cause":{"id":5,"type":"string"},"recordedAt":{"id":6,"type":"uint64","options":{"protoName":"recorded_at"}}}},
+  "flaredb.raft.v1.Rebuild": {"fields":{"peerId":{"id":1,"type":"uint64","options":{"protoName":"peer_id"}},"source":{"id":2,"type":"uint64"},"index":{"id":3,"type":"uint64"},"isRunning":{"id":4,"type":"bool","options":{"protoName":"is_running"}},"failure":{"id":5,"type":"string"},"keptAt":{"id":6,"type":"string","options":{"protoName":"kept_at"}}}},
+  "flaredb.raft.v1.Member": {"fields":{"peerId":{"id":1,"type":"uint64","options":{"protoName":"id"}},"nodeId":{"id":2,"type":"uint64","options":{"protoName":"node_id"}},"address":{"id":3,"type":"string"},"clientAddress":{"id":4,"type":"string","options":{"protoName":"client_address"}},"becomesVoter":{"id":5,"type":"bool","options":{"protoName":"becomes_voter"}},"replaces":{"id":6,"type":"uint64"},"name":{"id":7,"type":"string"},"joinToken":{"id":8,"type":"string","options":{"protoName":"join_token"}},"isSelfAdded":{"id":9,"type":"bool","options":{"protoName":"is_self_added"}},"versions":{"id":15,"type":".flaredb.raft.v1.Versions"}}},
+  "flaredb.raft.v1.Versions": {"fields":{"version":{"id":1,"type":"uint64"},"machineVersion":{"id":2,"type":"uint64","options":{"protoName":"machine_version"}},"build":{"id":3,"type":"string"},"isHeld":{"id":4,"type":"bool","options":{"protoName":"is_held"}},"libraryVersion":{"id":5,"type":"uint64","options":{"protoName":"library_version"}}}},
+  "flaredb.raft.v1.Upgrade": {"fields":{"index":{"id":1,"type":"uint64"},"versions":{"id":2,"type":".flaredb.raft.v1.Versions"}}},
   "flaredb.raft.v1.PeerRequest": {"fields":{"bootstrap":{"id":1,"type":".flaredb.raft.v1.BootstrapReport"},"memberStatus":{"id":2,"type":".flaredb.raft.v1.MemberStatusRequest","options":{"protoName":"member_status"}},"memberChange":{"id":3,"type":".flaredb.raft.v1.MemberChangeRequest","options":{"protoName":"member_change"}},"dashboard":{"id":4,"type":".flaredb.raft.v1.DashboardRequest"},"application":{"id":5,"type":"bytes"},"join":{"id":11,"type":".flaredb.raft.v1.JoinRequest"},"comparison":{"id":10,"type":".flaredb.raft.v1.ComparisonRequest"}},"oneofs":{"request":{"oneof":["bootstrap","memberStatus","memberChange","dashboard","application","join","comparison"]}}},
   "flaredb.raft.v1.DiscoveryRequest": {"fields":{"cluster":{"id":1,"type":"string"},"join":{"id":2,"type":".flaredb.raft.v1.JoinRequest"},"init":{"id":3,"type":".flaredb.raft.v1.InitRequest"},"permit":{"id":4,"type":"string"}},"oneofs":{"request":{"oneof":["join","init","permit"]}}},
   "flaredb.raft.v1.JoinRequest": {"fields":{"name":{"id":1,"type":"string"},"address":{"id":2,"type":"string"},"token":{"id":3,"type":"string"},"version":{"id":4,"type":"uint64"},"disk":{"id":5,"type":"string"},"isAutomatic":{"id":6,"type":"bool","options":{"protoName":"is_automatic"}},"libraryVersion":{"id":7,"type":"uint64","options":{"protoName":"library_version"}}}},
   "flaredb.raft.v1.InitRequest": {"fields":{"isDryRun":{"id":1,"type":"bool","options":{"protoName":"is_dry_run"}}}},
-  "flaredb.raft.v1.DiscoveryResponse": {"fields":{"exists":{"id":1,"type":"bool"},"name":{"id":2,"type":"string"},"token":{"id":3,"type":"string"},"refusal":{"id":4,"type":"string"},"refusalCode":{"id":5,"type":"string","options":{"protoName":"refusal_code"}},"version":{"id":6,"type":"uint64"},"libraryVersion":{"id":13,"type":"uint64","options":{"protoName":"library_version"}},"listsDisk":{"id":7,"type":"bool","options":{"protoName":"lists_disk"}},"assignedId":{"id":8,"type":"uint64","options":{"protoName":"assigned_id"}},"cluster":{"id":9,"type":"string"},"members":{"id":10,"type":".eraftpb.Member","rule":"repeated"},"fingerprint":{"id":11,"type":"string"},"isInitial":{"id":12,"type":"bool","options":{"protoName":"is_initial"}}}},
+  "flaredb.raft.v1.DiscoveryResponse": {"fields":{"exists":{"id":1,"type":"bool"},"name":{"id":2,"type":"string"},"token":{"id":3,"type":"string"},"refusal":{"id":4,"type":"string"},"refusalCode":{"id":5,"type":"string","options":{"protoName":"refusal_code"}},"version":{"id":6,"type":"uint64"},"libraryVersion":{"id":13,"type":"uint64","options":{"protoName":"library_version"}},"listsDisk":{"id":7,"type":"bool","options":{"protoName":"lists_disk"}},"assignedId":{"id":8,"type":"uint64","options":{"protoName":"assigned_id"}},"cluster":{"id":9,"type":"string"},"members":{"id":10,"type":".flaredb.raft.v1.Member","rule":"repeated"},"fingerprint":{"id":11,"type":"string"},"isInitial":{"id":12,"type":"bool","options":{"protoName":"is_initial"}}}},
   "flaredb.raft.v1.BootstrapReport": {"fields":{"diskId":{"id":1,"type":"string","options":{"protoName":"disk_id"}},"origin":{"id":2,"type":"string"},"initialNodes":{"id":3,"type":"uint64","rule":"repeated","options":{"protoName":"initial_nodes"}},"disks":{"id":4,"type":".flaredb.raft.v1.BootstrapDisk","rule":"repeated"},"complete":{"id":5,"type":"bool"},"states":{"id":6,"type":".flaredb.raft.v1.InitialState","rule":"repeated"},"isCallerRemoved":{"id":7,"type":"bool","options":{"protoName":"is_caller_removed"}}}},
   "flaredb.raft.v1.InitialState": {"fields":{"regionId":{"id":1,"type":"uint64","options":{"protoName":"region_id"}},"digest":{"id":2,"type":"string"}}},
   "flaredb.raft.v1.BootstrapDisk": {"fields":{"nodeId":{"id":1,"type":"uint64","options":{"protoName":"node_id"}},"diskId":{"id":2,"type":"string","options":{"protoName":"disk_id"}}}},
   "flaredb.raft.v1.MemberStatusRequest": {"fields":{"regionId":{"id":1,"type":"uint64","options":{"protoName":"region_id"}},"peerId":{"id":2,"type":"uint64","options":{"protoName":"peer_id"}},"address":{"id":3,"type":"string"}}},
-  "flaredb.raft.v1.MemberStatusResponse": {"fields":{"role":{"id":1,"type":".flaredb.raft.v1.MemberStatusResponse.Role"},"members":{"id":2,"type":".eraftpb.Member","rule":"repeated"},"leaderPeerId":{"id":3,"type":"uint64","options":{"protoName":"leader_peer_id"}},"versions":{"id":4,"type":".eraftpb.Versions"},"lost":{"id":5,"type":"bool"},"stranded":{"id":6,"type":"bool"},"configuredIndex":{"id":7,"type":"uint64","options":{"protoName":"configured_index"}},"isVersioned":{"id":8,"type":"bool","options":{"protoName":"is_versioned"}}},"nested":{"Role":{"values":{"NONE":0,"VOTER":1,"LEARNER":2,"REMOVED":3}}}},
-  "flaredb.raft.v1.MemberChangeRequest": {"fields":{"regionId":{"id":1,"type":"uint64","options":{"protoName":"region_id"}},"timeoutMs":{"id":2,"type":"uint64","options":{"protoName":"timeout_ms"}},"addLearner":{"id":3,"type":".eraftpb.Member","options":{"protoName":"add_learner"}},"update":{"id":4,"type":".eraftpb.Member"},"promote":{"id":5,"type":".flaredb.raft.v1.MemberPromotion"},"remove":{"id":6,"type":".flaredb.raft.v1.MemberRemoval"},"swap":{"id":7,"type":".flaredb.raft.v1.MemberSwap"},"transfer":{"id":8,"type":".flaredb.raft.v1.LeadershipTransfer"},"repair":{"id":9,"type":".flaredb.raft.v1.RepairRequest"}},"oneofs":{"change":{"oneof":["addLearner","update","promote","remove","swap","transfer","repair"]}}},
-  "flaredb.raft.v1.RepairRequest": {"fields":{"report":{"id":1,"type":".eraftpb.Finding"},"start":{"id":2,"type":".eraftpb.Rebuild"},"end":{"id":3,"type":".eraftpb.Rebuild"}},"oneofs":{"request":{"oneof":["report","start","end"]}}},
+  "flaredb.raft.v1.MemberStatusResponse": {"fields":{"role":{"id":1,"type":".flaredb.raft.v1.MemberStatusResponse.Role"},"members":{"id":2,"type":".flaredb.raft.v1.Member","rule":"repeated"},"leaderPeerId":{"id":3,"type":"uint64","options":{"protoName":"leader_peer_id"}},"versions":{"id":4,"type":".flaredb.raft.v1.Versions"},"lost":{"id":5,"type":"bool"},"stranded":{"id":6,"type":"bool"},"configuredIndex":{"id":7,"type":"uint64","options":{"protoName":"configured_index"}},"isVersioned":{"id":8,"type":"bool","options":{"protoName":"is_versioned"}}},"nested":{"Role":{"values":{"NONE":0,"VOTER":1,"LEARNER":2,"REMOVED":3}}}},
+  "flaredb.raft.v1.MemberChangeRequest": {"fields":{"regionId":{"id":1,"type":"uint64","options":{"protoName":"region_id"}},"timeoutMs":{"id":2,"type":"uint64","options":{"protoName":"timeout_ms"}},"addLearner":{"id":3,"type":".flaredb.raft.v1.Member","options":{"protoName":"add_learner"}},"update":{"id":4,"type":".flaredb.raft.v1.Member"},"promote":{"id":5,"type":".flaredb.raft.v1.MemberPromotion"},"remove":{"id":6,"type":".flaredb.raft.v1.MemberRemoval"},"swap":{"id":7,"type":".flaredb.raft.v1.MemberSwap"},"transfer":{"id":8,"type":".flaredb.raft.v1.LeadershipTransfer"},"repair":{"id":9,"type":".flaredb.raft.v1.RepairRequest"}},"oneofs":{"change":{"oneof":["addLearner","update","promote","remove","swap","transfer","repair"]}}},
+  "flaredb.raft.v1.RepairRequest": {"fields":{"report":{"id":1,"type":".flaredb.raft.v1.Finding"},"start":{"id":2,"type":".flaredb.raft.v1.Rebuild"},"end":{"id":3,"type":".flaredb.raft.v1.Rebuild"}},"oneofs":{"request":{"oneof":["report","start","end"]}}},
   "flaredb.raft.v1.LeadershipTransfer": {"fields":{"peerId":{"id":1,"type":"uint64","options":{"protoName":"peer_id"}}}},
   "flaredb.raft.v1.MemberPromotion": {"fields":{"peerId":{"id":1,"type":"uint64","options":{"protoName":"peer_id"}}}},
   "flaredb.raft.v1.MemberRemoval": {"fields":{"peerId":{"id":1,"type":"uint64","options":{"protoName":"peer_id"}},"force":{"id":2,"type":"bool"}}},
@@ -42,7 +42,7 @@ const codec = /* @__PURE__ */ bundle(() => ({
   "flaredb.raft.v1.MemberChangeResult": {"fields":{"index":{"id":1,"type":"uint64"},"voters":{"id":2,"type":"uint64","rule":"repeated"},"learners":{"id":3,"type":"uint64","rule":"repeated"}}},
   "flaredb.raft.v1.MemberChangeError": {"fields":{"code":{"id":1,"type":"string"},"message":{"id":2,"type":"string"},"noEffect":{"id":3,"type":"bool","options":{"protoName":"no_effect"}},"leaderPeerId":{"id":4,"type":"uint64","options":{"protoName":"leader_peer_id"}},"leaderNodeId":{"id":5,"type":"uint64","options":{"protoName":"leader_node_id"}}}},
   "flaredb.raft.v1.EntryFields": {"fields":{"session":{"id":1,"type":"bytes"}},"oneofs":{"_session":{"oneof":["session"]}}},
-  "flaredb.raft.v1.ConfChangeContext": {"fields":{"proposer":{"id":1,"type":"uint64"},"epoch":{"id":2,"type":"uint64"},"sequence":{"id":3,"type":"uint64"},"members":{"id":4,"type":".eraftpb.Member","rule":"repeated"},"versions":{"id":5,"type":".eraftpb.Versions"},"isFinal":{"id":6,"type":"bool","options":{"protoName":"is_final"}},"repairs":{"id":7,"type":".eraftpb.Repairs"}}},
+  "flaredb.raft.v1.ConfChangeContext": {"fields":{"proposer":{"id":1,"type":"uint64"},"epoch":{"id":2,"type":"uint64"},"sequence":{"id":3,"type":"uint64"},"members":{"id":4,"type":".flaredb.raft.v1.Member","rule":"repeated"},"versions":{"id":5,"type":".flaredb.raft.v1.Versions"},"isFinal":{"id":6,"type":"bool","options":{"protoName":"is_final"}},"repairs":{"id":7,"type":".flaredb.raft.v1.Repairs"}}},
   "flaredb.raft.v1.SnapshotContext": {"fields":{"sources":{"id":1,"type":"uint64","rule":"repeated"},"isDisputed":{"id":2,"type":"bool","options":{"protoName":"is_disputed"}},"isNeeded":{"id":3,"type":"bool","options":{"protoName":"is_needed"}}}},
   "flaredb.raft.v1.TraceContexts": {"fields":{"contexts":{"id":1,"type":".flaredb.raft.v1.TraceContext","rule":"repeated"}}},
   "flaredb.raft.v1.TraceContext": {"fields":{"entry":{"id":1,"type":"uint32"},"headers":{"id":2,"type":".flaredb.raft.v1.TraceHeader","rule":"repeated"}}},
@@ -104,112 +104,8 @@ export interface SnapshotMetadata {
   readonly index: number;
   /** Term of the last included entry. */
   readonly term: number;
-  /** Extension that tikv/raft-rs ignores. If absent, the receiver keeps its current member list. */
-  readonly members?: MemberList;
-}
-
-/** Membership metadata stored alongside the Raft configuration. */
-export interface MemberList {
-  /** Members recorded by configuration changes. */
-  readonly records: readonly Member[];
-  /** IDs of removed members, which are never reused. */
-  readonly removed: readonly number[];
-  /** Changes of the agreed versions, ascending by index. */
-  readonly upgrades: readonly Upgrade[];
-  /** Names of removed members, until they are added again. */
-  readonly removedNames: readonly string[];
-  /** Set if the last configuration change announced an upgrade. */
-  readonly announced?: Versions;
-  /** Absent if there is no finding and no rebuild. */
-  readonly repairs?: Repairs;
-}
-
-/** The members whose state differs, and their rebuilds, each ascending by peer ID. */
-export interface Repairs {
-  /** `eraftpb.Repairs.findings`. */
-  readonly findings: readonly Finding[];
-  /** The latest of each member. At most one is running. */
-  readonly rebuilds: readonly Rebuild[];
-}
-
-/** `eraftpb.Finding`. */
-export interface Finding {
-  /** `eraftpb.Finding.peer_id`. */
-  readonly peerId: number;
-  /** The command whose outcome differed, or the check entry. */
-  readonly index: number;
-  /** Whether a majority outvoted the member. */
-  readonly isStopped: boolean;
-  /** That majority, or else all voters that differ from it. */
-  readonly differsFrom: readonly number[];
-  /** `eraftpb.Finding.cause`. */
-  readonly cause: string;
-  /** A stopped member applies no entry from this index on. */
-  readonly recordedAt: number;
-}
-
-/** `eraftpb.Rebuild`. */
-export interface Rebuild {
-  /** `eraftpb.Rebuild.peer_id`. */
-  readonly peerId: number;
-  /** The member whose snapshot replaces the state. */
-  readonly source: number;
-  /** The entry that began the rebuild. The snapshot must include it. */
-  readonly index: number;
-  /** `eraftpb.Rebuild.is_running`. */
-  readonly isRunning: boolean;
-  /** Empty unless it has failed. */
-  readonly failure: string;
-  /** Path of the backup of the replaced state. */
-  readonly keptAt: string;
-}
-
-/** A member's IDs, addresses and pending promotion. */
-export interface Member {
-  /** `eraftpb.Member.id`. */
-  readonly peerId: number;
-  /** `eraftpb.Member.node_id`. */
-  readonly nodeId: number;
-  /** Peer address, as host:port. */
-  readonly address: string;
-  /** Address for client traffic. */
-  readonly clientAddress: string;
-  /** Whether the leader promotes this learner once it has caught up. */
-  readonly becomesVoter: boolean;
-  /** ID of the voter that this learner replaces on promotion, or 0. */
-  readonly replaces: number;
-  /** Name for member lists; at most 253 characters. */
-  readonly name: string;
-  /** JoinRequest.token of the process that was given this learner's ID. */
-  readonly joinToken: string;
-  /** Whether this learner joined without the operator. */
-  readonly isSelfAdded: boolean;
-  /** The versions that the member has published. Absent means all 0. */
-  readonly versions?: Versions;
-}
-
-/** The versions that a member supports, or that a region has agreed on. */
-export interface Versions {
-  /** Application version. */
-  readonly version: number;
-  /** The state machine's own version, such as its number of migrations. */
-  readonly machineVersion: number;
-  /** The state machine's build. Agreed only while equal on all members. */
-  readonly build: string;
-  /** Whether the member holds back changes of the agreed versions. */
-  readonly isHeld: boolean;
-  /** Version of the library's formats. See docs/reference/formats.md. */
-  readonly libraryVersion: number;
-}
-/** @ignore */
-export const Versions: Codec<Versions> = /* @__PURE__ */ codec(".eraftpb.Versions");
-
-/** Versions that apply to the entries after `index`. */
-export interface Upgrade {
-  /** `eraftpb.Upgrade.index`. */
-  readonly index: number;
-  /** `eraftpb.Upgrade.versions`. */
-  readonly versions?: Versions;
+  /** Extension that tikv/raft-rs ignores: the host's encoded member list (see members.proto). If absent, the receiver keeps its current list. */
+  readonly members?: Uint8Array;
 }
 
 /** `eraftpb.Snapshot`. */
@@ -272,6 +168,112 @@ export interface ConfState {
   readonly learnersNext: readonly number[];
   /** `eraftpb.ConfState.auto_leave`. */
   readonly autoLeave: boolean;
+}
+
+/** Membership metadata stored alongside the Raft configuration. */
+export interface MemberList {
+  /** Members recorded by configuration changes. */
+  readonly records: readonly Member[];
+  /** IDs of removed members, which are never reused. */
+  readonly removed: readonly number[];
+  /** Changes of the agreed versions, ascending by index. */
+  readonly upgrades: readonly Upgrade[];
+  /** Names of removed members, until they are added again. */
+  readonly removedNames: readonly string[];
+  /** Set if the last configuration change announced an upgrade. */
+  readonly announced?: Versions;
+  /** Absent if there is no finding and no rebuild. */
+  readonly repairs?: Repairs;
+}
+/** @ignore */
+export const MemberList: Codec<MemberList> = /* @__PURE__ */ codec(".flaredb.raft.v1.MemberList");
+
+/** The members whose state differs, and their rebuilds, each ascending by peer ID. */
+export interface Repairs {
+  /** `flaredb.raft.v1.Repairs.findings`. */
+  readonly findings: readonly Finding[];
+  /** The latest of each member. At most one is running. */
+  readonly rebuilds: readonly Rebuild[];
+}
+
+/** `flaredb.raft.v1.Finding`. */
+export interface Finding {
+  /** `flaredb.raft.v1.Finding.peer_id`. */
+  readonly peerId: number;
+  /** The command whose outcome differed, or the check entry. */
+  readonly index: number;
+  /** Whether a majority outvoted the member. */
+  readonly isStopped: boolean;
+  /** That majority, or else all voters that differ from it. */
+  readonly differsFrom: readonly number[];
+  /** `flaredb.raft.v1.Finding.cause`. */
+  readonly cause: string;
+  /** A stopped member applies no entry from this index on. */
+  readonly recordedAt: number;
+}
+
+/** `flaredb.raft.v1.Rebuild`. */
+export interface Rebuild {
+  /** `flaredb.raft.v1.Rebuild.peer_id`. */
+  readonly peerId: number;
+  /** The member whose snapshot replaces the state. */
+  readonly source: number;
+  /** The entry that began the rebuild. The snapshot must include it. */
+  readonly index: number;
+  /** `flaredb.raft.v1.Rebuild.is_running`. */
+  readonly isRunning: boolean;
+  /** Empty unless it has failed. */
+  readonly failure: string;
+  /** Path of the backup of the replaced state. */
+  readonly keptAt: string;
+}
+
+/** A member's IDs, addresses and pending promotion. */
+export interface Member {
+  /** `flaredb.raft.v1.Member.id`. */
+  readonly peerId: number;
+  /** `flaredb.raft.v1.Member.node_id`. */
+  readonly nodeId: number;
+  /** Peer address, as host:port. */
+  readonly address: string;
+  /** Address for client traffic. */
+  readonly clientAddress: string;
+  /** Whether the leader promotes this learner once it has caught up. */
+  readonly becomesVoter: boolean;
+  /** ID of the voter that this learner replaces on promotion, or 0. */
+  readonly replaces: number;
+  /** Name for member lists; at most 253 characters. */
+  readonly name: string;
+  /** JoinRequest.token of the process that was given this learner's ID. */
+  readonly joinToken: string;
+  /** Whether this learner joined without the operator. */
+  readonly isSelfAdded: boolean;
+  /** The versions that the member has published. Absent means all 0. */
+  readonly versions?: Versions;
+}
+
+/** The versions that a member supports, or that a region has agreed on. */
+export interface Versions {
+  /** Application version. */
+  readonly version: number;
+  /** The state machine's own version, such as its number of migrations. */
+  readonly machineVersion: number;
+  /** The state machine's build. Agreed only while equal on all members. */
+  readonly build: string;
+  /** Whether the member holds back changes of the agreed versions. */
+  readonly isHeld: boolean;
+  /** Version of the library's formats. See docs/reference/formats.md. */
+  readonly libraryVersion: number;
+}
+/** @ignore */
+export const Versions: Codec<Versions> = /* @__PURE__ */ codec(".flaredb.raft.v1.Versions");
+
+/** Versions that apply to the entries after `index`. */
+export interface Upgrade {
+  /** `flaredb.raft.v1.Upgrade.index`. */
+  readonly index: number;
+  /** `flaredb.raft.v1.Upgrade.versions`. */
+  readonly versions?: Versions;
 }
 
 /** `AskRequest.body`. The kind of request determines the type of `AskResponse.body`. */

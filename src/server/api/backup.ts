@@ -33,5 +33,5 @@ export type {
   Versions,
 } from "../../api/backup.ts";
 export type { BackupOptions, MachineDescriptor, RequestOptions } from "../../api/node.ts";
-export type { MemberRecord, PeerId } from "../../api/raft.ts";
-export type { NodeIdentity } from "../../api/storage.ts";
+export type { PeerId } from "../../api/raft.ts";
+export type { MemberRecord, NodeIdentity } from "../../api/storage.ts";

@@ -9,7 +9,7 @@
 
 import { createHash } from "node:crypto";
 import { isIP } from "node:net";
-import { ConfigError, type MemberRecord } from "../../api/raft.ts";
+import { ConfigError } from "../../api/raft.ts";
 import {
   type Endpoint,
   endpointsOf,
@@ -18,6 +18,7 @@ import {
   socketOf,
 } from "../../api/internal.ts";
 import { advertised } from "./advertised.ts";
+import type { MemberRecord } from "../../api/storage.ts";
 
 /** etcd's settings that describe a new cluster. */
 export interface InitialClusterOptions {

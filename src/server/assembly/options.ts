@@ -14,12 +14,13 @@ import {
   NAME_LENGTH_MAX,
   SILENT_LOGGER,
 } from "../../api/internal.ts";
-import { ConfigError, type MemberRecord } from "../../api/raft.ts";
+import { ConfigError } from "../../api/raft.ts";
 import { withBoundPorts, withoutWildcards } from "./advertised.ts";
 import type { DashboardOptions } from "../dashboard/routes.ts";
 import { REQUEST_BYTES_BOUND, SERVER_DEFAULTS } from "./defaults.ts";
 import type { InitialClusterOptions } from "./initial_cluster.ts";
 import { checkSecurity, type ListenOption, peerAddresses, type ServerTls } from "./security.ts";
+import type { MemberRecord } from "../../api/storage.ts";
 
 /** Default listener: a free port on loopback. */
 export const FREE_PORT = "127.0.0.1:0";

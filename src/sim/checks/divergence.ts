@@ -6,7 +6,7 @@
  * @module
  */
 
-import type { Rebuild } from "../../raft/mod.ts";
+import type { Rebuild } from "../../base/members.ts";
 import type { Host, Outcome } from "../cluster/host.ts";
 import type { Replica } from "../cluster/replica.ts";
 import { divergence, lostMember, membersOf } from "./convergence.ts";

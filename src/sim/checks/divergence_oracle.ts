@@ -6,7 +6,7 @@
  */
 
 import { INITIAL_INDEX } from "../../node/mod.ts";
-import type { Finding, Rebuild, Repairs } from "../../raft/mod.ts";
+import type { Finding, Rebuild, Repairs } from "../../base/members.ts";
 import type { ReplicatedState, SavedState } from "../cluster/replicated_state.ts";
 import { violated } from "../errors.ts";
 import type { Peer } from "../../node/simulation.ts";

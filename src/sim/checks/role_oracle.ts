@@ -5,7 +5,8 @@
  * @module
  */
 
-import type { ConfState, MemberRecord, PeerId } from "../../raft/mod.ts";
+import type { ConfState, PeerId } from "../../raft/mod.ts";
+import type { MemberRecord } from "../../base/members.ts";
 import { violated } from "../errors.ts";
 
 /** A membership command, in terms of names. */

@@ -19,6 +19,7 @@ import { violated } from "../errors.ts";
 import type { Replica } from "./replica.ts";
 import { parseSnapshot } from "./replicated_state.ts";
 import type { SnapshotFaults } from "./snapshot_faults.ts";
+import { snapshotMembers } from "../../base/members.ts";
 
 /** Submits a write to the virtual disk, which calls `commit` when the write becomes durable. */
 export type Write = (commit: () => void) => Promise<void>;
@@ -73,7 +74,9 @@ export class HostStorage implements NodeStorage {
       violated("tombstone", `destroyed replica ${replica.name} is created again`);
     }
     const saveMembers = (log: LogImage): void => {
-      if (initial?.members) log.saveConfState(initial.confState, initial.index, initial.members);
+      if (initial?.members) {
+        log.saveConfState(initial.confState, initial.index, snapshotMembers(initial));
+      }
     };
     saveMembers(replica.written);
     await this.#write(() => {

@@ -13,7 +13,8 @@ import {
   type Placement,
   requestInit,
 } from "../../node/mod.ts";
-import { decodeConfChange, type MemberRecord, toConfChangeV2 } from "../../raft/mod.ts";
+import { decodeConfChange, toConfChangeV2 } from "../../raft/mod.ts";
+import type { MemberRecord } from "../../base/members.ts";
 import type { RegionOracle } from "../checks/region_oracle.ts";
 import { nameOf, RoleOracle } from "../checks/role_oracle.ts";
 import { InvariantViolation, violated } from "../errors.ts";

@@ -9,10 +9,10 @@ import {
   createConfState,
   createEntry,
   type HardState,
-  type MemberList,
   type RaftLogEntry,
   type Snapshot,
 } from "../../raft/mod.ts";
+import type { MemberList } from "../../base/members.ts";
 import type {
   NodeIdentity,
   NodeStorage,

@@ -4,7 +4,8 @@
  * @module
  */
 
-import { createConfState, type MemberList, NO_MEMBERS } from "../../raft/mod.ts";
+import { createConfState } from "../../raft/mod.ts";
+import { encodeMemberList, type MemberList, NO_MEMBERS } from "../../base/members.ts";
 import {
   type Cases,
   entriesOf,
@@ -106,7 +107,7 @@ export const SNAPSHOT_CASES: Cases = {
     await region.append({ entries: entriesOf(1, 9, 1), hardState: hardState(1, 0, 2) });
     await region.saveConfState(voters(1), 3);
     await region.saveConfState(JOINT, 6);
-    const metadata = { index: 6, term: 1, confState: JOINT, members: NO_MEMBERS };
+    const metadata = { index: 6, term: 1, confState: JOINT, members: encodeMemberList(NO_MEMBERS) };
     await scenario.expectDurable(region, {
       confState: JOINT,
       confStateIndex: 6,
@@ -122,7 +123,7 @@ export const SNAPSHOT_CASES: Cases = {
     await region.append({ entries: entriesOf(1, 9, 1) });
     await region.saveConfState(voters(1), 3, MEMBERS);
     await region.saveConfState(JOINT, 6);
-    const metadata = { index: 6, term: 1, confState: JOINT, members: MEMBERS };
+    const metadata = { index: 6, term: 1, confState: JOINT, members: encodeMemberList(MEMBERS) };
     await scenario.expectDurable(region, {
       members: MEMBERS,
       snapshot: { metadata, data: NO_DATA },
@@ -134,7 +135,10 @@ export const SNAPSHOT_CASES: Cases = {
   ) => {
     const without = snapshotOf(10, 1, voters(1));
     await region.append({
-      snapshot: { ...without, metadata: { ...without.metadata, members: MEMBERS } },
+      snapshot: {
+        ...without,
+        metadata: { ...without.metadata, members: encodeMemberList(MEMBERS) },
+      },
     });
     expectContents(region, { members: MEMBERS });
     await region.append({ snapshot: snapshotOf(20, 1, voters(1)) });
@@ -206,7 +210,12 @@ export const SNAPSHOT_CASES: Cases = {
     const reopened = scenario.node.region(1)!;
     await reopened.saveConfState(voters(1, 2), 5);
     await reopened.compact(8);
-    const metadata = { index: 8, term: 2, confState: voters(1, 2), members: NO_MEMBERS };
+    const metadata = {
+      index: 8,
+      term: 2,
+      confState: voters(1, 2),
+      members: encodeMemberList(NO_MEMBERS),
+    };
     await scenario.expectDurable(reopened, { snapshot: { metadata, data: NO_DATA } });
   },
   "a local snapshot outside the log or with the wrong term is rejected": async (_, scenario) => {

@@ -26,6 +26,7 @@ import { errorMessage } from "../../base/error_message.ts";
 import { readInto, withFile } from "../../base/files.ts";
 import type { SnapshotMetadata } from "../../raft/mod.ts";
 import { SnapshotStoreError } from "../snapshot_store.ts";
+import { metadataFromJson, metadataToJson } from "../metadata_json.ts";
 
 /** Name of the snapshot subdirectory of the data directory. */
 export const SNAPSHOT_DIRECTORY = "snapshots";
@@ -85,7 +86,9 @@ export function sealedNames(names: readonly SnapshotName[], regionId: number): S
 /** Encodes the metadata and footer that end a snapshot file. */
 export function encodeFooter({ regionId, metadata, bytes, checksum }: Footer): Uint8Array {
   const version = SNAPSHOT_FILE_VERSION;
-  const text = new TextEncoder().encode(JSON.stringify({ version, metadata }));
+  const text = new TextEncoder().encode(
+    JSON.stringify({ version, metadata: metadataToJson(metadata) }),
+  );
   const end = new Uint8Array(text.length + FOOTER_BYTES);
   end.set(text);
   end.set(MAGIC, text.length);
@@ -136,7 +139,7 @@ function decodeEnd(end: Uint8Array, bytes: number): Footer | undefined {
   }
   return {
     regionId: Number(view.getBigUint64(8, true)),
-    metadata,
+    metadata: metadataFromJson(metadata),
     bytes,
     checksum: view.getUint32(40, true),
   };

@@ -9,11 +9,11 @@ import {
   CompactedError,
   type ConfState,
   entrySize,
-  type MemberList,
   type RaftLogEntry,
   type Snapshot,
   UnavailableError,
 } from "../../raft/mod.ts";
+import type { MemberList } from "../../base/members.ts";
 import type { LogWrite, RaftStorage } from "../contract.ts";
 import { closedError, destroyedError, StorageError } from "../errors.ts";
 import {

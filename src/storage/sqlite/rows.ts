@@ -9,14 +9,15 @@ import { crc32 } from "node:zlib";
 import type {
   ConfState,
   EntryType,
-  MemberList,
   PeerId,
   RaftLogEntry,
   SnapshotMetadata,
 } from "../../raft/mod.ts";
+import type { MemberList } from "../../base/members.ts";
 import type { NodeIdentity, ReplicaFacts } from "../contract.ts";
 import type { RegionState } from "../region_state.ts";
 import type { SqlValue } from "../../base/sqlite.ts";
+import { metadataFromJson, type MetadataJson, metadataToJson } from "../metadata_json.ts";
 
 /** Entry types, indexed by their on-disk number, which matches eraftpb. */
 const ENTRY_TYPES: readonly EntryType[] = ["normal", "conf-change", "conf-change-v2"];
@@ -163,9 +164,8 @@ function confStateFields(confState: ConfState): ConfState {
   return { voters, learners, votersOutgoing, learnersNext, autoLeave };
 }
 
-function metadataFields(metadata: SnapshotMetadata): SnapshotMetadata {
-  const { index, term, confState, members } = metadata;
-  return { index, term, confState: confStateFields(confState), members };
+function metadataFields(metadata: SnapshotMetadata): MetadataJson {
+  return { ...metadataToJson(metadata), confState: confStateFields(metadata.confState) };
 }
 
 /** Encodes a region as a `raft_state` row, with the checksum last. */
@@ -214,7 +214,7 @@ export function decodeRegion(row: SqlValue[]): RegionRow | undefined {
       lastIndex,
       lastTerm,
       facts: JSON.parse(row[13] as string),
-      snapshot: snapshot === null ? undefined : JSON.parse(snapshot),
+      snapshot: snapshot === null ? undefined : metadataFromJson(JSON.parse(snapshot)),
     },
   };
 }

@@ -17,7 +17,7 @@ import {
   tlsErrorMessage,
 } from "../tls/mod.ts";
 import { ASK_BYTES_MAX } from "../wire/mod.ts";
-import { endpointsOf } from "../address.ts";
+import { endpointsOf } from "../../base/address.ts";
 import { ANY_NODE, type Context } from "./context.ts";
 import { FRAME_OVERHEAD_BYTES } from "./options.ts";
 import { resolvedChannel, SYSTEM_RESOLVER } from "./resolver.ts";

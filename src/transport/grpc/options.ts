@@ -14,7 +14,7 @@ import {
   type OptionTable,
   SILENT_LOGGER,
 } from "../../raft/mod.ts";
-import { type Endpoint, listenEndpoints } from "../address.ts";
+import { type Endpoint, listenEndpoints } from "../../base/address.ts";
 import { PeerTrust, type TlsOptions } from "./trust.ts";
 
 /** Options for a `GrpcTransport`. */

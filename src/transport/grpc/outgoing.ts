@@ -17,7 +17,7 @@ import {
   messageWireSize,
   type Welcome,
 } from "../wire/mod.ts";
-import { endpointsOf } from "../address.ts";
+import { endpointsOf } from "../../base/address.ts";
 import type { RegionMessage } from "../contract.ts";
 import type { TransportCounters } from "../counters.ts";
 import { NO_PROCESS, SECOND_PROCESS, SECOND_PROCESS_DIALED } from "../processes.ts";

@@ -16,7 +16,7 @@ import type { Socket } from "node:net";
 import { errorMessage } from "../../base/error_message.ts";
 import { Listener } from "../net/listener.ts";
 import { GrpcStatus } from "../net/status.ts";
-import { withPort } from "../address.ts";
+import { withPort } from "../../base/address.ts";
 import { TransportError } from "../errors.ts";
 import { callLimits, FIRST_MESSAGE_BYTES_MAX } from "./call_limits.ts";
 import type { Context } from "./context.ts";

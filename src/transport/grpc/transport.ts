@@ -13,7 +13,7 @@ import type {
   Transport,
   TransportHandler,
 } from "../contract.ts";
-import { checkReachable } from "../address.ts";
+import { checkReachable } from "../../base/address.ts";
 import type { TransportCounters } from "../counters.ts";
 import { NoResponseError, TransportError } from "../errors.ts";
 import { Processes } from "../processes.ts";

@@ -30,7 +30,7 @@ import {
   sourceRejection,
   type TlsProtocol,
 } from "../tls/mod.ts";
-import type { Endpoint } from "../address.ts";
+import type { Endpoint } from "../../base/address.ts";
 import { SYSTEM_RESOLVER } from "./resolver.ts";
 
 /** Options for TLS between nodes. */

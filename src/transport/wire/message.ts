@@ -8,10 +8,10 @@
 import { varintSize } from "../../raft/size.ts";
 import * as pb from "../../proto/generated/raft.ts";
 import { type Init, outOfRange, WireError } from "../../proto/mod.ts";
-import type { Message, MessageType, RaftLogEntry } from "../../raft/mod.ts";
+import type { Message, MessageType, RaftLogEntry, Snapshot } from "../../raft/mod.ts";
 import { entryFromProto, entryToProto, entryWireSize } from "./entry.ts";
 import { bytesFieldSize, lengthFieldSize, uintFieldSize } from "./sizes.ts";
-import { snapshotFromProto } from "./snapshot.ts";
+import { decodeMemberList } from "../../base/members.ts";
 
 /**
  * Maximum number of entries in a message or frame. Prevents a small message from decoding into gigabytes
@@ -100,6 +100,13 @@ export function messageToProto(message: Message): Init<pb.Message> {
     commitTerm: message.commitTerm,
     priority: message.priority,
   };
+}
+
+function snapshotFromProto({ data, metadata }: pb.Snapshot): Snapshot {
+  const { index, term, confState, members } = metadata;
+  // A malformed member list would otherwise fail the write of the snapshot, which stops the node.
+  if (members !== undefined) decodeMemberList(members);
+  return { data, metadata: { index, term, confState, ...(members && { members }) } };
 }
 
 /** Converts a decoded message. */

@@ -4,7 +4,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { afterChange } from "../../../src/node/common/member_list.ts";
 import { ConfChangeContext } from "../../../src/proto/generated/raft.ts";
-import type { ConfChangeV2, MemberList, MemberRecord } from "../../../src/raft/mod.ts";
+import type { ConfChangeV2 } from "../../../src/raft/mod.ts";
+import type { MemberList, MemberRecord } from "../../../src/base/members.ts";
 
 const RECORDS: MemberRecord[] = [1, 2, 3, 4].map((peerId) => ({
   peerId,

@@ -13,6 +13,7 @@ import { MemoryStorage } from "../../../src/storage/mod.ts";
 import { encodeProposalId } from "../../../src/node/common/envelope.ts";
 import { encodeSessionEntry } from "../../../src/node/sessions/operation.ts";
 import { Peer } from "../../../src/node/peer/peer.ts";
+import { encodeMemberList } from "../../../src/base/members.ts";
 
 function peer(): Peer {
   const confState = createConfState({ voters: [1, 2, 3] });
@@ -56,7 +57,12 @@ test("a network response that names the receiver as its sender is rejected", () 
 /** Returns the leader of a region from which peer 3 was removed. */
 function leader(): Peer {
   const members = { records: [], removed: [3] };
-  const initial = { index: 1, term: 1, confState: createConfState({ voters: [1] }), members };
+  const initial = {
+    index: 1,
+    term: 1,
+    confState: createConfState({ voters: [1] }),
+    members: encodeMemberList(members),
+  };
   const storage = new MemoryStorage({ regionId: 1, peerId: 1, initial });
   const random = () => 0;
   const subject = new Peer({

@@ -3,7 +3,8 @@ import { test } from "node:test";
 import { NO_VERSIONS } from "../../../src/node/common/versions.ts";
 import { ApplyQueue } from "../../../src/node/peer/apply_queue.ts";
 import { PeerCounters } from "../../../src/node/contract/status.ts";
-import { createConfState, createEntry, createMessage, NO_MEMBERS } from "../../../src/raft/mod.ts";
+import { createConfState, createEntry, createMessage } from "../../../src/raft/mod.ts";
+import { NO_MEMBERS } from "../../../src/base/members.ts";
 
 const CONF = createConfState({ voters: [1] });
 const START = {

@@ -7,12 +7,8 @@ import { SnapshotFailures } from "../../../src/node/snapshots/failures.ts";
 import { MemorySnapshotStore } from "../../../src/node/snapshots/memory_store.ts";
 import { ChangeFeed } from "../../../src/node/region/change_feed.ts";
 import { Region } from "../../../src/node/region/region.ts";
-import {
-  createConfState,
-  createMessage,
-  NO_MEMBERS,
-  SILENT_LOGGER,
-} from "../../../src/raft/mod.ts";
+import { createConfState, createMessage, SILENT_LOGGER } from "../../../src/raft/mod.ts";
+import { NO_MEMBERS } from "../../../src/base/members.ts";
 import { MemoryStorage } from "../../../src/storage/memory.ts";
 import type { Peer } from "../../../src/node/peer/peer.ts";
 

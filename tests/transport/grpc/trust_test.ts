@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { SILENT_LOGGER } from "../../../src/raft/mod.ts";
 import { CertificateFiles, certificateSource } from "../../../src/transport/tls/mod.ts";
-import { endpointsOf } from "../../../src/transport/address.ts";
+import { endpointsOf } from "../../../src/base/address.ts";
 import { GrpcTransport, type TlsOptions } from "../../../src/transport/grpc/mod.ts";
 import { peerCertificate } from "../../../src/transport/grpc/server.ts";
 import { PeerTrust } from "../../../src/transport/grpc/trust.ts";

@@ -6,13 +6,13 @@ import * as fc from "fast-check";
 import type {
   ConfState,
   EntryType,
-  MemberRecord,
   Message,
   MessageType,
   RaftLogEntry,
   Snapshot,
   SnapshotMetadata,
 } from "../../../src/raft/mod.ts";
+import { encodeMemberList, type MemberRecord } from "../../../src/base/members.ts";
 import { createMessage } from "../../../src/raft/mod.ts";
 
 /** Network message types with their `eraftpb.MessageType` values. */
@@ -94,8 +94,8 @@ export const confState: fc.Arbitrary<ConfState> = record({
 const address = fc.string({ minLength: 1, maxLength: 30, unit: "grapheme" });
 
 const memberRecord: fc.Arbitrary<MemberRecord> = fc.record({
-  peerId: uint,
-  nodeId: uint,
+  peerId: uint.filter((id) => id > 0),
+  nodeId: uint.filter((id) => id > 0),
   address,
   clientAddress: address,
   becomesVoter: fc.constant(true),
@@ -112,7 +112,7 @@ const metadata: fc.Arbitrary<SnapshotMetadata> = fc.record({
     records: fc.array(memberRecord, { maxLength: 3 }),
     removed: ids,
     removedNames: fc.array(address, { minLength: 1, maxLength: 3 }),
-  }, { requiredKeys: ["records", "removed"], noNullPrototype: true }),
+  }, { requiredKeys: ["records", "removed"], noNullPrototype: true }).map(encodeMemberList),
 }, { requiredKeys: ["index", "term", "confState"], noNullPrototype: true });
 
 export const snapshot: fc.Arbitrary<Snapshot> = record({ metadata, data: bytes });
@@ -180,18 +180,14 @@ export function snapshotFields(snapshot: Snapshot): Record<string, unknown> {
   const { confState, index, term, members } = snapshot.metadata;
   return withoutZeros({
     data: snapshot.data,
-    metadata: withoutZeros({
-      confState: confStateFields(confState),
-      index,
-      term,
-      members: members && {
-        removed: members.removed,
-        ...(members.removedNames && { removedNames: members.removedNames }),
-        records: members.records.map(({ peerId: id, ...record }) =>
-          withoutZeros({ id, ...record })
-        ),
-      },
-    }),
+    metadata: {
+      ...withoutZeros({
+        confState: confStateFields(confState),
+        index,
+        term,
+      }),
+      ...(members && { members }),
+    },
   });
 }
 

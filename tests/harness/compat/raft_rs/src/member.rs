@@ -1,6 +1,6 @@
 //! The raft-rs Ready loop and the state machine.
 
-use crate::proto::{eraftpb, ConfChangeContext, SessionRows};
+use crate::proto::{self, eraftpb, ConfChangeContext, MemberList, SessionRows};
 use crate::storage::{from_raft, to_raft, Store};
 use crate::Result;
 use prost::Message as _;
@@ -22,7 +22,7 @@ pub struct Member {
     state: Vec<u8>,
     /// The highest timestamp of an applied command, in Unix milliseconds.
     time_ms: u64,
-    members: eraftpb::MemberList,
+    members: MemberList,
     /// Contexts of the forwarded proposals that were appended.
     forwarded: HashSet<Vec<u8>>,
     snapshots_installed: u64,
@@ -111,7 +111,7 @@ impl Member {
     }
 
     fn add_learner(&mut self, id: u64, address: String) -> Result<()> {
-        let members = vec![eraftpb::Member { id, node_id: id, address, ..Default::default() }];
+        let members = vec![proto::Member { id, node_id: id, address, ..Default::default() }];
         let change_type = eraftpb::ConfChangeType::AddLearnerNode.into();
         let change = eraftpb::ConfChangeV2 {
             changes: vec![eraftpb::ConfChangeSingle { change_type, node_id: id }],
@@ -127,7 +127,7 @@ impl Member {
             conf_state: Some(from_raft(&raft.prs().conf().to_conf_state())),
             index: raft.raft_log.applied,
             term: raft.raft_log.term(raft.raft_log.applied)?,
-            members: Some(self.members.clone()),
+            members: Some(self.members.encode_to_vec()),
         });
         let header = SessionRows { rows: vec![], time_ms: self.time_ms }.encode_to_vec();
         let data = [&(header.len() as u32).to_le_bytes()[..], &header, &self.state].concat();
@@ -142,7 +142,7 @@ impl Member {
         assert!(rows.is_empty(), "sessions are not supported");
         (self.state, self.time_ms) = (state.into(), time_ms);
         if let Some(members) = metadata.unwrap().members {
-            self.members = members;
+            self.members = MemberList::decode(&members[..]).unwrap();
         }
     }
 
@@ -210,7 +210,7 @@ impl Member {
             EntryType::EntryConfChangeV2 => ConfChangeV2::parse_from_bytes(&entry.data)?,
         };
         let configuration = self.core.apply_conf_change(&change)?;
-        let eraftpb::MemberList { records, removed, .. } = &mut self.members;
+        let MemberList { records, removed, .. } = &mut self.members;
         for member in ConfChangeContext::decode(&change.context[..])?.members {
             records.retain(|record| record.id != member.id);
             records.push(member);
