@@ -117,6 +117,7 @@ const ENTRY_POINTS = [
   "storage/backup_error.ts",
   "storage/directory/mod.ts",
   "storage/log_image.ts",
+  "storage/memory_snapshots.ts",
   "storage/conformance/mod.ts",
   "storage/sqlite/mod.ts",
   "transport/tls/node_name.ts",

@@ -1,21 +1,24 @@
 /**
  * A custom storage backed by an append-only journal. Each write is synced as a checksummed JSON
  * line before it is acknowledged. `MemoryStorage` validates writes and serves reads, and is rebuilt
- * from the journal on open. A production implementation would also compact the journal.
+ * from the journal on open. A production implementation would also compact the journal. State
+ * machine snapshots are files in a directory beside it.
  *
  * @module
  */
 
 import { Buffer } from "node:buffer";
 import * as fs from "node:fs";
+import { dirname } from "node:path";
 import { crc32 } from "node:zlib";
 import { createEntry, type RaftLogEntry } from "@flaredb/raft/raft";
 import * as storage from "@flaredb/raft/storage";
+import { DataDirectory } from "@flaredb/raft/storage/sqlite";
 
 /** A journaled method call. Region ID 0 denotes the node itself. */
 type JournalRecord = [regionId: number, method: string, ...parameters: unknown[]];
 
-/** Node storage in a single journal file. */
+/** Node storage in a journal file. Each node needs its own directory. */
 export class JournalStorage implements storage.NodeStorage {
   readonly identity: storage.NodeIdentity;
   readonly #path: string;
@@ -53,6 +56,11 @@ export class JournalStorage implements storage.NodeStorage {
     }
     for (const regionId of this.regionIds()) this.#journalWrites(this.region(regionId)!);
     if (records.length === 0) this.#append(lineOf([0, "identity", identity]));
+  }
+
+  openSnapshots(): storage.SnapshotStore {
+    // The store of `#memory` would lose, at a restart, the snapshot that replaced compacted entries.
+    return new DataDirectory(dirname(this.#path)).openSnapshots();
   }
 
   bootstrapRecord(): string | undefined {

@@ -6,7 +6,12 @@
  */
 
 export { decodeMemberList, encodeMemberList } from "../base/members.ts";
-export { MemoryNodeStorage, MemoryStorage, StorageError } from "../storage/mod.ts";
+export {
+  MemoryNodeStorage,
+  MemoryStorage,
+  SnapshotStoreError,
+  StorageError,
+} from "../storage/mod.ts";
 
 export type * from "./types/storage.ts";
 export type { RaftError } from "../raft/mod.ts";

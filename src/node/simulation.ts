@@ -9,8 +9,6 @@ export { INTERNALS, type NodeInternals } from "./context/resolved_options.ts";
 export type { PeerOptions } from "./contract/peer_options.ts";
 export { formatSessionId, parseSessionId } from "./sessions/operation.ts";
 export { encodeRows, takeRows } from "./sessions/rows.ts";
-export { MemorySnapshotStore } from "./snapshots/memory_store.ts";
-export type { SnapshotWriter, StoredSnapshot, StoredSnapshots } from "../storage/snapshot_store.ts";
 export { decodeChangeContext } from "./common/member_list.ts";
 export { timeOf } from "./common/envelope.ts";
 export { Peer } from "./peer/peer.ts";

@@ -161,8 +161,6 @@ export interface RegionInit {
 export interface StorageDirectory {
   /** Path of the data directory. */
   readonly path: string;
-  /** @internal Returns a new store of the directory's snapshots, which the caller closes. */
-  openSnapshots(): SnapshotStore;
   /** @internal Opens a backup file at any path, and verifies its checksum. */
   openBackup(file: string): Promise<OpenBackup>;
 }
@@ -172,11 +170,16 @@ export interface NodeStorage {
   /** Cluster and node that own the data. */
   readonly identity: NodeIdentity;
   /**
-   * Where snapshots are stored: a `DataDirectory` from `@flaredb/raft/storage/sqlite`. If undefined,
-   * snapshots are kept in memory, up to 64 MiB each, the log of an in-memory state machine is never
-   * compacted, and no region can be created from a backup.
+   * The node's data directory, if it has one: a `DataDirectory` from
+   * `@flaredb/raft/storage/sqlite`. Without one, no region can be created from a backup file.
    */
   readonly directory?: StorageDirectory;
+  /**
+   * Returns a store of this node's state machine snapshots. A node calls this once, and closes the
+   * store before the storage. A node that fails to open may not close it, so the store should
+   * acquire resources only when it is used.
+   */
+  openSnapshots(): SnapshotStore;
   /** Returns the saved cluster bootstrap record, or undefined if there is none. */
   bootstrapRecord(): string | undefined;
   /**

@@ -10,6 +10,8 @@ import type { ConfState, PeerId, RaftLogEntry, Snapshot } from "../raft/mod.ts";
 import type { MemberList } from "../base/members.ts";
 import type { LogWrite, NodeIdentity, NodeStorage, RaftStorage, RegionInit } from "./contract.ts";
 import { LogImage } from "./log_image.ts";
+import { type MemorySnapshot, MemorySnapshotStore } from "./memory_snapshots.ts";
+import type { SnapshotStore } from "./snapshot_store.ts";
 import { closedError, destroyedError, StorageError } from "./errors.ts";
 import {
   checkBootstrapRecord,
@@ -51,6 +53,8 @@ export class MemoryDisk {
   failNextWrite: StorageError | undefined = undefined;
   /** @internal */
   readonly regions: Map<number, MemoryRegion> = new Map();
+  /** @internal */
+  readonly snapshots: Set<MemorySnapshot> = new Set();
   /** Peer ID of the last destroyed replica, by region ID. */
   readonly tombstones: Map<number, PeerId> = new Map();
 }
@@ -178,6 +182,11 @@ export class MemoryNodeStorage implements NodeStorage {
     for (const region of disk.regions.values()) {
       this.#regions.set(region.regionId, new MemoryStorage(region, this, region));
     }
+  }
+
+  /** Returns a store that keeps snapshots in memory, like the log, up to 64 MiB each. */
+  openSnapshots(): SnapshotStore {
+    return new MemorySnapshotStore(this.#disk.snapshots);
   }
 
   /** Returns the saved cluster bootstrap record, if any. */

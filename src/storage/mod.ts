@@ -8,3 +8,4 @@
 export * from "./contract.ts";
 export * from "./errors.ts";
 export * from "./memory.ts";
+export * from "./snapshot_store.ts";

@@ -1,7 +1,7 @@
 /**
  * Interface of the snapshot store. It holds received snapshots until they are installed, and the
- * newest snapshot of each in-memory state machine. Nodes with a data directory use synced,
- * checksummed files; others use memory.
+ * newest snapshot of each in-memory state machine. A `DataDirectory` keeps them in synced,
+ * checksummed files, and a `MemoryNodeStorage` in memory.
  *
  * @module
  */
@@ -19,47 +19,61 @@ export class SnapshotStoreError extends RaftError {
 
 /** A complete snapshot in the store. */
 export interface StoredSnapshot {
+  /** ID of the region. */
   readonly regionId: number;
+  /** The metadata that was passed to `create`, with all its fields. */
   readonly metadata: SnapshotMetadata;
   /** Size of the snapshot data. */
   readonly bytes: number;
   /** File path or other location, for log and error messages. */
   readonly location: string;
   /**
-   * Streams the data. The last chunk is yielded only after the checksum is verified, so a corrupt
-   * snapshot is never read in full.
+   * Streams the data from the start, independently of other readers. A store whose data can become
+   * corrupt verifies a checksum before it yields the last chunk, so that a corrupt snapshot is never
+   * read in full.
    *
    * @throws SnapshotStoreError if the data is corrupt or unreadable.
    */
   read(): SnapshotChunks;
   /**
-   * Deletes the snapshot once it has no readers. Never rejects: leftovers are deleted at the next
-   * start.
+   * Deletes the snapshot once it has no readers. Idempotent. Never rejects: `clean` deletes
+   * leftovers at the next start.
    */
   remove(): Promise<void>;
 }
 
 /** The sealed snapshots of a region. */
 export interface StoredSnapshots {
-  /** Snapshots with a valid footer, newest first. Their data has not been verified. */
+  /** Snapshots with valid metadata, by descending index. Their data need not be verified. */
   readonly valid: readonly StoredSnapshot[];
-  /** Snapshots with a corrupt footer. `index` comes from the file name. */
+  /** Snapshots with corrupt metadata, whose `index` is known otherwise, as from a file name. */
   readonly corrupt: readonly { readonly index: number; readonly location: string }[];
 }
 
-/** Writes the data of one snapshot. Calls must not overlap. */
+/**
+ * Writes the data of one snapshot, one call at a time. A failed call rejects with a
+ * {@linkcode SnapshotStoreError}; the node then discards the snapshot and tries again later.
+ */
 export interface SnapshotWriter {
-  /** Appends a chunk. */
+  /** Appends a chunk. The caller may reuse `bytes` once the promise resolves. */
   write(bytes: Uint8Array): Promise<void>;
-  /** Completes the snapshot and makes it durable. The region's older snapshots may be dropped. */
+  /**
+   * Atomically completes the snapshot, and resolves once it is durable. Older snapshots must stay:
+   * the node may still reject this one.
+   */
   seal(): Promise<StoredSnapshot>;
   /**
-   * Instead of `seal`, makes the data durable as a backup file that is never deleted or replaced.
+   * Instead of `seal`, makes the data durable as a backup that is never deleted or replaced. A node
+   * saves a diverged state this way before it replaces it. Without this method and
+   * `SnapshotStore.kept`, such a member cannot be rebuilt, and must be removed and added again.
    *
-   * @returns Its path, which begins with `name` after the directory.
+   * @returns Its path or other location, which contains `name`.
    */
-  keep(name: string): Promise<string>;
-  /** Deletes the incomplete snapshot. Never rejects. */
+  keep?(name: string): Promise<string>;
+  /**
+   * Deletes the snapshot unless it was sealed. May be called at any time, even during another call.
+   * Idempotent; never rejects.
+   */
   discard(): Promise<void>;
 }
 
@@ -68,16 +82,18 @@ export interface SnapshotWriter {
  *
  * @param bytes Size of the write that follows. Defaults to 0.
  * @throws SnapshotStoreError if it does not.
+ * @ignore
  */
 export type SpaceGuard = (bytes?: number) => void;
 
-/** The snapshot store of a node. */
+/**
+ * The snapshot store of a node. It must be as durable as the log, because the node discards the
+ * entries that a sealed snapshot covers.
+ */
 export interface SnapshotStore {
-  /** Whether sealed snapshots survive a restart. */
-  readonly isDurable: boolean;
-  /** Starts writing a snapshot. */
+  /** Starts writing a snapshot. It is independent of any other, even of the same region and index. */
   create(regionId: number, metadata: SnapshotMetadata): Promise<SnapshotWriter>;
-  /** Returns the paths of the files from `SnapshotWriter.keep` that still exist, oldest first. */
+  /** Returns the locations from `SnapshotWriter.keep` that still exist, oldest first. */
   kept?(): string[];
   /** Starts guarding a state machine operation that uses the store's disk, if it has one. */
   guardSpace?(): SpaceGuard;
@@ -89,6 +105,7 @@ export interface SnapshotStore {
   list(regionId: number): Promise<StoredSnapshots>;
   /**
    * Deletes all snapshots except those in `kept`, and those of the regions in `keptRegions`.
+   * Called at startup, so it also deletes the unsealed data that a crash has left.
    *
    * @throws SnapshotStoreError if one cannot be read or has an unsupported version.
    */

@@ -177,14 +177,13 @@ export class ManualCluster implements AsyncDisposable {
     this.#disks.set(nodeId, disk);
     const { directory } = this.#options;
     const memory = new MemoryNodeStorage({ cluster: "test", id: nodeId }, disk);
+    if (directory !== undefined) {
+      const files = new DataDirectory(join(directory, `${nodeId}`));
+      Object.assign(memory, { directory: files, openSnapshots: () => files.openSnapshots() });
+    }
     const node = await Node.open({
       id: nodeId,
-      storage: storage(
-        Object.assign(memory, {
-          directory: directory ? new DataDirectory(join(directory, `${nodeId}`)) : undefined,
-        }),
-        nodeId,
-      ),
+      storage: storage(memory, nodeId),
       transport: this.#transport(nodeId),
       regions: more.regions ?? regionIds.map((regionId) => ({
         regionId,

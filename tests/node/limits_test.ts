@@ -5,7 +5,7 @@ import { INBOX_MESSAGES_MAX } from "../../src/node/region/inbox.ts";
 import {
   MEMORY_SNAPSHOT_BYTES_MAX,
   MemorySnapshotStore,
-} from "../../src/node/snapshots/memory_store.ts";
+} from "../../src/storage/memory_snapshots.ts";
 import { createMessage } from "../../src/raft/mod.ts";
 import { MemoryNodeStorage } from "../../src/storage/mod.ts";
 import type { TransportHandler } from "../../src/transport/contract.ts";

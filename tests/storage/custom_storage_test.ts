@@ -80,3 +80,18 @@ test("an unsupported conformance case is skipped, and fails if run", async () =>
   for (const { run } of skipped) await assert.rejects(run(), ConformanceError);
   assert.ok(storageConformance(make).every(({ skip }) => skip === false));
 });
+
+test("the conformance suite rejects a durable log with volatile snapshots", async () => {
+  const make = (): StorageUnderTest => {
+    const subject = makeStorage();
+    const openSnapshots = () => new MemoryNodeStorage(identity).openSnapshots();
+    return {
+      ...subject,
+      open: async (id) => Object.assign(await subject.open(id), { openSnapshots }),
+    };
+  };
+  const { run } = storageConformance(make).find(({ name }) =>
+    name.includes("sealed snapshot keeps")
+  )!;
+  await assert.rejects(run(), /snapshots of region 1 after reopening/);
+});

@@ -5,6 +5,7 @@
  */
 
 export type * from "./log.ts";
+export type { SnapshotChunks } from "../../base/snapshot_chunks.ts";
 export type { HardState, InitialState, LogStorage } from "../../raft/mod.ts";
 export type {
   LogWrite,
@@ -13,5 +14,9 @@ export type {
   RaftStorage,
   RegionInit,
   ReplicaFacts,
+  SnapshotStore,
+  SnapshotWriter,
+  StoredSnapshot,
+  StoredSnapshots,
 } from "../../storage/mod.ts";
 export type { MemberList, MemberRecord } from "../../base/members.ts";

@@ -26,7 +26,6 @@ import { Peer } from "../peer/peer.ts";
 import type { PeerOptions } from "../contract/peer_options.ts";
 import { NODE_REGION_ID } from "../../transport/contract.ts";
 import type { SessionLimits } from "../sessions/limits.ts";
-import { MemorySnapshotStore } from "../snapshots/memory_store.ts";
 import type { SnapshotStore } from "../../storage/snapshot_store.ts";
 import type { Codec, DurableStateMachine } from "../contract/state_machine.ts";
 import { NAME_LENGTH_MAX } from "../../base/member_name.ts";
@@ -53,7 +52,6 @@ export interface NodeInternals {
   readonly entropy: () => number;
   /** Overrides the client session limits. */
   readonly sessionLimits: SessionLimits | undefined;
-  readonly snapshots: SnapshotStore;
   /** Creates a replica's peer. The simulator observes its effects. */
   readonly createPeer: (options: PeerOptions) => Peer;
 }
@@ -64,6 +62,7 @@ type Defaulted = Timing | "snapshotSendsMax" | "quiesce" | "logger" | "seed" | "
 /** Options for a node with defaults applied. */
 export interface CheckedNodeOptions extends NodeInternals, Required<Pick<NodeOptions, Defaulted>> {
   readonly nodeId: number;
+  readonly snapshots: SnapshotStore;
   readonly compaction: CheckedCompaction;
   readonly regions: readonly CheckedRegion[];
 }
@@ -97,7 +96,10 @@ export function checkNodeOptions(
         `current value is "${cluster}"`,
     );
   }
-  if (storage.directory !== undefined && typeof storage.directory?.openSnapshots !== "function") {
+  if (typeof storage.openSnapshots !== "function") {
+    throw new ConfigError("storage.openSnapshots must be a function that returns a SnapshotStore");
+  }
+  if (storage.directory !== undefined && typeof storage.directory?.openBackup !== "function") {
     throw new ConfigError(
       `storage.directory must be a DataDirectory: current value is ${storage.directory}; ` +
         "pass the path to new DataDirectory()",
@@ -141,7 +143,7 @@ export function checkNodeOptions(
     entropy: unpredictableSeed,
     sessionLimits: undefined,
     checkIntervalMs: values.checkIntervalMs,
-    snapshots: storage.directory?.openSnapshots() ?? new MemorySnapshotStore(),
+    snapshots: storage.openSnapshots(),
     createPeer: (peerOptions) => new Peer(peerOptions),
     ...options[INTERNALS],
   };

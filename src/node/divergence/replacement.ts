@@ -5,6 +5,7 @@
  * @module
  */
 
+import { SnapshotStoreError } from "../../storage/snapshot_store.ts";
 import { Buffer } from "node:buffer";
 import { SnapshotContext } from "../../proto/generated/raft.ts";
 import type { Message, PeerId } from "../../raft/mod.ts";
@@ -196,6 +197,12 @@ export class Replacement {
     const { peer: { regionId, members }, stateMachine, snapshots, logger } = this.#deps;
     const writer = await snapshots.create(regionId, snapshot!.metadata);
     try {
+      if (writer.keep === undefined) {
+        throw new SnapshotStoreError(
+          "cannot keep the replaced state, because the snapshot store does not implement `keep`: " +
+            "remove the member and add it again",
+        );
+      }
       const index = stateMachine.lastApplied();
       const versions = members.upgrades && agreedVersions(members, index + 1);
       const description = {

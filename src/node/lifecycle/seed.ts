@@ -50,7 +50,7 @@ export interface Seed
  * @returns The last index of the new log.
  */
 export async function seedStorage(
-  storage: Required<NodeStorage>,
+  storage: NodeStorage,
   seed: Seed,
 ): Promise<number> {
   const { regionId, index, voters, versions, members: records = [], entries = [] } = seed;
@@ -70,7 +70,7 @@ export async function seedStorage(
     members: encodeMemberList(members),
   };
   if (seed.state !== undefined) {
-    await storeState(storage.directory.openSnapshots(), regionId, initial, seed.state());
+    await storeState(storage.openSnapshots(), regionId, initial, seed.state());
   }
   await storage.saveBootstrapRecord(restoredBootstrap(seed.origin, seed.machine));
   const region = await storage.createRegion({ regionId, peerId: storage.identity.id, initial });

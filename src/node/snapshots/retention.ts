@@ -65,9 +65,7 @@ export class SnapshotRetention {
 
   /** The index up to which the state would survive a crash. */
   durableIndex(): number {
-    return this.#deps.snapshots.isDurable && !this.#isCorrupt
-      ? this.#newest?.metadata.index ?? 0
-      : 0;
+    return this.#isCorrupt ? 0 : this.#newest?.metadata.index ?? 0;
   }
 
   /** Replaces a corrupt snapshot from the running state machine. */
@@ -75,10 +73,10 @@ export class SnapshotRetention {
     if (this.#isCorrupt) this.#make();
   }
 
-  /** Starts a snapshot if the store is durable and the log has outgrown the previous snapshot. */
+  /** Starts a snapshot if the log has outgrown the previous snapshot. */
   flush(logBytes: number): void {
     const enough = Math.min(this.#newest?.bytes ?? 0, LOG_BYTES_MAX);
-    if (this.#deps.snapshots.isDurable && logBytes >= enough) this.#make();
+    if (logBytes >= enough) this.#make();
   }
 
   /**

@@ -34,7 +34,7 @@ import { Disk } from "./disk.ts";
 import { InvariantViolation, violated } from "../errors.ts";
 import { describeTurn, traceTurn } from "../world/fingerprint.ts";
 import { HostClock } from "./host_clock.ts";
-import { type DiskContents, HostSnapshots, HostStorage, type Write } from "./host_storage.ts";
+import { type DiskContents, HostStorage, type Write } from "./host_storage.ts";
 import { HostTransport } from "./host_transport.ts";
 import { ChangeReader } from "../checks/changes.ts";
 import { inspect, type Replicas } from "../checks/effect_checks.ts";
@@ -300,7 +300,7 @@ export class Host {
       limits: environment.limits,
       compaction: environment.compaction,
       id: this.id,
-      storage: new HostStorage(this.id, this.contents, this.replicas, write),
+      storage: new HostStorage(this.id, this.contents, this.replicas, write, this.snapshotFaults),
       transport: this.#connect(enter),
       autoJoin: this.pod,
       regions: [...this.replicas.values()].filter(({ isConfigured }) => isConfigured)
@@ -336,7 +336,6 @@ export class Host {
         electionsMax: 1,
         entropy: () => this.#random.epoch(),
         sessionLimits: environment.sessionLimits ?? undefined,
-        snapshots: new HostSnapshots(this.contents, write, this.snapshotFaults),
         // Until bootstrap completes, the node hosts inactive placeholders.
         createPeer: (options) =>
           this.incarnation === incarnation && this.hasBootstrapped

@@ -5,15 +5,18 @@
  * @module
  */
 
-import { SnapshotStoreError } from "../../node/mod.ts";
+import { type SnapshotMetadata, SnapshotTemporarilyUnavailableError } from "../../raft/mod.ts";
 import {
-  MemorySnapshotStore,
+  type NodeStorage,
+  type RaftStorage,
+  type RegionInit,
+  type SnapshotStore,
+  SnapshotStoreError,
   type SnapshotWriter,
   type StoredSnapshot,
   type StoredSnapshots,
-} from "../../node/simulation.ts";
-import { type SnapshotMetadata, SnapshotTemporarilyUnavailableError } from "../../raft/mod.ts";
-import type { NodeStorage, RaftStorage, RegionInit } from "../../storage/mod.ts";
+} from "../../storage/mod.ts";
+import { MemorySnapshotStore } from "../../storage/memory_snapshots.ts";
 import type { LogImage } from "../../storage/log_image.ts";
 import { violated } from "../errors.ts";
 import type { Replica } from "./replica.ts";
@@ -38,18 +41,25 @@ export class HostStorage implements NodeStorage {
   readonly #replicas: ReadonlyMap<number, Replica>;
   readonly #regions = new Map<number, RaftStorage>();
   readonly #write: Write;
+  readonly #snapshotFaults: SnapshotFaults;
 
   constructor(
     nodeId: number,
     contents: DiskContents,
     replicas: ReadonlyMap<number, Replica>,
     write: Write,
+    snapshotFaults: SnapshotFaults,
   ) {
+    this.#snapshotFaults = snapshotFaults;
     this.identity = { cluster: "simulated", id: nodeId };
     this.#contents = contents;
     this.#replicas = replicas;
     this.#write = write;
     for (const replica of replicas.values()) if (replica.isCreated) this.#open(replica);
+  }
+
+  openSnapshots(): SnapshotStore {
+    return new HostSnapshots(this.#contents, this.#write, this.#snapshotFaults);
   }
 
   bootstrapRecord(): string | undefined {
@@ -160,8 +170,7 @@ function storageOf(replica: Replica, write: Write): RaftStorage {
 }
 
 /** The snapshots on a node's disk. */
-export class HostSnapshots extends MemorySnapshotStore {
-  override readonly isDurable = true;
+class HostSnapshots extends MemorySnapshotStore {
   readonly #files: Set<StoredSnapshot>;
   readonly #write: Write;
   readonly #faults: SnapshotFaults;
@@ -174,7 +183,8 @@ export class HostSnapshots extends MemorySnapshotStore {
   }
 
   override async create(regionId: number, metadata: SnapshotMetadata): Promise<SnapshotWriter> {
-    const writer = await super.create(regionId, metadata);
+    // A store of its own buffers the data, so that only `#files` retains it.
+    const writer = await new MemorySnapshotStore().create(regionId, metadata);
     const seal = async (): Promise<StoredSnapshot> => {
       const file = await writer.seal();
       await this.#write(() => {

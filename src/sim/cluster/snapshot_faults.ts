@@ -5,7 +5,8 @@
  */
 
 import { type NodeStatus, SnapshotStoreError } from "../../node/mod.ts";
-import type { Peer, StoredSnapshot } from "../../node/simulation.ts";
+import type { Peer } from "../../node/simulation.ts";
+import type { StoredSnapshot } from "../../storage/mod.ts";
 import { InvariantViolation, violated } from "../errors.ts";
 import type { World } from "../world/world.ts";
 import type { HostClock } from "./host_clock.ts";

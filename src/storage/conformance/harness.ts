@@ -21,6 +21,7 @@ import type {
   ReplicaFacts,
 } from "../contract.ts";
 import { StorageError } from "../errors.ts";
+import type { SnapshotStore } from "../snapshot_store.ts";
 
 /** An isolated, initially empty storage that the suite can open, close and reopen. */
 export interface StorageUnderTest {
@@ -88,6 +89,7 @@ export class Scenario {
   readonly subject: StorageUnderTest;
   /** The storage that was opened last. */
   node: NodeStorage;
+  #snapshots: SnapshotStore | undefined;
 
   private constructor(subject: StorageUnderTest, node: NodeStorage) {
     this.subject = subject;
@@ -102,7 +104,7 @@ export class Scenario {
       try {
         await check(await scenario.create(), scenario);
       } finally {
-        await scenario.node.close();
+        await scenario.#close();
       }
     } finally {
       await subject.dispose();
@@ -118,8 +120,19 @@ export class Scenario {
     );
   }
 
-  async reopen(): Promise<NodeStorage> {
+  /** The snapshot store of `node`. */
+  get snapshots(): SnapshotStore {
+    return this.#snapshots ??= this.node.openSnapshots();
+  }
+
+  async #close(): Promise<void> {
+    await this.#snapshots?.close();
+    this.#snapshots = undefined;
     await this.node.close();
+  }
+
+  async reopen(): Promise<NodeStorage> {
+    await this.#close();
     this.node = await this.subject.open(IDENTITY);
     return this.node;
   }

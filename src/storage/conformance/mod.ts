@@ -18,6 +18,7 @@ import {
 import { DISK_CASES, NODE_CASES } from "./node_cases.ts";
 import { READ_CASES } from "./read_cases.ts";
 import { SNAPSHOT_CASES } from "./snapshot_cases.ts";
+import { SNAPSHOT_STORE_CASES } from "./snapshot_store_cases.ts";
 
 export {
   type ConformanceCase,
@@ -41,6 +42,7 @@ export function storageConformance(
     ));
   return [
     ...bind({ ...APPEND_CASES, ...READ_CASES, ...SNAPSHOT_CASES, ...NODE_CASES }, false),
+    ...bind(SNAPSHOT_STORE_CASES, false),
     ...bind(DISK_CASES, !canBreakDisk && "the storage does not support fault injection"),
   ];
 }

@@ -14,7 +14,8 @@ import { SNAPSHOT_DIRECTORY } from "./snapshot_file.ts";
 
 /**
  * A node's data directory on a local file system. Snapshots are synced, checksummed files in its
- * `snapshots` subdirectory. A custom storage sets one as its `directory`.
+ * `snapshots` subdirectory. A custom storage can set one as its `directory`, and delegate
+ * `openSnapshots` to it.
  */
 export class DataDirectory implements StorageDirectory {
   /** Path of the directory. */
@@ -25,7 +26,7 @@ export class DataDirectory implements StorageDirectory {
     this.path = path;
   }
 
-  /** @internal */
+  /** Returns a new store of the directory's snapshot files, which the caller closes. */
   openSnapshots(): SnapshotStore {
     return new FileSnapshotStore(join(this.path, SNAPSHOT_DIRECTORY));
   }

@@ -100,7 +100,6 @@ class DirectoryChanges {
 
 /** Stores snapshots as files in one directory, which is created on demand. */
 export class FileSnapshotStore implements SnapshotStore {
-  readonly isDurable = true;
   readonly #directory: string;
   readonly #space: DiskSpace;
   readonly #changes = new DirectoryChanges();

@@ -28,6 +28,7 @@ import { type SharedDatabase, SqliteRaftStorage } from "./region_storage.ts";
 import { INDEX_MAX, SLOT_MAX } from "./schema.ts";
 import { type LoadedRegion, loadRegions, loadTombstones, throwingReport } from "./load.ts";
 import { LogWriter } from "./writer/writer.ts";
+import type { SnapshotStore } from "../snapshot_store.ts";
 import { DataDirectory, LOG_FILE } from "../directory/mod.ts";
 
 /** The options of {@linkcode SqliteNodeStorage.open}. */
@@ -184,6 +185,11 @@ export class SqliteNodeStorage implements NodeStorage {
   bootstrapRecord(): string | undefined {
     this.#checkOpen();
     return this.#bootstrapRecord;
+  }
+
+  /** Returns a store of the snapshot files in the data directory. */
+  openSnapshots(): SnapshotStore {
+    return this.directory.openSnapshots();
   }
 
   /** Durably replaces the cluster bootstrap record. */

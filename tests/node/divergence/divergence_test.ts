@@ -407,7 +407,7 @@ test("a stopped member stores entries again after each failed rebuild", async ()
     await cluster.complete(node.propose({ throwsOn: [2] }));
     await cluster.until("it stops", () => stoppedIn(node.status()).includes(2));
     for (let attempt = 0; attempt < 5; attempt++) {
-      await assert.rejects(cluster.complete(node.rebuild(2, PATIENT)), /has no directory/);
+      await assert.rejects(cluster.complete(node.rebuild(2, PATIENT)), /implement `keep`/);
       const { index } = await cluster.complete(node.propose({}, PATIENT));
       await cluster.until("it catches up", () => cluster.node(2).status().commitIndex >= index);
     }
@@ -494,7 +494,7 @@ test("a stopped member stays stopped after a restart on a storage without a dire
     await assert.rejects(restarted.backup({ stale: true }).next(), { code: "DIVERGED" });
     cluster.network.heal();
     await cluster.complete(node.read());
-    await assert.rejects(cluster.complete(restarted.rebuild(2)), { message: /has no directory/ });
+    await assert.rejects(cluster.complete(restarted.rebuild(2)), { message: /implement `keep`/ });
     await assert.rejects(restarted.read(), { code: "DIVERGED" });
   });
 });

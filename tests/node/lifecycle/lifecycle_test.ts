@@ -310,7 +310,12 @@ test("a state machine that is rejected as invalid is closed", async () => {
   });
 });
 
-test("a storage whose directory is a path is rejected, not given in-memory snapshots", async () => {
+test("a storage without a snapshot store is rejected", async () => {
+  const storage = (inner: NodeStorage) => Object.assign(inner, { openSnapshots: undefined });
+  await assert.rejects(ManualCluster.open({ nodes: 1, storage }), /openSnapshots must be/);
+});
+
+test("a storage whose directory is a path is rejected", async () => {
   const storage = (inner: NodeStorage) => Object.assign(inner, { directory: "data" });
   await assert.rejects(ManualCluster.open({ nodes: 1, storage }), /must be a DataDirectory/);
 });

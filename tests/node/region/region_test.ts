@@ -4,7 +4,7 @@ import { setImmediate } from "node:timers/promises";
 import { createPeerEffects, type PeerEvent, SYSTEM_CLOCK } from "../../../src/node/mod.ts";
 import { checkCompaction } from "../../../src/node/log_compaction/policy.ts";
 import { SnapshotFailures } from "../../../src/node/snapshots/failures.ts";
-import { MemorySnapshotStore } from "../../../src/node/snapshots/memory_store.ts";
+import { MemorySnapshotStore } from "../../../src/storage/memory_snapshots.ts";
 import { ChangeFeed } from "../../../src/node/region/change_feed.ts";
 import { Region } from "../../../src/node/region/region.ts";
 import { createConfState, createMessage, SILENT_LOGGER } from "../../../src/raft/mod.ts";

@@ -74,3 +74,38 @@ test("lagging followers and new learners catch up from the stored snapshot", asy
   );
   await rm(directory, { recursive: true });
 });
+
+test("a cluster without a file system compacts, catches up by snapshot and restarts", async () => {
+  const counters = new Map<number, Counter>();
+  const memory = (nodeId: number) => {
+    counters.set(nodeId, new Counter());
+    return { machine: counters.get(nodeId)! };
+  };
+  const node = { compaction: { entriesMax: 40, keepEntries: 2, laggingEntriesMax: 2 } };
+  await withResource(await ManualCluster.open({ memory, node }), async (cluster) => {
+    const leaderId = await cluster.leader();
+    const leader = cluster.node(leaderId);
+    const [lagging] = cluster.others(leaderId);
+    await cluster.crash(lagging);
+    for (const index of [40, 90]) {
+      await cluster.complete(
+        Promise.all(Array.from({ length: 50 }, () => leader.propose(Uint8Array.of(1)))),
+      );
+      await cluster.until("the log is compacted", () => leader.status().firstIndex > index);
+    }
+    await cluster.start(lagging);
+    await cluster.until("the follower has caught up", () => counters.get(lagging)!.count === 100);
+    assert.ok(cluster.node(lagging).status().firstIndex > 90);
+    assert.equal(counters.get(lagging)!.snapshots, 0);
+
+    for (const id of [1, 2, 3]) await cluster.crash(id);
+    for (const id of [1, 2, 3]) {
+      assert.equal(cluster.disk(id).snapshots.size, 1);
+      await cluster.start(id);
+    }
+    await cluster.until(
+      "all members have recovered",
+      () => [...counters.values()].every(({ count }) => count === 100),
+    );
+  });
+});

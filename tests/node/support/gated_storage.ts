@@ -66,6 +66,7 @@ export function gated(
   };
   return {
     identity: inner.identity,
+    openSnapshots: () => inner.openSnapshots(),
     bootstrapRecord: () => inner.bootstrapRecord(),
     destroyRegion: async (regionId) => {
       await gate.pass();
