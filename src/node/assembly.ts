@@ -12,7 +12,7 @@ import { inRootContext } from "./common/async_context.ts";
 import { ClusterClock, frozenTimeProblem } from "./common/cluster_clock.ts";
 import { MemberNames } from "./common/member_names.ts";
 import { PeerDirectory } from "./common/peer_directory.ts";
-import { BootstrapError, NodeRequestError, StoppedError } from "./contract/errors.ts";
+import { NodeRequestError, StoppedError } from "./contract/errors.ts";
 import { readBootstrapReport } from "./bootstrap/codec.ts";
 import { BootstrapCoordinator } from "./bootstrap/coordinator.ts";
 import { Admission } from "./join/admission.ts";
@@ -43,7 +43,6 @@ import {
 import { LeaderTasks } from "./requests/leader_tasks.ts";
 import { EventLoop, rejectEnded } from "./event_loop.ts";
 import { Waiters } from "./common/waiters.ts";
-import { verbatim } from "../base/verbatim.ts";
 
 const NO_SESSIONS = { sessions: 0, sessionResultBytes: 0, counters: new SessionCounters() };
 
@@ -71,27 +70,29 @@ export function createComponents(
     : checked.regions[0]?.regionId;
   const names = new MemberNames((id) => members.names(id), soleRegionId, checked.logger);
   const logger = names.logger();
+  const describe = names.describer();
   const context: NodeContext = {
     ...checked,
     logger,
     names,
+    describe,
     options,
     checked,
     regions,
     members,
     directory,
-    clusterClock: new ClusterClock(nodeId, clock, logger),
+    clusterClock: new ClusterClock(nodeId, clock, logger, describe),
     transport,
     transfers: new Waiters(true),
     notifier: new Notifier(nodeId, names, options.observer ?? {}, counters),
     counters,
     proposalDurations: new Histogram(),
     shutdown: { hasBegun: false },
-    fail: (error) => fail(error instanceof BootstrapError ? names.inError(error) : error),
+    fail,
   };
   const sender = new SnapshotSender(context);
-  const receiver = new SnapshotReceiver(snapshots, logger);
-  const tasks = new LeaderTasks(clock, options.logger && logger);
+  const receiver = new SnapshotReceiver(snapshots, names);
+  const tasks = new LeaderTasks(clock, names, options.logger && logger);
   const forwarding = new MemberForwarding(context);
   const begin = (): Promise<void> => lifecycle.openAll(true);
   const bootstrap = new BootstrapCoordinator({ ...context, begin });
@@ -221,13 +222,13 @@ export async function handOver(components: NodeComponents, handoverMs?: number):
 
 /** Returns the status of a region, with the node's counters. */
 export function statusOf(components: NodeComponents, region: Region): NodeStatus {
-  const { sender, receiver, bootstrap, counters, members, names } = components;
+  const { sender, receiver, bootstrap, counters, members } = components;
   const peer = region.peer.status();
   const sessions = region.sessions?.status() ?? NO_SESSIONS;
   const { findings = [], rebuilds = [] } = region.peer.members.repairs ?? {};
   const dispute = findings.find(({ isStopped }) => !isStopped);
   const problem = peer.problem ?? (dispute && disputeProblem(dispute.index, dispute.cause)) ??
-    (region.snapshotProblem && verbatim(region.snapshotProblem)) ??
+    region.snapshotProblem ??
     clockProblem(components, region);
   const known = members.names(region.regionId);
   const nameOf = (peerId: PeerId) => known.find((it) => it.peerId === peerId)?.name;
@@ -237,7 +238,7 @@ export function statusOf(components: NodeComponents, region: Region): NodeStatus
     counters: { ...peer.counters, ...sessions.counters },
     name: nameOf(peer.peerId),
     leaderName: nameOf(peer.leaderPeerId),
-    problem: problem && names.inText(problem, region.regionId),
+    problem,
     divergences: components.divergence.findings(region),
     rebuilds,
     upgradeBlockers: upgradeBlockers(region.peer, components.members),
@@ -299,7 +300,7 @@ export async function stopComponents(
     try {
       await close();
     } catch (error) {
-      notifier.warnOnce(`close ${name}`, verbatim(`failed to close ${name}: ${error}`));
+      notifier.warnOnce(`close ${name}`, `failed to close ${name}: ${error}`);
     }
   };
   await closeOrWarn("the transport", () => options.transport.close());

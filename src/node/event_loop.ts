@@ -123,7 +123,8 @@ export class EventLoop {
     counters.messagesUndeliverable++;
     notifier.warnOnce(
       `undeliverable ${regionId}/${message.to}`,
-      `dropping messages to peer ${message.to} of region ${regionId}: its node is unknown`,
+      `dropping messages to ${region.peer.describe("peer", message.to)}` +
+        `${this.#deps.names.ofRegion(regionId)}: its node is unknown`,
     );
     if (message.type !== "propose") return;
     region.inbox.push({ type: "proposals-unsent", entries: message.entries });

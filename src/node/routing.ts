@@ -86,6 +86,7 @@ export class Router implements TransportHandler {
   #receive(fromNodeId: number, batch: readonly RegionMessage[]): void {
     if (this.#deps.shutdown.hasBegun || !this.#deps.bootstrap.isComplete) return;
     const { regions, notifier, counters, scheduler: { liveness }, options } = this.#deps;
+    const { names, describe } = this.#deps;
     liveness?.heard(fromNodeId);
     this.#deps.status.heard(fromNodeId);
     const wallMs = batch.at(-1)?.wallMs;
@@ -102,8 +103,9 @@ export class Router implements TransportHandler {
         if (options.replicas !== undefined || options.storage.tombstones().has(regionId)) continue;
         notifier.warnOnce(
           `misrouted ${regionId}/${message.to}`,
-          `node ${fromNodeId} sent a ${message.type} for peer ${message.to} of region ${regionId}, ` +
-            "which this node does not host",
+          `${describe("node", fromNodeId)} sent a ${message.type} for ` +
+            `${describe("peer", message.to)}${names.ofRegion(regionId)}, which this node does ` +
+            "not host",
         );
         continue;
       }
@@ -112,7 +114,7 @@ export class Router implements TransportHandler {
         counters.messagesOverflowed++;
         notifier.warnOnce(
           `overflow ${regionId}`,
-          `the inbox of region ${regionId} is full: dropping new messages`,
+          `the inbox${names.ofRegion(regionId)} is full: dropping new messages`,
         );
       }
     }
@@ -124,14 +126,16 @@ export class Router implements TransportHandler {
   }
 
   #receiveSnapshot(fromNodeId: number, snapshot: IncomingSnapshot): SnapshotSink | string {
-    const { nodeId, regions, directory, receiver, notifier, counters } = this.#deps;
+    const { nodeId, regions, directory, receiver, notifier, counters, names, describe } =
+      this.#deps;
     const { regionId, message } = snapshot;
     if (this.#deps.shutdown.hasBegun) return "the node is stopping";
     if (!this.#deps.bootstrap.isComplete) return "the node is not bootstrapped yet";
     const region = regions.get(regionId);
     if (region?.peerId !== message.to) {
       counters.messagesMisrouted++;
-      return `peer ${message.to} of region ${regionId} is not hosted by node ${nodeId}`;
+      return `${describe("peer", message.to)}${names.ofRegion(regionId)} is not hosted by ` +
+        `${describe("node", nodeId)}`;
     }
     const unauthorized = this.#rejectionOf(region, message, fromNodeId);
     if (unauthorized !== undefined) return unauthorized;
@@ -170,7 +174,7 @@ export class Router implements TransportHandler {
       throw new NodeRequestError(`the cluster is not bootstrapped: ${bootstrap.waitsFor}`);
     }
     if (entry.callers === "members" && !isMember()) {
-      throw new NodeRequestError(`node ${fromNodeId} is not a member`);
+      throw new NodeRequestError(`${this.#deps.describe("node", fromNodeId)} is not a member`);
     }
     return await entry.respond(fromNodeId, request[kind]);
   }
@@ -180,9 +184,9 @@ export class Router implements TransportHandler {
     return this.#deps.admission.describe(request, mayClaim);
   }
 
-  /** Replaces node IDs in a log line of the transport with names. */
-  withNames(text: string): string {
-    return this.#deps.names.inText(text);
+  /** Formats a node for the transport's log lines. */
+  describeNode(nodeId: number): string {
+    return this.#deps.describe("node", nodeId);
   }
 
   /** Whether a node hosts a known peer, or was added by the application. */
@@ -215,25 +219,26 @@ export class Router implements TransportHandler {
   #rejectionOf(region: Region, message: Message, fromNodeId: number): string | undefined {
     const reason = this.#reason(region, message, fromNodeId);
     if (reason === undefined) return undefined;
-    const { notifier, counters } = this.#deps;
+    const { notifier, counters, names, describe } = this.#deps;
     counters.messagesUnauthorized++;
     notifier.warnOnce(
       `unauthorized ${region.regionId}/${fromNodeId}`,
-      `rejected a ${message.type} for region ${region.regionId} from node ${fromNodeId}: ${reason}`,
+      `rejected a ${message.type}${names.ofRegion(region.regionId)} from ` +
+        `${describe("node", fromNodeId)}: ${reason}`,
     );
     return reason;
   }
 
   #reason(region: Region, { type, from }: Message, fromNodeId: number): string | undefined {
-    const { directory, unknownPeers } = this.#deps;
+    const { directory, unknownPeers, describe } = this.#deps;
     const { regionId, peer } = region;
     if (FORWARDED_TYPES.has(type)) {
       if (directory.peersOn(regionId, fromNodeId).length > 0) return undefined;
     } else {
       const nodeId = directory.nodeOf(regionId, from);
       if (nodeId === fromNodeId) return undefined;
-      if (nodeId !== 0) return `peer ${from} is hosted by node ${nodeId}`;
-      if (peer.isRemoved(from)) return `peer ${from} was removed`;
+      if (nodeId !== 0) return `${describe("peer", from)} is hosted by ${describe("node", nodeId)}`;
+      if (peer.isRemoved(from)) return `${describe("peer", from)} was removed`;
     }
     if (this.#hasNoKnownMembers(region)) {
       // A joining replica with no configured members cannot verify the sender and has no data at
@@ -242,9 +247,9 @@ export class Router implements TransportHandler {
       return undefined;
     }
     // A forwarded message does not name its sender, so there is no peer to ask about.
-    if (FORWARDED_TYPES.has(type)) return `node ${fromNodeId} hosts no known member`;
+    if (FORWARDED_TYPES.has(type)) return `${describe("node", fromNodeId)} hosts no known member`;
     if (unknownPeers.admits(region, type, from, fromNodeId)) return undefined;
-    return `no known member has confirmed that peer ${from} is a member`;
+    return `no known member has confirmed that ${describe("peer", from)} is a member`;
   }
 
   #hasNoKnownMembers({ regionId, peerId, peer }: Region): boolean {

@@ -172,6 +172,12 @@ export interface Config {
    * @default SILENT_LOGGER
    */
   readonly logger?: Logger;
+  /**
+   * Formats one or more peers for log messages, for example by name.
+   *
+   * @default `peer 1` or `peers 1, 2`
+   */
+  readonly describePeers?: (...ids: PeerId[]) => string;
   /** Receives every protocol event, for trace validation and tests. Costs nothing when unset. */
   readonly events?: EventSink;
 }
@@ -206,6 +212,7 @@ export const CONFIG_OPTIONS = {
   groupCommit: { default: false },
   commitByVote: { default: false },
   logger: { default: SILENT_LOGGER },
+  describePeers: { default: describeById },
   events: true,
 } satisfies OptionTable<Config>;
 
@@ -269,4 +276,8 @@ function checkSize(name: string, value: number): void {
       `${name} must be a number of bytes >= 0, or Infinity: current value is ${String(value)}`,
     );
   }
+}
+
+function describeById(...ids: PeerId[]): string {
+  return `${ids.length > 1 ? "peers" : "peer"} ${ids.join(", ")}`;
 }

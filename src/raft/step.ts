@@ -60,13 +60,17 @@ function handleHigherTerm(raft: Raft, message: Message): boolean {
   const { type, term, from } = message;
   if (type === "vote" || type === "pre-vote") {
     if (!isTransferVote(message) && isInLease(raft)) {
-      raft.config.logger.info(`ignored ${type} from peer ${from}: leader lease is active`);
+      raft.config.logger.info(
+        `ignored ${type} from ${raft.config.describePeers(from)}: leader lease is active`,
+      );
       return false;
     }
   }
   if (type === "pre-vote" || (type === "pre-vote-response" && !message.reject)) return true;
   const fromLeader = type === "append" || type === "heartbeat" || type === "snapshot";
-  raft.config.logger.info(`received ${type} with higher term ${term} from peer ${from}`);
+  raft.config.logger.info(
+    `received ${type} with higher term ${term} from ${raft.config.describePeers(from)}`,
+  );
   becomeFollower(raft, term, fromLeader ? from : NO_PEER);
   return true;
 }

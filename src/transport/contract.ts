@@ -67,8 +67,12 @@ export interface TransportHandler {
    * @default every node is a member
    */
   isMember?(nodeId: number): boolean;
-  /** Returns a log line with each `node N` replaced by that member's name, if it has one. */
-  withNames?(text: string): string;
+  /**
+   * Formats a node for log lines: by its member's name, if it has one.
+   *
+   * @default `node 3`
+   */
+  describeNode?(nodeId: number): string;
 }
 
 /** A snapshot that is streamed to another node. */

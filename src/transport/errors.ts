@@ -27,6 +27,8 @@ export class TransportError extends RaftError {
 
 /** A request to another node failed without a response. */
 export class NoResponseError extends TransportError {
+  /** Why the request failed, without the ID of the node. */
+  readonly reason: string;
   /** Whether the node may have received and executed the request. */
   readonly mayHaveArrived: boolean;
   /** Whether the node is running but does not implement the request, like a raft-rs peer. */
@@ -40,6 +42,7 @@ export class NoResponseError extends TransportError {
     options?: { cause?: unknown; isUnimplemented?: boolean },
   ) {
     super("NO_RESPONSE", `request to node ${nodeId} failed: ${reason}`, options);
+    this.reason = reason;
     this.mayHaveArrived = mayHaveArrived;
     this.isUnimplemented = options?.isUnimplemented ?? false;
   }

@@ -188,12 +188,18 @@ export class MemoryNode implements Transport {
     }
   }
 
+  #describe(nodeId: number): string {
+    return this.#handler?.describeNode?.(nodeId) ?? `node ${nodeId}`;
+  }
+
   #linkError(nodeId: number): string | undefined {
     if (this.#closed) return "the node is shutting down";
-    if (!this.#links.has(nodeId)) return `the address of node ${nodeId} is not known`;
-    if (this.#network.find(nodeId) === undefined) return `node ${nodeId} is not on the network`;
+    if (!this.#links.has(nodeId)) return `the address of ${this.#describe(nodeId)} is not known`;
+    if (this.#network.find(nodeId) === undefined) {
+      return `${this.#describe(nodeId)} is not on the network`;
+    }
     if (this.#network.isCut(this.nodeId, nodeId)) {
-      return `node ${nodeId} is partitioned from this node`;
+      return `${this.#describe(nodeId)} is partitioned from this node`;
     }
     return undefined;
   }
@@ -201,7 +207,9 @@ export class MemoryNode implements Transport {
   /** Returns an error message if the other node's cluster identity differs. */
   #mismatch(nodeId: number): string | undefined {
     const isSame = this.#network.find(nodeId)!.#identity === this.#identity;
-    return isSame ? undefined : `node ${nodeId} belongs to another cluster or has not joined yet`;
+    return isSame
+      ? undefined
+      : `${this.#describe(nodeId)} belongs to another cluster or has not joined yet`;
   }
 
   featuresOf(nodeId: number): readonly string[] | undefined {

@@ -21,6 +21,7 @@ import { checkRestored, checkUnchanged, describeMachine, initialStates } from ".
 import type { NodeContext } from "../context/node_context.ts";
 import { decodePayload } from "../common/payloads.ts";
 import { Waiters } from "../common/waiters.ts";
+import { requestFailure } from "../common/member_names.ts";
 
 /** Timeout of a bootstrap request. */
 const REQUEST_MS = 2_000;
@@ -76,7 +77,7 @@ export class BootstrapCoordinator {
   get waitsFor(): string | undefined {
     if (this.#isComplete) return undefined;
     const failures = [...this.#failures].sort(([a], [b]) => a - b).map(([, text]) => text);
-    return this.#deps.names.inText([this.#waitsFor, ...failures].join(". "));
+    return [this.#waitsFor, ...failures].join(". ");
   }
 
   /**
@@ -112,6 +113,7 @@ export class BootstrapCoordinator {
       disk: randomDisk(checked.entropy),
       states,
       record,
+      describe: this.#deps.describe,
     });
     const step = this.#bootstrap.next();
     if (step.type === "reject") throw step.error;
@@ -247,7 +249,7 @@ export class BootstrapCoordinator {
       this.#failures.delete(nodeId);
     } catch (error) {
       if (!(error instanceof RaftError)) throw error;
-      this.#failures.set(nodeId, error.message);
+      this.#failures.set(nodeId, requestFailure(this.#deps.describe("node", nodeId), error));
     }
     this.#bootstrap!.handleResponse(nodeId, request, response);
     if (response !== undefined) this.#proceed();

@@ -29,6 +29,7 @@
 
 import type { InitialState } from "../../proto/generated/raft.ts";
 import { BootstrapError } from "../contract/errors.ts";
+import { type Describe, describeById } from "../common/member_names.ts";
 
 /** Disk IDs of the initial members, sorted by node ID. */
 export type BootstrapDisks = readonly (readonly [nodeId: number, disk: string])[];
@@ -75,6 +76,8 @@ export interface BootstrapOptions {
   readonly states?: readonly InitialState[];
   /** The stored bootstrap record, if any. */
   readonly record: BootstrapRecord | undefined;
+  /** Formats nodes in reasons and errors. By default, they appear by ID. */
+  readonly describe?: Describe;
 }
 
 /** The next action for the driver of the bootstrap protocol. */
@@ -102,14 +105,14 @@ interface RemoteNode {
 
 /** The bootstrap state machine of one node. */
 export class Bootstrap {
-  readonly #options: BootstrapOptions;
+  readonly #options: BootstrapOptions & { readonly describe: Describe };
   readonly #others = new Map<number, RemoteNode>();
   #record: BootstrapRecord | undefined;
   #requests = 0;
 
   /** Resumes from the stored record, if any. */
   constructor(options: BootstrapOptions) {
-    this.#options = options;
+    this.#options = { ...options, describe: options.describe ?? describeById };
     this.#record = options.record;
     const { nodeId, initialNodes, members } = options;
     for (const other of initialNodes.length > 0 ? initialNodes : members) {
@@ -203,51 +206,61 @@ export class Bootstrap {
   /** Returns the next action, based on the responses so far. */
   next(): BootstrapStep {
     if (this.isBootstrapped) return { type: "done" };
-    const { nodeId, initialNodes } = this.#options;
+    const { nodeId, initialNodes, describe } = this.#options;
     const running = [...this.#others].filter(([, { report }]) => report?.isBootstrapped);
     const { disk, disks, origin } = this.report;
     if (origin !== "") {
       // Restored data never enters a cluster that was bootstrapped without it, such as the old one.
-      if (initialNodes.length === 0) return wait("`members` to list the restored node", [nodeId]);
+      if (initialNodes.length === 0) {
+        return wait(describe, "`members` to list the restored node", [nodeId]);
+      }
       const own = running.find(([, { report }]) => report!.disks.some(([, id]) => id === disk));
       if (own !== undefined) return this.#follow(own[0], own[1].report!.disks);
-      if (running.length > 0) return waitForRestore(running.map(([id]) => id));
+      if (running.length > 0) return waitForRestore(describe, running.map(([id]) => id));
     }
     for (const [other, { report }] of running) {
       if (report!.disks.length > 0) return this.#follow(other, report!.disks);
-      if (report!.isCallerRemoved) return rejectRemoved(nodeId);
+      if (report!.isCallerRemoved) return rejectRemoved(describe, nodeId);
     }
     if (running.length > 0) {
-      if (initialNodes.length > 0) return rejectNonMember(nodeId, initialNodes);
+      if (initialNodes.length > 0) return rejectNonMember(describe, nodeId, initialNodes);
       return wait(
-        `node ${nodeId} to be added with addLearner or addNode`,
+        describe,
+        `${describe("node", nodeId)} to be added with addLearner or addNode`,
         running.map(([id]) => id),
       );
     }
-    if (initialNodes.length === 0) return wait("a member of the cluster", [...this.#others.keys()]);
+    if (initialNodes.length === 0) {
+      return wait(describe, "a member of the cluster", [...this.#others.keys()]);
+    }
     const recorded = disks.map(([id]) => id);
     if (recorded.length > 0 && !isSame(recorded, initialNodes)) {
-      return rejectMemberMismatch(recorded, initialNodes);
+      return rejectMemberMismatch(describe, recorded, initialNodes);
     }
     for (const [other, { report }] of this.#others) {
       if (report === undefined) continue;
       const isAgreed = isSame(report.initialNodes, initialNodes);
       if (isAgreed && report.origin === origin) continue;
       const [left, right] = isAgreed
-        ? [describeOrigin(nodeId, origin), describeOrigin(other, report.origin)]
-        : [describeConfig(nodeId, initialNodes), describeConfig(other, report.initialNodes)];
+        ? [describeOrigin(describe, nodeId, origin), describeOrigin(describe, other, report.origin)]
+        : [
+          describeConfig(describe, nodeId, initialNodes),
+          describeConfig(describe, other, report.initialNodes),
+        ];
       return { type: "wait", reason: `the initial members disagree: ${left}, and ${right}` };
     }
     const mismatch = this.#stateMismatch();
     if (mismatch !== undefined) return { type: "wait", reason: mismatch };
     const unresponsive = this.#unresponsive();
-    if (unresponsive.length > 0) return wait("all initial members to respond", unresponsive);
+    if (unresponsive.length > 0) {
+      return wait(describe, "all initial members to respond", unresponsive);
+    }
     return this.#agree();
   }
 
   /** Chooses the next step when all other nodes have responded and none is bootstrapped. */
   #agree(): BootstrapStep {
-    const { nodeId, initialNodes } = this.#options;
+    const { nodeId, initialNodes, describe } = this.#options;
     const { disk, origin } = this.report;
     const disks = initialNodes.map((id) =>
       [id, id === nodeId ? disk : this.#others.get(id)!.report!.disk] as const
@@ -257,30 +270,37 @@ export class Bootstrap {
     if (isBootstrapped || !isSame(this.#record?.disks, disks)) {
       return { type: "save", record: { disk, origin, disks, isBootstrapped } };
     }
-    return wait("all initial members to save the bootstrap record", behind.map(([id]) => id));
+    return wait(
+      describe,
+      "all initial members to save the bootstrap record",
+      behind.map(([id]) => id),
+    );
   }
 
   /**
    * Adopts the list of a bootstrapped node, if this node is joining or its disk is on that list.
    */
   #follow(other: number, disks: BootstrapDisks): BootstrapStep {
-    const { nodeId, initialNodes } = this.#options;
+    const { nodeId, initialNodes, describe } = this.#options;
     const { disk, origin } = this.report;
     const own = disks.find(([id]) => id === nodeId)?.[1];
     if (initialNodes.length === 0 || own === disk) {
       return { type: "save", record: { disk, origin, disks, isBootstrapped: true } };
     }
-    return own === undefined ? rejectNonMember(nodeId, initialNodes) : rejectNewDisk(nodeId, other);
+    return own === undefined
+      ? rejectNonMember(describe, nodeId, initialNodes)
+      : rejectNewDisk(describe, nodeId, other);
   }
 
   /** Describes the first region that another node starts from a different state, if any. */
   #stateMismatch(): string | undefined {
-    const { nodeId, states = [] } = this.#options;
+    const { nodeId, states = [], describe } = this.#options;
     const own = new Map(states.map(({ regionId, digest }) => [regionId, digest]));
     for (const [other, { report }] of this.#others) {
       for (const { regionId, digest } of report?.states ?? []) {
         if ((own.get(regionId) ?? digest) === digest) continue;
-        return `the initial members disagree: nodes ${nodeId} and ${other} start region ` +
+        return `the initial members disagree: ${describe("node", nodeId)} and ` +
+          `${describe("node", other)} start region ` +
           `${regionId} from different states. Start all members empty, or restore the same ` +
           "backup on each, and set a result codec on all or none. If equal states can have " +
           "different snapshot bytes, implement digest()";
@@ -304,62 +324,73 @@ function isSame(left: unknown, other: unknown): boolean {
   return JSON.stringify(left) === JSON.stringify(other);
 }
 
-function wait(condition: string, nodes: readonly number[]): BootstrapStep {
-  return { type: "wait", reason: `waiting for ${condition}: ${nodeList(nodes)}` };
+function wait(describe: Describe, condition: string, nodes: readonly number[]): BootstrapStep {
+  return { type: "wait", reason: `waiting for ${condition}: ${nodeList(describe, nodes)}` };
 }
 
-function waitForRestore(nodes: readonly number[]): BootstrapStep {
-  const reason = `a cluster that was bootstrapped without this restored data runs on ${
-    nodeList(nodes)
-  }: stop and restore those too, or keep that cluster and replace this member`;
+function waitForRestore(describe: Describe, nodes: readonly number[]): BootstrapStep {
+  const reason = "a cluster that was bootstrapped without this restored data runs on " +
+    `${nodeList(describe, nodes)}: stop and restore those too, or keep that cluster and replace ` +
+    "this member";
   return { type: "wait", reason };
 }
 
 function rejectMemberMismatch(
+  describe: Describe,
   recorded: readonly number[],
   initialNodes: readonly number[],
 ): BootstrapStep {
-  const text =
-    `the initial members differ: the data directory lists ${nodeList(recorded)}, but the ` +
-    `configuration lists ${
-      nodeList(initialNodes)
-    }. No entries or votes were written yet: correct ` +
-    "the configured members, or delete the data directory and restart";
+  const text = "the initial members differ: the data directory lists " +
+    `${nodeList(describe, recorded)}, but the configuration lists ` +
+    `${nodeList(describe, initialNodes)}. No entries or votes were written yet: correct the ` +
+    "configured members, or delete the data directory and restart";
   return { type: "reject", error: new BootstrapError("INITIAL_MEMBERS_DIFFER", text) };
 }
 
-function rejectRemoved(nodeId: number): BootstrapStep {
-  const text = `node ${nodeId} was removed from its cluster: add a new member with an unused ID`;
+function rejectRemoved(describe: Describe, nodeId: number): BootstrapStep {
+  const text = `${describe("node", nodeId)} was removed from its cluster: add a new member with ` +
+    "an unused ID";
   return { type: "reject", error: new BootstrapError("REMOVED", text) };
 }
 
-function rejectNonMember(nodeId: number, initialNodes: readonly number[]): BootstrapStep {
-  const text = `the cluster was already bootstrapped without node ${nodeId}, which is ` +
-    `configured to bootstrap ${nodeList(initialNodes)}. Add it as a new member, then start it ` +
-    "with `--initial-cluster-state existing`, or call `open` with `address` and " +
+function rejectNonMember(
+  describe: Describe,
+  nodeId: number,
+  initialNodes: readonly number[],
+): BootstrapStep {
+  const text = `the cluster was already bootstrapped without ${describe("node", nodeId)}, which ` +
+    `is configured to bootstrap ${nodeList(describe, initialNodes)}. Add it as a new member, ` +
+    "then start it with `--initial-cluster-state existing`, or call `open` with `address` and " +
     "omit the node from `members`";
   return { type: "reject", error: new BootstrapError("NOT_AN_INITIAL_MEMBER", text) };
 }
 
-function rejectNewDisk(nodeId: number, other: number): BootstrapStep {
-  const text =
-    `the data directory is empty, but node ${other} reports that node ${nodeId} was already ` +
-    "bootstrapped. Restart the node with its original data. If the data is lost, so are the " +
-    "node's votes and acknowledged entries: replace it with a new member that has an unused ID";
+function rejectNewDisk(describe: Describe, nodeId: number, other: number): BootstrapStep {
+  const text = `the data directory is empty, but ${describe("node", other)} reports that ` +
+    `${describe("node", nodeId)} was already bootstrapped. Restart the node with its original ` +
+    "data. If the data is lost, so are the node's votes and acknowledged entries: replace it " +
+    "with a new member that has an unused ID";
   return { type: "reject", error: new BootstrapError("DISK_LOST", text) };
 }
 
-function describeConfig(nodeId: number, initialNodes: readonly number[]): string {
-  return `node ${nodeId} is configured ` +
-    (initialNodes.length === 0 ? "to join a cluster" : `to bootstrap ${nodeList(initialNodes)}`);
+function describeConfig(
+  describe: Describe,
+  nodeId: number,
+  initialNodes: readonly number[],
+): string {
+  return `${describe("node", nodeId)} is configured ` +
+    (initialNodes.length === 0
+      ? "to join a cluster"
+      : `to bootstrap ${nodeList(describe, initialNodes)}`);
 }
 
-function describeOrigin(nodeId: number, origin: string): string {
-  return origin === "" ? `node ${nodeId} is empty` : `node ${nodeId} has restored data (${origin})`;
+function describeOrigin(describe: Describe, nodeId: number, origin: string): string {
+  return origin === ""
+    ? `${describe("node", nodeId)} is empty`
+    : `${describe("node", nodeId)} has restored data (${origin})`;
 }
 
-/** Formats node IDs as `node 1` or `nodes 1, 2`. */
-function nodeList(nodes: readonly number[]): string {
+function nodeList(describe: Describe, nodes: readonly number[]): string {
   if (nodes.length === 0) return "no known node";
-  return `node${nodes.length > 1 ? "s" : ""} ${nodes.join(", ")}`;
+  return describe("node", ...nodes);
 }

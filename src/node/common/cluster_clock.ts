@@ -11,6 +11,7 @@
 
 import type { Logger } from "../../raft/mod.ts";
 import type { Clock } from "../contract/clock.ts";
+import type { Describe } from "./member_names.ts";
 
 /** Largest difference between two clocks that agree. */
 const SKEW_MS_MAX = 2_000;
@@ -33,6 +34,7 @@ export class ClusterClock {
   readonly #nodeId: number;
   readonly #clock: Clock;
   readonly #logger: Logger;
+  readonly #describe: Describe;
   /** By node ID, including this node's. */
   readonly #samples = new Map<number, Sample>();
   /** The local offset before any unconfirmed step. */
@@ -45,10 +47,11 @@ export class ClusterClock {
   #lastTimeMs = 0;
   #problem: string | undefined;
 
-  constructor(nodeId: number, clock: Clock, logger: Logger) {
+  constructor(nodeId: number, clock: Clock, logger: Logger, describe: Describe) {
     this.#nodeId = nodeId;
     this.#clock = clock;
     this.#logger = logger;
+    this.#describe = describe;
     this.#steadyOffsetMs = this.localMs() - clock.now();
   }
 
@@ -108,8 +111,9 @@ export class ClusterClock {
       sample.skewedChecks = isSkewed && leads() ? sample.skewedChecks + 1 : 0;
       // A single finding may come from a delayed message.
       if (sample.skewedChecks < 2) continue;
-      const problem = `the clock of node ${nodeId} is ${describe(sample.offsetMs - medianMs)} ` +
-        "the cluster's time: synchronize the clocks";
+      const problem = `the clock of ${this.#describe("node", nodeId)} is ` +
+        `${describeOffset(sample.offsetMs - medianMs)} the cluster's time: synchronize the ` +
+        "clocks";
       if (sample.skewedChecks === 2) this.#logger.warn(problem);
       problems.push(problem);
     }
@@ -154,7 +158,9 @@ export class ClusterClock {
       this.#steppedAt = undefined;
     } else if (this.#steppedAt === undefined) {
       this.#steppedAt = now;
-      this.#logger.warn(`the clock has jumped to ${describe(wallMs - steadyMs)} the expected time`);
+      this.#logger.warn(
+        `the clock has jumped to ${describeOffset(wallMs - steadyMs)} the expected time`,
+      );
     }
     return { now, wallMs };
   }
@@ -163,8 +169,8 @@ export class ClusterClock {
 /** Describes a last timestamp that is in the future, as after all clocks were wrong. */
 export function frozenTimeProblem(lastTimeMs: number, timeMs: number): string | undefined {
   if (!isBehind(timeMs, lastTimeMs)) return undefined;
-  return `timeMs is ${describe(lastTimeMs - timeMs)} the cluster's time, and does not advance ` +
-    "until the clocks catch up: check the clocks of all members";
+  return `timeMs is ${describeOffset(lastTimeMs - timeMs)} the cluster's time, and does not ` +
+    "advance until the clocks catch up: check the clocks of all members";
 }
 
 function agree(aMs: number, bMs: number): boolean {
@@ -176,6 +182,6 @@ function isBehind(timeMs: number, lastTimeMs: number): boolean {
   return lastTimeMs - timeMs > 2 * SKEW_MS_MAX;
 }
 
-function describe(aheadMs: number): string {
+function describeOffset(aheadMs: number): string {
   return `${Math.round(Math.abs(aheadMs) / 1_000)} s ${aheadMs > 0 ? "ahead of" : "behind"}`;
 }

@@ -10,8 +10,7 @@ import type { LeaderState } from "../contract/events.ts";
 import type { Observer, Peer } from "../contract/observer.ts";
 import type { NodeCounters } from "../contract/status.ts";
 import type { ApplyBatch } from "../contract/state_machine.ts";
-import { markedFailure, type MemberNames } from "./member_names.ts";
-import { verbatim } from "../../base/verbatim.ts";
+import type { MemberNames } from "./member_names.ts";
 
 const ONCE_MAX = 1_024;
 
@@ -63,10 +62,11 @@ export class Notifier {
       return;
     }
     if (leaderPeerId !== 0) this.#counters.leaderChanges++;
+    const describe = this.#names.describer(peer.regionId);
     this.#names.logger(peer.regionId).info(
       leaderPeerId === 0
         ? `no leader is known in term ${term}`
-        : `peer ${leaderPeerId} is leader in term ${term}`,
+        : `${describe("peer", leaderPeerId)} is leader in term ${term}`,
     );
     this.#notify(() =>
       this.#observer.leaderChanged?.(observed(peer), { leaderPeerId, leaderNodeId, term })
@@ -84,7 +84,7 @@ export class Notifier {
   }
 
   failed(error: RaftError): void {
-    const text = `is stopping: ${error.code}: ${markedFailure(error)}`;
+    const text = `is stopping: ${error.code}: ${error.message}`;
     // Removal is a deliberate operator action, so it is only a warning.
     this.#names.logger()[error.code === "REMOVED" ? "warn" : "error"](text);
   }
@@ -97,7 +97,7 @@ export class Notifier {
     try {
       notify();
     } catch (error) {
-      this.#names.logger().error(verbatim(`an observer threw: ${error}`));
+      this.#names.logger().error(`an observer threw: ${error}`);
     }
   }
 }

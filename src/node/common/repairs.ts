@@ -9,6 +9,7 @@ import type { PeerId } from "../../raft/mod.ts";
 import type { Finding, MemberList, Rebuild, Repairs } from "../../base/members.ts";
 import { MembershipError } from "../contract/errors.ts";
 import type { RepairRequest } from "../contract/events.ts";
+import type { Describe } from "./member_names.ts";
 
 /** The leader's view when it decides a `RepairRequest`. */
 export interface RepairContext {
@@ -17,6 +18,7 @@ export interface RepairContext {
   readonly leader: PeerId;
   readonly voters: readonly PeerId[];
   readonly learners: readonly PeerId[];
+  readonly describe: Describe;
   readonly isAlive: (peerId: PeerId) => boolean;
   /** Returns whether a member can catch up only from a snapshot. */
   readonly needsSnapshot: (peerId: PeerId) => boolean;
@@ -100,17 +102,21 @@ function afterStart(
   { peerId, source: named }: NonNullable<RepairRequest["start"]>,
   context: RepairContext,
 ): Repairs | MembershipError {
-  const { index, voters, learners, isAlive } = context;
+  const { index, voters, learners, isAlive, describe } = context;
   const { findings, rebuilds } = list.repairs ?? NO_REPAIRS;
   if (![...voters, ...learners].includes(peerId)) {
-    return new MembershipError("UNKNOWN_PEER", `peer ${peerId} is not a member`, false);
+    return new MembershipError(
+      "UNKNOWN_PEER",
+      `${describe("peer", peerId)} is not a member`,
+      false,
+    );
   }
   const source = named || defaultSource(list, peerId, context);
   const problem = sourceProblem(peerId, source, context);
   if (problem !== undefined) {
     return new MembershipError(
       "CANNOT_REBUILD",
-      `cannot rebuild peer ${peerId}: ${problem}`,
+      `cannot rebuild ${describe("peer", peerId)}: ${problem}`,
       false,
     );
   }
@@ -118,7 +124,7 @@ function afterStart(
   if (running?.peerId === peerId && running.source === source) return { findings, rebuilds };
   // A rebuild that cannot make progress must not block the others.
   if (running && running.peerId !== peerId && [running.peerId, running.source].every(isAlive)) {
-    const text = `peer ${running.peerId} is being rebuilt: wait until that has ended`;
+    const text = `${describe("peer", running.peerId)} is being rebuilt: wait until that has ended`;
     return new MembershipError("CHANGE_IN_PROGRESS", text, false);
   }
   const ended = rebuilds.map((it) =>
@@ -147,19 +153,19 @@ function defaultSource(list: MemberList, peerId: PeerId, context: RepairContext)
 function sourceProblem(
   peerId: PeerId,
   source: PeerId,
-  { voters, isAlive, needsSnapshot }: RepairContext,
+  { voters, isAlive, needsSnapshot, describe }: RepairContext,
 ): string | undefined {
   if (source === 0) {
     return "no majority has stopped it, or none of that majority is available: choose the " +
       "member with the correct state, and name it as the source";
   }
   if (source === peerId) return "it cannot be its own source";
-  if (!voters.includes(source)) return `the source, peer ${source}, must be a voter`;
+  if (!voters.includes(source)) return `the source, ${describe("peer", source)}, must be a voter`;
   const silent = [peerId, source].find((id) => !isAlive(id));
-  if (silent !== undefined) return `peer ${silent} does not respond: start it`;
+  if (silent !== undefined) return `${describe("peer", silent)} does not respond: start it`;
   if (!needsSnapshot(source)) return undefined;
-  return `the source, peer ${source}, is too far behind to catch up from the log: to keep its ` +
-    "state, recover the cluster from it";
+  return `the source, ${describe("peer", source)}, is too far behind to catch up from the log: ` +
+    "to keep its state, recover the cluster from it";
 }
 
 /** Ends a rebuild. After a success, the target differs from the same members as its source. */

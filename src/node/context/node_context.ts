@@ -8,7 +8,7 @@ import type { Histogram } from "../../base/histogram.ts";
 import type { PeerId, RaftError } from "../../raft/mod.ts";
 import type { Transport } from "../../transport/contract.ts";
 import type { ClusterClock } from "../common/cluster_clock.ts";
-import type { MemberNames } from "../common/member_names.ts";
+import type { Describe, MemberNames } from "../common/member_names.ts";
 import type { PeerDirectory } from "../common/peer_directory.ts";
 import type { Notifier } from "../common/notifier.ts";
 import type { TimedCall, Waiters } from "../common/waiters.ts";
@@ -34,6 +34,8 @@ export interface NodeContext extends Omit<CheckedNodeOptions, "regions"> {
   readonly regions: Map<number, Region>;
   readonly members: NodeMembers;
   readonly names: MemberNames;
+  /** Formats members in messages about the whole node. Each `Peer` has that of its region. */
+  readonly describe: Describe;
   readonly directory: PeerDirectory;
   readonly clusterClock: ClusterClock;
   readonly transport: Transport;

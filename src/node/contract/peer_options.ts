@@ -34,6 +34,8 @@ export interface PeerOptions
   extends Peer, Pick<NodeOptions, "electionTick" | "heartbeatTick" | "limits" | "logger"> {
   /** Read access to the log and Raft state. Writes are returned as effects. */
   readonly storage: PeerStorage;
+  /** Formats members in log lines and errors. By default, they appear by ID. */
+  readonly describe?: (kind: "peer" | "node", ...ids: number[]) => string;
   /**
    * Last applied index, from `recoverLastApplied`. 0 if the state machine lost the state that
    * precedes the log; see `Peer.lacksState`.

@@ -25,7 +25,6 @@ import {
 } from "./verdict.ts";
 import { isMajority } from "../common/quorum.ts";
 import type { RepairRequest } from "../contract/events.ts";
-import { verbatim } from "../../base/verbatim.ts";
 
 /** Digests kept for members that finish theirs later. */
 const DIGESTS_KEPT = 8;
@@ -151,7 +150,7 @@ export class Comparison {
     if (!this.hasDigest || running >= DIGESTS_RUNNING_MAX) return;
     const digest = new Digest(index, clock, (error) => {
       if (error === undefined) return changed(true);
-      logger.warn(`skipped the digest at index ${index}: ${verbatim(errorMessage(error))}`);
+      logger.warn(`skipped the digest at index ${index}: ${errorMessage(error)}`);
     });
     this.#digests = [...this.#digests, digest]
       .filter((kept, at, all) => kept.isRunning || at >= all.length - DIGESTS_KEPT);
@@ -318,7 +317,8 @@ export class Comparison {
     const { peerId, exception } = hasThrown
       ? { peerId: this.#deps.peer.id, exception: this.#outcomes.exceptionAt(index) }
       : opponents[0];
-    return `the command threw on peer ${peerId}, but not on all members` +
+    return `the command threw on ${this.#deps.peer.describe("peer", peerId)}, but not on all ` +
+      "members" +
       (exception ? `: ${exception}` : "");
   }
 }

@@ -22,7 +22,6 @@ import type { Provenance } from "./provenance.ts";
 import { isMajority } from "../common/quorum.ts";
 import { INITIAL_INDEX } from "../common/initial_position.ts";
 import type { RepairRequest } from "../contract/events.ts";
-import { verbatim } from "../../base/verbatim.ts";
 
 const DISPUTED = "the leader's state is disputed: this replica keeps its own until the members " +
   "that differ are rebuilt, or the quorum needs it";
@@ -221,7 +220,7 @@ export class Replacement {
       const same = this.#backups().find(({ path }) => path.includes(name));
       if (same !== undefined) await writer.discard();
       const path = same?.path ?? await writer.keep(name);
-      logger.warn(`the state that a snapshot will replace is kept in ${verbatim(path)}`);
+      logger.warn(`the state that a snapshot will replace is kept in ${path}`);
       return path;
     } catch (error) {
       await writer.discard();

@@ -39,7 +39,6 @@ import {
   checkPlacement,
 } from "../context/resolved_options.ts";
 import type { NodeStorage } from "../../storage/contract.ts";
-import { verbatim } from "../../base/verbatim.ts";
 
 /** Regions opened concurrently at startup, so that they share transactions. */
 const OPEN_BATCH = 500;
@@ -265,7 +264,7 @@ export class RegionLifecycle {
       this.failures.set(regionId, failure);
       this.#deps.names.logger(regionId).error(
         `failed to open, and keeps its data: ` +
-          `${verbatim(failure.message)}; to retry, repeat createRegion or restart the node`,
+          `${failure.message}; to retry, repeat createRegion or restart the node`,
       );
       this.#deps.regions.get(regionId)?.feed.stop(new UnknownRegionError(regionId));
       this.#remove(regionId);
@@ -280,7 +279,7 @@ export class RegionLifecycle {
     this.#release(region);
     await region.idle;
     await this.#write(this.#deps.options.storage.destroyRegion(regionId));
-    this.#deps.names.logger(regionId).info(`peer ${peerId} was destroyed`);
+    this.#deps.names.logger(regionId).info(`${region.peer.describe("peer", peerId)} was destroyed`);
     await region.removeSnapshots();
     await this.#closeMachine(regionId);
     await this.#deleteData({ regionId, peerId });
@@ -310,15 +309,14 @@ export class RegionLifecycle {
   async #withoutDestroyed(configured: readonly CheckedRegion[]): Promise<CheckedRegion[]> {
     const { options: { storage }, notifier, logger } = this.#deps;
     for (const { regionId, peerId } of configured.filter((region) => this.#isDestroyed(region))) {
-      const text = `peer ${peerId} of region ${regionId} was destroyed: remove it from the options`;
+      const text = `${this.#deps.describe("peer", peerId)}${this.#deps.names.ofRegion(regionId)} ` +
+        "was destroyed: remove it from the options";
       notifier.warnOnce(`destroyed ${regionId}`, text);
       await this.#closeMachine(regionId);
     }
     for (const [regionId, peerId] of storage.tombstones()) {
       if (storage.region(regionId) !== undefined) continue;
-      await this.#deleteData({ regionId, peerId }).catch((error) =>
-        logger.error(verbatim(error.message))
-      );
+      await this.#deleteData({ regionId, peerId }).catch((error) => logger.error(error.message));
     }
     return configured.filter((region) => !this.#isDestroyed(region));
   }
@@ -403,7 +401,7 @@ export class RegionLifecycle {
       await machine?.stateMachine.close?.();
     } catch (error) {
       this.#deps.logger.warn(
-        `failed to close the state machine of region ${regionId}: ${verbatim(String(error))}`,
+        `failed to close the state machine${this.#deps.names.ofRegion(regionId)}: ${String(error)}`,
       );
     }
   }

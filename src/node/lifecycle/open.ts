@@ -111,6 +111,7 @@ export async function hostRegion(
     limits: options.limits,
     nodeOf: (peer) => directory.routeTo(regionId, peer),
     liveness: deps.scheduler.liveness,
+    describe: deps.names.describer(regionId),
     logger,
   });
   const { compaction, clock } = checked;

@@ -33,6 +33,7 @@ import {
 import type { Region } from "../region/region.ts";
 import type { NodeContext } from "../context/node_context.ts";
 import { type TimedCall, Waiters } from "../common/waiters.ts";
+import { requestFailure } from "../common/member_names.ts";
 
 /** Errors after which an idempotent change is repeated. */
 const RETRYABLE = new Set(["NOT_LEADER", "CHANGE_IN_PROGRESS", "DROPPED", "OUTCOME_UNKNOWN"]);
@@ -128,8 +129,9 @@ export class MemberForwarding {
             isInDoubt ||= error.mayHaveTakenEffect;
           }
         } else if (peer.lastApplied >= recordedAt && !isReplacing(region, peerId, replaces)) {
-          const text = `peer ${peerId} no longer replaces peer ${replaces}: ` +
-            "a later membership change superseded the replacement";
+          const text = `${peer.describe("peer", peerId)} no longer replaces ` +
+            `${peer.describe("peer", replaces)}: a later membership change superseded the ` +
+            "replacement";
           throw new MembershipError("DROPPED", text, true);
         }
         await this.#nextTick(call);
@@ -169,7 +171,8 @@ export class MemberForwarding {
     }
     const { members, clock } = this.#deps;
     if (!members.hasMemberOn(region.peer, fromNodeId)) {
-      const text = `node ${fromNodeId} is not a member of region ${region.regionId}`;
+      const text = `${region.peer.describe("node", fromNodeId)} is not a member` +
+        `${this.#deps.names.ofRegion(region.regionId)}`;
       return encodeChangeOutcome(new MembershipError("NOT_ACCEPTED", text, false));
     }
     try {
@@ -222,9 +225,10 @@ export class MemberForwarding {
       if (error instanceof NoResponseError && !error.mayHaveArrived) {
         throw Object.assign(new NotLeaderError(0, 0), { cause: error });
       }
+      const leader = this.#deps.names.describer(regionId)("node", nodeId);
       const text =
-        `the ${operationOf(change)} was sent to the leader on node ${nodeId}, but no response ` +
-        `arrived: ${error.message}`;
+        `the ${operationOf(change)} was sent to the leader on ${leader}, but no response ` +
+        `arrived: ${requestFailure(leader, error)}`;
       throw new MembershipError("OUTCOME_UNKNOWN", text, true, { cause: error });
     }
   }

@@ -15,7 +15,7 @@ import type { Ask, StatusExchange } from "./status_exchange.ts";
 import type { Region } from "../region/region.ts";
 import type { NodeContext } from "../context/node_context.ts";
 import type { MemberForwarding } from "./forwarding.ts";
-import { verbatim } from "../../base/verbatim.ts";
+import type { Describe } from "../common/member_names.ts";
 
 /** Election timeouts without a leader before a replica queries another node for its own role. */
 const LEADERLESS_TIMEOUTS = 2;
@@ -159,11 +159,11 @@ export class MemberMonitor {
     const { regions, notifier, nodeId, fail, destroy, names } = this.#deps;
     notifier.removed(region.peer);
     if (destroy !== undefined) {
-      destroy(region).catch((error) => names.logger(region.regionId).warn(verbatim(error.message)));
+      destroy(region).catch((error) => names.logger(region.regionId).warn(error.message));
       return;
     }
     if (![...regions.values()].every((hosted) => this.#of(hosted).removalReported)) return;
-    const text = `node ${nodeId} was removed from its cluster: ` +
+    const text = `${this.#deps.describe("node", nodeId)} was removed from its cluster: ` +
       "its ID and data cannot be used again. To rejoin, add it as a new member, and start it " +
       "with an empty data directory";
     fail(new BootstrapError("REMOVED", text));
@@ -175,7 +175,7 @@ export class MemberMonitor {
     const logger = names.logger(regionId);
     monitored.busy = true;
     forwarding.change({ region, deadline: clock.now() + CHANGE_MS }, change).then(
-      () => logger.info(describe(change)),
+      () => logger.info(describeChange(change, region.peer.describe)),
       ({ code, message }) => {
         if (code === "QUORUM_AT_RISK") {
           notifier.warnOnce(`${regionId} ${message}`, message, regionId);
@@ -209,7 +209,7 @@ export class MemberMonitor {
     const precondition = () => peer.awaitsVersion === awaitsVersion;
     const change = { kind: "upgrade", ...step, confStateIndex, precondition } as const;
     await forwarding.change({ region, deadline: clock.now() + CHANGE_MS }, change);
-    if (step.isFinal) names.logger(regionId).info(describe(change));
+    if (step.isFinal) names.logger(regionId).info(describeChange(change, region.peer.describe));
   }
 
   /**
@@ -221,12 +221,15 @@ export class MemberMonitor {
     const nodes = members.otherNodes(region.peer);
     if (nodes.length === 0) return;
     const nodeId = nodes[monitored.queryCount++ % nodes.length];
-    const { regionId, peerId } = region;
+    const { regionId, peerId, peer: { describe } } = region;
     const { role } = await ask(nodeId, { region, address: members.ownAddress(region.peer) });
     if (region.isStopped) return;
     if (role === "removed") this.#reportRemoval(region, monitored);
     if (role === "voter" && region.peer.status().lastIndex === 0) {
-      const { message } = lostVoterError(peerId, `node ${nodeId} lists it as a voter`);
+      const { message } = lostVoterError(
+        describe("peer", peerId),
+        `${describe("node", nodeId)} lists it as a voter`,
+      );
       // One replica that was created by mistake must not stop all other regions.
       if (this.#deps.destroy !== undefined) names.logger(regionId).error(message);
       else this.#deps.fail(new BootstrapError("DISK_LOST", message));
@@ -235,7 +238,7 @@ export class MemberMonitor {
     if (role !== "none" || region.peer.status().lastIndex > 0 || monitored.waitLogged) return;
     monitored.waitLogged = true;
     names.logger(regionId).info(
-      `not yet a member according to node ${nodeId}: waiting to be added`,
+      `not yet a member according to ${describe("node", nodeId)}: waiting to be added`,
     );
   }
 
@@ -267,14 +270,16 @@ function promotionOf({ peer }: Region, round: number): MemberChange | undefined 
     : { kind: "promote", peerId };
 }
 
-function describe(change: MemberChange): string {
+function describeChange(change: MemberChange, describe: Describe): string {
   switch (change.kind) {
     case "promote":
-      return `peer ${change.peerId} has caught up and was promoted to voter`;
+      return `${describe("peer", change.peerId)} has caught up and was promoted to voter`;
     case "swap":
-      return `peer ${change.promoted} has caught up and replaced peer ${change.removed}`;
+      return `${describe("peer", change.promoted)} has caught up and replaced ` +
+        `${describe("peer", change.removed)}`;
     case "remove":
-      return `removed peer ${change.peerId}, which is silent while the voter of its name responds`;
+      return `removed ${describe("peer", change.peerId)}, which is silent while the voter of its ` +
+        "name responds";
     case "upgrade":
       return `the cluster is at version ${change.versions.version} ` +
         `and schema version ${change.versions.machineVersion}, ` +

@@ -132,7 +132,10 @@ export class StatusExchange {
     const isMember = members.hasMemberOn(peer, fromNodeId);
     const nodeId = members.nodeOf(peer, peerId);
     if (!isMember && nodeId !== 0 && nodeId !== fromNodeId) {
-      throw new NodeRequestError(`node ${fromNodeId} may not query peer ${peerId}`);
+      throw new NodeRequestError(
+        `${this.#deps.describe("node", fromNodeId)} may not query ` +
+          `${this.#deps.describe("peer", peerId)}`,
+      );
     }
     if (nodeId === fromNodeId) members.moved(peer, peerId, address);
     const role = ROLES.indexOf(roleOf(region, peerId));
@@ -186,9 +189,11 @@ export class StatusExchange {
   }
 
   #lostError(by: number): BootstrapError {
+    const { nodeId, describe } = this.#deps;
     return new BootstrapError(
       "REMOVED",
-      `node ${this.#deps.nodeId} was declared lost when node ${by} recovered its regions: ` +
+      `${describe("node", nodeId)} was declared lost when ` +
+        `${describe("node", by)} recovered its regions: ` +
         "start a node with a new ID and an empty data directory instead",
     );
   }

@@ -126,9 +126,10 @@ export class UnknownPeers {
     directory.admit(regionId, peerId, nodeId);
     this.#admitting.add(region);
     this.updateAdmissions();
+    const { describe } = region.peer;
     names.logger(regionId).warn(
       `no known member has a leader: accepting votes and ` +
-        `entries from unknown peer ${peerId} on node ${nodeId}`,
+        `entries from unknown ${describe("peer", peerId)} on ${describe("node", nodeId)}`,
     );
   }
 

@@ -44,7 +44,7 @@ export interface CallerQueue<Request = RejectedRequest["request"]> {
 }
 
 type Identity = "id" | "epoch" | "storage" | "nodeOf";
-type Settings = "electionTick" | "heartbeatTick" | "wallMs" | "logger";
+type Settings = "electionTick" | "heartbeatTick" | "wallMs" | "logger" | "describe";
 
 /** Shared dependencies. A component declares only the other components that it also needs. */
 export interface PeerContext extends Required<Pick<PeerOptions, Identity | Settings>> {

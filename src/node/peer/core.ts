@@ -70,5 +70,6 @@ export function createCore(
     // messages.
     commitByVote: true,
     logger: options.logger,
+    describePeers: options.describe?.bind(undefined, "peer"),
   });
 }

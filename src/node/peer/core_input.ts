@@ -107,12 +107,13 @@ export class CoreInput {
     const { id, storage } = this.#deps;
     this.#hasLog = storage.lastIndex() > 0;
     if (this.#hasLog) return undefined;
+    const voter = this.#deps.describe("peer", id);
     if (type === "vote" || type === "pre-vote") {
-      return lostVoterError(id, "it received a vote request");
+      return lostVoterError(voter, "it received a vote request");
     }
     const confState = snapshot?.metadata.confState;
     const votes = confState?.voters.includes(id) || confState?.votersOutgoing.includes(id);
-    return votes ? lostVoterError(id, "a snapshot lists it as a voter") : undefined;
+    return votes ? lostVoterError(voter, "a snapshot lists it as a voter") : undefined;
   }
 
   /**
@@ -242,9 +243,8 @@ function hasKnownEnvelope({ index, context }: RaftLogEntry): boolean {
 }
 
 /** Creates the error for a voter that lost its data. `evidence` says how the loss was detected. */
-export function lostVoterError(peerId: PeerId, evidence: string): PeerMessageError {
-  const text =
-    `peer ${peerId} has no log, but ${evidence}: it was a voter and has lost its data; ` +
+export function lostVoterError(voter: string, evidence: string): PeerMessageError {
+  const text = `${voter} has no log, but ${evidence}: it was a voter and has lost its data; ` +
     "remove it from its region and add a new member with an unused ID";
   return new PeerMessageError("VOTER_WITHOUT_LOG", text);
 }

@@ -92,8 +92,8 @@ export class LogLossDetector {
       due.push(deferred);
       if (++follower.rejections !== REJECTIONS_BEFORE_WARNING) continue;
       this.#deps.logger.warn(
-        `peer ${peerId} has lost acknowledged log entries up to ${deferred.index} ` +
-          `and cannot catch up. ${ADVICE}`,
+        `${this.#deps.describe("peer", peerId)} has lost acknowledged log entries up to ` +
+          `${deferred.index} and cannot catch up. ${ADVICE}`,
       );
     }
     return due;

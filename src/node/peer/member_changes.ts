@@ -38,6 +38,7 @@ import { quorumOf } from "../common/quorum.ts";
 import { afterRequest } from "../common/repairs.ts";
 import { NO_VERSIONS, supports } from "../common/versions.ts";
 import type { CallerQueue, ErrorOf, PeerContext } from "./context.ts";
+import type { Describe } from "../common/member_names.ts";
 
 /**
  * Number of committed entries that a learner may lack and be promoted immediately. One that lacks
@@ -131,7 +132,7 @@ export class MemberChanges implements CallerQueue<MemberChangeRequest> {
   }
 
   #advance(queued: Queued, status: Status, effects: PeerEffects): Outcome {
-    const { peer, nodeOf } = this.#deps;
+    const { peer, nodeOf, describe } = this.#deps;
     const { request, request: { change } } = queued;
     const { id, softState: { leader, role }, confState, hardState, leadTransferee } = status;
     if (change.precondition?.() === false) {
@@ -147,7 +148,8 @@ export class MemberChanges implements CallerQueue<MemberChangeRequest> {
     if (queued.hasTransferred) {
       if (leader === NO_PEER || leadTransferee !== NO_PEER) return "wait";
       if (change.kind === "transfer") {
-        const text = `peer ${change.peerId} did not take over: peer ${leader} is the leader`;
+        const text = `${describe("peer", change.peerId)} did not take over: ` +
+          `${describe("peer", leader)} is the leader`;
         return new MembershipError("CANNOT_LEAD", text, true);
       }
     }
@@ -196,15 +198,17 @@ export class MemberChanges implements CallerQueue<MemberChangeRequest> {
   }
 
   #rejectTarget(peerId: PeerId, { confState }: Status): RequestError | undefined {
-    if (confState.learners.includes(peerId)) return cannotLead(peerId, "is a learner");
-    return confState.voters.includes(peerId) ? undefined : unknownPeer(peerId);
+    const { describe } = this.#deps;
+    if (confState.learners.includes(peerId)) return cannotLead(describe, peerId, "is a learner");
+    return confState.voters.includes(peerId) ? undefined : unknownPeer(describe, peerId);
   }
 
   /** Transfers leadership once the target has responded and caught up. */
   #transfer(queued: Queued, to: PeerId, status: Status, effects: PeerEffects): Outcome {
+    const { describe } = this.#deps;
     const { id: from, hardState: { currentTerm: term, commitIndex }, leadTransferee } = status;
     const { state, matchIndex } = status.progress!.get(to)!;
-    if (state === "snapshot") return cannotLead(to, "needs a snapshot");
+    if (state === "snapshot") return cannotLead(describe, to, "needs a snapshot");
     if (queued.catchUp?.peerId !== to) {
       const commit = Math.min(matchIndex, commitIndex);
       effects.messages.push(createMessage({ type: "heartbeat", from, to, term, commit }));
@@ -222,6 +226,7 @@ export class MemberChanges implements CallerQueue<MemberChangeRequest> {
       (followers.of(to).contact === "interrupted" || !peer.isAlive(to));
     if (ticks < (isSilent ? SILENT_TICKS : this.#deps.electionTick)) return "wait";
     return cannotLead(
+      describe,
       to,
       hasResponded ? `is ${commitIndex - matchIndex} entries behind` : "does not respond",
     );
@@ -260,6 +265,7 @@ export class MemberChanges implements CallerQueue<MemberChangeRequest> {
       ...confState,
       index: lastIndex + 1,
       leader: id,
+      describe: this.#deps.describe,
       isAlive: (peerId) => peerId === id || this.#deps.peer.isAlive(peerId),
       needsSnapshot: (peerId) => {
         const { state, nextIndex } = progress!.get(peerId)!;
@@ -322,6 +328,7 @@ export class MemberChanges implements CallerQueue<MemberChangeRequest> {
   }
 
   #rejection(queued: Queued, change: LoggedChange, status: Status): Outcome {
+    const { describe } = this.#deps;
     const { confState } = status;
     if (this.#pending !== undefined || confState.votersOutgoing.length > 0) {
       return new MembershipError(
@@ -339,7 +346,7 @@ export class MemberChanges implements CallerQueue<MemberChangeRequest> {
       case "update":
         return isMember(change.member.peerId, confState)
           ? rejectNamesake({ peerId: change.member.peerId, name: change.member.name }, listed)
-          : unknownPeer(change.member.peerId);
+          : unknownPeer(describe, change.member.peerId);
       case "upgrade":
         // A member that was added or has published other versions since has not confirmed these.
         return change.confStateIndex === this.#deps.peer.confStateIndex
@@ -348,13 +355,13 @@ export class MemberChanges implements CallerQueue<MemberChangeRequest> {
       case "repair":
         return undefined;
       case "promote":
-        return rejectReplacement(change.peerId, records, confState) ??
+        return rejectReplacement(describe, change.peerId, records, confState) ??
           this.#rejectPromotion(queued, change.peerId, status) ??
           this.#rejectGrowth(queued, status);
       case "remove":
         return this.#rejectRemoval(change.peerId, change.force, status);
       case "swap":
-        return rejectReplacing(change.removed, confState) ??
+        return rejectReplacing(describe, change.removed, confState) ??
           (queued.successor !== undefined &&
               confState.learners.includes(change.promoted)
             // The learner had caught up, and the request now waits for this leader's successor.
@@ -364,33 +371,43 @@ export class MemberChanges implements CallerQueue<MemberChangeRequest> {
   }
 
   #rejectAdding(member: MemberRecord, confState: ConfState): RequestError | undefined {
+    const { describe } = this.#deps;
     const { peerId, nodeId, replaces } = member;
     if (
       replaces !== undefined && confState.learners.includes(peerId) && this.#isSameMember(member)
     ) {
-      return rejectReplacing(replaces, confState);
+      return rejectReplacing(describe, replaces, confState);
     }
     if (this.#deps.peer.isRemoved(peerId)) {
-      const text = `peer ${peerId} was removed, and its ID cannot be reused`;
+      const text = `${describe("peer", peerId)} was removed, and its ID cannot be reused`;
       return new MembershipError("PEER_ID_USED", text, false);
     }
     const members = [...confState.voters, ...confState.learners];
     if (members.includes(peerId)) {
-      return new MembershipError("ALREADY_MEMBER", `peer ${peerId} is already a member`, false);
+      return new MembershipError(
+        "ALREADY_MEMBER",
+        `${describe("peer", peerId)} is already a member`,
+        false,
+      );
     }
     const other = members.find((id) => this.#deps.nodeOf(id) === nodeId);
-    if (other === undefined) return rejectReplacing(replaces, confState);
-    const text = `node ${nodeId} already hosts peer ${other} of this region`;
+    if (other === undefined) return rejectReplacing(describe, replaces, confState);
+    const text = `${describe("node", nodeId)} already hosts ${describe("peer", other)} of this ` +
+      "region";
     return new MembershipError("ALREADY_MEMBER", text, false);
   }
 
   #rejectPromotion(queued: Queued, peerId: PeerId, status: Status): Outcome {
-    const { peer, electionTick } = this.#deps;
+    const { peer, electionTick, describe } = this.#deps;
     const { confState, progress, hardState } = status;
     if (!confState.learners.includes(peerId)) {
       return confState.voters.includes(peerId)
-        ? new MembershipError("NOT_A_LEARNER", `peer ${peerId} is already a voter`, false)
-        : unknownPeer(peerId);
+        ? new MembershipError(
+          "NOT_A_LEARNER",
+          `${describe("peer", peerId)} is already a voter`,
+          false,
+        )
+        : unknownPeer(describe, peerId);
     }
     const { state, matchIndex } = progress!.get(peerId)!;
     const lag = hardState.commitIndex - matchIndex;
@@ -412,21 +429,21 @@ export class MemberChanges implements CallerQueue<MemberChangeRequest> {
       }
       if (ticks < electionTick) return "wait";
     }
-    const text = `peer ${peerId} cannot be promoted because it ${problem}`;
+    const text = `${describe("peer", peerId)} cannot be promoted because it ${problem}`;
     return new MembershipError("NOT_CAUGHT_UP", text, false);
   }
 
   /** A further voter raises the quorum, so all present voters must be alive to fill it. */
   #rejectGrowth({ catchUp }: Queued, { id, confState, progress }: Status): Outcome {
-    const { peer, electionTick } = this.#deps;
+    const { peer, electionTick, describe } = this.#deps;
     // A voter counts as active for a while after it stops, so it must also have the latest commit.
     const silent = confState.voters.find((voter) =>
       voter !== id && !(peer.isAlive(voter) && progress!.get(voter)!.matchIndex >= catchUp!.index)
     );
     if (silent === undefined) return undefined;
     if (peer.isAlive(silent) && catchUp!.ticks < electionTick) return "wait";
-    const text = `peer ${catchUp!.peerId} cannot be promoted while peer ${silent} does not ` +
-      "respond: start, remove or replace that voter";
+    const text = `${describe("peer", catchUp!.peerId)} cannot be promoted while ` +
+      `${describe("peer", silent)} does not respond: start, remove or replace that voter`;
     return new MembershipError("QUORUM_AT_RISK", text, false);
   }
 
@@ -436,18 +453,24 @@ export class MemberChanges implements CallerQueue<MemberChangeRequest> {
     force: boolean,
     { id, confState }: Status,
   ): RequestError | undefined {
+    const { describe } = this.#deps;
     if (confState.learners.includes(peerId)) return undefined;
-    if (!confState.voters.includes(peerId)) return unknownPeer(peerId);
+    if (!confState.voters.includes(peerId)) return unknownPeer(describe, peerId);
     const left = confState.voters.filter((voter) => voter !== peerId);
     if (left.length === 0) {
-      return new MembershipError("LAST_VOTER", `peer ${peerId} is the last voter`, false);
+      return new MembershipError(
+        "LAST_VOTER",
+        `${describe("peer", peerId)} is the last voter`,
+        false,
+      );
     }
     const alive = left.filter((voter) => voter === id || this.#deps.peer.isAlive(voter));
     const quorum = quorumOf(left);
     if (force || alive.length >= quorum) return undefined;
     return new MembershipError(
       "QUORUM_AT_RISK",
-      `removing peer ${peerId} would leave only ${alive.length} of the ${quorum} active voters needed for a quorum`,
+      `removing ${describe("peer", peerId)} would leave only ${alive.length} of the ${quorum} ` +
+        "active voters needed for a quorum",
       false,
     );
   }
@@ -468,24 +491,25 @@ function lostChange(isInSnapshot: boolean): MembershipError {
     : new MembershipError("DROPPED", "the change was lost when the leader changed", false);
 }
 
-function cannotLead(peerId: PeerId, problem: string): MembershipError {
-  const text =
-    `peer ${peerId} cannot become the leader because it ${problem}: choose another voter`;
+function cannotLead(describe: Describe, peerId: PeerId, problem: string): MembershipError {
+  const text = `${describe("peer", peerId)} cannot become the leader because it ${problem}: ` +
+    "choose another voter";
   return new MembershipError("CANNOT_LEAD", text, false);
 }
 
-function unknownPeer(peerId: PeerId): MembershipError {
-  return new MembershipError("UNKNOWN_PEER", `peer ${peerId} is not a member`, false);
+function unknownPeer(describe: Describe, peerId: PeerId): MembershipError {
+  return new MembershipError("UNKNOWN_PEER", `${describe("peer", peerId)} is not a member`, false);
 }
 
 function rejectReplacing(
+  describe: Describe,
   peerId: PeerId | undefined,
   { voters }: ConfState,
 ): RequestError | undefined {
   if (peerId === undefined || voters.includes(peerId)) return undefined;
   return new MembershipError(
     "UNKNOWN_PEER",
-    `cannot replace peer ${peerId}: it is not a voter`,
+    `cannot replace ${describe("peer", peerId)}: it is not a voter`,
     false,
   );
 }
@@ -513,13 +537,15 @@ function rejectNamesake(
 
 /** A replacement votes only in place of its voter. */
 function rejectReplacement(
+  describe: Describe,
   peerId: PeerId,
   records: readonly MemberRecord[],
   { voters }: ConfState,
 ): RequestError | undefined {
   const replaces = records.find((record) => record.peerId === peerId)?.replaces ?? NO_PEER;
   if (!voters.includes(replaces)) return undefined;
-  const text = `peer ${peerId} needs no promotion: it replaces peer ${replaces} as soon as it can`;
+  const text = `${describe("peer", peerId)} needs no promotion: it replaces ` +
+    `${describe("peer", replaces)} as soon as it can`;
   return new MembershipError("CHANGE_IN_PROGRESS", text, false);
 }
 

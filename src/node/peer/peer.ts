@@ -70,7 +70,7 @@ import { ReadQueue } from "./reads.ts";
 import { type Phase, ReplicaState } from "./replica_state.ts";
 import { SnapshotRequests } from "./snapshot_request.ts";
 import { PeerCounters, type PeerStatus } from "../contract/status.ts";
-import { markedFailure } from "../common/member_names.ts";
+import { type Describe, describeById } from "../common/member_names.ts";
 
 /** Events that wake a quiesced replica, apart from messages. */
 const WAKING_EVENTS: ReadonlySet<PeerEvent["type"]> = new Set<PeerEvent["type"]>([
@@ -92,6 +92,8 @@ export class Peer {
   readonly nodeId: number;
   /** ID of the replica's region. */
   readonly regionId: number;
+  /** Formats the region's members in log lines and errors. */
+  readonly describe: Describe;
   /** The versions that this replica supports. */
   readonly versions: Versions;
   /**
@@ -159,6 +161,7 @@ export class Peer {
     this.id = id;
     this.nodeId = options.nodeId;
     this.regionId = options.regionId;
+    const describe = this.describe = options.describe ?? describeById;
     const counters = this.counters = new PeerCounters();
     const limits = checkLimits(options.limits);
     const base = storage.firstIndex() - 1;
@@ -166,7 +169,7 @@ export class Peer {
     const versions = this.versions = options.versions ?? NO_VERSIONS;
     const appends = new AppendQueue(storage.initialState().hardState, counters);
     const members = storage.members();
-    const state = this.#state = new ReplicaState(id, options.lastApplied < base, members);
+    const state = this.#state = new ReplicaState(id, options.lastApplied < base, members, describe);
     const applied = {
       lastApplied,
       limit: () => state.applyLimit,
@@ -176,11 +179,11 @@ export class Peer {
       versions,
     };
     const applies = this.#applies = new ApplyQueue(applied, counters);
-    const describe = () => this.snapshotMetadata(this.lastApplied);
-    const core = this.#core = createCore({ ...options, lastApplied }, limits, describe);
+    const metadata = () => this.snapshotMetadata(this.lastApplied);
+    const core = this.#core = createCore({ ...options, lastApplied }, limits, metadata);
     const settings = { id, epoch, electionTick, heartbeatTick, limits, nodeOf, wallMs, logger };
     const parts = { core, state, storage, appends, followers: this.#followers };
-    const context = { peer: this, counters, ...parts, ...settings };
+    const context = { peer: this, counters, describe, ...parts, ...settings };
     this.#context = context;
     this.#logProblem();
     const history = new CommittedHistory(context);
@@ -794,7 +797,7 @@ export class Peer {
       : new InternalError(`unexpected error in region ${this.regionId}: ${error}`, {
         cause: error,
       });
-    this.#context.logger.error(`failed: ${markedFailure(failure)}`);
+    this.#context.logger.error(`failed: ${failure.message}`);
     turnIntoFailure(effects, failure);
     this.#stop(failure, effects);
     for (const event of rest) this.#rejectLate(event, effects);

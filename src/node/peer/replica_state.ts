@@ -9,6 +9,7 @@
 import type { PeerId } from "../../raft/mod.ts";
 import type { MemberList } from "../../base/members.ts";
 import { findingOf, runningRebuild } from "../common/repairs.ts";
+import type { Describe } from "../common/member_names.ts";
 
 /** A replica's current use of its state. */
 export type Phase =
@@ -71,13 +72,15 @@ export function orderOf(list: MemberList, peerId: PeerId, restoredIndex = 0): Or
 /** The phase of one replica. */
 export class ReplicaState {
   readonly #peerId: PeerId;
+  readonly #describe: Describe;
   #phase: Phase;
   #order: Order | undefined;
   #restoredIndex = 0;
 
   /** @param isLost Whether the state machine lacks the state that precedes the log. */
-  constructor(peerId: PeerId, isLost: boolean, list: MemberList) {
+  constructor(peerId: PeerId, isLost: boolean, list: MemberList, describe: Describe) {
     this.#peerId = peerId;
+    this.#describe = describe;
     this.#phase = isLost ? "lost" : "serving";
     this.follow(list);
   }
@@ -111,7 +114,7 @@ export class ReplicaState {
   get problem(): string | undefined {
     const { divergedIndex, source = 0 } = this.#order ?? {};
     if (this.serves) return undefined;
-    if (source !== 0) return `the state is being rebuilt from peer ${source}`;
+    if (source !== 0) return `the state is being rebuilt from ${this.#describe("peer", source)}`;
     if (divergedIndex === undefined) return LOST_STATE_PROBLEM;
     return `the state has diverged from the majority's at index ${divergedIndex}: the replica ` +
       "keeps its data, votes and stores entries, but serves no requests. Fix the cause, then " +

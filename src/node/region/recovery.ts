@@ -22,7 +22,6 @@ import {
 import type { DurableStateMachine } from "../contract/state_machine.ts";
 import { errorMessage } from "../../base/error_message.ts";
 import { INITIAL_INDEX, INITIAL_TERM } from "../common/initial_position.ts";
-import { verbatim } from "../../base/verbatim.ts";
 
 type StoredLog = Pick<
   RaftStorage,
@@ -153,7 +152,7 @@ export async function finishInstallation(
     return true;
   }
   if (hasOnlyCopy(storage)) throw restorationError(stored, failure);
-  logger.error(verbatim(`cannot restore from ${stored.location}: ${failure}`));
+  logger.error(`cannot restore from ${stored.location}: ${failure}`);
   return false;
 }
 
@@ -243,7 +242,7 @@ export async function recoverMemory(
           { cause: error },
         );
       }
-      logger.error(verbatim(`cannot restore from ${newest.location}: ${error}`));
+      logger.error(`cannot restore from ${newest.location}: ${error}`);
       continue;
     }
     // After a crash, a received snapshot may exist without its configuration having been saved.

@@ -48,8 +48,6 @@ import type {
 } from "../contract/state_machine.ts";
 import { applyInTimeOrder } from "../common/timestamps.ts";
 import { errorMessage } from "../../base/error_message.ts";
-import { verbatim } from "../../base/verbatim.ts";
-import { markedCause } from "../common/member_names.ts";
 
 /** Dependencies of a `Region`. */
 export interface RegionDeps extends SnapshotRetentionDeps {
@@ -320,7 +318,7 @@ export class Region implements ReceivingRegion, SendingRegion {
       if (known.some((it) => it.peerId === peerId && it.isStopped === isStopped)) continue;
       if (isStopped) {
         this.#deps.logger.warn(
-          `peer ${peerId} has diverged at index ${index}: ${markedCause(cause)}`,
+          `${this.peer.describe("peer", peerId)} has diverged at index ${index}: ${cause}`,
         );
       } else if (peerId === this.peerId) {
         this.#deps.logger.error(disputeProblem(index, cause));
@@ -517,7 +515,7 @@ export class Region implements ReceivingRegion, SendingRegion {
     }
     checkRunning();
     this.receiveFailures.failed(failure);
-    this.#deps.logger.error(verbatim(`cannot restore from ${stored.location}: ${failure}`));
+    this.#deps.logger.error(`cannot restore from ${stored.location}: ${failure}`);
     return false;
   }
 
@@ -603,7 +601,7 @@ export class Region implements ReceivingRegion, SendingRegion {
 export function disputeProblem(index: number, cause: string): string {
   return `the replicas differ at index ${index}, and no independent majority of the voters agrees: ` +
     "all keep serving. Start any voter that is down, or choose the correct member and rebuild " +
-    `the others from it. The cause: ${markedCause(cause)}`;
+    `the others from it. The cause: ${cause}`;
 }
 
 /**

@@ -9,7 +9,6 @@ import { checkOptionNames } from "../../base/option_names.ts";
 import { checkInteger, ConfigError, type PeerId } from "../../raft/mod.ts";
 import { CHECK_COMMAND } from "../common/envelope.ts";
 import {
-  MembershipError,
   SessionError,
   StoppedError,
   UnknownRegionError,
@@ -166,10 +165,6 @@ export class Calls {
     return this.#run(name, options, (region, deadline) => {
       this.#deps.scheduler.prioritize(region);
       return begin({ operation: name, region, deadline, signal: options.signal });
-    }).catch((error) => {
-      throw error instanceof MembershipError
-        ? this.#deps.names.inError(error, options.regionId)
-        : error;
     });
   }
 

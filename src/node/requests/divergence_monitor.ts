@@ -27,8 +27,6 @@ import type { Region } from "../region/region.ts";
 import type { Calls } from "./calls.ts";
 import type { Reports } from "../divergence/comparison.ts";
 import type { RepairRequest } from "../contract/events.ts";
-import { verbatim } from "../../base/verbatim.ts";
-import { markedCause } from "../common/member_names.ts";
 
 /** Timeout of a request for reports. */
 const REQUEST_MS = 2_000;
@@ -192,34 +190,30 @@ export class DivergenceMonitor {
 
   /** Returns the findings of a region, with the names of their members. */
   findings({ regionId, peer }: Region): Divergence[] {
-    const { members, names } = this.#deps;
+    const { members } = this.#deps;
     return (peer.members.repairs?.findings ?? []).map((finding) => {
       const name = members.names(regionId).find((it) => it.peerId === finding.peerId)?.name;
-      return {
-        ...finding,
-        cause: names.inText(markedCause(finding.cause), regionId),
-        ...(name && { name }),
-      };
+      return { ...finding, ...(name && { name }) };
     });
   }
 
   /** Implements `Node.rebuild`. `source` is 0 for the default. */
   async rebuild(peerId: PeerId, source: PeerId, options: RequestOptions): Promise<Rebuild> {
-    const { calls, names } = this.#deps;
+    const { calls } = this.#deps;
     const deadline = calls.deadline(options);
     if (source !== 0) await this.#checkSource(calls.region(options.regionId), source);
     const request = { start: { peerId, source } };
     const { index } = await calls.changeMembers({ kind: "repair", request }, options);
     try {
       for (;; await this.#pause("rebuild", options)) {
-        const { members, confStateIndex } = calls.region(options.regionId).peer;
+        const { members, confStateIndex, describe } = calls.region(options.regionId).peer;
         const rebuild = members.repairs?.rebuilds.find((it) => it.peerId === peerId);
         const isSuperseded = rebuild === undefined || (source !== 0 && source !== rebuild.source);
         if (confStateIndex >= index && (isSuperseded || !rebuild.isRunning)) {
           const failure = isSuperseded ? "a later change superseded it" : rebuild.failure;
           if (failure === "") return rebuild!;
-          const text = `the rebuild of peer ${peerId} has failed: ${verbatim(failure)}`;
-          throw new MembershipError("CANNOT_REBUILD", names.inText(text, options.regionId), true);
+          const text = `the rebuild of ${describe("peer", peerId)} has failed: ${failure}`;
+          throw new MembershipError("CANNOT_REBUILD", text, true);
         }
         if (calls.now() >= deadline) throw new TimedOutError("rebuild", true, "it continues");
       }
@@ -235,14 +229,11 @@ export class DivergenceMonitor {
       ? reportOf(region, query)
       : (await this.#ask([{ region, query, peerIds: [source] }]))[0].get(source);
     if (!report?.isReplaced) return;
-    const text = `peer ${source} cannot be the source: the quorum needed it, so it has taken the ` +
-      "leader's state. To use its former state, restore the backup in its `replaced` directory. " +
-      "If it never installed that snapshot, move the backup elsewhere and retry";
-    throw new MembershipError(
-      "CANNOT_REBUILD",
-      this.#deps.names.inText(text, region.regionId),
-      false,
-    );
+    const text = `${region.peer.describe("peer", source)} cannot be the source: the quorum ` +
+      "needed it, so it has taken the leader's state. To use its former state, restore the " +
+      "backup in its `replaced` directory. If it never installed that snapshot, move the " +
+      "backup elsewhere and retry";
+    throw new MembershipError("CANNOT_REBUILD", text, false);
   }
 
   /** Does this replica's part in a rebuild: as its target, as its source, or as the leader. */

@@ -17,13 +17,14 @@ import {
   type LeaderTask,
   type LeaderTaskOptions,
 } from "../contract/leader_task.ts";
-import { verbatim } from "../../base/verbatim.ts";
+import type { MemberNames } from "../common/member_names.ts";
 
 type Work = (leadership: Leadership) => unknown;
 
 /** The leader tasks of a node. */
 export class LeaderTasks {
   readonly #clock: Clock;
+  readonly #names: MemberNames;
   readonly #logger: Logger | undefined;
   /** All tasks, including stopped ones whose last run has not ended. */
   readonly #runners = new Set<Runner>();
@@ -31,8 +32,9 @@ export class LeaderTasks {
   #isStopped = false;
 
   /** @param logger The application's logger. Without one, failures become process warnings. */
-  constructor(clock: Clock, logger: Logger | undefined) {
+  constructor(clock: Clock, names: MemberNames, logger: Logger | undefined) {
     this.#clock = clock;
+    this.#names = names;
     this.#logger = logger;
   }
 
@@ -50,7 +52,7 @@ export class LeaderTasks {
     const { retryMs } = applyOptionTable(options, LEADER_TASK_OPTIONS);
     if (this.#isStopped) return { stop: () => Promise.resolve() };
     const report = (error: unknown, term: number): void => {
-      const failed = `a leader task of region ${regionId} failed in term ${term}`;
+      const failed = `a leader task${this.#names.ofRegion(regionId)} failed in term ${term}`;
       if (onError === undefined) return this.#report(failed, error);
       new Promise((resolve) => resolve(onError(error)))
         .catch((thrown) => this.#report(`${failed}, and onError threw`, thrown));
@@ -102,7 +104,7 @@ export class LeaderTasks {
   #report(failed: string, error: unknown): void {
     const message = errorMessage(error);
     if (this.#logger === undefined) process.emitWarning(`${failed}: ${message}`, "FlareDBWarning");
-    else this.#logger.error(`${failed}: ${verbatim(message)}`);
+    else this.#logger.error(`${failed}: ${message}`);
   }
 }
 

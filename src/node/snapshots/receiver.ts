@@ -15,6 +15,7 @@ import {
   type SnapshotWriter,
   type StoredSnapshot,
 } from "../../storage/snapshot_store.ts";
+import type { Describe, MemberNames } from "../common/member_names.ts";
 
 /** The subset of `Region` that the snapshot receiver needs. */
 export interface ReceivingRegion {
@@ -48,12 +49,16 @@ interface Incoming {
 /** The incoming snapshots of a node. */
 export class SnapshotReceiver {
   readonly #store: SnapshotStore;
+  readonly #names: MemberNames;
+  readonly #describe: Describe;
   readonly #logger: Logger;
   readonly #incoming = new Map<number, Incoming>();
 
-  constructor(store: SnapshotStore, logger: Logger) {
+  constructor(store: SnapshotStore, names: MemberNames) {
     this.#store = store;
-    this.#logger = logger;
+    this.#names = names;
+    this.#describe = names.describer();
+    this.#logger = names.logger();
   }
 
   /** Returns a sink for an offered snapshot, or the reason for rejecting it. */
@@ -71,7 +76,7 @@ export class SnapshotReceiver {
     if (region.installing) return "another snapshot is being installed";
     const before = this.#incoming.get(region.regionId);
     if (before !== undefined && !supersedes(message, before.message)) {
-      return `another snapshot is being received from node ${before.fromNodeId}`;
+      return `another snapshot is being received from ${this.#describe("node", before.fromNodeId)}`;
     }
     const prepare = region.replacement.admit(message);
     if (typeof prepare === "string") return prepare;
@@ -110,8 +115,10 @@ export class SnapshotReceiver {
     writer: Promise<SnapshotWriter>,
   ): SnapshotSink {
     const { regionId } = region;
-    const name = `the snapshot of index ${incoming.index} of region ${regionId}`;
-    this.#logger.info(`${name} is being received from node ${incoming.fromNodeId}`);
+    const name = `the snapshot of index ${incoming.index}${this.#names.ofRegion(regionId)}`;
+    this.#logger.info(
+      `${name} is being received from ${this.#describe("node", incoming.fromNodeId)}`,
+    );
     let hasEnded = false;
     const end = (outcome: string): void => {
       hasEnded = true;

@@ -19,7 +19,6 @@ import {
   SnapshotStoreError,
   type StoredSnapshot,
 } from "../../storage/snapshot_store.ts";
-import { verbatim } from "../../base/verbatim.ts";
 
 /** Log size that triggers a snapshot even of a larger state, to bound replay time at startup. */
 const LOG_BYTES_MAX = 64 * 1024 * 1024;
@@ -121,7 +120,7 @@ export class SnapshotRetention {
 
   #readFailed(stored: StoredSnapshot, error: unknown): void {
     if (stored !== this.#newest || this.#isCorrupt || this.#stopped) return;
-    this.#deps.logger.error(verbatim(`replacing a corrupt snapshot: ${error}`));
+    this.#deps.logger.error(`replacing a corrupt snapshot: ${error}`);
     this.#isCorrupt = true;
     // An idle region is not ticked.
     this.#make();
@@ -146,7 +145,7 @@ export class SnapshotRetention {
       // Not fatal: the log retains the entries.
       (error) => {
         failures.failed(error);
-        logger.warn(`${name} could not be saved: ${verbatim(String(error))}`);
+        logger.warn(`${name} could not be saved: ${String(error)}`);
         return { cause: error };
       },
     ).finally(() => this.#making = undefined);

@@ -15,7 +15,7 @@ import type { PeerDirectory } from "../common/peer_directory.ts";
 import type { OutgoingSnapshotStatus } from "../contract/status.ts";
 import type { Peer } from "../peer/peer.ts";
 import { errorMessage } from "../../base/error_message.ts";
-import { verbatim } from "../../base/verbatim.ts";
+import type { Describe, MemberNames } from "../common/member_names.ts";
 
 /** The subset of `Region` that the snapshot sender needs. */
 export interface SendingRegion {
@@ -86,6 +86,8 @@ interface SnapshotSenderDeps {
   /** Maximum concurrent transfers to one node. */
   readonly snapshotSendsMax: number;
   readonly logger: Logger;
+  readonly names: MemberNames;
+  readonly describe: Describe;
 }
 
 /** The outgoing snapshots of a node. */
@@ -185,7 +187,7 @@ export class SnapshotSender {
   #open(queued: Outgoing): boolean {
     const { region, message, nodeId } = queued;
     if (nodeId === 0) {
-      this.#failed(queued, `the node of peer ${message.to} is not known`);
+      this.#failed(queued, `the node of ${this.#deps.describe("peer", message.to)} is not known`);
       return false;
     }
     // The recipient may have died while the snapshot was queued.
@@ -219,7 +221,7 @@ export class SnapshotSender {
       }),
       chunks,
     });
-    this.#deps.logger.info(`${nameOf(queued)} is being sent`);
+    this.#deps.logger.info(`${nameOf(queued, this.#deps)} is being sent`);
     void queued.transfer.done.then((outcome) => {
       queued.transfer = undefined;
       if (outcome.ok) this.#arrived(queued, outcome.bytes);
@@ -229,7 +231,7 @@ export class SnapshotSender {
   }
 
   #arrived(outgoing: Outgoing, bytes: number): void {
-    this.#deps.logger.info(`${nameOf(outgoing)} was delivered (${bytes} bytes)`);
+    this.#deps.logger.info(`${nameOf(outgoing, this.#deps)} was delivered (${bytes} bytes)`);
     if (this.#outgoing.get(keyOf(outgoing)) !== outgoing) return;
     const { region, index, message } = outgoing;
     // The response of a peer that only lacked its state would not end the leader's wait.
@@ -243,7 +245,7 @@ export class SnapshotSender {
 
   #failed(outgoing: Outgoing, reason: string): void {
     if (this.#stopped) return;
-    this.#deps.logger.warn(`${nameOf(outgoing)} has failed: ${verbatim(reason)}`);
+    this.#deps.logger.warn(`${nameOf(outgoing, this.#deps)} has failed: ${reason}`);
     const ticks = Math.min(2 ** ++outgoing.failures, RETRY_TICKS_MAX);
     outgoing.report = { ok: false, ticks, silentTicks: 0 };
   }
@@ -268,7 +270,7 @@ export class SnapshotSender {
       else transfer.abort(leads ? "the peer was removed" : "leadership was lost");
     } else if (transfer !== undefined && ++outgoing.loggedTicks % LOG_TICKS === 0) {
       const { storedBytes } = transfer.progress();
-      this.#deps.logger.info(`${nameOf(outgoing)}: ${storedBytes} bytes acknowledged`);
+      this.#deps.logger.info(`${nameOf(outgoing, this.#deps)}: ${storedBytes} bytes acknowledged`);
     }
   }
 }
@@ -297,6 +299,10 @@ function keyOf({ region, message }: Pick<Outgoing, "region" | "message">): strin
   return `${region.regionId}/${message.to}`;
 }
 
-function nameOf({ region, nodeId, index }: Outgoing): string {
-  return `the snapshot of index ${index} of region ${region.regionId} for node ${nodeId}`;
+function nameOf(
+  { region, nodeId, index }: Outgoing,
+  { names, describe }: SnapshotSenderDeps,
+): string {
+  return `the snapshot of index ${index}${names.ofRegion(region.regionId)} for ` +
+    `${describe("node", nodeId)}`;
 }

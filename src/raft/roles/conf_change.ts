@@ -31,7 +31,8 @@ export function applyConfChange(raft: Raft, change: ConfChangeV2): ConfState {
 function switchTo(raft: Raft, { confState, progress }: Membership): void {
   raft.tracker.use(confState, progress);
   raft.emit("ApplyConfChange");
-  const list = (ids: readonly number[]) => ids.length === 0 ? "none" : `peers ${ids.join(", ")}`;
+  const list = (ids: readonly number[]) =>
+    ids.length === 0 ? "none" : raft.config.describePeers(...ids);
   raft.config.logger.info(
     `switched to voters (${list(confState.voters)})` +
       (raft.tracker.isJoint() ? ` and (${list(confState.votersOutgoing)})` : "") +

@@ -74,7 +74,7 @@ export function handleVoteRequest(raft: Raft, message: Message): void {
     return;
   }
   raft.config.logger.info(
-    `rejected ${message.type} from peer ${message.from} at term ${raft.term}`,
+    `rejected ${message.type} from ${raft.config.describePeers(message.from)} at term ${raft.term}`,
   );
   const { commit, commitTerm } = commitInfo(raft);
   raft.send({ type, to: message.from, term: raft.term, reject: true, commit, commitTerm });

@@ -87,7 +87,9 @@ function handleRejection(raft: Raft, peer: ReplicationState, message: Message): 
       : message.rejectHint;
     if (!peer.maybeDecreaseTo(message.index, hint)) return;
   }
-  raft.config.logger.debug(`decreased next index of peer ${peer.id} to ${peer.nextIndex}`);
+  raft.config.logger.debug(
+    `decreased next index of ${raft.config.describePeers(peer.id)} to ${peer.nextIndex}`,
+  );
   if (peer.state === "replicate") peer.becomeProbe();
   sendAppend(raft, peer, true);
 }
@@ -146,7 +148,7 @@ function transferLeadership(raft: Raft, target: ReplicationState): void {
   if (target.isLearner || target.id === raft.leadTransferee) return;
   if (target.id === raft.id) return endTransfer(raft);
   raft.config.logger.info(
-    `is transferring leadership to peer ${target.id} at term ${raft.term}`,
+    `is transferring leadership to ${raft.config.describePeers(target.id)} at term ${raft.term}`,
   );
   raft.electionElapsed = 0;
   raft.leadTransferee = target.id;

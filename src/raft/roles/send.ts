@@ -108,7 +108,7 @@ function sendSnapshot(raft: Raft, peer: ReplicationState): boolean {
   const { index } = snapshot.metadata;
   if (index < Math.max(peer.pendingRequestSnapshot, peer.matchIndex)) return false;
   if (index === 0) throw new RaftInvariantError("storage returned an empty snapshot");
-  raft.config.logger.debug(`is sending snapshot ${index} to peer ${peer.id}`);
+  raft.config.logger.debug(`is sending snapshot ${index} to ${raft.config.describePeers(peer.id)}`);
   peer.becomeSnapshot(index);
   raft.send({ type: "snapshot", to: peer.id, snapshot });
   return true;

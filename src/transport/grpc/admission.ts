@@ -8,7 +8,7 @@ import type { Hello } from "../wire/mod.ts";
 import type { TransportCounters } from "../counters.ts";
 import { NO_ID, SECOND_PROCESS } from "../processes.ts";
 import { ANY_NODE, type Context } from "./context.ts";
-import { type CheckedOptions, commonProtocol, PROTOCOL_VERSIONS } from "./options.ts";
+import { commonProtocol, PROTOCOL_VERSIONS } from "./options.ts";
 
 /** Reason for rejecting a stream, and the counter to increment. */
 export interface StreamRejection {
@@ -29,11 +29,12 @@ export interface StreamRejection {
  */
 export function rejectionOf(
   hello: Hello,
-  options: CheckedOptions,
+  context: Context,
   identity: string,
   certificate: Uint8Array | undefined,
 ): StreamRejection | undefined {
-  const rejection = callerRejection(hello, options, certificate);
+  const { options } = context;
+  const rejection = callerRejection(hello, context, certificate);
   if (rejection !== undefined) return rejection;
   if (hello.clusterId !== options.cluster) {
     return {
@@ -43,17 +44,18 @@ export function rejectionOf(
         "`flaredb member add`, then start without data, with --initial-cluster-state existing",
     };
   }
-  if (hello.toNode !== options.id) return targetRejection(hello, options.id, identity);
+  if (hello.toNode !== options.id) return targetRejection(hello, context, identity);
   if (hello.fromNode < 1 || hello.fromNode === options.id) {
     return {
       counter: "rejectedHandshake",
       reason: `invalid sender node ID ${hello.fromNode}`,
     };
   }
-  return identityRejection(hello, identity);
+  return identityRejection(hello, context, identity);
 }
 
-function targetRejection(hello: Hello, id: number, identity: string): StreamRejection {
+function targetRejection(hello: Hello, context: Context, identity: string): StreamRejection {
+  const { id } = context.options;
   const counter = "rejectedTarget";
   // Members dial a lost node until its successor, which may have the same address, replaces it.
   if (hello.identity !== "" && (identity === "" || identity === hello.identity)) {
@@ -62,15 +64,16 @@ function targetRejection(hello: Hello, id: number, identity: string): StreamReje
     return { counter, reason, isExpected: true };
   }
   const reason = id === NO_ID
-    ? `the replica dialed as node ${hello.toNode} has no data, and waits to join or for init`
-    : `node ID mismatch: dialed node ${hello.toNode} but reached node ${id}`;
+    ? "the dialed replica has no data, and waits to join or for init"
+    : `node ID mismatch: dialed ${context.describe(hello.toNode)} but reached ` +
+      `${context.describe(id)}`;
   return { counter, reason };
 }
 
 /** Checks the protocol version and the certificate, which is all that discovery requires. */
 export function callerRejection(
   hello: Hello,
-  options: CheckedOptions,
+  context: Context,
   certificate: Uint8Array | undefined,
 ): StreamRejection | undefined {
   const { protocolVersion: min, protocolVersionMax: max = min } = hello;
@@ -82,28 +85,33 @@ export function callerRejection(
     };
   }
   // A member that discovers its cluster has a name, but no node ID yet.
-  const hasNoId = hello.toNode === ANY_NODE && options.tls?.bindsNames;
-  return certificateRejection(hasNoId ? ANY_NODE : hello.fromNode, options, certificate);
+  const hasNoId = hello.toNode === ANY_NODE && context.options.tls?.bindsNames;
+  return certificateRejection(hasNoId ? ANY_NODE : hello.fromNode, context, certificate);
 }
 
 /** Whether a trusted caller is a member of a separately bootstrapped cluster with this one's ID. */
 export function isForeignMember(
   hello: Hello,
-  { options, identity }: Context,
+  context: Context,
   certificate: Uint8Array | undefined,
 ): boolean {
+  const { options, identity } = context;
   return identity !== "" && hello.identity !== "" && hello.identity !== identity &&
     hello.clusterId === options.cluster &&
-    callerRejection(hello, options, certificate) === undefined;
+    callerRejection(hello, context, certificate) === undefined;
 }
 
 /** Compares cluster identities, which distinguish separately bootstrapped clusters of one name. */
-function identityRejection(hello: Hello, identity: string): StreamRejection | undefined {
+function identityRejection(
+  hello: Hello,
+  context: Context,
+  identity: string,
+): StreamRejection | undefined {
   if (hello.identity === identity) return undefined;
   const reason = identity === ""
     ? "this node has not bootstrapped or joined a cluster yet"
     : hello.identity === ""
-    ? `node ${hello.fromNode} has not bootstrapped or joined a cluster yet`
+    ? `${context.describe(hello.fromNode)} has not bootstrapped or joined a cluster yet`
     : `the caller with node ID ${hello.fromNode} belongs to another cluster ` +
       `named ${quoted(hello.clusterId)}: ` +
       `its identity is ${hello.identity}`;
@@ -121,21 +129,23 @@ function identityRejection(hello: Hello, identity: string): StreamRejection | un
 /** Prevents impersonation: a peer's certificate must have the name of the node it claims to be. */
 export function certificateRejection(
   fromNode: number,
-  { tls }: CheckedOptions,
+  context: Context,
   certificate: Uint8Array | undefined,
 ): StreamRejection | undefined {
-  const rejection = tls?.nameRejection(fromNode, certificate);
+  const rejection = context.options.tls?.nameRejection(fromNode, certificate);
   if (rejection === undefined) return undefined;
   return {
     counter: "rejectedCertificate",
-    reason: `the certificate of node ${fromNode} ${rejection}`,
+    reason: `the certificate of ${context.describe(fromNode)} ${rejection}`,
+    // The caller is not authenticated as a member, so it must not learn a member's name.
     publicReason: `the certificate is not valid for node ${fromNode} of this cluster`,
   };
 }
 
 /** Returns the rejection of a process that is not the accepted one of its node. */
-export function processRejection(nodeId: number): StreamRejection {
-  const reason = `it is a second process of node ${nodeId}, probably on a copy of its data`;
+export function processRejection(context: Context, nodeId: number): StreamRejection {
+  const reason = `it is a second process of ${context.describe(nodeId)}, probably on a copy of ` +
+    "its data";
   return { counter: "rejectedProcess", reason, publicReason: SECOND_PROCESS };
 }
 
@@ -146,15 +156,15 @@ export function recordRejection(
   { counter, reason, publicReason = reason, isExpected }: StreamRejection,
 ): string {
   if (isExpected) context.counters[counter]++;
-  else context.recordRejection(counter, nameOf(undefined, peer), reason);
+  else context.recordRejection(counter, nameOf(context, undefined, peer), reason);
   return publicReason;
 }
 
 /**
- * Names a peer in logs by node ID, or else by host. Omits the port so that repeats are throttled.
+ * Names a peer in logs as a node, or else by host. Omits the port so that repeats are throttled.
  */
-export function nameOf(nodeId: number | undefined, peer: string): string {
-  return nodeId === undefined ? peer.replace(/:\d+$/, "") : `node ${nodeId}`;
+export function nameOf(context: Context, nodeId: number | undefined, peer: string): string {
+  return nodeId === undefined ? peer.replace(/:\d+$/, "") : context.describe(nodeId);
 }
 
 function quoted(text: string): string {

@@ -58,7 +58,11 @@ export function callLimits(context: Context): ServerInterceptor {
       charge.release();
       const isOversized = violation.code === status.RESOURCE_EXHAUSTED;
       const counter = isOversized ? "rejectedOversized" : "rejectedMalformed";
-      context.recordRejection(counter, nameOf(slots.nodeOf(peer), peer), violation.details);
+      context.recordRejection(
+        counter,
+        nameOf(context, slots.nodeOf(peer), peer),
+        violation.details,
+      );
       call.sendStatus(violation);
     };
     const inspect = (chunk: Buffer): void => {

@@ -7,7 +7,7 @@
 
 import { randomUUID } from "node:crypto";
 import { setImmediate } from "node:timers";
-import { type Logger, mapLogger } from "../../raft/mod.ts";
+import type { Logger } from "../../raft/mod.ts";
 import type { RegionMessage, TransportHandler } from "../contract.ts";
 import { TransportCounters } from "../counters.ts";
 import { NO_PROCESS, type Processes } from "../processes.ts";
@@ -15,7 +15,6 @@ import { ThrottledLog } from "../throttled_log.ts";
 import type { Hello, Welcome } from "../wire/mod.ts";
 import { ConnectionSlots } from "./connections.ts";
 import { type CheckedOptions, commonProtocol, PROTOCOL_VERSIONS } from "./options.ts";
-import { unmarked } from "../../base/verbatim.ts";
 
 /** Destination node ID in a discovery request, whose sender knows no IDs yet. */
 export const ANY_NODE = 0;
@@ -72,10 +71,7 @@ export class Context {
       identifyMs: 2 * options.connectTimeoutMs,
       isKnown,
     });
-    this.logger = mapLogger(
-      options.logger,
-      (text) => this.handler?.withNames?.(text) ?? unmarked(text),
-    );
+    this.logger = options.logger;
     this.log = new ThrottledLog(this.logger, options.nowMs);
   }
 
@@ -92,6 +88,11 @@ export class Context {
   /** Whether a node is registered, or a member according to the handler. */
   isMember(nodeId: number): boolean {
     return this.#isKnown(nodeId) || (this.handler?.isMember?.(nodeId) ?? true);
+  }
+
+  /** Formats a node for log lines, by name if the handler knows one. */
+  describe(nodeId: number): string {
+    return this.handler?.describeNode?.(nodeId) ?? `node ${nodeId}`;
   }
 
   /** Builds the handshake request for an outbound call. */

@@ -116,7 +116,7 @@ class IncomingStream extends PeerStream {
 
   protected override checkHello(hello: Hello): void {
     if (!this.call.writable) return;
-    const { options, identity } = this.context;
+    const { identity } = this.context;
     const certificate = this.#certificate = peerCertificate(this.call);
     if (isForeignMember(hello, this.context, certificate)) {
       this.context.onForeignMember?.(hello.fromNode);
@@ -124,7 +124,7 @@ class IncomingStream extends PeerStream {
     if (identity !== "" || hello.identity === "") return super.checkHello(hello);
     // Initial members finish bootstrap at slightly different times. Defer the handshake, so that a
     // faster peer need not reconnect.
-    const rejection = rejectionOf(hello, options, hello.identity, certificate);
+    const rejection = rejectionOf(hello, this.context, hello.identity, certificate);
     if (rejection !== undefined) return this.reject(rejection);
     this.timeoutReason = "this node has not bootstrapped or joined a cluster yet";
     this.#owner.wait(this, () => this.checkHello(hello));
@@ -140,7 +140,7 @@ class IncomingStream extends PeerStream {
     const { counters, options } = this.context;
     // The node ID may have been assigned to another member since the handshake.
     const rejection = options.tls?.bindsNames &&
-      certificateRejection(nodeId, options, this.#certificate);
+      certificateRejection(nodeId, this.context, this.#certificate);
     if (rejection) return this.reject(rejection);
     counters.framesReceived++;
     counters.bytesReceived += bytes.length;

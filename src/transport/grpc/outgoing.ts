@@ -194,7 +194,7 @@ export class OutgoingLink {
     this.#context.reportUnsent(this.#nodeId, [item]);
     this.#context.log.warn(
       `${counter}:${this.#nodeId}`,
-      `dropped ${item.message.type} message for node ${this.#nodeId} ` +
+      `dropped ${item.message.type} message for ${this.#context.describe(this.#nodeId)} ` +
         `in region ${item.regionId}: ${reason}`,
     );
   }
@@ -222,13 +222,14 @@ export class OutgoingLink {
     if (receivedBytes > 0) this.#confirm(receivedBytes);
     if (stopping) {
       this.#stoppedAtMs = this.#context.options.nowMs();
-      this.#context.logger.info(`node ${this.#nodeId} is shutting down`);
+      this.#context.logger.info(`${this.#context.describe(this.#nodeId)} is shutting down`);
     }
   }
 
   #checkWelcome(welcome: Welcome): void {
     if (!commonProtocol(welcome.protocolVersion) || welcome.node !== this.#nodeId) {
-      const found = `node ${welcome.node} with protocol version ${welcome.protocolVersion}`;
+      const found = `${this.#context.describe(welcome.node)} with protocol version ` +
+        `${welcome.protocolVersion}`;
       this.#fail(`unexpected handshake response from ${found}`);
       return;
     }
@@ -255,7 +256,9 @@ export class OutgoingLink {
     this.isRefused = false;
     counters.connectionsOpened++;
     if (log.resolve(`down:${this.#nodeId}`) || this.#stoppedAtMs !== undefined) {
-      this.#context.logger.info(`node ${this.#nodeId} at ${this.address} is reachable again`);
+      this.#context.logger.info(
+        `${this.#context.describe(this.#nodeId)} at ${this.address} is reachable again`,
+      );
     }
     this.#stoppedAtMs = undefined;
     this.#context.flushLater(this);
@@ -329,7 +332,7 @@ export class OutgoingLink {
       log.warn(
         // An earlier outage must not suppress a rejection that only the operator can resolve.
         `${reason === SECOND_PROCESS ? "rejected" : "down"}:${this.#nodeId}`,
-        `node ${this.#nodeId} at ${this.address} ` +
+        `${this.#context.describe(this.#nodeId)} at ${this.address} ` +
           `${lost ? "is no longer reachable" : "cannot be reached"}: ${reason}`,
       );
     }

@@ -62,7 +62,7 @@ export abstract class PeerStream {
 
   /** The peer's name in logs. */
   protected get name(): string {
-    return nameOf(this.nodeId, this.#peer);
+    return nameOf(this.context, this.nodeId, this.#peer);
   }
 
   #frame(bytes: Uint8Array): void {
@@ -71,7 +71,7 @@ export abstract class PeerStream {
     try {
       if (nodeId === undefined) this.checkHello(decodeHello(bytes));
       else if (this.context.processes.isAccepted(nodeId, this.process)) this.receive(nodeId, bytes);
-      else this.end(GrpcStatus.ABORTED, `${REPLACED} as node ${nodeId}`);
+      else this.end(GrpcStatus.ABORTED, `${REPLACED} as ${this.context.describe(nodeId)}`);
     } catch (error) {
       if (!(error instanceof WireError)) throw error;
       if (nodeId === undefined) return this.rejectHandshake(error.message);
@@ -83,11 +83,11 @@ export abstract class PeerStream {
   /** Accepts or rejects the stream. Holds back its frames until the caller's process is accepted. */
   protected checkHello(hello: Hello): void {
     const { context, call } = this;
-    const rejection = rejectionOf(hello, context.options, context.identity, peerCertificate(call));
+    const rejection = rejectionOf(hello, context, context.identity, peerCertificate(call));
     if (rejection !== undefined) return this.reject(rejection);
     call.pause();
     context.processes.check(hello.fromNode, hello.process, false, (isAccepted) => {
-      if (!isAccepted) this.reject(processRejection(hello.fromNode));
+      if (!isAccepted) this.reject(processRejection(context, hello.fromNode));
       else if (call.writable && !call.cancelled) this.#accept(hello);
       call.resume();
     });

@@ -192,7 +192,7 @@ async function respond(context: Context, call: AskCall): Promise<Uint8Array> {
   const { fromNode, process } = hello;
   const isAccepted = hello.toNode === ANY_NODE || context.processes.isAccepted(fromNode, process) ||
     await new Promise((done) => context.processes.check(fromNode, process, false, done));
-  if (!isAccepted) throw handshakeRejection(context, peer, processRejection(fromNode));
+  if (!isAccepted) throw handshakeRejection(context, peer, processRejection(context, fromNode));
   const { handler, counters, log } = context;
   if (handler === undefined) throw rejection(GrpcStatus.UNAVAILABLE, "the node is shutting down");
   if (hello.toNode === ANY_NODE) {
@@ -210,7 +210,7 @@ async function respond(context: Context, call: AskCall): Promise<Uint8Array> {
   } catch (error) {
     counters.handlerErrors++;
     const text = errorMessage(error);
-    log.warn("respond", `failed to handle a request from node ${fromNode}: ${text}`);
+    log.warn("respond", `failed to handle a request from ${context.describe(fromNode)}: ${text}`);
     throw rejection(GrpcStatus.UNKNOWN, text);
   }
 }
@@ -227,8 +227,8 @@ function open(context: Context, call: AskCall, peer: string): AskRequest {
   const identity = request.hello.identity && context.identity;
   const isDiscovery = request.hello.toNode === ANY_NODE && context.handler?.describe !== undefined;
   const rejected = isDiscovery
-    ? callerRejection(request.hello, context.options, peerCertificate(call))
-    : rejectionOf(request.hello, context.options, identity, peerCertificate(call));
+    ? callerRejection(request.hello, context, peerCertificate(call))
+    : rejectionOf(request.hello, context, identity, peerCertificate(call));
   if (rejected === undefined) {
     if (!isDiscovery) context.slots.identify(peer, request.hello.fromNode);
     return request;

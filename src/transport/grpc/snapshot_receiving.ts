@@ -19,7 +19,6 @@ import { SnapshotIntake } from "../snapshot_intake.ts";
 import type { Context } from "./context.ts";
 import { PeerStream } from "./peer_stream.ts";
 import type { ServerStream } from "./server.ts";
-import { verbatim } from "../../base/verbatim.ts";
 
 type Timer = ReturnType<typeof setTimeout>;
 
@@ -77,7 +76,7 @@ export class IncomingSnapshots {
       ) ?? "the receiver's snapshot handler failed";
     if (typeof sink === "string") return sink;
     const intake = new SnapshotIntake(sink, (reason) => {
-      const text = `failed to receive a snapshot from node ${nodeId}: ${verbatim(reason)}`;
+      const text = `failed to receive a snapshot from ${this.#context.describe(nodeId)}: ${reason}`;
       this.#context.log.warn(`snapshot:node ${nodeId}`, text);
       this.drop(transfer, reason);
     });

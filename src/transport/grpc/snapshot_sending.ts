@@ -32,7 +32,6 @@ import type { Context } from "./context.ts";
 import { commonProtocol } from "./options.ts";
 import { RAFT_SERVICE } from "./service.ts";
 import { errorMessage } from "../../base/error_message.ts";
-import { verbatim } from "../../base/verbatim.ts";
 
 type Timer = ReturnType<typeof setTimeout>;
 
@@ -142,7 +141,8 @@ export class GrpcSnapshotTransfer implements SnapshotTransfer {
   #welcome(attempt: Attempt, bytes: Uint8Array): void {
     const { welcome } = decodeReply(bytes);
     if (welcome?.node !== this.#nodeId || !commonProtocol(welcome.protocolVersion)) {
-      this.#lost(`unexpected handshake response from node ${welcome?.node}`);
+      const sender = welcome ? this.#context.describe(welcome.node) : "an unknown node";
+      this.#lost(`unexpected handshake response from ${sender}`);
       return;
     }
     attempt.welcomed = true;
@@ -215,9 +215,8 @@ export class GrpcSnapshotTransfer implements SnapshotTransfer {
     const { log } = this.#context;
     log.warn(
       `snapshot:${this.#nodeId}`,
-      `snapshot to node ${this.#nodeId} interrupted at ${this.#window.storedBytes} bytes: ${
-        verbatim(reason)
-      }`,
+      `snapshot to ${this.#context.describe(this.#nodeId)} interrupted at ` +
+        `${this.#window.storedBytes} bytes: ${reason}`,
     );
     this.#timer = setTimeout(() => this.#connect(), this.#backoff.next());
   }

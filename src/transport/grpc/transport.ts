@@ -182,7 +182,7 @@ export class GrpcTransport implements Transport {
     if (this.#closing !== undefined) return;
     this.#context.log.warn(
       `unknown:${nodeId}`,
-      `dropped messages for node ${nodeId}: its address is not known`,
+      `dropped messages for ${this.#context.describe(nodeId)}: its address is not known`,
     );
   }
 
@@ -193,7 +193,10 @@ export class GrpcTransport implements Transport {
       this.#context.counters.snapshotsFailed++;
       snapshot.chunks[Symbol.asyncIterator]().return?.()?.then(undefined, () => {});
       return {
-        done: Promise.resolve({ ok: false, reason: `the address of node ${nodeId} is not known` }),
+        done: Promise.resolve({
+          ok: false,
+          reason: `the address of ${this.#context.describe(nodeId)} is not known`,
+        }),
         progress: () => ({ storedBytes: 0, resumptions: 0 }),
         abort: () => {},
       };

@@ -138,7 +138,10 @@ export class PeerTrust {
     this.#hasPlaintextListener = plaintext !== undefined;
     const hasAllowList = Boolean(allowed.commonNames?.length || allowed.hostNames?.length);
     if (hasAllowList && trust !== "etcd") {
-      throw new ConfigError(`allowed peer names require the etcd trust model: it is ${trust}`);
+      throw new ConfigError(
+        `a list of allowed common names or host names applies only to the etcd trust model, ` +
+          `but the trust model is "${trust}": remove the list, or use the etcd trust model`,
+      );
     }
     const verifies = trust !== "none" && this.#source.current().ca !== undefined;
     if (!verifies && (this.#peerName !== undefined || hasAllowList)) {

@@ -54,7 +54,7 @@ export const AVAILABILITY_MUTANTS: readonly Mutant[] = [
   ...mutantsOf("node/assembly.ts", [
     [
       "the status hides a failed snapshot",
-      "(region.snapshotProblem && verbatim(region.snapshotProblem)) ??",
+      "region.snapshotProblem ??",
       "",
     ],
   ]),
@@ -104,7 +104,7 @@ export const AVAILABILITY_MUTANTS: readonly Mutant[] = [
     ],
     [
       "a transfer to a member that cannot lead waits for its deadline",
-      "return confState.voters.includes(peerId) ? undefined : unknownPeer(peerId);",
+      "return confState.voters.includes(peerId) ? undefined : unknownPeer(describe, peerId);",
       'return confState.voters.includes(peerId) ? undefined : "wait" as never;',
     ],
     [

@@ -280,7 +280,7 @@ export const NODE_MUTANTS: readonly Mutant[] = [
     ],
     [
       "votes after losing its data",
-      'return lostVoterError(id, "it received a vote request");',
+      'return lostVoterError(voter, "it received a vote request");',
       "return undefined;",
     ],
   ]),

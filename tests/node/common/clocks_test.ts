@@ -11,6 +11,7 @@ import {
   settle,
 } from "../../harness/manual_cluster.ts";
 import { withResource } from "../../harness/with_resource.ts";
+import { describeById } from "../../../src/node/common/member_names.ts";
 
 const DAY_MS = 86_400_000;
 const EPOCH_MS = 1_000 * DAY_MS;
@@ -189,7 +190,7 @@ test(
 
 test("the cluster's time outlasts the sample of a removed voter", () => {
   const local = Object.assign(new ManualClock(), { wallMs: () => EPOCH_MS + DAY_MS });
-  const clock = new ClusterClock(1, local, new RecordingLogger());
+  const clock = new ClusterClock(1, local, new RecordingLogger(), describeById);
   clock.observe(2, EPOCH_MS);
   clock.check(() => false, () => true);
   assert.equal(clock.timeMs(() => [1, 3], 0), EPOCH_MS);

@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { TestCluster } from "../../../src/embed/testing/mod.ts";
-import { markedCause, markedFailure, MemberNames } from "../../../src/node/common/member_names.ts";
+import { MemberNames, requestFailure } from "../../../src/node/common/member_names.ts";
 import { StateMachineError } from "../../../src/node/mod.ts";
-import { StorageError } from "../../../src/storage/mod.ts";
+import { NoResponseError } from "../../../src/transport/contract.ts";
 import { RecordingLogger } from "../../harness/manual_cluster.ts";
 import { until } from "../../harness/wait.ts";
 import { withResource } from "../../harness/with_resource.ts";
@@ -19,24 +19,21 @@ const MEMBERS = [
 
 test("IDs become names, and stay where a name is missing or shared", () => {
   const names = new MemberNames(() => MEMBERS, 1, new RecordingLogger());
-  const cases = {
-    "peer 1, 2 ticks after node 1": "a, 2 ticks after b",
-    "voters (peers 1, 2, 3)": "voters (a, b, peer 3)",
-    "nodes 3 and 9, peer 12, ID 1": "nodes 3 and 9, peer 12, ID 1",
-    "peer 5 replaced peer 4": "c (ID 5) replaced c (ID 4)",
-  };
-  for (const [text, named] of Object.entries(cases)) assert.equal(names.inText(text), named);
-  const error = names.inError(new Error("peer 1 is down"));
-  assert.equal(error.message, "a is down");
-  assert.doesNotMatch(error.stack!, /peer 1/);
+  const describe = names.describer();
+  assert.equal(describe("peer", 1), "a");
+  assert.equal(describe("node", 1), "b");
+  assert.equal(describe("peer", 1, 2, 3), "a, b, peer 3");
+  assert.equal(describe("node", 3, 9), "nodes 3, 9");
+  assert.equal(describe("peer", 12), "peer 12");
+  assert.equal(describe("peer", 5, 4), "c (ID 5), c (ID 4)");
 });
 
 test("log lines mention a region only on a node that has several", () => {
   const logger = new RecordingLogger();
   for (const soleRegionId of [7, undefined]) {
     const names = new MemberNames(() => MEMBERS, soleRegionId, logger);
-    names.logger(7).info("peer 1 leads");
-    names.logger().info("the inbox of region 7 is full");
+    names.logger(7).info(`${names.describer(7)("peer", 1)} leads`);
+    names.logger().info(`the inbox${names.ofRegion(7)} is full`);
   }
   assert.deepEqual(logger.lines, [
     "info a leads",
@@ -48,18 +45,9 @@ test("log lines mention a region only on a node that has several", () => {
 
 const FOREIGN = "no route from node 2 to peers 1, 2 in region 1";
 
-test("exceptions, table names and paths are not rewritten", () => {
-  const names = new MemberNames(() => MEMBERS, 1, new RecordingLogger());
-  const inCause = (cause: string) => names.inText(markedCause(cause));
-  assert.equal(
-    inCause(`the command threw on peer 1: ${FOREIGN}`),
-    `the command threw on a: ${FOREIGN}`,
-  );
-  assert.equal(inCause('the rows differ in table "node 2"'), 'the rows differ in table "node 2"');
-  const failure = new StorageError("STORAGE_CORRUPT", "node 2/raft.db is corrupt");
-  assert.equal(names.inText(markedFailure(failure)), failure.message);
-  const withoutRegion = new MemberNames(() => MEMBERS, undefined, new RecordingLogger());
-  assert.equal(withoutRegion.inText(markedFailure(failure)), failure.message);
+test("a failed request names its node, and quotes the reason unchanged", () => {
+  const error = new NoResponseError(2, FOREIGN, false);
+  assert.equal(requestFailure("a", error), `request to a failed: ${FOREIGN}`);
 });
 
 test("a node logs the application's exceptions unchanged", async () => {

@@ -9,6 +9,7 @@ import type {
   SnapshotOutcome,
   Transport,
 } from "../../../src/transport/contract.ts";
+import { MemberNames } from "../../../src/node/common/member_names.ts";
 
 const MIB = 1024 * 1024;
 const METADATA = {
@@ -35,7 +36,15 @@ const PROGRESS = new Map([2, 3].map((id) => [id, { matchIndex: 0 } as Replicatio
 /** Returns a sender to which peer IDs equal node IDs. */
 function senderOn(transport: Transport, snapshotSendsMax: number): SnapshotSender {
   const directory = { nodeOf: (_regionId: number, peerId: number) => peerId };
-  return new SnapshotSender({ transport, directory, snapshotSendsMax, logger: SILENT_LOGGER });
+  const names = new MemberNames(() => [], undefined, SILENT_LOGGER);
+  return new SnapshotSender({
+    transport,
+    directory,
+    snapshotSendsMax,
+    names,
+    describe: names.describer(),
+    logger: SILENT_LOGGER,
+  });
 }
 
 /** Sends peer 2 a snapshot of `bytes` over a transport that completes immediately. */

@@ -11,6 +11,7 @@ import { SnapshotFailures } from "../../../src/node/snapshots/failures.ts";
 import { FileSnapshotStore } from "../../../src/storage/directory/file_store.ts";
 import { SnapshotReceiver } from "../../../src/node/snapshots/receiver.ts";
 import { createConfState, createMessage, SILENT_LOGGER } from "../../../src/raft/mod.ts";
+import { MemberNames } from "../../../src/node/common/member_names.ts";
 
 const KIB = 1024;
 const METADATA = { index: 5, term: 2, confState: createConfState({ voters: [1] }) };
@@ -65,7 +66,7 @@ test("a received snapshot is rejected if a durable state machine has no room for
     };
     const snapshot = { metadata: METADATA, data: new Uint8Array() };
     const offer = { regionId: 1, message: createMessage({ type: "snapshot", snapshot }) };
-    const receiver = new SnapshotReceiver(store, SILENT_LOGGER);
+    const receiver = new SnapshotReceiver(store, new MemberNames(() => [], 1, SILENT_LOGGER));
     const sink = receiver.receive(region, 2, offer);
     assert.ok(typeof sink !== "string");
     await sink.write(new Uint8Array(200 * KIB));

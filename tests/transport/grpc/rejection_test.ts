@@ -68,7 +68,7 @@ test("a replica without a node ID says that it waits, and not its placeholder", 
     const { transport } = await start(NO_ID);
     const client = new RawClient(transport.address());
     client.send(encodeHello(HELLO));
-    assert.match((await client.ended()).details, /dialed as node 1 has no data, and waits/);
+    assert.match((await client.ended()).details, /dialed replica has no data, and waits/);
     client.close();
   }));
 
