@@ -184,11 +184,13 @@ export class BootstrapCoordinator {
   async respond(fromNodeId: number, request: BootstrapReport): Promise<Uint8Array> {
     const bootstrap = this.#bootstrap!;
     bootstrap.handleRequest(fromNodeId, request);
-    // Wait for a pending save, so that the response reports only durable bootstrap state.
+    // The caller may complete its bootstrap on this response. Wait for a pending save, or the
+    // response could report a record that is about to be replaced on disk.
     while (this.#saving !== undefined) await this.#saving;
     if (this.#deps.shutdown.hasBegun) throw new StoppedError(false);
     const { nodeId, members, regions, options } = this.#deps;
-    // With `replicas`, a node can receive a new replica after its removal.
+    // A caller that is told of its removal stops. With `replicas`, that would be wrong: a node that
+    // was removed from one region can still receive new replicas.
     const isRemoved = options.replicas === undefined &&
       [...regions.values()].some(({ peer }) => peer.id === nodeId && peer.hasLeft(fromNodeId));
     const response = bootstrap.reportFor(fromNodeId, members.isKnown(fromNodeId), isRemoved);

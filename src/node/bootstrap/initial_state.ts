@@ -45,7 +45,8 @@ export async function initialStates(regions: readonly CheckedRegion[]): Promise<
   for (const { regionId, stateMachine, join, members } of regions) {
     if (join || members.length === 1) continue;
     const hash = createHash("sha256");
-    // The session table is part of the state, and exists only with a result codec.
+    // The session table is part of the state, and exists only with a result codec. Without this
+    // byte, a member that lacks the codec would bootstrap, and stop at the first session entry.
     hash.update(Uint8Array.of(stateMachine.resultCodec === undefined ? 0 : 1));
     try {
       if (stateMachine.digest !== undefined) hash.update(stateMachine.digest());

@@ -210,7 +210,8 @@ export class Bootstrap {
     const running = [...this.#others].filter(([, { report }]) => report?.isBootstrapped);
     const { disk, disks, origin } = this.report;
     if (origin !== "") {
-      // Restored data never enters a cluster that was bootstrapped without it, such as the old one.
+      // A cluster that was bootstrapped without this restored data, such as the old one, has
+      // another history at the same log indexes. Joining it would mix the two.
       if (initialNodes.length === 0) {
         return wait(describe, "`members` to list the restored node", [nodeId]);
       }
