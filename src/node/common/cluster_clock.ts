@@ -104,12 +104,14 @@ export class ClusterClock {
     const medianMs = this.#medianOffset([...this.#samples.values()], now);
     const problems: string[] = [];
     for (const [nodeId, sample] of this.#samples) {
-      // A silent node may have been corrected since, so it must not help to move time forward.
+      // A silent node's clock may have been corrected since its last sample. Log time never goes
+      // back, so a stale sample that is ahead could push it into the future and freeze it there.
       if (!sample.isFresh) sample.offsetMs = Math.min(sample.offsetMs, medianMs);
       const isSkewed = sample.isFresh && !agree(sample.offsetMs, medianMs);
       sample.isFresh = false;
       sample.skewedChecks = isSkewed && leads() ? sample.skewedChecks + 1 : 0;
-      // A single finding may come from a delayed message.
+      // A delayed message makes a correct clock look slow, so one check alone would raise false
+      // alarms.
       if (sample.skewedChecks < 2) continue;
       const problem = `the clock of ${this.#describe("node", nodeId)} is ` +
         `${describeOffset(sample.offsetMs - medianMs)} the cluster's time: synchronize the ` +
@@ -178,7 +180,8 @@ function agree(aMs: number, bMs: number): boolean {
 }
 
 function isBehind(timeMs: number, lastTimeMs: number): boolean {
-  // The previous leader and this one may be skewed in opposite directions.
+  // The previous leader and this one may be skewed in opposite directions, so a single tolerance
+  // would report two clocks that are both within it.
   return lastTimeMs - timeMs > 2 * SKEW_MS_MAX;
 }
 

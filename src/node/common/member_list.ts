@@ -77,7 +77,8 @@ export function decodeChangeContext(context: Uint8Array | undefined): ChangeCont
     if (!decoded.members.every(hasIds)) return undefined;
     return { ...decoded, members: decoded.members.map(fromMember) };
   } catch (error) {
-    // A committed change takes effect regardless of its context.
+    // A committed change cannot be refused. Throwing for its context would stop every member that
+    // applies it, on every restart.
     if (error instanceof WireError) return undefined;
     throw error;
   }

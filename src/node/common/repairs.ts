@@ -76,7 +76,8 @@ function afterReport(
 ): Repairs | MembershipError {
   const { findings, rebuilds } = list.repairs ?? NO_REPAIRS;
   const { peerId, isStopped, differsFrom } = report;
-  // Only members in service are evidence, so the last of them is never stopped.
+  // The report may predate the removal, stop or rebuild of a member that it cites. If such a member
+  // counted as evidence, two members could stop each other and leave none in service.
   const isOutdated = [peerId, ...differsFrom].some((id) => {
     const rebuild = rebuilds.find((it) => it.peerId === id && it.failure === "");
     return ![...voters, ...learners].includes(id) || findingOf(list, id)?.isStopped ||
@@ -89,7 +90,8 @@ function afterReport(
   const finding = earlier === undefined || isStopped || differsFrom.length === 0
     ? { ...report, recordedAt: index }
     : { ...earlier, differsFrom: [...new Set([...earlier.differsFrom, ...differsFrom])] };
-  // A majority has decided the disputes with a member that it stops.
+  // Stopping this member decides the disputes with it. If the others kept it as an opponent, they
+  // would go on reporting a difference that no majority has decided.
   const decided = withOpponents(
     replacing(findings, finding),
     (peerIds, other) => peerIds.filter((id) => other.isStopped || !isStopped || id !== peerId),
@@ -122,7 +124,8 @@ function afterStart(
   }
   const running = runningRebuild(list);
   if (running?.peerId === peerId && running.source === source) return { findings, rebuilds };
-  // A rebuild that cannot make progress must not block the others.
+  // A rebuild whose target or source is down may never end, and would block all later ones. It is
+  // superseded instead.
   if (running && running.peerId !== peerId && [running.peerId, running.source].every(isAlive)) {
     const text = `${describe("peer", running.peerId)} is being rebuilt: wait until that has ended`;
     return new MembershipError("CHANGE_IN_PROGRESS", text, false);
@@ -131,7 +134,8 @@ function afterStart(
     it.isRunning ? { ...it, isRunning: false, failure: "a later rebuild superseded it" } : it
   );
   return {
-    // The operator's choice of a source overrules the majority.
+    // The operator may choose a source that the majority has stopped. A stopped member sends no
+    // snapshot, so the rebuild would never end unless the stop is lifted.
     findings: withOpponents(
       findings.map((it) => it.peerId === source ? { ...it, isStopped: false } : it),
       (peerIds) => peerIds,
