@@ -142,7 +142,8 @@ export class NodeMembers {
   prepare(peer: Peer, change: MemberChange): MemberRecord[] {
     const members = this.#recordsWith(peer, change);
     if (change.kind === "add-learner") {
-      // The learner must be reachable before this node applies the change.
+      // The core sends to the learner while it applies the change, before the directory follows the
+      // new member list. Without a route by then, those messages would be dropped.
       this.#directory.learn(peer.regionId, change.member.peerId, change.member.nodeId);
       this.#connect(change.member.nodeId, change.member.address);
     }
@@ -233,7 +234,8 @@ export class NodeMembers {
     const recorded = peer.recordOf(peerId);
     if (configured === undefined) return undefined;
     if (recorded === undefined) {
-      // Initial members know each other's peer address from their options, but nothing else.
+      // Initial members know each other's peer address from their options. Without a record, they
+      // might never learn this member's name or client address.
       const isNeeded = (configured.clientAddress ?? configured.name) !== undefined &&
         !peer.isRemoved(peerId);
       return isNeeded ? { kind: "update", member: configured } : undefined;
@@ -266,7 +268,8 @@ export class NodeMembers {
       const { peerId } = local;
       const recorded: Partial<MemberRecord> = peer.recordOf(peerId) ?? {};
       const { versions, joinToken, becomesVoter, replaces, isSelfAdded } = recorded;
-      // The leader's options may be stale, so they never replace a replicated address.
+      // The leader's options may predate a member's move. If they replaced the replicated address,
+      // every change would direct the cluster back to the old one.
       const { address = local.address, clientAddress = local.clientAddress } = recorded;
       const addresses = { ...local, address, clientAddress };
       if (!learners.includes(peerId) || peerId === promoted) return { ...addresses, versions };
@@ -274,7 +277,8 @@ export class NodeMembers {
       if (peerId === added?.peerId) {
         return { ...learner, becomesVoter: true, replaces: added.replaces };
       }
-      // Only the latest replacement of a voter counts: a second one would add a voter.
+      // If two learners replaced the same voter, the second would find it gone and be promoted as
+      // an additional voter. Only the latest replacement keeps its claim.
       const isSuperseded = replaces !== undefined && replaces === replaced;
       return isSuperseded ? learner : { ...learner, becomesVoter, replaces, isSelfAdded };
     });

@@ -122,7 +122,8 @@ export function checkNodeOptions(
   }
   const { heartbeatTick, electionTick } = values;
   if (regions.length === 0) {
-    // Validate these now: a node without regions has no `Peer` that would.
+    // `Peer` validates these options. A node without regions has none, so it would accept bad
+    // values and fail only when its first region is created.
     checkInteger("electionTick", electionTick, heartbeatTick + 1);
     checkLimits(options.limits);
   }
