@@ -98,7 +98,8 @@ function tag(value: unknown, path: (string | number)[]): unknown {
   };
   const name = classOf(value);
   const extra = /^(Array|Set|Map|Date)$/.test(name) ? Object.keys(value).at(-1) : undefined;
-  // Indexes come first, so any other key is the last one.
+  // `Object.keys` lists array indexes first, so the last key shows whether there is an extra
+  // property, which the encoding would silently drop.
   if (extra !== undefined && !(name === "Array" && /^(0|[1-9]\d*)$/.test(extra))) {
     throw unsupported(`an extra property of ${name}`, [...path, extra]);
   }
@@ -142,7 +143,8 @@ function untag(value: unknown): unknown {
     case "Date":
       return new Date(items[0] as number);
     case "Uint8Array":
-      // Copy the bytes, because a `Buffer` may share its memory with others.
+      // A small `Buffer` is a view of a shared pool. Without a copy, its `buffer` would expose
+      // unrelated bytes that differ between members.
       return new Uint8Array(Buffer.from(items[0] as string, "base64"));
     case "Array":
       return items;
