@@ -175,7 +175,8 @@ export class Comparison {
     const { peer, provenance: { sources }, digestFormat } = this.#deps;
     const { regionId, id: peerId, confStateIndex } = peer;
     if (peer.lacksState) {
-      // A stopped replica applies nothing, so a later state is from a snapshot.
+      // A stopped replica applies nothing, so a later state is from a snapshot. Report that, or an
+      // operator could choose it as a rebuild's source for a state that it no longer has.
       const { isStopped, recordedAt = 0 } = findingOf(peer.members, peerId) ?? {};
       const isReplaced = isStopped && this.#outcomes.lastIndex >= recordedAt;
       return { regionId, peerId, confStateIndex, isReplaced };
@@ -210,7 +211,9 @@ export class Comparison {
     const electorate = { voters, votersOutgoing, sourcesOf, findings };
     const round = { query, electorate, peerIds, reports, votes };
     let finding = this.#judgeOutcomes(round);
-    // A different outcome names the command, so a later digest must not displace its query.
+    // A query asks for the details of only one index. If a differing outcome has just claimed the
+    // next query, a differing digest would overwrite that claim, and the finding would not name the
+    // command that caused the difference.
     if (this.#detailIndex === query.detailIndex) finding ??= this.#judgeDigest(round);
     const hasProgressed = this.#nextIndex > query.firstIndex ||
       [...reports.values()].some(({ hashing }) => hashing);
@@ -223,6 +226,7 @@ export class Comparison {
     const { id } = this.#deps.peer;
     const own = this.#outcomes.range(query.firstIndex, query.lastIndex);
     const reached = (index: number) => idsOf(votes, ({ lastIndex }) => lastIndex >= index);
+    // Waiting for all voters would stall the comparison while one is down, so a majority is enough.
     // Members that apply the entries later compare them with this replica's outcomes.
     const ends = [own, ...votes.values()].map(({ lastIndex }) => lastIndex)
       .filter((end) => end <= own.lastIndex && isMajority(electorate, [id, ...reached(end)]));
@@ -264,7 +268,8 @@ export class Comparison {
   #confirm(round: Round, equal: PeerId[], reached: PeerId[]): Verdict {
     const { query: { digestIndex: index }, electorate, peerIds, reports } = round;
     const { peer, provenance, storageFailed } = this.#deps;
-    // If all members agree, no other state exists that the sources could have got wrong.
+    // Normally an independent voter must agree. If all members have copied one state, there is
+    // none, and it would never be confirmed. Unanimity then suffices: no other state exists.
     const isConfirmed = equal.length === peerIds.length ||
       equal.some((id) => votesOf(electorate, [peer.id, id]) === 2);
     if (isConfirmed) provenance.confirm(index)?.catch(storageFailed);
@@ -293,7 +298,8 @@ export class Comparison {
     if (!isStopped && isAwaited) return "pending";
     const { differsFrom = [] } = findingOf(peer.members, peer.id) ?? {};
     if (!isStopped && peerIds.every((id) => differsFrom.includes(id))) {
-      // A voter that has yet to respond may decide the dispute.
+      // The dispute is already recorded, but a voter that has yet to respond may complete a
+      // majority. Moving past this index now would leave the dispute undecided.
       return hasHeardAll(round.electorate, [peer.id, ...reached]) ? undefined : "pending";
     }
     if (round.query.detailIndex === index) {

@@ -65,7 +65,8 @@ export class Digest {
     try {
       chunks?.return?.();
     } catch {
-      // The digest is no longer needed.
+      // Nothing uses a cancelled digest, so a failure to close its stream must not fail the
+      // shutdown or snapshot installation that cancelled it.
     }
   }
 

@@ -96,10 +96,12 @@ export class Replacement {
     const { id, members } = peer;
     const dispute = findingOf(members, id);
     if (dispute === undefined || dispute.isStopped) return false;
-    // A rebuild keeps the state too, and the log has its outcome.
+    // A rebuild also saves a backup, which would be mistaken for a displacement. Ignore the backups
+    // from before the latest rebuild.
     const rebuild = members.repairs!.rebuilds.find(({ peerId }) => peerId === id);
     const indexMin = Math.max(dispute.index, rebuild?.index ?? 0);
-    // The backup precedes the transfer, which may fail. An installed snapshot also replaces the log.
+    // The backup is saved before the transfer, which may fail, so it alone proves no replacement.
+    // An installed snapshot also moves the start of the log past the backup.
     const base = peer.status().firstIndex - 1;
     return this.#backups().some(({ index }) => index >= indexMin && index < base);
   }
@@ -119,7 +121,8 @@ export class Replacement {
   admit(message: Message): string | (() => Promise<void>) {
     const { provenance, receiveFailures, changed } = this.#deps;
     const decision = this.#decide(message);
-    // A replica that lags does not know of the dispute, so its status has no other reason.
+    // A replica that lags has not applied the entry that records the dispute. Without this, its
+    // status would not say why it refuses snapshots and stays behind.
     if (decision === DISPUTED) receiveFailures.failed(decision);
     if (typeof decision === "string") return decision;
     const { rebuild, keepsState, sources } = decision;
@@ -150,9 +153,11 @@ export class Replacement {
     const { index } = snapshot!.metadata;
     const members = snapshotMembers(snapshot!.metadata) ?? NO_MEMBERS;
     const { sources, isDisputed, isNeeded } = decodePayload(SnapshotContext, context);
-    // A replica that lags learns of its stop or its rebuild from the offer.
+    // A replica that lags has not applied the entry that stops or rebuilds it. By its own member
+    // list, it could overwrite a state that it must keep, so use the newer list.
     const list = index >= peer.confStateIndex ? members : peer.members;
-    // A repeated offer must not reopen a rebuild that is complete.
+    // The list shows a rebuild as running until its end is committed. An offer that is repeated
+    // meanwhile would otherwise restart a rebuild that is complete.
     const order = orderOf(list, peer.id, this.#rebuild?.isRestored ? this.#rebuild.index : 0);
     const running = order?.source ? runningRebuild(list) : undefined;
     const rebuild = running && index >= running.index ? running : undefined;
@@ -174,7 +179,8 @@ export class Replacement {
     return stored.exclusively(async () => {
       const index = stateMachine.lastApplied();
       const known = this.#kept?.index === index ? this.#kept.path : undefined;
-      // A replica applies no entry during its rebuild, so a later state was installed before a crash.
+      // A replica applies no entry during its rebuild, so a later state was installed before a
+      // crash. Saving that one would report the source's state as the kept one.
       const earlier = this.#backups().findLast((it) => index >= rebuildIndex || it.path === known);
       const path = earlier?.path ?? await this.#write(message);
       this.#kept = { index, path };
@@ -215,7 +221,8 @@ export class Replacement {
         if (isEnd) checksum = Buffer.from(bytes).toString("hex");
         await writer.write(bytes);
       }
-      // The index does not identify a state: after a restart, a replay can produce another one.
+      // After a restart, a replay can produce another state at the same index. Without the checksum
+      // in the name, it would be taken for the one that is already kept, and be lost.
       const name = `${this.#prefix}${index}-${checksum.slice(0, NAME_CHECKSUM_LENGTH)}`;
       const same = this.#backups().find(({ path }) => path.includes(name));
       if (same !== undefined) await writer.discard();

@@ -43,7 +43,8 @@ export function votesOf({ sourcesOf }: Electorate, ids: readonly PeerId[]): numb
 function outvotes(electorate: Electorate, ids: PeerId[], against: readonly PeerId[]): boolean {
   const isNewer = (id: PeerId) => electorate.sourcesOf(id).includes(NEWER_RELEASE);
   const credible = ids.filter((id) => {
-    // Members that are known to differ may agree by accident.
+    // Members that are known to differ may agree on one result by accident. Counting them together
+    // could form a false majority that stops a correct member.
     const { differsFrom = [] } = electorate.findings.find(({ peerId }) => peerId === id) ?? {};
     return !differsFrom.some((other) => ids.includes(other)) &&
       (!isNewer(id) || against.every(isNewer));
