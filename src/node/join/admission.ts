@@ -73,7 +73,8 @@ export class Admission {
     const fingerprint = fingerprintOf(bootstrap.report);
     const initial = isBootstrapped ? disks.map(([id]) => id) : initialNodes;
     const isInitial = origin === "" && initial.includes(storage.identity.id);
-    // Only `init` needs the name, and only while there is no cluster.
+    // The caller need not be a member, so it learns the name only while `init` needs it: before
+    // there is a cluster.
     return encodeDiscoveryResponse({
       ...outcome,
       exists,
@@ -157,7 +158,8 @@ export class Admission {
     const list = peer.members;
     const decision = this.#decide(peer, join);
     if (!("kind" in decision)) return decision;
-    // The address may be all that the operator gave, so the replica must answer there.
+    // The operator may have identified the member by its address alone. Without calling back, a
+    // process that merely claims the address could take that member's place.
     const problem = await discover(this.#transport, address, {}, STEP_MS).then(
       ({ token }) => token === join.token ? undefined : `another process answers at ${address}`,
       (error) => `the leader cannot reach it at ${address}: ${failureOf(error)}`,
@@ -195,12 +197,14 @@ export class Admission {
       return { version, libraryVersion };
     }
     const record = learner && peer.recordOf(learner.peerId);
-    // The first replica that asks gets the ID that the operator's command printed.
+    // The operator has added this learner, and no process has claimed it. Assigning a new ID would
+    // invalidate the one that the operator's command printed.
     if (record && !record.joinToken && peer.progress?.get(record.peerId)?.matchIndex === 0) {
       return { kind: "update", member: { ...record, name, address, joinToken } };
     }
     const former = learner ?? voter;
-    // A learner may be starting, so it gets no shorter wait.
+    // A new process at a voter's address shortens the wait for the voter's silence. A learner may
+    // be silent only because it is starting, and would be replaced before it could respond.
     const isSuperseded = learner === undefined && sharesEndpoint(address, voter?.address);
     if (former !== undefined && !peer.isSilent(former.peerId, isSuperseded)) {
       return {
@@ -208,7 +212,8 @@ export class Admission {
           "stop it, or give this replica another name",
       };
     }
-    // No ID is given to a second process, because the first may have acknowledged entries.
+    // The process that had the former ID may have acknowledged entries. If an empty replica took
+    // that ID, the leader would count on entries that it does not have.
     const peerId = members.nextPeerId(peer);
     const { becomesVoter, replaces, isSelfAdded } = record ??
       { becomesVoter: true, replaces: voter?.peerId, isSelfAdded: true };

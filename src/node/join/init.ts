@@ -82,12 +82,14 @@ export async function respondToInit(
   const failures = answers.flatMap((answer) =>
     "failure" in answer ? `"${answer.name}" at ${answer.address}: ${answer.failure}` : []
   );
-  // A silent member may hold the data.
+  // A silent member may hold the data of an existing cluster. Bootstrapping without its response
+  // could create a second, empty one.
   if (failures.length > 0) {
     return { refusal: `all initial members must respond. ${failures.join("; ")}` };
   }
   if (isDryRun) return {};
-  // A member that is permitted closes its port at once, so a failure here proves nothing.
+  // A member closes its port as soon as it gets the permit, so its response may be lost. Treating
+  // that as a failure would fail an `init` that has succeeded.
   await Promise.allSettled(answers.map((answer) =>
     "token" in answer && answer.token !== "" &&
     discover(transport, answer.address!, { cluster, permit: answer.token }, STEP_MS)

@@ -124,7 +124,8 @@ export function storedPlacement(stored: StoredMember, replica: NamedReplica): Pl
         "keep the name, or use an empty directory",
     );
   }
-  // Records follow bootstrap. Until then, the stored voters are the initial members.
+  // Member records are written only after bootstrap. A replica that restarts before then would know
+  // no other member, so fall back to the initial ones.
   const known = records.length > 0
     ? records
     : initial.filter(({ peerId }) => voters?.includes(peerId) ?? true);
@@ -228,7 +229,8 @@ class Search {
     const timeouts = ++this.#ticks / this.#electionTick;
     if (timeouts % WARNING_TIMEOUTS === 0) this.#loggedReason = "";
     if (timeouts % REASON_TIMEOUTS === 0) this.#warn();
-    // One member is enough to poll at every tick, because it forwards to the leader.
+    // Waiting for the next round would delay the join. Every member forwards to the leader, so
+    // polling more than one at every tick would only repeat the request.
     const isRound = this.#ticks % (this.#electionTick >> 1 || 1) === 0;
     const member = [...this.#contacts.values()].find(({ response }) => isFromMember(response));
     this.pollAll((contact) =>
@@ -249,7 +251,8 @@ class Search {
     const request = decodeDiscoveryRequest(bytes, [cluster]);
     const autoJoin = isAutomatic ? this.#options : undefined;
     const permit = (): void => {
-      // A caller that has not been asked yet may be a member. `init` repeats the permit.
+      // A caller that has not been asked yet may be a member of an existing cluster, beside which
+      // this replica would bootstrap a second one. `init` repeats the permit.
       const isAsking = [...this.#contacts.values()].some((it) => !it.isConfigured && isNew(it));
       if (!this.#knowsCluster && !isAsking) this.#bootstrap();
     };
@@ -266,7 +269,8 @@ class Search {
   }
 
   pollAll(isDue: (contact: Contact) => boolean): void {
-    // Any holder of a node certificate can claim an address, so configured members come first.
+    // Any holder of a node certificate can claim an address, and could draw this replica into
+    // another cluster. Poll such addresses only if no configured one answers as a member.
     const needsOthers = [...this.#contacts.values()].every((contact) =>
       !contact.isConfigured || !(isNew(contact) || isFromMember(contact.response))
     );
@@ -282,7 +286,8 @@ class Search {
     const { transport, cluster, name, address, version, isAutomatic } = this.#options;
     const versions = { version, libraryVersion: LIBRARY_VERSION };
     const join = { ...versions, name, address, isAutomatic, token: this.#token, disk: this.#disk };
-    // An old cluster may run beside a restored one, so look at every address before joining.
+    // An old cluster may run beside a restored one. Ask every address before joining, or this
+    // replica would join whichever responds first.
     const mayJoin = contact.response !== undefined && this.#conflict() === undefined &&
       ![...this.#contacts.values()].some((other) => other.isConfigured && isNew(other));
     const request = mayJoin ? { cluster, join } : { cluster };
@@ -294,7 +299,8 @@ class Search {
     } catch (error) {
       contact.response = undefined;
       contact.failure = failureOf(error);
-      // Silence settles no conflict: the right cluster may be the one that restarts.
+      // Keep a silent address's fingerprint during a conflict. Otherwise a restart of the right
+      // cluster would end the conflict, and this replica would join the wrong one.
       if (this.#conflict() === undefined) contact.fingerprint = "";
     }
     contact.isBusy = false;
@@ -317,7 +323,8 @@ class Search {
     const upgrades = [{ index: 0, versions: { ...NO_VERSIONS, version, libraryVersion } }];
     const own = { version: this.#options.version ?? 0, libraryVersion: LIBRARY_VERSION };
     checkSupported({ ...NO_VERSIONS, ...own }, { ...NO_MEMBERS, upgrades });
-    // The others recorded this disk after `init`, and their quorum may depend on it.
+    // The others recorded this disk as an initial member's after `init`. Joining under a new ID
+    // needs their quorum, which may depend on this very member, so it could wait forever.
     if (response.listsDisk) return this.#bootstrap();
     this.#knowsCluster ||= isFromMember(response);
     if (response.refusalCode !== "") onRefusal?.(response);
