@@ -96,7 +96,8 @@ export class RegionLifecycle {
         else if (typeof source !== "number" || !this.failures.has(source)) throw result.reason;
       }
     }
-    // A replica that is not open, or could not restore its state, may need its snapshots later.
+    // A replica that is not open, or could not restore its state, names no snapshot to keep.
+    // Cleaning its region could delete the only copy of its state.
     await snapshots.clean(
       [...regions.values()].flatMap(({ retention }) => retention?.newest ?? []),
       new Set(storage.regionIds().filter((id) => regions.get(id)?.peer.lacksState ?? true)),
@@ -181,7 +182,8 @@ export class RegionLifecycle {
       const seed = backup === undefined ? undefined : await openBackup(storage, backup);
       await this.#store(placement, seed);
       const region = await this.#openWhileRunning(placement);
-      // One member campaigns immediately. Rotating by region ID spreads the leaders over the nodes.
+      // One member campaigns at once, or the new region would wait an election timeout for a
+      // leader. It depends on the region ID, or one node would lead all regions.
       const { voters } = region.peer.status();
       const campaigns = !join && voters[regionId % voters.length] === peerId;
       if (this.#host(region) && campaigns) region.inbox.push({ type: "campaign" });
@@ -368,7 +370,8 @@ export class RegionLifecycle {
     if (log === undefined || JSON.stringify(log.facts().machine) === JSON.stringify(machine)) {
       return;
     }
-    // A failed write stops the node.
+    // `#write` stops the node if it fails. Nothing awaits the promise, so its rejection would
+    // otherwise be unhandled.
     this.#write(log.append({ facts: { machine } })).catch(() => {});
   }
 
@@ -390,7 +393,7 @@ export class RegionLifecycle {
     regions.delete(regionId);
     scheduler.remove(region);
     divergence.release(region);
-    // Otherwise an event in its inbox would schedule it again.
+    // Stop the region too, or an event in its inbox would schedule it again after its removal.
     rejectEnded(region.destroy(clock.now()));
   }
 

@@ -64,7 +64,8 @@ export async function hostRegion(
     build: stateMachine.release?.build ?? "",
     isHeld: options.holdVersion ?? false,
   };
-  // Check before the state machine reads a snapshot that a newer version wrote.
+  // Check before recovery, or the state machine could misread a snapshot that a newer version
+  // wrote.
   checkSupported(versions, storage.members());
   const memory = stateMachine instanceof MemoryMachine
     ? await recoverMemory(storage, stateMachine, snapshots, logger)
@@ -77,7 +78,8 @@ export async function hostRegion(
   const receiveFailures = new SnapshotFailures(checked.clock, "install a snapshot");
   const sessions = stateMachine.resultCodec &&
     new SessionMachine(stateMachine, options.sessionClockMs, checked.sessionLimits);
-  // Readers move from the placeholder, which has the same state machine.
+  // Readers may have opened the placeholder's feed before bootstrap. With a new feed, they would
+  // never see a change.
   const feed = deps.regions.get(regionId)?.feed ?? new ChangeFeed(stateMachine, commands);
   if (stateMachine.lastApplied() !== appliedBefore) feed.restored();
   if (stateMachine instanceof MemoryMachine) stateMachine.feed = feed;

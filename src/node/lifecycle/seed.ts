@@ -98,7 +98,8 @@ export async function seedRegion(
   try {
     await write(storage.createRegion({ ...init, initial }));
   } catch (error) {
-    // After a disk failure the replica may exist, and the next start needs its snapshot.
+    // Only a refused write proves that no replica was created. After a disk failure it may exist,
+    // and would have no state at the next start if its snapshot were deleted.
     if (error instanceof RaftError && error.code === "STORAGE_LIMIT") await stored.remove();
     throw error;
   }
@@ -137,8 +138,9 @@ async function beginLog(
 ): Promise<number> {
   const commitIndex = region.lastIndex();
   const { index, term } = replayed.at(-1) ?? { index: commitIndex, term: INITIAL_TERM };
-  // The first new entry expires all sessions, whose clients may have seen writes after the backup.
-  // Every member has these entries, so the first leader commits them.
+  // A session's client may have seen writes that the backup lacks, and would continue as if they
+  // had survived, so the first new entry expires all sessions. Every member has these entries, so
+  // the first leader commits them.
   const expiry = encodeSessionEntry({ elapsedMs: SESSION_OPTIONS.idleTimeoutMs.max });
   const context = hasSessions ? encodeProposalId(0, 0, 0, 0, expiry) : undefined;
   const entries = [createEntry({ index: index + 1, term, context })];
