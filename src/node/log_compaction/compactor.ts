@@ -103,7 +103,8 @@ export class Compactor {
     if (
       discarded < Math.max(1, Math.min(this.#options.entriesMax, lastApplied) / MIN_DISCARD_DIVISOR)
     ) {
-      // A few large entries can still be worth discarding.
+      // By the count alone, a few large entries would never be discarded, and would keep the log
+      // above `bytesMax`.
       const bytes = discarded < 1 ? 0 : this.#meter.bytes(firstIndex - 1, index);
       if (bytes < this.#options.bytesMax / MIN_DISCARD_DIVISOR) return undefined;
     }
@@ -129,7 +130,8 @@ export class Compactor {
   /** Returns the index to compact up to. The caller must cap it at the durable index. */
   #target(outgoingIndex: number): number {
     const { id: self, lastApplied, progress } = this.#peer;
-    // The lowest index still needed by an active follower or an outgoing snapshot.
+    // Discarding entries that an active follower lacks would force a snapshot. Discarding those
+    // after an outgoing snapshot would force another one as soon as it is installed.
     let needed = outgoingIndex;
     for (const [id, { state, pendingSnapshot, matchIndex }] of progress ?? []) {
       if (id === self || !this.#peer.isAlive(id, ALIVE_TIMEOUTS)) continue;
