@@ -60,7 +60,8 @@ export class MemberForwarding {
       try {
         return await this.#changeAtLeader(named, change);
       } catch (error) {
-        // The next leader may accept the change.
+        // `NotLeaderError` means that nothing was proposed, so a retry on the next leader cannot
+        // make the change twice.
         if (!(error instanceof NotLeaderError)) throw error;
       }
       await this.#nextTick(named);
@@ -85,7 +86,8 @@ export class MemberForwarding {
           const isUnanswered = (error as Error).cause instanceof NoResponseError;
           if (!isUnanswered && !(error instanceof NotLeaderError)) throw error;
           if (isUnanswered && peer.leader !== to && peer.status().voters.includes(to)) {
-            // A leader of another Raft implementation serves no RPC, but accepts this message.
+            // A leader of another Raft implementation does not serve the request, so retries alone
+            // would time out. It does accept the Raft message.
             region.inbox.push({ type: "transfer-leader", to });
             isInDoubt = true;
           }
@@ -111,7 +113,8 @@ export class MemberForwarding {
     let isInDoubt = false;
     const result = (): MemberChangeResult | undefined => {
       const { voters, learners } = peer.status();
-      // A replaced member may stop before it sees the end of the joint configuration.
+      // A replaced member may stop before it sees the end of the joint configuration. If it
+      // insisted on that, it would report its own successful replacement as failed.
       const isOver = region.isStopped ? peer.isRemoved(replaces) : peer.hasLeft(replaces);
       if (!isOver || !voters.includes(peerId)) return undefined;
       return { index: peer.confStateIndex, voters, learners };
@@ -187,7 +190,8 @@ export class MemberForwarding {
 
   async #changeAtLeader(call: Call, change: MemberChange): Promise<MemberChangeResult> {
     const { operation, region, signal } = call;
-    // A sent request cannot be withdrawn, so let a caller that aborts synchronously go first.
+    // A sent request cannot be withdrawn. Yield first, or a caller that aborts right after the call
+    // would still have its change made.
     if (signal !== undefined) await undefined;
     throwIfCancelled(operation, signal);
     this.#checkRunning(region);

@@ -97,8 +97,9 @@ export class MemberMonitor {
     }
     const { leader, state, lastApplied, awaitsVersion, members, leaderlessTicks } = region.peer;
     const intervalTicks = LEADERLESS_TIMEOUTS * electionTick;
-    // A learner never campaigns, so it keeps a leader that has removed it and gone silent.
-    // A joining replica may not know the leader's address, so it queries immediately.
+    // A learner never campaigns, so it keeps a leader that has removed it and gone silent: without
+    // asking, it would never learn of its removal. A joining replica may be unable to answer a
+    // leader whose address it lacks, so it asks immediately.
     const isStranded = leaderlessTicks >= intervalTicks || lastApplied === 0;
     if (leader === 0 || isStranded) {
       if (monitored.isStarting && monitored.ticks % electionTick === electionTick >> 1) {
@@ -230,11 +231,13 @@ export class MemberMonitor {
         describe("peer", peerId),
         `${describe("node", nodeId)} lists it as a voter`,
       );
-      // One replica that was created by mistake must not stop all other regions.
+      // Failing stops the whole node. With `replicas`, one replica that was created by mistake
+      // would then take down all other regions.
       if (this.#deps.destroy !== undefined) names.logger(regionId).error(message);
       else this.#deps.fail(new BootstrapError("DISK_LOST", message));
     }
-    // A replica that has only lost its state is still a member, whatever an empty one responds.
+    // A node that is itself empty responds `none` for everyone. A replica with a log was already
+    // added, so logging that it waits to be added would mislead the operator.
     if (role !== "none" || region.peer.status().lastIndex > 0 || monitored.waitLogged) return;
     monitored.waitLogged = true;
     names.logger(regionId).info(

@@ -94,6 +94,7 @@ export class UnknownPeers {
   /** Detects a removed node that claims a new peer ID, where node IDs and peer IDs are equal. */
   #isRemovedNode({ peerId, peer }: Region, nodeId: number): boolean {
     // With `replicas`, a node can receive a new replica, and so a new peer ID, after its removal.
+    // This check would lock that replica out.
     return !this.#deps.options.replicas && peerId === this.#deps.nodeId && peer.isRemoved(nodeId);
   }
 
@@ -148,7 +149,8 @@ export class UnknownPeers {
       }
       if (directory.provisional(regionId).size === 0) this.#admitting.delete(region);
     }
-    // An introduction never changes the address of a known node.
+    // An introduced address is only the caller's claim. Applied to a known node, it could redirect
+    // a member's traffic, or disconnect the member when the admission ends.
     const isUnknown = (nodeId: number) => !members.isKnown(nodeId);
     for (const nodeId of this.#connected) {
       if (!nodes.has(nodeId) && isUnknown(nodeId)) transport.removeNode(nodeId);

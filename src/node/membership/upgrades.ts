@@ -41,14 +41,16 @@ export async function reportOf(
 export function firstUpgrade(peer: Peer, reports: Reports, regions: Iterable<Region>): Step {
   const { voters, progress } = peer.status();
   const silent = [...reports.keys()].filter((id) => !reports.get(id));
-  // Another node may create its replica a moment later.
+  // Another node may create its replica a moment later. Deciding without it could start the region
+  // at a lower version than all its members support.
   if (silent.some((id) => peer.isAlive(id) && progress?.get(id)?.matchIndex === 0)) {
     return undefined;
   }
   if (voters.filter((id) => reports.get(id)).length < quorumOf(voters)) return undefined;
   const all = [...reports.values()].flatMap((report) => report?.versions ?? []);
   const common = commonVersions(all);
-  // A silent member may be older, and a held one may be rolled back: stay with the other regions.
+  // A silent member may be older, and a held one may be rolled back. A version above that of the
+  // other regions could then lock it out of this one.
   if (silent.length === 0 && !all.some(({ isHeld }) => isHeld)) {
     return { versions: common, isFinal: true };
   }
