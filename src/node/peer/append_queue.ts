@@ -116,7 +116,8 @@ export class AppendQueue {
         `writes must complete in order: expected ${oldest?.id ?? "none"}, found ${id}`,
       );
     }
-    // Time spent queued behind a snapshot install does not count toward a disk stall.
+    // Later writes have waited behind the snapshot installation. Counting that time would report a
+    // healthy disk as stalled.
     if (oldest.installs) {
       this.#pending = this.#pending.map((write) => ({ ...write, startTick: this.#ticks }));
     }

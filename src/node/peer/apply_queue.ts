@@ -232,7 +232,8 @@ export class ApplyQueue {
   #commandOf({ index, term, command: bytes, context }: RaftLogEntry): LogCommand {
     const session = sessionPartOf(index, context);
     const timeMs = timeOf(context);
-    // After a restart, the member list can be ahead of the entries that are applied again.
+    // After a restart, the member list can be ahead of the entries that are applied again. With its
+    // latest version, a replayed command could have another result than on the other members.
     const { version } = agreedVersions(this.#members, index);
     if (session === undefined) return { index, term, timeMs, version, bytes };
     if (this.#start.servesSessions) return { index, term, timeMs, version, bytes, session };

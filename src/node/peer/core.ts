@@ -52,7 +52,8 @@ export function createCore(
     random: options.random,
     electionTick: options.electionTick,
     heartbeatTick: options.heartbeatTick,
-    // Also raises the commit index, whose updates are written lazily and may have been lost.
+    // The commit index is written lazily, so a crash can leave it below the applied index. The core
+    // raises it to this value.
     applied: options.lastApplied,
     asyncStorageWrites: true,
     maxSizePerMessage: limits.appendBytesMax,

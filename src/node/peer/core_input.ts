@@ -87,7 +87,8 @@ export class CoreInput {
     const rejection = this.rejectionOf(message) ?? this.#rejectionOfForged(message);
     if (rejection !== undefined) return this.#reject(rejection, effects);
     if (message.type === "propose") return this.#receiveProposals(message, effects);
-    // A replica without a log must not count toward a ReadIndex quorum.
+    // A replica without a log may have forgotten its vote for a newer leader. If it echoed the
+    // heartbeat's context, it could confirm a deposed leader's ReadIndex and allow a stale read.
     const isSilenced = !this.#hasLog && message.type === "heartbeat";
     this.step(isSilenced ? createMessage({ ...message, context: undefined }) : message, effects);
   }
@@ -126,7 +127,8 @@ export class CoreInput {
     const conflict = history.conflictWith(message);
     const error = core.step(message);
     if (error === undefined) {
-      // Only a well-formed message is evidence. The core's response is never sent.
+      // A conflict stops the node. Throw only after the core has accepted the message, or a
+      // malformed one could stop a healthy member. The core's response is never sent.
       if (conflict !== undefined) throw conflict;
       if (message.type === "heartbeat" && this.#hasLog) this.#acknowledgedTerm = message.term;
       return;
@@ -138,7 +140,8 @@ export class CoreInput {
     // entries.
     this.#acknowledgedTerm = 0;
     lostLog.lost(message.term, effects);
-    // Keep following the leader, but do not commit or count toward a ReadIndex quorum.
+    // Keep following the leader, but drop the commit index, which is beyond this log, and the read
+    // context: a replica that may have forgotten a vote could confirm a deposed leader's read.
     core.step(createMessage({ ...message, commit: 0, context: undefined }));
   }
 
@@ -221,7 +224,7 @@ function reusedBy(entry: RaftLogEntry, members: MemberList): PeerId | undefined 
   try {
     return reusedId(members, toConfChangeV2(decodeConfChange(entry.type, entry.command)));
   } catch (error) {
-    // The Raft core rejects malformed changes.
+    // Throwing here would let a malformed proposal stop this replica. The core rejects it later.
     if (error instanceof ConfChangeError) return undefined;
     throw error;
   }

@@ -103,7 +103,8 @@ export class CoreOutput {
       effects.messages.push(createMessage({ ...message, index: appends.slowestTicks }));
     } else if (message.requestSnapshot === 0) effects.messages.push(history.withChecksum(message));
     else {
-      // The core asks for its last index, but any snapshot that the log continues is enough.
+      // The core asks for a snapshot at its last index, for which the leader might have to take a
+      // new one. Any snapshot that the log continues is enough.
       const requestSnapshot = Math.max(1, storage.firstIndex() - 1);
       effects.messages.push(createMessage({ ...message, requestSnapshot }));
     }

@@ -96,7 +96,8 @@ export class DiskWatchdog {
       )
       .map(([peerId]) => peerId);
     if (!isMajority(confState, faster)) return NO_PEER;
-    // An idle disk reports no slow writes either, so the successor must have overtaken this one.
+    // An idle disk reports no slow writes either, so leadership could move to one that is just as
+    // slow. Require that the successor has stored entries that this disk has not.
     const durableIndex = progress.get(id)?.matchIndex ?? 0;
     return mostAdvancedVoter(
       id,
@@ -115,7 +116,8 @@ export function mostAdvancedVoter(
   let best = NO_PEER;
   let bestIndex = -1;
   for (const [id, replica] of progress ?? []) {
-    // A follower outside the `replicate` state is unreachable or far behind.
+    // A follower outside the `replicate` state is unreachable or far behind. A transfer to it would
+    // pause writes while it catches up.
     if (id === leader || replica.learner || replica.state !== "replicate") continue;
     if (!isAlive(id)) continue;
     if (replica.matchIndex <= bestIndex) continue;

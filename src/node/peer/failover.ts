@@ -67,7 +67,8 @@ export class Failover {
     if (isOver || peer.leaderlessTicks >= electionTick || !state.serves) return this.end();
     if (election.stage === "yielded" || (election.isQueued && !peer.hasCallers)) return;
     if (now >= election.dueAt) {
-      // Repeated, because a voter ignores pre-votes until it has lost the leader too.
+      // A voter ignores pre-votes until it has lost the leader too. Repeat the campaign, or one
+      // that came too early would leave the region to wait for the election timeout.
       core.campaign();
       election.stage = "campaigning";
       election.dueAt = now + election.intervalMs;
@@ -87,7 +88,8 @@ export class Failover {
     core.forgetLeader();
     const voters = confState.voters.filter((voter) => voter !== leader);
     if (!voters.includes(id)) return true;
-    // The order depends on the region, which spreads the new leaders over the nodes.
+    // With the same order in every region, one node would take over all the leaderships of the node
+    // that is gone.
     voters.push(...voters.splice(0, peer.regionId % voters.length));
     const earlier = voters.slice(0, voters.indexOf(id));
     const [dueAt, intervalMs] = [

@@ -59,7 +59,8 @@ export class CommittedHistory {
     if (previous?.term === message.logTerm && !checksumOf(previous).equals(context!)) {
       return conflictError(message.from, previous, previous);
     }
-    // The core compares the entries after its commit index.
+    // Entries after the commit index may differ legitimately, and the core replaces them. Treating
+    // that as a conflict would stop a healthy follower.
     if (type === "append" && index >= commitIndex) return undefined;
     // By the Log Matching Property, the last entry that both have stands for the earlier ones.
     const entry = entries[Math.min(entries.length, commitIndex - index) - 1];
@@ -67,7 +68,9 @@ export class CommittedHistory {
     const at = Math.min(Math.max(theirs.index, this.#deps.storage.firstIndex() - 1), commitIndex);
     const term = this.#termAt(at);
     if (term === undefined) return undefined;
-    // Terms never decrease along a log, which also covers compacted entries.
+    // Their entry may be outside this replica's committed log, where it cannot be compared
+    // directly. Terms never decrease along a log, so the nearest known term can still show a
+    // conflict.
     const conflicts = theirs.index <= at && theirs.term > term ||
       theirs.index >= at && theirs.term < term ||
       entry !== undefined && differ(entry, this.#entryAt(entry.index));

@@ -159,12 +159,14 @@ export class MemberChanges implements CallerQueue<MemberChangeRequest> {
         this.#transfer(queued, change.peerId, status, effects);
     }
     if (BACKGROUND_CHANGES.includes(this.#pending?.request.change.kind)) {
-      // The time that another change takes does not count against a peer that is catching up.
+      // Restart the catch-up period. Otherwise the background change could use it up, and a healthy
+      // peer would be rejected as too slow.
       queued.catchUp = undefined;
       return "wait";
     }
     if (leadTransferee !== NO_PEER || !peer.hasAppliedTerm) return "wait";
-    // A member that joined earlier could not tell that the region is new.
+    // A joining member starts from a snapshot, and only the complete log shows that a region is
+    // new. If it joined now, it would not hold commands back until the first version is recorded.
     if (change.kind !== "upgrade" && peer.awaitsVersion) return "wait";
     const obstacle = this.#rejection(queued, change, status);
     if (obstacle !== undefined) return obstacle;
@@ -172,10 +174,12 @@ export class MemberChanges implements CallerQueue<MemberChangeRequest> {
       ? change.removed
       : change.kind === "remove" && change.peerId;
     const successor = queued.successor ??= removed === id ? peer.successor : NO_PEER;
-    // If no voter takes over, the leader removes itself.
+    // A leader that removes itself leaves the region without one until an election, so transfer
+    // first. If no voter takes over, it removes itself anyway.
     if (!queued.hasTransferred && confState.voters.includes(successor)) {
       if (this.#transfer(queued, successor, status, effects) === "wait") return "wait";
-      // Try another voter if this one has just failed.
+      // The successor may just have failed. Giving up now would cost an election although another
+      // voter could take over.
       queued.successor = peer.successor;
       if (queued.successor !== successor && queued.successor !== NO_PEER) return "wait";
     }
@@ -220,7 +224,8 @@ export class MemberChanges implements CallerQueue<MemberChangeRequest> {
       queued.hasTransferred = true;
       return "wait";
     }
-    // A follower that was silent gets a short wait, because it may just have restarted.
+    // A silent follower may just have restarted, so rejecting it at once could be wrong. It is more
+    // likely down, so a whole election timeout would only delay the error.
     const { peer, followers } = this.#deps;
     const isSilent = !hasResponded &&
       (followers.of(to).contact === "interrupted" || !peer.isAlive(to));
@@ -251,7 +256,8 @@ export class MemberChanges implements CallerQueue<MemberChangeRequest> {
       return new MembershipError("NOT_ACCEPTED", error.message, false);
     }
     const [{ type, index, term }] = core.logEntries(status.lastIndex + 1, 0);
-    // The core replaces a change that it does not accept with an empty entry.
+    // The core replaces a change that it does not accept with an empty entry. Tracking that entry
+    // would report success for a change that was never made.
     if (type === "normal") {
       const text = "the leader did not accept the change: an earlier change may still be pending";
       return new MembershipError("CHANGE_IN_PROGRESS", text, false);
@@ -279,7 +285,8 @@ export class MemberChanges implements CallerQueue<MemberChangeRequest> {
     const pending = this.#pending;
     if (pending === undefined) return;
     if (!pending.applied) {
-      // No entry of the change's term can follow one of a later term.
+      // A new leader's log may end before the change's index, so waiting for that index could hang.
+      // An entry of a later term also settles it, because the change cannot follow one.
       const entry = entries.find(({ index, term }) =>
         index >= pending.index || term > pending.term
       );
@@ -291,7 +298,8 @@ export class MemberChanges implements CallerQueue<MemberChangeRequest> {
       pending.applied = true;
     }
     const { confState } = this.#deps.core.status();
-    // A joint consensus change completes only when the joint configuration ends.
+    // If the change completed while the configuration is still joint, the caller could stop a voter
+    // that the outgoing quorum needs.
     if (confState.votersOutgoing.length > 0) return;
     this.#pending = undefined;
     effects.changed.push({ request: pending.request, index: pending.index, confState });
@@ -304,7 +312,8 @@ export class MemberChanges implements CallerQueue<MemberChangeRequest> {
     const { id: from, leadTransferee: to, hardState, lastIndex, progress } = this.#deps.core
       .status();
     if (progress?.get(to)?.matchIndex !== lastIndex) return;
-    // The message may have been lost, or ignored because of an unapplied configuration change.
+    // The target may have missed `timeout-now`, or ignored it because of an unapplied configuration
+    // change. Repeat it, or writes would stay paused until the transfer times out.
     const term = hardState.currentTerm;
     effects.messages.push(createMessage({ type: "timeout-now", from, to, term }));
   }
@@ -348,7 +357,8 @@ export class MemberChanges implements CallerQueue<MemberChangeRequest> {
           ? rejectNamesake({ peerId: change.member.peerId, name: change.member.name }, listed)
           : unknownPeer(describe, change.member.peerId);
       case "upgrade":
-        // A member that was added or has published other versions since has not confirmed these.
+        // A member that was added or has published other versions since the poll has not confirmed
+        // these. The upgrade could lock it out.
         return change.confStateIndex === this.#deps.peer.confStateIndex
           ? undefined
           : new MembershipError("DROPPED", "the members changed during the upgrade", false);
@@ -365,6 +375,7 @@ export class MemberChanges implements CallerQueue<MemberChangeRequest> {
           (queued.successor !== undefined &&
               confState.learners.includes(change.promoted)
             // The learner had caught up, and the request now waits for this leader's successor.
+            // Checking the learner again would restart that wait, because both use `catchUp`.
             ? undefined
             : this.#rejectPromotion(queued, change.promoted, status));
     }
@@ -420,7 +431,8 @@ export class MemberChanges implements CallerQueue<MemberChangeRequest> {
       const { index, ticks } = catchUpOf(queued, peerId, status);
       const isCaughtUp = lag <= PROMOTION_LAG_MAX || matchIndex >= index;
       const { versions = NO_VERSIONS } = peer.recordOf(peerId) ?? {};
-      // A learner acknowledges entries before it finds that it is too old to apply them.
+      // A learner acknowledges entries before it finds that it is too old to apply them. Promoting
+      // it on its progress alone could add a voter that is about to stop.
       if (!supports(versions, peer.agreedVersions)) {
         problem = "is not known to support the cluster's version: upgrade it";
       } else if (isCaughtUp) {
@@ -436,7 +448,8 @@ export class MemberChanges implements CallerQueue<MemberChangeRequest> {
   /** A further voter raises the quorum, so all present voters must be alive to fill it. */
   #rejectGrowth({ catchUp }: Queued, { id, confState, progress }: Status): Outcome {
     const { peer, electionTick, describe } = this.#deps;
-    // A voter counts as active for a while after it stops, so it must also have the latest commit.
+    // A voter counts as alive for a while after it stops. Require the latest commit too, or the
+    // quorum could grow just after a voter has failed.
     const silent = confState.voters.find((voter) =>
       voter !== id && !(peer.isAlive(voter) && progress!.get(voter)!.matchIndex >= catchUp!.index)
     );
@@ -523,7 +536,8 @@ function rejectNamesake(
   const own = records.find(({ peerId }) => peerId === member.peerId);
   const { name = own?.name, address = own?.address, replaces = own?.replaces } = member;
   const isUnchanged = own !== undefined && name === own.name && replaces === own.replaces;
-  // Numbered members are never admitted by address.
+  // Only named replicas are admitted by name or address. Among numbered members, a shared address
+  // is not ambiguous, and this check would refuse a valid change.
   if (isUnchanged || records.every(({ name }) => name === undefined)) return undefined;
   const others = [member.peerId, replaces, succeeds, heirOf(replaces, records)];
   const namesake = records.find((record) =>

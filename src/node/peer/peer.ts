@@ -554,7 +554,8 @@ export class Peer {
     const { softState, hardState, confState, firstIndex, lastIndex, progress } = this.#core
       .status();
     const { voters, learners, votersOutgoing } = confState;
-    // The leader does not wait for a replica of a new region, nor for one that is still joining.
+    // The leader raises the versions without waiting for a replica of a new region, or for one that
+    // is still joining. Reporting the agreed versions there could promise an unsafe rollback.
     const isAsked = !this.#isNew && [...voters, ...learners].includes(this.id);
     const limit = isAsked ? this.members.announced ?? this.agreedVersions : this.versions;
     return {

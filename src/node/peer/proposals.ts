@@ -133,7 +133,8 @@ export class ProposalQueue implements CallerQueue<ProposalRequest> {
     for (const { context } of entries) {
       const id = decodeProposalId(context);
       const proposal = this.#findSubmitted(id);
-      // A retry in a later term may have been sent.
+      // The report may be about an earlier term's attempt, and the retry may have been sent since.
+      // Requeuing the proposal then could apply it twice.
       if (proposal === undefined || proposal.term !== id!.term) continue;
       this.#submitted.delete(proposal.sequence);
       this.#waiting.set(proposal.sequence, proposal);

@@ -66,7 +66,8 @@ export class Quiescence {
 
   /** Wakes the replica for a message, if needed. Returns whether the core must process it. */
   admits({ type, reject }: Message): boolean {
-    // Responses to the last heartbeats arrive after the leader has quiesced.
+    // Responses to the last heartbeats arrive after the leader has quiesced. If they woke it, it
+    // would never stay quiesced.
     if (type === "heartbeat-response" && !reject) return true;
     this.wake();
     return type !== "heartbeat-response";
@@ -100,13 +101,14 @@ export class Quiescence {
     const ticks = peer.leaderlessTicks - 1;
     let targets: readonly PeerId[] = [];
     if (leader !== NO_PEER) {
-      // Wake the leader before the shortest election timeout, but never within a heartbeat
-      // interval.
+      // Wake the leader before the shortest election timeout, or this follower would campaign
+      // against a healthy one. Silence within a heartbeat interval is normal, and needs no wake-up.
       const graceTicks = Math.max(0, Math.min(GRACE_TICKS, electionTick - heartbeatTick - 2));
       const isSilent = leader === this.#quiescedLeader || ticks >= heartbeatTick + graceTicks;
       if (isSilent) targets = [leader];
     } else if (ticks % electionTick === 0) {
-      // A campaign would wake the leader too, but not every replica can campaign.
+      // A quiesced leader sends nothing until it is woken. A campaign would wake it, but a replica
+      // that cannot campaign, such as a learner, would stay without a leader.
       const { voters, votersOutgoing } = core.status().confState;
       targets = [...voters, ...votersOutgoing];
     }
@@ -123,7 +125,8 @@ export class Quiescence {
       const isCaughtUp = state === "replicate" && matchIndex === lastIndex;
       if (!isCaughtUp || this.#stateOf(peerId) !== "up") return false;
     }
-    // A deposed leader must stay awake until it learns of the new term.
+    // A quiesced leader does not check its quorum. If a deposed one quiesced without a majority's
+    // confirmation, it would go on believing that it leads.
     const confirming = [...progress!.keys()].filter((it) => this.#hasConfirmed(it));
     return isMajority(confState, [id, ...confirming.filter((it) => !this.isDown(it))]);
   }
@@ -144,7 +147,8 @@ export class Quiescence {
     messages: Message[],
   ): void {
     this.#isQuiesced = true;
-    // A quiesced leader counts no silence, and a node may be up without its replica.
+    // A quiesced leader judges followers by their nodes, and a node may be up without its replica.
+    // Mark those that did not respond, or they would count as alive throughout quiescence.
     for (const [id, follower] of this.#deps.followers) {
       follower.isSuspect ||= !this.#hasConfirmed(id);
     }

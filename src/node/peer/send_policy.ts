@@ -91,7 +91,8 @@ export class SendPolicy {
         messages.push(message);
       }
     }
-    // A configuration change may disconnect a follower, and changes the quorum.
+    // A configuration change may disconnect a follower, which would then never get its held append.
+    // It also changes the quorum, which may now need a follower that was late.
     const isFlushing = effects.apply?.type === "configuration";
     if (isFlushing) this.#term = 0;
     for (const follower of followers.values()) {
@@ -114,7 +115,8 @@ export class SendPolicy {
   /** Merges a message into the held append, or returns false if it must be sent. */
   #hold(follower: Follower, message: Message): boolean {
     const { type, index, entries, commit } = message;
-    // Both types carry the commit index themselves.
+    // A deferred append only announces the commit index. Both types carry that themselves, so
+    // sending it too would waste a message.
     const supersedes = type === "append" || type === "heartbeat";
     if (supersedes && isDeferred(follower)) follower.heldAppend = undefined;
     if (type !== "append") return false;

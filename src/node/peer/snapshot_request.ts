@@ -68,19 +68,23 @@ export class SnapshotRequests {
         this.#offered = { index: message.index + message.entries.length, ticks: 0 };
       }
       if (type === "timeout-now") return false;
-      // The core would answer with its request instead of confirming the leader's reads.
+      // The core would answer this heartbeat with its snapshot request instead of confirming the
+      // leader's reads, which would stall if the quorum needs this replica.
       if (type === "heartbeat" && message.context?.length) core.withdrawSnapshotRequest();
-      // Without responses, the leader steps down at its next quorum check.
+      // This leader has no state and is stuck, but responses would keep it the leader. Without
+      // them, it steps down at its next quorum check.
       const isResponse = type === "append-response" || type === "heartbeat-response";
       if (isResponse && this.#isResigning) return false;
     }
     if (requestSnapshot === 0) return true;
-    // Only its complete log shows a follower that the region is new.
+    // Only the complete log shows a follower that the region is new. After a snapshot, it would not
+    // hold commands back until the first version is recorded.
     const canSend = state.serves && !isSnapshotFailing() && !peer.awaitsVersion;
     if (canSend && !this.#missesRebuildEnd(from)) return true;
     const { softState, hardState } = core.basicStatus();
     if (softState.role !== "leader" || message.term !== hardState.currentTerm) return true;
-    // The core would send this follower no entries until it has had its snapshot.
+    // If the core saw the request, it would send this follower no entries until it has had a
+    // snapshot. None is coming, so commits that need the follower would stall.
     this.#declined.set(from, message.term);
     if (!state.serves) this.#stateless.add(from);
     return false;
@@ -94,7 +98,8 @@ export class SnapshotRequests {
     }
     this.#declined.clear();
     if (state.serves) {
-      // A rebuild can end without a snapshot, and a replica that requests one stores no entries.
+      // A rebuild can end without a snapshot. A replica that still requested one would store no
+      // entries while it waits.
       core.withdrawSnapshotRequest();
       if (isSnapshotFailing()) this.#resumeAppends();
       core.tick();
@@ -151,7 +156,8 @@ export class SnapshotRequests {
     this.#tried.clear();
     this.#offered.ticks++;
     if (leaderlessTicks > electionTick) core.forgetLeader();
-    // After its own term, another replica without state campaigns first: its log may begin earlier.
+    // After its own term, this replica waits longer. Otherwise it could keep winning against
+    // another replica without state, whose log may begin earlier.
     const delayTicks = (this.#hasLed ? 2 : 1) * CAMPAIGN_DELAY_TIMEOUTS * electionTick;
     if (leaderlessTicks > delayTicks) core.tick();
     const isWanted = state.wantsSnapshotFrom(core.basicStatus().softState.leader);
