@@ -109,7 +109,8 @@ export class ChangeFeed {
     reader.unwatch = () => signal?.removeEventListener("abort", cancel);
     this.#readers.add(reader);
     if (signal?.aborted) cancel();
-    // A generator would not do: its `return` waits for a pending `next`.
+    // A generator's `return` waits for a pending `next`, so closing an idle feed would hang until
+    // the next change.
     const iterator: AsyncIterableIterator<AnyChange> = {
       [Symbol.asyncIterator]: () => iterator,
       next: () => this.#next(reader),
@@ -185,7 +186,9 @@ export class ChangeFeed {
         if (reader.end !== undefined) break;
         const reason = reader.reload;
         if (reason === undefined || this.#isApplying) continue;
-        // The next batch starts in a later task, so the reader resumes with the state at this index.
+        // If a batch were applied before the reader resumes, it would see those changes twice: in
+        // the state and in the feed. That cannot happen, because the next batch starts in a later
+        // task.
         reader.index = this.#machine.lastApplied();
         reader.reload = undefined;
         return { done: false, value: { type: "reload", index: reader.index, reason } };

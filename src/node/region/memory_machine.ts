@@ -91,7 +91,8 @@ export class MemoryMachine implements DurableStateMachine {
     const results = batch.commands.map((command) => {
       const result = this.#applyOne(command);
       this.feed?.add(command, result);
-      // A result may be live state, so encoding it after the batch would depend on batching.
+      // A result may refer to state that later commands modify. Members batch differently, so if it
+      // were encoded after the batch, their session tables would diverge.
       const codec = command.session && this.resultCodec;
       const encoded = codec && new EncodedResult(codec.encode(result));
       cached.push(encoded ?? result);
@@ -115,7 +116,8 @@ export class MemoryMachine implements DurableStateMachine {
       [Symbol.asyncIterator]: () => ({
         next: () => chunks.next(),
         return: async () => {
-          // A generator that was never started does not run its `finally` block.
+          // A generator that was never started does not run its `finally` block, so applying would
+          // stay paused forever.
           ended();
           return await chunks.return(undefined);
         },
@@ -176,7 +178,8 @@ export class MemoryMachine implements DurableStateMachine {
   }
 
   #applyOne({ index, term, timeMs, version, bytes: shared }: LogCommand): unknown {
-    // Copy the bytes: they are shared, and their offset in the buffer differs between members.
+    // The bytes are shared with the log, and their offset in the buffer differs between members.
+    // Without a copy, a machine that modifies them or reads their `buffer` would diverge.
     const bytes = new Uint8Array(shared);
     const command = this.#commands ? decodeCommand(this.#commands, bytes, index) : bytes;
     let result: unknown;
@@ -186,7 +189,8 @@ export class MemoryMachine implements DurableStateMachine {
       return toApplyError(error);
     }
     if (typeof (result as PromiseLike<unknown> | undefined)?.then !== "function") return result;
-    // Calling a method of another thenable could start its work.
+    // Nothing awaits the promise, so its rejection would crash the process. Other thenables are
+    // left alone, because calling their methods could start their work.
     if (result instanceof Promise) result.catch(() => {});
     return toApplyError(new TypeError("apply() must be synchronous, but it returned a promise"));
   }
@@ -199,7 +203,8 @@ function copyOf(result: unknown, { bytes }: EncodedResult, codec: Codec): unknow
     const copy = codec.decode(bytes.slice());
     return copy instanceof ApplyError ? result : copy;
   } catch {
-    // A retry reports this as `RESULT_FORGOTTEN`.
+    // The command has been applied, so a codec failure must not fail the batch. Only a retry needs
+    // the decoded copy, and it gets `RESULT_FORGOTTEN`.
     return result;
   }
 }

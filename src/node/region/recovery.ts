@@ -128,7 +128,8 @@ export async function finishInstallation(
   logger: Logger,
 ): Promise<boolean> {
   const index = storage.firstIndex() - 1;
-  // Until a restored replica has had a leader, state at the backup's index may be another cluster's.
+  // Until a restored replica has had a leader, state at the backup's index may be left from another
+  // cluster. Trusting that index would skip the restore, and serve the wrong data.
   const isRestored = index > INITIAL_INDEX && !hasHadLeader(storage);
   if (index === 0 || stateMachine.lastApplied() >= (isRestored ? index + 1 : index)) return true;
   const { valid, corrupt } = await snapshots.list(storage.regionId);
@@ -224,7 +225,8 @@ export async function recoverMemory(
     if (index < base || index > storage.lastIndex() || storage.term(index) !== term) continue;
     let isTouched = false;
     try {
-      // Verify first: the fallback, a full log replay, needs an untouched state machine.
+      // A corrupt snapshot is detected only at its end, when the machine is partly restored. Verify
+      // first, or the fallback would replay the whole log on top of that state.
       if (base <= INITIAL_INDEX) {
         const corruption = await corruptionOf(newest);
         if (corruption !== undefined) throw corruption;
@@ -245,7 +247,8 @@ export async function recoverMemory(
       logger.error(`cannot restore from ${newest.location}: ${error}`);
       continue;
     }
-    // After a crash, a received snapshot may exist without its configuration having been saved.
+    // A crash can leave a received snapshot whose configuration was not saved. The entries that it
+    // covers are not applied again, so the replica would keep an outdated membership.
     if (index > storage.confStateIndex()) await storage.saveConfState(confState, index, members);
     return { lastApplied: index, newest };
   }
@@ -263,7 +266,8 @@ function hasOnlyCopy(storage: StoredLog): boolean {
 function hasHadLeader(storage: StoredLog): boolean {
   const { currentTerm, commitIndex } = storage.initialState().hardState;
   const base = storage.firstIndex() - 1;
-  // The entries that a restore replays keep their terms, but only a new leader commits them.
+  // The entries that a restore replays keep their terms, which would be mistaken for an election.
+  // Until one of them is committed, only a term above theirs shows a leader.
   const isUntouched = commitIndex === base && storage.term(base) === INITIAL_TERM;
   return currentTerm > (isUntouched ? storage.term(storage.lastIndex()) : INITIAL_TERM);
 }

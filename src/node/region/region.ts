@@ -214,6 +214,7 @@ export class Region implements ReceivingRegion, SendingRegion {
 
   install(message: Message, stored: StoredSnapshot): void {
     // The log may have stopped this replica, or replaced its rebuild, during the transfer.
+    // Installing the snapshot then could overwrite a state that has not been saved.
     if (!this.replacement.isPrepared(message)) return void stored.remove();
     this.#incoming = { stored };
     this.inbox.push({ type: "snapshot-received", message });
@@ -224,7 +225,8 @@ export class Region implements ReceivingRegion, SendingRegion {
     const replica = this.peer.progress?.get(peerId);
     if (stored === undefined || replica === undefined) return undefined;
     const base = this.#deps.storage.firstIndex() - 1;
-    // The receiver learns of the latest findings and rebuilds from the snapshot's member list.
+    // The receiver learns of findings and rebuilds from the snapshot's member list. With an older
+    // list, it could miss its own stop, and overwrite a state that it must keep.
     const repairIndex = this.peer.members.repairs === undefined ? 0 : this.peer.confStateIndex;
     const indexMin = Math.max(
       base,
@@ -249,7 +251,8 @@ export class Region implements ReceivingRegion, SendingRegion {
     const start = this.#deps.clock.now();
     const chunks = prefetch(this.#streamState());
     if (this.#deps.clock.now() - start < this.#deps.electionTimeoutMs) return { metadata, chunks };
-    // An election is likely, which would end the transfer. Keep the snapshot for a later term.
+    // Taking the snapshot blocked this leader for an election timeout, so an election will probably
+    // end the transfer. Store the snapshot, or each later attempt would fail in the same way.
     stored.save(metadata, chunks);
     return undefined;
   }
@@ -262,7 +265,8 @@ export class Region implements ReceivingRegion, SendingRegion {
       return observeChunks(this.stateMachine.snapshot(), {
         check: this.#deps.snapshots.guardSpace?.(),
         failed: (error) => {
-          // An installation ends the streams of the state that it replaces.
+          // An installation ends the streams of the state that it replaces. Counting that as a
+          // failure would report a problem and delay the next snapshot of a healthy machine.
           if (this.installs === installs) failures.failed(error);
         },
         ended: () => failures.succeeded(),
@@ -416,7 +420,8 @@ export class Region implements ReceivingRegion, SendingRegion {
       if (this.retention !== undefined) this.retention.tick();
       else this.#dropObsoleteSnapshot();
       const index = this.#compactor.tick(outgoingIndex);
-      // Only its complete log shows that a region is new.
+      // Only its complete log shows that a region is new. After a compaction, commands could be
+      // accepted before its first version is recorded.
       if (index !== undefined && !this.peer.awaitsVersion) void this.#compact(index);
     } catch (error) {
       if (error instanceof RaftError) this.#deps.fail(error);
@@ -488,14 +493,16 @@ export class Region implements ReceivingRegion, SendingRegion {
 
   /** Restores the state machine. Returns false if another snapshot is needed. */
   async #restore(stored: StoredSnapshot): Promise<boolean> {
-    // A paused batch resumes once the digest has ended, and may start another.
+    // A batch may be paused behind a digest, so cancel that before waiting. The batch may then
+    // start another digest, which would read the state while it is being replaced.
     this.comparison.cancel();
     await this.#applying;
     this.comparison.cancel();
     const checkRunning = (): void => {
       if (this.#stopped) throw new SnapshotStoreError("the node is stopping");
     };
-    // Restoring into memory uses no disk space.
+    // Restoring into memory uses no disk space, so the space check would only refuse a restore that
+    // can succeed.
     const disk = this.copiesSnapshots ? this.#deps.snapshots : {};
     const failure = await restoreReceived(this.stateMachine, stored, disk, checkRunning)
       .then((failure) => {
