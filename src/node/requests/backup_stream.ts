@@ -72,7 +72,8 @@ export async function* streamBackup(
   try {
     for (;;) {
       const next = await abortable(chunks.next(), signal, cancelled);
-      // A snapshot that an abort has closed ends early, and must not get a checksum.
+      // An abort closes the snapshot, which then ends early without an error. Without this check,
+      // the truncated backup would get a valid checksum.
       active();
       if (next.done === true) return;
       yield next.value.bytes;

@@ -117,7 +117,8 @@ export class Calls {
         return applied;
       };
       if (hasReached(region, version, schemaVersion)) return submit(region);
-      // The versions may have risen without this member having applied that yet.
+      // This member may not have applied the latest upgrade yet. Without the read, it would reject
+      // a command that the cluster supports.
       return this.read(options).then(() => {
         const current = this.region(regionId);
         const found = current.stateMachine.schemaVersion ?? 0;
@@ -198,6 +199,7 @@ function requiredVersions({ requires = 0 }: ProposalOptions) {
 function hasReached({ peer, stateMachine }: Region, version: number, schema: number): boolean {
   if (version > 0 && version > peer.agreedVersions.version) return false;
   if (schema === 0) return true;
-  // A state machine that has applied no command yet may belong to an older cluster.
+  // A machine that has applied no command yet may report its own schema version while the cluster
+  // is at an older one. Trusting it would admit a command that the cluster cannot run.
   return (stateMachine.lastTimeMs?.() ?? 0) > 0 && schema <= (stateMachine.schemaVersion ?? 0);
 }

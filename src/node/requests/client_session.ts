@@ -130,7 +130,8 @@ export class ClientSession<Command = Uint8Array, Result = unknown> {
     this.#usedAt = node.now();
     // A lost keep-alive needs no retry: the next keep-alive or command detects any expiry.
     node.propose(undefined, { regionId }, { keepAlive: this.#key }).catch((error) => {
-      // The local replica was destroyed. The session may still be in use on other members.
+      // The local replica was destroyed, so every further keep-alive would fail. Stop them without
+      // ending the session, which may still be in use on other members.
       if (error instanceof UnknownRegionError) this.#deps.closed();
       this.#detectExpiry(error);
     });

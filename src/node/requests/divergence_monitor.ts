@@ -168,7 +168,8 @@ export class DivergenceMonitor {
       for (const [id, { hashing }] of reports) hashingAt.set(id, hashing ? now : -Infinity);
       if (now - Math.max(...hashingAt.values()) < SILENT_TIMEOUTS * timeoutMs) continue;
       const { members, configuredIndex } = region.peer;
-      // A member compares on only after its finding is in the log, which this one must then apply.
+      // A member moves past a difference only after its finding is in the log. Wait until this
+      // member has applied as much, or the result would omit that finding.
       const isDone = all.every(({ peerId, comparedIndex = 0, confStateIndex: known = 0 }) =>
         known <= configuredIndex &&
         (comparedIndex >= index || findingOf(members, peerId!)?.isStopped)
@@ -247,12 +248,13 @@ export class DivergenceMonitor {
     } else if (end !== undefined) {
       this.#submit(region, { end }, () => replacement.reported(end.index));
     } else if (peer.progress?.get(source)?.state === "snapshot") {
-      // It cannot lead without a snapshot, which would replace the state that is to be copied.
+      // The source must lead, and cannot without a snapshot, which would replace the state that is
+      // to be copied. The rebuild would never end.
       fail("its source has fallen too far behind to catch up from the log");
     } else if (source !== peer.id) return;
     else if (peer.phase === "lost") fail("its source has lost its state");
     else if (peer.state !== "leader" && peer.lastApplied >= index) {
-      // Only a leader sends snapshots.
+      // Only a leader sends snapshots, so the rebuild makes no progress until its source leads.
       this.#request(region, () => this.#deps.calls.transferLeader(peer.id, { regionId }));
     }
   }
@@ -295,7 +297,7 @@ export class DivergenceMonitor {
   #startPeriodicCheck(now: number): void {
     if (this.#checking?.comparison.isHashing) return;
     const { calls, names, checkIntervalMs } = this.#deps;
-    // The map is ordered by due time.
+    // The map is ordered by due time, so returning at the first region that is not due misses none.
     for (const [region, { dueAt, after }] of this.#unchecked) {
       if (dueAt > now) return;
       const extraMs = CHECK_COST_RATIO * region.comparison.digestMs - checkIntervalMs;
@@ -327,7 +329,8 @@ export class DivergenceMonitor {
       }
       const responses = await this.#ask(inquiries);
       for (const [at, { region, comparison, query, peerIds }] of inquiries.entries()) {
-        // A snapshot may have replaced the state that the query was about.
+        // A snapshot may have replaced the state that the query was about. Judging the responses
+        // could then stop this replica for a state that it no longer has.
         if (region.isStopped || region.comparison !== comparison) continue;
         const report = region.installing
           ? undefined
@@ -375,7 +378,8 @@ function otherMembers({ peer }: Region): PeerId[] {
 }
 
 function reportOf({ comparison, replacement }: Region, query: ComparisonQuery) {
-  // This reads a directory, so only a `statusQuery` gets the answer.
+  // `isDisplaced` reads a directory, which would slow down every round of comparison. Only a
+  // `statusQuery` needs it.
   const isDisplaced = query.lastIndex === 0 && replacement.isDisplaced;
   return { ...comparison.report(query), ...isDisplaced && { isReplaced: true } };
 }

@@ -135,7 +135,7 @@ class Runner {
     this.#term = term;
     this.#cancelRetry?.();
     inRootContext(() => this.#controller?.abort());
-    // An abort listener may have stopped the task.
+    // An abort listener may have stopped the task, so testing `term` instead could restart it.
     if (this.#term !== 0) this.#start(term);
   }
 
