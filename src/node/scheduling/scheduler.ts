@@ -122,7 +122,9 @@ export class Scheduler implements LivenessListener {
     for (const region of regions.values()) {
       const { peer, regionId, inbox } = region;
       if (peer.state === "leader") {
-        // Not rate-limited: leader tasks must end soon, and stepping down needs no election.
+        // A quiesced leader does not check its quorum, so its leader tasks would keep running
+        // beside a successor's. It skips the election queue, because stepping down needs no
+        // election.
         if (peer.isQuiesced && !peer.hasLiveQuorum) inbox.push({ type: "unquiesce" });
       } else if (directory.nodeOf(regionId, peer.quiescedLeader) === nodeId) {
         this.#leaderLost(region, true);
@@ -261,7 +263,8 @@ export class Scheduler implements LivenessListener {
     const { transport, counters, directory } = this.#deps;
     this.#wakeUps = this.#wakeUps.filter(({ lastTick }) => lastTick >= this.#ticks);
     for (const [nodeId, batch] of Map.groupBy(this.#wakeUps, ({ nodeId }) => nodeId)) {
-      // Without a shared region, node heartbeats stop, which wakes the peer as well.
+      // The transport may no longer know a node that shares no region with this one. Node
+      // heartbeats to it stop, which wakes its peer as well.
       if (!directory.hosts(nodeId)) continue;
       counters.messagesSent += batch.length;
       transport.send(nodeId, batch);
