@@ -60,7 +60,8 @@ export function encodeSession(session: Session): Uint8Array {
  * @throws EnvelopeError if the record version is unsupported.
  */
 export function decodeSession(index: number, record: Uint8Array): Session {
-  // The version is the first field. The others may have different types in a later version.
+  // A later version may give the other fields different types. Decode the version, which is the
+  // first field, alone, or a newer record would be reported as malformed instead of too new.
   const { version } = RECORD.decode(record.subarray(0, VERSION_BYTES));
   if (version !== SESSION_RECORD_VERSION) {
     throw new EnvelopeError(
