@@ -82,7 +82,8 @@ export class SnapshotReceiver {
     if (typeof prepare === "string") return prepare;
     this.release(region.regionId, "superseded by a newer transfer");
     const writer = prepare().then(() => this.#store.create(region.regionId, metadata));
-    // `write` and `finish` report the error.
+    // The promise may reject before `write` or `finish` awaits it and reports the error. An
+    // unhandled rejection would crash the process.
     writer.catch(() => {});
     const incoming = { fromNodeId, message, index: metadata.index, receivedBytes: 0 };
     this.#incoming.set(region.regionId, incoming);

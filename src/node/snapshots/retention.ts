@@ -122,7 +122,8 @@ export class SnapshotRetention {
     if (stored !== this.#newest || this.#isCorrupt || this.#stopped) return;
     this.#deps.logger.error(`replacing a corrupt snapshot: ${error}`);
     this.#isCorrupt = true;
-    // An idle region is not ticked.
+    // An idle region is not ticked, so waiting for `tick` could leave the corrupt snapshot in place
+    // until a restart needs it.
     this.#make();
   }
 
@@ -142,7 +143,8 @@ export class SnapshotRetention {
         failures.succeeded();
         return void logger.debug(`${name} was saved`);
       },
-      // Not fatal: the log retains the entries.
+      // The log is compacted only up to a saved snapshot, so a failure loses nothing and need not
+      // stop the node.
       (error) => {
         failures.failed(error);
         logger.warn(`${name} could not be saved: ${String(error)}`);
@@ -162,7 +164,8 @@ export class SnapshotRetention {
           await writer.write(chunk);
         }
         const made = await writer.seal();
-        // A newer snapshot from the leader may have been installed in the meantime.
+        // A newer snapshot from the leader may have been installed meanwhile. Replacing it would
+        // delete the only snapshot that the log continues.
         if ((this.#newest?.metadata.index ?? 0) > metadata.index) await made.remove();
         else this.replace(made);
       } catch (error) {
@@ -170,7 +173,8 @@ export class SnapshotRetention {
         throw error;
       }
     } finally {
-      // Always close the stream, so that the state machine resumes applying.
+      // A state machine may pause applying while its stream is open, and would never resume after a
+      // failed write.
       await iterator.return?.();
     }
   }

@@ -107,7 +107,7 @@ export class SnapshotSender {
     const known = this.#outgoing.get(key);
     if (known?.message.term === message.term && known.report === undefined) return;
     known?.transfer?.abort("the leader's term has changed");
-    // Drop any delayed report, which refers to an earlier snapshot.
+    // A delayed report is about an earlier snapshot, and would end the core's wait for this one.
     this.#outgoing.delete(key);
     this.#outgoing.set(key, {
       region,
@@ -190,11 +190,13 @@ export class SnapshotSender {
       this.#failed(queued, `the node of ${this.#deps.describe("peer", message.to)} is not known`);
       return false;
     }
-    // The recipient may have died while the snapshot was queued.
+    // The recipient may have died while the snapshot was queued. Opening it would cost a snapshot
+    // of the state that nobody receives.
     if (!isRecipientAlive(queued)) return false;
     const current = message.snapshot!.metadata;
     const stored = region.storedSnapshotFor(message.to);
-    // A voter that lost its data refuses a snapshot only if the snapshot lists it as a voter.
+    // A voter that lost its data refuses a snapshot only if it lists it as a voter. It would accept
+    // one from its time as a learner, and then vote again without its former votes and entries.
     const isUsable = stored && isVoter(stored, message.to) === isVoter(current, message.to);
     let opened: ReturnType<SendingRegion["openSnapshot"]>;
     try {
@@ -234,7 +236,8 @@ export class SnapshotSender {
     this.#deps.logger.info(`${nameOf(outgoing, this.#deps)} was delivered (${bytes} bytes)`);
     if (this.#outgoing.get(keyOf(outgoing)) !== outgoing) return;
     const { region, index, message } = outgoing;
-    // The response of a peer that only lacked its state would not end the leader's wait.
+    // A peer that only lacked its state acknowledges no new index, so its response may not end the
+    // leader's wait. Report at once, or it could get no entries until the delay is over.
     const hasEntries = (region.peer.progress?.get(message.to)?.matchIndex ?? 0) >= index;
     const ticks = Math.min(Math.floor(bytes / INSTALLED_BYTES_PER_TICK), INSTALL_TICKS_MAX);
     outgoing.failures = 0;
