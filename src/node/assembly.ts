@@ -99,7 +99,8 @@ export function createComponents(
   const status: StatusExchange = new StatusExchange({
     ...context,
     introduced: (other, address) => unknownPeers.introduced(other, address),
-    // A quiesced leader sends nothing that the stranded replica could admit.
+    // A stranded replica has no leader, and admits an unknown one only when it gets a message from
+    // it. A quiesced leader sends none, so wake the regions that this node leads there.
     onStranded: (other) => scheduler.recovered(other),
   });
   // Each layer may use the components of those before it.
@@ -136,7 +137,8 @@ export function createComponents(
       needsBootstrap: true,
       respond: (from, request) => status.respond(from, request),
     },
-    // The handler refuses a non-member itself, so that the caller knows that nothing changed.
+    // If the router refused a non-member, the caller would see a failed request, and could not tell
+    // whether its change was made. The handler refuses it with a definite outcome.
     memberChange: {
       callers: "identified",
       needsBootstrap: true,
@@ -147,7 +149,8 @@ export function createComponents(
       needsBootstrap: true,
       respond: (_from, join) => admission.respond(join),
     },
-    // The handler checks membership per region. A joining replica knows no members yet.
+    // A joining replica knows no members yet, so the router would refuse every query that it gets.
+    // The handler checks membership per region instead.
     comparison: {
       callers: "identified",
       needsBootstrap: true,
@@ -174,7 +177,8 @@ export async function startTicking(components: NodeComponents): Promise<() => vo
   if (components.shutdown.hasBegun) return () => {};
   for (const region of regions.values()) {
     const { peerId, voters } = region.peer.status();
-    // A sole voter can campaign without waiting for the election timeout.
+    // The election timeout keeps candidates from splitting the vote. A sole voter has no rival, so
+    // waiting would only delay its first write.
     const isAlone = voters.length === 1 && voters[0] === peerId;
     if (isAlone && bootstrap.isComplete) region.inbox.push({ type: "campaign" });
   }
@@ -312,7 +316,8 @@ export async function stopComponents(
   for (const stateMachine of await lifecycle.drain()) {
     await closeOrWarn("a state machine", () => stateMachine.close?.());
   }
-  // Closing the storage unlocks the data directory, so snapshot deletions must finish first.
+  // Closing the storage unlocks the data directory. A snapshot deletion that was still running
+  // could then remove a file of the next node that opens it.
   await components.snapshots.close();
   await closeOrWarn("the storage", () => options.storage.close());
   notifier.stopped(error);

@@ -664,7 +664,8 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
 
   /** Returns the current IDs of the members with a name, ascending. There is at least one. */
   async #named(name: string, options: RequestOptions): Promise<PeerId[]> {
-    // A stale member list could lack the name's latest ID.
+    // A replacement gives a name a new ID. Without the read, a stale member list could direct the
+    // change at the former ID and miss the current one.
     await this.#components.calls.read(options);
     return this.#namedLocally(name, options);
   }

@@ -99,7 +99,8 @@ export class Router implements TransportHandler {
       const region = regions.get(regionId);
       if (region === undefined || region.peerId !== message.to) {
         counters.messagesMisrouted++;
-        // The members of a region are created and destroyed at different times.
+        // The replicas of a region are created and destroyed at different times, so messages for a
+        // missing one are normal, and a warning would be a false alarm.
         if (options.replicas !== undefined || options.storage.tombstones().has(regionId)) continue;
         notifier.warnOnce(
           `misrouted ${regionId}/${message.to}`,
@@ -146,7 +147,8 @@ export class Router implements TransportHandler {
     }
     const tooOld = tooOldError(region.peer.versions, snapshotMembers(message.snapshot?.metadata));
     if (tooOld !== undefined) {
-      // Only the current leader's offer proves the cluster's version. It repeats a rejected one.
+      // If any sender's offer counted, a stale or unverified one could stop this node. Waiting for
+      // the current leader's loses nothing, because a leader repeats a rejected offer.
       const isLeader = message.from === region.peer.leader && message.term === region.peer.term;
       if (isLeader && directory.nodeOf(regionId, message.from) !== 0) this.#deps.fail(tooOld);
       return tooOld.message;
@@ -241,8 +243,8 @@ export class Router implements TransportHandler {
       if (peer.isRemoved(from)) return `${describe("peer", from)} was removed`;
     }
     if (this.#hasNoKnownMembers(region)) {
-      // A joining replica with no configured members cannot verify the sender and has no data at
-      // risk.
+      // A joining replica with no configured members has nobody to ask about the sender, so it
+      // would reject its leader forever. It has no data to put at risk.
       directory.learn(regionId, from, fromNodeId);
       return undefined;
     }
