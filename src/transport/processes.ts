@@ -84,7 +84,8 @@ export class Processes {
     const hasRival = await this.#hasRival(nodeId, process, wasDialed);
     this.#pending.delete(key);
     if (hasRival) return trim(this.#rejected.add(key));
-    // A process that was accepted meanwhile has not been probed, so `check` starts over.
+    // A process that was accepted meanwhile has not been probed, so replacing it could displace a
+    // live one. `check` starts over.
     if (this.#accepted.get(nodeId) !== incumbent) return;
     trim(this.#accepted.set(nodeId, process));
     this.#deps.onAccepted?.(nodeId);

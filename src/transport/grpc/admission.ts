@@ -57,7 +57,8 @@ export function rejectionOf(
 function targetRejection(hello: Hello, context: Context, identity: string): StreamRejection {
   const { id } = context.options;
   const counter = "rejectedTarget";
-  // Members dial a lost node until its successor, which may have the same address, replaces it.
+  // Members dial a lost node until its successor, which may have the same address, replaces it. A
+  // warning would be a false alarm during every such replacement.
   if (hello.identity !== "" && (identity === "" || identity === hello.identity)) {
     const reason = "a replica with another node ID answers at this address. This is expected " +
       "while a member is being replaced; otherwise correct the address";
@@ -84,7 +85,8 @@ export function callerRejection(
         `${PROTOCOL_VERSIONS.max}, the dialer ${min} to ${max}. Upgrade the older node`,
     };
   }
-  // A member that discovers its cluster has a name, but no node ID yet.
+  // A replica that discovers its cluster has a name, but no node ID yet. Checking its certificate
+  // against an ID would keep it from joining.
   const hasNoId = hello.toNode === ANY_NODE && context.options.tls?.bindsNames;
   return certificateRejection(hasNoId ? ANY_NODE : hello.fromNode, context, certificate);
 }
@@ -116,7 +118,8 @@ function identityRejection(
       `named ${quoted(hello.clusterId)}: ` +
       `its identity is ${hello.identity}`;
   const expected = identity !== "" && hello.identity !== "" ? `, expected ${identity}` : "";
-  // Members finish bootstrapping or joining at different times.
+  // Members finish bootstrapping or joining at different times, so a slower one would warn during a
+  // normal start.
   const isExpected = identity === "";
   return {
     counter: "rejectedCluster",

@@ -70,21 +70,25 @@ export function callLimits(context: Context): ServerInterceptor {
       const violation = meter.check(chunk);
       if (violation !== undefined) return reject(violation);
       if (meter.isAccepted) {
-        // An accepted stream consumes each message as soon as it is complete.
+        // An accepted stream consumes each message as soon as it is complete. Keeping the charge
+        // would exhaust the budget with memory that is already free.
         if (meter.messages > messages) charge.release();
         if (meter.isAtBoundary || isMember()) return;
       }
-      // A flood must not keep a member from connecting.
+      // A flood of unfinished handshakes can exhaust the budget. A short, complete hello is exempt,
+      // or no member could connect meanwhile.
       const isShortHello = meter.isAtBoundary && meter.messages === 1 &&
         meter.receivedBytes <= SHORT_HELLO_BYTES;
       if (isShortHello || charge.add(chunk)) return;
       reject({ code: status.RESOURCE_EXHAUSTED, details: "too many unfinished handshakes" });
     };
     stream.once("close", charge.release);
-    // Runs before grpc-js buffers the chunk. It discards the data of a call that has ended.
+    // Inspect a chunk before grpc-js does, or it would be buffered before the limits apply. grpc-js
+    // discards the data of a call that has ended.
     stream.prependListener("data", inspect);
 
-    // A unary handler starts only when its request is complete, so it cannot time that itself.
+    // A unary handler starts only when its request is complete. Without this timer, a caller that
+    // never completes it would keep the call open.
     const timer = method.requestStream ? undefined : setTimeout(() => {
       const details = `no request within ${options.connectTimeoutMs} ms`;
       call.sendStatus({ code: status.DEADLINE_EXCEEDED, details });
@@ -149,7 +153,8 @@ export class HandshakeBudget {
     let lastBuffer: ArrayBufferLike | undefined;
     return {
       add: ({ buffer }) => {
-        // A chunk is a view, which retains the whole buffer of its socket read.
+        // A chunk is a view, which retains the whole buffer of its socket read. Charging its length
+        // would let small chunks hold far more memory than the budget.
         const bytes = PIECE_BYTES + (buffer === lastBuffer ? 0 : buffer.byteLength);
         const share = this.#shares.get(address) ?? new Share();
         if (!this.#budget.hasCapacity(share, bytes)) return false;

@@ -56,12 +56,14 @@ export class PeerClient extends Client {
     const endpoints = endpointsOf(address);
     const index = (cursors.get(nodeId) ?? 0) % endpoints.length;
     const endpoint = endpoints[index];
-    // A TLS endpoint is never dialed in plaintext, even if this node has no certificate.
+    // This node may have no TLS options. Without the fallback, it would send plaintext to an
+    // endpoint that was configured for TLS.
     const tls: ConnectionOptions | undefined = options.tls?.dialOptions(nodeId, endpoint) ??
       (endpoint.isSecure ? { host: endpoint.host } : undefined);
     const credentials = new ClosableCredentials(tls, () => this.#handshake = "tcp");
     const { host, port } = endpoint;
-    // Discovery accepts any node, so it must not dial an address that the name may have lost.
+    // A cached address may belong to another host by now. Discovery accepts any node, so its
+    // handshake would not detect that.
     const named = port === undefined || isIP(host) !== 0
       ? undefined
       : resolvedChannel(host, port, SYSTEM_RESOLVER.addresses.answers(host, nodeId !== ANY_NODE));
@@ -120,7 +122,8 @@ export class PeerClient extends Client {
     this.makeUnaryRequest(path, requestSerialize, responseDeserialize, request, (error, bytes) => {
       if (this.#isClosed) return;
       if (!error) return done(null, bytes);
-      // grpc-js reports a wrong number of responses as UNIMPLEMENTED, although the method ran.
+      // grpc-js reports a wrong number of responses as UNIMPLEMENTED, although the method ran. The
+      // caller would conclude that its request had no effect.
       const isMiscounted = /^(No message|Too many responses) received/.test(error.details);
       done(
         isMiscounted ? { code: status.INTERNAL, details: error.details } : this.#summarize(error),
@@ -147,7 +150,8 @@ export class PeerClient extends Client {
 
   /** Reduces the description of a failed connection attempt to its cause, without a timestamp. */
   #summarize({ code, details }: StatusError): StatusError {
-    // The node may accept this one at its next endpoint, which sees another source address.
+    // The rejection may be due to this node's source address, so the same endpoint would repeat it.
+    // The next endpoint may see another source address.
     if (details?.startsWith(CONNECTION_REJECTED)) this.#skipEndpoint();
     const cause = /^No connection established\. Last error: (?:Error: )?(.*)/.exec(details)?.[1];
     if (cause === undefined) return { code, details };
@@ -160,7 +164,8 @@ export class PeerClient extends Client {
 
   /** Explains a failure after the TCP handshake. A listener that rejects TLS may just disconnect. */
   #handshakeFailure(): string {
-    // A listener that is closing, as when a replica has been admitted, looks the same.
+    // A listener that is closing, as when a replica has been admitted, looks the same. Blaming TLS
+    // alone would send the operator after a fault that may not exist.
     const closed = "it closed the connection: it is restarting, or";
     const error: NodeJS.ErrnoException | undefined = this.#credentials.lastError;
     if (!this.#credentials._isSecure()) return `${closed} may require TLS`;

@@ -138,7 +138,8 @@ class IncomingStream extends PeerStream {
   protected receive(nodeId: number, bytes: Uint8Array): void {
     if (bytes.length === 0 && this.#probes.length > 0) return this.#probes.shift()!(this.process);
     const { counters, options } = this.context;
-    // The node ID may have been assigned to another member since the handshake.
+    // The node ID may have been assigned to another member since the handshake. Without another
+    // check, this stream could send in that member's name.
     const rejection = options.tls?.bindsNames &&
       certificateRejection(nodeId, this.context, this.#certificate);
     if (rejection) return this.reject(rejection);

@@ -287,7 +287,7 @@ export class OutgoingLink {
     const end = this.#sentBytes;
     const call = this.#call!;
     call.write(bytes, () => {
-      // grpc-js sends a copy.
+      // grpc-js sends a copy, so freeing the frame cannot corrupt data that is still in flight.
       freeBytes(bytes);
       if (this.#call === call) this.#onWritten(end);
     });
@@ -330,13 +330,15 @@ export class OutgoingLink {
     const isRestarting = options.nowMs() - (this.#stoppedAtMs ?? -Infinity) < RESTART_MS;
     if (!isRestarting || reason === SECOND_PROCESS) {
       log.warn(
-        // An earlier outage must not suppress a rejection that only the operator can resolve.
+        // Warnings are throttled by key. With a single key, an earlier outage would suppress a
+        // rejection that only the operator can resolve.
         `${reason === SECOND_PROCESS ? "rejected" : "down"}:${this.#nodeId}`,
         `${this.#context.describe(this.#nodeId)} at ${this.address} ` +
           `${lost ? "is no longer reachable" : "cannot be reached"}: ${reason}`,
       );
     }
-    // Failover waits for the outcome of the next attempt.
+    // Failover waits for the outcome of the next attempt, so a backoff after a stable connection
+    // would prolong the time without a leader.
     this.#timer = setTimeout(() => this.#connect(), wasStable ? 0 : this.#backoff.next());
   }
 

@@ -223,7 +223,8 @@ function open(context: Context, call: AskCall, peer: string): AskRequest {
     const reason = errorMessage(error);
     throw handshakeRejection(context, peer, { counter: "rejectedHandshake", reason });
   }
-  // A node without a cluster identity may send requests, which it needs to bootstrap or join.
+  // A node gets its cluster identity by sending requests. Requiring one here would keep it from
+  // ever bootstrapping or joining.
   const identity = request.hello.identity && context.identity;
   const isDiscovery = request.hello.toNode === ANY_NODE && context.handler?.describe !== undefined;
   const rejected = isDiscovery
@@ -236,7 +237,8 @@ function open(context: Context, call: AskCall, peer: string): AskRequest {
   // The certificate is checked first, so it is valid if the IDs were rejected.
   const hasOtherIds = ["rejectedCluster", "rejectedTarget"].includes(rejected.counter);
   if (hasOtherIds && context.identity === "") {
-    // The request was meant for the former member at this address.
+    // The request was meant for the former member at this address. It may be the only way for a
+    // wiped replica to learn where its cluster is.
     context.callHandler((handler) => handler.misdirected?.(request.body));
   }
   throw handshakeRejection(context, peer, rejected);

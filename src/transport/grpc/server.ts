@@ -69,7 +69,8 @@ export class PeerServer {
       interceptors: [callLimits(context)],
     });
     this.#server.addService(RAFT_SERVICE, handlers);
-    // The listener terminates TLS and reloads certificates.
+    // The listener terminates TLS, so that it can reload certificates. With credentials, grpc-js
+    // would start a second handshake on the decrypted connection.
     const injector = this.#server.createConnectionInjector(ServerCredentials.createInsecure());
     this.#listeners = options.listen.map(({ isSecure }) => {
       const trust = isSecure === false ? undefined : options.tls;
@@ -118,10 +119,11 @@ export class PeerServer {
 
   /** Logs a rejected connection. If it is open, its certificate is from the CA: tells it the reason. */
   #reject(socket: Socket, sender: string | undefined, reason: string): void {
-    // Warnings are throttled by counter, so failed handshakes do not hide a member's problem.
+    // Warnings are throttled by counter. With a single counter, failed handshakes would hide the
+    // problem with a member's certificate.
     const counter = socket.destroyed ? "rejectedHandshake" : "rejectedCertificate";
     this.#context.recordRejection(counter, String(sender), reason);
-    // The slot's timer closes the connection of a caller that stays.
+    // A rejected caller could keep the connection open, so leave it to the slot's timer to close.
     if (!socket.destroyed) this.#context.slots.replaceSocket(socket);
     if (socket.destroyed) return;
     const headers = {

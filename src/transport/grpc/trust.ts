@@ -188,7 +188,8 @@ export class PeerTrust {
   /** Returns whether a caller may use a member name. Any caller may, unless names are bound. */
   mayClaim(name: string, certificate: Uint8Array | undefined): boolean {
     if (this.#peerName === undefined) return true;
-    // A plaintext listener beside TLS serves the existing members, but admits no new one.
+    // A plaintext listener beside TLS serves the existing members. If its callers could claim a
+    // name, anyone who reaches it could join.
     return Boolean(certificate?.length) && this.#names?.hasName(certificate!, name) === true;
   }
 
@@ -246,7 +247,8 @@ export class PeerTrust {
     return {
       ...common,
       ...(ca !== undefined && { ca: pemBytes(ca) }),
-      // An intermediate CA is a trust anchor even without its root.
+      // Without this, a CA file that holds an intermediate CA but not its root would verify no
+      // peer.
       allowPartialTrustChain: true,
       cert: pemBytes(certificate),
       key: pemBytes(privateKey),

@@ -133,7 +133,8 @@ export class Listener {
       const { remoteAddress } = (socket as { _parent?: Socket })._parent ?? socket;
       const { authorizationError } = socket;
       socket.destroy();
-      // A failed verification is reported as a reset. Other resets come from health checks.
+      // A failed verification is reported as a reset, and so is a health check that disconnects.
+      // Going by the error code would either hide the former or log the latter.
       if (authorizationError) {
         rejected(
           socket,

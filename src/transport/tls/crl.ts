@@ -86,7 +86,7 @@ function readSerialNumbers(path: string): Set<bigint> {
 }
 
 function serialNumbersOf(der: Uint8Array): bigint[] {
-  // The parser's default node limit allows only a few thousand entries.
+  // The parser's default node limit would reject a list of more than a few thousand entries.
   const { result } = fromBER(new Uint8Array(der), { maxNodes: der.length + 1 });
   if (result.error !== "") throw new Error(result.error);
   // RFC 5280 §5.1: the entries are the only sequence after `thisUpdate`. `GeneralizedTime` is a

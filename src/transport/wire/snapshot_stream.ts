@@ -57,7 +57,8 @@ export function encodeSnapshotFrame(frame: SnapshotFrame): Uint8Array {
     });
   }
   if (frame.kind !== "abort") return FRAME.encode(frame);
-  // Truncates at a character boundary.
+  // The limit is in bytes, and cutting the encoded text could split a character. `encodeInto` stops
+  // at a character boundary.
   const { read } = new TextEncoder().encodeInto(frame.reason, new Uint8Array(REASON_BYTES_MAX));
   return FRAME.encode({ abort: frame.reason.slice(0, read) });
 }
