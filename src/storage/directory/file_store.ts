@@ -126,13 +126,15 @@ export class FileSnapshotStore implements SnapshotStore {
 
   create(regionId: number, metadata: SnapshotMetadata): Promise<SnapshotWriter> {
     const { index } = metadata;
-    // Names must be unique, because a superseded snapshot may still be writing.
+    // A superseded snapshot of the same index may still be writing. Without the serial number, both
+    // would use one file.
     const path = join(this.#directory, `region-${regionId}-${index}-${++this.#serial}`);
     const operation = `store the snapshot of index ${index} of region ${regionId}`;
     try {
       this.#makeDirectory();
       const checkSpace = this.guardSpace();
-      // An existing file could be a symlink or belong to another user.
+      // An existing file could be a symlink or belong to another user. Writing to it would
+      // overwrite the link's target or disclose the state.
       rmSync(path + ARRIVING, { force: true });
       const file = openSync(path + ARRIVING, "wx", PRIVATE_FILE_MODE);
       return Promise.resolve(
@@ -170,7 +172,8 @@ export class FileSnapshotStore implements SnapshotStore {
       if (keptRegions?.has(regionId)) continue;
       const path = join(this.#directory, name);
       if (locations.has(path)) continue;
-      // This throws for the file of a newer release, which may not be obsolete.
+      // A newer release's file may not be obsolete, and deleting it after a rollback could lose the
+      // state. `footerOf` throws for such a file.
       if (isSealed) footerOf(path);
       await this.#changes.remove(path);
     }
@@ -182,7 +185,8 @@ export class FileSnapshotStore implements SnapshotStore {
       for (const { name } of names) {
         await this.#changes.track(rm(join(this.#directory, name), { force: true }));
       }
-      // Earlier deletions were not synced either.
+      // Sync even if no file was left: earlier deletions were not synced, so a power failure could
+      // bring those files back.
       if (existsSync(this.#directory)) syncDirectory(this.#directory);
     } catch (cause) {
       throw fileError(`delete the snapshots of region ${regionId}`, cause);
@@ -304,7 +308,7 @@ class FileWriter implements SnapshotWriter {
     try {
       if (this.#file !== undefined) this.#close();
     } catch {
-      // The file is deleted even if closing fails.
+      // Throwing here would skip the deletion, and leave the partial file on disk.
     }
     await this.#changes.remove(this.#path + ARRIVING);
     // `seal` may have failed after the rename. A successfully sealed file belongs to the caller.

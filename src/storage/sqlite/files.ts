@@ -199,7 +199,7 @@ function agreedLibraryVersion(database: Connection): number {
   try {
     return Number(database.prepare(sql).first()?.[0]);
   } catch {
-    // Loading the rows reports their corruption.
+    // Loading the rows reports their corruption precisely. Throwing here would hide that report.
     return 0;
   }
 }
@@ -262,7 +262,8 @@ function prepareTables(database: Connection, identity: NodeIdentity): void {
     const checksum = identityChecksum(identity, FORMAT_VERSION);
     database.run("REPLACE INTO node_identity VALUES (1, ?, ?, ?, ?)", ...row, checksum);
   } else {
-    // BEGIN IMMEDIATE succeeds on a read-only file, so test write access with a no-op write.
+    // BEGIN IMMEDIATE succeeds on a read-only file. Without this no-op write, the node would open,
+    // and fail at its first append.
     database.run("DELETE FROM node_identity WHERE false");
   }
   database.run("COMMIT");

@@ -148,7 +148,8 @@ function checkRow(
   cacheBytesMax: number,
   report: ReportCorruption,
 ): void {
-  // The row awaits deletion after a compaction or snapshot.
+  // Rows are deleted some time after a compaction or snapshot. One that remains would be reported
+  // as a gap in the log.
   if (index <= region.state.truncatedIndex) return;
   const { regionId, lastIndex, lastTerm } = region;
   if (index !== lastIndex + 1) {

@@ -154,7 +154,7 @@ export class SqliteNodeStorage implements NodeStorage {
       writer = new LogWriter(database, path);
       const storage = new SqliteNodeStorage(options, database, writer, unlock);
       const regions = loadRegions(database, storage.#shared.cacheBytesMax, throwingReport(path));
-      // The first checkpoint blocks, so it runs before the node does.
+      // The first checkpoint blocks the event loop. Once the node runs, it would delay heartbeats.
       await writer.checkpoint();
       for (const region of regions) storage.#add(region);
       storage.#committer.reclaim();
@@ -243,7 +243,8 @@ export class SqliteNodeStorage implements NodeStorage {
     const group = this.#committer.group();
     const region = this.#regions.get(regionId);
     if (region !== undefined) {
-      // Operations run in order, so the slot can be reused immediately.
+      // The slot can be reused at once: operations run in order, so this deletion cannot remove the
+      // rows of the slot's next region.
       region.destroy(group);
       this.#slots.delete(region.slot);
       this.#lowestFreeSlot = Math.min(this.#lowestFreeSlot, region.slot);

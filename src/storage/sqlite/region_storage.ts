@@ -199,7 +199,8 @@ export class SqliteRaftStorage extends RegionReads implements RaftStorage, Group
   destroy(group: WriteGroup): void {
     this.#isDestroyed = true;
     this.#failure = destroyedError(this.regionId);
-    // A group saves its regions' rows last, when this one no longer exists.
+    // A group saves its regions' rows last. It would find this one's row deleted, and report
+    // corruption.
     group.regions.delete(this);
     group.operations.push((transaction) => transaction.destroyRegion(this));
     group.bytes += (this.#state.lastIndex - this.#state.truncatedIndex) * SWEPT_ROW_BYTES;
@@ -277,14 +278,16 @@ export class SqliteRaftStorage extends RegionReads implements RaftStorage, Group
     for (const write of this.#pending) limit = Math.min(limit, write.lowIndex - 1);
     this.#cache.evict(0, Math.min(limit, this.#durableCommit - CACHED_COMMITTED_ENTRIES));
     this.#cache.evict(this.#shared.cacheBytesMax, limit);
-    // Updated last, because the entries that this write commits have yet to be applied.
+    // The entries that this write commits have yet to be applied. Updating this before the eviction
+    // could drop them from the cache just before they are read.
     this.#durableCommit = hardState.commitIndex;
   }
 
   /** Queues deletion of the next batch of obsolete rows, at or below a durable truncated index. */
   #sweep(truncatedIndex: number): void {
     if (this.#sweptTo >= truncatedIndex || this.#committer.closing || this.#isDestroyed) return;
-    // A snapshot can be far ahead of the log that it replaces, so skip the indexes without a row.
+    // A snapshot can be far ahead of the log that it replaces. Skip the indexes without a row, or
+    // the sweep would spend many transactions on deleting nothing.
     const low = this.#shared.reader.lowestRow(this.slot, this.#sweptTo + 1, truncatedIndex);
     this.#sweptTo = Math.min((low ?? Infinity) + SWEEP_ROWS - 1, truncatedIndex);
     if (low === undefined) return;

@@ -223,7 +223,8 @@ export function decodeRegion(row: SqlValue[]): RegionRow | undefined {
 export function snapshotChecksum(regionId: number, index: number, data: Uint8Array): number {
   if (!isBytes(data)) return NaN;
   const head = crc32(`${regionId}\n${index}\n${data.length}`);
-  // On Node 22, `crc32` returns 0 for an empty blob read from SQLite.
+  // On Node 22, `crc32` returns 0 for an empty blob read from SQLite, so an intact row would fail
+  // its checksum.
   return data.length > 0 ? crc32(data, head) : head;
 }
 

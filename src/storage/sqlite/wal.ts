@@ -106,7 +106,8 @@ function scan(all: Iterable<Frame>, path: string): WalScan {
       ended = true;
     }
   }
-  // Stale frames from before the last WAL reset are not corruption.
+  // A WAL reset leaves the earlier frames in the file. They fail validation too, and would be
+  // mistaken for a torn write.
   const torn = corrupt !== undefined && (corrupt.current || ended);
   return { frames, transactions, tornFrame: torn ? (corrupt as Frame).number : 0 };
 }

@@ -49,7 +49,8 @@ export function discardUnusedStorage(
   whileLocked(directory, (path) => {
     const stored = read(path);
     if (stored === undefined || isUsed(stored)) return;
-    // A WAL without its database counts as corruption, so it goes first.
+    // Delete the WAL first. Otherwise a crash could leave it without its database, which the next
+    // start would report as corruption.
     for (const suffix of ["-shm", "-wal", ""]) {
       rmSync(path + suffix, { force: true });
       syncDirectory(directory);

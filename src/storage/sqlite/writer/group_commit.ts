@@ -204,7 +204,8 @@ export class GroupCommitter {
     this.#appendedBytes = 0;
     this.#after(delayMs, () => {
       if (this.failure !== undefined) return;
-      // A step runs only after an interval with few writes.
+      // A vacuum step shares the disk with appends and would delay them, so it runs only after an
+      // interval with few writes.
       if (delayMs !== VACUUM_INTERVAL_MS) this.#scheduleVacuum(VACUUM_INTERVAL_MS);
       else if (this.#appendedBytes >= BUSY_BYTES) this.#scheduleVacuum(VACUUM_DELAY_MS);
       else this.reclaim();
@@ -219,7 +220,8 @@ export class GroupCommitter {
         const group = this.group();
         group.operations.push((transaction) => transaction.vacuum(VACUUM_PAGES));
         group.bytes += VACUUM_PAGES * VACUUM_WAL_BYTES;
-        // The last step forces a checkpoint, which shrinks the file.
+        // The file shrinks only at a checkpoint, which an idle node might never reach, so the last
+        // step forces one.
         if (excess <= VACUUM_PAGES) group.bytes += this.#limits.checkpointBytes;
         group.promise.then(() => this.#scheduleVacuum(VACUUM_INTERVAL_MS), () => {});
       }

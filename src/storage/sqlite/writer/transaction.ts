@@ -135,7 +135,8 @@ export class Transaction {
 
   /** Rewrites one page unchanged, as the first transaction of a WAL. See `writer.ts`. */
   reset(): void {
-    // SQLite skips an update that changes nothing.
+    // SQLite skips an update that changes nothing, and would write no frame. Negating twice dirties
+    // the page.
     const negate = "UPDATE node_identity SET format_version = -format_version";
     this.#database.run(negate);
     this.#database.run(negate);

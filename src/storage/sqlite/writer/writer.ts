@@ -112,9 +112,11 @@ export class LogWriter {
 
   /** Whether a reset transaction would change only the first sector of the WAL. */
   #isResetAtomic(): boolean {
-    // A reset also truncates an oversized WAL, which must not precede the new header.
+    // A reset also truncates an oversized WAL. If a power failure kept the truncation but not the
+    // new header, recovery would replay a prefix of the old frames.
     if (!this.#wasReset || fstatSync(this.#walFile).size > LOG_BYTES_KEPT) return false;
     // After a checkpoint by another process, the WAL starts with an ordinary transaction.
+    // Overwriting its first frame with another page would change more than one sector.
     const page = new DataView(new ArrayBuffer(4));
     readSync(this.#walFile, new Uint8Array(page.buffer), 0, page.byteLength, FIRST_FRAME_OFFSET);
     return page.getUint32(0) === this.#resetPage;
