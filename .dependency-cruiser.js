@@ -49,6 +49,7 @@ const MODULES = {
       "transport",
       "node",
       "base/address.ts",
+      "base/files.ts",
       "base/histogram.ts",
       "base/option_names.ts",
       "embed/monitor",

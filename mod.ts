@@ -5,7 +5,7 @@
  * Other entry points of `@flaredb/raft`:
  *
  * - `/sqlite`, `/drizzle`: a state machine on your own SQLite tables, and Drizzle ORM for it.
- * - `/node`: `Node`, for use with a custom storage or transport.
+ * - `/node`: `Node`, for assembling a node by hand.
  * - `/storage`, `/storage/sqlite`, `/transport`, `/transport/grpc`: their interfaces and
  *   implementations.
  * - `/raft`: the consensus core, without gRPC or SQLite.
@@ -50,6 +50,8 @@ export type {
   OpenMultiRegionOptions,
   OpenNodeOptions,
   OpenOptions,
+  StorageProvider,
+  TransportSettings,
 } from "./src/embed/open/mod.ts";
 export type { MetricsRegistry } from "./src/embed/monitor/mod.ts";
 export type { Node } from "./src/node/mod.ts";

@@ -51,26 +51,14 @@ export {
 export { replaceFile } from "../embed/backup/save.ts";
 export { storageChecks } from "../embed/backup/verify.ts";
 export { FREE_FRACTION_MIN, readSpace } from "../embed/monitor/disk_space.ts";
-export {
-  allDivergences,
-  countersOf,
-  DiskSpaceMonitor,
-  type Labels,
-  type Metrics,
-  raftMetrics,
-  warnOfEnvironment,
-} from "../embed/monitor/mod.ts";
+export { allDivergences, type Labels, type Metrics, raftMetrics } from "../embed/monitor/mod.ts";
 export { warnOfOpenPaths } from "../embed/monitor/warnings.ts";
-export { type AdminTarget, placeByName } from "../embed/open/mod.ts";
+export { type AdminTarget, NodeAssembly, StoredIdentity } from "../embed/open/mod.ts";
 export { type BackupChunk, backupChunks, type OpenBackup } from "../storage/backup_format.ts";
-export { checkApplicationVersion, recordedMachine } from "../node/mod.ts";
 export { BACKUP_OPTIONS } from "../node/contract/options.ts";
 export type { DigestChunk } from "../node/contract/state_machine.ts";
 export {
-  type AutoJoin,
-  holdsMember,
   NAME_LENGTH_MAX,
-  namedMembers,
   type NamedReplica,
   SYSTEM_CLOCK,
   wasBootstrappedAlone,
@@ -85,11 +73,9 @@ export { type DecodeOptions, fieldRule } from "../proto/mod.ts";
 export { checkInteger, SILENT_LOGGER } from "../raft/mod.ts";
 export {
   checkWal,
-  discardUnusedStorage,
   type DumpRecord,
   dumpStorage,
   readStoredNode,
-  type StoredNode,
   withReadOnlyPath,
 } from "../storage/sqlite/mod.ts";
 export {
@@ -129,4 +115,4 @@ export {
   protocolOptions,
   serverContext,
 } from "../transport/tls/mod.ts";
-export { openBackup, requireRestored } from "../storage/directory/mod.ts";
+export { openBackup } from "../storage/directory/mod.ts";

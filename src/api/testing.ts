@@ -7,7 +7,14 @@
 export { TestCluster } from "../embed/testing/mod.ts";
 
 export type * from "./types/node.ts";
-export type { AdminPort, NodeOf, OpenNodeOptions, OpenOptions } from "../embed/open/mod.ts";
+export type {
+  AdminPort,
+  NodeOf,
+  OpenNodeOptions,
+  OpenOptions,
+  StorageProvider,
+  TransportSettings,
+} from "../embed/open/mod.ts";
 export type { MetricsRegistry } from "../embed/monitor/mod.ts";
 export type { Node } from "../node/mod.ts";
 export type { RaftError } from "../raft/mod.ts";

@@ -83,6 +83,7 @@ export { requestInit } from "./join/init.ts";
 export {
   findPlacement,
   holdsMember,
+  initialPlacement,
   isStoredAs,
   type NamedReplica,
   type Placement,

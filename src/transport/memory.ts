@@ -11,6 +11,7 @@ import { applyOptionTable, type OptionTable } from "../raft/mod.ts";
 import type { Transport } from "./contract.ts";
 import { TransportError } from "./errors.ts";
 import { type Delivery, type Envelope, MemoryNode } from "./memory_node.ts";
+import { NO_ID } from "./processes.ts";
 
 /** Options for a `MemoryNetwork`. */
 export interface MemoryNetworkOptions {
@@ -45,6 +46,7 @@ export class MemoryNetwork {
   readonly #mode: "auto" | "manual";
   readonly #queueMessagesMax: number;
   readonly #nodes = new Map<number, MemoryNode>();
+  readonly #listeners = new Map<string, MemoryNode>();
   readonly #cuts = new Set<string>();
   #deliveryPolicy: (envelope: Envelope) => readonly number[] = () => NO_DELAY;
   #events: Event[] = [];
@@ -63,9 +65,14 @@ export class MemoryNetwork {
     this.#queueMessagesMax = queueMessagesMax;
   }
 
-  /** Creates a node's transport. A node ID can be reused after its transport is closed. */
-  transport(nodeId: number): Transport {
-    return new MemoryNode(nodeId, this, this.#queueMessagesMax);
+  /**
+   * Creates a node's transport. A node ID can be reused after its transport is closed.
+   *
+   * @param address The node's peer address, at which `discover` finds it. Needed only for members
+   * that join by name. Everything else is routed by node ID.
+   */
+  transport(nodeId: number, address?: string): Transport {
+    return new MemoryNode(nodeId, this, this.#queueMessagesMax, address);
   }
 
   /**
@@ -137,12 +144,27 @@ export class MemoryNetwork {
     if (this.#nodes.has(node.nodeId)) {
       throw new TransportError("LISTEN_FAILED", `node ${node.nodeId} is already on the network`);
     }
-    this.#nodes.set(node.nodeId, node);
+    if (node.address !== undefined) {
+      if (this.#listeners.has(node.address)) {
+        throw new TransportError("LISTEN_FAILED", `${node.address} is already in use`);
+      }
+      this.#listeners.set(node.address, node);
+    }
+    // All replicas that wait for an ID share this placeholder, so a second one could not start.
+    if (node.nodeId !== NO_ID) this.#nodes.set(node.nodeId, node);
   }
 
   /** @internal */
   detach(node: MemoryNode): void {
     if (this.#nodes.get(node.nodeId) === node) this.#nodes.delete(node.nodeId);
+    if (node.address !== undefined && this.findAt(node.address) === node) {
+      this.#listeners.delete(node.address);
+    }
+  }
+
+  /** @internal */
+  findAt(address: string): MemoryNode | undefined {
+    return this.#listeners.get(address);
   }
 
   /** @internal */

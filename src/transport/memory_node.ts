@@ -53,6 +53,8 @@ export interface MemoryPaths {
   detach(node: MemoryNode): void;
   /** Returns the attached node with this ID, if any. */
   find(nodeId: number): MemoryNode | undefined;
+  /** Returns the attached node with this address, if any. */
+  findAt(address: string): MemoryNode | undefined;
   /** Returns one delay, in rounds, for each copy of the message to deliver. */
   deliveryDelays(envelope: Envelope): readonly number[];
   /** Whether messages from one node to another are being dropped. */
@@ -74,6 +76,7 @@ export interface Link {
 /** One node's transport on an in-memory network. */
 export class MemoryNode implements Transport {
   readonly nodeId: number;
+  readonly address: string | undefined;
   readonly #network: MemoryPaths;
   readonly #queueMessagesMax: number;
   readonly #counts: TransportCounters = new TransportCounters();
@@ -84,7 +87,8 @@ export class MemoryNode implements Transport {
   #closed = false;
   #identity = "";
 
-  constructor(nodeId: number, network: MemoryPaths, queueMessagesMax: number) {
+  constructor(nodeId: number, network: MemoryPaths, queueMessagesMax: number, address?: string) {
+    this.address = address;
     this.nodeId = nodeId;
     this.#network = network;
     this.#queueMessagesMax = queueMessagesMax;
@@ -156,7 +160,28 @@ export class MemoryNode implements Transport {
     const mismatch = this.#identity === "" ? undefined : this.#mismatch(nodeId);
     const linkError = this.#linkError(nodeId) ?? mismatch;
     if (linkError !== undefined) throw new NoResponseError(nodeId, linkError, false);
-    const response = this.#network.find(nodeId)!.#handleRequest(this.nodeId, request.slice());
+    const other = this.#network.find(nodeId)!;
+    const respond = other.#handler?.respond?.bind(other.#handler, this.nodeId, request.slice());
+    return await this.#awaitResponse(nodeId, other.#handleRequest(respond), timeoutMs);
+  }
+
+  /** Sends a request to an address. There are no credentials, so a caller may claim any name. */
+  async discover(address: string, request: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
+    checkBody("request", 0, request);
+    await new Promise<void>((resolve) => this.#network.report(resolve));
+    const other = this.#network.findAt(address);
+    if (this.#closed || other === undefined || this.#network.isCut(this.nodeId, other.nodeId)) {
+      throw new NoResponseError(0, `${address} is unreachable`, false);
+    }
+    const describe = other.#handler?.describe?.bind(other.#handler, request.slice(), () => true);
+    return await this.#awaitResponse(other.nodeId, other.#handleRequest(describe), timeoutMs);
+  }
+
+  async #awaitResponse(
+    nodeId: number,
+    response: Promise<Uint8Array>,
+    timeoutMs: number,
+  ): Promise<Uint8Array> {
     const body = await new Promise<Uint8Array>((resolve, reject) => {
       const reason = `timed out after ${timeoutMs} ms`;
       const timer = setTimeout(() => reject(new NoResponseError(nodeId, reason, true)), timeoutMs);
@@ -170,16 +195,15 @@ export class MemoryNode implements Transport {
   }
 
   /** Passes an incoming request to the handler. */
-  async #handleRequest(fromNodeId: number, request: Uint8Array): Promise<Uint8Array> {
-    const handler = this.#handler;
+  async #handleRequest(respond: (() => Promise<Uint8Array>) | undefined): Promise<Uint8Array> {
     const nodeId = this.nodeId;
-    if (handler?.respond === undefined) {
+    if (respond === undefined) {
       throw new NoResponseError(nodeId, "the node has no request handler", false, {
         isUnimplemented: true,
       });
     }
     try {
-      const body = await handler.respond(fromNodeId, request);
+      const body = await respond();
       checkBody("response", nodeId, body);
       return body;
     } catch (cause) {

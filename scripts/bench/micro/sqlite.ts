@@ -20,7 +20,7 @@ type Member = Node<Row, number>;
 
 function openSqlite(options: OpenNodeOptions): Promise<Member> {
   const machine = new SqliteMachine({
-    path: join(options.data, "app.db"),
+    path: join(options.data!, "app.db"),
     schema: "CREATE TABLE items (id INTEGER PRIMARY KEY, name TEXT, amount INTEGER)",
     apply: (db, { name, amount }: Row) =>
       db.run("INSERT INTO items (name, amount) VALUES (?, ?)", name, amount),

@@ -16,17 +16,18 @@ export interface CounterSources {
   readonly node: {
     status(): Pick<NodeStatus, "nodeCounters"> & Partial<Pick<NodeStatus, "counters">>;
   };
-  readonly storage: { counters(): object; commitDurations(): Histogram };
+  readonly storage: { counters(): object; commitDurations(): Histogram } | undefined;
   readonly transport: { counters(): object };
   readonly certificates: Record<"peer" | "client", { readonly daysLeft: number } | undefined>;
-  readonly space: DiskSpaceMonitor;
+  readonly space: DiskSpaceMonitor | undefined;
 }
 
 /** Collects all counters. A value is undefined if it is not applicable or not yet measured. */
 export function allCountersOf(sources: CounterSources): Partial<Counters> {
-  const { node, storage, transport, certificates, space: { freeFraction } } = sources;
+  const { node, storage, transport, certificates, space } = sources;
+  const freeFraction = space?.freeFraction;
   const { counters = {}, nodeCounters } = node.status();
-  const transactionSeconds = storage.commitDurations().latestMedian;
+  const transactionSeconds = storage?.commitDurations().latestMedian;
   const components = {
     node: {
       ...nodeCounters,
@@ -35,7 +36,7 @@ export function allCountersOf(sources: CounterSources): Partial<Counters> {
     },
     peer: counters,
     storage: {
-      ...storage.counters(),
+      ...storage?.counters(),
       transactionMsNow: transactionSeconds && Math.round(1000 * transactionSeconds),
     },
     transport: transport.counters(),

@@ -10,6 +10,8 @@ import { checkInteger } from "../../raft/mod.ts";
 import { certificateDnsNames, certificateSource, parseNodeName } from "../../transport/tls/mod.ts";
 import { checkReachable } from "../../base/address.ts";
 import { GrpcTransport, type TlsOptions } from "../../transport/grpc/mod.ts";
+import { checkTransportFactory, requireDiscovery, type TransportFactory } from "./providers.ts";
+import { NO_ID } from "../../transport/processes.ts";
 
 /** Delay between two requests, in milliseconds. */
 const RETRY_MS = 100;
@@ -24,6 +26,12 @@ export interface InitOptions {
    * @default no TLS
    */
   readonly tls?: TlsOptions | undefined;
+  /**
+   * The `transport` option of the replicas. The transport is never started, and only its `discover`
+   * and `close` methods are called.
+   * @default a `GrpcTransport`
+   */
+  readonly transport?: TransportFactory | undefined;
   /**
    * Time to wait for the initial members and for bootstrap, in milliseconds.
    * @default 60_000
@@ -48,18 +56,23 @@ export interface InitOptions {
  * @throws ConfigError or CertificateError if an argument is invalid.
  */
 export async function initCluster(address: string, options: InitOptions = {}): Promise<void> {
-  checkOptionNames(options, { tls: true, timeoutMs: true, signal: true });
+  checkOptionNames(options, { tls: true, transport: true, timeoutMs: true, signal: true });
   const { tls, timeoutMs = 60_000, signal } = options;
   checkInteger("timeoutMs", timeoutMs, 1);
   checkReachable("address", address);
-  const security = tls === undefined ? { insecure: true } : { tls: withNames(tls) };
+  const { transport: createTransport = (settings) => new GrpcTransport(settings) } = options;
+  checkTransportFactory(createTransport);
   // The transport never listens, and discovery uses neither of its IDs.
-  const transport = new GrpcTransport({
-    id: 1,
-    cluster: "init",
-    listen: "127.0.0.1:0",
-    ...security,
-  });
+  const transport = await requireDiscovery(
+    await createTransport({
+      id: NO_ID,
+      cluster: "init",
+      listen: "127.0.0.1:0",
+      tls: tls && withNames(tls),
+      insecure: tls === undefined,
+      logger: undefined,
+    }),
+  );
   const deadline = performance.now() + timeoutMs;
   try {
     // After a dry run has found no cluster, one that the replica bootstrapped is this call's result.

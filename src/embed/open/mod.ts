@@ -1,11 +1,10 @@
 /**
- * Embedding API: `open` replicates a state machine using the built-in storage and transport.
+ * Embedding API: `open` replicates a state machine, by default on SQLite and gRPC.
  *
  * @module
  */
 
 export { initCluster, type InitOptions } from "./init.ts";
-export { placeByName } from "./names.ts";
 export {
   open,
   OPEN_OPTIONS,
@@ -14,7 +13,9 @@ export {
   type OpenMultiRegionOptions,
   type OpenNodeOptions,
   type OpenOptions,
-  openWith,
 } from "./open.ts";
 export type { AdminPort, AdminTarget } from "./monitoring.ts";
 export type { CommandOf, NodeOf, ResultOf } from "./node_of.ts";
+export { NodeAssembly } from "./assembly.ts";
+export { StoredIdentity } from "./stored_identity.ts";
+export type { StorageProvider, TransportSettings } from "./providers.ts";

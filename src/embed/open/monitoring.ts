@@ -7,17 +7,13 @@
 
 import type { Histogram } from "../../base/histogram.ts";
 import {
-  allCountersOf,
   allDivergences,
   CertificateMonitor,
-  countersOf,
   type CounterSources,
-  DiskSpaceMonitor,
   type MetricsRegistry,
   PROCESS_WARNINGS,
   raftMetrics,
   registerMetrics,
-  warnOfEnvironment,
 } from "../monitor/mod.ts";
 import { type Node, StoppedError } from "../../node/mod.ts";
 import { ConfigError, type Logger, SILENT_LOGGER } from "../../raft/mod.ts";
@@ -27,7 +23,9 @@ import {
   type CertificateSource,
   certificateSource,
 } from "../../transport/tls/mod.ts";
-import { GrpcTransport, type TlsOptions } from "../../transport/grpc/mod.ts";
+import type { TlsOptions } from "../../transport/grpc/mod.ts";
+import type { Transport } from "../../transport/contract.ts";
+import type { NodeAssembly } from "./assembly.ts";
 
 /** The node that an admin port serves. */
 export interface AdminTarget {
@@ -39,8 +37,8 @@ export interface AdminTarget {
   readonly isConnected: (nodeId: number) => boolean;
   /** Cluster name. */
   readonly cluster: string;
-  /** Data directory. */
-  readonly data: string;
+  /** Data directory, if the node has one. */
+  readonly data: string | undefined;
   /** Peer TLS settings, or undefined for plaintext. */
   readonly tls: TlsOptions | undefined;
   /** Whether plaintext peers may have non-loopback addresses. */
@@ -73,12 +71,14 @@ export interface AdminPort {
 interface MonitoringOptions extends Partial<Pick<AdminTarget, "tls" | "insecure" | "logger">> {
   readonly id: number | string;
   readonly cluster: string;
-  readonly data: string;
+  readonly data?: string | undefined;
   readonly metrics?: MetricsRegistry;
   readonly admin?: AdminPort;
 }
 
-interface Components extends Pick<CounterSources, "storage" | "transport"> {
+interface Components {
+  readonly assembly: NodeAssembly;
+  readonly transport: Transport;
   readonly node: Node;
   readonly isMultiRegion: boolean;
 }
@@ -103,6 +103,13 @@ export class Monitoring {
     }
   }
 
+  /** Paths of the private keys of the peer port and the admin port. */
+  get keyPaths(): string[] {
+    const { tls, admin } = this.#options;
+    return [tls?.certificates, admin?.certificates]
+      .flatMap((source) => source instanceof CertificateFiles ? source.privateKeyPath : []);
+  }
+
   /** Starts monitoring, unless the node has already failed. Call `stop` even after an error. */
   async start(components: Components): Promise<void> {
     if (this.#isStopped) return;
@@ -122,11 +129,11 @@ export class Monitoring {
 
   async #start(components: Components): Promise<void> {
     const { id, cluster, data, tls, metrics, admin } = this.#options;
-    const { node, storage, isMultiRegion } = components;
+    const { node, assembly, transport, isMultiRegion } = components;
     const status = () => isMultiRegion ? node.summary() : node.status();
-    const sources = { ...components, node: { status }, ...this.#monitorHost() };
+    const certificates = this.#monitorCertificates();
     const durations = () => ({
-      etcd_disk_wal_fsync_duration_seconds: storage.commitDurations(),
+      ...assembly.durations(),
       flaredb_proposal_duration_seconds: node.proposalDurations,
     });
     if (metrics !== undefined) {
@@ -134,7 +141,7 @@ export class Monitoring {
       this.#cleanups.push(registerMetrics(metrics, labels, () => {
         try {
           const state = { ...status(), divergences: allDivergences(node) };
-          return raftMetrics(state, allCountersOf(sources), durations());
+          return raftMetrics(state, assembly.allCounters(certificates), durations());
         } catch (error) {
           // A node that is shutting down must not fail the application's scrape.
           if (!(error instanceof StoppedError)) throw error;
@@ -143,23 +150,18 @@ export class Monitoring {
     }
     if (admin === undefined) return;
     const { insecure = false, logger = SILENT_LOGGER } = this.#options;
-    const counters = () => countersOf(sources);
-    const { transport } = components;
+    const counters = () => assembly.counters(certificates);
+    // A transport that does not report connections would otherwise fail every health check.
     const isConnected = (nodeId: number) =>
-      transport instanceof GrpcTransport && transport.connectedMs(nodeId) !== undefined;
+      transport.connectedMs === undefined || transport.connectedMs(nodeId) !== undefined;
     const target = { node, isMultiRegion, isConnected, cluster, data, tls, insecure, logger };
     this.#cleanups.push(
       await admin.serve({ ...target, counters, durations }),
     );
   }
 
-  #monitorHost(): Pick<CounterSources, "space" | "certificates"> {
-    const { data, tls, admin, logger = PROCESS_WARNINGS } = this.#options;
-    const keys = [tls?.certificates, admin?.certificates]
-      .flatMap((source) => source instanceof CertificateFiles ? source.privateKeyPath : []);
-    warnOfEnvironment([data, ...keys], logger);
-    const space = new DiskSpaceMonitor(data, logger);
-    this.#cleanups.push(() => space.stop());
+  #monitorCertificates(): CounterSources["certificates"] {
+    const { tls, admin, logger = PROCESS_WARNINGS } = this.#options;
     const watch = (name: string, certificates: AdminPort["certificates"]) => {
       if (certificates === undefined) return undefined;
       const monitor = new CertificateMonitor(name, certificateSource(certificates), logger);
@@ -168,6 +170,6 @@ export class Monitoring {
     };
     const peer = watch("of the peer port", tls?.certificates);
     const client = watch("of the admin port", admin?.certificates);
-    return { space, certificates: { peer, client } };
+    return { peer, client };
   }
 }

@@ -1,19 +1,17 @@
 /**
- * Opens a replicated state machine with SQLite log storage and the gRPC transport. To use another
- * storage or transport, call `Node.open` directly.
+ * Opens a replicated state machine, by default with SQLite log storage and the gRPC transport.
  *
  * @module
  */
 
 import { checkOptionNames, pickOptions } from "../../base/option_names.ts";
-import type { MetricsRegistry } from "../monitor/mod.ts";
+import { type MetricsRegistry, PROCESS_WARNINGS } from "../monitor/mod.ts";
 import { SHARED_OPTIONS } from "../../node/contract/options.ts";
 import {
   type Codec,
   type DurableStateMachine,
   type Member,
-  namedMembers,
-  Node,
+  type Node,
   type NodeOptions,
   type Placement,
   type RegionOptions,
@@ -21,20 +19,22 @@ import {
   type ReplicaId,
   type StateMachine,
 } from "../../node/mod.ts";
-import {
-  checkInteger,
-  ConfigError,
-  type Logger,
-  mapLogger,
-  type OptionTable,
-} from "../../raft/mod.ts";
-import { SqliteNodeStorage } from "../../storage/sqlite/mod.ts";
+import { checkInteger, ConfigError, mapLogger, type OptionTable } from "../../raft/mod.ts";
 import { isLocal } from "../../base/address.ts";
 import type { Transport } from "../../transport/contract.ts";
 import { GrpcTransport, type TlsOptions } from "../../transport/grpc/mod.ts";
-import { namedReplica, placeByName } from "./names.ts";
+import { namedReplica } from "./names.ts";
 import { type AdminPort, Monitoring } from "./monitoring.ts";
-import { requireRestored } from "../../storage/directory/mod.ts";
+import { NodeAssembly } from "./assembly.ts";
+import {
+  checkStorageOptions,
+  checkTransportFactory,
+  requireDiscovery,
+  type StorageProvider,
+  type TransportFactory,
+  type TransportSettings,
+} from "./providers.ts";
+import { StoredIdentity } from "./stored_identity.ts";
 
 /**
  * Upper bound on `commandBytesMax`. Larger commands can delay heartbeats, and an entry above the
@@ -65,8 +65,22 @@ export interface OpenNodeOptions extends
   readonly id: number | string;
   /** Cluster name, 1 to 128 characters. Must be the same on all nodes. */
   readonly cluster: string;
-  /** Data directory, on a local file system. Created if missing. */
-  readonly data: string;
+  /**
+   * Data directory, on a local file system. Created if missing. Required unless `storage` is set,
+   * which makes it only the directory whose free space and permissions are monitored.
+   */
+  readonly data?: string | undefined;
+  /**
+   * Custom storage for the log and snapshots. See `docs/library/assembling.md`.
+   * @default SQLite and snapshot files in `data`
+   */
+  readonly storage?: StorageProvider | undefined;
+  /**
+   * Creates a custom peer transport, which the node starts and closes. A named node that has to ask
+   * for its ID calls it twice, and closes the first transport before it creates the second.
+   * @default a `GrpcTransport`
+   */
+  readonly transport?: TransportFactory | undefined;
   /**
    * Peer addresses (`host:port`) of the initial members, by name or ID. Must be the same on all nodes. A
    * node that is not listed waits until a member adds it with `Node.addLearner`.
@@ -158,6 +172,8 @@ export interface OpenDurableOptions<Command = Uint8Array, Result = unknown>
 export const OPEN_OPTIONS = {
   ...SHARED_OPTIONS,
   data: true,
+  storage: true,
+  transport: true,
   members: true,
   autoJoin: true,
   signal: true,
@@ -196,8 +212,8 @@ const MULTI_REGION_OPTIONS = {
  * Warnings about the runtime, file permissions, disk space and certificate expiry go to `logger`
  * or, without one, to `process.emitWarning`.
  *
- * @throws ConfigError if an option is invalid. Errors from `SqliteNodeStorage.open` and `Node.open`
- * are passed on.
+ * @throws ConfigError if an option is invalid. Errors from the storage, the transport and
+ * `Node.open` are passed on.
  * @throws BackupError `RESTORE_REQUIRED` if `data` holds an unfinished restore or recovery.
  * @throws VersionError if `version` is too old to join the cluster, or the reason of `signal`.
  * @throws ListenError if the admin port cannot be bound.
@@ -232,35 +248,21 @@ export function open<Command = Uint8Array, Result = unknown>(
 export function open<Command = Uint8Array, Result = unknown>(
   options: OpenDurableOptions<Command, Result>,
 ): Promise<Node<Command, Result>>;
-export function open(options: AnyOpenOptions): Promise<Node> {
-  return openWith(createGrpcTransport, options);
+export async function open(options: AnyOpenOptions): Promise<Node> {
+  const { machine, commands, results } = options;
+  const prepared = await prepareNode(options, OPEN_OPTIONS).catch(async (error) => {
+    // The caller has handed the machine over and will not close it. `Node.open` does so from here on.
+    await Promise.allSettled([Promise.resolve().then(() => machine.close?.())]);
+    throw error;
+  });
+  const { members, join } = prepared;
+  return await startNode(prepared, { regions: [{ machine, commands, results, members, join }] });
 }
 
 /** The options of either overload of `open`. */
 type AnyOpenOptions = OpenNodeOptions & Pick<RegionOptions, "commands" | "results"> & {
   readonly machine: RegionOptions["machine"];
 };
-
-type TransportFactory = (options: ConstructorParameters<typeof GrpcTransport>[0]) => Transport;
-
-const createGrpcTransport: TransportFactory = (options) => new GrpcTransport(options);
-
-/** Implements `open` on the given transport. */
-export async function openWith(
-  createTransport: TransportFactory,
-  options: AnyOpenOptions,
-): Promise<Node> {
-  const { machine, commands, results } = options;
-  let isHosted = false;
-  return await openNode(createTransport, options, OPEN_OPTIONS, (members, join) => {
-    isHosted = true;
-    return { regions: [{ machine, commands, results, members, join }] };
-  }).catch(async (error) => {
-    // Close the state machine as `Node.open` would, without masking the error.
-    if (!isHosted) await Promise.allSettled([Promise.resolve().then(() => machine.close?.())]);
-    throw error;
-  });
-}
 
 /**
  * Options for `openMultiRegion`. `members` lists the initial nodes of the cluster. An unlisted node
@@ -336,30 +338,34 @@ export async function openMultiRegion(
     commands,
     results,
   });
-  return await openNode(createGrpcTransport, options, MULTI_REGION_OPTIONS, (members) => ({
+  const prepared = await prepareNode(options, MULTI_REGION_OPTIONS);
+  const { members } = prepared;
+  return await startNode(prepared, {
     regions: [],
     replicas: { open, destroy },
     nodes: Object.fromEntries(members.map(({ peerId, address }) => [peerId, address!])),
     initialNodes: Object.keys(options.members).map(Number),
-  }));
+  });
+}
+
+/** A node that lacks only its state machines. */
+interface PreparedNode {
+  readonly options: OpenNodeOptions;
+  readonly assembly: NodeAssembly;
+  readonly transport: Transport;
+  readonly monitoring: Monitoring;
+  readonly members: readonly Member[];
+  readonly join: boolean;
+  readonly autoJoin: NodeOptions["autoJoin"];
+  readonly localOnly: boolean;
 }
 
 /**
- * Validates the options, creates the transport, opens the storage and the node, and starts its
- * monitoring.
+ * Validates the options, finds the node's ID, creates the transport and opens the storage.
  *
  * @param names The accepted option names.
- * @param hosted Returns the options for the node's regions, which `Node.open` then owns.
  */
-async function openNode(
-  createTransport: TransportFactory,
-  given: OpenNodeOptions,
-  names: object,
-  hosted: (
-    members: readonly Member[],
-    join: boolean,
-  ) => Pick<NodeOptions, "regions" | "replicas" | "nodes" | "initialNodes">,
-): Promise<Node> {
+async function prepareNode(given: OpenNodeOptions, names: object): Promise<PreparedNode> {
   checkOptionNames(given, names);
   const name = typeof given.id === "string" && /\D/.test(given.id) ? given.id : undefined;
   const prefix = `${name ?? `node ${given.id}`}: `;
@@ -367,7 +373,7 @@ async function openNode(
     ...given,
     logger: given.logger && mapLogger(given.logger, (text) => prefix + text),
   };
-  const { cluster, data, tls, insecure, listen, logger, admin } = options;
+  const { cluster, data, storage, tls, insecure, listen, logger, admin } = options;
   const { commandBytesMax = COMMAND_BYTES_BOUND } = options.limits ?? {};
   checkInteger("limits.commandBytesMax", commandBytesMax, 1, COMMAND_BYTES_BOUND);
   const localOnly = tls === undefined && !insecure;
@@ -386,50 +392,69 @@ async function openNode(
         '"flaredb" trust model, which binds certificates to names, or set insecure',
     );
   }
-  // The storage rejects an invalid `data`.
-  if (typeof data === "string") requireRestored(data);
-  else if (replica) throw new ConfigError(`data must be a path: current value is ${String(data)}`);
+  checkStorageOptions(options, replica !== undefined);
+  const { transport: createTransport = (settings) => new GrpcTransport(settings) } = options;
+  checkTransportFactory(createTransport);
   const monitoring = new Monitoring(options);
-  let node: Node | undefined = undefined;
-  const transportOf = ({ nodeId: id, members }: Placement, logger?: Logger) => {
-    const names = replica && {
-      cluster,
-      members: namedMembers(members, () => node),
-      isBarred: (name: string, nodeId: number) => node?.isBarred(name, nodeId) ?? false,
-    };
-    return createTransport({
-      id,
-      cluster,
-      listen: listen ?? members.find(({ nodeId }) => nodeId === id)!.address!,
-      tls: tls && names ? { names, ...tls } : tls,
-      insecure: tls === undefined,
-      logger,
-    });
-  };
-  const placement = numbered ??
-    await placeByName(replica!, { ...options, hasTls: tls !== undefined }, transportOf);
+  const settingsOf = (
+    { nodeId: id, members }: Placement,
+    names: NodeAssembly["names"] = { members: () => members, isBarred: () => false },
+  ): TransportSettings => ({
+    id,
+    cluster,
+    listen: listen ?? members.find(({ nodeId }) => nodeId === id)!.address!,
+    tls: tls && replica ? { names: { cluster, ...names }, ...tls } : tls,
+    insecure: tls === undefined,
+    logger,
+  });
+  const placement = numbered ?? await (await StoredIdentity.read(options)).place(
+    replica!,
+    { ...options, hasTls: tls !== undefined },
+    (placeholder) => createTransport({ ...settingsOf(placeholder), logger: undefined }),
+  );
   const { nodeId: id, join } = placement;
   const members = placement.members.map((member) =>
     admin && member.nodeId === id ? { ...member, clientAddress: admin.address } : member
   );
-  const transport = transportOf(placement, logger);
-  const storage = await SqliteNodeStorage.open({ id, cluster, data });
-  const regions = hosted(members, join);
-  node = await Node.open({
-    ...pickOptions(options, SHARED_OPTIONS),
+  const assembly = new NodeAssembly({
     id,
-    autoJoin: options.autoJoin ? replica : undefined,
-    localOnly,
+    cluster,
+    data,
     storage,
+    members,
+    keyPaths: monitoring.keyPaths,
+    logger: logger ?? PROCESS_WARNINGS,
+  });
+  const transport = await createTransport(settingsOf(placement, assembly.names));
+  if (options.autoJoin) await requireDiscovery(transport);
+  try {
+    await assembly.openStorage();
+  } catch (error) {
+    await Promise.allSettled([transport.close()]);
+    throw error;
+  }
+  const autoJoin = options.autoJoin ? replica : undefined;
+  return { options, assembly, transport, monitoring, members, join, autoJoin, localOnly };
+}
+
+/** Opens the node, which then owns the state machines of `hosted`, and starts its monitoring. */
+async function startNode(
+  { options, assembly, transport, monitoring, autoJoin, localOnly }: PreparedNode,
+  hosted: Pick<NodeOptions, "regions" | "replicas" | "nodes" | "initialNodes">,
+): Promise<Node> {
+  const node = await assembly.openNode({
+    ...pickOptions(options, SHARED_OPTIONS),
+    autoJoin,
+    localOnly,
     transport,
-    ...regions,
+    ...hosted,
     onStop: async () => {
       await monitoring.stop();
       await options.onStop?.();
     },
   });
   try {
-    await monitoring.start({ node, storage, transport, isMultiRegion: "replicas" in regions });
+    await monitoring.start({ node, assembly, transport, isMultiRegion: "replicas" in hosted });
   } catch (error) {
     await node.stop();
     throw error;

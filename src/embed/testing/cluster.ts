@@ -13,10 +13,10 @@ import { checkOptionNames, type OptionNames, pickOptions } from "../../base/opti
 import {
   type CommandOf,
   type NodeOf,
+  open,
   OPEN_OPTIONS,
   type OpenNodeOptions,
   type OpenOptions,
-  openWith,
   type ResultOf,
 } from "../open/mod.ts";
 import {
@@ -66,12 +66,23 @@ export interface TestMember<Machine> extends MemberContext {
 
 /**
  * Options for `TestCluster.open`: those of `open`, with a function as `machine`. IDs, directories,
- * addresses, TLS and the admin port are ignored, so production options can be spread into them.
+ * addresses, storage, transport, TLS and the admin port are ignored, so production options can be
+ * spread into them.
  */
 export interface TestClusterOptions<Machine> extends
   Omit<
     OpenOptions<CommandOf<Machine>, ResultOf<Machine>>,
-    "id" | "cluster" | "data" | "members" | "address" | "listen" | "tls" | "admin" | "machine"
+    | "id"
+    | "cluster"
+    | "data"
+    | "members"
+    | "address"
+    | "listen"
+    | "tls"
+    | "admin"
+    | "storage"
+    | "transport"
+    | "machine"
   > {
   /** Creates a member's state machine. Called at every start. */
   readonly machine: (member: MemberContext) => Machine;
@@ -418,7 +429,7 @@ export class TestCluster<Machine extends TestMachine> implements AsyncDisposable
     const data = join(this.#directory, String(id));
     mkdirSync(data, { recursive: true, mode: 0o700 });
     const machine = create({ id, data });
-    const node = await openWith(() => this.network.transport(id), {
+    const node = await open({
       ...pickOptions(options, OPEN_OPTIONS),
       id,
       data,
@@ -432,7 +443,9 @@ export class TestCluster<Machine extends TestMachine> implements AsyncDisposable
       listen: undefined,
       tls: undefined,
       admin: undefined,
-    }) as unknown as TestMember<Machine>["node"];
+      storage: undefined,
+      transport: () => this.network.transport(id),
+    } as OpenOptions) as unknown as TestMember<Machine>["node"];
     const member = { id, data, node, machine };
     this.#members.set(id, member);
     void node.stopped.then((error) => error && this.#failures.set(member, error));

@@ -171,7 +171,8 @@ export async function findPlacement(options: PlacementOptions): Promise<Placemen
   }
 }
 
-function initialPlacement(
+/** Returns the placement of a replica in a new cluster, if it is an initial member. */
+export function initialPlacement(
   { cluster, name, address, members }: NamedReplica,
 ): Placement | undefined {
   const own = members.find((member) => member.name === name);

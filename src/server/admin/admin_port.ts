@@ -102,7 +102,8 @@ async function serve(
     // The admin port is optional, so a voter without one does not count as unstarted.
     members: node.members().filter(({ voter }) => voter),
   });
-  const dataBytes = () => fileBytes(data) + fileBytes(join(data, "snapshots"));
+  const dataBytes = () =>
+    data === undefined ? 0 : fileBytes(data) + fileBytes(join(data, "snapshots"));
   const close = await serveAdmin({
     ...(isMultiRegion ? multiRegionView(target, urlsOf(address, certificates !== undefined)) : {
       node,
@@ -127,7 +128,7 @@ async function serve(
         // As on the client port, a backup needs no quorum.
         chunks: toMessages(node.backup({ stale: true, signal, regionId })),
         estimatedBytes: dataBytes(),
-        logBytes: () => fileBytes(data, "-wal"),
+        logBytes: () => data === undefined ? 0 : fileBytes(data, "-wal"),
       };
     },
     logger,

@@ -1,7 +1,7 @@
 /**
  * Determines the cluster ID, node ID and members of a server. etcd's settings contain no IDs.
  *
- * This module translates them for the library's placement (`node/join/placement.ts`).
+ * This module translates them for the library's `StoredIdentity`, which `open` also uses.
  *
  * - A used data directory is the only source of its IDs. As in etcd, the `initial…` settings may be
  *   stale or absent by then, unless `autoJoin` is set.
@@ -12,20 +12,12 @@
  */
 
 import {
-  type AutoJoin,
-  checkApplicationVersion,
-  discardUnusedStorage,
   endpointsOf,
-  holdsMember,
   isWildcard,
   makePrivateDirectory,
   type NamedReplica,
-  placeByName,
-  readStoredNode,
-  recordedMachine,
-  requireRestored,
   SILENT_LOGGER,
-  type StoredNode,
+  StoredIdentity,
   urlsOf,
 } from "../../api/internal.ts";
 import { ConfigError } from "../../api/raft.ts";
@@ -59,24 +51,21 @@ export async function resolveIdentity(options: IdentityOptions): Promise<Identit
   if (state !== "new" && state !== "existing") {
     throw new ConfigError(`initialClusterState must be "new" or "existing": got "${state}"`);
   }
-  requireRestored(options.data);
-  const stored = readStoredNode(options.data);
-  requireKeyValueStore(options.data, stored);
+  const found = await StoredIdentity.read({ data: options.data });
+  requireKeyValueStore(options.data, found.machineFormat);
   // Opening the log and the store would checkpoint them.
-  for (const { state } of stored?.regions ?? []) {
-    checkApplicationVersion(STORE_VERSION, state.members);
-  }
-  if (options.autoJoin) return await place(automaticReplica(options), options);
-  const isMember = holdsMember(stored);
-  const resumed = isMember ? fromRecords(stored!, options) : undefined;
+  found.checkVersion(STORE_VERSION);
+  if (options.autoJoin) return await place(found, automaticReplica(options), options);
+  const { isMember, contents: stored } = found;
+  const resumed = isMember ? fromRecords(found, options) : undefined;
   if (resumed !== undefined) return resumed;
   const initial = initialClusterOf(options);
   const { clusterId, nodeId, members } = initial;
   if (stored?.identity.cluster === clusterId && stored.identity.id === nodeId) {
     if (isMember || state === "new") return { clusterId, nodeId, members, join: false };
   }
-  if (state === "existing") return await place(joiningReplica(initial), options);
-  if (stored?.isUsed) {
+  if (state === "existing") return await place(found, joiningReplica(initial), options);
+  if (stored !== undefined && (stored.regions.length > 0 || stored.bootstrap !== undefined)) {
     throw new ServerError(
       "PEER_ADDRESS_UNKNOWN",
       `${options.data} belongs to node ${stored.identity.id} of the cluster ` +
@@ -84,13 +73,12 @@ export async function resolveIdentity(options: IdentityOptions): Promise<Identit
         "another member or cluster",
     );
   }
-  discardUnusedStorage(options.data);
+  await found.discard();
   return { clusterId, nodeId, members, join: false };
 }
 
 /** The server adopts a directory's IDs, so it would also take over the log of an embedded node. */
-function requireKeyValueStore(data: string, stored: StoredNode | undefined): void {
-  const format = recordedMachine(stored?.bootstrap)?.format;
+function requireKeyValueStore(data: string, format: string | undefined): void {
   if (format === undefined || format === "kv") return;
   throw new ConfigError(
     `${data} holds a state machine of format "${format}", not the key-value store: start the ` +
@@ -103,7 +91,9 @@ function requireKeyValueStore(data: string, stored: StoredNode | undefined): voi
  *
  * @throws ConfigError if `initialCluster` is missing or malformed.
  */
-export function autoJoinOf({ initialCluster, initialClusterToken }: EtcdOptions): AutoJoin {
+export function autoJoinOf(
+  { initialCluster, initialClusterToken }: EtcdOptions,
+): Pick<NamedReplica, "cluster" | "members"> {
   if (initialCluster === undefined) {
     throw new ConfigError("--auto-join needs --initial-cluster: list the same members everywhere");
   }
@@ -151,7 +141,11 @@ function joiningReplica(initial: InitialCluster): NamedReplica {
 }
 
 /** Runs the library's placement on the server's peer listeners. As in etcd, a refusal is fatal. */
-async function place(replica: NamedReplica, options: IdentityOptions): Promise<Identity> {
+async function place(
+  found: StoredIdentity,
+  replica: NamedReplica,
+  options: IdentityOptions,
+): Promise<Identity> {
   const onRefusal = ({ refusalCode, refusal }: { refusalCode: string; refusal: string }): void => {
     if (options.autoJoin) return;
     throw new ServerError(
@@ -160,7 +154,7 @@ async function place(replica: NamedReplica, options: IdentityOptions): Promise<I
     );
   };
   let certificates: OpenCertificates | undefined;
-  const placement = await placeByName(
+  const placement = await found.place(
     replica,
     { ...options, version: STORE_VERSION, onRefusal, hasTls: hasTls(options.tls, "peer") },
     async ({ cluster, nodeId: id }) => {
@@ -217,9 +211,10 @@ function listedUrls(options: IdentityOptions): readonly string[] | undefined {
 
 /** Uses the stored member list, which is complete once it includes this member. */
 function fromRecords(
-  { identity, regions }: StoredNode,
+  { contents }: StoredIdentity,
   options: IdentityOptions,
 ): Identity & Pick<EtcdOptions, "peerListen"> | undefined {
+  const { identity, regions } = contents!;
   if (regions.length === 0) return undefined;
   const { members: { records }, confState: { voters } } = regions[0].state;
   const own = records.find(({ nodeId }) => nodeId === identity.id);

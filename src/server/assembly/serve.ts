@@ -6,20 +6,10 @@
  */
 
 import { join } from "node:path";
-import {
-  countersOf,
-  DiskSpaceMonitor,
-  errorMessage,
-  makePrivateDirectory,
-  namedMembers,
-  requireRestored,
-  urlsOf,
-  warnOfEnvironment,
-} from "../../api/internal.ts";
+import { errorMessage, makePrivateDirectory, NodeAssembly, urlsOf } from "../../api/internal.ts";
 import { type ClusterMember, EtcdServer, RequestLatency, Tracing } from "../etcd/mod.ts";
 import { membershipOf, membersOf } from "../etcd/member/node_membership.ts";
 import { KV_FILE, type KvOutcome, KvStore, STORE_VERSION } from "../kv/mod.ts";
-import { Node } from "../../api/node.ts";
 import type { Logger, RaftError } from "../../api/raft.ts";
 import { SqliteNodeStorage } from "../../api/storage_sqlite.ts";
 import { GrpcTransport, type TlsOptions } from "../../api/transport_grpc.ts";
@@ -41,6 +31,7 @@ import { type ResolvedOptions, resolveOptions, type ServerOptions } from "./opti
 import { PeerProbe } from "./peer_probe.ts";
 import { describeListeners, describeTrust, unprotectedListeners } from "./security.ts";
 import { walCorruption } from "../backup/mod.ts";
+import type { Node } from "../../api/node.ts";
 
 /** Maximum bytes added to a client request when it is encoded as a Raft command. */
 const COMMAND_OVERHEAD_BYTES = 4096;
@@ -76,32 +67,25 @@ export interface RunningServer {
 export async function serve(serverOptions: ServerOptions): Promise<RunningServer> {
   const options = resolveOptions(serverOptions);
   const { self, tls, logger } = options;
-  requireRestored(options.data);
+  const assembly = assemblyOf(options);
   makePrivateDirectory(options.data);
-  const keys = [tls.peer, tls.peerClient, tls.client].flatMap((files) => files?.privateKey ?? []);
-  warnOfEnvironment([options.data, ...keys], logger);
+  const { members, isBarred } = assembly.names;
+  const certificates = await openCertificates(options, members, isBarred);
   let node: Node | undefined;
-  const certificates = await openCertificates(
-    options,
-    namedMembers(options.members, () => node),
-    (name, nodeId) => node?.isBarred(name, nodeId) ?? false,
-  );
-  const space = new DiskSpaceMonitor(options.data, logger);
   const stopping = new AbortController();
   let etcd: EtcdServer | undefined;
   const stop = async () => {
     stopping.abort();
-    space.stop();
     await etcd?.close();
     await node?.stop();
     certificates.close();
   };
   try {
-    const opened = await openNode(options, certificates.peerTls);
+    const opened = await openNode(assembly, options, certificates.peerTls);
     node = opened.node;
     requireAddresses(node);
     const own: OwnAddresses = {};
-    etcd = await openApi(options, certificates, opened, space, own);
+    etcd = await openApi(options, certificates, opened, assembly, own);
     const bound = { peer: opened.transport.addresses(), ...etcd.addresses() };
     own.address = withBoundPorts(self.address ?? [], options.peerListen, bound.peer);
     own.clientAddress = withBoundPorts(
@@ -201,8 +185,27 @@ function logListeners(options: ResolvedOptions, bound: BoundAddresses, cluster =
   );
 }
 
+/** Describes the node to the library, which assembles it as it does for `open`. */
+function assemblyOf(options: ResolvedOptions): NodeAssembly {
+  const { nodeId: id, clusterId: cluster, data, members, tls, logger } = options;
+  const { checkpointBytes } = checkpointLimits(id);
+  return new NodeAssembly({
+    id,
+    cluster,
+    data,
+    storage: { open: (identity) => SqliteNodeStorage.open({ ...identity, data, checkpointBytes }) },
+    members,
+    keyPaths: [tls.peer, tls.peerClient, tls.client].flatMap((files) => files?.privateKey ?? []),
+    logger,
+  });
+}
+
 /** Opens the Raft node, and returns it with the components that it is assembled from. */
-async function openNode(options: ResolvedOptions, tls: TlsOptions | undefined) {
+async function openNode(
+  assembly: NodeAssembly,
+  options: ResolvedOptions,
+  tls: TlsOptions | undefined,
+) {
   const { nodeId, clusterId, logger } = options;
   const transport = new GrpcTransport({
     cluster: clusterId,
@@ -213,7 +216,7 @@ async function openNode(options: ResolvedOptions, tls: TlsOptions | undefined) {
   });
   /** Resolves with the ID of the first caller from another cluster with the same ID. */
   const foreignMember = new Promise<number>((resolve) => transport.onForeignMember(resolve));
-  const { storage, store } = await openData(options);
+  const { storage, store } = await openData(assembly, options);
   const members = options.members.map(({ nodeId, name, address, clientAddress }) => ({
     peerId: nodeId,
     // A replica that loses its data finds its predecessor by name, even before that is published.
@@ -223,10 +226,7 @@ async function openNode(options: ResolvedOptions, tls: TlsOptions | undefined) {
   }));
   const elections = new ElectionLog();
   const tracing = await openTracing(logger);
-  const node = await Node.open({
-    id: nodeId,
-    cluster: clusterId,
-    storage,
+  const node = await assembly.openNode({
     transport: tracing?.transport(transport) ?? transport,
     regions: [{ machine: store, members, join: options.join }],
     version: STORE_VERSION,
@@ -262,9 +262,8 @@ async function openTracing(logger: Logger): Promise<Tracing | undefined> {
 }
 
 /** Opens the Raft log and the store. */
-async function openData({ nodeId: id, clusterId: cluster, data, logger }: ResolvedOptions) {
-  const { checkpointBytes } = checkpointLimits(id);
-  const storage = await SqliteNodeStorage.open({ data, cluster, id, checkpointBytes });
+async function openData(assembly: NodeAssembly, { nodeId: id, data, logger }: ResolvedOptions) {
+  const storage = await assembly.openStorage() as SqliteNodeStorage;
   try {
     return { storage, store: openStore(data, id, logger) };
   } catch (error) {
@@ -311,7 +310,7 @@ async function openApi(
   options: ResolvedOptions,
   certificates: OpenCertificates,
   components: Awaited<ReturnType<typeof openNode>>,
-  space: DiskSpaceMonitor,
+  assembly: NodeAssembly,
   own: OwnAddresses,
 ): Promise<EtcdServer> {
   const { node, store, transport, reports, requestLatency, tracing } = components;
@@ -321,9 +320,9 @@ async function openApi(
     // The store is the node's only state machine, so every proposal yields a KvOutcome.
     node: node as Node<Uint8Array, KvOutcome>,
     store,
-    counters: () => countersOf({ ...components, certificates, space }),
+    counters: () => assembly.counters(certificates),
     durations: () => ({
-      etcd_disk_wal_fsync_duration_seconds: components.storage.commitDurations(),
+      ...assembly.durations(),
       etcd_disk_backend_commit_duration_seconds: store.commitDurations,
     }),
     peers: () => components.probe.peers(),

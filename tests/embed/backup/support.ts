@@ -20,7 +20,7 @@ export interface Member {
 }
 
 /** Opens a member with one kind of state machine. */
-export type Application = (options: OpenNodeOptions) => Promise<Member>;
+export type Application = (options: OpenNodeOptions & { data: string }) => Promise<Member>;
 
 /** An in-memory list that starts with `initial`. */
 export function memory(initial: string[] = [], overrides: Partial<StateMachine> = {}): Application {

@@ -9,7 +9,7 @@ import {
   restoreBackup,
   saveBackup,
 } from "../../../src/embed/backup/mod.ts";
-import { openWith } from "../../../src/embed/open/mod.ts";
+import { open as openNode } from "../../../src/embed/open/mod.ts";
 import { json, type LogCommand } from "../../../src/node/mod.ts";
 import { decodeChangeContext } from "../../../src/node/common/member_list.ts";
 import { decodeConfChange, type RaftLogEntry } from "../../../src/raft/mod.ts";
@@ -273,7 +273,8 @@ fullTest("a backup and a recovered member keep the version", async () => {
           ...CODECS,
         };
         const open = (version: number) =>
-          openWith(() => new MemoryNetwork().transport(1), {
+          openNode({
+            transport: () => new MemoryNetwork().transport(1),
             ...options,
             version,
             holdVersion: true,
@@ -304,7 +305,8 @@ fullTest("a cluster that is restored from a backup without a version is new", as
     await saveBackup(cluster.member(1).node, file);
     await restoreBackup({ file, data, id: 1, cluster: "new", voters: [1] });
     const machine = new Recorder();
-    const node = await openWith(() => new MemoryNetwork().transport(1), {
+    const node = await openNode({
+      transport: () => new MemoryNetwork().transport(1),
       id: 1,
       cluster: "new",
       data,
