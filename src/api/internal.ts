@@ -55,7 +55,8 @@ export { allDivergences, type Labels, type Metrics, raftMetrics } from "../embed
 export { warnOfOpenPaths } from "../embed/monitor/warnings.ts";
 export { type AdminTarget, NodeAssembly, StoredIdentity } from "../embed/open/mod.ts";
 export { type BackupChunk, backupChunks, type OpenBackup } from "../storage/backup_format.ts";
-export { BACKUP_OPTIONS } from "../node/contract/options.ts";
+export { COMPACTION_OPTIONS } from "../node/contract/limits.ts";
+export { BACKUP_OPTIONS, NODE_OPTIONS } from "../node/contract/options.ts";
 export type { DigestChunk } from "../node/contract/state_machine.ts";
 export {
   NAME_LENGTH_MAX,
@@ -70,7 +71,13 @@ export {
   TraceContexts,
 } from "../proto/generated/raft.ts";
 export { type DecodeOptions, fieldRule } from "../proto/mod.ts";
-export { checkInteger, SILENT_LOGGER } from "../raft/mod.ts";
+export {
+  applyOptionTable,
+  checkInteger,
+  majorityOf,
+  type OptionTable,
+  SILENT_LOGGER,
+} from "../raft/mod.ts";
 export {
   checkWal,
   type DumpRecord,

@@ -21,10 +21,11 @@ export interface OptionRow<Value = unknown> {
 
 /**
  * A row for each option; `true` stands for one without a constant default or bounds. Declare a table
- * with `satisfies`, so that the compiler rejects a missing or extra name.
+ * with `satisfies`, so that the compiler rejects a missing or extra name. `Columns` adds fields to
+ * the rows.
  */
-export type OptionTable<Options> = {
-  readonly [Name in keyof Required<Options>]: OptionRow<Options[Name]> | true;
+export type OptionTable<Options, Columns = unknown> = {
+  readonly [Name in keyof Required<Options>]: (OptionRow<Options[Name]> & Columns) | true;
 };
 
 /** The options that have a default in `Table`. */
@@ -42,10 +43,10 @@ export type Defaulted<Options, Table> = {
  */
 export function applyOptionTable<
   Options extends object,
-  Table extends Readonly<Record<string, OptionRow | true>>,
+  Table extends Readonly<Record<string, object | true>>,
 >(options: Options, table: Table, path?: string): Defaulted<Options, Table> {
   const values: [string, unknown][] = [];
-  for (const [name, row] of Object.entries(table)) {
+  for (const [name, row] of Object.entries<OptionRow | true>(table)) {
     if (row === true) continue;
     let value: unknown = options[name as keyof Options];
     if (row.default !== undefined) {

@@ -6,7 +6,6 @@ import { checkLimits } from "../../src/node/contract/limits.ts";
 import { checkCompaction } from "../../src/node/log_compaction/policy.ts";
 import { QUEUE_BYTES_MAX, QUEUE_ENTRIES_MAX } from "../../src/node/region/change_feed.ts";
 import * as sessions from "../../src/node/sessions/limits.ts";
-import { SERVER_DEFAULTS } from "../../src/server/assembly/defaults.ts";
 import { MEMBERS_MAX } from "../../src/server/assembly/initial_cluster.ts";
 import { SECTIONS } from "../../src/server/cli/start/settings.ts";
 import {
@@ -20,12 +19,10 @@ import { RESERVE_FRACTION } from "../../src/server/client_port/response_budget.t
 import { PASSWORD_BYTES_MAX } from "../../src/server/etcd/auth/passwords.ts";
 import * as commands from "../../src/server/etcd/capacity/command_limits.ts";
 import { QUOTA_BYTES_DEFAULT } from "../../src/server/etcd/capacity/quota.ts";
-import { RESPONSE_BYTES_DEFAULT } from "../../src/server/etcd/options.ts";
 import { LONG_READS_MAX } from "../../src/server/etcd/reads/read_scheduler.ts";
 import { USER_NAME_BYTES_MAX } from "../../src/server/etcd/services/auth.ts";
-import { SNAPSHOT_LOG_BYTES_DEFAULT } from "../../src/server/etcd/services/snapshot_deadline.ts";
-import { IGNORE_VALUE_BYTES_DEFAULT } from "../../src/server/kv/store/executor.ts";
 import { SLOT_MAX } from "../../src/storage/sqlite/schema.ts";
+import { ETCD_API_OPTIONS } from "../../src/server/etcd/api_options.ts";
 
 const DOCUMENT = readSource("docs/reference/limits.md");
 const UNITS: Record<string, number> = { "": 1, KiB: 2 ** 10, MiB: 2 ** 20, GiB: 2 ** 30 };
@@ -54,16 +51,16 @@ const ACTUAL: Record<string, number> = {
   "Cached results per session": sessions.SESSION_LIMITS.sessionResultBytesMax,
   "Cached results per region": sessions.SESSION_LIMITS.resultBytesMax,
   "Regions per node": SLOT_MAX,
-  "--max-request-bytes": SERVER_DEFAULTS.requestBytesMax,
+  "--max-request-bytes": ETCD_API_OPTIONS.requestBytesMax.default,
   "--max-txn-ops": Number(SETTINGS.get("max-txn-ops")!.default),
-  "--max-response-bytes": RESPONSE_BYTES_DEFAULT,
-  "--max-ignore-value-bytes": IGNORE_VALUE_BYTES_DEFAULT,
+  "--max-response-bytes": ETCD_API_OPTIONS.responseBytesMax.default,
+  "--max-ignore-value-bytes": ETCD_API_OPTIONS.ignoreValueBytesMax.default,
   "Data compared by a transaction": commands.COMPARED_BYTES_MAX,
   "--quota-backend-bytes": QUOTA_BYTES_DEFAULT,
-  "--max-backup-wal-bytes": SNAPSHOT_LOG_BYTES_DEFAULT,
-  "--max-connections": GRPC_SERVER_LIMITS.connectionsMax,
-  "--max-calls": GRPC_SERVER_LIMITS.streamsMax,
-  "Watches, at 1 KiB plus twice their keys": GRPC_SERVER_LIMITS.watchesBytesMax,
+  "--max-backup-wal-bytes": ETCD_API_OPTIONS.backupWalBytesMax.default,
+  "--max-connections": GRPC_SERVER_LIMITS.connectionsMax.default,
+  "--max-calls": GRPC_SERVER_LIMITS.streamsMax.default,
+  "Watches, at 1 KiB plus twice their keys": GRPC_SERVER_LIMITS.watchesBytesMax.default,
   "Leases": commands.LEASES_MAX,
   "Users, roles and permissions": commands.AUTH_BYTES_MAX,
   "Bytes in a user name": USER_NAME_BYTES_MAX,
@@ -84,13 +81,13 @@ test("every --max flag has a row", () => {
 
 test("the documented client memory total matches the default limits", () => {
   const limits = GRPC_SERVER_LIMITS;
-  const bytes = limits.connectionsMax * CONNECTION_BYTES +
-    limits.streamsMax * SLOT_BYTES +
+  const bytes = limits.connectionsMax.default * CONNECTION_BYTES +
+    limits.streamsMax.default * SLOT_BYTES +
     REFUSED_CALLS_MAX * REFUSAL_BYTES +
-    2 * limits.requestsBytesMax + // Requests being handled, and requests that wait.
-    limits.responsesBytesMax * (1 + RESERVE_FRACTION) +
-    limits.watchesBytesMax +
-    LONG_READS_MAX * RESPONSE_BYTES_DEFAULT;
+    2 * limits.requestsBytesMax.default + // Requests being handled, and requests that wait.
+    limits.responsesBytesMax.default * (1 + RESERVE_FRACTION) +
+    limits.watchesBytesMax.default +
+    LONG_READS_MAX * ETCD_API_OPTIONS.responseBytesMax.default;
   const total = `${bytes / UNITS.MiB} MiB`;
   assert.ok(DOCUMENT.includes(`up to ${total}`), total);
   assert.ok(readSource("docs/server/tuning.md").includes(`${total} for clients`), total);

@@ -4,10 +4,9 @@
  * @module
  */
 
-import type { PeerId } from "../../raft/mod.ts";
 import type { Versions } from "../../base/members.ts";
+import { majorityOf, type PeerId } from "../../raft/mod.ts";
 import { commonVersions, isSame, nextVersions, NO_VERSIONS, supports } from "../common/versions.ts";
-import { quorumOf } from "../common/quorum.ts";
 import { NoResponseError } from "../../transport/contract.ts";
 import type { UpgradeBlocker } from "../contract/status.ts";
 import type { Peer } from "../peer/peer.ts";
@@ -46,7 +45,7 @@ export function firstUpgrade(peer: Peer, reports: Reports, regions: Iterable<Reg
   if (silent.some((id) => peer.isAlive(id) && progress?.get(id)?.matchIndex === 0)) {
     return undefined;
   }
-  if (voters.filter((id) => reports.get(id)).length < quorumOf(voters)) return undefined;
+  if (voters.filter((id) => reports.get(id)).length < majorityOf(voters.length)) return undefined;
   const all = [...reports.values()].flatMap((report) => report?.versions ?? []);
   const common = commonVersions(all);
   // A silent member may be older, and a held one may be rolled back. A version above that of the

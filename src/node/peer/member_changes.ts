@@ -18,6 +18,7 @@ import {
   type ConfChangeV2,
   type ConfState,
   createMessage,
+  majorityOf,
   type Message,
   NO_PEER,
   type PeerId,
@@ -34,7 +35,6 @@ import type {
   RepairRequest,
 } from "../contract/events.ts";
 import { isSameReplica } from "../common/member_list.ts";
-import { quorumOf } from "../common/quorum.ts";
 import { afterRequest } from "../common/repairs.ts";
 import { NO_VERSIONS, supports } from "../common/versions.ts";
 import type { CallerQueue, ErrorOf, PeerContext } from "./context.ts";
@@ -478,7 +478,7 @@ export class MemberChanges implements CallerQueue<MemberChangeRequest> {
       );
     }
     const alive = left.filter((voter) => voter === id || this.#deps.peer.isAlive(voter));
-    const quorum = quorumOf(left);
+    const quorum = majorityOf(left.length);
     if (force || alive.length >= quorum) return undefined;
     return new MembershipError(
       "QUORUM_AT_RISK",

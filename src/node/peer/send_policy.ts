@@ -16,9 +16,14 @@
  * @module
  */
 
-import { createMessage, entriesSize, type Message, type PeerId } from "../../raft/mod.ts";
+import {
+  createMessage,
+  entriesSize,
+  majorityOf,
+  type Message,
+  type PeerId,
+} from "../../raft/mod.ts";
 import { NO_WAITERS } from "../../transport/contract.ts";
-import { quorumOf } from "../common/quorum.ts";
 import type { PeerEffects } from "../contract/events.ts";
 import type { PeerCounters } from "../contract/status.ts";
 import type { Follower, Followers } from "./followers.ts";
@@ -109,7 +114,7 @@ export class SendPolicy {
   #hasQuorumAt(index: number): boolean {
     let count = 1;
     for (const id of this.#voters) if ((this.#deps.followers.get(id)?.index ?? 0) >= index) count++;
-    return count >= quorumOf(this.#voters);
+    return count >= majorityOf(this.#voters.length);
   }
 
   /** Merges a message into the held append, or returns false if it must be sent. */

@@ -15,6 +15,11 @@ export type AckedIndex = (id: PeerId) => number | undefined;
 /** Returns a voter's commit group (such as an availability zone), or 0 if unassigned. */
 export type CommitGroup = (id: PeerId) => number;
 
+/** Returns the size of the smallest majority of `voterCount` voters. */
+export function majorityOf(voterCount: number): number {
+  return (voterCount >> 1) + 1;
+}
+
 /** A set of voters that decides by majority. An empty set always has quorum. */
 export class MajorityQuorum {
   /** The voters, ascending, without duplicates. */
@@ -27,7 +32,7 @@ export class MajorityQuorum {
 
   /** How many voters make a majority. */
   get size(): number {
-    return (this.ids.length >> 1) + 1;
+    return majorityOf(this.ids.length);
   }
 
   /** Whether `id` is a voter. */

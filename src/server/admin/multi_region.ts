@@ -5,7 +5,7 @@
  * @module
  */
 
-import { type AdminTarget, allDivergences, urlsOf } from "../../api/internal.ts";
+import { type AdminTarget, allDivergences, majorityOf, urlsOf } from "../../api/internal.ts";
 import {
   type AdminServerOptions,
   describeFinding,
@@ -180,7 +180,7 @@ function problemsOf({ node, isConnected }: AdminTarget): string[] {
     const voters = node.members(regionId).filter(({ voter }) => voter).map((it) => it.nodeId);
     const down = voters.filter((nodeId) => nodeId !== node.nodeId && !isConnected(nodeId));
     for (const nodeId of down) unreachable.add(nodeId);
-    if (2 * down.length >= voters.length) noQuorum.push(regionId);
+    if (voters.length - down.length < majorityOf(voters.length)) noQuorum.push(regionId);
   }
   const failed = new Map([...node.summary().failures].map(([id, { message }]) => [id, message]));
   return [

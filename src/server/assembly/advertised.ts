@@ -5,7 +5,7 @@
  */
 
 import { setTimeout } from "node:timers/promises";
-import type { Node } from "../../api/node.ts";
+import type { Member, Node } from "../../api/node.ts";
 import { ConfigError, type Logger } from "../../api/raft.ts";
 import { type Endpoint, endpointsOf, isWildcard, withPort } from "../../api/internal.ts";
 
@@ -100,7 +100,7 @@ export function withBoundPorts(
  */
 export async function publish(
   node: Node,
-  own: Omit<Parameters<Node["updateMember"]>[0], "peerId">,
+  own: Pick<Member, "address" | "clientAddress" | "name">,
   signal: AbortSignal,
 ): Promise<boolean> {
   while (!signal.aborted) {

@@ -27,6 +27,7 @@ import {
   peerAddresses,
   requiresClientCertificates,
   type ServerTls,
+  TLS_OPTIONS,
   type TlsFiles,
 } from "./security.ts";
 
@@ -141,7 +142,7 @@ function clusterOf(
 async function selfSign(
   files: TlsFiles,
   addresses: readonly string[],
-  { tls: { autoValidityYears = 1 }, logger }: ResolvedOptions,
+  { tls: { autoValidityYears = TLS_OPTIONS.autoValidityYears.default }, logger }: ResolvedOptions,
 ): Promise<void> {
   const named = endpointsOf(addresses).map(({ host }) => host.replace(/\.$|%.*/, ""));
   const hosts = [...new Set([...named, "localhost", "127.0.0.1"])]

@@ -5,22 +5,30 @@
  */
 
 import { join } from "node:path";
-import type { EtcdApiOptions } from "../etcd/mod.ts";
+import { ETCD_API_OPTIONS, type EtcdApiOptions, LIMIT_OPTIONS } from "../etcd/api_options.ts";
 import type { CompactionOptions } from "../../api/node.ts";
 import {
-  checkInteger,
+  applyOptionTable,
+  checkOptionNames,
   endpointsOf,
   isLocal,
   NAME_LENGTH_MAX,
-  SILENT_LOGGER,
+  NODE_OPTIONS,
 } from "../../api/internal.ts";
 import { ConfigError } from "../../api/raft.ts";
 import { withBoundPorts, withoutWildcards } from "./advertised.ts";
 import type { DashboardOptions } from "../dashboard/routes.ts";
-import { REQUEST_BYTES_BOUND, SERVER_DEFAULTS } from "./defaults.ts";
 import type { InitialClusterOptions } from "./initial_cluster.ts";
-import { checkSecurity, type ListenOption, peerAddresses, type ServerTls } from "./security.ts";
 import type { MemberRecord } from "../../api/storage.ts";
+import {
+  checkSecurity,
+  type ListenOption,
+  peerAddresses,
+  type ServerTls,
+  TLS_FILES,
+  TLS_OPTIONS,
+} from "./security.ts";
+import type { ServerOptionTable } from "../base/option_table.ts";
 
 /** Default listener: a free port on loopback. */
 export const FREE_PORT = "127.0.0.1:0";
@@ -159,6 +167,48 @@ export interface EtcdOptions extends InitialClusterOptions, EtcdApiOptions {
   readonly ui?: DashboardOptions;
 }
 
+/** The table of `EtcdOptions`. */
+export const ETCD_OPTIONS = {
+  ...ETCD_API_OPTIONS,
+  name: { flag: "name" },
+  initialCluster: { flag: "initial-cluster" },
+  initialClusterToken: { flag: "initial-cluster-token" },
+  initialAdvertisePeerUrls: { flag: "initial-advertise-peer-urls" },
+  data: { flag: "data-dir" },
+  initialClusterState: { default: "new", flag: "initial-cluster-state" },
+  autoJoin: { default: false, flag: "auto-join" },
+  insecureAutoJoin: { default: false, flag: "insecure-auto-join" },
+  advertiseClientUrls: { flag: "advertise-client-urls" },
+  tls: true,
+  signal: true,
+  peerListen: { flag: "listen-peer-urls" },
+  clientListen: { flag: "listen-client-urls" },
+  clientHttpListen: { flag: "listen-client-http-urls" },
+  metricsListen: { flag: "listen-metrics-urls" },
+  strictReconfigCheck: { default: true, flag: "strict-reconfig-check" },
+  holdVersion: { flag: "hold-version" },
+  tickMs: { ...NODE_OPTIONS.tickMs, flag: "heartbeat-interval" },
+  electionTick: { ...NODE_OPTIONS.electionTick, flag: "election-timeout" },
+  heartbeatTick: NODE_OPTIONS.heartbeatTick,
+  compaction: true,
+  ui: true,
+  corruptCheckMs: { ...NODE_OPTIONS.checkIntervalMs, flag: "corrupt-check-time" },
+} as const satisfies ServerOptionTable<EtcdOptions>;
+
+/**
+ * Rejects unknown options. A misspelled TLS restriction would leave a port open.
+ *
+ * @throws ConfigError that suggests the closest name.
+ */
+export function checkEtcdOptionNames(options: EtcdOptions): void {
+  checkOptionNames(options, ETCD_OPTIONS);
+  checkOptionNames(options.limits, LIMIT_OPTIONS, "limits");
+  checkOptionNames(options.tls, TLS_OPTIONS, "tls");
+  checkOptionNames(options.tls?.peer, TLS_FILES, "tls.peer");
+  checkOptionNames(options.tls?.peerClient, TLS_FILES, "tls.peerClient");
+  checkOptionNames(options.tls?.client, TLS_FILES, "tls.client");
+}
+
 /** The IDs and members, which `identity.ts` determines from the options and the data directory. */
 export interface Identity {
   /** ID of this node, which is listed in `members`. */
@@ -173,7 +223,7 @@ export interface Identity {
 /** The options of a member whose identity and data directory are known. */
 export type ServerOptions = EtcdOptions & Identity & { readonly data: string };
 
-type DefaultedOption = keyof typeof SERVER_DEFAULTS | "tls" | "logger";
+type DefaultedOption = "tickMs" | "electionTick" | "requestBytesMax" | "tls" | "logger";
 
 /**
  * Server options with defaults applied. With auto-TLS, `tls.peer` and `tls.client` name the files
@@ -195,7 +245,7 @@ export function resolveOptions(options: ServerOptions): ResolvedOptions {
   if (listed === undefined) {
     throw new ConfigError(`nodeId ${options.nodeId} is not listed in members`);
   }
-  const { name = listed.name, requestBytesMax = SERVER_DEFAULTS.requestBytesMax } = options;
+  const { name = listed.name } = options;
   if (name !== undefined && (name === "" || name.length > NAME_LENGTH_MAX)) {
     throw new ConfigError(`name must have 1 to ${NAME_LENGTH_MAX} characters: got "${name}"`);
   }
@@ -210,7 +260,7 @@ export function resolveOptions(options: ServerOptions): ResolvedOptions {
     metricsListen: listeners("metricsListen", []),
   };
   checkSecurity({ ...options, ...listen });
-  checkInteger("requestBytesMax", requestBytesMax, 1, REQUEST_BYTES_BOUND);
+  const values = applyOptionTable(options, ETCD_OPTIONS);
   const self = { ...listed, name, clientAddress: client ?? withoutWildcards(listen.clientListen) };
   withBoundPorts(self.address ?? [], listen.peerListen, listen.peerListen);
   withBoundPorts(self.clientAddress ?? [], listen.clientListen, listen.clientListen);
@@ -225,16 +275,16 @@ export function resolveOptions(options: ServerOptions): ResolvedOptions {
     insecurePeer: endpointsOf(peerAddresses({ ...options, ...listen }))
       .some(({ text, isSecure }) => isSecure === false && !isLocal(text)),
     tls: resolveAutoTls(options),
-    logger: options.logger ?? SILENT_LOGGER,
-    tickMs: options.tickMs ?? SERVER_DEFAULTS.tickMs,
-    electionTick: options.electionTick ?? SERVER_DEFAULTS.electionTick,
-    requestBytesMax,
+    logger: values.logger,
+    tickMs: values.tickMs,
+    electionTick: values.electionTick,
+    requestBytesMax: values.requestBytesMax,
   };
 }
 
 /** Names the files of auto-TLS. As in etcd, configured files take precedence. */
 function resolveAutoTls({ tls = {}, data, logger }: ServerOptions): ServerTls {
-  const resolved = { ...tls, trust: tls.trust ?? "etcd" };
+  const resolved = { ...tls, trust: tls.trust ?? TLS_OPTIONS.trust.default };
   for (const port of ["peer", "client"] as const) {
     if (!tls[`${port}Auto`]) continue;
     if (tls[port] !== undefined) {

@@ -5,7 +5,7 @@
  */
 
 import {
-  checkInteger,
+  applyOptionTable,
   type Endpoint,
   endpointsOf,
   isLocal,
@@ -13,6 +13,7 @@ import {
   protocolOptions,
 } from "../../api/internal.ts";
 import { ConfigError } from "../../api/raft.ts";
+import type { ServerOptionTable } from "../base/option_table.ts";
 
 /** Paths of PEM files, which are reloaded when they change. */
 export interface TlsFiles {
@@ -33,6 +34,14 @@ export interface TlsFiles {
    */
   readonly crl?: string;
 }
+
+/** The table of `TlsFiles`. */
+export const TLS_FILES = {
+  certificate: true,
+  privateKey: true,
+  ca: true,
+  crl: true,
+} as const satisfies ServerOptionTable<TlsFiles>;
 
 /** TLS configuration of the peer, client and metrics listeners. */
 export interface ServerTls {
@@ -167,6 +176,28 @@ export interface ServerTls {
   readonly hostNames?: readonly string[];
 }
 
+/** The table of `ServerTls`. */
+export const TLS_OPTIONS = {
+  trust: { default: "etcd", flag: "tls-trust" },
+  peer: true,
+  peerClient: true,
+  peerCertificates: { flag: "peer-client-cert-auth" },
+  peerCommonNames: { flag: "peer-cert-allowed-cn" },
+  peerNames: { flag: "peer-cert-allowed-hostname" },
+  peerSkipAddressCheck: { flag: "peer-skip-client-san-verification" },
+  peerAuto: { flag: "peer-auto-tls" },
+  client: true,
+  clientAuto: { flag: "auto-tls" },
+  autoValidityYears: { default: 1, min: 1, max: 100, flag: "self-signed-cert-validity" },
+  clientCertificates: { flag: "client-cert-auth" },
+  clientNames: { flag: "client-cert-allowed-hostname" },
+  clientCommonNames: { flag: "client-cert-allowed-cn" },
+  minVersion: { flag: "tls-min-version" },
+  maxVersion: { flag: "tls-max-version" },
+  cipherSuites: { flag: "cipher-suites" },
+  hostNames: { flag: "host-whitelist" },
+} as const satisfies ServerOptionTable<ServerTls>;
+
 /** The options that list listeners. */
 export type ListenOption = "peerListen" | "clientListen" | "clientHttpListen" | "metricsListen";
 
@@ -245,7 +276,7 @@ function checkTls(tls: ServerTls): void {
   if (peerCommonNames?.length && peerNames?.length) {
     throw new ConfigError("tls.peerCommonNames conflicts with tls.peerNames: set one");
   }
-  checkInteger("tls.autoValidityYears", tls.autoValidityYears ?? 1, 1, 100);
+  applyOptionTable(tls, TLS_OPTIONS, "tls");
   protocolOptions(tls);
 }
 

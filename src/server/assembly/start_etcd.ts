@@ -8,8 +8,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { resolveIdentity } from "./identity.ts";
-import { checkEtcdOptionNames } from "./option_names.ts";
-import type { EtcdOptions } from "./options.ts";
+import { checkEtcdOptionNames, type EtcdOptions } from "./options.ts";
 import { type RunningServer, serve } from "./serve.ts";
 
 /** Handle of a server started by {@linkcode startEtcd}. Disposing of it stops the server. */

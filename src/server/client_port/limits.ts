@@ -5,7 +5,8 @@
  */
 
 import { memoryBudget } from "../base/memory.ts";
-import { checkInteger } from "../../api/internal.ts";
+import { applyOptionTable } from "../../api/internal.ts";
+import type { ServerOptionTable } from "../base/option_table.ts";
 
 /**
  * Resource limits of the gRPC server. Each must be a positive integer. The defaults of the memory
@@ -127,26 +128,26 @@ export type CheckedLimits = Required<GrpcServerLimits>;
 
 const MIB = 2 ** 20;
 
-/** Default server limits. */
-export const GRPC_SERVER_LIMITS: CheckedLimits = {
-  connectionsMax: 4_096,
-  streamsPerConnectionMax: 4_096,
-  streamsMax: 16_384,
-  messageBytesMax: 2 * MIB,
-  requestsBytesMax: 64 * MIB,
-  requestsBytesPerConnectionMax: 16 * MIB,
-  responsesBytesMax: 128 * MIB,
-  responsesBytesPerConnectionMax: 16 * MIB,
-  watchesBytesMax: 256 * MIB,
-  stallTimeoutMs: 2_000,
-  resetsMax: 20_000,
-  resetsPerSecondMax: 1_000,
-  firstByteTimeoutMs: 5_000,
-  receiveTimeoutMs: 30_000,
-  sendTimeoutMs: 60_000,
-  keepaliveMs: 30_000,
-  keepaliveTimeoutMs: 20_000,
-};
+/** The table of `GrpcServerLimits`. */
+export const GRPC_SERVER_LIMITS = {
+  connectionsMax: { default: 4_096, min: 1, flag: "max-connections" },
+  streamsPerConnectionMax: { default: 4_096, min: 1 },
+  streamsMax: { default: 16_384, min: 1, flag: "max-calls" },
+  messageBytesMax: { default: 2 * MIB, min: 1 },
+  requestsBytesMax: { default: 64 * MIB, min: 1 },
+  requestsBytesPerConnectionMax: { default: 16 * MIB, min: 1 },
+  responsesBytesMax: { default: 128 * MIB, min: 1 },
+  responsesBytesPerConnectionMax: { default: 16 * MIB, min: 1 },
+  watchesBytesMax: { default: 256 * MIB, min: 1 },
+  stallTimeoutMs: { default: 2_000, min: 1 },
+  resetsMax: { default: 20_000, min: 1 },
+  resetsPerSecondMax: { default: 1_000, min: 1 },
+  firstByteTimeoutMs: { default: 5_000, min: 1 },
+  receiveTimeoutMs: { default: 30_000, min: 1 },
+  sendTimeoutMs: { default: 60_000, min: 1 },
+  keepaliveMs: { default: 30_000, min: 1 },
+  keepaliveTimeoutMs: { default: 20_000, min: 1 },
+} as const satisfies ServerOptionTable<GrpcServerLimits>;
 
 /** Limits whose defaults follow the memory of the process. */
 const SCALED_LIMITS = [
@@ -164,19 +165,12 @@ const SCALED_LIMITS = [
  * @throws ConfigError if a limit is not a positive integer.
  */
 export function checkLimits(limits: GrpcServerLimits): CheckedLimits {
-  const checked: Record<keyof CheckedLimits, number> = { ...GRPC_SERVER_LIMITS };
-  for (const name of SCALED_LIMITS) checked[name] = memoryBudget(checked[name]);
-  // Leave capacity for several requests of the maximum size.
-  const { messageBytesMax = checked.messageBytesMax } = limits;
-  checked.requestsBytesMax = Math.max(checked.requestsBytesMax, 4 * messageBytesMax);
-  checked.requestsBytesPerConnectionMax = Math.max(
-    checked.requestsBytesPerConnectionMax,
-    2 * messageBytesMax,
-  );
-  for (const [name, value] of Object.entries(limits) as [keyof CheckedLimits, number][]) {
-    if (value === undefined) continue;
-    checkInteger(name, value, 1);
-    checked[name] = value;
-  }
+  const checked = applyOptionTable(limits, GRPC_SERVER_LIMITS);
+  for (const name of SCALED_LIMITS) checked[name] = limits[name] ?? memoryBudget(checked[name]);
+  // A default that shrank with the memory could leave no capacity for requests of the maximum size.
+  checked.requestsBytesMax = limits.requestsBytesMax ??
+    Math.max(checked.requestsBytesMax, 4 * checked.messageBytesMax);
+  checked.requestsBytesPerConnectionMax = limits.requestsBytesPerConnectionMax ??
+    Math.max(checked.requestsBytesPerConnectionMax, 2 * checked.messageBytesMax);
   return checked;
 }

@@ -13,7 +13,7 @@ import { isServedAs, monitoringHandler } from "./http/routes.ts";
 import { addUnimplemented } from "./rpc/grpc_methods.ts";
 import { MemberHandlers } from "./member/handlers.ts";
 import { listenOn, serverTls } from "./rpc/listener.ts";
-import { type MemberOptions, TIMEOUT_DEFAULTS } from "./options.ts";
+import { ETCD_SERVER_OPTIONS, type MemberOptions } from "./options.ts";
 import { addClusterMethods } from "./services/cluster.ts";
 import { addHealthMethods } from "./services/health.ts";
 import { addMemberMethods } from "./services/maintenance.ts";
@@ -23,8 +23,21 @@ export type { RebuildRequest, RebuiltReplica } from "./protocol/messages.ts";
 export { describeFinding, otherProblem } from "./member/divergence.ts";
 
 /** Options of {@linkcode serveAdmin}. */
-export interface AdminServerOptions
-  extends Omit<MemberOptions, "version" | keyof typeof TIMEOUT_DEFAULTS> {
+export interface AdminServerOptions extends
+  Pick<
+    MemberOptions,
+    | "node"
+    | "regions"
+    | "clusterId"
+    | "members"
+    | "membership"
+    | "counters"
+    | "durations"
+    | "listen"
+    | "tls"
+    | "hostNames"
+    | "logger"
+  > {
   /** Returns the size of the node's data in bytes. */
   readonly dataBytes: () => number;
   /** Opens a backup of the local state, which `signal` cancels. */
@@ -37,7 +50,13 @@ export interface AdminServerOptions
  * @throws ListenError if the address cannot be bound.
  */
 export async function serveAdmin(given: AdminServerOptions): Promise<() => Promise<void>> {
-  const options = { ...given, ...TIMEOUT_DEFAULTS, version: VERSION + EMBEDDED_SUFFIX };
+  const options = {
+    ...given,
+    requestTimeoutMs: ETCD_SERVER_OPTIONS.requestTimeoutMs.default,
+    snapshotStallMs: ETCD_SERVER_OPTIONS.snapshotStallMs.default,
+    closeGraceMs: ETCD_SERVER_OPTIONS.closeGraceMs.default,
+    version: VERSION + EMBEDDED_SUFFIX,
+  };
   const size = () => {
     const bytes = options.dataBytes();
     return { bytes, inUseBytes: bytes };

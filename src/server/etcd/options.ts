@@ -5,16 +5,15 @@
  */
 
 import {
-  checkInteger,
+  applyOptionTable,
   type Histogram,
   LONGEST_TIMER_MS,
   type raftMetrics,
-  SILENT_LOGGER,
 } from "../../api/internal.ts";
 import { ETCD_VERSION, VERSION } from "../base/version.ts";
 import { memoryBudget } from "../base/memory.ts";
-import type { GrpcServerLimits, HttpHandler, ServerTls } from "../client_port/mod.ts";
-import { IGNORE_VALUE_BYTES_DEFAULT, type KvOutcome, type KvStore } from "../kv/mod.ts";
+import type { HttpHandler, ServerTls } from "../client_port/mod.ts";
+import type { KvOutcome, KvStore } from "../kv/mod.ts";
 import type {
   Divergence,
   Node,
@@ -24,12 +23,11 @@ import type {
   ReadOptions,
   RequestOptions,
 } from "../../api/node.ts";
-import type { Logger } from "../../api/raft.ts";
 import type { RequestLatency } from "./telemetry/call_metrics.ts";
 import type { Counters, Member, RebuildRequest, RebuiltReplica } from "./protocol/messages.ts";
-import type { JwtOptions } from "./auth/jwt.ts";
-import { SNAPSHOT_LOG_BYTES_DEFAULT } from "./services/snapshot_deadline.ts";
 import type { Tracing } from "./telemetry/tracing.ts";
+import { ETCD_API_OPTIONS, type EtcdApiOptions } from "./api_options.ts";
+import type { ServerOptionTable } from "../base/option_table.ts";
 
 /** The node's status. A multi-region node reports only the required fields. */
 export type ReplicatedNodeStatus =
@@ -62,10 +60,30 @@ export interface ReplicatedNode
   status(): ReplicatedNodeStatus;
 }
 
-/** The part of `KvStore` that the server uses. Keys are accessible only through `as(caller)`. */
-export type ReadableStore = Omit<
+/**
+ * The part of `KvStore` that the server may use. Keys are accessible only through `as(caller)`. This
+ * is an allow list, because a new method of the store could bypass the log or the permission checks.
+ */
+export type ReadableStore = Pick<
   KvStore,
-  "apply" | "restore" | "snapshot" | "digestChunks" | "sessionRows" | "flush" | "close"
+  | "as"
+  | "expectReads"
+  | "recoveryIndex"
+  | "authState"
+  | "revision"
+  | "size"
+  | "counts"
+  | "usage"
+  | "valueBytes"
+  | "isIndexFull"
+  | "logBytes"
+  | "lastApplied"
+  | "compactedRevision"
+  | "compacted"
+  | "alarms"
+  | "leases"
+  | "onLeaseChange"
+  | "onLogin"
 >;
 
 /** A cluster member, as input to `MemberList` responses. By default, it is a voter. */
@@ -146,96 +164,6 @@ export interface PeerMetrics {
   readonly disconnects: number;
   /** Round-trip times in seconds. */
   readonly roundTrips: Histogram;
-}
-
-/** Retention policy for automatic history compaction. */
-export type AutoCompactionOptions =
-  /** Retains the revisions written in the last `retentionMs` milliseconds. */
-  | { readonly mode: "periodic"; readonly retentionMs: number }
-  /** Retains the latest `retentionRevisions` revisions. */
-  | { readonly mode: "revision"; readonly retentionRevisions: number };
-
-/** Limits and settings of the etcd API. */
-export interface EtcdApiOptions {
-  /**
-   * Maximum size of a write request in bytes, at most 32 MiB, identical on all members.
-   *
-   * @default 1.5 MiB, as in etcd
-   */
-  readonly requestBytesMax?: number;
-  /**
-   * Maximum size of a response that is built in memory: keys, values and 128 bytes per pair. Watch
-   * responses and unfiltered ranges in key order may be larger: they are streamed from the store.
-   *
-   * @default 64 MiB, or less if the process has less than 2 GiB
-   */
-  readonly responseBytesMax?: number;
-  /**
-   * Maximum total size in bytes of the values that one transaction rewrites with `ignoreValue`. The
-   * setting of the member that receives the request applies. Every member then blocks for a
-   * checkpoint of that size, 2 to 5 ms per MiB, which must stay below the election timeout.
-   *
-   * @default 32 MiB
-   */
-  readonly ignoreValueBytesMax?: number;
-  /**
-   * Size in bytes of the store's write-ahead log at which a client's backup is aborted. The log grows
-   * if the history is compacted during the backup. Its checkpoint blocks this member for 2 to 5 ms
-   * per MiB.
-   *
-   * @default 256 MiB
-   */
-  readonly backupWalBytesMax?: number;
-  /**
-   * Database size in bytes at which writes are rejected, like etcd's `--quota-backend-bytes`. 0
-   * means 2 GiB, and a negative value disables the quota.
-   *
-   * @default 0
-   */
-  readonly quotaBackendBytes?: number;
-  /**
-   * Retention policy for automatic history compaction.
-   *
-   * @default no automatic compaction
-   */
-  readonly autoCompaction?: AutoCompactionOptions;
-  /**
-   * Maximum number of operations in a transaction.
-   *
-   * @default 128, as in etcd
-   */
-  readonly txnOperationsMax?: number;
-  /**
-   * Limits on client connections, concurrent calls, memory and time.
-   *
-   * @default see `GrpcServerLimits`
-   */
-  readonly limits?: Omit<GrpcServerLimits, "messageBytesMax">;
-  /**
-   * Interval between progress notifications to idle watches that requested them, in milliseconds,
-   * at most 2^31 - 1.
-   *
-   * @default 600_000, as in etcd
-   */
-  readonly watchProgressMs?: number;
-  /**
-   * Auth token type: `"simple"` for random tokens replicated to all members, or JWT settings.
-   *
-   * @default "simple", as in etcd
-   */
-  readonly authToken?: "simple" | JwtOptions;
-  /**
-   * Idle time after which a simple token expires, in milliseconds.
-   *
-   * @default 300_000, as in etcd
-   */
-  readonly authTokenTtlMs?: number;
-  /**
-   * Destination of log messages.
-   *
-   * @default a silent logger
-   */
-  readonly logger?: Logger;
 }
 
 /** The components that `EtcdServer` serves, and its listeners. */
@@ -351,9 +279,6 @@ export const STORAGE_VERSION = "3.7.0";
 /** Bytes by which a gRPC message may exceed `requestBytesMax`, as in etcd. */
 export const FRAME_OVERHEAD_BYTES = 512 * 1024;
 
-/** Default of `responseBytesMax` when memory is plentiful. */
-export const RESPONSE_BYTES_DEFAULT = 64 * 1024 * 1024;
-
 /** Validated server options with defaults applied. */
 export type CheckedServerOptions =
   & Required<
@@ -384,12 +309,31 @@ export type MemberOptions =
     };
   };
 
-/** Default timeouts of the client port and the admin port. */
-export const TIMEOUT_DEFAULTS = {
-  requestTimeoutMs: 7_000,
-  snapshotStallMs: 30_000,
-  closeGraceMs: 500,
-};
+/** The table of `EtcdServerOptions`. */
+export const ETCD_SERVER_OPTIONS = {
+  ...ETCD_API_OPTIONS,
+  node: true,
+  store: true,
+  clusterId: true,
+  members: true,
+  membership: true,
+  listen: true,
+  httpListen: { default: [] },
+  metricsListen: { default: [] },
+  tls: true,
+  requestTimeoutMs: { default: 7_000, min: 1 },
+  hostNames: { default: [] },
+  snapshotStallMs: { default: 30_000, min: 1, max: LONGEST_TIMER_MS },
+  leaseTtlMin: { default: 2, min: 1 },
+  clusterIdentity: true,
+  closeGraceMs: { default: 500, min: 1 },
+  counters: true,
+  durations: true,
+  peers: true,
+  tracing: true,
+  paths: { default: {} },
+  requestLatency: true,
+} as const satisfies ServerOptionTable<EtcdServerOptions>;
 
 /**
  * Validates server options and applies defaults.
@@ -397,34 +341,12 @@ export const TIMEOUT_DEFAULTS = {
  * @throws ConfigError if a limit is invalid.
  */
 export function checkServerOptions(options: EtcdServerOptions): CheckedServerOptions {
-  const integers = {
-    requestBytesMax: 1.5 * 1024 * 1024,
-    responseBytesMax: memoryBudget(RESPONSE_BYTES_DEFAULT),
-    ignoreValueBytesMax: IGNORE_VALUE_BYTES_DEFAULT,
-    backupWalBytesMax: SNAPSHOT_LOG_BYTES_DEFAULT,
-    txnOperationsMax: 128,
-    watchProgressMs: 600_000,
-    leaseTtlMin: 2,
-    authTokenTtlMs: 300_000,
-    ...TIMEOUT_DEFAULTS,
-  };
-  for (const name of Object.keys(integers) as (keyof typeof integers)[]) {
-    integers[name] = options[name] ?? integers[name];
-    const isTimer = name === "snapshotStallMs" || name === "watchProgressMs";
-    checkInteger(name, integers[name], 1, isTimer ? LONGEST_TIMER_MS : undefined);
-  }
+  const values = applyOptionTable(options, ETCD_SERVER_OPTIONS);
   return {
     ...options,
-    ...integers,
+    ...values,
+    responseBytesMax: options.responseBytesMax ?? memoryBudget(values.responseBytesMax),
     node: options.tracing?.node(options.node) ?? options.node,
-    quotaBackendBytes: options.quotaBackendBytes ?? 0,
-    limits: options.limits ?? {},
-    hostNames: options.hostNames ?? [],
-    httpListen: options.httpListen ?? [],
-    metricsListen: options.metricsListen ?? [],
-    authToken: options.authToken ?? "simple",
-    paths: options.paths ?? {},
-    logger: options.logger ?? SILENT_LOGGER,
     version: SERVER_VERSION,
   };
 }

@@ -9,7 +9,7 @@ export * from "./model/caller.ts";
 export * from "./model/command_codec.ts";
 export * from "./store/kv_store.ts";
 export * from "./model/mod.ts";
-export { IGNORE_VALUE_BYTES_DEFAULT } from "./store/executor.ts";
+export { IGNORE_VALUE_BYTES_DEFAULT } from "./model/limits.ts";
 export { createStore, readStore, type StoreState } from "./snapshot/contents.ts";
 export type { KvStoreOptions } from "./store/options.ts";
 export { isReadOnly } from "./mvcc/transaction_reads.ts";

@@ -17,6 +17,7 @@ import {
   createMessage,
   encodeConfChange,
   encodeConfChangeV2,
+  majorityOf,
   type PeerId,
 } from "../../raft/mod.ts";
 import { ConfChangeContext } from "../../proto/generated/raft.ts";
@@ -304,7 +305,7 @@ export class Membership {
       if (votersOutgoing.length > 0 || !this.#isSettled(region)) return false;
       if (!voters.some(isMember) && !learners.some(isMember)) return true;
       const lost = this.#lost(region).filter((id) => !isMember(id)).length;
-      const minority = Math.floor((voters.length - 1) / 2);
+      const minority = voters.length - majorityOf(voters.length);
       return lost + 1 <= minority;
     });
   }

@@ -10,8 +10,8 @@ export const MEMBERSHIP_MUTANTS: readonly Mutant[] = [
   ...mutantsOf("raft/quorum/majority.ts", [
     [
       "treats half of the voters as a majority",
-      "return (this.ids.length >> 1) + 1;",
-      "return (this.ids.length + 1) >> 1;",
+      "return (voterCount >> 1) + 1;",
+      "return (voterCount + 1) >> 1;",
     ],
     [
       "commits entries stored by only one commit group",

@@ -32,7 +32,15 @@ const STATUS_MS_MAX = 1_000;
 const HELP_GROUP = "Connection options:";
 
 /** Parsed values of {@linkcode addCallOptions}. */
-export type CallFlags = ReturnType<ReturnType<typeof addCallOptions>["opts"]>;
+export interface CallFlags {
+  readonly endpoints?: string;
+  readonly cacert?: string;
+  readonly cert?: string;
+  readonly key?: string;
+  readonly user?: string;
+  readonly password?: string;
+  readonly timeoutMs: number;
+}
 
 /**
  * Adds the TLS and authentication options. {@linkcode connectionOf} reads their environment

@@ -13,7 +13,7 @@ import {
   type Member,
   type StatusResponse,
 } from "../../etcd/client/mod.ts";
-import { EXPIRY_WARNING_DAYS, FREE_FRACTION_MIN } from "../../../api/internal.ts";
+import { EXPIRY_WARNING_DAYS, FREE_FRACTION_MIN, majorityOf } from "../../../api/internal.ts";
 import { describeFailure, explain } from "../common/endpoints.ts";
 import { memberName } from "../common/member_id.ts";
 
@@ -196,7 +196,7 @@ function checkQuorum(reports: readonly MemberReport[]): string[] {
       !member.isLearner && member.votesOnlyAmong !== others
     );
     const responding = voters.filter(({ status }) => status !== undefined).length;
-    if (2 * responding > voters.length) continue;
+    if (responding >= majorityOf(voters.length)) continue;
     return [
       `Only ${responding} of ${voters.length} voters respond: the cluster has no quorum. Start the ` +
       "others. If they are permanently lost, stop all nodes and use `flaredb recover`.",

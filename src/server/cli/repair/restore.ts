@@ -20,7 +20,7 @@ import { examples, integer, nonEmpty, toInteger } from "../common/command.ts";
 import { failureOf, UsageError } from "../common/errors.ts";
 import { byteSize } from "../common/format.ts";
 import type { Terminal } from "../common/terminal.ts";
-import { addBumpOptions, bumpOf, warnWithoutBump } from "./revision_bump.ts";
+import { addBumpOptions, type BumpFlags, bumpOf, warnWithoutBump } from "./revision_bump.ts";
 
 function addOptions(command: Command) {
   return addBumpOptions(command)
@@ -41,7 +41,20 @@ function addOptions(command: Command) {
     .addOption(new Option("--initial-memory-map-size <bytes>").hideHelp());
 }
 
-type RestoreFlags = ReturnType<ReturnType<typeof addOptions>["opts"]>;
+/** Parsed values of {@linkcode addOptions}. */
+interface RestoreFlags extends BumpFlags {
+  readonly dataDir?: string;
+  readonly name?: string;
+  readonly initialCluster?: string;
+  readonly initialClusterToken?: string;
+  readonly initialAdvertisePeerUrls?: string;
+  readonly replayFrom?: string;
+  readonly toIndex?: number;
+  readonly toTime?: number;
+  readonly skipHashCheck?: boolean;
+  readonly walDir?: string;
+  readonly initialMemoryMapSize?: string;
+}
 
 /** Defines `flaredb snapshot restore`, which takes the options of `etcdutl snapshot restore`. */
 export function defineRestore(command: Command, terminal: Terminal): void {

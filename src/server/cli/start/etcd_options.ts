@@ -14,6 +14,9 @@ import { parseAuthToken } from "./auth_token.ts";
 import { tlsOptions } from "./server_tls.ts";
 import type { Settings } from "./settings.ts";
 import { integer } from "./value_types.ts";
+import { ETCD_OPTIONS } from "../../assembly/options.ts";
+import { LIMIT_OPTIONS } from "../../etcd/api_options.ts";
+import { flagValues } from "./flag_values.ts";
 
 /** Minimum number of heartbeat intervals per election timeout, as in etcd. */
 const HEARTBEATS_MIN = 5;
@@ -25,41 +28,21 @@ const HEARTBEATS_MIN = 5;
  */
 export function etcdOptions(settings: Settings): EtcdOptions & { readonly data: string } {
   const data = resolve(settings["data-dir"] ?? `${settings.name ?? "default"}.etcd`);
-  const listen = {
-    peerListen: settings["listen-peer-urls"],
-    clientListen: settings["listen-client-urls"],
-    clientHttpListen: settings["listen-client-http-urls"],
-    metricsListen: settings["listen-metrics-urls"],
-  };
+  const options = flagValues(settings, ETCD_OPTIONS);
   return {
+    ...options,
+    // These options combine several flags, or differ from their flag in syntax or unit.
     data,
-    name: settings.name,
-    initialCluster: settings["initial-cluster"],
-    initialClusterState: settings["initial-cluster-state"],
-    autoJoin: settings["auto-join"],
-    insecureAutoJoin: settings["insecure-auto-join"],
-    initialClusterToken: settings["initial-cluster-token"],
-    initialAdvertisePeerUrls: settings["initial-advertise-peer-urls"],
-    advertiseClientUrls: settings["advertise-client-urls"],
-    ...listen,
-    tls: tlsOptions(settings, listen),
+    tls: tlsOptions(settings, options),
     ...timing(settings),
-    strictReconfigCheck: settings["strict-reconfig-check"],
-    holdVersion: settings["hold-version"],
     compaction: {
       entriesMax: settings["snapshot-count"] || undefined,
       keepEntries: settings["snapshot-catchup-entries"],
       laggingEntriesMax: settings["compact-keep-lagging"],
     },
-    responseBytesMax: settings["max-response-bytes"],
-    requestBytesMax: settings["max-request-bytes"],
-    txnOperationsMax: settings["max-txn-ops"],
-    ignoreValueBytesMax: settings["max-ignore-value-bytes"],
-    backupWalBytesMax: settings["max-backup-wal-bytes"],
-    limits: { connectionsMax: settings["max-connections"], streamsMax: settings["max-calls"] },
+    limits: flagValues(settings, LIMIT_OPTIONS),
     quotaBackendBytes: Math.max(-1, settings["quota-backend-bytes"]),
     autoCompaction: autoCompactionOf(settings),
-    corruptCheckMs: settings["corrupt-check-time"],
     watchProgressMs: settings["watch-progress-notify-interval"] || undefined,
     ...(settings.ui && { ui: { control: environment(CONTROL_VARIABLE) } }),
     authToken: parseAuthToken(settings["auth-token"]),

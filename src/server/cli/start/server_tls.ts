@@ -9,30 +9,25 @@ import {
   checkSecurity,
   type ServerAddresses,
   type ServerTls,
+  TLS_OPTIONS,
   type TlsFiles,
 } from "../../assembly/security.ts";
 import { errorMessage, UsageError } from "../common/errors.ts";
 import type { Settings } from "./settings.ts";
+import { ETCD_OPTIONS } from "../../assembly/options.ts";
+import { flagNames, flagValues } from "./flag_values.ts";
 
 /** Flags that correspond to the server's security options, for error messages. */
 const FLAG_NAMES: Readonly<Record<string, string>> = {
-  "peerListen": "--listen-peer-urls",
-  "clientListen": "--listen-client-urls",
-  "clientHttpListen": "--listen-client-http-urls",
-  "metricsListen": "--listen-metrics-urls",
+  ...flagNames(ETCD_OPTIONS),
+  ...flagNames(TLS_OPTIONS, "tls."),
   "tls.peer": "--peer-cert-file (see `flaredb cert`)",
   "tls.peer.ca": "--peer-trusted-ca-file",
   "tls.peer.crl": "--peer-crl-file",
   "tls.peerClient": "--peer-client-cert-file",
-  "tls.peerCertificates": "--peer-client-cert-auth",
-  "tls.peerCommonNames": "--peer-cert-allowed-cn",
-  "tls.peerNames": "--peer-cert-allowed-hostname",
   "tls.client": "--cert-file (see `flaredb cert`)",
   "tls.client.crl": "--client-crl-file",
   "tls.clientCertificates": "--client-cert-auth and --trusted-ca-file",
-  "tls.clientCommonNames": "--client-cert-allowed-cn",
-  "tls.clientNames": "--client-cert-allowed-hostname",
-  "tls.autoValidityYears": "--self-signed-cert-validity",
 };
 
 /**
@@ -62,24 +57,12 @@ export function tlsOptions(settings: Settings, addresses: ServerAddresses): Serv
 
 function tlsOf(settings: Settings): ServerTls {
   return {
-    trust: settings["tls-trust"],
+    ...flagValues(settings, TLS_OPTIONS),
     peer: filesOf(settings, "peer-", settings["peer-trusted-ca-file"], settings["peer-crl-file"]),
     peerClient: filesOf(settings, "peer-client-"),
-    peerCertificates: settings["peer-client-cert-auth"],
-    peerCommonNames: settings["peer-cert-allowed-cn"],
-    peerNames: settings["peer-cert-allowed-hostname"],
-    peerSkipAddressCheck: settings["peer-skip-client-san-verification"],
-    peerAuto: settings["peer-auto-tls"],
     client: filesOf(settings, "", settings["trusted-ca-file"], settings["client-crl-file"]),
-    clientAuto: settings["auto-tls"],
-    autoValidityYears: settings["self-signed-cert-validity"],
-    clientCertificates: settings["client-cert-auth"],
-    clientCommonNames: settings["client-cert-allowed-cn"],
-    clientNames: settings["client-cert-allowed-hostname"],
     minVersion: settings["tls-min-version"] || undefined,
     maxVersion: settings["tls-max-version"] || undefined,
-    cipherSuites: settings["cipher-suites"],
-    hostNames: settings["host-whitelist"],
   };
 }
 

@@ -1,11 +1,12 @@
 /**
  * The option table of `flaredb start`. It defines the flags, environment variables, configuration
  * file keys, help and `docs/server/configuration.md`. Names and defaults follow etcd 3.7.
+ * A flag that sets an option of `startEtcd` takes its default from that option's table, and may
+ * accept a narrower range.
  *
  * @module
  */
 
-import { REQUEST_BYTES_BOUND, SERVER_DEFAULTS } from "../../assembly/defaults.ts";
 import {
   BOOLEAN,
   choice,
@@ -16,6 +17,10 @@ import {
   text,
   type ValueType,
 } from "./value_types.ts";
+import { COMPACTION_OPTIONS } from "../../../api/internal.ts";
+import { ETCD_OPTIONS } from "../../assembly/options.ts";
+import { TLS_OPTIONS } from "../../assembly/security.ts";
+import { LIMIT_OPTIONS } from "../../etcd/api_options.ts";
 
 /** A setting, whose key in the table is its flag name. */
 export interface Setting {
@@ -32,6 +37,10 @@ export interface Setting {
 }
 
 type Table = Readonly<Record<string, Setting>>;
+
+const MIB = 1024 * 1024;
+const MINUTE_MS = 60_000;
+const HOUR_MS = 60 * MINUTE_MS;
 
 const FILE = optionalText("file");
 const URLS = list("urls");
@@ -84,7 +93,7 @@ const CLUSTER = {
   },
   "initial-cluster-state": {
     type: choice("state", "new", "existing"),
-    default: "new",
+    default: `${ETCD_OPTIONS.initialClusterState.default}`,
     help: "bootstrap a new cluster, or join an existing one after `member add`",
   },
   "initial-cluster-token": {
@@ -94,18 +103,18 @@ const CLUSTER = {
   "auto-join": {
     type: BOOLEAN,
     own: true,
-    default: "false",
+    default: `${ETCD_OPTIONS.autoJoin.default}`,
     help: "without data, join the cluster or replace the member of this name; see flaredb init",
   },
   "insecure-auto-join": {
     type: BOOLEAN,
     own: true,
-    default: "false",
+    default: `${ETCD_OPTIONS.insecureAutoJoin.default}`,
     help: "allow --auto-join without --tls-trust flaredb, so that any peer can become a member",
   },
   "strict-reconfig-check": {
     type: BOOLEAN,
-    default: "true",
+    default: `${ETCD_OPTIONS.strictReconfigCheck.default}`,
     help: "reject a membership change unless the quorum after it has been connected for 5 seconds",
   },
   "hold-version": {
@@ -118,35 +127,38 @@ const CLUSTER = {
 const RAFT = {
   "heartbeat-interval": {
     type: integer("ms", 1, 60_000),
-    default: `${SERVER_DEFAULTS.tickMs}`,
+    default: `${ETCD_OPTIONS.tickMs.default}`,
     help: "heartbeat interval",
   },
   "election-timeout": {
     type: integer("ms", 5, 50_000),
-    default: `${SERVER_DEFAULTS.tickMs * SERVER_DEFAULTS.electionTick}`,
+    default: `${ETCD_OPTIONS.tickMs.default * ETCD_OPTIONS.electionTick.default}`,
     help: "election timeout, at least 5 heartbeat intervals; randomized up to twice this value",
   },
   "snapshot-count": {
     type: integer("n", 0),
-    help: "compact the log when it exceeds n applied entries (default or 0: 50000)",
+    help: "compact the log when it exceeds n applied entries " +
+      `(default or 0: ${COMPACTION_OPTIONS.entriesMax.default})`,
   },
   "snapshot-catchup-entries": {
     type: integer("n", 0),
     experimental: true,
-    help: "applied entries to retain, at most half of --snapshot-count (default: 10000)",
+    help: "applied entries to retain, at most half of --snapshot-count " +
+      `(default: ${COMPACTION_OPTIONS.keepEntries.default})`,
   },
   "compact-keep-lagging": {
     type: integer("n", 1),
     own: true,
     help: "applied entries that a leader retains for lagging followers before it sends a " +
-      "snapshot instead (default: 1000000)",
+      "snapshot instead " +
+      `(default: ${COMPACTION_OPTIONS.laggingEntriesMax.default})`,
   },
 } as const satisfies Table;
 
 const STORE = {
   "max-request-bytes": {
-    type: integer("n", 1024, REQUEST_BYTES_BOUND),
-    default: `${SERVER_DEFAULTS.requestBytesMax}`,
+    type: integer("n", 1024, ETCD_OPTIONS.requestBytesMax.max),
+    default: `${ETCD_OPTIONS.requestBytesMax.default}`,
     help: "maximum write request size, up to 32 MiB, identical on all members; requests above " +
       "10 MiB can delay heartbeats",
   },
@@ -154,38 +166,42 @@ const STORE = {
     type: integer("n", 1024, 2 ** 32 - 1),
     own: true,
     help: "maximum size of a sorted or filtered range, transaction or prev_kv response " +
-      "(default: 64 MiB, less with under 2 GiB of memory)",
+      `(default: ${ETCD_OPTIONS.responseBytesMax.default / MIB} MiB, ` +
+      "less with under 2 GiB of memory)",
   },
   "max-txn-ops": {
     type: integer("n", 1, 1_000_000),
-    default: "128",
+    default: `${ETCD_OPTIONS.txnOperationsMax.default}`,
     help: "maximum number of operations per transaction",
   },
   "max-ignore-value-bytes": {
     type: integer("n", 1),
     own: true,
     help: "maximum size of the values that a transaction rewrites with ignore_value " +
-      "(default: 32 MiB)",
+      `(default: ${ETCD_OPTIONS.ignoreValueBytesMax.default / MIB} MiB)`,
   },
   "max-backup-wal-bytes": {
     type: integer("n", 1),
     own: true,
-    help: "abort a backup when the store's write-ahead log exceeds this size (default: 256 MiB)",
+    help: "abort a backup when the store's write-ahead log exceeds this size " +
+      `(default: ${ETCD_OPTIONS.backupWalBytesMax.default / MIB} MiB)`,
   },
   "max-connections": {
     type: integer("n", 1),
     own: true,
-    help: "maximum number of client connections (default: 4096)",
+    help: "maximum number of client connections " +
+      `(default: ${LIMIT_OPTIONS.connectionsMax.default})`,
   },
   "max-calls": {
     type: integer("n", 1),
     own: true,
-    help: "maximum number of concurrent client calls and streams (default: 16384, less with " +
+    help: "maximum number of concurrent client calls and streams " +
+      `(default: ${LIMIT_OPTIONS.streamsMax.default}, less with ` +
       "under 2 GiB of memory)",
   },
   "quota-backend-bytes": {
     type: integer("n", Number.MIN_SAFE_INTEGER),
-    default: "0",
+    default: `${ETCD_OPTIONS.quotaBackendBytes.default}`,
     help: "reject writes above this store size; 0 for 2 GiB, -1 for no limit",
   },
   "auto-compaction-mode": {
@@ -201,13 +217,13 @@ const STORE = {
   },
   "corrupt-check-time": {
     type: DURATION,
-    default: "1h",
+    default: `${ETCD_OPTIONS.corruptCheckMs.default / HOUR_MS}h`,
     experimental: true,
     help: "interval between corruption checks, which read all data; 0 disables them",
   },
   "watch-progress-notify-interval": {
     type: DURATION,
-    default: "10m",
+    default: `${ETCD_OPTIONS.watchProgressMs.default / MINUTE_MS}m`,
     experimental: true,
     help: "interval between progress notifications on idle watches",
   },
@@ -217,7 +233,7 @@ const SECURITY = {
   "tls-trust": {
     type: choice("model", "flaredb", "etcd"),
     own: true,
-    default: "etcd",
+    default: `${TLS_OPTIONS.trust.default}`,
     help: "verify certificates as etcd does (etcd), or require those that `flaredb cert` issues " +
       "for each member's --name and for clients (flaredb)",
   },
@@ -307,8 +323,8 @@ const SECURITY = {
     help: "encrypt peer traffic with a self-signed certificate, without authentication",
   },
   "self-signed-cert-validity": {
-    type: integer("years", 1, 100),
-    default: "1",
+    type: integer("years", TLS_OPTIONS.autoValidityYears.min, TLS_OPTIONS.autoValidityYears.max),
+    default: `${TLS_OPTIONS.autoValidityYears.default}`,
     help: "validity of self-signed certificates",
   },
   "tls-min-version": { type: TLS_VERSION, help: "TLS1.2 or TLS1.3 (default: TLS1.2)" },
@@ -321,13 +337,13 @@ const SECURITY = {
   },
   "auth-token": {
     type: text("type"),
-    default: "simple",
+    default: `${ETCD_OPTIONS.authToken.default}`,
     help: "simple, or jwt with comma-separated settings such as " +
       "sign-method=ES256,priv-key=FILE,pub-key=FILE,ttl=5m; all members need the same keys",
   },
   "auth-token-ttl": {
     type: integer("seconds", 0, 1_000_000_000),
-    default: "300",
+    default: `${ETCD_OPTIONS.authTokenTtlMs.default / 1000}`,
     help: "idle timeout of simple tokens; 0 selects the default",
   },
 } as const satisfies Table;

@@ -5,6 +5,7 @@
  */
 
 import type { Cluster, MemberView } from "./cluster.ts";
+import { majorityOf } from "../../../raft/quorum/majority.ts";
 
 /** A health summary: severity, headline and explanation. */
 export interface Health {
@@ -34,7 +35,7 @@ export function healthOf(cluster: Cluster): Health {
     return { kind: "unknown", title: "Connecting…", text: "Some members have not responded yet." };
   }
   const lost = members.filter(({ isReachable }) => !isReachable).map((member) => member.nodeId);
-  const needed = Math.floor(voters.length / 2) + 1;
+  const needed = majorityOf(voters.length);
   const reachable = voters.filter((id) => !lost.includes(id)).length;
   const missing = `${nodesAre(lost)} unreachable`;
   if (reachable < needed) {

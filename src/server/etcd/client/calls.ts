@@ -8,20 +8,24 @@
 import { steadyNow } from "../../channel/mod.ts";
 import { checkOptionNames, ConfigError, GrpcStatus } from "../../../api/internal_client.ts";
 import type { SessionPosition } from "../../../api/node.ts";
-import type { CallOptions, EtcdClientOptions, WriteOptions } from "./options.ts";
+import {
+  CALL_OPTIONS,
+  type CallOptions,
+  CLIENT_OPTIONS,
+  type EtcdClientOptions,
+  type WriteOptions,
+} from "./options.ts";
 import { awaitShared, pause, throwIfCancelled, unlessCancelled } from "./deadline.ts";
 import { attemptCall, isTransient } from "./endpoint.ts";
 import { closedError, type EndpointPool } from "./endpoint_pool.ts";
 import { EtcdError, mostInformativeError } from "../protocol/errors.ts";
 import { EtcdStatus } from "../protocol/statuses.ts";
-import { CALL_OPTIONS } from "./option_names.ts";
 import { type ApiMethod, METHODS, type Positioned } from "../protocol/methods.ts";
 import type { EtcdSession, SessionWrite } from "./session.ts";
 
 /** Backoff bounds between rounds of attempts on all endpoints. */
 const RETRY_WAIT_MS_MIN = 50;
 const RETRY_WAIT_MS_MAX = 500;
-const TIMEOUT_MS_DEFAULT = 5_000;
 
 /** Initial backoff between the attempts of a session write. */
 const SESSION_WAIT_MS_MIN = 20;
@@ -39,7 +43,7 @@ export class ClientCalls {
   /** @throws ConfigError if `timeoutMs` is not a positive integer. */
   constructor(
     endpoints: EndpointPool,
-    { timeoutMs = TIMEOUT_MS_DEFAULT, session }: EtcdClientOptions,
+    { timeoutMs = CLIENT_OPTIONS.timeoutMs.default, session }: EtcdClientOptions,
   ) {
     this.timeoutMs = checkTimeout(timeoutMs);
     this.#endpoints = endpoints;

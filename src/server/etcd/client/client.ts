@@ -22,17 +22,24 @@ import { EtcdAuth } from "./auth.ts";
 import { checkOptionNames, ConfigError, NO_BYTES } from "../../../api/internal_client.ts";
 import type { ReplicaCheck } from "../../../api/node.ts";
 import { METHODS } from "../protocol/methods.ts";
-import type {
-  Bytes,
-  CallOptions,
-  DeleteOptions,
-  EtcdClientOptions,
-  GetOptions,
-  LeaseGrantOptions,
-  MemberAddOptions,
-  PutOptions,
-  WatchOptions,
-  WriteOptions,
+import {
+  type Bytes,
+  type CallOptions,
+  checkCall,
+  CLIENT_OPTIONS,
+  DELETE_OPTIONS,
+  type DeleteOptions,
+  type EtcdClientOptions,
+  GET_OPTIONS,
+  type GetOptions,
+  type LeaseGrantOptions,
+  type MemberAddOptions,
+  PUT_OPTIONS,
+  type PutOptions,
+  TLS_OPTIONS,
+  WATCH_OPTIONS,
+  type WatchOptions,
+  type WriteOptions,
 } from "./options.ts";
 import { ClientCalls } from "./calls.ts";
 import { throwIfCancelled, unlessCancelled } from "./deadline.ts";
@@ -57,12 +64,12 @@ import {
   acquire,
   EtcdLeadership,
   EtcdLock,
+  LOCK_OPTIONS,
   type LockOptions,
   observeLeaders,
   queueStore,
 } from "./lock.ts";
 import { readFirst } from "../protocol/lock_queue.ts";
-import * as names from "./option_names.ts";
 import { EtcdWatch } from "./watch.ts";
 
 /** Idle timeout of a snapshot stream. */
@@ -100,8 +107,8 @@ export class EtcdClient {
    * @throws ConfigError if `endpoints` is empty or an endpoint is malformed.
    */
   constructor(options: EtcdClientOptions) {
-    checkOptionNames(options, names.CLIENT_OPTIONS);
-    checkOptionNames(options.tls, names.TLS_OPTIONS, "tls");
+    checkOptionNames(options, CLIENT_OPTIONS);
+    checkOptionNames(options.tls, TLS_OPTIONS, "tls");
     checkOptionNames(options.credentials, { user: true, password: true }, "credentials");
     this.endpoints = [...options.endpoints];
     this.#endpoints = new EndpointPool(options.endpoints, options.tls, options.credentials);
@@ -115,7 +122,7 @@ export class EtcdClient {
    * @throws EtcdError if the call fails.
    */
   async get(key: Bytes, options: GetOptions = {}): Promise<RangeResponse> {
-    checkOptionNames(options, names.GET_OPTIONS);
+    checkOptionNames(options, GET_OPTIONS);
     const { prefix, rangeEnd, timeoutMs, endpoint, signal, ...rest } = options;
     const request = rangeRequest({ ...rest, ...keyRange(key, prefix, rangeEnd) });
     return await this.#calls.call(METHODS.range, request, { timeoutMs, endpoint, signal });
@@ -136,7 +143,7 @@ export class EtcdClient {
    * @throws EtcdError if the call fails.
    */
   async put(key: Bytes, value: Bytes, options: PutOptions = {}): Promise<PutResponse> {
-    checkOptionNames(options, names.PUT_OPTIONS);
+    checkOptionNames(options, PUT_OPTIONS);
     const { timeoutMs, endpoint, signal, write, ...rest } = options;
     const request = putRequest({ ...rest, key: toBytes(key), value: toBytes(value) });
     const call = { timeoutMs, endpoint, signal, write };
@@ -149,7 +156,7 @@ export class EtcdClient {
    * @throws EtcdError if the call fails.
    */
   async delete(key: Bytes, options: DeleteOptions = {}): Promise<DeleteRangeResponse> {
-    checkOptionNames(options, names.DELETE_OPTIONS);
+    checkOptionNames(options, DELETE_OPTIONS);
     const request = deleteRangeRequest({
       ...keyRange(key, options.prefix, options.rangeEnd),
       prevKv: options.prevKv ?? false,
@@ -172,7 +179,7 @@ export class EtcdClient {
       METHODS.txn,
       METHODS.sessionTxn,
       request,
-      names.checkCall(options, "write"),
+      checkCall(options, "write"),
     );
   }
 
@@ -240,7 +247,7 @@ export class EtcdClient {
   async memberList(
     options: CallOptions & { readonly linearizable?: boolean } = {},
   ): Promise<MemberListResponse> {
-    const { linearizable = true, ...call } = names.checkCall(options, "linearizable");
+    const { linearizable = true, ...call } = checkCall(options, "linearizable");
     return await this.#calls.call(METHODS.memberList, { linearizable }, call);
   }
 
@@ -250,7 +257,7 @@ export class EtcdClient {
    * @throws EtcdError if the call fails.
    */
   async memberAdd(peerUrl: string, options: MemberAddOptions = {}): Promise<MemberAddResponse> {
-    const { isLearner = false, replaces = 0n, ...call } = names.checkCall(
+    const { isLearner = false, replaces = 0n, ...call } = checkCall(
       options,
       "isLearner",
       "replaces",
@@ -313,7 +320,7 @@ export class EtcdClient {
     revision: number,
     options: CallOptions & { readonly physical?: boolean } = {},
   ): Promise<void> {
-    const { physical = false, ...call } = names.checkCall(options, "physical");
+    const { physical = false, ...call } = checkCall(options, "physical");
     await this.#calls.call(METHODS.compact, { revision, physical }, call);
   }
 
@@ -361,7 +368,7 @@ export class EtcdClient {
    * @throws EtcdError if the call fails.
    */
   async leaseGrant(ttl: number, options: LeaseGrantOptions = {}): Promise<LeaseGrantResponse> {
-    const { id = 0n, ...call } = names.checkCall(options, "id");
+    const { id = 0n, ...call } = checkCall(options, "id");
     return await this.#calls.call(METHODS.leaseGrant, { ttl, id }, call);
   }
 
@@ -393,7 +400,7 @@ export class EtcdClient {
     id: bigint,
     options: CallOptions & { readonly keys?: boolean } = {},
   ): Promise<LeaseTimeToLiveResponse> {
-    const { keys = false, ...call } = names.checkCall(options, "keys");
+    const { keys = false, ...call } = checkCall(options, "keys");
     return await this.#calls.call(METHODS.leaseTimeToLive, { id, keys }, call);
   }
 
@@ -425,7 +432,7 @@ export class EtcdClient {
    * ```
    */
   watch(key: Bytes, options: WatchOptions = {}): EtcdWatch {
-    checkOptionNames(options, names.WATCH_OPTIONS);
+    checkOptionNames(options, WATCH_OPTIONS);
     const { prefix, rangeEnd, startRevision = 0, signal } = options;
     const { prevKv = false, noPut = false, noDelete = false } = options;
     const range = { rangeEnd: NO_BYTES, ...keyRange(key, prefix, rangeEnd) };
@@ -454,7 +461,7 @@ export class EtcdClient {
    * ```
    */
   async lock(name: Bytes, options: LockOptions = {}): Promise<EtcdLock> {
-    checkOptionNames(options, names.LOCK_OPTIONS);
+    checkOptionNames(options, LOCK_OPTIONS);
     const { slot, lease } = await acquire(this, toBytes(name), NO_BYTES, options);
     return new EtcdLock(slot, lease);
   }
@@ -466,7 +473,7 @@ export class EtcdClient {
    * @throws EtcdError if a call fails, or the reason of `options.signal` if it aborts.
    */
   async campaign(name: Bytes, value: Bytes, options: LockOptions = {}): Promise<EtcdLeadership> {
-    checkOptionNames(options, names.LOCK_OPTIONS);
+    checkOptionNames(options, LOCK_OPTIONS);
     const { slot, lease } = await acquire(this, toBytes(name), toBytes(value), options);
     return new EtcdLeadership(slot, lease, this);
   }
@@ -503,7 +510,7 @@ export class EtcdClient {
       readonly regionId?: number | undefined;
     } = {},
   ): AsyncGenerator<Uint8Array> {
-    const { signal } = names.checkCall(options);
+    const { signal } = checkCall(options);
     const deadline = this.#calls.deadlineOf(options);
     for (let isRetry = false;; isRetry = true) {
       const endpoint = await this.#endpoints.connected(options.endpoint, deadline, signal);
@@ -539,7 +546,7 @@ export class EtcdClient {
    * @throws EtcdError if the call fails.
    */
   async endSession(options: CallOptions = {}): Promise<void> {
-    await this.#calls.endSession(names.checkCall(options));
+    await this.#calls.endSession(checkCall(options));
   }
 }
 

@@ -22,6 +22,7 @@ import {
   type QueueStore,
 } from "../protocol/lock_queue.ts";
 import type { RangeResponse, TxnResponse } from "../protocol/messages.ts";
+import type { OptionTable } from "../../../api/internal.ts";
 
 /** Delay before a failed call is retried. */
 const RETRY_WAIT_MS = 100;
@@ -41,6 +42,11 @@ export interface LockOptions {
   /** Cancels the wait when aborted. */
   readonly signal?: AbortSignal;
 }
+
+/** The table of `LockOptions`. */
+export const LOCK_OPTIONS = { ttl: { default: 10 }, signal: true } satisfies OptionTable<
+  LockOptions
+>;
 
 /** The `EtcdClient` methods that locks and elections use. */
 export interface LockCalls extends LeaseCalls {
@@ -126,7 +132,7 @@ export async function acquire(
   client: LockCalls,
   name: Uint8Array,
   value: Uint8Array,
-  { ttl = 10, signal }: LockOptions,
+  { ttl = LOCK_OPTIONS.ttl.default, signal }: LockOptions,
 ): Promise<{ readonly slot: QueueSlot; readonly lease: HeldLease }> {
   signal?.throwIfAborted();
   const granted = HeldLease.grant(client, ttl, undefined, signal);

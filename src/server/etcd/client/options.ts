@@ -6,6 +6,8 @@
 
 import type { PutRequest, RangeRequest } from "../../kv/model/mod.ts";
 import type { EtcdSession, SessionWrite } from "./session.ts";
+import type { OptionNames, OptionTable } from "../../../api/internal.ts";
+import { checkOptionNames } from "../../../api/internal_client.ts";
 
 /** Client TLS settings. Certificates and keys are in PEM. */
 export interface EtcdClientTls {
@@ -30,6 +32,14 @@ export interface EtcdClientTls {
    */
   readonly serverName?: string;
 }
+
+/** The table of `EtcdClientTls`. */
+export const TLS_OPTIONS: OptionNames<EtcdClientTls> = {
+  ca: true,
+  certificate: true,
+  privateKey: true,
+  serverName: true,
+};
 
 /** Credentials for password authentication. */
 export interface Credentials {
@@ -73,6 +83,15 @@ export interface EtcdClientOptions {
   readonly session?: EtcdSession;
 }
 
+/** The table of `EtcdClientOptions`. */
+export const CLIENT_OPTIONS = {
+  endpoints: true,
+  tls: true,
+  credentials: true,
+  timeoutMs: { default: 5_000 },
+  session: true,
+} satisfies OptionTable<EtcdClientOptions>;
+
 /** Options common to all calls. */
 export interface CallOptions {
   /**
@@ -94,6 +113,13 @@ export interface CallOptions {
   readonly signal?: AbortSignal;
 }
 
+/** The table of `CallOptions`. */
+export const CALL_OPTIONS: OptionNames<CallOptions> = {
+  timeoutMs: true,
+  endpoint: true,
+  signal: true,
+};
+
 /** Options common to all writes. */
 export interface WriteOptions extends CallOptions {
   /**
@@ -105,6 +131,9 @@ export interface WriteOptions extends CallOptions {
    */
   readonly write?: SessionWrite;
 }
+
+/** The table of `WriteOptions`. */
+export const WRITE_OPTIONS: OptionNames<WriteOptions> = { ...CALL_OPTIONS, write: true };
 
 /** A key or a value: text is encoded as UTF-8. */
 export type Bytes = string | Uint8Array;
@@ -125,8 +154,35 @@ export interface GetOptions extends CallOptions, Partial<Omit<RangeRequest, "key
   readonly rangeEnd?: Bytes;
 }
 
+/** The table of `GetOptions`. */
+export const GET_OPTIONS: OptionNames<GetOptions> = {
+  ...CALL_OPTIONS,
+  prefix: true,
+  rangeEnd: true,
+  limit: true,
+  revision: true,
+  sortOrder: true,
+  sortTarget: true,
+  serializable: true,
+  keysOnly: true,
+  countOnly: true,
+  minModRevision: true,
+  maxModRevision: true,
+  minCreateRevision: true,
+  maxCreateRevision: true,
+};
+
 /** Options of {@linkcode EtcdClient.put}. */
 export interface PutOptions extends WriteOptions, Partial<Omit<PutRequest, "key" | "value">> {}
+
+/** The table of `PutOptions`. */
+export const PUT_OPTIONS: OptionNames<PutOptions> = {
+  ...WRITE_OPTIONS,
+  lease: true,
+  prevKv: true,
+  ignoreValue: true,
+  ignoreLease: true,
+};
 
 /** Options of {@linkcode EtcdClient.delete}. */
 export interface DeleteOptions extends WriteOptions, Pick<GetOptions, "prefix" | "rangeEnd"> {
@@ -137,6 +193,14 @@ export interface DeleteOptions extends WriteOptions, Pick<GetOptions, "prefix" |
    */
   readonly prevKv?: boolean;
 }
+
+/** The table of `DeleteOptions`. */
+export const DELETE_OPTIONS: OptionNames<DeleteOptions> = {
+  ...WRITE_OPTIONS,
+  prefix: true,
+  rangeEnd: true,
+  prevKv: true,
+};
 
 /** Options of {@linkcode EtcdClient.memberAdd}. */
 export interface MemberAddOptions extends CallOptions {
@@ -185,6 +249,17 @@ export interface WatchOptions extends Pick<GetOptions, "prefix" | "rangeEnd"> {
   readonly signal?: AbortSignal;
 }
 
+/** The table of `WatchOptions`. */
+export const WATCH_OPTIONS: OptionNames<WatchOptions> = {
+  prefix: true,
+  rangeEnd: true,
+  startRevision: true,
+  prevKv: true,
+  noPut: true,
+  noDelete: true,
+  signal: true,
+};
+
 /** Options of {@linkcode EtcdClient.leaseGrant}. */
 export interface LeaseGrantOptions extends CallOptions {
   /**
@@ -193,4 +268,18 @@ export interface LeaseGrantOptions extends CallOptions {
    * @default 0n (chosen by the server)
    */
   readonly id?: bigint;
+}
+
+/**
+ * Checks the options of a call that also accepts `extraNames`, and returns them.
+ *
+ * @throws ConfigError if an option is unknown.
+ */
+export function checkCall<Options extends CallOptions>(
+  given: Options,
+  ...extraNames: (keyof Options & string)[]
+): Options {
+  const extra = Object.fromEntries(extraNames.map((name) => [name, true]));
+  checkOptionNames(given, { ...CALL_OPTIONS, ...extra });
+  return given;
 }

@@ -7,7 +7,14 @@
 import { CallRejection } from "../../client_port/mod.ts";
 import type { Node } from "../../../api/node.ts";
 import { RaftError } from "../../../api/raft.ts";
-import { type Endpoint, endpointsOf, isLocal, isWildcard, urlsOf } from "../../../api/internal.ts";
+import {
+  type Endpoint,
+  endpointsOf,
+  isLocal,
+  isWildcard,
+  majorityOf,
+  urlsOf,
+} from "../../../api/internal.ts";
 import { EtcdStatus } from "../protocol/statuses.ts";
 import type { ClusterMember, ClusterMembership } from "../options.ts";
 
@@ -103,7 +110,7 @@ function requireHealthy(node: Node, { connectedMs }: ClusterSettings, removed?: 
   const [active, size] = removed === undefined
     ? [stable, voters.length + 1]
     : [stable - 1, voters.length - 1];
-  if (active <= size / 2) throw new CallRejection(EtcdStatus.unhealthy);
+  if (active < majorityOf(size)) throw new CallRejection(EtcdStatus.unhealthy);
 }
 
 /**

@@ -6,6 +6,8 @@
  * @module
  */
 
+import { ETCD_API_OPTIONS } from "../api_options.ts";
+
 /** Maximum number of concurrent client snapshots. Further requests are queued. */
 export const CLIENT_SNAPSHOTS_MAX = 2;
 
@@ -14,12 +16,6 @@ export const SNAPSHOT_BYTES_PER_SECOND_MIN: number = 1024 * 1024;
 
 /** Length of the window over which the download rate is measured. */
 const WINDOW_MS = 60_000;
-
-/**
- * Default limit on the store's write-ahead log during a client snapshot. The checkpoint that
- * follows blocks the event loop for 2 to 5 ms per MiB.
- */
-export const SNAPSHOT_LOG_BYTES_DEFAULT: number = 256 * 1024 * 1024;
 
 /** Interval between checks of the write-ahead log size. */
 const CHECK_INTERVAL_MS = 1_000;
@@ -46,7 +42,10 @@ export class SnapshotMonitor {
   constructor(logBytes: () => number, now: number, limit?: LogLimit) {
     this.#logBytes = logBytes;
     // Tolerate a write-ahead log that is already larger: later writes shrink it.
-    this.#logBytesMax = Math.max(limit?.bytes ?? SNAPSHOT_LOG_BYTES_DEFAULT, logBytes());
+    this.#logBytesMax = Math.max(
+      limit?.bytes ?? ETCD_API_OPTIONS.backupWalBytesMax.default,
+      logBytes(),
+    );
     this.#advice = limit === undefined ? "" : `: retry, or raise ${limit.option}`;
     this.#windowStart = this.#checkedAt = now;
   }

@@ -43,13 +43,7 @@ import { tombstone, type VersionTable } from "../mvcc/version_table.ts";
 import type { WorkMeter } from "../mvcc/work_meter.ts";
 import type { ApplyBatch, LogCommand } from "../../../api/node.ts";
 import type { StoreTables } from "./tables.ts";
-
-/**
- * Default for the total size of the values that one transaction may rewrite with `ignoreValue`. The
- * request size does not bound it, and the checkpoint that follows blocks the event loop. A command
- * can carry another limit; see `CommandLimits`.
- */
-export const IGNORE_VALUE_BYTES_DEFAULT: number = 32 * 1024 * 1024;
+import { IGNORE_VALUE_BYTES_DEFAULT } from "../model/limits.ts";
 
 /** Failure messages for commands blocked by an alarm. */
 const ALARM_MESSAGES = {

@@ -6,7 +6,7 @@
 
 import { memoryBudget, processMemory } from "../../base/memory.ts";
 import type { Clock } from "../../../api/node.ts";
-import { checkInteger } from "../../../api/internal.ts";
+import { applyOptionTable, type OptionTable } from "../../../api/internal.ts";
 import type { WatchLimits } from "../watch/dispatcher.ts";
 
 /** Options for `KvStore.open`. */
@@ -91,16 +91,19 @@ export const INDEX_BYTES_MAX: number = Math.min(
   Number.MAX_SAFE_INTEGER,
 );
 
-const DEFAULTS: StoreLimits = {
-  commitRows: 4_096,
-  commitBytes: 1024 * 1024,
-  checkpointRows: 16_384,
-  checkpointBytes: 4 * 1024 * 1024,
-  stepBytes: 1024 * 1024,
-  cacheBytes: memoryBudget(64) * 1024 * 1024,
-  databaseBytesMax: 0xfffffffe * 4096,
-  indexBytesMax: INDEX_BYTES_MAX,
-};
+const STORE_OPTIONS = {
+  directory: true,
+  commitRows: { default: 4_096, min: 1 },
+  commitBytes: { default: 1024 * 1024, min: 1 },
+  checkpointRows: { default: 16_384, min: 1 },
+  checkpointBytes: { default: 4 * 1024 * 1024, min: 1 },
+  stepBytes: { default: 1024 * 1024, min: 1 },
+  cacheBytes: { default: memoryBudget(64) * 1024 * 1024, min: 1 },
+  databaseBytesMax: { default: 0xfffffffe * 4096, min: 1 },
+  indexBytesMax: { default: INDEX_BYTES_MAX, min: 1 },
+  clock: true,
+  watchLimits: true,
+} satisfies OptionTable<KvStoreOptions>;
 
 /**
  * Validates the options and applies defaults.
@@ -108,11 +111,5 @@ const DEFAULTS: StoreLimits = {
  * @throws ConfigError naming the invalid option.
  */
 export function checkStoreOptions(options: KvStoreOptions): StoreLimits {
-  const limits: { -readonly [name in keyof StoreLimits]: number } = { ...DEFAULTS };
-  for (const name of Object.keys(DEFAULTS) as (keyof StoreLimits)[]) {
-    const value = options[name] ?? DEFAULTS[name];
-    checkInteger(name, value, 1);
-    limits[name] = value;
-  }
-  return limits;
+  return applyOptionTable(options, STORE_OPTIONS);
 }

@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { Message } from "../../../raft/mod.ts";
+import { majorityOf, type Message } from "../../../raft/mod.ts";
 import type { RandomStream } from "../../world/random.ts";
 import type { Cluster, SimRegion } from "../../cluster/cluster.ts";
 import type { RareEvent } from "../../world/coverage.ts";
@@ -61,7 +61,7 @@ export class FaultContext {
 
   /** The number of voters that form a majority. */
   get majority(): number {
-    return Math.floor(this.region.oracle.configuration.voters.length / 2) + 1;
+    return majorityOf(this.region.oracle.configuration.voters.length);
   }
 
   /** The leader of the highest term, if it is a voter and the configuration is not joint. */

@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { AutoCompactionOptions } from "../../../../src/server/etcd/options.ts";
+import type { AutoCompactionOptions } from "../../../../src/server/etcd/api_options.ts";
 import { violated } from "../../../../src/sim/errors.ts";
 import type { Host } from "../../../../src/sim/cluster/host.ts";
 import { PACE } from "./lease_times.ts";

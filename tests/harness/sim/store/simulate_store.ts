@@ -8,7 +8,7 @@
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { AutoCompactionOptions } from "../../../../src/server/etcd/options.ts";
+import type { AutoCompactionOptions } from "../../../../src/server/etcd/api_options.ts";
 import {
   encodeCommand,
   MEMBER,

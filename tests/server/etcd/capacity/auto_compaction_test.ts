@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { AutoCompaction } from "../../../../src/server/etcd/capacity/auto_compaction.ts";
-import type { AutoCompactionOptions } from "../../../../src/server/etcd/options.ts";
+import type { AutoCompactionOptions } from "../../../../src/server/etcd/api_options.ts";
 import type { CheckedServerOptions } from "../../../../src/server/etcd/options.ts";
 import { encodeCommand, KvStore, putRequest } from "../../../../src/server/kv/mod.ts";
 import { SYSTEM_CLOCK } from "../../../../src/node/mod.ts";
