@@ -85,14 +85,11 @@ export const TASKS: Readonly<Record<string, Task>> = {
   },
   bench: {
     subcommands: {
-      micro: [run("scripts/bench/micro/main.ts")],
       library: [run("scripts/bench/library/main.ts")],
       cluster: [run("scripts/bench/cluster/main.ts")],
       failover: [run("scripts/bench/failover/main.ts")],
       loads: [run("scripts/bench/loads/main.ts")],
       regions: [run("scripts/bench/regions/main.ts")],
-      loop: [run("scripts/bench/loop/main.ts")],
-      "noisy-clients": [run("scripts/bench/noisy_clients/main.ts")],
     },
   },
   sim: {
