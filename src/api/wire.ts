@@ -6,6 +6,9 @@
  * negative. Decoding is bounds-checked, skips unknown fields and throws only {@linkcode WireError}.
  * Decoded byte arrays are views of the input; see {@linkcode decodeFrame}.
  *
+ * A transport uses {@linkcode encodeFrame}, which encodes a batch of messages with their regions.
+ * {@linkcode encodeMessage} encodes one message of the Raft core.
+ *
  * Configuration changes are opaque entry payloads here; the Raft core encodes them.
  *
  * @example
@@ -22,7 +25,8 @@
  */
 
 export { WireError } from "../proto/mod.ts";
-export { decodeMessage, encodeMessage } from "../transport/wire/mod.ts";
+export { decodeFrame, decodeMessage, encodeFrame, encodeMessage } from "../transport/wire/mod.ts";
 
 export type * from "./types/log.ts";
+export type { DecodedFrame, RegionMessage } from "../transport/wire/mod.ts";
 export type { Message, MessageType, RaftError } from "../raft/mod.ts";

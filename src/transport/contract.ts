@@ -2,6 +2,8 @@
  * The transport interface for Raft messages between nodes. A transport never blocks the Raft core.
  * It may drop, delay, duplicate or reorder messages, and reports nodes that it finds unreachable.
  *
+ * Use `transportConformance` to test a custom implementation.
+ *
  * @module
  */
 

@@ -17,6 +17,7 @@ const OPTIONAL = [
   "server/kv",
   "sim",
   "storage/conformance",
+  "transport/conformance",
 ];
 
 /** Modules that `@flaredb/raft/backup` and `@flaredb/raft/internal` load. */
@@ -29,6 +30,7 @@ const NEEDED: Readonly<Record<string, readonly string[]>> = {
   "@flaredb/raft/sqlite": ["embed/sqlite_machine"],
   "@flaredb/raft/backup": BACKUP,
   "@flaredb/raft/storage/conformance": ["storage/conformance"],
+  "@flaredb/raft/transport/conformance": ["transport/conformance"],
   "flaredb": [...BACKUP, "server/assembly", "server/etcd", "server/kv"],
   "flaredb/admin": [...BACKUP, "server/etcd", "server/kv"],
   "flaredb/backup": [...BACKUP, "server/kv"],

@@ -1,16 +1,40 @@
 import { test } from "node:test";
 import assert from "node:assert/strict";
-import { MemoryNetwork } from "../../src/transport/mod.ts";
-import { transportContract } from "./contract.ts";
+import {
+  MemoryNetwork,
+  type MemoryNetworkOptions,
+  type Transport,
+} from "../../src/transport/mod.ts";
+import {
+  type NetworkUnderTest,
+  transportConformance,
+} from "../../src/api/transport_conformance.ts";
 import { heartbeat, proposal, Recorder } from "./support.ts";
 
-transportContract("in memory", (limits) => {
+function makeNetwork(limits: MemoryNetworkOptions): NetworkUnderTest {
   const network = new MemoryNetwork(limits);
+  const addresses = new Map<Transport, string>();
   return {
-    make: (nodeId) => network.transport(nodeId),
-    address: () => "anywhere:1",
+    create(nodeId, address = `memory:${nodeId}`) {
+      const transport = network.transport(nodeId, address);
+      addresses.set(transport, address);
+      return transport;
+    },
+    address: (transport) => addresses.get(transport)!,
     deadAddress: "nowhere:1",
   };
+}
+
+for (const { name, skip, run } of transportConformance(makeNetwork)) {
+  test(`in memory: ${name}`, { skip }, run);
+}
+
+test("the conformance suite rejects a transport that ignores the cluster identity", async () => {
+  const network = makeNetwork({});
+  const create = (nodeId: number) => Object.assign(network.create(nodeId), { identify() {} });
+  const cases = transportConformance(() => ({ ...network, create }));
+  const { run } = cases.find(({ name }) => name.includes("different identities"))!;
+  await assert.rejects(run(), /must not be delivered/);
 });
 
 interface Pair {

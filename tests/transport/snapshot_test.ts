@@ -1,111 +1,20 @@
 /** Tests of snapshot streaming on the in-memory and gRPC transports. */
 
 import assert from "node:assert/strict";
-import { createHash } from "node:crypto";
 import { test } from "node:test";
-import { createConfState, createMessage, type Message } from "../../src/raft/mod.ts";
-import { GrpcTransport, type GrpcTransportOptions } from "../../src/transport/grpc/mod.ts";
 import {
-  type IncomingSnapshot,
-  MemoryNetwork,
-  type SnapshotSink,
-  type Transport,
-} from "../../src/transport/mod.ts";
+  OFFER,
+  RecordingSink,
+  SinkRecorder,
+  Source,
+} from "../../src/transport/conformance/fixtures.ts";
+import { GrpcTransport, type GrpcTransportOptions } from "../../src/transport/grpc/mod.ts";
+import { MemoryNetwork, type Transport } from "../../src/transport/mod.ts";
 import { LoopbackProxy } from "./loopback_proxy.ts";
 import { Recorder } from "./support.ts";
 import { until } from "../harness/wait.ts";
 
 const KIB = 1024;
-
-/** A snapshot sink that hashes the data it receives. */
-class RecordingSink implements SnapshotSink {
-  bytes = 0;
-  ended: "finished" | string | undefined;
-  digest = "";
-  /** Blocks `write` until resolved. */
-  gate: Promise<void> = Promise.resolve();
-  failure: Error | undefined;
-  readonly #hash = createHash("sha256");
-  #writing = false;
-
-  async write(bytes: Uint8Array): Promise<void> {
-    assert.ok(!this.#writing && this.ended === undefined, "sink calls do not overlap");
-    this.#writing = true;
-    await this.gate;
-    this.#writing = false;
-    if (this.failure !== undefined) throw this.failure;
-    this.#hash.update(bytes);
-    this.bytes += bytes.length;
-  }
-
-  finish(): Promise<void> {
-    assert.equal(this.ended, undefined);
-    this.ended = "finished";
-    this.digest = this.#hash.digest("hex");
-    return Promise.resolve();
-  }
-
-  abort(reason: string): void {
-    assert.equal(this.ended, undefined);
-    this.ended = reason;
-  }
-}
-
-/** A transport handler that records incoming snapshots. */
-class SinkRecorder extends Recorder {
-  readonly offers: { from: number; regionId: number; message: Message; sink: RecordingSink }[] = [];
-  rejection: string | undefined;
-  sink: () => RecordingSink = () => new RecordingSink();
-
-  receiveSnapshot(from: number, { regionId, message }: IncomingSnapshot): SnapshotSink | string {
-    if (this.rejection !== undefined) return this.rejection;
-    const sink = this.sink();
-    this.offers.push({ from, regionId, message, sink });
-    return sink;
-  }
-}
-
-/** A snapshot source of `count` distinct chunks of `chunkBytes` each. */
-class Source implements AsyncIterable<Uint8Array> {
-  closed = false;
-  read = 0;
-  readonly hash = createHash("sha256");
-  readonly #count: number;
-  readonly #chunkBytes: number;
-
-  constructor(count: number, chunkBytes: number) {
-    this.#count = count;
-    this.#chunkBytes = chunkBytes;
-  }
-
-  async *[Symbol.asyncIterator](): AsyncGenerator<Uint8Array> {
-    try {
-      for (let at = 0; at < this.#count; at++) {
-        const chunk = new Uint8Array(this.#chunkBytes).fill(at + 1);
-        new DataView(chunk.buffer).setUint32(0, at);
-        this.hash.update(chunk);
-        this.read += chunk.length;
-        yield await Promise.resolve(chunk);
-      }
-    } finally {
-      this.closed = true;
-    }
-  }
-}
-
-const OFFER = {
-  regionId: 7,
-  message: createMessage({
-    type: "snapshot",
-    to: 2,
-    from: 1,
-    term: 1,
-    snapshot: {
-      metadata: { index: 9, term: 1, confState: createConfState({ voters: [1, 2] }) },
-      data: new Uint8Array(0),
-    },
-  }),
-};
 
 interface Pair {
   readonly sender: Transport;
@@ -165,88 +74,7 @@ const BOTH = [
 ] as const;
 
 for (const [name, within] of BOTH) {
-  test(`a streamed snapshot arrives intact over ${name}`, async () => {
-    await within(async ({ sender, receiver, recorder }) => {
-      const source = new Source(20, 100 * KIB + 7);
-      const transfer = sender.sendSnapshot(2, { ...OFFER, chunks: source });
-      const bytes = 20 * (100 * KIB + 7);
-      assert.deepEqual(await transfer.done, { ok: true, bytes });
-      const [{ from, regionId, message, sink }] = recorder.offers;
-      assert.deepEqual({ from, regionId, message }, { from: 1, ...OFFER });
-      assert.equal(sink.ended, "finished");
-      assert.equal(sink.digest, source.hash.digest("hex"));
-      assert.deepEqual(transfer.progress(), {
-        storedBytes: bytes,
-        resumptions: 0,
-      });
-      assert.equal(sender.counters().snapshotsSent, 1);
-      assert.equal(receiver.counters().snapshotsReceived, 1);
-      assert.equal(receiver.counters().snapshotBytesReceived, bytes);
-    });
-  });
-
-  test(`an empty streamed snapshot arrives over ${name}`, async () => {
-    await within(async ({ sender, recorder }) => {
-      const outcome = await sender.sendSnapshot(2, { ...OFFER, chunks: new Source(0, 1) }).done;
-      assert.deepEqual(outcome, { ok: true, bytes: 0 });
-      assert.equal(recorder.offers[0].sink.ended, "finished");
-    });
-  });
-
-  test(`a rejected snapshot reports the reason and is never read over ${name}`, async () => {
-    await within(async ({ sender, receiver, recorder }) => {
-      recorder.rejection = "another snapshot is being installed";
-      const source = new Source(1000, KIB);
-      const outcome = await sender.sendSnapshot(2, { ...OFFER, chunks: source }).done;
-      assert.deepEqual(outcome, { ok: false, reason: "another snapshot is being installed" });
-      assert.equal(receiver.counters().snapshotsRejected, 1);
-      assert.equal(source.read, 0);
-    });
-  });
-
-  test(`a sink error aborts the snapshot transfer over ${name}`, async () => {
-    await within(async ({ sender, recorder }) => {
-      recorder.sink = () => {
-        const sink = new RecordingSink();
-        sink.failure = new Error("the disk is full");
-        return sink;
-      };
-      const outcome = await sender.sendSnapshot(2, { ...OFFER, chunks: new Source(50, KIB) }).done;
-      assert.deepEqual(outcome, { ok: false, reason: "the disk is full" });
-      await until("the abort", () => recorder.offers[0].sink.ended !== undefined);
-      assert.notEqual(recorder.offers[0].sink.ended, "finished");
-    });
-  });
-
-  test(`a source error aborts the snapshot transfer on both sides over ${name}`, async () => {
-    await within(async ({ sender, recorder }) => {
-      async function* chunks(): AsyncGenerator<Uint8Array> {
-        yield new Uint8Array(10);
-        await until("the first chunk", () => recorder.offers[0]?.sink.bytes === 10);
-        throw new Error("the page is corrupt");
-      }
-      const outcome = await sender.sendSnapshot(2, { ...OFFER, chunks: chunks() }).done;
-      assert.ok(!outcome.ok && outcome.reason.includes("the page is corrupt"));
-      await until("the abort", () => recorder.offers[0].sink.ended !== undefined);
-      assert.notEqual(recorder.offers[0].sink.ended, "finished");
-    });
-  });
-
-  test(`an aborted snapshot ends on both sides over ${name}`, async () => {
-    await within(async ({ sender, recorder }) => {
-      const source = new Source(100_000, KIB);
-      const transfer = sender.sendSnapshot(2, { ...OFFER, chunks: source });
-      await until("the first chunk", () => (recorder.offers[0]?.sink.bytes ?? 0) > 0);
-      transfer.abort("leadership was lost");
-      assert.deepEqual(await transfer.done, { ok: false, reason: "leadership was lost" });
-      transfer.abort("again");
-      await until("the abort", () => recorder.offers[0].sink.ended !== undefined);
-      assert.match(recorder.offers[0].sink.ended!, /leadership was lost/);
-      await until("the snapshot source to close", () => source.closed);
-    });
-  });
-
-  test(`a snapshot for an unknown node fails over ${name}`, async () => {
+  test(`a snapshot for an unknown node gives that reason over ${name}`, async () => {
     await within(async ({ sender }) => {
       const outcome = await sender.sendSnapshot(9, { ...OFFER, chunks: new Source(1, KIB) }).done;
       assert.ok(!outcome.ok && outcome.reason.includes("not known"));

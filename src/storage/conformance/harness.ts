@@ -55,20 +55,6 @@ export interface ConformanceOptions {
   readonly canBreakDisk?: boolean;
 }
 
-/** A test of one guarantee of the storage contract. */
-export interface ConformanceCase {
-  /** Test name, which states the guarantee. */
-  readonly name: string;
-  /** Reason to skip the case on this storage, or false. Pass it to the test runner. */
-  readonly skip: string | false;
-  /**
-   * Runs the case.
-   *
-   * @throws ConformanceError if the storage violates the guarantee.
-   */
-  run(): Promise<void>;
-}
-
 /** Body of a conformance case. Receives the empty region 1 of a new storage. */
 export type Check = (region: RaftStorage, scenario: Scenario) => Promise<void>;
 

@@ -7,25 +7,16 @@
  * @module
  */
 
+import type { ConformanceCase } from "../../base/conformance_case.ts";
 import { APPEND_CASES } from "./append_cases.ts";
-import {
-  type Cases,
-  type ConformanceCase,
-  type ConformanceOptions,
-  Scenario,
-  type StorageFactory,
-} from "./harness.ts";
+import { type Cases, type ConformanceOptions, Scenario, type StorageFactory } from "./harness.ts";
 import { DISK_CASES, NODE_CASES } from "./node_cases.ts";
 import { READ_CASES } from "./read_cases.ts";
 import { SNAPSHOT_CASES } from "./snapshot_cases.ts";
 import { SNAPSHOT_STORE_CASES } from "./snapshot_store_cases.ts";
 
-export {
-  type ConformanceCase,
-  ConformanceError,
-  type ConformanceOptions,
-  type StorageUnderTest,
-} from "./harness.ts";
+export type { ConformanceCase };
+export { ConformanceError, type ConformanceOptions, type StorageUnderTest } from "./harness.ts";
 
 /**
  * Returns all conformance cases. Each case calls `makeStorage` for its own storage. Cases that need

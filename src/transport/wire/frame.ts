@@ -68,8 +68,7 @@ export function frameItemSize(regionId: number, messageBytes: number, wallMs?: n
  * Encodes a frame of messages.
  *
  * @param allocate Allocates the output buffer.
- * @throws WireError if a message is invalid or the count exceeds {@linkcode
- * MESSAGES_PER_FRAME_MAX}.
+ * @throws WireError if a message is invalid or the count exceeds 65,536.
  */
 export function encodeFrame<Bytes extends Uint8Array = Uint8Array>(
   items: readonly RegionMessage[],
@@ -87,9 +86,8 @@ export function encodeFrame<Bytes extends Uint8Array = Uint8Array>(
  * Decodes a frame of messages. The result holds views of `bytes`, which must not be modified.
  *
  * @param messageBytesMax Maximum encoded size of one `eraftpb.Message`, in bytes.
- * @throws WireError if the frame is malformed, contains a hello, or exceeds {@linkcode
- * MESSAGES_PER_FRAME_MAX} or {@linkcode REJECTED_PER_FRAME_MAX}, or if its messages together exceed
- * {@linkcode ENTRIES_PER_MESSAGE_MAX}.
+ * @throws WireError if the frame is malformed, contains a hello, or has more than 65,536 messages,
+ * 64 invalid messages or 1,048,576 entries.
  */
 export function decodeFrame(bytes: Uint8Array, messageBytesMax = Infinity): DecodedFrame {
   const messages: RegionMessage[] = [];

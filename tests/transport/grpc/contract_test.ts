@@ -1,8 +1,9 @@
+import { test } from "node:test";
 import { GrpcTransport } from "../../../src/transport/grpc/mod.ts";
-import { transportContract } from "../contract.ts";
+import { transportConformance } from "../../../src/api/transport_conformance.ts";
 
-transportContract("over gRPC", () => ({
-  make: (nodeId, limits, address) =>
+const cases = transportConformance((limits) => ({
+  create: (nodeId, address) =>
     new GrpcTransport({
       cluster: "test",
       id: nodeId,
@@ -16,3 +17,5 @@ transportContract("over gRPC", () => ({
   // Port 1 is reserved, so nothing listens on it.
   deadAddress: "127.0.0.1:1",
 }));
+
+for (const { name, skip, run } of cases) test(`over gRPC: ${name}`, { skip }, run);
