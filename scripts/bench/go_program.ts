@@ -1,5 +1,5 @@
 /**
- * Builds the program in `go/`: an etcd-io/raft benchmark and two clientv3 load generators.
+ * Builds the program in `go/`: two clientv3 load generators.
  *
  * @module
  */
