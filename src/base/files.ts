@@ -125,15 +125,21 @@ export function databaseFilesCheck(path: string): () => void {
 /**
  * Returns a function that runs `check` unless no entry of the directory has been created, deleted or
  * renamed since `check` last passed.
+ *
+ * @param clock A monotonic clock in milliseconds.
  */
-export function afterDirectoryChange(directory: string, check: () => void): () => void {
+export function afterDirectoryChange(
+  directory: string,
+  check: () => void,
+  clock: { now(): number } = performance,
+): () => void {
   let seen = { ctimeMs: NaN, at: 0, isChecked: false };
   return () => {
     const ctimeMs = statSync(directory, { throwIfNoEntry: false })?.ctimeMs ?? NaN;
-    if (ctimeMs !== seen.ctimeMs) seen = { ctimeMs, at: performance.now(), isChecked: false };
+    if (ctimeMs !== seen.ctimeMs) seen = { ctimeMs, at: clock.now(), isChecked: false };
     if (seen.isChecked) return;
     // While a timestamp is recent, another change can have the same one.
-    const isFinal = performance.now() - seen.at > TIMESTAMP_RESOLUTION_MS;
+    const isFinal = clock.now() - seen.at > TIMESTAMP_RESOLUTION_MS;
     check();
     seen.isChecked = isFinal;
   };

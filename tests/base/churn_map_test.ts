@@ -6,6 +6,7 @@ import process from "node:process";
 import * as fc from "fast-check";
 import { ChurnMap } from "../../src/base/churn_map.ts";
 import { garbageCollector } from "../harness/garbage_collector.ts";
+import { integrationTest } from "../harness/tiers.ts";
 
 test("ChurnMap has the same entries and order as Map", async () => {
   const change = fc.record({ key: fc.nat(30), isDeletion: fc.boolean() });
@@ -27,7 +28,7 @@ test("ChurnMap has the same entries and order as Map", async () => {
   );
 });
 
-test("deleted entries do not survive minor garbage collections", () => {
+integrationTest("deleted entries do not survive minor garbage collections", () => {
   const collect = garbageCollector();
   const map = new ChurnMap<number, number[]>();
   let next = 0;

@@ -13,21 +13,14 @@ test("afterDirectoryChange() skips only a check that passed after the last possi
     mkdirSync(directory);
     let isFailing = false;
     let runs = 0;
+    let nowMs = 0;
     const check = afterDirectoryChange(directory, () => {
       runs++;
       if (isFailing) throw new Error("failed");
-    });
+    }, { now: () => nowMs });
     const runsAt = (...times: number[]): number => {
-      const { now } = performance;
       runs = 0;
-      try {
-        for (const time of times) {
-          performance.now = () => time;
-          check();
-        }
-      } finally {
-        performance.now = now;
-      }
+      for (nowMs of times) check();
       return runs;
     };
     assert.equal(runsAt(0, 1_000, 2_000, 3_000), 4);

@@ -10,7 +10,7 @@ import { PROJECT_ROOT, readSource, sourceFiles } from "../../scripts/project_fil
 import { withSandbox } from "../process/support.ts";
 import type { TestProcess } from "../harness/process.ts";
 import { RUN_FLAGS } from "../harness/runnable_example.ts";
-import { fullTest } from "../harness/tiers.ts";
+import { fullTest, integrationTest } from "../harness/tiers.ts";
 import { until } from "../harness/wait.ts";
 
 async function outputOf(example: string, args: readonly string[] = []): Promise<string[]> {
@@ -25,7 +25,7 @@ async function outputOf(example: string, args: readonly string[] = []): Promise<
   return output.trim().split("\n");
 }
 
-test("the core example replicates two commands to three replicas", async () => {
+integrationTest("the core example replicates two commands to three replicas", async () => {
   assert.deepEqual(await outputOf("core.ts"), [
     "replica 1 is leader: hello, world",
     "replica 2 is follower: hello, world",
@@ -78,49 +78,56 @@ fullTest(
     }),
 );
 
-test("the README example recovers from SIGKILL, including on an added member", () =>
-  withSandbox(async (sandbox) => {
-    const ports = await reservePorts(4);
-    const source = readFileSync(join(PROJECT_ROOT, "examples/embed.ts"), "utf8");
-    const program = join(sandbox.directory, "embed.ts");
-    const newcomer = join(sandbox.directory, "newcomer.ts");
-    // Point the example at this test's ports and directory.
-    const text = edited(source, [
-      ["@flaredb/raft", pathToFileURL(join(PROJECT_ROOT, "mod.ts")).href],
-      ["./data-", `${sandbox.directory}/data-`],
-      ["127.0.0.1:7001", `127.0.0.1:${ports[0]}`],
-      ["127.0.0.1:7002", `127.0.0.1:${ports[1]}`],
-      ["127.0.0.1:7003", `127.0.0.1:${ports[2]}`],
-    ]);
-    const address = `127.0.0.1:${ports[3]}`;
-    const add = `await node.addLearner({ peerId: 4, address: "${address}", becomesVoter: true });`;
-    writeFileSync(
-      program,
-      `${text}\nif (process.argv[3] === "add") {\n${add}\nconsole.log("added");\n}`,
-    );
-    writeFileSync(newcomer, edited(text, [["  machine:", `  address: "${address}",\n  machine:`]]));
-    const start = (file: string, ...args: string[]): TestProcess =>
-      sandbox.spawn(process.execPath, [...RUN_FLAGS, file, ...args]);
-    const line = (child: TestProcess, at = 0): Promise<string> =>
-      until(`line ${at} of ${child.name}`, () => {
-        if (!child.isRunning) throw new Error(child.transcript());
-        return child.lines[at];
-      });
-    const kill = async (...all: TestProcess[]): Promise<void> => {
-      for (const child of all) child.kill("SIGKILL");
-      await Promise.all(all.map(({ ended }) => ended));
-    };
-    const sums = async (...all: TestProcess[]): Promise<number[]> =>
-      (await Promise.all(all.map((child) => line(child)))).map(Number).sort((a, b) => a - b);
+integrationTest(
+  "the README example recovers from SIGKILL, including on an added member",
+  () =>
+    withSandbox(async (sandbox) => {
+      const ports = await reservePorts(4);
+      const source = readFileSync(join(PROJECT_ROOT, "examples/embed.ts"), "utf8");
+      const program = join(sandbox.directory, "embed.ts");
+      const newcomer = join(sandbox.directory, "newcomer.ts");
+      // Point the example at this test's ports and directory.
+      const text = edited(source, [
+        ["@flaredb/raft", pathToFileURL(join(PROJECT_ROOT, "mod.ts")).href],
+        ["./data-", `${sandbox.directory}/data-`],
+        ["127.0.0.1:7001", `127.0.0.1:${ports[0]}`],
+        ["127.0.0.1:7002", `127.0.0.1:${ports[1]}`],
+        ["127.0.0.1:7003", `127.0.0.1:${ports[2]}`],
+      ]);
+      const address = `127.0.0.1:${ports[3]}`;
+      const add =
+        `await node.addLearner({ peerId: 4, address: "${address}", becomesVoter: true });`;
+      writeFileSync(
+        program,
+        `${text}\nif (process.argv[3] === "add") {\n${add}\nconsole.log("added");\n}`,
+      );
+      writeFileSync(
+        newcomer,
+        edited(text, [["  machine:", `  address: "${address}",\n  machine:`]]),
+      );
+      const start = (file: string, ...args: string[]): TestProcess =>
+        sandbox.spawn(process.execPath, [...RUN_FLAGS, file, ...args]);
+      const line = (child: TestProcess, at = 0): Promise<string> =>
+        until(`line ${at} of ${child.name}`, () => {
+          if (!child.isRunning) throw new Error(child.transcript());
+          return child.lines[at];
+        });
+      const kill = async (...all: TestProcess[]): Promise<void> => {
+        for (const child of all) child.kill("SIGKILL");
+        await Promise.all(all.map(({ ended }) => ended));
+      };
+      const sums = async (...all: TestProcess[]): Promise<number[]> =>
+        (await Promise.all(all.map((child) => line(child)))).map(Number).sort((a, b) => a - b);
 
-    const first = ["1", "2", "3"].map((id) => start(program, id));
-    assert.deepEqual(await sums(...first), [5, 10, 15]);
-    await kill(...first);
-    const second = ["1", "2", "3"].map((id) => start(program, id, id === "1" ? "add" : ""));
-    assert.deepEqual(await sums(...second), [20, 25, 30]);
-    assert.equal(await line(second[0], 1), "added");
-    const joined = start(newcomer, "4");
-    assert.deepEqual(await sums(joined), [35]);
-    await kill(joined);
-    assert.deepEqual(await sums(start(newcomer, "4")), [40]);
-  }));
+      const first = ["1", "2", "3"].map((id) => start(program, id));
+      assert.deepEqual(await sums(...first), [5, 10, 15]);
+      await kill(...first);
+      const second = ["1", "2", "3"].map((id) => start(program, id, id === "1" ? "add" : ""));
+      assert.deepEqual(await sums(...second), [20, 25, 30]);
+      assert.equal(await line(second[0], 1), "added");
+      const joined = start(newcomer, "4");
+      assert.deepEqual(await sums(joined), [35]);
+      await kill(joined);
+      assert.deepEqual(await sums(start(newcomer, "4")), [40]);
+    }),
+);

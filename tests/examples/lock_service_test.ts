@@ -7,8 +7,9 @@ import { main, openReplicas, type Replica } from "../../examples/lock_service/ma
 import { RequestError, StoppedError } from "../../src/node/mod.ts";
 import { MemoryNetwork } from "../../src/transport/mod.ts";
 import { until } from "../harness/wait.ts";
+import { integrationTest } from "../harness/tiers.ts";
 
-test("the lock service demo fences off the former holder", async () => {
+integrationTest("the lock service demo fences off the former holder", async () => {
   const lines: string[] = [];
   await main((line) => lines.push(line));
   assert.deepEqual(lines, [
@@ -90,49 +91,52 @@ async function work(
   }
 }
 
-test("no two holders write with the same or a lower token while leaders are cut off and killed", async () => {
-  const network = new MemoryNetwork();
-  const replicas = await openReplicas(network);
-  const resource = new FencedResource<string>();
-  const accepted: AcceptedWrite[] = [];
-  const ended = new AbortController();
-  const workers = replicas.map((replica, index) =>
-    work(`owner ${index + 1}`, replica, resource, accepted, ended.signal)
-  );
-  const leader = (among: readonly Replica[]): Promise<Replica> =>
-    until("a leader", () => among.find(({ node }) => node.status().role === "leader"));
-  const progress = async (): Promise<void> => {
-    const before = accepted.length;
-    await until("more writes", () => accepted.length >= before + 10);
-  };
-  try {
-    await progress();
-    const first = await leader(replicas);
-    const others = replicas.filter((replica) => replica !== first);
-    const stale = await until(
-      "a lock at the leader",
-      () => [...first.machine.locks.values()][0]?.token,
+integrationTest(
+  "no two holders write with the same or a lower token while leaders are cut off and killed",
+  async () => {
+    const network = new MemoryNetwork();
+    const replicas = await openReplicas(network);
+    const resource = new FencedResource<string>();
+    const accepted: AcceptedWrite[] = [];
+    const ended = new AbortController();
+    const workers = replicas.map((replica, index) =>
+      work(`owner ${index + 1}`, replica, resource, accepted, ended.signal)
     );
-    network.partition([first.node.nodeId], others.map(({ node }) => node.nodeId));
-    await progress();
-    assert.equal(resource.write(stale, "late"), false, "a stale token must be rejected");
-    network.heal();
-    await progress();
-    const second = await leader(others.concat(first));
-    await second.node.stop();
-    await progress();
-  } finally {
-    ended.abort();
-    await Promise.all(replicas.map(({ node }) => node.stop()));
-    await Promise.all(workers);
-  }
-  const ownerOf = new Map<number, string>();
-  for (const [index, { token, owner }] of accepted.entries()) {
-    assert.ok(
-      index === 0 || token > accepted[index - 1]!.token,
-      `token ${token} after a higher one`,
-    );
-    assert.equal(ownerOf.get(token) ?? owner, owner, `two owners of token ${token}`);
-    ownerOf.set(token, owner);
-  }
-});
+    const leader = (among: readonly Replica[]): Promise<Replica> =>
+      until("a leader", () => among.find(({ node }) => node.status().role === "leader"));
+    const progress = async (): Promise<void> => {
+      const before = accepted.length;
+      await until("more writes", () => accepted.length >= before + 10);
+    };
+    try {
+      await progress();
+      const first = await leader(replicas);
+      const others = replicas.filter((replica) => replica !== first);
+      const stale = await until(
+        "a lock at the leader",
+        () => [...first.machine.locks.values()][0]?.token,
+      );
+      network.partition([first.node.nodeId], others.map(({ node }) => node.nodeId));
+      await progress();
+      assert.equal(resource.write(stale, "late"), false, "a stale token must be rejected");
+      network.heal();
+      await progress();
+      const second = await leader(others.concat(first));
+      await second.node.stop();
+      await progress();
+    } finally {
+      ended.abort();
+      await Promise.all(replicas.map(({ node }) => node.stop()));
+      await Promise.all(workers);
+    }
+    const ownerOf = new Map<number, string>();
+    for (const [index, { token, owner }] of accepted.entries()) {
+      assert.ok(
+        index === 0 || token > accepted[index - 1]!.token,
+        `token ${token} after a higher one`,
+      );
+      assert.equal(ownerOf.get(token) ?? owner, owner, `two owners of token ${token}`);
+      ownerOf.set(token, owner);
+    }
+  },
+);

@@ -28,6 +28,7 @@ import {
   SAVED,
   TAIL,
 } from "./machines.ts";
+import { integrationTest } from "../harness/tiers.ts";
 
 const WAIT = { timeoutMs: 60_000 };
 const ALL = [...SAVED, ...TAIL];
@@ -60,98 +61,116 @@ for (const release of readdirSync(FIXTURES)) {
   const options = { compatibleBuilds: [sqliteBuild] };
 
   for (const [name, open] of Object.entries(EMBEDDED)) {
-    test(`${release}: the ${name} machine's directory keeps its state and its session`, () =>
-      withDirectory(async (directory) => {
-        const data = copyFixture(release, name, directory);
-        await withResource(await open(data, options), async ({ node, words }) => {
-          await node.read(WAIT);
-          assert.deepEqual(words(), ALL);
-          // The first result is in the snapshot or database, and the second comes from the log.
-          for (const sequence of [1, SAVED.length + 1]) {
-            const session = { id: sessions[name], sequence, acknowledged: 0 };
-            assert.equal((await node.propose("retry", { session, ...WAIT })).result, sequence);
-          }
-          assert.equal((await node.propose("new", WAIT)).result, ALL.length + 1);
-        });
-      }));
+    integrationTest(
+      `${release}: the ${name} machine's directory keeps its state and its session`,
+      () =>
+        withDirectory(async (directory) => {
+          const data = copyFixture(release, name, directory);
+          await withResource(await open(data, options), async ({ node, words }) => {
+            await node.read(WAIT);
+            assert.deepEqual(words(), ALL);
+            // The first result is in the snapshot or database, and the second comes from the log.
+            for (const sequence of [1, SAVED.length + 1]) {
+              const session = { id: sessions[name], sequence, acknowledged: 0 };
+              assert.equal((await node.propose("retry", { session, ...WAIT })).result, sequence);
+            }
+            assert.equal((await node.propose("new", WAIT)).result, ALL.length + 1);
+          });
+        }),
+    );
 
-    test(`${release}: the ${name} machine's backup is restored`, () =>
-      withDirectory(async (directory) => {
-        const file = copyFixture(release, `${name}.backup`, directory);
-        const data = join(directory, "data");
-        await restoreBackup({ file, data, id: 1, voters: [1] });
-        await withResource(await open(data, options), async ({ node, words }) => {
-          await node.propose("new", WAIT);
-          assert.deepEqual(words(), [...SAVED, "new"]);
-        });
-      }));
+    integrationTest(
+      `${release}: the ${name} machine's backup is restored`,
+      () =>
+        withDirectory(async (directory) => {
+          const file = copyFixture(release, `${name}.backup`, directory);
+          const data = join(directory, "data");
+          await restoreBackup({ file, data, id: 1, voters: [1] });
+          await withResource(await open(data, options), async ({ node, words }) => {
+            await node.propose("new", WAIT);
+            assert.deepEqual(words(), [...SAVED, "new"]);
+          });
+        }),
+    );
   }
 
-  test(`${release}: the store's directory keeps its state`, () =>
-    withDirectory((directory) => checkStore(copyFixture(release, "store", directory), ALL)));
+  integrationTest(
+    `${release}: the store's directory keeps its state`,
+    () => withDirectory((directory) => checkStore(copyFixture(release, "store", directory), ALL)),
+  );
 
-  test(`${release}: the store's backup is restored`, () =>
-    withDirectory(async (directory) => {
-      const file = copyFixture(release, "store.backup", directory);
-      const data = join(directory, "data");
-      const members = [{ peerId: 1, nodeId: 1, name: "default", address: "127.0.0.1:2380" }];
-      await backup.restoreBackup({ file, data, id: 1, voters: [1], members });
-      await checkStore(data, SAVED);
-    }));
+  integrationTest(
+    `${release}: the store's backup is restored`,
+    () =>
+      withDirectory(async (directory) => {
+        const file = copyFixture(release, "store.backup", directory);
+        const data = join(directory, "data");
+        const members = [{ peerId: 1, nodeId: 1, name: "default", address: "127.0.0.1:2380" }];
+        await backup.restoreBackup({ file, data, id: 1, voters: [1], members });
+        await checkStore(data, SAVED);
+      }),
+  );
 
-  test(`${release}: a member serves the recorded requests, snapshot and appends`, () =>
-    withDirectory(async (directory) => {
-      const ports = await reservePorts(3);
-      const members = Object.fromEntries(ports.map((port, at) => [at + 1, `127.0.0.1:${port}`]));
-      const data = copyFixture(release, "peer", directory);
-      await withResource(await openMemory(data, { id: 2, members, version: 0 }), async (member) => {
-        const client = new grpc.Client(members[2], grpc.credentials.createInsecure());
-        const streams: { cancel(): void }[] = [];
-        const calls = readFixture<RecordedCall[]>(release, "exchange.json");
-        const bytesOf = (hex: string) => Buffer.from(hex, "hex");
-        const pass = (bytes: Buffer) => bytes;
+  integrationTest(
+    `${release}: a member serves the recorded requests, snapshot and appends`,
+    () =>
+      withDirectory(async (directory) => {
+        const ports = await reservePorts(3);
+        const members = Object.fromEntries(ports.map((port, at) => [at + 1, `127.0.0.1:${port}`]));
+        const data = copyFixture(release, "peer", directory);
+        await withResource(
+          await openMemory(data, { id: 2, members, version: 0 }),
+          async (member) => {
+            const client = new grpc.Client(members[2], grpc.credentials.createInsecure());
+            const streams: { cancel(): void }[] = [];
+            const calls = readFixture<RecordedCall[]>(release, "exchange.json");
+            const bytesOf = (hex: string) => Buffer.from(hex, "hex");
+            const pass = (bytes: Buffer) => bytes;
 
-        /** Sends the leader's last stream of a method, and compares the welcome. */
-        const replay = async ({ path }: { path: string }) => {
-          const { sent, received } = calls.findLast((call) => {
-            const hello = call.path === path && decodeHello(bytesOf(call.sent[0]));
-            return hello && hello.fromNode === 1 && hello.toNode === 2;
-          })!;
-          const stream = client.makeBidiStreamRequest(path, pass, pass).on("error", () => {});
-          streams.push(stream);
-          const replies: Buffer[] = [];
-          stream.on("data", (reply: Buffer) => replies.push(reply)).write(bytesOf(sent[0]));
-          const [found, recorded] = [
-            await until("the welcome", () => replies[0]),
-            bytesOf(received[0]),
-          ]
-            .map((reply) => decodeReply(reply).welcome!);
-          assert.deepEqual([found.protocolVersion, found.node], [recorded.protocolVersion, 2]);
-          for (const frame of sent.slice(1)) stream.write(bytesOf(frame));
-        };
+            /** Sends the leader's last stream of a method, and compares the welcome. */
+            const replay = async ({ path }: { path: string }) => {
+              const { sent, received } = calls.findLast((call) => {
+                const hello = call.path === path && decodeHello(bytesOf(call.sent[0]));
+                return hello && hello.fromNode === 1 && hello.toNode === 2;
+              })!;
+              const stream = client.makeBidiStreamRequest(path, pass, pass).on("error", () => {});
+              streams.push(stream);
+              const replies: Buffer[] = [];
+              stream.on("data", (reply: Buffer) => replies.push(reply)).write(bytesOf(sent[0]));
+              const [found, recorded] = [
+                await until("the welcome", () => replies[0]),
+                bytesOf(received[0]),
+              ]
+                .map((reply) => decodeReply(reply).welcome!);
+              assert.deepEqual([found.protocolVersion, found.node], [recorded.protocolVersion, 2]);
+              for (const frame of sent.slice(1)) stream.write(bytesOf(frame));
+            };
 
-        try {
-          await replay(RAFT_SERVICE.sendSnapshot);
-          await until("the snapshot", () => member.words().length > 0);
-          await replay(RAFT_SERVICE.deliver);
-          await until("the appends", () => member.words().length === ALL.length);
-          assert.deepEqual(member.words(), ALL);
+            try {
+              await replay(RAFT_SERVICE.sendSnapshot);
+              await until("the snapshot", () => member.words().length > 0);
+              await replay(RAFT_SERVICE.deliver);
+              await until("the appends", () => member.words().length === ALL.length);
+              assert.deepEqual(member.words(), ALL);
 
-          const asks = calls.filter(({ path, sent }) =>
-            path === RAFT_SERVICE.ask.path && decodeAskRequest(bytesOf(sent[0])).hello.toNode === 2
-          );
-          assert.ok(asks.length > 0);
-          for (const { path, sent, received } of asks) {
-            decodeAskResponse(bytesOf(received[0]));
-            const error = await new Promise((done) =>
-              client.makeUnaryRequest(path, pass, pass, bytesOf(sent[0]), done)
-            );
-            assert.ifError(error);
-          }
-        } finally {
-          for (const stream of streams) stream.cancel();
-          client.close();
-        }
-      });
-    }));
+              const asks = calls.filter(({ path, sent }) =>
+                path === RAFT_SERVICE.ask.path &&
+                decodeAskRequest(bytesOf(sent[0])).hello.toNode === 2
+              );
+              assert.ok(asks.length > 0);
+              for (const { path, sent, received } of asks) {
+                decodeAskResponse(bytesOf(received[0]));
+                const error = await new Promise((done) =>
+                  client.makeUnaryRequest(path, pass, pass, bytesOf(sent[0]), done)
+                );
+                assert.ifError(error);
+              }
+            } finally {
+              for (const stream of streams) stream.cancel();
+              client.close();
+            }
+          },
+        );
+      }),
+  );
 }

@@ -18,6 +18,7 @@ import { flaredb } from "../embed/open/support.ts";
 import { withDirectory } from "../harness/temporary_directory.ts";
 import { checksumsOf } from "./checksums.ts";
 import { copyFixture, EMBEDDED, openStore, readFixture } from "./machines.ts";
+import { integrationTest } from "../harness/tiers.ts";
 
 const RELEASE = "0.1.0";
 const OPEN = { ...EMBEDDED, store: openStore };
@@ -145,15 +146,18 @@ for (const name of ["memory", "store"] as const) {
     }));
 }
 
-test("an unknown field of a snapshot file is ignored", () =>
-  withDirectory(async (directory) => {
-    const data = copyFixture(RELEASE, "memory", directory);
-    const path = join(data, "snapshots", readdirSync(join(data, "snapshots"))[0]);
-    writeFileSync(path, editSnapshot(path, "{", '{"unknown":true,'));
-    const { node, words } = await OPEN.memory(data);
-    await node.stop();
-    assert.ok(words().length > 0);
-  }));
+integrationTest(
+  "an unknown field of a snapshot file is ignored",
+  () =>
+    withDirectory(async (directory) => {
+      const data = copyFixture(RELEASE, "memory", directory);
+      const path = join(data, "snapshots", readdirSync(join(data, "snapshots"))[0]);
+      writeFileSync(path, editSnapshot(path, "{", '{"unknown":true,'));
+      const { node, words } = await OPEN.memory(data);
+      await node.stop();
+      assert.ok(words().length > 0);
+    }),
+);
 
 /** Replaces text in a backup, and corrects its checksum. */
 function editBackup(file: string, from: string, to: string): void {
@@ -185,21 +189,24 @@ for (
     ['"libraryVersion":0', '"libraryVersion":9'],
   ]
 ) {
-  test(`a server's backup has its versions, and with ${to} is neither restored nor exported`, () =>
-    withDirectory(async (directory) => {
-      const file = join(directory, "backup");
-      const server = await openStore(copyFixture(RELEASE, "store", directory));
-      const client = new EtcdClient({ endpoints: server.endpoints });
-      try {
-        await server.ready;
-        await saveBackup(client, file);
-      } finally {
-        client.close();
-        await server[Symbol.asyncDispose]();
-      }
-      editBackup(file, from, to);
-      const target = join(directory, "new");
-      await assertRefused(directory, "snapshot", "restore", file, "--data-dir", target);
-      await assert.rejects(exportEtcdSnapshot(file, target), /version 9, but this release/);
-    }));
+  integrationTest(
+    `a server's backup has its versions, and with ${to} is neither restored nor exported`,
+    () =>
+      withDirectory(async (directory) => {
+        const file = join(directory, "backup");
+        const server = await openStore(copyFixture(RELEASE, "store", directory));
+        const client = new EtcdClient({ endpoints: server.endpoints });
+        try {
+          await server.ready;
+          await saveBackup(client, file);
+        } finally {
+          client.close();
+          await server[Symbol.asyncDispose]();
+        }
+        editBackup(file, from, to);
+        const target = join(directory, "new");
+        await assertRefused(directory, "snapshot", "restore", file, "--data-dir", target);
+        await assert.rejects(exportEtcdSnapshot(file, target), /version 9, but this release/);
+      }),
+  );
 }

@@ -18,6 +18,7 @@ import { bootstrappedBy, ManualCluster, settle } from "../harness/manual_cluster
 import { withResource } from "../harness/with_resource.ts";
 import { Gate, gated } from "./support/gated_storage.ts";
 import { command, emptyState, ListMachine } from "../harness/list_machine.ts";
+import { integrationTest } from "../harness/tiers.ts";
 
 test("a failed write stops the node and reports the cause", async () => {
   await withResource(await ManualCluster.open(), async (cluster) => {
@@ -398,42 +399,45 @@ test("Node.open() rejects invalid options and closes its resources", async () =>
   }
 });
 
-test("a lost commit index is recovered from what the state machine has applied", async () => {
-  const disk = new MemoryNodeStorage({ cluster: "test", id: 1 });
-  const confState = {
-    voters: [1, 2, 3],
-    learners: [],
-    votersOutgoing: [],
-    learnersNext: [],
-    autoLeave: false,
-  };
-  await disk.saveBootstrapRecord(bootstrappedBy(1, [1, 2, 3]));
-  const region = await disk.createRegion({
-    regionId: 1,
-    peerId: 1,
-    initial: { index: 1, term: 1, confState },
-  });
-  await region.append({
-    entries: [2, 3, 4].map((index) => createEntry({ index, term: 1, command: command("x") })),
-    hardState: { currentTerm: 1, votedFor: 0, commitIndex: 1 },
-  });
-  await withResource(
-    await Node.open({
-      id: 1,
-      storage: disk,
-      transport: new MemoryNetwork().transport(1),
-      regions: [{
-        members: [{ peerId: 1 }, { peerId: 2 }, { peerId: 3 }],
-        machine: new ListMachine({ lastApplied: 3, applied: [] }),
-      }],
-    }),
-    (node) => {
-      const { commitIndex, lastApplied, lastIndex } = node.status();
-      assert.deepEqual({ commitIndex, lastApplied, lastIndex }, {
-        commitIndex: 3,
-        lastApplied: 3,
-        lastIndex: 4,
-      });
-    },
-  );
-});
+integrationTest(
+  "a lost commit index is recovered from what the state machine has applied",
+  async () => {
+    const disk = new MemoryNodeStorage({ cluster: "test", id: 1 });
+    const confState = {
+      voters: [1, 2, 3],
+      learners: [],
+      votersOutgoing: [],
+      learnersNext: [],
+      autoLeave: false,
+    };
+    await disk.saveBootstrapRecord(bootstrappedBy(1, [1, 2, 3]));
+    const region = await disk.createRegion({
+      regionId: 1,
+      peerId: 1,
+      initial: { index: 1, term: 1, confState },
+    });
+    await region.append({
+      entries: [2, 3, 4].map((index) => createEntry({ index, term: 1, command: command("x") })),
+      hardState: { currentTerm: 1, votedFor: 0, commitIndex: 1 },
+    });
+    await withResource(
+      await Node.open({
+        id: 1,
+        storage: disk,
+        transport: new MemoryNetwork().transport(1),
+        regions: [{
+          members: [{ peerId: 1 }, { peerId: 2 }, { peerId: 3 }],
+          machine: new ListMachine({ lastApplied: 3, applied: [] }),
+        }],
+      }),
+      (node) => {
+        const { commitIndex, lastApplied, lastIndex } = node.status();
+        assert.deepEqual({ commitIndex, lastApplied, lastIndex }, {
+          commitIndex: 3,
+          lastApplied: 3,
+          lastIndex: 4,
+        });
+      },
+    );
+  },
+);

@@ -1,7 +1,6 @@
 /** Three in-process nodes with SQLite, gRPC and the system clock. */
 
 import assert from "node:assert/strict";
-import { test } from "node:test";
 import { Node } from "../../src/node/mod.ts";
 import { SqliteNodeStorage } from "../../src/storage/sqlite/mod.ts";
 import { GrpcTransport } from "../../src/transport/grpc/mod.ts";
@@ -12,6 +11,7 @@ import {
   type Placement,
   withLoopbackCluster,
 } from "../harness/loopback_cluster.ts";
+import { integrationTest } from "../harness/tiers.ts";
 
 const TIMEOUT_MS = 60_000;
 /** Allows for a loaded machine. The test usually takes two seconds. */
@@ -44,7 +44,7 @@ function assembler(machines: Map<string, ListMachine>) {
   };
 }
 
-test(
+integrationTest(
   "three nodes with two regions serve over gRPC and SQLite and survive restarts",
   LONG,
   async () => {

@@ -12,6 +12,7 @@ import type { TransportHandler } from "../../src/transport/contract.ts";
 import { MemoryNetwork } from "../../src/transport/mod.ts";
 import { bootstrappedBy } from "../harness/manual_cluster.ts";
 import { ListMachine } from "../harness/list_machine.ts";
+import { integrationTest } from "../harness/tiers.ts";
 
 test("replica limits are positive integers with defaults", () => {
   const defaults = checkLimits();
@@ -27,35 +28,38 @@ test("replica limits are positive integers with defaults", () => {
   assert.throws(() => checkLimits(beyond), { code: "INVALID_CONFIG" });
 });
 
-test("a region's inbox holds 16,384 messages, and drops and counts the rest", async () => {
-  const transport = new MemoryNetwork().transport(1);
-  let handler: TransportHandler | undefined;
-  const start = transport.start.bind(transport);
-  transport.start = (given) => start(handler = given);
-  const storage = new MemoryNodeStorage({ cluster: "limits", id: 1 });
-  await storage.saveBootstrapRecord(bootstrappedBy(1, [1, 2]));
-  const node = await Node.open({
-    id: 1,
-    storage,
-    transport,
-    regions: [{
-      machine: new ListMachine(),
-      members: [{ peerId: 1 }, { peerId: 2, address: "memory:1" }],
-    }],
-    tickMs: 60_000,
-  });
-  try {
-    const message = createMessage({ type: "heartbeat-response", to: 1, from: 2, term: 1 });
-    const batch = (count: number) => Array(count).fill({ regionId: 1, message });
-    assert.equal(INBOX_MESSAGES_MAX, 16_384);
-    handler!.receive(2, batch(16_384));
-    assert.equal(node.status().nodeCounters.messagesOverflowed, 0);
-    handler!.receive(2, batch(1));
-    assert.equal(node.status().nodeCounters.messagesOverflowed, 1);
-  } finally {
-    await node.stop();
-  }
-});
+integrationTest(
+  "a region's inbox holds 16,384 messages, and drops and counts the rest",
+  async () => {
+    const transport = new MemoryNetwork().transport(1);
+    let handler: TransportHandler | undefined;
+    const start = transport.start.bind(transport);
+    transport.start = (given) => start(handler = given);
+    const storage = new MemoryNodeStorage({ cluster: "limits", id: 1 });
+    await storage.saveBootstrapRecord(bootstrappedBy(1, [1, 2]));
+    const node = await Node.open({
+      id: 1,
+      storage,
+      transport,
+      regions: [{
+        machine: new ListMachine(),
+        members: [{ peerId: 1 }, { peerId: 2, address: "memory:1" }],
+      }],
+      tickMs: 60_000,
+    });
+    try {
+      const message = createMessage({ type: "heartbeat-response", to: 1, from: 2, term: 1 });
+      const batch = (count: number) => Array(count).fill({ regionId: 1, message });
+      assert.equal(INBOX_MESSAGES_MAX, 16_384);
+      handler!.receive(2, batch(16_384));
+      assert.equal(node.status().nodeCounters.messagesOverflowed, 0);
+      handler!.receive(2, batch(1));
+      assert.equal(node.status().nodeCounters.messagesOverflowed, 1);
+    } finally {
+      await node.stop();
+    }
+  },
+);
 
 test("an in-memory snapshot is limited to 64 MiB", async () => {
   const metadata = { index: 2, term: 1 } as Parameters<MemorySnapshotStore["create"]>[1];

@@ -2,12 +2,11 @@
 import assert from "node:assert/strict";
 import { closeSync, existsSync, openSync, readFileSync, writeSync } from "node:fs";
 import { join } from "node:path";
-import { test } from "node:test";
 import { reservePorts } from "../harness/reserved_ports.ts";
 import { EtcdClient } from "../../src/server/etcd/mod.ts";
 import { serve } from "../../src/server/assembly/serve.ts";
 import { readStoredNode } from "../../src/storage/sqlite/mod.ts";
-import { fullTest } from "../harness/tiers.ts";
+import { fullTest, integrationTest } from "../harness/tiers.ts";
 import { type Sandbox, withSandbox } from "./support.ts";
 import type { TestProcess } from "../harness/process.ts";
 import { until } from "../harness/wait.ts";
@@ -44,8 +43,13 @@ async function oneNode(sandbox: Sandbox): Promise<OneNode> {
 
 /** Waits until the node accepts a write. */
 async function untilServing(sandbox: Sandbox, node: OneNode, started: TestProcess): Promise<void> {
-  const put = await sandbox.run(["put", "a", "1", "--endpoints", node.client]);
-  assert.equal(put.code, 0, put.stderr + started.transcript());
+  let failure = "";
+  await until(() => `a successful put: ${failure}${started.transcript()}`, async () => {
+    started.checkRunning();
+    const put = await sandbox.run(["put", "a", "1", "--endpoints", node.client]);
+    failure = put.stderr;
+    return put.code === 0;
+  });
 }
 
 async function stopCleanly(started: TestProcess): Promise<void> {
@@ -53,27 +57,30 @@ async function stopCleanly(started: TestProcess): Promise<void> {
   assert.equal(await started.exitCode(), 0, started.transcript());
 }
 
-test("a second process on a data directory is rejected without affecting the first", () =>
-  withSandbox(async (sandbox) => {
-    const node = await oneNode(sandbox);
-    const first = sandbox.flaredb(node.arguments());
-    await untilServing(sandbox, node, first);
-    const [peerPort, clientPort] = await reservePorts(2);
-    const elsewhere = {
-      "listen-peer-urls": `127.0.0.1:${peerPort}`,
-      "listen-client-urls": `127.0.0.1:${clientPort}`,
-    };
-    const second = await sandbox.run(node.arguments(elsewhere));
-    assert.equal(second.code, 1, second.stderr);
-    assert.match(
-      second.stderr,
-      /flaredb start: cannot start: .*is open already, in this process or another/,
-    );
-    assert.ok(second.stderr.includes(node.data), "the error names the directory");
-    const get = await sandbox.run(["get", "a", "--endpoints", node.client]);
-    assert.equal(get.stdout, "a\n1\n", get.stderr);
-    await stopCleanly(first);
-  }));
+integrationTest(
+  "a second process on a data directory is rejected without affecting the first",
+  () =>
+    withSandbox(async (sandbox) => {
+      const node = await oneNode(sandbox);
+      const first = sandbox.flaredb(node.arguments());
+      await untilServing(sandbox, node, first);
+      const [peerPort, clientPort] = await reservePorts(2);
+      const elsewhere = {
+        "listen-peer-urls": `127.0.0.1:${peerPort}`,
+        "listen-client-urls": `127.0.0.1:${clientPort}`,
+      };
+      const second = await sandbox.run(node.arguments(elsewhere));
+      assert.equal(second.code, 1, second.stderr);
+      assert.match(
+        second.stderr,
+        /flaredb start: cannot start: .*is open already, in this process or another/,
+      );
+      assert.ok(second.stderr.includes(node.data), "the error names the directory");
+      const get = await sandbox.run(["get", "a", "--endpoints", node.client]);
+      assert.equal(get.stdout, "a\n1\n", get.stderr);
+      await stopCleanly(first);
+    }),
+);
 
 fullTest(
   "data of another cluster or node is rejected and left unchanged",
@@ -105,20 +112,23 @@ fullTest(
     }),
 );
 
-test("a node shuts down cleanly on SIGINT or closed stdin and keeps its databases", () =>
-  withSandbox(async (sandbox) => {
-    const node = await oneNode(sandbox);
-    const first = sandbox.flaredb(node.arguments());
-    await untilServing(sandbox, node, first);
-    first.kill("SIGINT");
-    assert.equal(await first.exitCode(), 0, first.transcript());
-    for (const name of ["raft.db", "lock.db", "kv.db"]) {
-      assert.ok(existsSync(join(node.data, name)), name);
-    }
-    const second = sandbox.flaredb([...node.arguments(), "--stop-with-stdin"], "");
-    assert.equal(await second.exitCode(), 0, second.transcript());
-    assert.match(second.standardError, /stdin closed/);
-  }));
+integrationTest(
+  "a node shuts down cleanly on SIGINT or closed stdin and keeps its databases",
+  () =>
+    withSandbox(async (sandbox) => {
+      const node = await oneNode(sandbox);
+      const first = sandbox.flaredb(node.arguments());
+      await untilServing(sandbox, node, first);
+      first.kill("SIGINT");
+      assert.equal(await first.exitCode(), 0, first.transcript());
+      for (const name of ["raft.db", "lock.db", "kv.db"]) {
+        assert.ok(existsSync(join(node.data, name)), name);
+      }
+      const second = sandbox.flaredb([...node.arguments(), "--stop-with-stdin"], "");
+      assert.equal(await second.exitCode(), 0, second.transcript());
+      assert.match(second.standardError, /stdin closed/);
+    }),
+);
 
 fullTest("start reports an address that is in use", () =>
   withSandbox(async (sandbox) => {

@@ -3,11 +3,10 @@ import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
-import { test } from "node:test";
 import type { MemberReport } from "../../src/server/dashboard/member_reports.ts";
 import { runCommandLine } from "../../src/server/cli/command_line.ts";
 import { FakeTerminal } from "../server/cli/fake_terminal.ts";
-import { fullTest } from "../harness/tiers.ts";
+import { fullTest, integrationTest } from "../harness/tiers.ts";
 import { isAlive, type Outcome, STABLE_LEADER, withSandbox } from "./support.ts";
 import { killPid } from "../harness/process.ts";
 import { until } from "../harness/wait.ts";
@@ -113,16 +112,19 @@ fullTest(
     }),
 );
 
-test("dev fails if an explicitly requested port is in use", () =>
-  withSandbox(async (sandbox) => {
-    const server = createServer();
-    await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-    const { port } = server.address() as { port: number };
-    const { code, stderr } = await sandbox.run(["dev", "--port", `${Math.min(port, 65_529)}`]);
-    await new Promise((resolve) => server.close(resolve));
-    assert.equal(code, 1, stderr);
-    assert.match(stderr, new RegExp(`address already in use: 127\\.0\\.0\\.1:${port}`));
-  }));
+integrationTest(
+  "dev fails if an explicitly requested port is in use",
+  () =>
+    withSandbox(async (sandbox) => {
+      const server = createServer();
+      await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+      const { port } = server.address() as { port: number };
+      const { code, stderr } = await sandbox.run(["dev", "--port", `${Math.min(port, 65_529)}`]);
+      await new Promise((resolve) => server.close(resolve));
+      assert.equal(code, 1, stderr);
+      assert.match(stderr, new RegExp(`address already in use: 127\\.0\\.0\\.1:${port}`));
+    }),
+);
 
 fullTest(
   "dashboard reports from other members have the same fields as the local one",

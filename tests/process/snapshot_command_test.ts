@@ -5,7 +5,6 @@ import { mkdir, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import process from "node:process";
-import { test } from "node:test";
 import { reservePorts } from "../harness/reserved_ports.ts";
 import { restoreBackup } from "../../src/server/backup/mod.ts";
 import { runCommandLine } from "../../src/server/cli/command_line.ts";
@@ -15,7 +14,7 @@ import { serve } from "../../src/server/assembly/serve.ts";
 import { EtcdClient } from "../../src/server/etcd/mod.ts";
 import { commandOf, runProcess, straceMissing } from "../harness/sweeps/sweep.ts";
 import { FakeTerminal } from "../server/cli/fake_terminal.ts";
-import { fullTest } from "../harness/tiers.ts";
+import { fullTest, integrationTest } from "../harness/tiers.ts";
 import { hasProgram, withSandbox } from "./support.ts";
 import { until } from "../harness/wait.ts";
 
@@ -41,7 +40,7 @@ async function run(...args: string[]): Promise<{ code: number; output: string; e
   return { code, output: terminal.output, errors: terminal.errors };
 }
 
-test("a restored cluster has the same keys and revisions", LONG, async () => {
+integrationTest("a restored cluster has the same keys and revisions", LONG, async () => {
   const directory = await mkdtemp(join(tmpdir(), "flaredb-snapshot-"));
   const running: RunningServer[] = [];
   try {

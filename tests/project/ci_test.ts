@@ -41,8 +41,9 @@ fullTest(
   () =>
     withSandbox(async (sandbox) => {
       const outcome = await runCi(sandbox, 2_000, ["--release"]);
-      assert.deepEqual(resultOf(outcome), [0, "19 passed, 0 failed, 0 skipped"]);
+      assert.deepEqual(resultOf(outcome), [0, "20 passed, 0 failed, 0 skipped"]);
       assert.match(outcome.stdout, /test --full --runtime node@24$/m);
+      assert.match(outcome.stdout, /test --integration --runtime node@26$/m);
     }),
 );
 
@@ -53,14 +54,14 @@ fullTest(
   () =>
     withSandbox(async (sandbox) => {
       const outcome = await runCi(sandbox, 239, []);
-      assert.deepEqual(resultOf(outcome), [0, "8 passed, 0 failed, 1 skipped (suites: package)"]);
+      assert.deepEqual(resultOf(outcome), [0, "9 passed, 0 failed, 1 skipped (suites: package)"]);
     }),
 );
 
 fullTest("a skipped suite fails a release check", OPTIONS, () =>
   withSandbox(async (sandbox) => {
     const outcome = await runCi(sandbox, 239, ["--release"]);
-    assert.deepEqual(resultOf(outcome), [1, "18 passed, 1 failed, 1 skipped (suites: package)"]);
+    assert.deepEqual(resultOf(outcome), [1, "19 passed, 1 failed, 1 skipped (suites: package)"]);
   }));
 
 fullTest(
@@ -71,7 +72,7 @@ fullTest(
       const branches = `*generate) touch new_file ;; *"mutation check") exit 1 ;;
       *dist/flaredb*) exit 1 ;; *node@26) exit 0 ;;`;
       const outcome = await runCi(sandbox, 2_000, ["--release"], branches);
-      assert.deepEqual(resultOf(outcome), [1, "15 passed, 4 failed, 0 skipped"]);
+      assert.deepEqual(resultOf(outcome), [1, "16 passed, 4 failed, 0 skipped"]);
       const failed = outcome.stdout.match(/(?<=^== )\S+(?=: 0 passed, 1 failed)/gm);
       assert.deepEqual(failed, ["mutants", "generated", "node26", "npm-flaredb"]);
     }),

@@ -1,6 +1,5 @@
 /** Checks that the reference pages cover every setting, error code and log message. */
 import assert from "node:assert/strict";
-import { test } from "node:test";
 import {
   errorCodes,
   errorCodeTable,
@@ -10,6 +9,7 @@ import {
 import { SETTINGS_PAGE, withTables } from "../../scripts/generate/settings.ts";
 import { logLines } from "../harness/log_lines.ts";
 import { readSource } from "../../scripts/project_files.ts";
+import { integrationTest } from "../harness/tiers.ts";
 
 const page = readSource(PAGE);
 
@@ -17,7 +17,7 @@ const page = readSource(PAGE);
 const flat = (text: string) =>
   text.replace(/\s+/g, " ").replace(/ ?\| ?/g, "|").replace(/-+/g, "-");
 
-test("the error code table is up to date", () => {
+integrationTest("the error code table is up to date", () => {
   assert.equal(
     flat(tableInPage(page)),
     flat(errorCodeTable()),
@@ -25,18 +25,18 @@ test("the error code table is up to date", () => {
   );
 });
 
-test("the tables of settings are up to date", () => {
+integrationTest("the tables of settings are up to date", () => {
   const settings = readSource(SETTINGS_PAGE);
   assert.equal(flat(settings), flat(withTables(settings)), "run `deno task generate settings`");
 });
 
-test("every error code is documented", () => {
+integrationTest("every error code is documented", () => {
   const codes = errorCodes();
   assert.ok(codes.length > 50);
   assert.deepEqual(codes.filter(({ meaning }) => meaning === ""), []);
 });
 
-test("every log message is documented", () => {
+integrationTest("every log message is documented", () => {
   const section = readSource("docs/reference/log-messages.md");
   const lines = logLines();
   assert.ok(lines.length > 30);

@@ -3,11 +3,10 @@ import assert from "node:assert/strict";
 import { readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
-import { test, type TestContext } from "node:test";
 import { readSource } from "../../scripts/project_files.ts";
 import type { Json } from "../harness/compat/kubernetes/api_server.ts";
 import { withClient } from "../harness/process_cluster.ts";
-import { fullTest } from "../harness/tiers.ts";
+import { fullTest, integrationTest } from "../harness/tiers.ts";
 import { hasProgram, type Sandbox, withSandbox } from "../process/support.ts";
 import { StatefulSet } from "./stateful_set.ts";
 
@@ -251,7 +250,7 @@ for (const service of SERVICES) {
   );
 }
 
-test("systemd-analyze accepts the unit file", {
+integrationTest("systemd-analyze accepts the unit file", {
   skip: hasProgram("systemd-analyze") ? false : "systemd-analyze is not installed",
 }, () =>
   withSandbox(async (sandbox) => {

@@ -3,9 +3,9 @@ import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
-import { test } from "node:test";
 import { PROJECT_ROOT, readSource } from "../../scripts/project_files.ts";
 import { hasProgram } from "../process/support.ts";
+import { integrationTest } from "../harness/tiers.ts";
 
 const OPTIONS = { skip: hasProgram("bash") ? false : "bash is not installed" };
 
@@ -21,12 +21,12 @@ function callsOf(procedure: string, failing = 0): string[] {
     .stdout.trimEnd().split("\n");
 }
 
-test("the scale-down removes the member, then its pod, then its volume", OPTIONS, () => {
+integrationTest("the scale-down removes the member, then its pod, then its volume", OPTIONS, () => {
   const calls = callsOf(PROCEDURES.find((procedure) => procedure.includes("member remove"))!);
   assert.match(calls.join("\n"), /^exec .* member remove .*\nscale .*\ndelete pvc .*$/);
 });
 
-test(
+integrationTest(
   "a procedure that deletes a volume stops at a failed step, such as a refused removal",
   OPTIONS,
   () => {

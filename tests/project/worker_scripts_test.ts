@@ -1,10 +1,10 @@
 /** Tests the generated scripts of the worker threads. */
 import assert from "node:assert/strict";
-import { test } from "node:test";
 import { generateWorkers } from "../../scripts/generate/workers.ts";
 import { readSource } from "../../scripts/project_files.ts";
+import { integrationTest } from "../harness/tiers.ts";
 
-test("the worker scripts are up to date", () => {
+integrationTest("the worker scripts are up to date", () => {
   for (const [file, source] of generateWorkers()) {
     assert.equal(readSource(file), source, "run `deno task generate workers`");
   }

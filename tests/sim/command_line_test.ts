@@ -3,7 +3,6 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import process from "node:process";
-import { test } from "node:test";
 import { commandOf, parseSimArguments, runOfSeed } from "../harness/sim/arguments.ts";
 import { main } from "../harness/sim/main.ts";
 import { oneRun } from "../harness/sim/one_run.ts";
@@ -19,7 +18,7 @@ import {
   simulate,
   type Workload,
 } from "../../src/sim/mod.ts";
-import { fullTest } from "../harness/tiers.ts";
+import { fullTest, integrationTest } from "../harness/tiers.ts";
 
 /** Runs the simulator command and captures its output. */
 async function run(...args: string[]): Promise<{ code: number; out: string; errors: string }> {
@@ -33,7 +32,7 @@ async function run(...args: string[]): Promise<{ code: number; out: string; erro
   return { code, out: lines.join("\n"), errors: errors.join("\n") };
 }
 
-test("a run's printed command reproduces it", async () => {
+integrationTest("a run's printed command reproduces it", async () => {
   for (const environment of [{ inOrder: true, limits: {} }, { lossPerMille: 0 }]) {
     const faults = "lossPerMille" in environment ? {} : { only: [1, 2], lossPerMille: 0 };
     const options = { ...runOfSeed(7, {}), steps: 900, faults, environment };
@@ -71,7 +70,7 @@ const REJECTED: readonly (readonly [args: readonly string[], reason: RegExp])[] 
 ];
 
 for (const [args, reason] of REJECTED) {
-  test(`${args.join(" ")} is rejected`, async () => {
+  integrationTest(`${args.join(" ")} is rejected`, async () => {
     const { code, out, errors } = await run(...args);
     assert.equal(code, 2);
     assert.equal(out, "");
@@ -80,7 +79,7 @@ for (const [args, reason] of REJECTED) {
   });
 }
 
-test("a sweep that runs to its end succeeds", async () => {
+integrationTest("a sweep that runs to its end succeeds", async () => {
   const { code, out, errors } = await run("--seeds", "3", "--jobs", "2", "--steps", "300");
   assert.equal(errors, "");
   assert.equal(code, 0);
@@ -100,25 +99,28 @@ function summaryOf(seeds: number, change: Partial<Summary> = {}): Summary {
   return { ...emptySummary(), seeds, coverage: RARE_EVENTS.map(() => 1), ...change };
 }
 
-test("a sweep fails on violations, missing seeds, inconclusive checks and coverage gaps", () => {
-  assert.deepEqual(failureReasons(summaryOf(5_000, { undecided: 10 }), 5_000), []);
-  assert.deepEqual(failureReasons(summaryOf(10, { undecided: 1 }), 10), []);
-  const failed = [{ seed: 3, message: "broken", command: "deno task sim --seed 3" }];
-  const coverage = RARE_EVENTS.map((_, position) => position === 0 ? 0 : 1);
-  assert.deepEqual(failureReasons(summaryOf(4_999, { coverage }), 4_999), []);
-  for (
-    const [change, reason] of [
-      [{ failed }, /^1 seeds violated a property/],
-      [{ undecided: 11 }, /^11 linearizability checks were undecided/],
-      [{ seeds: 4_999 }, /^4999 of 5000 seeds ran/],
-      [{ coverage }, /^never reached: elections$/],
-    ] as const
-  ) {
-    const found = failureReasons(summaryOf(5_000, change), 5_000);
-    assert.equal(found.length, 1);
-    assert.match(found[0], reason);
-  }
-});
+integrationTest(
+  "a sweep fails on violations, missing seeds, inconclusive checks and coverage gaps",
+  () => {
+    assert.deepEqual(failureReasons(summaryOf(5_000, { undecided: 10 }), 5_000), []);
+    assert.deepEqual(failureReasons(summaryOf(10, { undecided: 1 }), 10), []);
+    const failed = [{ seed: 3, message: "broken", command: "deno task sim --seed 3" }];
+    const coverage = RARE_EVENTS.map((_, position) => position === 0 ? 0 : 1);
+    assert.deepEqual(failureReasons(summaryOf(4_999, { coverage }), 4_999), []);
+    for (
+      const [change, reason] of [
+        [{ failed }, /^1 seeds violated a property/],
+        [{ undecided: 11 }, /^11 linearizability checks were undecided/],
+        [{ seeds: 4_999 }, /^4999 of 5000 seeds ran/],
+        [{ coverage }, /^never reached: elections$/],
+      ] as const
+    ) {
+      const found = failureReasons(summaryOf(5_000, change), 5_000);
+      assert.equal(found.length, 1);
+      assert.match(found[0], reason);
+    }
+  },
+);
 
 /** Runs `--merge` on sweep summaries, each with its first seed. */
 async function merge(
@@ -137,7 +139,7 @@ async function merge(
   }
 }
 
-test("sweeps with different seeds or environments are merged", async () => {
+integrationTest("sweeps with different seeds or environments are merged", async () => {
   const { code, out, errors } = await merge(
     [0, summaryOf(100)],
     [100, summaryOf(100)],
@@ -148,7 +150,7 @@ test("sweeps with different seeds or environments are merged", async () => {
   assert.match(out, /^300 seeds, /m);
 });
 
-test("a merge fails where a sweep of all the seeds would have failed", async () => {
+integrationTest("a merge fails where a sweep of all the seeds would have failed", async () => {
   const failed = [{ seed: 3, message: "broken", command: "deno task sim --seed 3" }];
   for (
     const [sweeps, reason] of [
@@ -174,7 +176,7 @@ class LyingWorkload extends KvWorkload {
   }
 }
 
-test("a run with an inconclusive linearizability check does not pass", async () => {
+integrationTest("a run with an inconclusive linearizability check does not pass", async () => {
   const workload = (): Workload => new LyingWorkload() as unknown as Workload;
   const options = { ...runOfSeed(2, {}), faults: { intervalUs: Infinity }, workload };
   const args = parseSimArguments(["--seed", "1"]);

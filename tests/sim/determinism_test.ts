@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import process from "node:process";
-import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { runOfSeed } from "../harness/sim/arguments.ts";
 import {
@@ -13,7 +12,7 @@ import {
   simulate,
   type Workload,
 } from "../../src/sim/mod.ts";
-import { fullTest } from "../harness/tiers.ts";
+import { fullTest, integrationTest } from "../harness/tiers.ts";
 
 const SCRIPT = fileURLToPath(new URL("./print_hashes.ts", import.meta.url));
 const RUNTIMES: readonly (readonly [command: string, ...args: string[]])[] = [
@@ -45,7 +44,7 @@ fullTest("the same seed gives the same trace on every installed runtime", async 
   }
 });
 
-test("a run does not depend on the runs before it", async () => {
+integrationTest("a run does not depend on the runs before it", async () => {
   const first = await simulate(runOfSeed(3, {}));
   await simulate(runOfSeed(4, {}));
   const second = await simulate(runOfSeed(3, {}));
@@ -54,7 +53,7 @@ test("a run does not depend on the runs before it", async () => {
   assert.deepEqual(second.coverage, first.coverage);
 });
 
-test("another seed gives another trace", async () => {
+integrationTest("another seed gives another trace", async () => {
   const [one, other] = [await simulate(runOfSeed(3, {})), await simulate(runOfSeed(5, {}))];
   assert.notEqual(one.traceHash, other.traceHash);
 });
@@ -71,7 +70,7 @@ function raised(operation: KvOperation): KvOperation {
   return operation.type === "put" ? { ...operation, value: operation.value + 100_000 } : operation;
 }
 
-test("changing only the written values changes the trace hash", async () => {
+integrationTest("changing only the written values changes the trace hash", async () => {
   const workload = (): Workload => new RaisedWorkload() as unknown as Workload;
   for (const seed of [3, 7, 8]) {
     const plain = await simulate(runOfSeed(seed, {}));
@@ -84,7 +83,7 @@ test("changing only the written values changes the trace hash", async () => {
   }
 });
 
-test("enabling the readable trace does not change the run", async () => {
+integrationTest("enabling the readable trace does not change the run", async () => {
   const lines: string[] = [];
   const silent = await simulate(runOfSeed(8, {}));
   const traced = await simulate({ ...runOfSeed(8, {}), trace: (line) => lines.push(line) });

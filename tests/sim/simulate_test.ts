@@ -1,5 +1,4 @@
 import assert from "node:assert/strict";
-import { test } from "node:test";
 import { runOfSeed } from "../harness/sim/arguments.ts";
 import { emptySummary } from "../harness/sim/seeds.ts";
 import { fullReport, missedEvents } from "../harness/sim/report.ts";
@@ -18,7 +17,7 @@ import {
   simulated,
   type Workload,
 } from "../../src/sim/mod.ts";
-import { fullTest } from "../harness/tiers.ts";
+import { fullTest, integrationTest } from "../harness/tiers.ts";
 import { shrink } from "../harness/sim/shrink.ts";
 
 /** A counter that returns its new value for each increment. */
@@ -108,7 +107,7 @@ class ForgetfulMachine extends CounterMachine {
   }
 }
 
-test("a state machine that loses its state is detected", async () => {
+integrationTest("a state machine that loses its state is detected", async () => {
   const found = new Set<string | undefined>();
   for (let seed = 0; seed < 20; seed++) {
     const machine = (): SimStateMachine => new ForgetfulMachine();
@@ -118,29 +117,32 @@ test("a state machine that loses its state is detected", async () => {
   assert.ok(found.has("equal-state"));
 });
 
-test("`simulated` detects a nondeterministic apply and an incomplete snapshot", async () => {
-  const sum = (fault?: "clock" | "snapshot") =>
-    simulated({
-      commands: json<number>(),
-      next: (random) => random.between(1, 9),
-      machine() {
-        let total = 0;
-        return {
-          apply: (amount: number) => total += fault === "clock" ? performance.now() : amount,
-          snapshot: () => json().encode(fault === "snapshot" ? total % 2 : total),
-          restore: (state: Uint8Array) => total = json<number>().decode(state),
-        };
-      },
-    });
-  assert.equal((await simulate({ seed: 0, ...sum() })).violation, undefined);
-  for (const fault of ["clock", "snapshot"] as const) {
-    let isFound = false;
-    for (let seed = 0; seed < 20 && !isFound; seed++) {
-      isFound = (await simulate({ seed, ...sum(fault) })).violation?.invariant === "equal-state";
+integrationTest(
+  "`simulated` detects a nondeterministic apply and an incomplete snapshot",
+  async () => {
+    const sum = (fault?: "clock" | "snapshot") =>
+      simulated({
+        commands: json<number>(),
+        next: (random) => random.between(1, 9),
+        machine() {
+          let total = 0;
+          return {
+            apply: (amount: number) => total += fault === "clock" ? performance.now() : amount,
+            snapshot: () => json().encode(fault === "snapshot" ? total % 2 : total),
+            restore: (state: Uint8Array) => total = json<number>().decode(state),
+          };
+        },
+      });
+    assert.equal((await simulate({ seed: 0, ...sum() })).violation, undefined);
+    for (const fault of ["clock", "snapshot"] as const) {
+      let isFound = false;
+      for (let seed = 0; seed < 20 && !isFound; seed++) {
+        isFound = (await simulate({ seed, ...sum(fault) })).violation?.invariant === "equal-state";
+      }
+      assert.ok(isFound, fault);
     }
-    assert.ok(isFound, fault);
-  }
-});
+  },
+);
 
 /** A faulty state machine whose results depend on batch sizes, which differ between replicas. */
 class BatchDependentMachine extends KvMachine {
@@ -156,34 +158,37 @@ class BatchDependentMachine extends KvMachine {
   }
 }
 
-test("a failing run is shrunk to one that fails in the same way with fewer faults and steps", async () => {
-  const machine = (): SimStateMachine => new BatchDependentMachine();
-  let [seed, before] = [0, await simulate({ seed: 0, machine })];
-  while (before.violation?.invariant !== "equal-state" || before.faults.length === 0) {
-    before = await simulate({ seed: ++seed, machine });
-    assert.ok(seed < 20);
-  }
-  const shrunk = await shrink({ seed, machine }, 100);
-  assert.ok(shrunk !== undefined);
-  assert.equal(shrunk.result.violation?.invariant, "equal-state");
-  assert.ok(shrunk.result.steps <= before.steps);
-  assert.ok(shrunk.result.faults.length <= before.faults.length);
-  const again = await simulate(shrunk.options);
-  assert.equal(again.traceHash, shrunk.result.traceHash);
-});
+integrationTest(
+  "a failing run is shrunk to one that fails in the same way with fewer faults and steps",
+  async () => {
+    const machine = (): SimStateMachine => new BatchDependentMachine();
+    let [seed, before] = [0, await simulate({ seed: 0, machine })];
+    while (before.violation?.invariant !== "equal-state" || before.faults.length === 0) {
+      before = await simulate({ seed: ++seed, machine });
+      assert.ok(seed < 20);
+    }
+    const shrunk = await shrink({ seed, machine }, 100);
+    assert.ok(shrunk !== undefined);
+    assert.equal(shrunk.result.violation?.invariant, "equal-state");
+    assert.ok(shrunk.result.steps <= before.steps);
+    assert.ok(shrunk.result.faults.length <= before.faults.length);
+    const again = await simulate(shrunk.options);
+    assert.equal(again.traceHash, shrunk.result.traceHash);
+  },
+);
 
-test("a run that does not fail cannot be shrunk", async () => {
+integrationTest("a run that does not fail cannot be shrunk", async () => {
   assert.equal(await shrink({ seed: 1, steps: 300 }), undefined);
 });
 
-test("omitting faults by number does not change the other faults", async () => {
+integrationTest("omitting faults by number does not change the other faults", async () => {
   const { faults: all } = await simulate({ seed: 5 });
   const only = [all[1].number, all[3].number];
   const { faults: some } = await simulate({ seed: 5, faults: { only } });
   assert.deepEqual(some.slice(0, 2), [all[1], all[3]]);
 });
 
-test("weights decide which faults happen", async () => {
+integrationTest("weights decide which faults happen", async () => {
   const { faults } = await simulate({
     seed: 5,
     faults: { weights: { crash: 1 }, intervalUs: 20_000 },
@@ -191,7 +196,7 @@ test("weights decide which faults happen", async () => {
   assert.deepEqual([...new Set(faults.map(({ kind }) => kind))], ["crash"]);
 });
 
-test("without faults there are no losses, crashes or leader changes", async () => {
+integrationTest("without faults there are no losses, crashes or leader changes", async () => {
   const quiet = { intervalUs: Infinity, lossPerMille: 0, duplicatePerMille: 0 };
   for (let seed = 0; seed < 10; seed++) {
     const environment = { diskMaxUs: 1_000, delayMaxUs: 1_000, diskMinUs: 100, delayMinUs: 100 };
@@ -206,7 +211,7 @@ test("without faults there are no losses, crashes or leader changes", async () =
   }
 });
 
-test("options out of range are rejected", async () => {
+integrationTest("options out of range are rejected", async () => {
   await assert.rejects(simulate({ seed: 1, nodes: 8 }), /nodes must be an integer from 1 to 7/);
   await assert.rejects(simulate({ seed: 1, steps: 0 }), /steps must be an integer/);
   await assert.rejects(simulate({ seed: -1 }), /seed must be an integer/);
@@ -223,7 +228,7 @@ class ReadingWorkload extends CounterWorkload {
   }
 }
 
-test("a workload that never writes is rejected", async () => {
+integrationTest("a workload that never writes is rejected", async () => {
   const workload = (): Workload => new ReadingWorkload() as unknown as Workload;
   await assert.rejects(
     simulate({ seed: 1, ...COUNTING, workload }),
@@ -231,12 +236,15 @@ test("a workload that never writes is rejected", async () => {
   );
 });
 
-test("a report lists coverage gaps and the commands that reproduce failing seeds", () => {
-  const summary = emptySummary();
-  assert.deepEqual(missedEvents(summary), [...RARE_EVENTS]);
-  summary.failed.push({ seed: 3, message: "broken", command: "deno task sim --seed 3" });
-  assert.match(fullReport(summary), /FAILED broken\n {2}deno task sim --seed 3 --verbose/);
-});
+integrationTest(
+  "a report lists coverage gaps and the commands that reproduce failing seeds",
+  () => {
+    const summary = emptySummary();
+    assert.deepEqual(missedEvents(summary), [...RARE_EVENTS]);
+    summary.failed.push({ seed: 3, message: "broken", command: "deno task sim --seed 3" });
+    assert.match(fullReport(summary), /FAILED broken\n {2}deno task sim --seed 3 --verbose/);
+  },
+);
 
 fullTest("every kind of fault happens in some run", async () => {
   const kinds = new Set<string>();

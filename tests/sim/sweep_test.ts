@@ -1,8 +1,7 @@
 import assert from "node:assert/strict";
-import { test } from "node:test";
 import { runSeeds } from "../harness/sim/seeds.ts";
 import { Coverage, RARE_EVENTS, type SimulationOptions } from "../../src/sim/mod.ts";
-import { fullTest } from "../harness/tiers.ts";
+import { fullTest, integrationTest } from "../harness/tiers.ts";
 
 const SEEDS = 500;
 /** Threshold for a coverage event to count as reliably reached by 500 seeds. */
@@ -88,7 +87,7 @@ const REGRESSIONS: readonly (readonly [
 ];
 
 for (const [seed, what, options] of REGRESSIONS) {
-  test(`seed ${seed} passes: ${what}`, async () => {
+  integrationTest(`seed ${seed} passes: ${what}`, async () => {
     const { failed, undecided } = await runSeeds(seed, seed + 1, options ?? {});
     assert.deepEqual(failed, []);
     assert.equal(undecided, 0);

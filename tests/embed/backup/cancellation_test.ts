@@ -12,6 +12,7 @@ import { withResource } from "../../harness/with_resource.ts";
 import { command, ListMachine } from "../../harness/list_machine.ts";
 import { durable, LONG, memory, start, write } from "./support.ts";
 import { withLoopbackCluster } from "../../harness/loopback_cluster.ts";
+import { integrationTest } from "../../harness/tiers.ts";
 
 const CANCELLED = { code: "CANCELLED" };
 
@@ -28,46 +29,52 @@ class ScriptedMachine extends ListMachine {
 
 const endless = () => Promise.resolve({ value: new Uint8Array(1) });
 
-test("an abort releases the snapshot between chunks and during a read", () =>
-  withLoopbackCluster({}, async (cluster) => {
-    const machine = new ScriptedMachine({ lastApplied: 0, applied: [] });
-    const { node } = await start(cluster, durable(machine), "a", 1, [1]);
-    await node.read(LONG);
-    for (const isReading of [false, true]) {
-      Object.assign(machine, { read: endless, releases: 0 });
-      const controller = new AbortController();
-      const chunks = node.backup({ ...LONG, signal: controller.signal });
-      for (let count = 0; count < 3; count++) await chunks.next();
-      machine.read = () => new Promise(() => {});
-      const pending = isReading ? chunks.next() : undefined;
-      await settle();
-      controller.abort();
-      assert.equal(machine.releases, 1);
-      await assert.rejects(pending ?? chunks.next(), CANCELLED);
-      assert.equal(machine.releases, 1);
-    }
-  }));
-
-test("an abort ends the wait for an in-memory snapshot", () =>
-  withLoopbackCluster({}, async (cluster) => {
-    const gate = Promise.withResolvers<void>();
-    let state: "bootstrap" | "armed" | "blocked" = "bootstrap";
-    async function* snapshot() {
-      if (state === "armed") {
-        state = "blocked";
-        await gate.promise;
+integrationTest(
+  "an abort releases the snapshot between chunks and during a read",
+  () =>
+    withLoopbackCluster({}, async (cluster) => {
+      const machine = new ScriptedMachine({ lastApplied: 0, applied: [] });
+      const { node } = await start(cluster, durable(machine), "a", 1, [1]);
+      await node.read(LONG);
+      for (const isReading of [false, true]) {
+        Object.assign(machine, { read: endless, releases: 0 });
+        const controller = new AbortController();
+        const chunks = node.backup({ ...LONG, signal: controller.signal });
+        for (let count = 0; count < 3; count++) await chunks.next();
+        machine.read = () => new Promise(() => {});
+        const pending = isReading ? chunks.next() : undefined;
+        await settle();
+        controller.abort();
+        assert.equal(machine.releases, 1);
+        await assert.rejects(pending ?? chunks.next(), CANCELLED);
+        assert.equal(machine.releases, 1);
       }
-      yield new Uint8Array(1);
-    }
-    const member = await start(cluster, memory([], { snapshot }), "a", 1, [1]);
-    await write(member, 1);
-    state = "armed";
-    const controller = new AbortController();
-    const first = member.node.backup({ ...LONG, signal: controller.signal }).next();
-    await until("the snapshot", () => state === "blocked");
-    controller.abort();
-    await assert.rejects(first, CANCELLED).finally(gate.resolve);
-  }));
+    }),
+);
+
+integrationTest(
+  "an abort ends the wait for an in-memory snapshot",
+  () =>
+    withLoopbackCluster({}, async (cluster) => {
+      const gate = Promise.withResolvers<void>();
+      let state: "bootstrap" | "armed" | "blocked" = "bootstrap";
+      async function* snapshot() {
+        if (state === "armed") {
+          state = "blocked";
+          await gate.promise;
+        }
+        yield new Uint8Array(1);
+      }
+      const member = await start(cluster, memory([], { snapshot }), "a", 1, [1]);
+      await write(member, 1);
+      state = "armed";
+      const controller = new AbortController();
+      const first = member.node.backup({ ...LONG, signal: controller.signal }).next();
+      await until("the snapshot", () => state === "blocked");
+      controller.abort();
+      await assert.rejects(first, CANCELLED).finally(gate.resolve);
+    }),
+);
 
 test("a cancelled save, export or restore leaves nothing behind", () =>
   withLoopbackCluster({}, ({ path }) =>

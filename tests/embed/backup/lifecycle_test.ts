@@ -1,9 +1,8 @@
 /** Backup, restore, verification and recovery of embedded clusters, for each kind of machine. */
 
 import assert from "node:assert/strict";
-import { test } from "node:test";
 import { saveBackup } from "../../../src/embed/backup/mod.ts";
-import { fullTest } from "../../harness/tiers.ts";
+import { fullTest, integrationTest } from "../../harness/tiers.ts";
 import { until } from "../../harness/wait.ts";
 import { custom, LONG, memory, read, sqlite, start, stop, write } from "./support.ts";
 import { withLoopbackCluster } from "../../harness/loopback_cluster.ts";
@@ -22,7 +21,7 @@ const CASES = [
 
 for (const [kind, application] of Object.entries({ memory: memory(), sqlite: sqlite(), custom })) {
   for (const { name, writes, source } of CASES) {
-    const run = kind === "memory" && source === 3 ? test : fullTest;
+    const run = kind === "memory" && source === 3 ? integrationTest : fullTest;
     run(
       `${kind}: ${name} is backed up, verified, recovered and restored`,
       () =>

@@ -9,7 +9,7 @@ import { type Node, openMultiRegion, type ReplicaId } from "../../../mod.ts";
 import { verifyDataDirectory } from "../../../src/embed/backup/verify.ts";
 import { diagnoseDirectory } from "../../../src/server/cli/repair/doctor_data_directory.ts";
 import { SqliteMachine } from "../../../src/embed/sqlite_machine/mod.ts";
-import { fullTest } from "../../harness/tiers.ts";
+import { fullTest, integrationTest } from "../../harness/tiers.ts";
 import { until } from "../../harness/wait.ts";
 import { type Placement, withLoopbackCluster } from "../../harness/loopback_cluster.ts";
 
@@ -55,80 +55,89 @@ fullTest("a region moves to a node that joined later, and survives its restart",
     assert.equal((await (await start(2)).propose("b", options)).result, 2);
   }));
 
-test("metrics count the regions by state until the node stops", () =>
-  withLoopbackCluster({}, async (cluster) => {
-    const metrics = new Registry();
-    const own = nodeOptions(cluster.placement(1));
-    const node = await openMultiRegion({
-      ...own,
-      metrics,
-      machine: () => ({ apply: () => 1, snapshot: () => new Uint8Array(), restore() {} }),
-    });
-    try {
-      for (const regionId of [1, 2]) {
-        await node.createRegion({ regionId, members: [{ peerId: 1 }] });
+integrationTest(
+  "metrics count the regions by state until the node stops",
+  () =>
+    withLoopbackCluster({}, async (cluster) => {
+      const metrics = new Registry();
+      const own = nodeOptions(cluster.placement(1));
+      const node = await openMultiRegion({
+        ...own,
+        metrics,
+        machine: () => ({ apply: () => 1, snapshot: () => new Uint8Array(), restore() {} }),
+      });
+      try {
+        for (const regionId of [1, 2]) {
+          await node.createRegion({ regionId, members: [{ peerId: 1 }] });
+        }
+        await node.createRegion({ regionId: 3, members: [{ peerId: 1 }, { peerId: 2 }] });
+        await until("two regions quiesce", () => node.summary().quiesced === 2);
+        const lines = (await metrics.metrics()).split("\n")
+          .map((line) => line.replace('{raft_cluster="shop",raft_node="1"}', ""));
+        assert.deepEqual(lines.filter((line) => line.startsWith("flaredb_regions")), [
+          "flaredb_regions 3",
+          "flaredb_regions_led 2",
+          "flaredb_regions_quiesced 2",
+          "flaredb_regions_leaderless 1",
+          "flaredb_regions_failed 0",
+        ]);
+        assert.ok(lines.includes("etcd_server_leader_changes_seen_total 2"));
+      } finally {
+        await node.stop();
       }
-      await node.createRegion({ regionId: 3, members: [{ peerId: 1 }, { peerId: 2 }] });
-      await until("two regions quiesce", () => node.summary().quiesced === 2);
-      const lines = (await metrics.metrics()).split("\n")
-        .map((line) => line.replace('{raft_cluster="shop",raft_node="1"}', ""));
-      assert.deepEqual(lines.filter((line) => line.startsWith("flaredb_regions")), [
-        "flaredb_regions 3",
-        "flaredb_regions_led 2",
-        "flaredb_regions_quiesced 2",
-        "flaredb_regions_leaderless 1",
-        "flaredb_regions_failed 0",
-      ]);
-      assert.ok(lines.includes("etcd_server_leader_changes_seen_total 2"));
-    } finally {
-      await node.stop();
-    }
-    assert.deepEqual(metrics.getMetricsAsArray(), []);
-  }));
+      assert.deepEqual(metrics.getMetricsAsArray(), []);
+    }),
+);
 
-test("a corrupt tombstone prevents the start", () =>
-  withLoopbackCluster({}, async (cluster) => {
-    const own = nodeOptions(cluster.placement(1));
-    const node = await openMultiRegion(own);
-    try {
-      await node.createRegion({ ...options, members: [{ peerId: 5, nodeId: 1 }] });
-      await node.destroyRegion(7);
-    } finally {
-      await node.stop();
-    }
-    const database = new DatabaseSync(join(own.data, "raft.db"));
-    database.exec("UPDATE raft_tombstone SET peer_id = 4");
-    database.close();
-    await assert.rejects(openMultiRegion(own), /region 7 in raft_tombstone fails its checksum/);
-  }));
-
-test("doctor does not judge a multi-region node by its first region", () =>
-  withLoopbackCluster({}, async (cluster) => {
-    const own = nodeOptions(cluster.placement(1));
-    const node = await openMultiRegion(own);
-    try {
-      for (const regionId of [6, 7, 8]) {
-        await node.createRegion({ ...options, regionId, members: [{ peerId: 1 }] });
+integrationTest(
+  "a corrupt tombstone prevents the start",
+  () =>
+    withLoopbackCluster({}, async (cluster) => {
+      const own = nodeOptions(cluster.placement(1));
+      const node = await openMultiRegion(own);
+      try {
+        await node.createRegion({ ...options, members: [{ peerId: 5, nodeId: 1 }] });
+        await node.destroyRegion(7);
+      } finally {
+        await node.stop();
       }
-      await node.destroyRegion(6);
-    } finally {
-      await node.stop();
-    }
-    const data = verifyDataDirectory(own.data);
-    const findings = (regions: typeof data.regions) =>
-      diagnoseDirectory({
-        data: { ...data, regions },
-        isOpenToOthers: false,
-        syncMs: 1,
-        freeFraction: 1,
-      }).join("\n");
-    const [first, second] = data.regions;
-    const removed = { ...first, members: { records: [], removed: [1] } };
-    assert.deepEqual(data.problems, []);
-    assert.doesNotMatch(findings([removed, second]), /obsolete/);
-    assert.doesNotMatch(findings([]), /not bootstrapped/);
-    assert.match(findings([first, { ...second, hasLostEntries: true }]), /region 8 has lost/);
-  }));
+      const database = new DatabaseSync(join(own.data, "raft.db"));
+      database.exec("UPDATE raft_tombstone SET peer_id = 4");
+      database.close();
+      await assert.rejects(openMultiRegion(own), /region 7 in raft_tombstone fails its checksum/);
+    }),
+);
+
+integrationTest(
+  "doctor does not judge a multi-region node by its first region",
+  () =>
+    withLoopbackCluster({}, async (cluster) => {
+      const own = nodeOptions(cluster.placement(1));
+      const node = await openMultiRegion(own);
+      try {
+        for (const regionId of [6, 7, 8]) {
+          await node.createRegion({ ...options, regionId, members: [{ peerId: 1 }] });
+        }
+        await node.destroyRegion(6);
+      } finally {
+        await node.stop();
+      }
+      const data = verifyDataDirectory(own.data);
+      const findings = (regions: typeof data.regions) =>
+        diagnoseDirectory({
+          data: { ...data, regions },
+          isOpenToOthers: false,
+          syncMs: 1,
+          freeFraction: 1,
+        }).join("\n");
+      const [first, second] = data.regions;
+      const removed = { ...first, members: { records: [], removed: [1] } };
+      assert.deepEqual(data.problems, []);
+      assert.doesNotMatch(findings([removed, second]), /obsolete/);
+      assert.doesNotMatch(findings([]), /not bootstrapped/);
+      assert.match(findings([first, { ...second, hasLostEntries: true }]), /region 8 has lost/);
+    }),
+);
 
 test("openMultiRegion() rejects invalid options before it creates any region", () =>
   withLoopbackCluster({}, async (cluster) => {

@@ -15,6 +15,7 @@ import { CertificateFiles } from "../../../src/transport/tls/mod.ts";
 import { GrpcTransport } from "../../../src/transport/grpc/mod.ts";
 import { MemoryNetwork } from "../../../src/transport/mod.ts";
 import { withDirectory } from "../../harness/temporary_directory.ts";
+import { integrationTest } from "../../harness/tiers.ts";
 
 const IDENTITY = { id: 1, cluster: "tests" };
 const machine = { apply: () => 1, snapshot: () => new Uint8Array(), restore() {} };
@@ -70,20 +71,23 @@ test("the parts of a node and the test cluster reject unknown options", async ()
   await assert.rejects(TestCluster.open({ machine: () => machine, ...wrong }), expected);
 });
 
-test("members and observers reject unknown keys, and an observer may hold state", async () => {
-  await assert.rejects(
-    openNode({}, { members: [{ peerId: 1, addr: "127.0.0.1:1" }] }),
-    suggests("members[].addr", "members[].address"),
-  );
-  await assert.rejects(
-    openNode({ observer: { onRoleChanged() {} } }),
-    suggests("observer.onRoleChanged", "observer.roleChanged"),
-  );
-  const first = await openNode({ observer: { roles: [], roleChanged() {} } });
-  const members = first.members();
-  await first.stop();
-  await (await openNode({}, { members })).stop();
-});
+integrationTest(
+  "members and observers reject unknown keys, and an observer may hold state",
+  async () => {
+    await assert.rejects(
+      openNode({}, { members: [{ peerId: 1, addr: "127.0.0.1:1" }] }),
+      suggests("members[].addr", "members[].address"),
+    );
+    await assert.rejects(
+      openNode({ observer: { onRoleChanged() {} } }),
+      suggests("observer.onRoleChanged", "observer.roleChanged"),
+    );
+    const first = await openNode({ observer: { roles: [], roleChanged() {} } });
+    const members = first.members();
+    await first.stop();
+    await (await openNode({}, { members })).stop();
+  },
+);
 
 test("the in-memory parts, backups and the simulator reject unknown options", async () => {
   const wrong: object = { misspelled: 1 };
@@ -110,7 +114,7 @@ test("an option that resembles none is rejected with the list of names", async (
   await assert.rejects(openNode({ limits: 5 }), /limits must be an object: current value is 5/);
 });
 
-test("requests reject unknown options and have no effect", async () => {
+integrationTest("requests reject unknown options and have no effect", async () => {
   const node = await openNode();
   try {
     const session = await node.openSession();
@@ -168,7 +172,7 @@ test("EtcdClient rejects unknown options before it connects", async () => {
   }
 });
 
-test("a command that the codec rejects fails with a RequestError", async () => {
+integrationTest("a command that the codec rejects fails with a RequestError", async () => {
   const node = await openNode();
   try {
     for (const proposer of [node, await node.openSession()]) {

@@ -2,7 +2,6 @@
 
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
-import { test } from "node:test";
 import { json, TimedOutError } from "../../../mod.ts";
 import {
   TestCluster,
@@ -10,7 +9,7 @@ import {
   type TestMachine,
   type TestMember,
 } from "../../../src/embed/testing/mod.ts";
-import { fullTest } from "../../harness/tiers.ts";
+import { fullTest, integrationTest } from "../../harness/tiers.ts";
 import { TIMEOUT_MS, until } from "../../harness/wait.ts";
 import { withResource } from "../../harness/with_resource.ts";
 import { FileNames, MemoryNames, sqliteNames } from "./machines.ts";
@@ -64,31 +63,34 @@ fullTest("a SQLite state machine survives stops, restarts and partitions", () =>
     ({ db }) => db.all("SELECT name FROM names ORDER BY rowid").map(({ name }) => name),
   ));
 
-test("production options are accepted, onStart runs at every start, and close cleans up", async () => {
-  const production = { id: 7, data: "/", members: { 7: "db:1" }, listen: "0.0.0.0:1", admin: {} };
-  const terms: number[] = [];
-  const cluster = await TestCluster.open({
-    ...production,
-    size: 1,
-    limits: { commandBytesMax: 8 },
-    machine: () => new MemoryNames(),
-    commands: json(),
-    onStart: ({ node }) => node.whileLeader(({ term }) => terms.push(term)),
-  });
-  const { data, node } = cluster.member(1);
-  await withResource(cluster, async () => {
-    const length: number = (await node.propose("a")).result;
-    assert.equal(length, 1);
-    await assert.rejects(node.propose("a long name"), { name: "CommandTooLargeError" });
-    await cluster.restart(1);
-    await until("the second run", () => terms.length >= 2);
-    assert.ok(terms[1] > terms[0]);
-  });
-  assert.equal(existsSync(data), false);
-  await assert.rejects(cluster.restart(1), { code: "STOPPED" });
-});
+integrationTest(
+  "production options are accepted, onStart runs at every start, and close cleans up",
+  async () => {
+    const production = { id: 7, data: "/", members: { 7: "db:1" }, listen: "0.0.0.0:1", admin: {} };
+    const terms: number[] = [];
+    const cluster = await TestCluster.open({
+      ...production,
+      size: 1,
+      limits: { commandBytesMax: 8 },
+      machine: () => new MemoryNames(),
+      commands: json(),
+      onStart: ({ node }) => node.whileLeader(({ term }) => terms.push(term)),
+    });
+    const { data, node } = cluster.member(1);
+    await withResource(cluster, async () => {
+      const length: number = (await node.propose("a")).result;
+      assert.equal(length, 1);
+      await assert.rejects(node.propose("a long name"), { name: "CommandTooLargeError" });
+      await cluster.restart(1);
+      await until("the second run", () => terms.length >= 2);
+      assert.ok(terms[1] > terms[0]);
+    });
+    assert.equal(existsSync(data), false);
+    await assert.rejects(cluster.restart(1), { code: "STOPPED" });
+  },
+);
 
-test("the machine's type is inferred when onStart is a named function", async () => {
+integrationTest("the machine's type is inferred when onStart is a named function", async () => {
   const ids: number[] = [];
   const onStart = ({ id }: TestMember<FileNames>) => ids.push(id);
   const opened = await TestCluster.open({ size: 1, machine: (at) => new FileNames(at), onStart });
@@ -97,7 +99,7 @@ test("the machine's type is inferred when onStart is a named function", async ()
   });
 });
 
-test("leader times out without a quorum, and invalid members are rejected", async () => {
+integrationTest("leader times out without a quorum, and invalid members are rejected", async () => {
   await withResource(await TestCluster.open(MEMORY), async (cluster) => {
     cluster.partition([1], [2]);
     await assert.rejects(cluster.leader(50), TimedOutError);
@@ -108,7 +110,7 @@ test("leader times out without a quorum, and invalid members are rejected", asyn
   });
 });
 
-test("open reports why the cluster does not start, and cleans up", async () => {
+integrationTest("open reports why the cluster does not start, and cleans up", async () => {
   const directories: string[] = [];
   const differing = TestCluster.open({
     timeoutMs: 50,
@@ -148,29 +150,32 @@ fullTest("a member can be added after all initial members are gone", async () =>
   });
 });
 
-test("close stops a member that is still starting, and rejects pending calls", async () => {
-  let closing: Promise<void> | undefined;
-  let starts = 0;
-  let stops = 0;
-  const cluster: TestCluster<MemoryNames> = await TestCluster.open({
-    ...MEMORY,
-    size: 1,
-    onStop: () => void stops++,
-    machine() {
-      if (++starts === 2) queueMicrotask(() => closing = cluster.close());
-      return new MemoryNames();
-    },
-  });
-  await cluster.stop(1);
-  await Promise.all([
-    assert.rejects(cluster.leader(), { code: "STOPPED" }),
-    assert.rejects(cluster.restart(1), { code: "STOPPED" }),
-  ]);
-  await closing;
-  assert.equal(stops, 2);
-});
+integrationTest(
+  "close stops a member that is still starting, and rejects pending calls",
+  async () => {
+    let closing: Promise<void> | undefined;
+    let starts = 0;
+    let stops = 0;
+    const cluster: TestCluster<MemoryNames> = await TestCluster.open({
+      ...MEMORY,
+      size: 1,
+      onStop: () => void stops++,
+      machine() {
+        if (++starts === 2) queueMicrotask(() => closing = cluster.close());
+        return new MemoryNames();
+      },
+    });
+    await cluster.stop(1);
+    await Promise.all([
+      assert.rejects(cluster.leader(), { code: "STOPPED" }),
+      assert.rejects(cluster.restart(1), { code: "STOPPED" }),
+    ]);
+    await closing;
+    assert.equal(stops, 2);
+  },
+);
 
-test("member and leader report the error that stopped a member", async () => {
+integrationTest("member and leader report the error that stopped a member", async () => {
   const options = { ...OPTIONS, size: 1 };
   const opened = await TestCluster.open({ ...options, machine: (at) => new FileNames(at) });
   await withResource(opened, async (cluster) => {

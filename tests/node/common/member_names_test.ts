@@ -8,6 +8,7 @@ import { NoResponseError } from "../../../src/transport/contract.ts";
 import { RecordingLogger } from "../../harness/manual_cluster.ts";
 import { until } from "../../harness/wait.ts";
 import { withResource } from "../../harness/with_resource.ts";
+import { integrationTest } from "../../harness/tiers.ts";
 
 const MEMBERS = [
   { peerId: 1, nodeId: 2, name: "a" },
@@ -50,7 +51,7 @@ test("a failed request names its node, and quotes the reason unchanged", () => {
   assert.equal(requestFailure("a", error), `request to a failed: ${FOREIGN}`);
 });
 
-test("a node logs the application's exceptions unchanged", async () => {
+integrationTest("a node logs the application's exceptions unchanged", async () => {
   const logger = new RecordingLogger();
   const machine = () => ({
     apply() {

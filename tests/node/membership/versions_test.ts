@@ -2,7 +2,6 @@ import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { test } from "node:test";
 import {
   inspectSurvivor,
   recoverCluster,
@@ -16,7 +15,7 @@ import { decodeConfChange, type RaftLogEntry } from "../../../src/raft/mod.ts";
 import { SqliteMachine, type SqlWriter } from "../../../src/embed/sqlite_machine/mod.ts";
 import { TestCluster, type TestClusterOptions } from "../../../src/embed/testing/mod.ts";
 import { MemoryNetwork } from "../../../src/transport/mod.ts";
-import { fullTest } from "../../harness/tiers.ts";
+import { fullTest, integrationTest } from "../../harness/tiers.ts";
 import { until } from "../../harness/wait.ts";
 
 const UNSUPPORTED = { code: "VERSION_UNSUPPORTED", mayHaveTakenEffect: false };
@@ -74,22 +73,25 @@ async function idle(cluster: Cluster): Promise<void> {
 }
 
 for (const size of [1, 3]) {
-  test(`a new cluster of ${size} applies its first command at its members' version`, async () => {
-    const cluster = await openCluster({ size, version: 3, holdVersion: true });
-    try {
-      const { node } = cluster.member(size);
-      const first = await Promise.all([node.propose(null), node.propose(null, { requires: 3 })]);
-      assert.deepEqual(first.map(({ result }) => result), [3, 3]);
-      await assert.rejects(node.propose(null, { requires: 4 }), UNSUPPORTED);
-      await assert.rejects(node.propose(null, { requires: 1.5 }), { name: "ConfigError" });
-      const session = await node.openSession();
-      await assert.rejects(session.propose(null, { requires: 4 }), UNSUPPORTED);
-      assert.equal((await session.propose(null, { requires: 3 })).result, 3);
-      assert.deepEqual(cluster.member(size).machine.versions, [3, 3, 3]);
-    } finally {
-      await cluster.close();
-    }
-  });
+  integrationTest(
+    `a new cluster of ${size} applies its first command at its members' version`,
+    async () => {
+      const cluster = await openCluster({ size, version: 3, holdVersion: true });
+      try {
+        const { node } = cluster.member(size);
+        const first = await Promise.all([node.propose(null), node.propose(null, { requires: 3 })]);
+        assert.deepEqual(first.map(({ result }) => result), [3, 3]);
+        await assert.rejects(node.propose(null, { requires: 4 }), UNSUPPORTED);
+        await assert.rejects(node.propose(null, { requires: 1.5 }), { name: "ConfigError" });
+        const session = await node.openSession();
+        await assert.rejects(session.propose(null, { requires: 4 }), UNSUPPORTED);
+        assert.equal((await session.propose(null, { requires: 3 })).result, 3);
+        assert.deepEqual(cluster.member(size).machine.versions, [3, 3, 3]);
+      } finally {
+        await cluster.close();
+      }
+    },
+  );
 }
 
 fullTest("a cluster that restarts before its first command still counts as new", async () => {

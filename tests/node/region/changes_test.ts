@@ -16,7 +16,7 @@ import { SqliteMachine } from "../../../src/embed/sqlite_machine/mod.ts";
 import { MemoryNodeStorage } from "../../../src/storage/memory.ts";
 import { TestCluster } from "../../../src/embed/testing/mod.ts";
 import { MemoryNetwork } from "../../../src/transport/mod.ts";
-import { fullTest } from "../../harness/tiers.ts";
+import { fullTest, integrationTest } from "../../harness/tiers.ts";
 import { ManualCluster, settle } from "../../harness/manual_cluster.ts";
 import { withResource } from "../../harness/with_resource.ts";
 import { command } from "../../harness/list_machine.ts";
@@ -66,81 +66,93 @@ async function commandsOf<Command>(changes: AsyncIterable<Change<Command>>): Pro
   );
 }
 
-test("readers opened before bootstrap get the same changes on every member", async () => {
-  const network = new MemoryNetwork();
-  const first = await openList(1, [1, 2], network);
-  const early = first.changes();
-  const second = await openList(2, [1, 2], network);
-  try {
-    const readers = [early, second.changes()];
-    const { index } = await second.propose("a");
-    for (const reader of readers) {
-      const expected = { type: "command", index, command: "a", result: ["a"] };
-      assert.deepEqual((await reader.next()).value, expected);
-    }
-  } finally {
-    await Promise.all([first, second].map((node) => node.stop({ handoverMs: 0 })));
-  }
-});
-
-test("changes() omits earlier and rejected commands, duplicates and session entries", () =>
-  withNode(async (node) => {
-    await node.propose("earlier");
-    const changes = node.changes();
-    await assert.rejects(node.propose("rejected"), { code: "APPLY" });
-    const session = { id: await node.openSessionId(), sequence: 1, acknowledged: 0 };
-    await node.propose("once", { session });
-    await node.propose("once", { session });
-    await node.closeSessionId(session.id);
-    await assert.rejects(node.propose("expired", { session }), { code: "SESSION_EXPIRED" });
-    await node.propose("last");
-    await node.stop();
-    assert.deepEqual(await commandsOf(changes), ["once", "last"]);
-  }));
-
-test("changes() omits migrations, and yields a command after its transaction", async () => {
-  const directory = mkdtempSync(join(tmpdir(), "flaredb-changes-"));
-  const machine = new SqliteMachine({
-    path: join(directory, "app.db"),
-    schema: "CREATE TABLE t (v)",
-    migrations: ["CREATE TABLE u (v)"],
-    apply: (db, v: number) => db.get("INSERT INTO t VALUES (?) RETURNING x'07' AS blob", v)!.blob,
-  });
-  const node = await Node.open<number, unknown>({
-    id: 1,
-    storage: new MemoryNodeStorage({ id: 1, cluster: "a" }),
-    transport: new MemoryNetwork().transport(1),
-    regions: [{ machine, members: [{ peerId: 1 }] }],
-    tickMs: 10,
-  });
-  try {
-    const seen = node.changes().next().then(({ value }) => [
-      value.command,
-      [...value.result],
-      machine.db.all("SELECT v FROM t").length,
-    ]);
-    await machine.migrate(node, LONG);
-    await node.propose(5, LONG);
-    assert.deepEqual(await seen, [5, [7], 1]);
-  } finally {
-    await node.stop();
-    rmSync(directory, { recursive: true });
-  }
-});
-
-test("a result is isolated from later commands, the proposer and other readers", () =>
-  withNode(async (node) => {
-    const readers = [node.changes(), node.changes()];
-    const [{ result }] = await Promise.all([node.propose("a"), node.propose("b")]);
-    result.push("proposer");
-    for (const reader of readers) {
-      for (const expected of [["a"], ["a", "b"]]) {
-        const { value } = await reader.next();
-        assert.deepEqual(value.result, expected);
-        value.result.push("reader");
+integrationTest(
+  "readers opened before bootstrap get the same changes on every member",
+  async () => {
+    const network = new MemoryNetwork();
+    const first = await openList(1, [1, 2], network);
+    const early = first.changes();
+    const second = await openList(2, [1, 2], network);
+    try {
+      const readers = [early, second.changes()];
+      const { index } = await second.propose("a");
+      for (const reader of readers) {
+        const expected = { type: "command", index, command: "a", result: ["a"] };
+        assert.deepEqual((await reader.next()).value, expected);
       }
+    } finally {
+      await Promise.all([first, second].map((node) => node.stop({ handoverMs: 0 })));
     }
-  }));
+  },
+);
+
+integrationTest(
+  "changes() omits earlier and rejected commands, duplicates and session entries",
+  () =>
+    withNode(async (node) => {
+      await node.propose("earlier");
+      const changes = node.changes();
+      await assert.rejects(node.propose("rejected"), { code: "APPLY" });
+      const session = { id: await node.openSessionId(), sequence: 1, acknowledged: 0 };
+      await node.propose("once", { session });
+      await node.propose("once", { session });
+      await node.closeSessionId(session.id);
+      await assert.rejects(node.propose("expired", { session }), { code: "SESSION_EXPIRED" });
+      await node.propose("last");
+      await node.stop();
+      assert.deepEqual(await commandsOf(changes), ["once", "last"]);
+    }),
+);
+
+integrationTest(
+  "changes() omits migrations, and yields a command after its transaction",
+  async () => {
+    const directory = mkdtempSync(join(tmpdir(), "flaredb-changes-"));
+    const machine = new SqliteMachine({
+      path: join(directory, "app.db"),
+      schema: "CREATE TABLE t (v)",
+      migrations: ["CREATE TABLE u (v)"],
+      apply: (db, v: number) => db.get("INSERT INTO t VALUES (?) RETURNING x'07' AS blob", v)!.blob,
+    });
+    const node = await Node.open<number, unknown>({
+      id: 1,
+      storage: new MemoryNodeStorage({ id: 1, cluster: "a" }),
+      transport: new MemoryNetwork().transport(1),
+      regions: [{ machine, members: [{ peerId: 1 }] }],
+      tickMs: 10,
+    });
+    try {
+      const seen = node.changes().next().then(({ value }) => [
+        value.command,
+        [...value.result],
+        machine.db.all("SELECT v FROM t").length,
+      ]);
+      await machine.migrate(node, LONG);
+      await node.propose(5, LONG);
+      assert.deepEqual(await seen, [5, [7], 1]);
+    } finally {
+      await node.stop();
+      rmSync(directory, { recursive: true });
+    }
+  },
+);
+
+integrationTest(
+  "a result is isolated from later commands, the proposer and other readers",
+  () =>
+    withNode(async (node) => {
+      const readers = [node.changes(), node.changes()];
+      const [{ result }] = await Promise.all([node.propose("a"), node.propose("b")]);
+      result.push("proposer");
+      for (const reader of readers) {
+        for (const expected of [["a"], ["a", "b"]]) {
+          const { value } = await reader.next();
+          assert.deepEqual(value.result, expected);
+          value.result.push("reader");
+        }
+      }
+    }),
+);
 
 fullTest("a reader that reloads after a snapshot has no gap or duplicate", async () => {
   const cluster = await TestCluster.open({
@@ -179,22 +191,25 @@ test("a follower with a reader learns of a commit without a heartbeat", async ()
   });
 });
 
-test("return() and a signal end a pending read and release the listener", () =>
-  withNode(async (node) => {
-    const controller = new AbortController();
-    const { signal } = controller;
-    const returned = node.changes({ signal });
-    const pending = returned.next();
-    await returned.return!();
-    assert.deepEqual(await pending, DONE);
-    assert.equal(getEventListeners(signal, "abort").length, 0);
-    const cancelled = node.changes({ signal }).next();
-    controller.abort();
-    await assert.rejects(cancelled, { code: "CANCELLED" });
-    await assert.rejects(node.changes({ signal }).next(), { code: "CANCELLED" });
-  }));
+integrationTest(
+  "return() and a signal end a pending read and release the listener",
+  () =>
+    withNode(async (node) => {
+      const controller = new AbortController();
+      const { signal } = controller;
+      const returned = node.changes({ signal });
+      const pending = returned.next();
+      await returned.return!();
+      assert.deepEqual(await pending, DONE);
+      assert.equal(getEventListeners(signal, "abort").length, 0);
+      const cancelled = node.changes({ signal }).next();
+      controller.abort();
+      await assert.rejects(cancelled, { code: "CANCELLED" });
+      await assert.rejects(node.changes({ signal }).next(), { code: "CANCELLED" });
+    }),
+);
 
-test("a node failure ends the iteration with its cause", () =>
+integrationTest("a node failure ends the iteration with its cause", () =>
   withNode(async (node) => {
     const ended = assert.rejects(node.changes().next(), { code: "STOPPED", message: /broken/ });
     await assert.rejects(node.propose("fatal"));
@@ -202,24 +217,30 @@ test("a node failure ends the iteration with its cause", () =>
     assert.throws(() => node.changes(), { code: "STOPPED" });
   }));
 
-test("a result that cannot be copied fails the reader, not the node", () =>
-  withNode(async (node) => {
-    const changes = node.changes();
-    await node.propose("function");
-    await assert.rejects(changes.next(), /cannot copy the result at index/);
-    await node.propose("a");
-  }));
+integrationTest(
+  "a result that cannot be copied fails the reader, not the node",
+  () =>
+    withNode(async (node) => {
+      const changes = node.changes();
+      await node.propose("function");
+      await assert.rejects(changes.next(), /cannot copy the result at index/);
+      await node.propose("a");
+    }),
+);
 
-test("a reader follows one region until it is destroyed", () =>
-  withNode(async (node) => {
-    await node.createRegion({ regionId: 7, members: [{ peerId: 1 }] });
-    const changes = node.changes({ regionId: 7 });
-    await node.propose("default");
-    await node.propose("seven", { regionId: 7 });
-    await node.destroyRegion(7);
-    assert.equal((await changes.next()).value.command, "seven");
-    await assert.rejects(changes.next(), { code: "UNKNOWN_REGION" });
-  }));
+integrationTest(
+  "a reader follows one region until it is destroyed",
+  () =>
+    withNode(async (node) => {
+      await node.createRegion({ regionId: 7, members: [{ peerId: 1 }] });
+      const changes = node.changes({ regionId: 7 });
+      await node.propose("default");
+      await node.propose("seven", { regionId: 7 });
+      await node.destroyRegion(7);
+      assert.equal((await changes.next()).value.command, "seven");
+      await assert.rejects(changes.next(), { code: "UNKNOWN_REGION" });
+    }),
+);
 
 /** A feed whose batches the test applies. */
 function manualFeed() {

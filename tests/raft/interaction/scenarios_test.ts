@@ -1,19 +1,20 @@
 /**
- * Runs every scenario in testdata, and the shared conformance traces if available, on both memory
- * and SQLite storage.
+ * Runs every scenario in testdata on both memory and SQLite storage. The integration tier also runs
+ * the traces in the directory that FLAREDB_TEST_TRACES names, if it is set.
  */
 
 import assert from "node:assert/strict";
-import { existsSync } from "node:fs";
-import { basename, join } from "node:path";
+import { basename, relative } from "node:path";
+import process from "node:process";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { STORAGE_KINDS, type StorageKind } from "../../harness/compat/conformance/disks.ts";
 import { describeFailure, findTraces } from "../../harness/compat/conformance/main.ts";
 import { runFile } from "../../harness/compat/conformance/runner.ts";
+import { integrationTest } from "../../harness/tiers.ts";
 
 const OWN_SCENARIOS = fileURLToPath(new URL("./testdata", import.meta.url));
-const SHARED_TRACES = fileURLToPath(new URL("../../../../shared/conformance", import.meta.url));
+const EXTERNAL_TRACES = process.env.FLAREDB_TEST_TRACES;
 
 async function assertPasses(file: string, storage: StorageKind): Promise<void> {
   const { failures } = await runFile(file, storage);
@@ -28,22 +29,19 @@ test("there are at least thirty scenarios of our own", () => {
 
 for (const file of scenarios) {
   const name = basename(file, ".txt").replaceAll("_", " ");
-  for (const storage of STORAGE_KINDS) {
-    test(`scenario: ${name} (${storage})`, () => assertPasses(file, storage));
-  }
+  test(`scenario: ${name} (memory)`, () => assertPasses(file, "memory"));
+  integrationTest(`scenario: ${name} (sqlite)`, () => assertPasses(file, "sqlite"));
 }
 
-if (existsSync(SHARED_TRACES)) {
-  const traces = await findTraces([SHARED_TRACES]);
+if (EXTERNAL_TRACES) {
+  const traces = await findTraces([EXTERNAL_TRACES]);
 
-  test("all 41 shared traces are found", () => assert.equal(traces.length, 41));
+  integrationTest("all 41 external traces are found", () => assert.equal(traces.length, 41));
 
   for (const storage of STORAGE_KINDS) {
     for (const file of traces) {
-      const name = file.slice(join(SHARED_TRACES, "/").length);
-      test(`shared trace: ${name} (${storage})`, () => assertPasses(file, storage));
+      const name = relative(EXTERNAL_TRACES, file);
+      integrationTest(`external trace: ${name} (${storage})`, () => assertPasses(file, storage));
     }
   }
-} else {
-  test("the shared traces pass", { skip: `${SHARED_TRACES} is absent` }, () => {});
 }

@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { CertificateFiles } from "../../../mod.ts";
 import { adminPort } from "../../../src/server/api/admin.ts";
 import { restoreBackup } from "../../../src/server/backup/mod.ts";
-import { fullTest } from "../../harness/tiers.ts";
+import { fullTest, integrationTest } from "../../harness/tiers.ts";
 import { until } from "../../harness/wait.ts";
 import { createCertificates, flaredb, LONG } from "../../embed/open/support.ts";
 import { withLoopbackCluster } from "../../harness/loopback_cluster.ts";
@@ -35,7 +35,7 @@ test("adminPort() rejects unprotected and invalid addresses", () => {
   assert.doesNotThrow(() => adminPort({ address: "10.0.0.1:7101", insecure: true }));
 });
 
-test(
+integrationTest(
   "the admin port serves status, probes and metrics, but no keys",
   SLOW,
   () =>
@@ -89,7 +89,7 @@ fullTest(
     }),
 );
 
-test(
+integrationTest(
   "open() releases everything if the admin port is in use, and so does stop()",
   SLOW,
   () =>

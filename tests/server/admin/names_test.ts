@@ -1,12 +1,12 @@
 /** Tests that a service with named members shows its operator no IDs and no etcd terms. */
 import assert from "node:assert/strict";
-import { test } from "node:test";
 import { flaredb, LONG } from "../../embed/open/support.ts";
 import { withLoopbackCluster } from "../../harness/loopback_cluster.ts";
 import { RecordingLogger } from "../../harness/manual_cluster.ts";
 import { until } from "../../harness/wait.ts";
+import { integrationTest } from "../../harness/tiers.ts";
 
-test(
+integrationTest(
   "logs, errors, status, metrics and member operations use names",
   { timeout: 120_000 },
   () =>

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { statSync } from "node:fs";
 import { join } from "node:path";
-import { test } from "node:test";
 import { withDirectory } from "../../harness/temporary_directory.ts";
 import { withSingleServer } from "./single_server.ts";
+import { integrationTest } from "../../harness/tiers.ts";
 
 /** Writes 3.5 MiB to a single-member cluster and returns whether its store has checkpointed. */
 function hasCheckpointed(nodeId: number, data: string): Promise<boolean> {
@@ -13,8 +13,11 @@ function hasCheckpointed(nodeId: number, data: string): Promise<boolean> {
   });
 }
 
-test("members with different IDs checkpoint at different sizes", () =>
-  withDirectory(async (directory) => {
-    const found = [1, 3].map((id) => hasCheckpointed(id, join(directory, `${id}`)));
-    assert.deepEqual(await Promise.all(found), [false, true]);
-  }));
+integrationTest(
+  "members with different IDs checkpoint at different sizes",
+  () =>
+    withDirectory(async (directory) => {
+      const found = [1, 3].map((id) => hasCheckpointed(id, join(directory, `${id}`)));
+      assert.deepEqual(await Promise.all(found), [false, true]);
+    }),
+);

@@ -21,7 +21,7 @@ import { encodeHello } from "../../../src/transport/wire/mod.ts";
 import { ReferenceClient } from "../etcd/reference_client.ts";
 import { HELLO, RawClient, withTransports } from "../../transport/grpc/support.ts";
 import { reservePorts } from "../../harness/reserved_ports.ts";
-import { fullTest } from "../../harness/tiers.ts";
+import { fullTest, integrationTest } from "../../harness/tiers.ts";
 import { TIMEOUT_MS, until } from "../../harness/wait.ts";
 import { ForeignCa, type Issued } from "../../transport/tls/foreign_pki.ts";
 import { withDirectory } from "../../harness/temporary_directory.ts";
@@ -412,7 +412,7 @@ test("the trust line accounts for plaintext listeners", () => {
   assert.match(line(HTTP, HTTPS), /clients need a certificate from the CA, except on \S*127/);
 });
 
-test(
+integrationTest(
   "a non-member gets no report, and cannot stop a member that has data",
   withServers(async (servers) => {
     const server = await servers.serve({});

@@ -18,6 +18,7 @@ import { serve } from "../../../src/server/assembly/serve.ts";
 import { reservePorts } from "../../harness/reserved_ports.ts";
 import { withDirectory } from "../../harness/temporary_directory.ts";
 import { withSingleServer } from "./single_server.ts";
+import { integrationTest } from "../../harness/tiers.ts";
 
 test("serve() rejects invalid or insecure options before creating the data directory", () =>
   withDirectory(async (directory) => {
@@ -38,43 +39,52 @@ test("serve() rejects invalid or insecure options before creating the data direc
     assert.equal(existsSync(base.data), false);
   }));
 
-test("a backup is restored once, with valid voters, into a directory that verifies", () =>
-  withDirectory(async (directory) => {
-    const [old, file, data] = ["old", "backup.db", "new"].map((name) => join(directory, name));
-    const { index } = await withSingleServer(1, old, async (client) => {
-      await client.put("a", "1");
-      return await saveBackup(client, file);
-    });
-    const options = { file, data, id: 1, cluster: "restored", voters: [1] };
-    for (const voters of [[], [2], [1, 1], [0, 1]]) {
-      await assert.rejects(restoreBackup({ ...options, voters }), { code: "INVALID_CONFIG" });
-    }
-    assert.equal((await restoreBackup(options)).index, index + 1);
-    await assert.rejects(restoreBackup(options), { code: "DATA_EXISTS" });
-    assert.deepEqual(verifyDataDirectory(data).problems, []);
-    const [port, clientPort] = await reservePorts(2);
-    const members = [{ nodeId: 1, address: `127.0.0.1:${port}` }];
-    const clientListen = `127.0.0.1:${clientPort}`;
-    await (await serve({ nodeId: 1, clusterId: "restored", data, members, clientListen })).stop();
-    const { problems, store } = verifyDataDirectory(data);
-    assert.deepEqual([problems, store?.keys], [[], 1]);
-  }));
+integrationTest(
+  "a backup is restored once, with valid voters, into a directory that verifies",
+  () =>
+    withDirectory(async (directory) => {
+      const [old, file, data] = ["old", "backup.db", "new"].map((name) => join(directory, name));
+      const { index } = await withSingleServer(1, old, async (client) => {
+        await client.put("a", "1");
+        return await saveBackup(client, file);
+      });
+      const options = { file, data, id: 1, cluster: "restored", voters: [1] };
+      for (const voters of [[], [2], [1, 1], [0, 1]]) {
+        await assert.rejects(restoreBackup({ ...options, voters }), { code: "INVALID_CONFIG" });
+      }
+      assert.equal((await restoreBackup(options)).index, index + 1);
+      await assert.rejects(restoreBackup(options), { code: "DATA_EXISTS" });
+      assert.deepEqual(verifyDataDirectory(data).problems, []);
+      const [port, clientPort] = await reservePorts(2);
+      const members = [{ nodeId: 1, address: `127.0.0.1:${port}` }];
+      const clientListen = `127.0.0.1:${clientPort}`;
+      await (await serve({ nodeId: 1, clusterId: "restored", data, members, clientListen })).stop();
+      const { problems, store } = verifyDataDirectory(data);
+      assert.deepEqual([problems, store?.keys], [[], 1]);
+    }),
+);
 
-test("the library does not report success for a key-value store, which it cannot verify", () =>
-  withDirectory(async (data) => {
-    await withSingleServer(1, data, (client) => client.put("a", "1"));
-    writeFileSync(join(data, "kv.db"), "destroyed".repeat(1000));
-    const { valid, problems } = verifyInLibrary(data);
-    assert.equal(valid, false);
-    assert.match(problems.join(), /only the log was verified.*"kv"; set logOnly/);
-    assert.equal(verifyInLibrary(data, { logOnly: true }).valid, true);
-  }));
+integrationTest(
+  "the library does not report success for a key-value store, which it cannot verify",
+  () =>
+    withDirectory(async (data) => {
+      await withSingleServer(1, data, (client) => client.put("a", "1"));
+      writeFileSync(join(data, "kv.db"), "destroyed".repeat(1000));
+      const { valid, problems } = verifyInLibrary(data);
+      assert.equal(valid, false);
+      assert.match(problems.join(), /only the log was verified.*"kv"; set logOnly/);
+      assert.equal(verifyInLibrary(data, { logOnly: true }).valid, true);
+    }),
+);
 
-test("recoverCluster() requires survivors that have lost their quorum", () =>
-  withDirectory(async (directory) => {
-    const [old, data] = ["old", "new"].map((name) => join(directory, name));
-    await withSingleServer(1, old, (client) => client.put("a", "1"));
-    await assert.rejects(recoverCluster([inspectSurvivor(old)], data), { code: "QUORUM_INTACT" });
-    await assert.rejects(recoverCluster([], data), { code: "INVALID_CONFIG" });
-    assert.equal(existsSync(data), false);
-  }));
+integrationTest(
+  "recoverCluster() requires survivors that have lost their quorum",
+  () =>
+    withDirectory(async (directory) => {
+      const [old, data] = ["old", "new"].map((name) => join(directory, name));
+      await withSingleServer(1, old, (client) => client.put("a", "1"));
+      await assert.rejects(recoverCluster([inspectSurvivor(old)], data), { code: "QUORUM_INTACT" });
+      await assert.rejects(recoverCluster([], data), { code: "INVALID_CONFIG" });
+      assert.equal(existsSync(data), false);
+    }),
+);

@@ -22,7 +22,7 @@ import { type EtcdOptions, type RunningEtcd, startEtcd } from "../../../src/serv
 import { FakeTerminal } from "../cli/fake_terminal.ts";
 import { withClient } from "../../harness/process_cluster.ts";
 import { reservePorts } from "../../harness/reserved_ports.ts";
-import { fullTest } from "../../harness/tiers.ts";
+import { fullTest, integrationTest } from "../../harness/tiers.ts";
 import { until } from "../../harness/wait.ts";
 import { bytes } from "../kv/support.ts";
 import { withDirectory } from "../../harness/temporary_directory.ts";
@@ -90,63 +90,78 @@ async function valueAt({ endpoints }: RunningEtcd, key: string): Promise<string>
   return new TextDecoder().decode(kvs[0].value);
 }
 
-test("startEtcd() serves on free ports, and disposal deletes its temporary data", async () => {
-  const servers = [await startEtcd(), await startEtcd()];
-  try {
-    for (const etcd of servers) {
-      assert.match(etcd.endpoints.join(), /^http:\/\/127\.0\.0\.1:[1-9]\d*$/);
-      await call(etcd.endpoints, (client) => client.put("a", etcd.data));
+integrationTest(
+  "startEtcd() serves on free ports, and disposal deletes its temporary data",
+  async () => {
+    const servers = [await startEtcd(), await startEtcd()];
+    try {
+      for (const etcd of servers) {
+        assert.match(etcd.endpoints.join(), /^http:\/\/127\.0\.0\.1:[1-9]\d*$/);
+        await call(etcd.endpoints, (client) => client.put("a", etcd.data));
+      }
+      for (const etcd of servers) {
+        assert.equal(await valueAt(etcd, "a"), etcd.data);
+        assert.equal(await etcd.ready, true);
+        const [{ name, clientUrls, peerUrls }] = await listed(etcd);
+        assert.deepEqual([name, clientUrls, peerUrls], ["default", etcd.endpoints, etcd.peerUrls]);
+      }
+    } finally {
+      for (const etcd of servers) await etcd[Symbol.asyncDispose]();
     }
-    for (const etcd of servers) {
-      assert.equal(await valueAt(etcd, "a"), etcd.data);
-      assert.equal(await etcd.ready, true);
-      const [{ name, clientUrls, peerUrls }] = await listed(etcd);
-      assert.deepEqual([name, clientUrls, peerUrls], ["default", etcd.endpoints, etcd.peerUrls]);
-    }
-  } finally {
-    for (const etcd of servers) await etcd[Symbol.asyncDispose]();
-  }
-  assert.deepEqual(servers.map(({ data }) => existsSync(data)), [false, false]);
-});
+    assert.deepEqual(servers.map(({ data }) => existsSync(data)), [false, false]);
+  },
+);
 
-test("flaredb member add prints etcd's flags for a cluster of named members", () =>
-  withMembers(async ({ bootstrap, url }) => {
-    const [a] = await bootstrap(["a"]);
-    const terminal = new FakeTerminal();
-    const args = [
-      "member",
-      "add",
-      url("b"),
-      "--endpoints",
-      a.endpoints[0],
-      "--timeout-ms",
-      "60000",
-    ];
-    assert.equal(await runCommandLine(args, terminal), 0, terminal.errors);
-    assert.ok(terminal.output.includes(`--initial-cluster a=${url("a")},NAME=${url("b")}\n`));
-  }));
+integrationTest(
+  "flaredb member add prints etcd's flags for a cluster of named members",
+  () =>
+    withMembers(async ({ bootstrap, url }) => {
+      const [a] = await bootstrap(["a"]);
+      const terminal = new FakeTerminal();
+      const args = [
+        "member",
+        "add",
+        url("b"),
+        "--endpoints",
+        a.endpoints[0],
+        "--timeout-ms",
+        "60000",
+      ];
+      assert.equal(await runCommandLine(args, terminal), 0, terminal.errors);
+      assert.ok(terminal.output.includes(`--initial-cluster a=${url("a")},NAME=${url("b")}\n`));
+    }),
+);
 
-test("a failed first start does not bind the data directory to its IDs", () =>
-  withMembers(async ({ start, list }) => {
-    const waiting = await start("a", { initialCluster: list("a", "b") });
-    await waiting.stop();
-    assert.equal(await waiting.ready, false);
-    assert.equal(await (await start("a", { initialCluster: list("a") })).ready, true);
-  }));
+integrationTest(
+  "a failed first start does not bind the data directory to its IDs",
+  () =>
+    withMembers(async ({ start, list }) => {
+      const waiting = await start("a", { initialCluster: list("a", "b") });
+      await waiting.stop();
+      assert.equal(await waiting.ready, false);
+      assert.equal(await (await start("a", { initialCluster: list("a") })).ready, true);
+    }),
+);
 
-test("a single member keeps the peer URL of initialCluster across a restart", () =>
-  withMembers(async ({ start, bootstrap, list, url }) => {
-    const [first] = await bootstrap(["a"]);
-    await first.stop();
-    assert.deepEqual((await start("a", { initialCluster: list("a") })).peerUrls, [url("a")]);
-  }));
+integrationTest(
+  "a single member keeps the peer URL of initialCluster across a restart",
+  () =>
+    withMembers(async ({ start, bootstrap, list, url }) => {
+      const [first] = await bootstrap(["a"]);
+      await first.stop();
+      assert.deepEqual((await start("a", { initialCluster: list("a") })).peerUrls, [url("a")]);
+    }),
+);
 
-test("a running server's directory cannot be started again, and stays intact", () =>
-  withMembers(async ({ start, list }) => {
-    const waiting = await start("a", { initialCluster: list("a", "b") });
-    await assert.rejects(start("a"), { code: "STORAGE_LOCKED" });
-    assert.ok(existsSync(join(waiting.data, "raft.db")));
-  }));
+integrationTest(
+  "a running server's directory cannot be started again, and stays intact",
+  () =>
+    withMembers(async ({ start, list }) => {
+      const waiting = await start("a", { initialCluster: list("a", "b") });
+      await assert.rejects(start("a"), { code: "STORAGE_LOCKED" });
+      assert.ok(existsSync(join(waiting.data, "raft.db")));
+    }),
+);
 
 test("the signal interrupts the search for an unreachable cluster", () =>
   withMembers(async ({ start, list, url }) => {
@@ -381,7 +396,7 @@ fullTest(
     }),
 );
 
-test("wildcard URLs are listed as given, with a warning", async () => {
+integrationTest("wildcard URLs are listed as given, with a warning", async () => {
   const logger = new Lines();
   const [clientUrls, peerUrls] = [["http://0.0.0.0:2379"], ["http://0.0.0.0:2380"]];
   const etcd = await startEtcd({
@@ -627,16 +642,19 @@ for (const fix of ["rebuild", "remove"]) {
   );
 }
 
-test("startEtcd() does not take over the data directory of an embedded node", () =>
-  withDirectory(async (directory) => {
-    const data = join(directory, "data");
-    const [port] = await reservePorts(1);
-    const machine = { apply() {}, snapshot: () => new Uint8Array(), restore() {} };
-    const members = { 1: `127.0.0.1:${port}` };
-    await (await open({ id: 1, cluster: "a", data, members, machine })).stop();
-    await assert.rejects(startEtcd({ data }).then((etcd) => etcd.stop()), {
-      code: "INVALID_CONFIG",
-      message: /format "memory", not the key-value store/,
-    });
-    assert.equal(existsSync(join(data, "kv.db")), false);
-  }));
+integrationTest(
+  "startEtcd() does not take over the data directory of an embedded node",
+  () =>
+    withDirectory(async (directory) => {
+      const data = join(directory, "data");
+      const [port] = await reservePorts(1);
+      const machine = { apply() {}, snapshot: () => new Uint8Array(), restore() {} };
+      const members = { 1: `127.0.0.1:${port}` };
+      await (await open({ id: 1, cluster: "a", data, members, machine })).stop();
+      await assert.rejects(startEtcd({ data }).then((etcd) => etcd.stop()), {
+        code: "INVALID_CONFIG",
+        message: /format "memory", not the key-value store/,
+      });
+      assert.equal(existsSync(join(data, "kv.db")), false);
+    }),
+);

@@ -12,6 +12,7 @@ import { reservePorts } from "../../harness/reserved_ports.ts";
 import { ReferenceClient } from "../etcd/reference_client.ts";
 import { withDirectory } from "../../harness/temporary_directory.ts";
 import { FakeTerminal } from "./fake_terminal.ts";
+import { integrationTest } from "../../harness/tiers.ts";
 
 test("--initial-cluster accepts at most 31 members", () => {
   const resolve = (count: number) => {
@@ -48,55 +49,58 @@ test("load accepts lines of at most 16 MiB", async () => {
   await assert.rejects(lengths(LINE_BYTES_MAX + 1), { code: "COMMAND_FAILED" });
 });
 
-test("start applies the request limit and watch progress flags", () =>
-  withDirectory(async (data) => {
-    const [peer, client] = await reservePorts(2);
-    const address = `127.0.0.1:${client}`;
-    const terminal = new FakeTerminal();
-    const ended = runCommandLine([
-      ...["start", "--data-dir", data, "--watch-progress-notify-interval", "50ms"],
-      ...["--listen-peer-urls", `127.0.0.1:${peer}`, "--listen-client-urls", address],
-      ...["--max-request-bytes", `${3 * 1024 * 1024}`, "--max-txn-ops", "200"],
-      ...["--max-response-bytes", `${4 * 1024 * 1024}`],
-    ], terminal);
-    const etcd = new EtcdClient({ endpoints: [address], timeoutMs: 60_000 });
-    const reference = new ReferenceClient(address);
-    try {
-      await etcd.put("long", new Uint8Array(2.9 * 1024 * 1024));
-      await assert.rejects(etcd.put("longer", new Uint8Array(3 * 1024 * 1024)), {
-        reason: "etcdserver: request is too large",
-      });
-      assert.equal((await etcd.get("long")).count, 1);
-      const long = {
-        kind: "range" as const,
-        request: rangeRequest({ key: new TextEncoder().encode("long") }),
-      };
-      await assert.rejects(etcd.txn({ compare: [], success: [long, long], failure: [] }), {
-        reason: /--max-response-bytes/,
-      });
-      const key = new TextEncoder().encode("missing");
-      const reads = (count: number) =>
-        etcd.txn({
-          compare: [],
-          success: Array.from({ length: count }, () => ({
-            kind: "range" as const,
-            request: rangeRequest({ key }),
-          })),
-          failure: [],
+integrationTest(
+  "start applies the request limit and watch progress flags",
+  () =>
+    withDirectory(async (data) => {
+      const [peer, client] = await reservePorts(2);
+      const address = `127.0.0.1:${client}`;
+      const terminal = new FakeTerminal();
+      const ended = runCommandLine([
+        ...["start", "--data-dir", data, "--watch-progress-notify-interval", "50ms"],
+        ...["--listen-peer-urls", `127.0.0.1:${peer}`, "--listen-client-urls", address],
+        ...["--max-request-bytes", `${3 * 1024 * 1024}`, "--max-txn-ops", "200"],
+        ...["--max-response-bytes", `${4 * 1024 * 1024}`],
+      ], terminal);
+      const etcd = new EtcdClient({ endpoints: [address], timeoutMs: 60_000 });
+      const reference = new ReferenceClient(address);
+      try {
+        await etcd.put("long", new Uint8Array(2.9 * 1024 * 1024));
+        await assert.rejects(etcd.put("longer", new Uint8Array(3 * 1024 * 1024)), {
+          reason: "etcdserver: request is too large",
         });
-      await reads(200);
-      await assert.rejects(reads(201), {
-        reason: "etcdserver: too many operations in txn request",
-      });
-      const watch = reference.stream("Watch/Watch");
-      watch.send({ createRequest: { key, progressNotify: true } });
-      assert.equal((await watch.next()).created, true);
-      assert.ok(!(await watch.next()).created);
-      watch.cancel();
-    } finally {
-      etcd.close();
-      reference.close();
-      terminal.controller.abort();
-    }
-    assert.equal(await ended, 0);
-  }));
+        assert.equal((await etcd.get("long")).count, 1);
+        const long = {
+          kind: "range" as const,
+          request: rangeRequest({ key: new TextEncoder().encode("long") }),
+        };
+        await assert.rejects(etcd.txn({ compare: [], success: [long, long], failure: [] }), {
+          reason: /--max-response-bytes/,
+        });
+        const key = new TextEncoder().encode("missing");
+        const reads = (count: number) =>
+          etcd.txn({
+            compare: [],
+            success: Array.from({ length: count }, () => ({
+              kind: "range" as const,
+              request: rangeRequest({ key }),
+            })),
+            failure: [],
+          });
+        await reads(200);
+        await assert.rejects(reads(201), {
+          reason: "etcdserver: too many operations in txn request",
+        });
+        const watch = reference.stream("Watch/Watch");
+        watch.send({ createRequest: { key, progressNotify: true } });
+        assert.equal((await watch.next()).created, true);
+        assert.ok(!(await watch.next()).created);
+        watch.cancel();
+      } finally {
+        etcd.close();
+        reference.close();
+        terminal.controller.abort();
+      }
+      assert.equal(await ended, 0);
+    }),
+);

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { spawn, spawnSync } from "node:child_process";
-import { test } from "node:test";
 import { memberIdOf } from "../../../src/server/etcd/mod.ts";
 import { type Served, withServer } from "./support.ts";
+import { integrationTest } from "../../harness/tiers.ts";
 
 const installed = spawnSync("etcdctl", ["version"], { env: { ...process.env, ETCDCTL_API: "3" } })
   .status === 0;
@@ -34,21 +34,25 @@ async function succeed(served: Served, ...args: string[]): Promise<string> {
   return outcome.out;
 }
 
-test("etcdctl puts, gets and deletes a key", { skip }, () =>
-  withServer(async (served) => {
-    assert.equal(await succeed(served, "put", "greeting", "hello"), "OK\n");
-    assert.equal(await succeed(served, "get", "greeting"), "greeting\nhello\n");
-    assert.equal(
-      await succeed(served, "put", "--prev-kv", "greeting", "hi"),
-      "OK\ngreeting\nhello\n",
-    );
-    assert.equal(await succeed(served, "put", "--ignore-value", "greeting"), "OK\n");
-    assert.equal(await succeed(served, "del", "--prev-kv", "greeting"), "1\ngreeting\nhi\n");
-    assert.equal(await succeed(served, "get", "greeting"), "");
-    assert.equal(await succeed(served, "del", "greeting"), "0\n");
-  }));
+integrationTest(
+  "etcdctl puts, gets and deletes a key",
+  { skip },
+  () =>
+    withServer(async (served) => {
+      assert.equal(await succeed(served, "put", "greeting", "hello"), "OK\n");
+      assert.equal(await succeed(served, "get", "greeting"), "greeting\nhello\n");
+      assert.equal(
+        await succeed(served, "put", "--prev-kv", "greeting", "hi"),
+        "OK\ngreeting\nhello\n",
+      );
+      assert.equal(await succeed(served, "put", "--ignore-value", "greeting"), "OK\n");
+      assert.equal(await succeed(served, "del", "--prev-kv", "greeting"), "1\ngreeting\nhi\n");
+      assert.equal(await succeed(served, "get", "greeting"), "");
+      assert.equal(await succeed(served, "del", "greeting"), "0\n");
+    }),
+);
 
-test("etcdctl get supports --prefix, --limit, --order, --keys-only and --from-key", {
+integrationTest("etcdctl get supports --prefix, --limit, --order, --keys-only and --from-key", {
   skip,
 }, () =>
   withServer(async (served) => {
@@ -78,7 +82,7 @@ test("etcdctl get supports --prefix, --limit, --order, --keys-only and --from-ke
     assert.equal(await succeed(served, "get", "", "--prefix", "--keys-only"), "b1\n\n");
   }));
 
-test(
+integrationTest(
   "etcdctl reads a past revision and gets an error for a future revision",
   { skip },
   () =>
@@ -92,7 +96,7 @@ test(
     }),
 );
 
-test(
+integrationTest(
   "etcdctl shows header, revisions and version of a key",
   { skip },
   () =>
@@ -110,7 +114,7 @@ test(
     }),
 );
 
-test("etcdctl runs a transaction", { skip }, () =>
+integrationTest("etcdctl runs a transaction", { skip }, () =>
   withServer(async (served) => {
     await succeed(served, "put", "key", "1");
     const child = await new Promise<string>((resolve, reject) => {
@@ -127,7 +131,7 @@ test("etcdctl runs a transaction", { skip }, () =>
     assert.match(child, /SUCCESS[\s\S]*OK[\s\S]*key\n2/);
   }));
 
-test("etcdctl lists the members", { skip }, () =>
+integrationTest("etcdctl lists the members", { skip }, () =>
   withServer(async (served) => {
     const lines = (await succeed(served, "member", "list")).trim().split("\n");
     assert.equal(lines.length, 2);
@@ -135,7 +139,7 @@ test("etcdctl lists the members", { skip }, () =>
     assert.ok(lines[1]!.includes(`http://${served.address}`));
   }));
 
-test(
+integrationTest(
   "etcdctl reports endpoint status and health",
   { skip },
   () =>
@@ -154,7 +158,7 @@ test(
     }),
 );
 
-test(
+integrationTest(
   "etcdctl reports unimplemented methods and unknown leases",
   { skip },
   () =>

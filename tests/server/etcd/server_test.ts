@@ -3,6 +3,9 @@ import { Buffer } from "node:buffer";
 import { connect } from "node:http2";
 import { test } from "node:test";
 import * as grpc from "@grpc/grpc-js";
+import { steadyNow } from "../../../src/server/channel/mod.ts";
+import { ClientCalls } from "../../../src/server/etcd/client/calls.ts";
+import { EndpointPool } from "../../../src/server/etcd/client/endpoint_pool.ts";
 import { METHODS } from "../../../src/server/etcd/protocol/methods.ts";
 import {
   EtcdClient,
@@ -174,7 +177,7 @@ test("a 1 MB value round-trips", () =>
   }));
 
 test("node errors map to etcd's errors and set mayHaveTakenEffect", () =>
-  withServer(async ({ client, node }) => {
+  withServer(async ({ address, node }) => {
     const outcomes: [Error, string, string, boolean][] = [
       [new OverloadedError("proposals", 1, 1), "RESOURCE_EXHAUSTED", "too many requests", false],
       [new TimedOutError("proposal", true), "UNAVAILABLE", "request timed out", true],
@@ -189,9 +192,12 @@ test("node errors map to etcd's errors and set mayHaveTakenEffect", () =>
     ];
     // Each attempt uses half of the timeout, so that retries end without racing a real deadline.
     const timeoutMs = 60_000;
-    const [now, propose] = [performance.now.bind(performance), node.propose.bind(node)];
+    const propose = node.propose.bind(node);
     let skippedMs = 0;
-    performance.now = () => now() + skippedMs;
+    const endpoints = [address];
+    const pool = new EndpointPool(endpoints, undefined, undefined);
+    const calls = new ClientCalls(pool, { endpoints }, { now: () => steadyNow() + skippedMs });
+    const request = putRequest({ key: Buffer.from("a"), value: Buffer.from("1") });
     node.propose = (...call) => {
       skippedMs += timeoutMs / 2;
       return propose(...call);
@@ -200,14 +206,14 @@ test("node errors map to etcd's errors and set mayHaveTakenEffect", () =>
       for (const [failure, code, reason, mayHaveTakenEffect] of outcomes) {
         node.failure = failure;
         node.leaderNodeId = reason === "no leader" ? 0 : 2;
-        assert.deepEqual(await statusOf(client.put("a", "1", { timeoutMs })), [
+        assert.deepEqual(await statusOf(calls.call(METHODS.put, request, { timeoutMs })), [
           code,
           `etcdserver: ${reason}`,
           mayHaveTakenEffect,
         ]);
       }
     } finally {
-      performance.now = now;
+      pool.close();
     }
   }));
 

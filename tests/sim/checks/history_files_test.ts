@@ -2,7 +2,6 @@ import assert from "node:assert/strict";
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { test } from "node:test";
 import { parseSimArguments, runOfSeed } from "../../harness/sim/arguments.ts";
 import { oneRun } from "../../harness/sim/one_run.ts";
 import {
@@ -12,6 +11,7 @@ import {
   type Model,
 } from "../../../src/sim/mod.ts";
 import { historyFromJson } from "../../harness/sim/history_json.ts";
+import { integrationTest } from "../../harness/tiers.ts";
 
 /** Runs a seed and returns the histories it wrote, by file name. */
 async function writtenHistories(seed: number): Promise<Map<string, HistoryOperation[]>> {
@@ -31,16 +31,19 @@ async function writtenHistories(seed: number): Promise<Map<string, HistoryOperat
   }
 }
 
-test("each region's history is written to its own file and is linearizable", async () => {
-  const histories = await writtenHistories(8);
-  assert.deepEqual([...histories.keys()], ["history.json", "history.json.2"]);
-  for (const [name, history] of histories) {
-    assert.ok(history.length > 10, `${name} has ${history.length} operations`);
-    const model = new KvModel() as unknown as Model;
-    assert.equal(checkLinearizability(history, model).verdict, "linearizable", name);
-  }
-});
+integrationTest(
+  "each region's history is written to its own file and is linearizable",
+  async () => {
+    const histories = await writtenHistories(8);
+    assert.deepEqual([...histories.keys()], ["history.json", "history.json.2"]);
+    for (const [name, history] of histories) {
+      assert.ok(history.length > 10, `${name} has ${history.length} operations`);
+      const model = new KvModel() as unknown as Model;
+      assert.equal(checkLinearizability(history, model).verdict, "linearizable", name);
+    }
+  },
+);
 
-test("a single region's history is written to one file", async () => {
+integrationTest("a single region's history is written to one file", async () => {
   assert.deepEqual([...(await writtenHistories(5)).keys()], ["history.json"]);
 });

@@ -1,9 +1,9 @@
-import { test } from "node:test";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { storageConformance, type StorageUnderTest } from "../../../src/storage/conformance/mod.ts";
 import { SqliteNodeStorage, type SqliteStorageOptions } from "../../../src/storage/sqlite/mod.ts";
 import { temporaryDirectory } from "../../harness/temporary_directory.ts";
+import { integrationTest } from "../../harness/tiers.ts";
 
 type Limits = Omit<SqliteStorageOptions, "data" | "id" | "cluster">;
 
@@ -30,7 +30,7 @@ function makeStorage(limits: Limits): StorageUnderTest {
 }
 
 for (const { name, run } of storageConformance(() => makeStorage({}))) {
-  test(`SQLite storage: ${name}`, run);
+  integrationTest(`SQLite storage: ${name}`, run);
 }
 
 // With no cache, no batching and a checkpoint after every transaction, all reads go to disk.
@@ -41,5 +41,5 @@ const TIGHT: Limits = {
 };
 
 for (const { name, run } of storageConformance(() => makeStorage(TIGHT))) {
-  test(`SQLite storage with the smallest limits: ${name}`, run);
+  integrationTest(`SQLite storage with the smallest limits: ${name}`, run);
 }

@@ -1,18 +1,18 @@
 import assert from "node:assert/strict";
 import { cpSync, existsSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { test } from "node:test";
 import { whileConnected } from "../../../src/base/sqlite.ts";
 import { SqliteNodeStorage } from "../../../src/storage/sqlite/mod.ts";
 import { StorageChild } from "./child.ts";
 import { withDirectory } from "../../harness/temporary_directory.ts";
+import { integrationTest } from "../../harness/tiers.ts";
 
 /** Long timeout, because the tests start child processes. */
 const SLOW = { timeout: 300_000 };
 
 const identity = { cluster: "tests", id: 1 };
 
-test(
+integrationTest(
   "the directory lock excludes a second process until the first is killed",
   SLOW,
   () =>
@@ -40,7 +40,7 @@ test(
     }),
 );
 
-test(
+integrationTest(
   "another process that inspects the database after checkpoints leaves the WAL in place",
   SLOW,
   () =>
@@ -61,7 +61,7 @@ test(
     }),
 );
 
-test(
+integrationTest(
   "copying the directory in the same process does not release the lock",
   SLOW,
   () =>
@@ -79,7 +79,7 @@ test(
     }),
 );
 
-test(
+integrationTest(
   "a failed second open in the same process does not release the lock",
   SLOW,
   () =>
@@ -99,7 +99,7 @@ test(
     }),
 );
 
-test(
+integrationTest(
   "acknowledged writes survive SIGKILL",
   SLOW,
   () =>
@@ -139,7 +139,7 @@ test(
     }),
 );
 
-test(
+integrationTest(
   "open detects a flipped bit in the middle of a killed process's WAL and names the frame",
   SLOW,
   () =>

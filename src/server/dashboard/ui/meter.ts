@@ -27,10 +27,16 @@ interface Interval {
 /** Computes rates from the difference between consecutive reports of each member. */
 export class Meter {
   readonly #last = new Map<number, Interval>();
+  readonly #clock: { now(): number };
+
+  /** @param clock A monotonic clock in milliseconds. */
+  constructor(clock: { now(): number } = performance) {
+    this.#clock = clock;
+  }
 
   /** Records the reports and returns the current read and write statistics. */
   read(reports: readonly { nodeId: number; ageMs: number; report?: MemberReport }[]) {
-    const now = performance.now();
+    const now = this.#clock.now();
     for (const { nodeId, ageMs, report } of reports) {
       if (report !== undefined) this.#add(nodeId, now - ageMs, report);
     }

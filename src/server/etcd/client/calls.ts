@@ -7,7 +7,7 @@
 
 import { steadyNow } from "../../channel/mod.ts";
 import { checkOptionNames, ConfigError, GrpcStatus } from "../../../api/internal_client.ts";
-import type { SessionPosition } from "../../../api/node.ts";
+import type { Clock, SessionPosition } from "../../../api/node.ts";
 import {
   CALL_OPTIONS,
   type CallOptions,
@@ -39,15 +39,22 @@ export class ClientCalls {
   readonly timeoutMs: number;
   readonly #endpoints: EndpointPool;
   readonly #session: EtcdSession | undefined;
+  readonly #clock: Pick<Clock, "now">;
 
-  /** @throws ConfigError if `timeoutMs` is not a positive integer. */
+  /**
+   * @param clock decides when retries end. It must not be behind `steadyNow()`, on which each
+   * attempt's deadline expires.
+   * @throws ConfigError if `timeoutMs` is not a positive integer.
+   */
   constructor(
     endpoints: EndpointPool,
     { timeoutMs = CLIENT_OPTIONS.timeoutMs.default, session }: EtcdClientOptions,
+    clock: Pick<Clock, "now"> = { now: steadyNow },
   ) {
     this.timeoutMs = checkTimeout(timeoutMs);
     this.#endpoints = endpoints;
     this.#session = session;
+    this.#clock = clock;
   }
 
   /**
@@ -56,7 +63,7 @@ export class ClientCalls {
    * @throws ConfigError if `timeoutMs` is not a positive integer.
    */
   deadlineOf({ timeoutMs = this.timeoutMs }: CallOptions): number {
-    return steadyNow() + checkTimeout(timeoutMs);
+    return this.#clock.now() + checkTimeout(timeoutMs);
   }
 
   /**
@@ -94,7 +101,8 @@ export class ClientCalls {
           const position = await this.#positionOf(write, options, deadline);
           if (position === undefined) break;
           // Leave time for another attempt.
-          const until = steadyNow() + Math.min(ATTEMPT_MS_MAX, (deadline - steadyNow()) / 2);
+          const until = this.#clock.now() +
+            Math.min(ATTEMPT_MS_MAX, (deadline - this.#clock.now()) / 2);
           return await this.#attempt(once, { position, request }, options, until, until);
         } catch (error) {
           if (!(error instanceof EtcdError)) throw error;
@@ -105,7 +113,7 @@ export class ClientCalls {
           wasLoggedOut ||= isCached;
           const isExpired = error.reason === EtcdStatus.sessionExpired.details;
           const isMoved = (isExpired || isCached && !write.isInDoubt) && write.leaveSession();
-          if (!isMoved && !isTransient(error) || steadyNow() + waitMs >= deadline) {
+          if (!isMoved && !isTransient(error) || this.#clock.now() + waitMs >= deadline) {
             throw new EtcdError({ ...reportedError, mayHaveTakenEffect: write.isInDoubt });
           }
           await pause(waitMs, options.signal);
@@ -168,7 +176,7 @@ export class ClientCalls {
     for (let attempt = 0;; attempt++) {
       // Reads are safe to retry, so divide the remaining time among the untried endpoints.
       const shares = method.write ? 1 : Math.max(1, count - attempt);
-      const headersDeadline = steadyNow() + (deadline - steadyNow()) / shares;
+      const headersDeadline = this.#clock.now() + (deadline - this.#clock.now()) / shares;
       try {
         return await this.#attempt(method, request, options, deadline, headersDeadline);
       } catch (error) {
@@ -176,10 +184,10 @@ export class ClientCalls {
         reportedError = mostInformativeError(reportedError, error);
         if ((attempt + 1) % count !== 0) continue;
         // A retry this close to the deadline could turn a definite failure into an unknown outcome.
-        if (steadyNow() + 2 * waitMs > deadline) throw reportedError;
+        if (this.#clock.now() + 2 * waitMs > deadline) throw reportedError;
         await pause(waitMs, options.signal);
         throwIfCancelled(options.signal);
-        if (steadyNow() + waitMs > deadline) throw reportedError;
+        if (this.#clock.now() + waitMs > deadline) throw reportedError;
         waitMs = Math.min(waitMs * 2, RETRY_WAIT_MS_MAX);
       }
     }

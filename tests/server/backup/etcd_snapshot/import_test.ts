@@ -9,7 +9,7 @@ import { type ImportProgress, verifyDataDirectory } from "../../../../src/server
 import { KvStore, MEMBER, rangeRequest } from "../../../../src/server/kv/mod.ts";
 import * as pb from "../../../../src/server/proto/generated/etcd.ts";
 import { describeStore } from "../../../harness/compat/snapshots/contents.ts";
-import { fullTest } from "../../../harness/tiers.ts";
+import { fullTest, integrationTest } from "../../../harness/tiers.ts";
 import { text } from "../../kv/support.ts";
 import { withDirectory } from "../../../harness/temporary_directory.ts";
 import { withSingleServer } from "../../assembly/single_server.ts";
@@ -19,7 +19,7 @@ const withPaths = (body: (file: string, data: string) => Promise<void>) =>
   withDirectory((directory) => body(join(directory, "etcd.db"), join(directory, "new", "data")));
 
 for (const version of VERSIONS) {
-  const define = version === VERSIONS.at(-1) ? test : fullTest;
+  const define = version === VERSIONS.at(-1) ? integrationTest : fullTest;
   define(
     `a snapshot of etcd ${version} serves what etcd served`,
     { timeout: 120_000 },

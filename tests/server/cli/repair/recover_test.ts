@@ -17,6 +17,7 @@ import { SqliteNodeStorage } from "../../../../src/storage/sqlite/mod.ts";
 import { FakeTerminal } from "../fake_terminal.ts";
 import { withSingleServer } from "../../assembly/single_server.ts";
 import { withDirectory } from "../../../harness/temporary_directory.ts";
+import { integrationTest } from "../../../harness/tiers.ts";
 
 const CLUSTER = "shop";
 const THREE = createConfState({ voters: [1, 2, 3] });
@@ -74,40 +75,43 @@ function contentOf(root: string): string[] {
   );
 }
 
-test("recovery keeps all entries, including uncommitted ones, and drops the old members", () =>
-  withDirectory(async (root) => {
-    // Uncommitted: a write, and a membership change that replaces this member with node 4.
-    const change = encodeConfChangeV2({
-      transition: "auto",
-      changes: [{ type: "add-node", peerId: 4 }, { type: "remove-node", peerId: 1 }],
-      context: new Uint8Array(0),
-    });
-    const data = await makeNode(join(root, "old"), 1, [
-      put(2, 2, "committed"),
-      put(3, 2, "doubtful"),
-      createEntry({ index: 4, term: 2, type: "conf-change-v2", command: change }),
-    ], 2);
-    const before = contentOf(data);
-    const dryRun = await recover(data);
-    assert.equal(dryRun.code, 1);
-    assert.match(
-      dryRun.output,
-      /^Missing: every write after index 4\. The other members \(2, 3\)/m,
-    );
-    assert.match(dryRun.output, /^In doubt: entries 3 to 4\./m);
-    assert.match(dryRun.output, /no changes were made/);
-    const target = join(root, "new");
-    const { code, output } = await recover(data, "--data-dir", target, "--yes");
-    assert.equal(code, 0, output);
-    assert.deepEqual(contentOf(data), before);
-    assert.match(
-      (await recover(data, "--data-dir", target, "--yes")).output,
-      /already contains data/,
-    );
+integrationTest(
+  "recovery keeps all entries, including uncommitted ones, and drops the old members",
+  () =>
+    withDirectory(async (root) => {
+      // Uncommitted: a write, and a membership change that replaces this member with node 4.
+      const change = encodeConfChangeV2({
+        transition: "auto",
+        changes: [{ type: "add-node", peerId: 4 }, { type: "remove-node", peerId: 1 }],
+        context: new Uint8Array(0),
+      });
+      const data = await makeNode(join(root, "old"), 1, [
+        put(2, 2, "committed"),
+        put(3, 2, "doubtful"),
+        createEntry({ index: 4, term: 2, type: "conf-change-v2", command: change }),
+      ], 2);
+      const before = contentOf(data);
+      const dryRun = await recover(data);
+      assert.equal(dryRun.code, 1);
+      assert.match(
+        dryRun.output,
+        /^Missing: every write after index 4\. The other members \(2, 3\)/m,
+      );
+      assert.match(dryRun.output, /^In doubt: entries 3 to 4\./m);
+      assert.match(dryRun.output, /no changes were made/);
+      const target = join(root, "new");
+      const { code, output } = await recover(data, "--data-dir", target, "--yes");
+      assert.equal(code, 0, output);
+      assert.deepEqual(contentOf(data), before);
+      assert.match(
+        (await recover(data, "--data-dir", target, "--yes")).output,
+        /already contains data/,
+      );
 
-    assert.deepEqual(await serveAlone(target), ["committed", "doubtful"]);
-    assert.match((await recover(target)).output, /the survivors form a quorum/);
-  }));
+      assert.deepEqual(await serveAlone(target), ["committed", "doubtful"]);
+      assert.match((await recover(target)).output, /the survivors form a quorum/);
+    }),
+);
 
 test("the survivor with the most up-to-date log must be listed first", () =>
   withDirectory(async (root) => {
@@ -128,31 +132,37 @@ test("the survivor with the most up-to-date log must be listed first", () =>
     assert.equal(majority.code, 1);
   }));
 
-test("a majority of only one half of a joint configuration is not a quorum", () =>
-  withDirectory(async (root) => {
-    const joint = createConfState({ voters: [1], votersOutgoing: [1, 2, 3] });
-    const data = await makeNode(join(root, "old"), 1, [put(2, 2, "a")], 2, joint);
-    const { code, output } = await recover(data, "--data-dir", join(root, "new"), "--yes");
-    assert.equal(code, 0, output);
-    assert.deepEqual(await serveAlone(join(root, "new")), ["a"]);
-  }));
+integrationTest(
+  "a majority of only one half of a joint configuration is not a quorum",
+  () =>
+    withDirectory(async (root) => {
+      const joint = createConfState({ voters: [1], votersOutgoing: [1, 2, 3] });
+      const data = await makeNode(join(root, "old"), 1, [put(2, 2, "a")], 2, joint);
+      const { code, output } = await recover(data, "--data-dir", join(root, "new"), "--yes");
+      assert.equal(code, 0, output);
+      assert.deepEqual(await serveAlone(join(root, "new")), ["a"]);
+    }),
+);
 
-test("a learner that lost log entries can still lead the recovered cluster", () =>
-  withDirectory(async (root) => {
-    const learner = createConfState({ voters: [2, 3], learners: [1] });
-    const data = await makeNode(join(root, "old"), 1, [put(2, 2, "a")], 2, learner);
-    const storage = await SqliteNodeStorage.open({
-      data,
-      cluster: CLUSTER,
-      id: 1,
-    });
-    await storage.region(1)!.append({ facts: { lostTerm: 2 } });
-    await storage.close();
-    const { code, output } = await recover(data, "--data-dir", join(root, "new"), "--yes");
-    assert.equal(code, 0, output);
-    assert.match(output, /^This member has lost acknowledged log entries/m);
-    assert.deepEqual(await serveAlone(join(root, "new")), ["a"]);
-  }));
+integrationTest(
+  "a learner that lost log entries can still lead the recovered cluster",
+  () =>
+    withDirectory(async (root) => {
+      const learner = createConfState({ voters: [2, 3], learners: [1] });
+      const data = await makeNode(join(root, "old"), 1, [put(2, 2, "a")], 2, learner);
+      const storage = await SqliteNodeStorage.open({
+        data,
+        cluster: CLUSTER,
+        id: 1,
+      });
+      await storage.region(1)!.append({ facts: { lostTerm: 2 } });
+      await storage.close();
+      const { code, output } = await recover(data, "--data-dir", join(root, "new"), "--yes");
+      assert.equal(code, 0, output);
+      assert.match(output, /^This member has lost acknowledged log entries/m);
+      assert.deepEqual(await serveAlone(join(root, "new")), ["a"]);
+    }),
+);
 
 test("recover rejects a locked, corrupted or missing data directory", () =>
   withDirectory(async (root) => {
@@ -171,21 +181,24 @@ test("recover rejects a locked, corrupted or missing data directory", () =>
     assert.match(output, /failed verification: .*fails its checksum/);
   }));
 
-test("a revision bump follows the unapplied entries, and its absence is warned of", () =>
-  withDirectory(async (root) => {
-    const data = await makeNode(join(root, "old"), 1, [put(2, 2, "a"), put(3, 2, "b")], 2);
-    assert.match((await recover(data)).output, /^warning: .*--bump-revision/m);
-    const [target, bump] = [join(root, "new"), ["--bump-revision", "1000", "--mark-compacted"]];
-    assert.doesNotMatch(
-      (await recover(data, "--data-dir", target, "--yes", ...bump)).output,
-      /warning/,
-    );
-    // The second start must not apply the bump again.
-    for (let start = 0; start < 2; start++) {
-      await withSingleServer(1, target, async (client) => {
-        const { header, kvs } = await client.get("", { prefix: true });
-        assert.deepEqual([header.revision, ...kvs.map((kv) => kv.modRevision)], [1003, 2, 3]);
-        await assert.rejects(client.get("a", { revision: 1002 }), /compacted/);
-      });
-    }
-  }));
+integrationTest(
+  "a revision bump follows the unapplied entries, and its absence is warned of",
+  () =>
+    withDirectory(async (root) => {
+      const data = await makeNode(join(root, "old"), 1, [put(2, 2, "a"), put(3, 2, "b")], 2);
+      assert.match((await recover(data)).output, /^warning: .*--bump-revision/m);
+      const [target, bump] = [join(root, "new"), ["--bump-revision", "1000", "--mark-compacted"]];
+      assert.doesNotMatch(
+        (await recover(data, "--data-dir", target, "--yes", ...bump)).output,
+        /warning/,
+      );
+      // The second start must not apply the bump again.
+      for (let start = 0; start < 2; start++) {
+        await withSingleServer(1, target, async (client) => {
+          const { header, kvs } = await client.get("", { prefix: true });
+          assert.deepEqual([header.revision, ...kvs.map((kv) => kv.modRevision)], [1003, 2, 3]);
+          await assert.rejects(client.get("a", { revision: 1002 }), /compacted/);
+        });
+      }
+    }),
+);

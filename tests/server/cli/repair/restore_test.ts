@@ -13,6 +13,7 @@ import { fixture, readBucket, restore, writeBuckets } from "../../backup/etcd_sn
 import { flaredb } from "../../../embed/open/support.ts";
 import { withDirectory } from "../../../harness/temporary_directory.ts";
 import { withSingleServer } from "../../assembly/single_server.ts";
+import { integrationTest } from "../../../harness/tiers.ts";
 
 const withPaths = (body: (path: (name: string) => string) => Promise<void>) =>
   withDirectory((directory) => body((name) => join(directory, name)));
@@ -73,40 +74,46 @@ test("restore rejects a backup that the server cannot serve", () =>
     assert.deepEqual([result.code > 0, existsSync(path("d"))], [true, false]);
   }));
 
-test("restore warns of an alarm in an etcd snapshot, and keeps it", () =>
-  withPaths(async (path) => {
-    const alarm = { memberId: 2n ** 64n - 1n, type: 1 };
-    const entry = [pb.AlarmMember.encode(alarm), new Uint8Array()] as const;
-    writeBuckets(path("db"), { key: [], meta: [], alarm: [entry] });
-    assert.match(await succeeds("restore", path("db"), "--data-dir", path("d")), /NOSPACE/);
-    await withSingleServer(1, path("d"), async (client) => {
-      assert.deepEqual(await client.clearAlarm(alarm), [alarm]);
-      await client.put("a", "1");
-    }, verifyDataDirectory(path("d")).identity!.cluster);
-  }));
+integrationTest(
+  "restore warns of an alarm in an etcd snapshot, and keeps it",
+  () =>
+    withPaths(async (path) => {
+      const alarm = { memberId: 2n ** 64n - 1n, type: 1 };
+      const entry = [pb.AlarmMember.encode(alarm), new Uint8Array()] as const;
+      writeBuckets(path("db"), { key: [], meta: [], alarm: [entry] });
+      assert.match(await succeeds("restore", path("db"), "--data-dir", path("d")), /NOSPACE/);
+      await withSingleServer(1, path("d"), async (client) => {
+        assert.deepEqual(await client.clearAlarm(alarm), [alarm]);
+        await client.put("a", "1");
+      }, verifyDataDirectory(path("d")).identity!.cluster);
+    }),
+);
 
-test("after a restore with a bump, a watch from a lost revision fails as compacted", () =>
-  withPaths(async (path) => {
-    await withSingleServer(1, path("old"), async (client) => {
-      await client.put("k", "saved");
-      await saveBackup(client, path("backup"));
-    });
-    const bump = ["--bump-revision", "1000", "--mark-compacted"];
-    const text = await succeeds("restore", path("backup"), "--data-dir", path("new"), ...bump);
-    assert.doesNotMatch(text, /warning/);
-    const { cluster: clusterId } = verifyDataDirectory(path("new")).identity!;
-    await withSingleServer(1, path("new"), async (client) => {
-      const events = client.watch("k", { startRevision: 23 })[Symbol.asyncIterator]();
-      await assert.rejects(events.next(), /oldest available revision is 1002/);
-      assert.equal((await client.get("k")).kvs[0].modRevision, 2);
-      assert.equal((await client.put("k", "fresh")).header.revision, 1003);
-      await saveBackup(client, path("second"));
-    }, clusterId);
-    await succeeds("restore", path("second"), "--data-dir", path("third"));
-    assert.equal(verifyDataDirectory(path("third")).identity!.cluster, clusterId);
-    assert.match(await succeeds("export", path("etcd.db"), "--from", path("second")), /n 1003/);
-    assert.ok(readBucket(path("etcd.db"), "key").length > 0);
-  }));
+integrationTest(
+  "after a restore with a bump, a watch from a lost revision fails as compacted",
+  () =>
+    withPaths(async (path) => {
+      await withSingleServer(1, path("old"), async (client) => {
+        await client.put("k", "saved");
+        await saveBackup(client, path("backup"));
+      });
+      const bump = ["--bump-revision", "1000", "--mark-compacted"];
+      const text = await succeeds("restore", path("backup"), "--data-dir", path("new"), ...bump);
+      assert.doesNotMatch(text, /warning/);
+      const { cluster: clusterId } = verifyDataDirectory(path("new")).identity!;
+      await withSingleServer(1, path("new"), async (client) => {
+        const events = client.watch("k", { startRevision: 23 })[Symbol.asyncIterator]();
+        await assert.rejects(events.next(), /oldest available revision is 1002/);
+        assert.equal((await client.get("k")).kvs[0].modRevision, 2);
+        assert.equal((await client.put("k", "fresh")).header.revision, 1003);
+        await saveBackup(client, path("second"));
+      }, clusterId);
+      await succeeds("restore", path("second"), "--data-dir", path("third"));
+      assert.equal(verifyDataDirectory(path("third")).identity!.cluster, clusterId);
+      assert.match(await succeeds("export", path("etcd.db"), "--from", path("second")), /n 1003/);
+      assert.ok(readBucket(path("etcd.db"), "key").length > 0);
+    }),
+);
 
 function emptySnapshot(file: string): string {
   writeBuckets(file, { key: [], meta: [] });

@@ -12,6 +12,7 @@ import { until } from "../../../harness/wait.ts";
 import { withSandbox } from "../../../process/support.ts";
 import { withDirectory } from "../../../harness/temporary_directory.ts";
 import { FakeTerminal } from "../fake_terminal.ts";
+import { integrationTest } from "../../../harness/tiers.ts";
 
 /** Reads flags of the form `--name=value`, separated by white space. */
 async function read(line: string, variables: Record<string, string> = {}) {
@@ -259,27 +260,37 @@ test("start --version includes the line that etcd's tools parse", async () => {
   assert.match(terminal.output, /^etcd Version: 3\.\d+\.\d+$/m);
 });
 
-test("a server started with etcd's syntax reports readiness and lists its name", () =>
-  withSandbox(async (sandbox) => {
-    const [client, peer] = (await reservePorts(2)).map((port) => `http://127.0.0.1:${port}`);
-    const node = sandbox.flaredb([
-      ...["start", "-name", "first", "--name=infra", "-data-dir", join(sandbox.directory, "data")],
-      ...["--listen-client-urls", client, "--advertise-client-urls=http://example.com:1"],
-      ...["--listen-peer-urls", peer, "--max-wals", "1", "--max-wals=2", "--pre-vote"],
-    ]);
-    await until("the ready line", () => {
-      if (!node.isRunning) throw new Error(node.transcript());
-      return node.standardError.includes("ready to serve client requests");
-    });
-    assert.equal(node.standardError.match(/ignoring/g)?.length, 1, node.transcript());
-    const { members: [member] } = await withClient([client], (etcd) => etcd.memberList());
-    assert.deepEqual(
-      [member.name, member.peerUrls, member.clientUrls],
-      ["infra", [peer], ["http://example.com:1"]],
-    );
-    node.kill("SIGTERM");
-    assert.equal(await node.exitCode(), 0, node.transcript());
-  }));
+integrationTest(
+  "a server started with etcd's syntax reports readiness and lists its name",
+  () =>
+    withSandbox(async (sandbox) => {
+      const [client, peer] = (await reservePorts(2)).map((port) => `http://127.0.0.1:${port}`);
+      const node = sandbox.flaredb([
+        ...[
+          "start",
+          "-name",
+          "first",
+          "--name=infra",
+          "-data-dir",
+          join(sandbox.directory, "data"),
+        ],
+        ...["--listen-client-urls", client, "--advertise-client-urls=http://example.com:1"],
+        ...["--listen-peer-urls", peer, "--max-wals", "1", "--max-wals=2", "--pre-vote"],
+      ]);
+      await until("the ready line", () => {
+        if (!node.isRunning) throw new Error(node.transcript());
+        return node.standardError.includes("ready to serve client requests");
+      });
+      assert.equal(node.standardError.match(/ignoring/g)?.length, 1, node.transcript());
+      const { members: [member] } = await withClient([client], (etcd) => etcd.memberList());
+      assert.deepEqual(
+        [member.name, member.peerUrls, member.clientUrls],
+        ["infra", [peer], ["http://example.com:1"]],
+      );
+      node.kill("SIGTERM");
+      assert.equal(await node.exitCode(), 0, node.transcript());
+    }),
+);
 
 test("an unknown key in a transport security section is an error", async () => {
   for (const section of ["client", "peer"]) {

@@ -1,7 +1,7 @@
 /** End-to-end dashboard tests in headless Chromium against a running cluster. */
 import assert from "node:assert/strict";
 import { join } from "node:path";
-import { after, before, test } from "node:test";
+import { after, before } from "node:test";
 import { gzipSync } from "node:zlib";
 import type { Browser, Locator, Page } from "playwright-core";
 import { readSource } from "../../../../scripts/project_files.ts";
@@ -10,32 +10,33 @@ import { pageModule } from "../../../../scripts/generate/dashboard.ts";
 import { IN_CHROMIUM, openBrowser } from "../../../harness/chromium.ts";
 import { withClient } from "../../../harness/process_cluster.ts";
 import { type DevCluster, Sandbox, withSandbox } from "../../../process/support.ts";
-import { FULL_TIER, fullTest } from "../../../harness/tiers.ts";
+import { FULL_TIER, fullTest, integrationTest } from "../../../harness/tiers.ts";
 import { TIMEOUT_MS, until } from "../../../harness/wait.ts";
 
 const PAGE_BYTES_MAX = 100 * 1024;
 
-test("the committed dashboard bundle is up to date and within its size limit", () => {
+integrationTest("the committed dashboard bundle is up to date and within its size limit", () => {
   const bundle = readSource("src/server/dashboard/dashboard_bundle.js");
   assert.ok(bundle === pageModule(), "run `deno task generate dashboard`");
   assert.ok(gzipSync(bundle).length < PAGE_BYTES_MAX);
 });
 
-const sandbox = new Sandbox();
+let sandbox: Sandbox;
 let dev: DevCluster;
 let browser: Browser | undefined;
 
-before(async () => {
-  if (FULL_TIER && IN_CHROMIUM.skip === false) {
+// Without the full tier, this file can share a module with others, whose tests would get its hooks.
+if (FULL_TIER && IN_CHROMIUM.skip === false) {
+  before(async () => {
+    sandbox = new Sandbox();
     [dev, browser] = await Promise.all([sandbox.dev(), openBrowser()]);
     await reportsOfNode3();
-  }
-});
-
-after(async () => {
-  await browser?.close();
-  await sandbox.close();
-});
+  });
+  after(async () => {
+    await browser?.close();
+    await sandbox.close();
+  });
+}
 
 /** Fetches member reports from node 3, whose dashboard no test opens. */
 async function reportsOfNode3(): Promise<{ nodeId: number; ageMs: number }[]> {

@@ -31,17 +31,10 @@ test("quantile() interpolates within a bucket", () => {
 });
 
 test("Meter computes rates between reports and resets when a member restarts", () => {
-  const meter = new Meter();
+  const meter = new Meter({ now: () => 10_000 });
   // Two member status reports with past timestamps, one second apart.
-  const at = (ageMs: number, latest: MemberReport) => {
-    const { now } = performance;
-    performance.now = () => 10_000;
-    try {
-      return meter.read([{ nodeId: 1, ageMs, report: latest }]);
-    } finally {
-      performance.now = now;
-    }
-  };
+  const at = (ageMs: number, latest: MemberReport) =>
+    meter.read([{ nodeId: 1, ageMs, report: latest }]);
   assert.equal(at(1500, report(1, [500, 0, 0, 0])).reads.perSecond, 0);
   const { perSecond, median } = at(500, report(1, [500, 40, 0, 0])).reads;
   assert.equal(perSecond, 40);

@@ -10,6 +10,7 @@ import { hasProgram } from "../../../process/support.ts";
 import { until } from "../../../harness/wait.ts";
 import { withUsers } from "../users.ts";
 import { withServer } from "../support.ts";
+import { integrationTest } from "../../../harness/tiers.ts";
 
 /**
  * Metrics and labels that the dashboard and alerts of etcd's 3.7 mixin query. `up` is omitted
@@ -208,7 +209,7 @@ test("JSON calls count as gRPC calls", () =>
     await until("the watch has ended", async () => (await scrape(address)).includes(cancelled));
   }));
 
-test("the output passes promtool check metrics", {
+integrationTest("the output passes promtool check metrics", {
   skip: hasProgram("promtool") ? false : "promtool is not installed",
 }, () =>
   withServer(async ({ address }) => {

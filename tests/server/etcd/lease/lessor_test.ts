@@ -4,7 +4,6 @@ import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { test } from "node:test";
 import { Lessor } from "../../../../src/server/etcd/lease/lessor.ts";
 import {
   encodeCommand,
@@ -17,6 +16,7 @@ import { PeerRequest } from "../../../../src/proto/generated/raft.ts";
 import { MemoryNodeStorage } from "../../../../src/storage/mod.ts";
 import { MemoryNetwork } from "../../../../src/transport/mod.ts";
 import { until } from "../../../harness/wait.ts";
+import { integrationTest } from "../../../harness/tiers.ts";
 
 const IDS = [1, 2, 3];
 const READS_MAX = 8;
@@ -78,115 +78,145 @@ async function withCluster(action: (members: Member[], network: MemoryNetwork) =
   }
 }
 
-test("a renewal on any member waits for no apply or queued read, and writes nothing", () =>
-  withCluster(async (members) => {
-    const [{ node, advance, lessor }] = members;
-    const index = node.status().lastIndex + 1;
-    for (const member of members) member.blockApplies();
-    const put = node.propose(PUT);
-    await until("the commit", () => node.status().commitIndex === index);
-    const reads = Array.from({ length: READS_MAX }, () => node.read());
-    for (const member of members) {
-      advance(9);
-      assert.equal(await member.lessor.renew(1n), 10);
-      assert.equal(lessor.expiry.remaining(1n), 10);
-      assert.equal(await member.lessor.renew(2n), 0);
-    }
-    assert.deepEqual([node.status().lastIndex, node.status().lastApplied], [index, index - 1]);
-    for (const member of members) member.resumeApplies();
-    await Promise.all([put, ...reads]);
-  }));
+integrationTest(
+  "a renewal on any member waits for no apply or queued read, and writes nothing",
+  () =>
+    withCluster(async (members) => {
+      const [{ node, advance, lessor }] = members;
+      const index = node.status().lastIndex + 1;
+      for (const member of members) member.blockApplies();
+      const put = node.propose(PUT);
+      await until("the commit", () => node.status().commitIndex === index);
+      const reads = Array.from({ length: READS_MAX }, () => node.read());
+      for (const member of members) {
+        advance(9);
+        assert.equal(await member.lessor.renew(1n), 10);
+        assert.equal(lessor.expiry.remaining(1n), 10);
+        assert.equal(await member.lessor.renew(2n), 0);
+      }
+      assert.deepEqual([node.status().lastIndex, node.status().lastApplied], [index, index - 1]);
+      for (const member of members) member.resumeApplies();
+      await Promise.all([put, ...reads]);
+    }),
+);
 
-test("a follower renews a lease whose grant the leader has not applied", () =>
-  withCluster(async ([leader, follower]) => {
-    leader.blockApplies();
-    await follower.node.propose(grant(2n));
-    assert.equal(await follower.lessor.renew(2n), 10);
-  }));
+integrationTest(
+  "a follower renews a lease whose grant the leader has not applied",
+  () =>
+    withCluster(async ([leader, follower]) => {
+      leader.blockApplies();
+      await follower.node.propose(grant(2n));
+      assert.equal(await follower.lessor.renew(2n), 10);
+    }),
+);
 
-test("a new leader that lags renews other leases, but not one that its predecessor expired", () =>
-  withCluster(async ([old, next]) => {
-    old.advance(5);
-    await next.node.propose(grant(2n));
-    await old.node.read();
-    next.blockApplies();
-    old.advance(6);
-    await until("the expiry", () => !old.store.leases.has(1n));
-    await next.node.transferLeader(2);
-    const expired = next.lessor.renew(1n);
-    assert.equal(await next.lessor.renew(2n), 10);
-    assert.equal(await old.lessor.renew(1n), 0);
-    next.resumeApplies();
-    assert.equal(await expired, 0);
-  }));
+integrationTest(
+  "a new leader that lags renews other leases, but not one that its predecessor expired",
+  () =>
+    withCluster(async ([old, next]) => {
+      old.advance(5);
+      await next.node.propose(grant(2n));
+      await old.node.read();
+      next.blockApplies();
+      old.advance(6);
+      await until("the expiry", () => !old.store.leases.has(1n));
+      await next.node.transferLeader(2);
+      const expired = next.lessor.renew(1n);
+      assert.equal(await next.lessor.renew(2n), 10);
+      assert.equal(await old.lessor.renew(1n), 0);
+      next.resumeApplies();
+      assert.equal(await expired, 0);
+    }),
+);
 
-test("a lease is not renewed while its expiry is on the way to the log", () =>
-  withCluster(async ([{ node, lessor, advance }]) => {
-    const delay = Promise.withResolvers<void>();
-    const propose = node.propose.bind(node);
-    node.propose = (command) => delay.promise.then(() => propose(command));
-    advance(12);
-    const late = lessor.renew(1n);
-    await lessor.renew(2n);
-    delay.resolve();
-    assert.equal(await late, 0);
-  }));
+integrationTest(
+  "a lease is not renewed while its expiry is on the way to the log",
+  () =>
+    withCluster(async ([{ node, lessor, advance }]) => {
+      const delay = Promise.withResolvers<void>();
+      const propose = node.propose.bind(node);
+      node.propose = (command) => delay.promise.then(() => propose(command));
+      advance(12);
+      const late = lessor.renew(1n);
+      await lessor.renew(2n);
+      delay.resolve();
+      assert.equal(await late, 0);
+    }),
+);
 
-test("a leader without a quorum confirms no renewal", () =>
-  withCluster(async ([{ node, lessor, advance }], network) => {
-    const read = node.read.bind(node);
-    node.read = (options) => read({ ...options, timeoutMs: 20 });
-    network.partition([1], [2, 3]);
-    const renewal = lessor.renew(1n);
-    advance(8);
-    await assert.rejects(renewal, { code: "TIMED_OUT" });
-  }));
+integrationTest(
+  "a leader without a quorum confirms no renewal",
+  () =>
+    withCluster(async ([{ node, lessor, advance }], network) => {
+      const read = node.read.bind(node);
+      node.read = (options) => read({ ...options, timeoutMs: 20 });
+      network.partition([1], [2, 3]);
+      const renewal = lessor.renew(1n);
+      advance(8);
+      await assert.rejects(renewal, { code: "TIMED_OUT" });
+    }),
+);
 
-test("a leader that is deposed during a renewal forwards it to its successor", () =>
-  withCluster(async ([old, next]) => {
-    const read = old.node.read.bind(old.node);
-    old.node.read = async (options) => {
-      await old.node.transferLeader(2);
-      next.advance(5);
-      return await read(options);
-    };
-    assert.equal(await old.lessor.renew(1n), 10);
-    assert.equal(next.lessor.expiry.remaining(1n), 10);
-  }));
+integrationTest(
+  "a leader that is deposed during a renewal forwards it to its successor",
+  () =>
+    withCluster(async ([old, next]) => {
+      const read = old.node.read.bind(old.node);
+      old.node.read = async (options) => {
+        await old.node.transferLeader(2);
+        next.advance(5);
+        return await read(options);
+      };
+      assert.equal(await old.lessor.renew(1n), 10);
+      assert.equal(next.lessor.expiry.remaining(1n), 10);
+    }),
+);
 
-test("a request to an unresponsive leader is abandoned when the leader changes", () =>
-  withCluster(async ([, { node, lessor }]) => {
-    node.request = () => new Promise(() => void node.transferLeader(2));
-    assert.equal(await lessor.renew(1n), 10);
-  }));
+integrationTest(
+  "a request to an unresponsive leader is abandoned when the leader changes",
+  () =>
+    withCluster(async ([, { node, lessor }]) => {
+      node.request = () => new Promise(() => void node.transferLeader(2));
+      assert.equal(await lessor.renew(1n), 10);
+    }),
+);
 
-test("all members report the leader's TTL, whatever their own clocks show", () =>
-  withCluster(async (members) => {
-    const ttls = () =>
-      Promise.all(members.map(async ({ lessor }) => (await lessor.timeToLive(1n)).ttl));
-    await members[0].lessor.renew(1n);
-    members.forEach(({ advance }, at) => advance(3 + 20 * at));
-    assert.deepEqual(await ttls(), [7, 7, 7]);
-    await members[1].node.transferLeader(2);
-    assert.deepEqual(await ttls(), [11, 11, 11]);
-    members[1].advance(5);
-    assert.deepEqual(await ttls(), [6, 6, 6]);
-  }));
+integrationTest(
+  "all members report the leader's TTL, whatever their own clocks show",
+  () =>
+    withCluster(async (members) => {
+      const ttls = () =>
+        Promise.all(members.map(async ({ lessor }) => (await lessor.timeToLive(1n)).ttl));
+      await members[0].lessor.renew(1n);
+      members.forEach(({ advance }, at) => advance(3 + 20 * at));
+      assert.deepEqual(await ttls(), [7, 7, 7]);
+      await members[1].node.transferLeader(2);
+      assert.deepEqual(await ttls(), [11, 11, 11]);
+      members[1].advance(5);
+      assert.deepEqual(await ttls(), [6, 6, 6]);
+    }),
+);
 
-test("a follower splits renewals that exceed the size of a peer request", () =>
-  withCluster(async ([, { node, lessor }]) => {
-    const [id, ttl] = [-1n, 9_000_000_000];
-    await node.propose(encodeCommand("lease-grant", { id, ttl }));
-    const ttls = await Promise.all(Array.from({ length: 5_000 }, () => lessor.renew(id)));
-    assert.deepEqual(new Set(ttls), new Set([ttl]));
-  }));
+integrationTest(
+  "a follower splits renewals that exceed the size of a peer request",
+  () =>
+    withCluster(async ([, { node, lessor }]) => {
+      const [id, ttl] = [-1n, 9_000_000_000];
+      await node.propose(encodeCommand("lease-grant", { id, ttl }));
+      const ttls = await Promise.all(Array.from({ length: 5_000 }, () => lessor.renew(id)));
+      assert.deepEqual(new Set(ttls), new Set([ttl]));
+    }),
+);
 
-test("a node that is not a member cannot query leases", () =>
-  withCluster(async (_members, network) => {
-    const stranger = network.transport(9);
-    await stranger.start({ receive() {}, unreachable() {} } as never);
-    stranger.addNode(1, "m:1");
-    const request = PeerRequest.encode({ application: new Uint8Array() });
-    await assert.rejects(stranger.request(1, request, 60_000), /node 9 is not a member/);
-    await stranger.close();
-  }));
+integrationTest(
+  "a node that is not a member cannot query leases",
+  () =>
+    withCluster(async (_members, network) => {
+      const stranger = network.transport(9);
+      await stranger.start({ receive() {}, unreachable() {} } as never);
+      stranger.addNode(1, "m:1");
+      const request = PeerRequest.encode({ application: new Uint8Array() });
+      await assert.rejects(stranger.request(1, request, 60_000), /node 9 is not a member/);
+      await stranger.close();
+    }),
+);

@@ -1,15 +1,15 @@
 /** The adapter for bidirectional streams. */
 
-import { test } from "node:test";
 import type { Authenticator } from "../../../../src/server/etcd/auth/authenticator.ts";
 import { duplexMethod } from "../../../../src/server/etcd/rpc/grpc_methods.ts";
 import type { StreamCall } from "../../../../src/server/client_port/mod.ts";
 import { garbageCollector } from "../../../harness/garbage_collector.ts";
 import { until } from "../../../harness/wait.ts";
+import { integrationTest } from "../../../harness/tiers.ts";
 
 const STREAMS = 20;
 
-test("idle streams do not retain their last request", async () => {
+integrationTest("idle streams do not retain their last request", async () => {
   const requests: WeakRef<Uint8Array>[] = [];
   const message = (bytes: Uint8Array) => void requests.push(new WeakRef(bytes));
   const handler = { message, drained() {}, halfClosed() {}, closed() {} };

@@ -30,6 +30,7 @@ import { SqliteNodeStorage } from "../../../../src/storage/sqlite/mod.ts";
 import { MemoryNetwork } from "../../../../src/transport/mod.ts";
 import { LOOPBACK, withServer } from "../support.ts";
 import { until } from "../../../harness/wait.ts";
+import { integrationTest } from "../../../harness/tiers.ts";
 
 /** A single-member cluster with an in-memory Raft log, an on-disk store and a server. */
 interface Member {
@@ -112,201 +113,229 @@ function only(store: KvStore) {
   return pairs[0];
 }
 
-test("a write whose response was lost is retried, applied once and returns the first result", () =>
-  withMember(async ({ store, address, node }) => {
-    const proxy = new Proxy(address);
-    await proxy.open();
-    const session = new EtcdSession();
-    const client = new EtcdClient({ endpoints: [proxy.address], session });
-    try {
-      await client.put("key", "before");
-      proxy.dropsResponses = true;
-      const put = client.put("key", "after", { prevKv: true });
-      await until("the write to be applied", () => store.revision === 3);
-      proxy.cut();
-      const response = await put;
-      assert.equal(response.header.revision, 3);
-      assert.equal(Buffer.from(response.prevKv!.value).toString(), "before");
-      assert.equal(only(store).version, 2);
-      assert.equal(node.status().counters.sessionDuplicates, 1);
-    } finally {
-      client.close();
-      await proxy.close();
-    }
-  }));
-
-test("without a session, a lost response fails the write with mayHaveTakenEffect", () =>
-  withMember(async ({ store, address }) => {
-    const proxy = new Proxy(address);
-    await proxy.open();
-    const client = new EtcdClient({ endpoints: [proxy.address] });
-    try {
-      await client.status();
-      proxy.dropsResponses = true;
-      const put = client.put("key", "value");
-      await until("the write to be applied", () => store.revision === 2);
-      proxy.cut();
-      await assert.rejects(put, (error: EtcdError) => error.mayHaveTakenEffect);
-    } finally {
-      client.close();
-      await proxy.close();
-    }
-  }));
-
-test("deletions and transactions use the session, and endSession() closes it", () =>
-  withMember(async ({ node, store, address }) => {
-    const client = new EtcdClient({ endpoints: [address], session: new EtcdSession() });
-    try {
-      await client.put("a", "1");
-      const { deleted } = await client.delete("a");
-      assert.equal(deleted, 1);
-      const { succeeded } = await client.txn({ compare: [], success: [], failure: [] });
-      assert.equal(succeeded, true);
-      assert.equal(node.status().sessions, 1);
-      assert.equal(node.status().counters.sessionsOpened, 1);
-      await client.endSession();
-      assert.equal(node.status().sessions, 0);
-      assert.equal(store.revision, 3);
-    } finally {
-      client.close();
-    }
-  }));
-
-test("clients that share a session can retry each other's writes", () =>
-  withMember(async ({ node, store, address }) => {
-    const session = new EtcdSession();
-    const clients = [1, 2].map(() => new EtcdClient({ endpoints: [address], session }));
-    try {
-      const write = await session.begin();
-      const first = await clients[0].put("key", "value", { write });
-      const second = await clients[1].put("key", "value", { write });
-      write.end();
-      assert.equal(second.header.revision, first.header.revision);
-      assert.equal(only(store).version, 1);
-      assert.equal(node.status().sessions, 1);
-      await clients[0].put("key", "value");
-      assert.equal(only(store).version, 2);
-    } finally {
-      for (const client of clients) client.close();
-    }
-  }));
-
-test("a client whose session has expired opens another for its next write", () =>
-  withMember(async ({ node, store, address }) => {
-    const session = new EtcdSession();
-    const client = new EtcdClient({ endpoints: [address], session });
-    try {
-      await client.put("key", "1");
-      const write = await session.begin();
-      const position = await write.position(() =>
-        Promise.reject(new Error("the session should already be open"))
-      );
-      write.end();
-      // To the client, a session closed on the server looks like an expired session.
-      await node.closeSessionId(position!.id);
-      assert.equal(node.status().sessions, 0);
-      await client.put("key", "2");
-      assert.equal(only(store).version, 2);
-      assert.equal(node.status().counters.sessionsOpened, 2);
-    } finally {
-      client.close();
-    }
-  }));
-
-test("a user can neither use nor close another user's session", () =>
-  withMember(async ({ node, store, address }) => {
-    const open = new EtcdClient({ endpoints: [address] });
-    for (const user of ["root", "ann"]) {
-      await open.auth.addUser(user, "secret");
-      await open.auth.grantRole(user, "root");
-    }
-    await open.auth.enable();
-    open.close();
-    const clientOf = (user: string, session: EtcdSession) =>
-      new EtcdClient({ endpoints: [address], session, credentials: { user, password: "secret" } });
-    const [own, used, closed] = [new EtcdSession(), new EtcdSession(), new EtcdSession()];
-    const clients = [clientOf("root", own), clientOf("ann", used), clientOf("ann", closed)];
-    try {
-      await clients[0].put("key", "1");
-      const next = await own.begin();
-      const { id } = (await next.position(() =>
-        Promise.reject(new Error("the session should already be open"))
-      ))!;
-      next.end();
-      // If this user could use the session, the write would be dropped as a duplicate.
-      const write = await used.begin();
-      await write.position(() =>
-        Promise.resolve(id)
-      );
-      await clients[1].put("key", "2", { write });
-      assert.equal(only(store).version, 2);
-      const last = await closed.begin();
-      await last.position(() => Promise.resolve(id));
-      last.end();
-      await clients[2].endSession();
-      assert.equal(node.status().sessions, 2);
-      await clients[0].put("key", "3");
-      assert.equal(node.status().counters.sessionsOpened, 2);
-    } finally {
-      for (const client of clients) client.close();
-    }
-  }));
-
-test("a denied session write does not enter the log, and the session stays usable", () =>
-  withMember(async ({ store, address }) => {
-    const clientOf = (user: string) =>
-      new EtcdClient({
-        endpoints: [address],
-        session: new EtcdSession(),
-        credentials: { user, password: "secret" },
-      });
-    const [root, ann] = [clientOf("root"), clientOf("ann")];
-    try {
-      for (const user of ["root", "ann"]) await root.auth.addUser(user, "secret");
-      await root.auth.grantRole("root", "root");
-      await root.auth.enable();
-      // The first write logs in and opens the session.
-      await assert.rejects(ann.put("key", "1"), /permission denied/);
-      const index = store.lastApplied();
-      await assert.rejects(ann.put("key", "2"), /permission denied/);
-      assert.equal(store.lastApplied(), index);
-      await root.auth.grantRole("ann", "root");
-      await ann.put("key", "3");
-      assert.equal(only(store).version, 1);
-    } finally {
-      for (const client of [root, ann]) client.close();
-    }
-  }));
-
-test("a session write whose token is invalidated in flight succeeds after a new login", () =>
-  withMember(async ({ address, node }) => {
-    const open = new EtcdClient({ endpoints: [address] });
-    await open.auth.addUser("root", "secret");
-    await open.auth.grantRole("root", "root");
-    await open.auth.enable();
-    open.close();
-    const propose = node.propose.bind(node);
-    const hashedPassword = await hashPassword("secret", { isOver: false, deadline: Infinity });
-    const request = { name: "root", password: "", hashedPassword };
-    const change = encodeCommand("auth", { method: "UserChangePassword", request });
-    let changes = 0;
-    // Change the password after the server has authenticated the write.
-    node.propose = async (command, options) => {
-      if (options?.session !== undefined && changes++ === 0) {
-        await propose(withCaller(change, MEMBER));
+integrationTest(
+  "a write whose response was lost is retried, applied once and returns the first result",
+  () =>
+    withMember(async ({ store, address, node }) => {
+      const proxy = new Proxy(address);
+      await proxy.open();
+      const session = new EtcdSession();
+      const client = new EtcdClient({ endpoints: [proxy.address], session });
+      try {
+        await client.put("key", "before");
+        proxy.dropsResponses = true;
+        const put = client.put("key", "after", { prevKv: true });
+        await until("the write to be applied", () => store.revision === 3);
+        proxy.cut();
+        const response = await put;
+        assert.equal(response.header.revision, 3);
+        assert.equal(Buffer.from(response.prevKv!.value).toString(), "before");
+        assert.equal(only(store).version, 2);
+        assert.equal(node.status().counters.sessionDuplicates, 1);
+      } finally {
+        client.close();
+        await proxy.close();
       }
-      return await propose(command, options);
-    };
-    const credentials = { user: "root", password: "secret" };
-    const session = new EtcdSession();
-    const client = new EtcdClient({ endpoints: [address], session, credentials });
-    try {
-      await client.put("a", "1");
-      assert.equal((await client.get("a")).kvs[0]?.version, 1);
-    } finally {
-      client.close();
-    }
-  }));
+    }),
+);
+
+integrationTest(
+  "without a session, a lost response fails the write with mayHaveTakenEffect",
+  () =>
+    withMember(async ({ store, address }) => {
+      const proxy = new Proxy(address);
+      await proxy.open();
+      const client = new EtcdClient({ endpoints: [proxy.address] });
+      try {
+        await client.status();
+        proxy.dropsResponses = true;
+        const put = client.put("key", "value");
+        await until("the write to be applied", () => store.revision === 2);
+        proxy.cut();
+        await assert.rejects(put, (error: EtcdError) => error.mayHaveTakenEffect);
+      } finally {
+        client.close();
+        await proxy.close();
+      }
+    }),
+);
+
+integrationTest(
+  "deletions and transactions use the session, and endSession() closes it",
+  () =>
+    withMember(async ({ node, store, address }) => {
+      const client = new EtcdClient({ endpoints: [address], session: new EtcdSession() });
+      try {
+        await client.put("a", "1");
+        const { deleted } = await client.delete("a");
+        assert.equal(deleted, 1);
+        const { succeeded } = await client.txn({ compare: [], success: [], failure: [] });
+        assert.equal(succeeded, true);
+        assert.equal(node.status().sessions, 1);
+        assert.equal(node.status().counters.sessionsOpened, 1);
+        await client.endSession();
+        assert.equal(node.status().sessions, 0);
+        assert.equal(store.revision, 3);
+      } finally {
+        client.close();
+      }
+    }),
+);
+
+integrationTest(
+  "clients that share a session can retry each other's writes",
+  () =>
+    withMember(async ({ node, store, address }) => {
+      const session = new EtcdSession();
+      const clients = [1, 2].map(() => new EtcdClient({ endpoints: [address], session }));
+      try {
+        const write = await session.begin();
+        const first = await clients[0].put("key", "value", { write });
+        const second = await clients[1].put("key", "value", { write });
+        write.end();
+        assert.equal(second.header.revision, first.header.revision);
+        assert.equal(only(store).version, 1);
+        assert.equal(node.status().sessions, 1);
+        await clients[0].put("key", "value");
+        assert.equal(only(store).version, 2);
+      } finally {
+        for (const client of clients) client.close();
+      }
+    }),
+);
+
+integrationTest(
+  "a client whose session has expired opens another for its next write",
+  () =>
+    withMember(async ({ node, store, address }) => {
+      const session = new EtcdSession();
+      const client = new EtcdClient({ endpoints: [address], session });
+      try {
+        await client.put("key", "1");
+        const write = await session.begin();
+        const position = await write.position(() =>
+          Promise.reject(new Error("the session should already be open"))
+        );
+        write.end();
+        // To the client, a session closed on the server looks like an expired session.
+        await node.closeSessionId(position!.id);
+        assert.equal(node.status().sessions, 0);
+        await client.put("key", "2");
+        assert.equal(only(store).version, 2);
+        assert.equal(node.status().counters.sessionsOpened, 2);
+      } finally {
+        client.close();
+      }
+    }),
+);
+
+integrationTest(
+  "a user can neither use nor close another user's session",
+  () =>
+    withMember(async ({ node, store, address }) => {
+      const open = new EtcdClient({ endpoints: [address] });
+      for (const user of ["root", "ann"]) {
+        await open.auth.addUser(user, "secret");
+        await open.auth.grantRole(user, "root");
+      }
+      await open.auth.enable();
+      open.close();
+      const clientOf = (user: string, session: EtcdSession) =>
+        new EtcdClient({
+          endpoints: [address],
+          session,
+          credentials: { user, password: "secret" },
+        });
+      const [own, used, closed] = [new EtcdSession(), new EtcdSession(), new EtcdSession()];
+      const clients = [clientOf("root", own), clientOf("ann", used), clientOf("ann", closed)];
+      try {
+        await clients[0].put("key", "1");
+        const next = await own.begin();
+        const { id } = (await next.position(() =>
+          Promise.reject(new Error("the session should already be open"))
+        ))!;
+        next.end();
+        // If this user could use the session, the write would be dropped as a duplicate.
+        const write = await used.begin();
+        await write.position(() =>
+          Promise.resolve(id)
+        );
+        await clients[1].put("key", "2", { write });
+        assert.equal(only(store).version, 2);
+        const last = await closed.begin();
+        await last.position(() => Promise.resolve(id));
+        last.end();
+        await clients[2].endSession();
+        assert.equal(node.status().sessions, 2);
+        await clients[0].put("key", "3");
+        assert.equal(node.status().counters.sessionsOpened, 2);
+      } finally {
+        for (const client of clients) client.close();
+      }
+    }),
+);
+
+integrationTest(
+  "a denied session write does not enter the log, and the session stays usable",
+  () =>
+    withMember(async ({ store, address }) => {
+      const clientOf = (user: string) =>
+        new EtcdClient({
+          endpoints: [address],
+          session: new EtcdSession(),
+          credentials: { user, password: "secret" },
+        });
+      const [root, ann] = [clientOf("root"), clientOf("ann")];
+      try {
+        for (const user of ["root", "ann"]) await root.auth.addUser(user, "secret");
+        await root.auth.grantRole("root", "root");
+        await root.auth.enable();
+        // The first write logs in and opens the session.
+        await assert.rejects(ann.put("key", "1"), /permission denied/);
+        const index = store.lastApplied();
+        await assert.rejects(ann.put("key", "2"), /permission denied/);
+        assert.equal(store.lastApplied(), index);
+        await root.auth.grantRole("ann", "root");
+        await ann.put("key", "3");
+        assert.equal(only(store).version, 1);
+      } finally {
+        for (const client of [root, ann]) client.close();
+      }
+    }),
+);
+
+integrationTest(
+  "a session write whose token is invalidated in flight succeeds after a new login",
+  () =>
+    withMember(async ({ address, node }) => {
+      const open = new EtcdClient({ endpoints: [address] });
+      await open.auth.addUser("root", "secret");
+      await open.auth.grantRole("root", "root");
+      await open.auth.enable();
+      open.close();
+      const propose = node.propose.bind(node);
+      const hashedPassword = await hashPassword("secret", { isOver: false, deadline: Infinity });
+      const request = { name: "root", password: "", hashedPassword };
+      const change = encodeCommand("auth", { method: "UserChangePassword", request });
+      let changes = 0;
+      // Change the password after the server has authenticated the write.
+      node.propose = async (command, options) => {
+        if (options?.session !== undefined && changes++ === 0) {
+          await propose(withCaller(change, MEMBER));
+        }
+        return await propose(command, options);
+      };
+      const credentials = { user: "root", password: "secret" };
+      const session = new EtcdSession();
+      const client = new EtcdClient({ endpoints: [address], session, credentials });
+      try {
+        await client.put("a", "1");
+        assert.equal((await client.get("a")).kvs[0]?.version, 1);
+      } finally {
+        client.close();
+      }
+    }),
+);
 
 test("the client falls back to plain writes on a server without sessions", () =>
   withServer(async ({ address, store, node }) => {
@@ -340,7 +369,7 @@ test("begin() waits until the sequence number is within the session window", asy
   assert.equal(later, 2);
 });
 
-test("a malformed session ID is rejected", () =>
+integrationTest("a malformed session ID is rejected", () =>
   withMember(async ({ address }) => {
     const session = new EtcdSession();
     const client = new EtcdClient({ endpoints: [address], session });
@@ -353,7 +382,7 @@ test("a malformed session ID is rejected", () =>
     }
   }));
 
-test("sessions, cached results and store data survive a restart together", async () => {
+integrationTest("sessions, cached results and store data survive a restart together", async () => {
   const directory = mkdtempSync(join(tmpdir(), "flaredb-sessions-"));
   try {
     const command = encodeCommand("put", putRequest({ key: Uint8Array.of(1), prevKv: true }));

@@ -4,7 +4,6 @@ import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { test } from "node:test";
 import * as api from "@opentelemetry/api";
 import {
   InMemorySpanExporter,
@@ -20,6 +19,7 @@ import { createEntry, createMessage, type Message } from "../../../../src/raft/m
 import { MemoryNodeStorage } from "../../../../src/storage/mod.ts";
 import { MemoryNetwork } from "../../../../src/transport/mod.ts";
 import { until } from "../../../harness/wait.ts";
+import { integrationTest } from "../../../harness/tiers.ts";
 
 const PARENT = { trace: "0af7651916cd43dd8448eb211c80319c", span: "b7ad6b7169203331" };
 const HEADERS = { traceparent: `00-${PARENT.trace}-${PARENT.span}-01` };
@@ -48,7 +48,7 @@ async function assertSpans(expected: readonly string[]): Promise<void> {
   assert.deepEqual(await spansOfClient(expected.length), expected);
 }
 
-test("a client's trace continues through the called member to the leader", async () => {
+integrationTest("a client's trace continues through the called member to the leader", async () => {
   const directory = mkdtempSync(join(tmpdir(), "flaredb-tracing-"));
   const ports = await reservePorts(6);
   const addressOf = (at: number) => `127.0.0.1:${ports[at]}`;
@@ -126,65 +126,68 @@ test("a client's trace continues through the called member to the leader", async
   }
 });
 
-test("a corrupt trace context is ignored, and its Raft message is still processed", async () => {
-  const network = new MemoryNetwork();
-  let corrupt = (context: Uint8Array | undefined) => context;
-  const corrupted = (message: Message): Message => {
-    const { type, entries, context } = message;
-    if (type === "propose") return createMessage({ ...message, context: corrupt(context) });
-    if (type !== "read-index") return message;
-    const entry = createEntry({ ...entries[0], context: corrupt(entries[0]!.context) });
-    return createMessage({ ...message, entries: [entry] });
-  };
-  const tracing = new Tracing(api);
-  const nodes = await Promise.all([1, 2].map((nodeId) => {
-    const transport = network.transport(nodeId);
-    const send = transport.send.bind(transport);
-    transport.send = (to, batch) =>
-      send(to, batch.map((item) => ({ ...item, message: corrupted(item.message) })));
-    return Node.open({
-      id: nodeId,
-      storage: new MemoryNodeStorage({ cluster: "corrupt", id: nodeId }),
-      transport: tracing.transport(transport),
-      observer: tracing.observer,
-      regions: [{
-        machine: { apply: () => 1, snapshot: () => new Uint8Array(), restore() {} },
-        members: [1, 2].map((peerId) => ({ peerId, address: "memory:1" })),
-      }],
-    });
-  }));
-  try {
-    await nodes[0]!.read();
-    const follower = tracing.node(nodes.find((node) => node.status().role === "follower")!);
-    const client = api.propagation.extract(api.ROOT_CONTEXT, HEADERS);
-    const namesWith = async (bytes: Uint8Array | undefined, count: number) => {
-      corrupt = (original) => bytes ?? original;
-      await api.context.with(client, async () => {
-        await follower.propose(Uint8Array.of(1));
-        await follower.read();
-      });
-      return (await spansOfClient(count)).map((span) => span.split(" of ")[0]);
+integrationTest(
+  "a corrupt trace context is ignored, and its Raft message is still processed",
+  async () => {
+    const network = new MemoryNetwork();
+    let corrupt = (context: Uint8Array | undefined) => context;
+    const corrupted = (message: Message): Message => {
+      const { type, entries, context } = message;
+      if (type === "propose") return createMessage({ ...message, context: corrupt(context) });
+      if (type !== "read-index") return message;
+      const entry = createEntry({ ...entries[0], context: corrupt(entries[0]!.context) });
+      return createMessage({ ...message, entries: [entry] });
     };
-    const own = ["raft apply", "raft commit"];
-    const traced = [...own, "raft propose", "raft read", "raft read-index"];
-    assert.deepEqual(await namesWith(undefined, traced.length), traced);
-    const encode = (entry: number, value: string) =>
-      TraceContexts.encode({ contexts: [{ entry, headers: [{ name: "traceparent", value }] }] });
-    for (
-      const context of [
-        Buffer.from([0xff, 0]),
-        encode(0, HEADERS.traceparent).subarray(0, 25),
-        Buffer.from("7"),
-        TraceContexts.encode({ contexts: [{}] }),
-        encode(9, HEADERS.traceparent),
-        encode(0, ""),
-        encode(0, "00-0-0-01"),
-      ]
-    ) {
-      const untraced = [...own, "raft read"];
-      assert.deepEqual(await namesWith(context, untraced.length), untraced, context.join());
+    const tracing = new Tracing(api);
+    const nodes = await Promise.all([1, 2].map((nodeId) => {
+      const transport = network.transport(nodeId);
+      const send = transport.send.bind(transport);
+      transport.send = (to, batch) =>
+        send(to, batch.map((item) => ({ ...item, message: corrupted(item.message) })));
+      return Node.open({
+        id: nodeId,
+        storage: new MemoryNodeStorage({ cluster: "corrupt", id: nodeId }),
+        transport: tracing.transport(transport),
+        observer: tracing.observer,
+        regions: [{
+          machine: { apply: () => 1, snapshot: () => new Uint8Array(), restore() {} },
+          members: [1, 2].map((peerId) => ({ peerId, address: "memory:1" })),
+        }],
+      });
+    }));
+    try {
+      await nodes[0]!.read();
+      const follower = tracing.node(nodes.find((node) => node.status().role === "follower")!);
+      const client = api.propagation.extract(api.ROOT_CONTEXT, HEADERS);
+      const namesWith = async (bytes: Uint8Array | undefined, count: number) => {
+        corrupt = (original) => bytes ?? original;
+        await api.context.with(client, async () => {
+          await follower.propose(Uint8Array.of(1));
+          await follower.read();
+        });
+        return (await spansOfClient(count)).map((span) => span.split(" of ")[0]);
+      };
+      const own = ["raft apply", "raft commit"];
+      const traced = [...own, "raft propose", "raft read", "raft read-index"];
+      assert.deepEqual(await namesWith(undefined, traced.length), traced);
+      const encode = (entry: number, value: string) =>
+        TraceContexts.encode({ contexts: [{ entry, headers: [{ name: "traceparent", value }] }] });
+      for (
+        const context of [
+          Buffer.from([0xff, 0]),
+          encode(0, HEADERS.traceparent).subarray(0, 25),
+          Buffer.from("7"),
+          TraceContexts.encode({ contexts: [{}] }),
+          encode(9, HEADERS.traceparent),
+          encode(0, ""),
+          encode(0, "00-0-0-01"),
+        ]
+      ) {
+        const untraced = [...own, "raft read"];
+        assert.deepEqual(await namesWith(context, untraced.length), untraced, context.join());
+      }
+    } finally {
+      await Promise.all(nodes.map((node) => node.stop()));
     }
-  } finally {
-    await Promise.all(nodes.map((node) => node.stop()));
-  }
-});
+  },
+);

@@ -11,6 +11,7 @@ import { fileURLToPath } from "node:url";
 import { KvStore, MEMBER, rangeRequest } from "../../../../src/server/kv/mod.ts";
 import { bytes, collect, put, streamOf, text, withStore } from "../support.ts";
 import { withDirectory } from "../../../harness/temporary_directory.ts";
+import { integrationTest } from "../../../harness/tiers.ts";
 
 const everything = rangeRequest({ key: bytes("\0"), rangeEnd: bytes("\0") });
 const PROGRAM = fileURLToPath(new URL("./restore_process.ts", import.meta.url));
@@ -31,37 +32,40 @@ async function snapshotOf(store: KvStore): Promise<Uint8Array> {
   return Buffer.concat(await collect(store.snapshot()));
 }
 
-test("a process killed during a restore leaves either the old or the new state", () =>
-  withDirectory((directory) =>
-    withStore((a) =>
-      withStore(async (b) => {
-        fill(a, "a");
-        fill(b, "b");
-        put(b, "more", "b");
-        const file = join(directory, "b.snapshot");
-        writeFileSync(file, await snapshotOf(b));
-        const whole = [contentOf(a), contentOf(b)];
-        const runs = process.versions.deno === undefined ? [] : ["run", "-A", "--no-check"];
-        const states: number[] = [];
-        for (let step = 0;; step++) {
-          const initial = KvStore.open({ directory });
-          await initial.restore(a.snapshot(), a.lastApplied());
-          initial.close();
-          const args = [...runs, PROGRAM, directory, file, `${b.lastApplied()}`, `${step}`];
-          const child = spawn(process.execPath, args, { stdio: ["ignore", "ignore", "inherit"] });
-          const [code, signal] = await once(child, "exit");
-          if (code === 0) break;
-          assert.equal(signal, "SIGKILL");
-          const store = KvStore.open({ directory });
-          states.push(whole.indexOf(contentOf(store)));
-          put(store, "still", "writable");
-          store.close();
-          assert.deepEqual(readdirSync(directory).sort(), ["b.snapshot", "kv.db"]);
-        }
-        assert.match(states.join(""), /^0{4,}1+$/, "the old state, then the new one");
-      })
-    )
-  ));
+integrationTest(
+  "a process killed during a restore leaves either the old or the new state",
+  () =>
+    withDirectory((directory) =>
+      withStore((a) =>
+        withStore(async (b) => {
+          fill(a, "a");
+          fill(b, "b");
+          put(b, "more", "b");
+          const file = join(directory, "b.snapshot");
+          writeFileSync(file, await snapshotOf(b));
+          const whole = [contentOf(a), contentOf(b)];
+          const runs = process.versions.deno === undefined ? [] : ["run", "-A", "--no-check"];
+          const states: number[] = [];
+          for (let step = 0;; step++) {
+            const initial = KvStore.open({ directory });
+            await initial.restore(a.snapshot(), a.lastApplied());
+            initial.close();
+            const args = [...runs, PROGRAM, directory, file, `${b.lastApplied()}`, `${step}`];
+            const child = spawn(process.execPath, args, { stdio: ["ignore", "ignore", "inherit"] });
+            const [code, signal] = await once(child, "exit");
+            if (code === 0) break;
+            assert.equal(signal, "SIGKILL");
+            const store = KvStore.open({ directory });
+            states.push(whole.indexOf(contentOf(store)));
+            put(store, "still", "writable");
+            store.close();
+            assert.deepEqual(readdirSync(directory).sort(), ["b.snapshot", "kv.db"]);
+          }
+          assert.match(states.join(""), /^0{4,}1+$/, "the old state, then the new one");
+        })
+      )
+    ),
+);
 
 test("opening the store removes the files of an interrupted restore", () =>
   withDirectory((directory) => {

@@ -15,6 +15,7 @@ import {
 } from "../../../../src/storage/sqlite/mod.ts";
 import { StorageChild } from "../child.ts";
 import { withDirectory } from "../../../harness/temporary_directory.ts";
+import { integrationTest } from "../../../harness/tiers.ts";
 
 /** Long timeout, because the test starts a child process. */
 const SLOW = { timeout: 300_000 };
@@ -126,7 +127,7 @@ test("verify and dump read the WAL after a crash without modifying it", () =>
     assert.deepEqual(first, { kind: "problem", problem: corrupted.problems[0], omitted: 0 });
   }));
 
-test(
+integrationTest(
   "verify and dump say that a running node must be stopped",
   SLOW,
   () =>
