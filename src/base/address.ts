@@ -183,7 +183,8 @@ export function isLoopback(host: string): boolean {
 
 /** Normalizes a host with the URL parser: `127.1` becomes `127.0.0.1`. */
 function canonicalHost(host: string): string {
-  // The URL parser and the resolver may interpret other characters differently.
+  // The URL parser and the resolver may interpret other characters differently, so the host that is
+  // checked might not be the one that is dialed.
   if (!/^[\w.:-]+$/.test(host)) return "";
   const url = `http://${host.includes(":") ? `[${host}]` : host}`;
   return URL.canParse(url) ? new URL(url).hostname : "";

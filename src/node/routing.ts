@@ -243,7 +243,7 @@ export class Router implements TransportHandler {
       if (peer.isRemoved(from)) return `${describe("peer", from)} was removed`;
     }
     if (this.#hasNoKnownMembers(region)) {
-      // A joining replica with no configured members has nobody to ask about the sender, so it
+      // A joining replica with no configured members cannot verify the sender, so it
       // would reject its leader forever. It has no data to put at risk.
       directory.learn(regionId, from, fromNodeId);
       return undefined;

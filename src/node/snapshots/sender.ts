@@ -191,7 +191,7 @@ export class SnapshotSender {
       return false;
     }
     // The recipient may have died while the snapshot was queued. Opening it would cost a snapshot
-    // of the state that nobody receives.
+    // of the state that is never delivered.
     if (!isRecipientAlive(queued)) return false;
     const current = message.snapshot!.metadata;
     const stored = region.storedSnapshotFor(message.to);
