@@ -4,6 +4,7 @@ import { test } from "node:test";
 import { Registry } from "prom-client";
 import { initCluster, openMultiRegion, type TransportSettings } from "../../../mod.ts";
 import { addressOf, Sum, withMemoryReplicas } from "./memory_replicas.ts";
+import { catchUpBySnapshot } from "./snapshot_scenario.ts";
 
 test("open() keeps names and metrics with a custom storage and transport", () =>
   withMemoryReplicas(async (replicas) => {
@@ -115,3 +116,5 @@ test("openMultiRegion() reopens its regions from a custom storage", () =>
       await replicas.run(node.stop());
     }
   }));
+
+test("a cluster in memory compacts its log and catches up by snapshot", catchUpBySnapshot);
