@@ -78,14 +78,14 @@ const MODULES = {
   "server/proto": server([]),
   "server/pki": server([], ["asn1js", "pkijs", "ipaddr.js"]),
   "server/client_port": server(["base"]),
-  "server/channel": server(["client_port/metadata.ts"], ["@grpc/grpc-js"]),
+  "server/channel": server(["base", "client_port/metadata.ts"], ["@grpc/grpc-js"]),
   "server/kv": server(["base", "proto"], ["@flatten-js/interval-tree"]),
   "server/backup": server(["proto", "kv"]),
   "server/etcd": server(
     ["base", "proto", "pki/client_name.ts", "client_port", "channel", "kv"],
     ["@opentelemetry/api", "jose", "lru-cache", "p-limit", "prom-client", "protobufjs"],
   ),
-  "server/admin": server(["client_port", "etcd"]),
+  "server/admin": server(["base", "client_port", "etcd"]),
   "server/dashboard/ui": {
     // The page is bundled for browsers, which cannot load the internal entry points.
     imports: ["server/dashboard/member_reports.ts", "raft/quorum/majority.ts"],

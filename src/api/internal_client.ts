@@ -23,11 +23,5 @@ export {
   channelTarget,
   ClosableCredentials,
 } from "../transport/net/channel_options.ts";
-export {
-  CallRejection,
-  GRPC_STATUS_NAMES,
-  GrpcStatus,
-  grpcStatusName,
-} from "../transport/net/status.ts";
 export { certificateIsForHost, certificateNames } from "../transport/tls/node_name.ts";
 export { readCertificateFile } from "../transport/tls/read_file.ts";

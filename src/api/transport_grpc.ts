@@ -18,11 +18,11 @@
  * @module
  */
 
-export { CertificateFiles } from "../transport/tls/mod.ts";
+export { CertificateError, CertificateFiles } from "../transport/tls/mod.ts";
 export { GrpcTransport } from "../transport/grpc/mod.ts";
 
 export type * from "./types/transport.ts";
-export type { Logger } from "../raft/mod.ts";
+export type { Logger, RaftError } from "../raft/mod.ts";
 export type {
   CertificateFilesOptions,
   Certificates,

@@ -77,13 +77,6 @@ export function isAddress(text: string): boolean {
   return parts.length <= ENDPOINTS_MAX && parts.every((part) => parseEndpoint(part) !== undefined);
 }
 
-/** Returns the endpoints as URLs. Those without a scheme get `https` if `hasTls`, else `http`. */
-export function urlsOf(addresses: string | readonly string[], hasTls: boolean): string[] {
-  return endpointsOf(addresses).map(({ text, isSecure }) =>
-    isSecure === undefined ? `${hasTls ? "https" : "http"}://${text}` : text
-  );
-}
-
 /** Replaces the port of a TCP endpoint. Returns a Unix socket unchanged. */
 export function withPort(text: string, port: number): string {
   return parseEndpoint(text)?.port === undefined ? text : text.replace(/:\d+\/?$/, `:${port}`);

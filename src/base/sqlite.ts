@@ -42,6 +42,15 @@ export interface Connection {
   /** Executes one statement. Unlike the driver's `exec`, reports error codes on all runtimes. */
   run(sql: string, ...parameters: SqlParameter[]): void;
   /**
+   * Selects a WAL or an in-memory rollback journal, and verifies the result. SQLite silently falls
+   * back from an unsupported journal mode, which would weaken durability.
+   */
+  useJournal(mode: "wal" | "memory"): void;
+  /** Returns the names of schema objects that differ from those defined by the `created` SQL. */
+  changedTables(created: readonly string[]): string[];
+  /** Runs SQLite's integrity check, and describes the problems that it finds. */
+  integrityProblems(): string[];
+  /**
    * Prevents the WAL checkpoint on close. After a failed WAL sync, the next sync would falsely
    * succeed, and a checkpoint would copy frames that exist only in the page cache.
    */
@@ -79,10 +88,13 @@ export function connect(path: string | URL, options: ConnectionOptions = {}): Co
   connection.exec(`PRAGMA busy_timeout = ${timeout}`);
   let open = true;
   let keepsLog = false;
-  return {
+  const database: Connection = {
     driver: connection,
     prepare: (sql) => prepare(connection, sql),
     run: (sql, ...parameters) => prepare(connection, sql).run(...parameters),
+    useJournal: (mode) => useJournal(database, mode),
+    changedTables: (created) => changedTables(database, created),
+    integrityProblems: () => integrityProblems(database),
     keepLog: () => void (keepsLog = true),
     close: () => {
       if (!open) return;
@@ -91,6 +103,7 @@ export function connect(path: string | URL, options: ConnectionOptions = {}): Co
       else connection.close();
     },
   };
+  return database;
 }
 
 /** Opens a database, calls `use` and closes the database. */
@@ -110,8 +123,7 @@ export function whileConnected<T>(
 const DEFINITIONS_SQL = "SELECT name, type || ' ' || tbl_name || ' ' || ifnull(sql, '') " +
   "FROM sqlite_schema ORDER BY name";
 
-/** Returns the names of schema objects that differ from those defined by the `created` SQL. */
-export function changedTables(database: Connection, created: readonly string[]): string[] {
+function changedTables(database: Connection, created: readonly string[]): string[] {
   const definitions = (from: Connection) =>
     new Map(from.prepare(DEFINITIONS_SQL).all() as [SqlValue, SqlValue][]);
   return whileConnected(":memory:", {}, (pristine) => {
@@ -125,8 +137,7 @@ export function changedTables(database: Connection, created: readonly string[]):
 /** Maximum number of errors requested from SQLite's `integrity_check`. */
 const PAGE_PROBLEMS_MAX = 20;
 
-/** Runs SQLite's integrity check, and describes the problems that it finds. */
-export function integrityProblems(database: Connection): string[] {
+function integrityProblems(database: Connection): string[] {
   return database.prepare(`PRAGMA integrity_check(${PAGE_PROBLEMS_MAX})`).all()
     .filter(([found]) => found !== "ok")
     .map(([found]) => `SQLite's integrity check reports: ${String(found).replaceAll("\n", " ")}`);
@@ -287,11 +298,7 @@ export function sizeLimit(bytesMax: number): string {
   return `PRAGMA max_page_count = ${Math.max(1, Math.floor(bytesMax / PAGE_BYTES))}`;
 }
 
-/**
- * Selects a WAL or an in-memory rollback journal, and verifies the result. SQLite silently falls
- * back from an unsupported journal mode, which would weaken durability.
- */
-export function useJournal(database: Connection, mode: "wal" | "memory"): void {
+function useJournal(database: Connection, mode: "wal" | "memory"): void {
   // Read all rows: SQLite commits the journal mode change after returning the first row, so
   // stopping there would hide a failure.
   const found = database.prepare(`PRAGMA journal_mode = ${mode}`).all()[0]?.[0];

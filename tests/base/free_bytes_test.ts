@@ -1,7 +1,8 @@
 import { test } from "node:test";
 import assert from "node:assert/strict";
 import { decodeSnapshotFrame, encodeSnapshotFrame } from "../../src/transport/wire/mod.ts";
-import { freeBytes, freeWritten } from "../../src/base/free_bytes.ts";
+import { freeBytes } from "../../src/base/free_bytes.ts";
+import { freeWritten } from "../../src/server/client_port/free_written.ts";
 
 test("freeBytes() detaches large buffers, but not shared or small buffers", () => {
   const alone = new Uint8Array(8192).fill(1);

@@ -56,3 +56,4 @@ export type {
 } from "../../node/mod.ts";
 export type { Logger, Role } from "../../raft/mod.ts";
 export type { TransportCounters } from "../../transport/mod.ts";
+export type { DigestChunk } from "../../node/contract/state_machine.ts";

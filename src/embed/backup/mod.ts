@@ -6,7 +6,6 @@
  * @module
  */
 
-export { timeOf } from "../../node/mod.ts";
 export {
   checkRecovery,
   inspectSurvivor,
@@ -32,3 +31,4 @@ export {
   verifyWith,
 } from "./verify.ts";
 export { openBackup } from "../../storage/directory/mod.ts";
+export { dumpDataDirectory } from "./dump.ts";

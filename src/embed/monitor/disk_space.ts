@@ -61,7 +61,7 @@ export class DiskSpaceMonitor {
 }
 
 /** Returns the free and total bytes of the file system that contains `directory`. */
-export async function readSpace(directory: string): Promise<{ free: number; total: number }> {
+async function readSpace(directory: string): Promise<{ free: number; total: number }> {
   const { bavail, blocks, bsize } = await statfs(directory);
   return { free: bavail * bsize, total: blocks * bsize };
 }

@@ -15,7 +15,7 @@ import {
   raftMetrics,
   registerMetrics,
 } from "../monitor/mod.ts";
-import { type Node, StoppedError } from "../../node/mod.ts";
+import { type Divergence, type Node, StoppedError } from "../../node/mod.ts";
 import { ConfigError, type Logger, SILENT_LOGGER } from "../../raft/mod.ts";
 import {
   CertificateFiles,
@@ -35,6 +35,8 @@ export interface AdminTarget {
   readonly isMultiRegion: boolean;
   /** Returns whether a multi-region node has a connection to another node. */
   readonly isConnected: (nodeId: number) => boolean;
+  /** Returns the divergence findings of all regions. */
+  readonly divergences: () => Divergence[];
   /** Cluster name. */
   readonly cluster: string;
   /** Data directory, if the node has one. */
@@ -156,7 +158,12 @@ export class Monitoring {
       transport.connectedMs === undefined || transport.connectedMs(nodeId) !== undefined;
     const target = { node, isMultiRegion, isConnected, cluster, data, tls, insecure, logger };
     this.#cleanups.push(
-      await admin.serve({ ...target, counters, durations }),
+      await admin.serve({
+        ...target,
+        counters,
+        durations,
+        divergences: () => allDivergences(node),
+      }),
     );
   }
 

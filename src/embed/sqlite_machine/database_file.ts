@@ -24,13 +24,7 @@ import {
   rewriteFile,
   syncDirectory,
 } from "../../base/files.ts";
-import {
-  connect,
-  type Connection,
-  PAGE_BYTES,
-  useJournal,
-  writeSettings,
-} from "../../base/sqlite.ts";
+import { connect, type Connection, PAGE_BYTES, writeSettings } from "../../base/sqlite.ts";
 import { type SnapshotChunks, StateMachineError } from "../../node/mod.ts";
 import { errorMessage } from "../../base/error_message.ts";
 import { DiskThread } from "../../base/disk_thread.ts";
@@ -94,7 +88,7 @@ export class DatabaseFile {
       this.#closers.push(connection.close);
       this.writer = connection.driver;
       this.run(`PRAGMA page_size = ${PAGE_BYTES}`);
-      useJournal(connection, "wal");
+      connection.useJournal("wal");
       for (const sql of SETTINGS) this.run(sql);
       this.run(`PRAGMA journal_size_limit = ${WAL_BYTES_MAX}`);
       this.run("SELECT count(*) FROM sqlite_schema");

@@ -5,12 +5,12 @@
  */
 
 import { TOO_NEW_ADVICE } from "../../base/library_version.ts";
-import { type Connection, integrityProblems } from "../../base/sqlite.ts";
+import type { Connection } from "../../base/sqlite.ts";
 import { METADATA_VERSION } from "./metadata.ts";
 
 /** Reports structural corruption and returns the applied index. Throws if it is unreadable. */
 export function verifyDatabase(database: Connection, report: (problem: string) => void): number {
-  for (const problem of integrityProblems(database)) report(problem);
+  for (const problem of database.integrityProblems()) report(problem);
   if (database.prepare("SELECT 1 FROM sqlite_schema").all().length === 0) return 0;
   const [row] = database.prepare("SELECT json, format FROM _flaredb_state").all();
   if (row && row[1] !== METADATA_VERSION) {

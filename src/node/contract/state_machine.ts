@@ -67,7 +67,6 @@ export interface Codec<Value = unknown> {
 /**
  * Part of a state's canonical form, or the name of the table that the following chunks belong to. A
  * finding lists the tables that differ.
- * @ignore
  */
 export type DigestChunk = Uint8Array | string | { readonly table: string };
 

@@ -44,9 +44,6 @@ const codec = /* @__PURE__ */ bundle(() => ({
   "flaredb.raft.v1.EntryFields": {"fields":{"session":{"id":1,"type":"bytes"}},"oneofs":{"_session":{"oneof":["session"]}}},
   "flaredb.raft.v1.ConfChangeContext": {"fields":{"proposer":{"id":1,"type":"uint64"},"epoch":{"id":2,"type":"uint64"},"sequence":{"id":3,"type":"uint64"},"members":{"id":4,"type":".flaredb.raft.v1.Member","rule":"repeated"},"versions":{"id":5,"type":".flaredb.raft.v1.Versions"},"isFinal":{"id":6,"type":"bool","options":{"protoName":"is_final"}},"repairs":{"id":7,"type":".flaredb.raft.v1.Repairs"}}},
   "flaredb.raft.v1.SnapshotContext": {"fields":{"sources":{"id":1,"type":"uint64","rule":"repeated"},"isDisputed":{"id":2,"type":"bool","options":{"protoName":"is_disputed"}},"isNeeded":{"id":3,"type":"bool","options":{"protoName":"is_needed"}}}},
-  "flaredb.raft.v1.TraceContexts": {"fields":{"contexts":{"id":1,"type":".flaredb.raft.v1.TraceContext","rule":"repeated"}}},
-  "flaredb.raft.v1.TraceContext": {"fields":{"entry":{"id":1,"type":"uint32"},"headers":{"id":2,"type":".flaredb.raft.v1.TraceHeader","rule":"repeated"}}},
-  "flaredb.raft.v1.TraceHeader": {"fields":{"name":{"id":1,"type":"string"},"value":{"id":2,"type":"string"}}},
   "flaredb.raft.v1.ComparisonRequest": {"fields":{"queries":{"id":1,"type":".flaredb.raft.v1.ComparisonQuery","rule":"repeated"}}},
   "flaredb.raft.v1.ComparisonQuery": {"fields":{"regionId":{"id":1,"type":"uint64","options":{"protoName":"region_id"}},"peerId":{"id":2,"type":"uint64","options":{"protoName":"peer_id"}},"firstIndex":{"id":3,"type":"uint64","options":{"protoName":"first_index"}},"lastIndex":{"id":4,"type":"uint64","options":{"protoName":"last_index"}},"digestIndex":{"id":5,"type":"uint64","options":{"protoName":"digest_index"}},"urgent":{"id":6,"type":"bool"},"detailIndex":{"id":7,"type":"uint64","options":{"protoName":"detail_index"}}}},
   "flaredb.raft.v1.ComparisonResponse": {"fields":{"reports":{"id":1,"type":".flaredb.raft.v1.ComparisonReport","rule":"repeated"}}},
@@ -577,30 +574,6 @@ export interface SnapshotContext {
 }
 /** @ignore */
 export const SnapshotContext: Codec<SnapshotContext> = /* @__PURE__ */ codec(".flaredb.raft.v1.SnapshotContext");
-
-/** Distributed tracing data, carried in `Message.context` of a MsgPropose and in `Entry.context` of a MsgReadIndex. */
-export interface TraceContexts {
-  /** `flaredb.raft.v1.TraceContexts.contexts`. */
-  readonly contexts: readonly TraceContext[];
-}
-/** @ignore */
-export const TraceContexts: Codec<TraceContexts> = /* @__PURE__ */ codec(".flaredb.raft.v1.TraceContexts");
-
-/** `flaredb.raft.v1.TraceContext`. */
-export interface TraceContext {
-  /** Position of the traced entry in `Message.entries`. */
-  readonly entry: number;
-  /** Propagation headers, such as `traceparent` of W3C Trace Context. */
-  readonly headers: readonly TraceHeader[];
-}
-
-/** `flaredb.raft.v1.TraceHeader`. */
-export interface TraceHeader {
-  /** `flaredb.raft.v1.TraceHeader.name`. */
-  readonly name: string;
-  /** `flaredb.raft.v1.TraceHeader.value`. */
-  readonly value: string;
-}
 
 /** Asks for the outcomes and digests of replicas. See docs/contributing/divergence.md. */
 export interface ComparisonRequest {

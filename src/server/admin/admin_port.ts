@@ -13,7 +13,6 @@ import {
   checkReachable,
   isLocal,
   type OptionNames,
-  urlsOf,
 } from "../../api/internal.ts";
 import type { AdminPort } from "../../../mod.ts";
 import { serveAdmin } from "../etcd/admin_server.ts";
@@ -22,6 +21,7 @@ import { CallRejection, GrpcStatus } from "../client_port/mod.ts";
 import { ConfigError } from "../../api/raft.ts";
 import type { Certificates, CertificateSource } from "../../api/transport_grpc.ts";
 import { multiRegionView } from "./multi_region.ts";
+import { urlsOf } from "../base/urls.ts";
 
 /** Maximum backup bytes per gRPC message. A state machine's chunks can have any size. */
 const MESSAGE_BYTES = 512 * 1024;

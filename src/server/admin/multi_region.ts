@@ -5,7 +5,7 @@
  * @module
  */
 
-import { type AdminTarget, allDivergences, majorityOf, urlsOf } from "../../api/internal.ts";
+import { type AdminTarget, majorityOf } from "../../api/internal.ts";
 import {
   type AdminServerOptions,
   describeFinding,
@@ -15,6 +15,7 @@ import {
 } from "../etcd/admin_server.ts";
 import { CallRejection, GrpcStatus } from "../client_port/mod.ts";
 import { RaftError } from "../../api/raft.ts";
+import { urlsOf } from "../base/urls.ts";
 
 type Node = AdminTarget["node"];
 
@@ -59,7 +60,7 @@ export function multiRegionView(
     },
     regions: {
       summary: () => node.summary(),
-      divergences: () => allDivergences(node),
+      divergences: target.divergences,
       problems: () => problemsOf(target),
       check: (timeoutMs, call) => checkRegions(node, timeoutMs, call),
       rebuild: (request, timeoutMs) => rebuildRegions(node, request, timeoutMs),

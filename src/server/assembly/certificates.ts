@@ -4,15 +4,11 @@
  * @module
  */
 
-import { readFileSync } from "node:fs";
 import { dirname } from "node:path";
 import {
   certificateDnsNames,
-  CertificateError,
-  certificateExpiryMs,
   certificateIsForHost,
   certificateNames,
-  checkCertificates,
   createPrivateFile,
   endpointsOf,
   EXPIRY_WARNING_DAYS,
@@ -21,7 +17,12 @@ import {
   parseNodeName,
 } from "../../api/internal.ts";
 import type { EtcdServerTls } from "../etcd/mod.ts";
-import { CertificateFiles, type NamedMember, type TlsOptions } from "../../api/transport_grpc.ts";
+import {
+  CertificateError,
+  CertificateFiles,
+  type NamedMember,
+  type TlsOptions,
+} from "../../api/transport_grpc.ts";
 import type { ResolvedOptions } from "./options.ts";
 import {
   peerAddresses,
@@ -162,10 +163,10 @@ async function selfSign(
 
 function isUsable(files: TlsFiles, hosts: readonly string[]): boolean {
   try {
-    const certificate = readFileSync(files.certificate);
-    const pair = { certificate, privateKey: readFileSync(files.privateKey) };
-    checkCertificates(pair);
-    return certificateExpiryMs(pair) > Date.now() + EXPIRY_WARNING_DAYS * DAY_MS &&
+    const loaded = new CertificateFiles(files);
+    loaded.close();
+    const { certificate } = loaded.current();
+    return loaded.daysLeft >= EXPIRY_WARNING_DAYS &&
       hosts.every((host) => certificateIsForHost(certificate, host));
   } catch {
     return false;

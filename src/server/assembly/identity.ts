@@ -18,7 +18,6 @@ import {
   type NamedReplica,
   SILENT_LOGGER,
   StoredIdentity,
-  urlsOf,
 } from "../../api/internal.ts";
 import { ConfigError } from "../../api/raft.ts";
 import { GrpcTransport } from "../../api/transport_grpc.ts";
@@ -35,6 +34,7 @@ import {
 } from "./initial_cluster.ts";
 import { type EtcdOptions, FREE_PORT, type Identity, resolveOptions } from "./options.ts";
 import { hasTls } from "./security.ts";
+import { urlsOf } from "../base/urls.ts";
 
 type IdentityOptions = EtcdOptions & { readonly data: string };
 

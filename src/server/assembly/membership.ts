@@ -6,11 +6,10 @@
 
 import type { KvStore } from "../kv/mod.ts";
 import { BootstrapError, type Node } from "../../api/node.ts";
-import { wasBootstrappedAlone } from "../../api/internal.ts";
 import type { RaftError } from "../../api/raft.ts";
-import type { NodeStorage } from "../../api/storage.ts";
 import { ServerError } from "./errors.ts";
 import type { ServerOptions } from "./options.ts";
+import type { NodeAssembly } from "../../api/internal.ts";
 
 /** Converts a node's fatal membership error to a `ServerError`. Other errors pass through. */
 export function toServerError(
@@ -52,12 +51,12 @@ export function toServerError(
  * store that clients have written to: any holder of a node certificate could otherwise stop it.
  */
 export function repeatedBootstrapError(
-  { node, storage, store }: { node: Node; storage: NodeStorage; store: KvStore },
+  { node, assembly, store }: { node: Node; assembly: NodeAssembly; store: KvStore },
   foreignNodeId: number,
   { nodeId, clusterId, data }: ServerOptions,
 ): ServerError | undefined {
   if (store.revision > 1 || store.authState.revision > 1 || store.leases.size > 0) return undefined;
-  if (node.members().length !== 1 || !wasBootstrappedAlone(storage.bootstrapRecord())) {
+  if (node.members().length !== 1 || !assembly.wasBootstrappedAlone) {
     return undefined;
   }
   return new ServerError(

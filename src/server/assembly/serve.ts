@@ -6,7 +6,7 @@
  */
 
 import { join } from "node:path";
-import { errorMessage, makePrivateDirectory, NodeAssembly, urlsOf } from "../../api/internal.ts";
+import { errorMessage, makePrivateDirectory, NodeAssembly } from "../../api/internal.ts";
 import { type ClusterMember, EtcdServer, RequestLatency, Tracing } from "../etcd/mod.ts";
 import { membershipOf, membersOf } from "../etcd/member/node_membership.ts";
 import { KV_FILE, type KvOutcome, KvStore, STORE_VERSION } from "../kv/mod.ts";
@@ -32,6 +32,7 @@ import { PeerProbe } from "./peer_probe.ts";
 import { describeListeners, describeTrust, unprotectedListeners } from "./security.ts";
 import { walCorruption } from "../backup/mod.ts";
 import type { Node } from "../../api/node.ts";
+import { urlsOf } from "../base/urls.ts";
 
 /** Maximum bytes added to a client request when it is encoded as a Raft command. */
 const COMMAND_OVERHEAD_BYTES = 4096;
@@ -113,7 +114,7 @@ export async function serve(serverOptions: ServerOptions): Promise<RunningServer
     let lostData: ServerError | undefined;
     void opened.foreignMember.then(async (nodeId) => {
       if (stopping.signal.aborted) return;
-      lostData = repeatedBootstrapError(opened, nodeId, options);
+      lostData = repeatedBootstrapError({ ...opened, assembly }, nodeId, options);
       // Clients must not mistake the empty store for their data. The owner's `stop()` reports errors.
       if (lostData !== undefined) await stop().catch(() => {});
     });

@@ -9,7 +9,7 @@
  */
 
 import type { StatusObject } from "@grpc/grpc-js";
-import { GrpcStatus } from "../../api/internal_client.ts";
+import { GrpcStatus } from "../base/grpc_status.ts";
 
 /** Cause of a failed call. */
 export interface CallFailure {

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { isIPv4 } from "node:net";
+import { isIPv4, type Socket } from "node:net";
 import { UNIX_ADDRESS } from "../../api/internal.ts";
 
 /**
@@ -22,3 +22,15 @@ export function addressKey(remoteAddress: string): string {
   return [...before, ...gap, ...after].slice(0, 4).map((group) => parseInt(group, 16).toString(16))
     .join(":");
 }
+
+/**
+ * Identifies a connection among those of all listeners. The remote address alone does not, because
+ * a client can use one source port for different destinations.
+ */
+export function connectionKey(socket: Partial<Pick<Socket, AddressField>>): string {
+  const remote = `${socket.remoteAddress}:${socket.remotePort}`;
+  if (socket.remoteAddress === UNIX_ADDRESS) return remote;
+  return `${remote} ${socket.localAddress}:${socket.localPort}`;
+}
+
+type AddressField = "remoteAddress" | "remotePort" | "localAddress" | "localPort";

@@ -5,7 +5,7 @@
  * @module
  */
 
-import { GrpcStatus, type StatusError } from "../../api/internal.ts";
+import { GrpcStatus, type StatusError } from "../base/grpc_status.ts";
 
 /** Approximate memory of an idle connection, in bytes. */
 export const CONNECTION_BYTES: number = 26 * 1024;

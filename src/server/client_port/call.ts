@@ -4,7 +4,6 @@
  * @module
  */
 
-import { freeWritten, GrpcStatus, type StatusError } from "../../api/internal.ts";
 import type { Buffer } from "node:buffer";
 import type { IncomingHttpHeaders, OutgoingHttpHeaders, ServerHttp2Stream } from "node:http2";
 import { constants } from "node:http2";
@@ -15,6 +14,8 @@ import { frameOf, wholeMessage } from "./frame.ts";
 import { encodeStatusMessage } from "./metadata.ts";
 import type { Admission, Call } from "./methods.ts";
 import { MessageReader, type MessageSink, SMALL_REQUEST_BYTES } from "./request_reader.ts";
+import { GrpcStatus, type StatusError } from "../base/grpc_status.ts";
+import { freeWritten } from "./free_written.ts";
 
 const RESPONSE_HEADERS: OutgoingHttpHeaders = {
   ":status": 200,

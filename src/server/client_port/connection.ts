@@ -12,19 +12,14 @@ import type { Socket } from "node:net";
 import type { Writable } from "node:stream";
 import { clearTimeout, setImmediate, setTimeout } from "node:timers";
 import type { TLSSocket } from "node:tls";
-import {
-  type Budget,
-  ChurnMap,
-  type ServerTls,
-  Share,
-  type StatusError,
-} from "../../api/internal.ts";
+import { type Budget, ChurnMap, type ServerTls, Share } from "../../api/internal.ts";
 import { PIPELINED_REQUESTS_MAX } from "./admission.ts";
 import type { Traffic } from "./call_counts.ts";
 import type { CheckedLimits } from "./limits.ts";
 import { ReceiveWindow } from "./receive_window.ts";
 import { ResponseAccount, type ResponseBudget } from "./response_budget.ts";
 import { WriteThrottle } from "./write_throttle.ts";
+import type { StatusError } from "../base/grpc_status.ts";
 
 /** Server-wide resource budgets. */
 export interface Budgets {

@@ -11,7 +11,6 @@ import type { IncomingHttpHeaders, ServerHttp2Stream } from "node:http2";
 import type { Readable, Writable } from "node:stream";
 import { clearTimeout, setTimeout } from "node:timers";
 import { setTimeout as sleep } from "node:timers/promises";
-import { CallRejection, GrpcStatus } from "../../api/internal.ts";
 import type { Refusal } from "./admission.ts";
 import { DRAIN_MS_MAX, stopReading } from "./call.ts";
 import type { Connection, TimedCall } from "./connection.ts";
@@ -25,6 +24,7 @@ import {
 import { type HostPolicy, rejectCrossSite } from "./http_origin.ts";
 import { SMALL_REQUEST_BYTES } from "./request_reader.ts";
 import { readTimeoutMs } from "./metadata.ts";
+import { CallRejection, GrpcStatus } from "../base/grpc_status.ts";
 
 /** A request and its response stream, independent of the HTTP version. */
 interface Exchange {

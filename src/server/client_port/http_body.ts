@@ -10,10 +10,10 @@
 
 import { Buffer } from "node:buffer";
 import type { Readable } from "node:stream";
-import { CallRejection, GrpcStatus } from "../../api/internal.ts";
 import type { Connection } from "./connection.ts";
 import { type HttpResponse, textResponse } from "./http_messages.ts";
 import { SMALL_REQUEST_BYTES, tooLargeStatus } from "./request_reader.ts";
+import { CallRejection, GrpcStatus } from "../base/grpc_status.ts";
 
 /** Size overhead of base64 in JSON bodies. */
 const BODY_BYTES_PER_MESSAGE_BYTE = 4 / 3;

@@ -5,7 +5,7 @@
  */
 
 import type { IncomingHttpHeaders } from "node:http2";
-import type { StatusError } from "../../api/internal.ts";
+import type { StatusError } from "../base/grpc_status.ts";
 
 /** Per-call context passed to a handler. */
 export interface Call {

@@ -9,15 +9,15 @@ export { addressKey } from "./addresses.ts";
 export * from "./http_messages.ts";
 export { GRPC_SERVER_LIMITS, type GrpcServerLimits } from "./limits.ts";
 export type { ServerCounts } from "./call_counts.ts";
+export { type ServerTls } from "../../api/internal.ts";
+export * from "./methods.ts";
+export { SMALL_REQUEST_BYTES, tooLargeStatus } from "./request_reader.ts";
+export { GrpcServer, type GrpcServerOptions, type ListenOptions } from "./server.ts";
 export {
   CallRejection,
   GRPC_STATUS_NAMES,
   GrpcStatus,
   type GrpcStatusName,
   grpcStatusName,
-  type ServerTls,
   type StatusError,
-} from "../../api/internal.ts";
-export * from "./methods.ts";
-export { SMALL_REQUEST_BYTES, tooLargeStatus } from "./request_reader.ts";
-export { GrpcServer, type GrpcServerOptions, type ListenOptions } from "./server.ts";
+} from "../base/grpc_status.ts";

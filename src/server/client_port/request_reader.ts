@@ -14,7 +14,7 @@ import { gunzipSync } from "node:zlib";
 import type { Connection } from "./connection.ts";
 import { PREFIX_BYTES, unpinned } from "./frame.ts";
 import { PAUSED_STREAM_BYTES } from "./receive_window.ts";
-import { GrpcStatus, type StatusError } from "../../api/internal.ts";
+import { GrpcStatus, type StatusError } from "../base/grpc_status.ts";
 
 /** Bytes that a call may hold even if a budget is exhausted, so that small requests never wait. */
 export const SMALL_REQUEST_BYTES = 4096;

@@ -19,18 +19,12 @@ import { clearInterval, clearTimeout, setInterval, setTimeout } from "node:timer
 import type { Logger } from "../../api/raft.ts";
 import {
   Budget,
-  CallRejection,
-  certificateSource,
-  connectionKey,
-  GRPC_STATUS_NAMES,
-  GrpcStatus,
+  checkServerTls,
   Listener,
-  serverContext,
   type ServerTls,
-  type StatusError,
   ThrottledLog,
 } from "../../api/internal.ts";
-import { addressKey } from "./addresses.ts";
+import { addressKey, connectionKey } from "./addresses.ts";
 import {
   CONNECTION_BYTES,
   HEADER_BYTES_MAX,
@@ -57,6 +51,12 @@ import { WIDE_WINDOW_BYTES } from "./receive_window.ts";
 import { ResponseBudget } from "./response_budget.ts";
 import { OpenStreamCall } from "./stream_call.ts";
 import { UnaryCall } from "./unary_call.ts";
+import {
+  CallRejection,
+  GRPC_STATUS_NAMES,
+  GrpcStatus,
+  type StatusError,
+} from "../base/grpc_status.ts";
 
 /** Options for `GrpcServer`. */
 export interface GrpcServerOptions {
@@ -171,11 +171,8 @@ export class GrpcServer {
         ) / 4,
       ),
     );
-    if (tls !== "insecure") {
-      const { certificates, clientCertificates = "required", protocol } = tls;
-      // Report invalid certificates now instead of in `listen`.
-      serverContext(certificateSource(certificates).current(), clientCertificates, protocol);
-    }
+    // Report invalid certificates now instead of in `listen`.
+    if (tls !== "insecure") checkServerTls(tls);
     // The runtime must not answer a request by itself, because that would bypass admission.
     // An `import` would also load Node's WebSocket client, which takes 30 ms.
     const { createServer } = process.getBuiltinModule("node:http");

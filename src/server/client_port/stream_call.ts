@@ -4,18 +4,13 @@
  * @module
  */
 
-import {
-  CallRejection,
-  freeWritten,
-  GrpcStatus,
-  LONGEST_TIMER_MS,
-  PIECE_BYTES,
-  type StatusError,
-} from "../../api/internal.ts";
+import { LONGEST_TIMER_MS, PIECE_BYTES } from "../../api/internal.ts";
 import { clearTimeout, setTimeout } from "node:timers";
 import { OpenCall, receiveTimeoutStatus } from "./call.ts";
 import type { StreamCall, StreamMethod } from "./methods.ts";
 import { frameOf } from "./frame.ts";
+import { CallRejection, GrpcStatus, type StatusError } from "../base/grpc_status.ts";
+import { freeWritten } from "./free_written.ts";
 
 /** Buffered bytes per stream above which `send` signals backpressure. */
 const UNSENT_BYTES_MAX = 1024 * 1024;

@@ -7,7 +7,7 @@
 import { OpenCall, receiveTimeoutStatus } from "./call.ts";
 import type { UnaryMethod } from "./methods.ts";
 import { frameOf, PREFIX_BYTES } from "./frame.ts";
-import { CallRejection, GrpcStatus, type StatusError } from "../../api/internal.ts";
+import { CallRejection, GrpcStatus, type StatusError } from "../base/grpc_status.ts";
 
 function internal(details: string): StatusError {
   return { code: GrpcStatus.INTERNAL, details: `grpc: ${details}` };

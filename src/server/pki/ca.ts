@@ -24,7 +24,8 @@ import {
   Time,
 } from "pkijs";
 import { ConfigError } from "../../api/raft.ts";
-import { CertificateError, errorMessage } from "../../api/internal.ts";
+import { errorMessage } from "../../api/internal.ts";
+import { CertificateError } from "../../api/transport_grpc.ts";
 
 /** A certificate and its private key (ECDSA over P-256, PKCS #8), in PEM. */
 export interface KeyPair {

@@ -5,12 +5,7 @@
  */
 
 import { ConfigError } from "../../api/raft.ts";
-import {
-  certificateDnsNames,
-  certificateNames,
-  type ClientCheck,
-  nameInCluster,
-} from "../../api/internal.ts";
+import { certificateDnsNames, certificateNames, nameInCluster } from "../../api/internal.ts";
 
 const CLIENT = /^[a-z0-9_](?:[a-z0-9_-]{0,54}[a-z0-9_])?$/;
 const ALLOWED = /^(?:\*\.)?[a-z0-9_-]{1,63}(?:\.[a-z0-9_-]{1,63})*$/;
@@ -38,7 +33,10 @@ export function clientCertificateName(clusterId: string, name: string): string {
  * names that `flaredb cert client` issues for this cluster.
  * @throws ConfigError if a name is invalid.
  */
-export function clientCheck(clusterId: string, allowed?: readonly string[]): ClientCheck {
+export function clientCheck(
+  clusterId: string,
+  allowed?: readonly string[],
+): (certificate: Uint8Array) => string | undefined {
   const names = allowed ?? [nameInCluster("client-*", clusterId)];
   for (const name of allowed ?? []) {
     if (!ALLOWED.test(name)) {

@@ -17,13 +17,7 @@ import {
   syncDirectory,
   withFile,
 } from "../../base/files.ts";
-import {
-  connect,
-  type Connection,
-  useJournal,
-  whileConnected,
-  writeSettings,
-} from "../../base/sqlite.ts";
+import { connect, type Connection, whileConnected, writeSettings } from "../../base/sqlite.ts";
 import { LOG_FILE } from "../directory/mod.ts";
 import { checkOwner } from "../region_state.ts";
 import { corruptError, toStorageError, withStorageErrors } from "./disk_errors.ts";
@@ -102,7 +96,7 @@ export function openDatabaseFile(directory: string, identity: NodeIdentity): Con
     try {
       // Incremental vacuum lets the file shrink. It must be enabled before creating any table.
       if (owner === undefined) database.run("PRAGMA auto_vacuum = INCREMENTAL");
-      useJournal(database, "wal");
+      database.useJournal("wal");
       for (const sql of SETTINGS) database.run(sql);
       prepareTables(database, identity);
       syncDirectory(directory);

@@ -8,7 +8,7 @@
 
 import type { PeerId } from "../../raft/mod.ts";
 import type { RegionState } from "../region_state.ts";
-import { changedTables, type Connection, type SqlValue } from "../../base/sqlite.ts";
+import type { Connection, SqlValue } from "../../base/sqlite.ts";
 import { corruptError } from "./disk_errors.ts";
 import { LogCache } from "./log_cache.ts";
 import {
@@ -53,7 +53,7 @@ export function throwingReport(path: string): (found: string) => never {
 
 /** Reports changed definitions. Call it first: a query would fail on them with a generic error. */
 export function checkTables(database: Connection, report: ReportCorruption): void {
-  for (const name of changedTables(database, TABLES)) {
+  for (const name of database.changedTables(TABLES)) {
     report(`the definition of ${name} is corrupt`);
   }
 }

@@ -7,7 +7,7 @@
 
 import type { sendUnaryData, ServerUnaryCall } from "@grpc/grpc-js";
 import { clearTimeout, setTimeout } from "node:timers";
-import { CallRejection, GrpcStatus, type StatusError } from "../net/status.ts";
+import { GrpcStatus, type StatusError } from "../net/status.ts";
 import {
   type AskRequest,
   type AskResponse,
@@ -176,14 +176,14 @@ export function serveRequest(
 ): void {
   respond(context, call).then((body) => encodeAskResponse({ body, process: context.process })).then(
     (response) => callback(null, response),
-    (error) => callback(error instanceof CallRejection ? error.status : error),
+    (error) => callback(error),
   );
 }
 
 /**
  * Validates the handshake and runs the request handler.
  *
- * @throws CallRejection if either fails.
+ * @throws An error with a gRPC status if either fails.
  */
 async function respond(context: Context, call: AskCall): Promise<Uint8Array> {
   const peer = call.getPeer();
@@ -244,10 +244,10 @@ function open(context: Context, call: AskCall, peer: string): AskRequest {
   throw handshakeRejection(context, peer, rejected);
 }
 
-function handshakeRejection(context: Context, peer: string, cause: StreamRejection): CallRejection {
+function handshakeRejection(context: Context, peer: string, cause: StreamRejection): Error {
   return rejection(GrpcStatus.FAILED_PRECONDITION, recordRejection(context, peer, cause));
 }
 
-function rejection(code: StatusError["code"], details: string): CallRejection {
-  return new CallRejection({ code, details });
+function rejection(code: StatusError["code"], details: string): Error {
+  return Object.assign(new Error(details), { code, details });
 }

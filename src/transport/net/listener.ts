@@ -70,21 +70,16 @@ const PREFACE = Buffer.from("PRI * HTTP/2.0");
 export const UNIX_ADDRESS = "unix";
 
 /** Returns the reason to reject a client certificate, or undefined to accept it. */
-export type ClientCheck = (certificate: Uint8Array) => string | undefined;
+type ClientCheck = (certificate: Uint8Array) => string | undefined;
 
 let unixConnections = 0;
 
-/**
- * Identifies a connection among those of all listeners. The remote address alone does not, because
- * a client can use one source port for different destinations.
- */
-export function connectionKey(socket: Partial<Pick<Socket, AddressField>>): string {
-  const remote = `${socket.remoteAddress}:${socket.remotePort}`;
-  if (socket.remoteAddress === UNIX_ADDRESS) return remote;
-  return `${remote} ${socket.localAddress}:${socket.localPort}`;
+/** Throws the errors of the `Listener` constructor for these options, without creating one. */
+export function checkServerTls(
+  { certificates, clientCertificates = "required", protocol }: ServerTls,
+): void {
+  serverContext(certificateSource(certificates).current(), clientCertificates, protocol);
 }
-
-type AddressField = "remoteAddress" | "remotePort" | "localAddress" | "localPort";
 
 /** Accepts connections on one address. */
 export class Listener {

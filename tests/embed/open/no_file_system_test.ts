@@ -3,7 +3,7 @@ import { execFile } from "node:child_process";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { fullTest } from "../../harness/tiers.ts";
+import { integrationTest } from "../../harness/tiers.ts";
 
 /** Node must read its modules. Deno needs no file or network permission at all. */
 const FLAGS = process.versions.deno === undefined ? ["--permission", "--allow-fs-read=*"] : [
@@ -16,7 +16,7 @@ const FLAGS = process.versions.deno === undefined ? ["--permission", "--allow-fs
   "--deny-net",
 ];
 
-fullTest("a cluster catches up by snapshot in a process that may not write files", {
+integrationTest("a cluster catches up by snapshot in a process that may not write files", {
   skip: process.versions.bun !== undefined && "Bun has no permissions",
 }, async () => {
   const main = fileURLToPath(new URL("no_file_system_main.ts", import.meta.url));

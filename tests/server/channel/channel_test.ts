@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { EtcdClient } from "../../../src/server/etcd/client/mod.ts";
 import { type CallFailure, Channel, steadyNow } from "../../../src/server/channel/mod.ts";
 import { frameOf } from "../../../src/server/client_port/frame.ts";
-import { GrpcStatus } from "../../../src/transport/net/status.ts";
+import { GrpcStatus } from "../../../src/server/base/grpc_status.ts";
 
 type Handler = (stream: ServerHttp2Stream, socket: Socket) => unknown;
 

@@ -9,7 +9,6 @@ import { type FileHandle, open, rm } from "node:fs/promises";
 import {
   BACKUP_OPTIONS,
   checkOptionNames,
-  type OpenBackup,
   openBackup,
   replaceFile,
 } from "../../../api/internal.ts";
@@ -63,7 +62,9 @@ export async function exportEtcdSnapshot(
       }
       checkStoreVersion(backup.format, backup.versions?.version);
       const output = await open(partial, "wx+", 0o600);
-      return await writeSnapshot(backup, output, options.signal).finally(() => output.close());
+      return await writeSnapshot(backup.state(), output, options.signal).finally(() =>
+        output.close()
+      );
     } finally {
       await rm(saved, { force: true });
     }
@@ -71,14 +72,14 @@ export async function exportEtcdSnapshot(
 }
 
 async function writeSnapshot(
-  backup: OpenBackup,
+  chunks: AsyncIterable<Uint8Array>,
   output: FileHandle,
   signal: AbortSignal | undefined,
 ): Promise<ExportedSnapshot> {
   const bolt = new BoltWriter(output.fd);
   const history = bolt.bucket("key");
   let [newest, position] = [1, -1];
-  const state = await readStore(backup.state(), (pair: KeyValue) => {
+  const state = await readStore(chunks, (pair: KeyValue) => {
     signal?.throwIfAborted();
     position = pair.modRevision === newest ? position + 1 : 0;
     newest = pair.modRevision;

@@ -10,7 +10,7 @@ import { join, resolve } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { type Command, Option } from "@commander-js/extra-typings";
 import { VERSION } from "../../base/version.ts";
-import { endpointsOf, readStoredNode, runtimeName, runtimeWarning } from "../../../api/internal.ts";
+import { endpointsOf, runtimeName, runtimeWarning, StoredIdentity } from "../../../api/internal.ts";
 import { freePorts } from "../common/addresses.ts";
 import { examples, integer, type SetExitCode } from "../common/command.ts";
 import { ENDPOINT_DEFAULT } from "../common/endpoints.ts";
@@ -96,7 +96,7 @@ async function runDev(flags: DevFlags, terminal: Terminal): Promise<number> {
   const allEnded = new AbortController();
   const onEnd = () => nodes.every(({ state }) => state === "ended") && allEnded.abort();
   try {
-    const peers = peerPorts(data, ports).map((port) => `${HOST}:${port}`);
+    const peers = (await peerPorts(data, ports)).map((port) => `${HOST}:${port}`);
     const directories = peers.map((_, at) => join(data, `node-${at + 1}`));
     directories.forEach(makeDataDirectory);
     print(`flaredb ${VERSION} on ${runtimeName()}: starting ${NODE_COUNT} nodes\n`);
@@ -155,9 +155,10 @@ async function choosePorts(
  * Returns the peer ports by node ID. A cluster keeps those that it was bootstrapped with. A new one
  * numbers its members in the order of their addresses as text.
  */
-function peerPorts(data: string, ports: readonly number[]): number[] {
+async function peerPorts(data: string, ports: readonly number[]): Promise<number[]> {
   for (let id = 1; id <= NODE_COUNT; id++) {
-    const records = readStoredNode(join(data, `node-${id}`))?.regions[0]?.state.members.records;
+    const { contents } = await StoredIdentity.read({ data: join(data, `node-${id}`) });
+    const records = contents?.regions[0]?.state.members.records;
     const stored = records?.filter(({ nodeId }) => nodeId <= NODE_COUNT)
       .flatMap(({ address }) => endpointsOf(address ?? [])[0]?.port ?? []);
     if (stored?.length === NODE_COUNT) return stored;

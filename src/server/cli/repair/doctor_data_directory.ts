@@ -5,12 +5,11 @@
  */
 
 import { fdatasyncSync, rmSync, writeSync } from "node:fs";
-import { open } from "node:fs/promises";
+import { open, statfs } from "node:fs/promises";
 import { join } from "node:path";
 import {
   FREE_FRACTION_MIN,
   isOpenToOthers,
-  readSpace,
   runtimeWarning,
   TOO_NEW_ADVICE,
 } from "../../../api/internal.ts";
@@ -47,12 +46,12 @@ export async function examineDirectory(
 ): Promise<DirectoryReport & { readonly data: DataDirectoryReport }> {
   const data = verifyDataDirectory(directory);
   // Some file systems do not support statfs.
-  const { free, total } = await readSpace(directory).catch(() => ({ free: 1, total: 1 }));
+  const { bavail, blocks } = await statfs(directory).catch(() => ({ bavail: 1, blocks: 1 }));
   return {
     data,
     isOpenToOthers: isOpenToOthers(directory),
     syncMs: await medianSyncMs(join(directory, "sync-time.tmp")).catch(errorMessage),
-    freeFraction: total === 0 ? 1 : free / total,
+    freeFraction: blocks === 0 ? 1 : bavail / blocks,
   };
 }
 

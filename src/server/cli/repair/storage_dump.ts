@@ -7,7 +7,7 @@
 import { Buffer } from "node:buffer";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { type DumpRecord, dumpStorage, storageChecks, timeOf } from "../../../api/internal.ts";
+import { dumpDataDirectory, type DumpRecord } from "../../../api/internal.ts";
 import { StoreVerifier } from "../../backup/mod.ts";
 import { decodeCommand, KV_FILE } from "../../kv/mod.ts";
 import { EXIT_CODE } from "../common/errors.ts";
@@ -20,19 +20,18 @@ export function runDump(
   flags: { region?: number; from?: number; to?: number; limit?: number },
   terminal: Terminal,
 ): number {
-  const checks = { logOnly, scratchDirectory: scratch };
-  const data = storageChecks(directory, checks, new StoreVerifier(scratch));
   const write = json ? jsonLine : textLine;
   const isStore = existsSync(join(directory, KV_FILE));
   let isValid = true;
   const { region: regionId, from, to, limit } = flags;
-  dumpStorage({ ...data, regionId, from, to, limit }, (record) => {
+  const options = { logOnly, scratchDirectory: scratch, regionId, from, to, limit };
+  dumpDataDirectory(directory, options, new StoreVerifier(scratch), (record, timeMs) => {
     if (record.kind === "problem") {
       if (isValid) terminal.error(WARNING);
       isValid = false;
       terminal.error(problemLine(record) + "\n");
     }
-    const line = write(record.kind === "entry" ? annotated(record, isStore) : record);
+    const line = write(record.kind === "entry" ? annotated(record, timeMs, isStore) : record);
     if (line !== undefined) terminal.out(line + "\n");
   });
   return isValid ? EXIT_CODE.ok : EXIT_CODE.failed;
@@ -104,8 +103,7 @@ type Printed =
   | Entry & { readonly time?: string | undefined; readonly operation?: string | undefined };
 
 /** Adds the leader's time and, for the key-value store, the kind of command. Masks secrets. */
-function annotated(entry: Entry, isStore: boolean): Printed {
-  const timeMs = timeOf(entry.context);
+function annotated(entry: Entry, timeMs: number, isStore: boolean): Printed {
   const isDecodable = isStore && entry.type === "normal" && entry.command.length > 0;
   const kind = isDecodable ? decodeCommand(entry.command).kind : undefined;
   return {

@@ -6,7 +6,7 @@
  */
 
 import { steadyNow } from "../../channel/mod.ts";
-import { checkOptionNames, ConfigError, GrpcStatus } from "../../../api/internal_client.ts";
+import { checkOptionNames, ConfigError } from "../../../api/internal_client.ts";
 import type { Clock, SessionPosition } from "../../../api/node.ts";
 import {
   CALL_OPTIONS,
@@ -22,6 +22,7 @@ import { EtcdError, mostInformativeError } from "../protocol/errors.ts";
 import { EtcdStatus } from "../protocol/statuses.ts";
 import { type ApiMethod, METHODS, type Positioned } from "../protocol/methods.ts";
 import type { EtcdSession, SessionWrite } from "./session.ts";
+import { GrpcStatus } from "../../base/grpc_status.ts";
 
 /** Backoff bounds between rounds of attempts on all endpoints. */
 const RETRY_WAIT_MS_MIN = 50;

@@ -6,9 +6,10 @@
 
 import { clearTimeout } from "node:timers";
 import { setTimeout as sleep } from "node:timers/promises";
-import { abortable, GrpcStatus } from "../../../api/internal_client.ts";
+import { abortable } from "../../../api/internal_client.ts";
 import { atDeadline } from "../../channel/mod.ts";
 import { EtcdError } from "../protocol/errors.ts";
+import { GrpcStatus } from "../../base/grpc_status.ts";
 
 /**
  * Waits for an operation that another call started, possibly with a later deadline.

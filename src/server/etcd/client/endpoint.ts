@@ -17,13 +17,13 @@ import {
   certificateIsForHost,
   certificateNames,
   ConfigError,
-  GrpcStatus,
   parseEndpoint,
 } from "../../../api/internal_client.ts";
 import type { ApiMethod } from "../protocol/methods.ts";
 import type { EtcdClientTls } from "./options.ts";
 import { EtcdError } from "../protocol/errors.ts";
 import { EtcdStatus } from "../protocol/statuses.ts";
+import { GrpcStatus } from "../../base/grpc_status.ts";
 
 /** A server address and the client's channel to it. */
 export interface Endpoint {

@@ -9,7 +9,7 @@
  */
 
 import { clearTimeout, setTimeout } from "node:timers";
-import { ConfigError, GrpcStatus } from "../../../api/internal_client.ts";
+import { ConfigError } from "../../../api/internal_client.ts";
 import { atDeadline, steadyNow } from "../../channel/mod.ts";
 import type { Credentials, EtcdClientTls } from "./options.ts";
 import { attemptCall, type Endpoint, isTransient, openEndpoint } from "./endpoint.ts";
@@ -17,6 +17,7 @@ import { EtcdError } from "../protocol/errors.ts";
 import { awaitShared, pause, throwIfCancelled, unlessCancelled } from "./deadline.ts";
 import { AUTH_STATUS } from "../protocol/auth_statuses.ts";
 import { METHODS } from "../protocol/methods.ts";
+import { GrpcStatus } from "../../base/grpc_status.ts";
 
 /** Time to wait for an endpoint's handshake before also trying the next endpoint. */
 const HEAD_START_MS = 50;

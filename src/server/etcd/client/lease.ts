@@ -4,13 +4,14 @@
  * @module
  */
 
-import { GrpcStatus, LONGEST_TIMER_MS } from "../../../api/internal_client.ts";
+import { LONGEST_TIMER_MS } from "../../../api/internal_client.ts";
 import type { CallOptions } from "./options.ts";
 import { EtcdError } from "../protocol/errors.ts";
 import { EtcdStatus } from "../protocol/statuses.ts";
 import { pause } from "./deadline.ts";
 import { isTransient } from "./endpoint.ts";
 import type { LeaseGrantResponse } from "../protocol/messages.ts";
+import { GrpcStatus } from "../../base/grpc_status.ts";
 
 /** Delay before a failed lease renewal is retried. */
 const RETRY_WAIT_MS = 200;

@@ -6,7 +6,7 @@
  */
 
 import { Buffer } from "node:buffer";
-import { abortable, GrpcStatus } from "../../../api/internal_client.ts";
+import { abortable } from "../../../api/internal_client.ts";
 import type { KeyValue, RangeRequest, TxnRequest } from "../../kv/model/mod.ts";
 import { pause } from "./deadline.ts";
 import type { CallOptions, WatchOptions } from "./options.ts";
@@ -23,6 +23,7 @@ import {
 } from "../protocol/lock_queue.ts";
 import type { RangeResponse, TxnResponse } from "../protocol/messages.ts";
 import type { OptionTable } from "../../../api/internal.ts";
+import { GrpcStatus } from "../../base/grpc_status.ts";
 
 /** Delay before a failed call is retried. */
 const RETRY_WAIT_MS = 100;

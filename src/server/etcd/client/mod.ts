@@ -5,7 +5,6 @@
  */
 
 export type { ConnectionProblemKind } from "../../channel/mod.ts";
-export { GrpcStatus } from "../../../api/internal_client.ts";
 export { EtcdAuth } from "./auth.ts";
 export { AUTH_STATUS } from "../protocol/auth_statuses.ts";
 export * from "./client.ts";
@@ -20,3 +19,4 @@ export * from "../protocol/messages.ts";
 export { EtcdSession, type SessionWrite } from "./session.ts";
 export { EtcdWatch } from "./watch.ts";
 export type { WatchEvent } from "../protocol/watch_codec.ts";
+export { GrpcStatus } from "../../base/grpc_status.ts";

@@ -5,7 +5,6 @@
  */
 
 import { type CallFailure, steadyNow } from "../../channel/mod.ts";
-import { GrpcStatus } from "../../../api/internal_client.ts";
 import { isTransient, toEtcdError } from "./endpoint.ts";
 import type { EndpointPool } from "./endpoint_pool.ts";
 import { EtcdError } from "../protocol/errors.ts";
@@ -18,6 +17,7 @@ import {
   type WatchEvent,
   type WatchResponse,
 } from "../protocol/watch_codec.ts";
+import { GrpcStatus } from "../../base/grpc_status.ts";
 
 /** Idle time after which the client checks that the server is still alive. */
 const IDLE_MS = 10_000;

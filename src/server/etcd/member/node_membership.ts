@@ -13,10 +13,10 @@ import {
   isLocal,
   isWildcard,
   majorityOf,
-  urlsOf,
 } from "../../../api/internal.ts";
 import { EtcdStatus } from "../protocol/statuses.ts";
 import type { ClusterMember, ClusterMembership } from "../options.ts";
+import { urlsOf } from "../../base/urls.ts";
 
 /** The settings of a node that determine how members are listed and validated. */
 export interface ClusterSettings {

@@ -5,9 +5,9 @@
  * @module
  */
 
-import type { StatusError } from "../../../api/internal.ts";
 import type { AuthFailureReason } from "../../kv/model/mod.ts";
 import { statusesOf } from "./statuses.ts";
+import type { StatusError } from "../../base/grpc_status.ts";
 
 /** gRPC status for each auth failure that the store reports. */
 export const AUTH_STATUS: Readonly<Record<AuthFailureReason, StatusError>> = statusesOf({

@@ -4,8 +4,9 @@
  * @module
  */
 
-import { GrpcStatus, grpcStatusName, RaftError } from "../../../api/internal_client.ts";
+import { RaftError } from "../../../api/internal_client.ts";
 import type { ConnectionProblem } from "../../channel/mod.ts";
+import { GrpcStatus, grpcStatusName } from "../../base/grpc_status.ts";
 
 /**
  * An endpoint that the client failed to connect to, with the cause.

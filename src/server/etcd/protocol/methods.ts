@@ -7,7 +7,7 @@
 import { AUTH_FIELDS, type AuthMethod, type TxnRequest } from "../../kv/model/mod.ts";
 import { TXN_MESSAGE_DEPTH, txnFromProto, txnToProto } from "../../kv/model/request_codec.ts";
 import * as pb from "../../proto/generated/etcd.ts";
-import type { DecodeOptions, Method } from "../../../api/internal.ts";
+import type { Method } from "../../../api/internal.ts";
 import { txnResponseFromProto, txnResponseToProto } from "./codec.ts";
 import type { TxnResponse } from "./messages.ts";
 
@@ -45,11 +45,11 @@ export interface Positioned<Request> {
 }
 
 /** Decoding options of the hot-path methods, which do not copy keys and values. */
-const ZERO_COPY: DecodeOptions = { copyBytes: false };
+const ZERO_COPY = { copyBytes: false };
 
 function readMethod<Request, Response>(
   { path, request, response }: Method<Request, Response>,
-  options: DecodeOptions = { copyBytes: true },
+  options = { copyBytes: true },
 ): ApiMethod<Request, Response> {
   const limits = { depthMax: TXN_MESSAGE_DEPTH, elementsMax: REQUEST_ELEMENTS_MAX };
   return {
@@ -63,7 +63,7 @@ function readMethod<Request, Response>(
 
 function writeMethod<Request, Response>(
   method: Method<Request, Response>,
-  options?: DecodeOptions,
+  options?: { readonly copyBytes: boolean },
 ): ApiMethod<Request, Response> {
   return { ...readMethod(method, options), write: true };
 }

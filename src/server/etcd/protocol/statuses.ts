@@ -4,8 +4,7 @@
  * @module
  */
 
-import { GrpcStatus } from "../../../api/internal_client.ts";
-import type { GrpcStatusName, StatusError } from "../../../api/internal.ts";
+import { GrpcStatus, type GrpcStatusName, type StatusError } from "../../base/grpc_status.ts";
 
 /** Error statuses that the server can return, by name. */
 export const EtcdStatus = statusesOf({

@@ -4,12 +4,12 @@
  * @module
  */
 
-import { GRPC_STATUS_NAMES, GrpcStatus, type StatusError } from "../../../api/internal.ts";
 import { KvAccessError, type KvFailure } from "../../kv/mod.ts";
 import { RaftError } from "../../../api/raft.ts";
 import { AUTH_STATUS } from "../protocol/auth_statuses.ts";
 import { EtcdStatus } from "../protocol/statuses.ts";
 import { ReadTimeout } from "../reads/read_scheduler.ts";
+import { GRPC_STATUS_NAMES, GrpcStatus, type StatusError } from "../../base/grpc_status.ts";
 
 /** gRPC status names in Go's spelling, such as `InvalidArgument`. */
 export const GO_STATUS_NAMES: readonly string[] = GRPC_STATUS_NAMES.map((name) =>

@@ -18,8 +18,8 @@ import {
   type StatusError,
 } from "../../client_port/mod.ts";
 import type { NodeOptions, Observer } from "../../../api/node.ts";
-import { type TraceContext, TraceContexts } from "../../../api/internal.ts";
 import { createEntry, createMessage, type Message } from "../../../api/raft.ts";
+import { type TraceContext, TraceContexts } from "../../proto/generated/etcd.ts";
 
 /** The `@opentelemetry/api` module, an optional dependency that the caller loads. */
 type OpenTelemetry = typeof import("@opentelemetry/api");

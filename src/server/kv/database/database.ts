@@ -7,18 +7,15 @@
 
 import { RaftError } from "../../../api/raft.ts";
 import {
-  changedTables,
   connect,
   type Connection,
   databaseFilesCheck,
   errorMessage,
   failureOf,
-  integrityProblems,
   PAGE_BYTES,
   RowWriter,
   type SqlParameter,
   type Statement,
-  useJournal,
   type WriteSettings,
   writeSettings,
 } from "../../../api/internal.ts";
@@ -82,7 +79,7 @@ export class Database {
         connection.run(`PRAGMA page_size = ${PAGE_BYTES}`);
         // Incremental vacuum lets the file shrink. It must be enabled before creating any table.
         connection.run("PRAGMA auto_vacuum = INCREMENTAL");
-        useJournal(connection, journal);
+        connection.useJournal(journal);
       }
       for (const sql of writeSettings(options)) connection.run(sql);
       connection.run("PRAGMA cell_size_check = ON");
@@ -140,12 +137,12 @@ export class Database {
 
   /** Returns the tables and indexes whose definitions differ from the given CREATE statements. */
   changedTables(created: readonly string[]): string[] {
-    return changedTables(this.#connection, created);
+    return this.#connection.changedTables(created);
   }
 
   /** Runs SQLite's integrity check, and describes the problems that it finds. */
   integrityProblems(): string[] {
-    return integrityProblems(this.#connection);
+    return this.#connection.integrityProblems();
   }
 
   /** Executes a statement that has no parameters. */
@@ -185,7 +182,7 @@ export class Database {
 
   /** Switches the journal mode to WAL. */
   useWriteAheadLog(): void {
-    useJournal(this.#connection, "wal");
+    this.#connection.useJournal("wal");
   }
 
   /**

@@ -15,7 +15,6 @@
 import { existsSync, statSync } from "node:fs";
 import { join } from "node:path";
 import {
-  type DigestChunk,
   Histogram,
   makePrivateDirectory,
   rewriteFile,
@@ -26,6 +25,7 @@ import type {
   ApplyBatch,
   Clock,
   Codec,
+  DigestChunk,
   DurableStateMachine,
   MachineDescriptor,
 } from "../../../api/node.ts";

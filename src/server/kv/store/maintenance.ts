@@ -5,8 +5,8 @@
  * @module
  */
 
-import { type DigestChunk, PAGE_BYTES } from "../../../api/internal.ts";
-import type { Clock } from "../../../api/node.ts";
+import { PAGE_BYTES } from "../../../api/internal.ts";
+import type { Clock, DigestChunk } from "../../../api/node.ts";
 import type { LiveDatabase } from "./live_database.ts";
 import { checkRevision } from "../mvcc/range.ts";
 import { stateChunks } from "../verify/digest.ts";

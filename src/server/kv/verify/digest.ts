@@ -5,13 +5,13 @@
  * @module
  */
 
-import type { DigestChunk } from "../../../api/internal.ts";
 import type { RowRef } from "../index/version_slots.ts";
 import { isUnreachable } from "../mvcc/purge.ts";
 import type { Database } from "../database/database.ts";
 import { HistoryTable } from "../database/history_table.ts";
 import type { StoreTables } from "../store/tables.ts";
 import { hashRecords } from "./state_hash.ts";
+import type { DigestChunk } from "../../../api/node.ts";
 
 /** Bounds of a chunk, which has at least one row. */
 const CHUNK_ROWS = 256;

@@ -17,6 +17,9 @@ const codec = /* @__PURE__ */ bundle(() => ({
   "flaredb.v1.RebuildRequest": {"fields":{"nodeId":{"id":1,"type":"uint64","options":{"protoName":"node_id"}},"regionId":{"id":2,"type":"uint64","options":{"protoName":"region_id"}},"sourceNodeId":{"id":3,"type":"uint64","options":{"protoName":"source_node_id"}}}},
   "flaredb.v1.RebuildResponse": {"fields":{"replicas":{"id":1,"type":".flaredb.v1.RebuiltReplica","rule":"repeated"}}},
   "flaredb.v1.RebuiltReplica": {"fields":{"regionId":{"id":1,"type":"uint64","options":{"protoName":"region_id"}},"sourceNodeId":{"id":2,"type":"uint64","options":{"protoName":"source_node_id"}},"keptAt":{"id":3,"type":"string","options":{"protoName":"kept_at"}}}},
+  "flaredb.v1.TraceContexts": {"fields":{"contexts":{"id":1,"type":".flaredb.v1.TraceContext","rule":"repeated"}}},
+  "flaredb.v1.TraceContext": {"fields":{"entry":{"id":1,"type":"uint32"},"headers":{"id":2,"type":".flaredb.v1.TraceHeader","rule":"repeated"}}},
+  "flaredb.v1.TraceHeader": {"fields":{"name":{"id":1,"type":"string"},"value":{"id":2,"type":"string"}}},
   "flaredb.v1.SessionOpenRequest": {"fields":{"timeoutMs":{"id":1,"type":"uint64","options":{"protoName":"timeout_ms","overflow":"clamp"}}}},
   "flaredb.v1.SessionOpenResponse": {"fields":{"id":{"id":1,"type":"string","options":{"protoName":"session"}}}},
   "flaredb.v1.SessionCloseRequest": {"fields":{"id":{"id":1,"type":"string","options":{"protoName":"session"}}}},
@@ -249,6 +252,30 @@ export interface RebuiltReplica {
   readonly sourceNodeId: number;
   /** Path, on its host, of the backup of its former state. Empty if it had none. */
   readonly keptAt: string;
+}
+
+/** Distributed tracing data, carried in `Message.context` of a MsgPropose and in `Entry.context` of a MsgReadIndex. */
+export interface TraceContexts {
+  /** `flaredb.v1.TraceContexts.contexts`. */
+  readonly contexts: readonly TraceContext[];
+}
+/** @ignore */
+export const TraceContexts: Codec<TraceContexts> = /* @__PURE__ */ codec(".flaredb.v1.TraceContexts");
+
+/** `flaredb.v1.TraceContext`. */
+export interface TraceContext {
+  /** Position of the traced entry in `Message.entries`. */
+  readonly entry: number;
+  /** Propagation headers, such as `traceparent` of W3C Trace Context. */
+  readonly headers: readonly TraceHeader[];
+}
+
+/** `flaredb.v1.TraceHeader`. */
+export interface TraceHeader {
+  /** `flaredb.v1.TraceHeader.name`. */
+  readonly name: string;
+  /** `flaredb.v1.TraceHeader.value`. */
+  readonly value: string;
 }
 
 /** `flaredb.v1.SessionOpenRequest`. */

@@ -13,7 +13,7 @@ import type { NodeIdentity } from "../../contract.ts";
 import { LOG_FILE } from "../../directory/mod.ts";
 import { StorageError } from "../../errors.ts";
 import type { RegionState } from "../../region_state.ts";
-import { type Connection, integrityProblems } from "../../../base/sqlite.ts";
+import type { Connection } from "../../../base/sqlite.ts";
 import { CORRUPT_ADVICE, toStorageError } from "../disk_errors.ts";
 import { checkWal, readBootstrapRecord, readIdentity, readVersion } from "../files.ts";
 import { checkTables, loadRegions, loadTombstones } from "../load.ts";
@@ -218,7 +218,7 @@ function inspect(database: Connection, path: string, problems: Problems): LogCon
   const freeBytes = problems.attempt(() =>
     first("PRAGMA freelist_count") * first("PRAGMA page_size")
   );
-  problems.attempt(() => integrityProblems(database).forEach(report));
+  problems.attempt(() => database.integrityProblems().forEach(report));
   problems.attempt(() => checkTables(database, report));
   const identity = problems.attempt(() => readIdentity(database, path));
   const bootstrap = problems.attempt(() => readBootstrapRecord(database, path));

@@ -3,8 +3,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { statusOfError } from "../../../../src/server/etcd/rpc/status_errors.ts";
-import { GrpcStatus } from "../../../../src/transport/net/status.ts";
 import { MembershipError, type MembershipErrorCode } from "../../../../src/node/contract/errors.ts";
+import { GrpcStatus } from "../../../../src/server/base/grpc_status.ts";
 
 const { FAILED_PRECONDITION, NOT_FOUND, UNAVAILABLE } = GrpcStatus;
 

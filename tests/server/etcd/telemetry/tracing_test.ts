@@ -14,12 +14,12 @@ import { reservePorts } from "../../../harness/reserved_ports.ts";
 import { serve } from "../../../../src/server/assembly/serve.ts";
 import { Tracing } from "../../../../src/server/etcd/mod.ts";
 import { Node } from "../../../../src/node/mod.ts";
-import { TraceContexts } from "../../../../src/proto/generated/raft.ts";
 import { createEntry, createMessage, type Message } from "../../../../src/raft/mod.ts";
 import { MemoryNodeStorage } from "../../../../src/storage/mod.ts";
 import { MemoryNetwork } from "../../../../src/transport/mod.ts";
 import { until } from "../../../harness/wait.ts";
 import { integrationTest } from "../../../harness/tiers.ts";
+import { TraceContexts } from "../../../../src/server/proto/generated/etcd.ts";
 
 const PARENT = { trace: "0af7651916cd43dd8448eb211c80319c", span: "b7ad6b7169203331" };
 const HEADERS = { traceparent: `00-${PARENT.trace}-${PARENT.span}-01` };
