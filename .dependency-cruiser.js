@@ -92,7 +92,7 @@ const MODULES = {
     packages: ["diff", "preact"],
     portable: true,
   },
-  "server/dashboard": server(["base", "kv", "etcd"]),
+  "server/dashboard": server(["base", "proto", "kv", "etcd"]),
   "server/assembly": server(["base", "pki", "kv", "backup", "etcd", "dashboard"], [
     "@opentelemetry/api",
   ]),

@@ -54,7 +54,7 @@ export { type BackupChunk, backupChunks } from "../storage/backup_format.ts";
 export { COMPACTION_OPTIONS } from "../node/contract/limits.ts";
 export { BACKUP_OPTIONS, NODE_OPTIONS } from "../node/contract/options.ts";
 export { NAME_LENGTH_MAX, type NamedReplica, SYSTEM_CLOCK } from "../node/mod.ts";
-export { DashboardReport, PeerRequest } from "../proto/generated/raft.ts";
+export { PeerRequest } from "../proto/generated/raft.ts";
 export { fieldRule } from "../proto/mod.ts";
 export {
   applyOptionTable,
@@ -93,4 +93,4 @@ export {
   parseNodeName,
   protocolOptions,
 } from "../transport/tls/mod.ts";
-export { openBackup } from "../storage/directory/mod.ts";
+export { isEtcdDirectory, openBackup } from "../storage/directory/mod.ts";

@@ -29,7 +29,7 @@ import { RegionLifecycle } from "./lifecycle/lifecycle.ts";
 import { Scheduler } from "./scheduling/scheduler.ts";
 import type { NodeOptions } from "./contract/options.ts";
 import { disputeProblem, type Region } from "./region/region.ts";
-import { type RequestTable, Router } from "./routing.ts";
+import { applicationEntry, type RequestTable, Router } from "./routing.ts";
 import { ClientSessions } from "./requests/client_session.ts";
 import { SnapshotReceiver } from "./snapshots/receiver.ts";
 import { SnapshotSender } from "./snapshots/sender.ts";
@@ -119,13 +119,6 @@ export function createComponents(
   const eventLoop = new EventLoop(services);
   const lifecycle = new RegionLifecycle({ ...services, divergence, eventLoop });
   const sessions = new ClientSessions(calls, context);
-  // Replaced by `Node.serveRequests` and `Node.serveReports`.
-  const handlers = {
-    application: (_request: Uint8Array): Promise<Uint8Array> =>
-      Promise.reject(new NodeRequestError("no request handler is set")),
-    dashboard: (): Promise<Uint8Array> | Uint8Array =>
-      Promise.reject(new NodeRequestError("this node has no dashboard")),
-  };
   const table: RequestTable = {
     bootstrap: {
       callers: "identified",
@@ -156,15 +149,14 @@ export function createComponents(
       needsBootstrap: true,
       respond: (from, request) => divergence.respond(from, request),
     },
-    application: {
-      callers: "members",
-      needsBootstrap: true,
-      respond: (_from, request) => handlers.application(request),
-    },
-    dashboard: { callers: "members", needsBootstrap: false, respond: () => handlers.dashboard() },
+    // Replaced by `Node.serveRequests`.
+    application: applicationEntry(
+      () => Promise.reject(new NodeRequestError("no request handler is set")),
+      true,
+    ),
   };
   const router = new Router({ ...services, admission, table });
-  return { ...services, divergence, lifecycle, sessions, handlers, router };
+  return { ...services, divergence, lifecycle, sessions, table, router };
 }
 
 /** Starts the transport and the tick timer. Returns a function that stops the timer. */

@@ -73,6 +73,7 @@ import {
 } from "./assembly.ts";
 import type { ClientSession } from "./requests/client_session.ts";
 import type { NodeStatus, NodeSummary, ReplicaCheck } from "./contract/status.ts";
+import { applicationEntry } from "./routing.ts";
 
 /**
  * One process of a cluster. Requests, including membership changes, work on any member and are
@@ -622,14 +623,19 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
     return this.#components.transport.request(nodeId, bytes, timeoutMs, { reuseConnection: true });
   }
 
-  /** Sets the handler for other members' `request` calls, replacing any earlier one. */
-  serveRequests(handler: (request: Uint8Array) => Promise<Uint8Array>): void {
-    this.#components.handlers.application = handler;
-  }
-
-  /** @internal Sets the source of the encoded `DashboardReport` that other members may request. */
-  serveReports(report: () => Uint8Array): void {
-    this.#components.handlers.dashboard = report;
+  /**
+   * Sets the handler for other members' `request` calls, replacing any earlier one.
+   *
+   * @param options By default, requests are refused until this node has completed the bootstrap,
+   * because its empty state may stand for a lost disk. `beforeBootstrap: true` serves them
+   * regardless, which suits status reports.
+   */
+  serveRequests(
+    handler: (request: Uint8Array) => Promise<Uint8Array>,
+    options?: { readonly beforeBootstrap?: boolean },
+  ): void {
+    checkOptionNames(options, { beforeBootstrap: true });
+    this.#components.table.application = applicationEntry(handler, !options?.beforeBootstrap);
   }
 
   /**

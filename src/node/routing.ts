@@ -53,7 +53,15 @@ interface Entry<Request> {
 }
 
 /** The requests that a node serves. */
-export type RequestTable = { readonly [K in Kind]?: Entry<NonNullable<PeerRequest[K]>> };
+export type RequestTable = { [K in Kind]?: Entry<NonNullable<PeerRequest[K]>> };
+
+/** Returns the table entry that passes the requests of members to the application's handler. */
+export function applicationEntry(
+  handler: (request: Uint8Array) => Promise<Uint8Array>,
+  needsBootstrap: boolean,
+): Entry<Uint8Array> {
+  return { callers: "members", needsBootstrap, respond: (_from, request) => handler(request) };
+}
 
 /** Dependencies of a `Router`. */
 interface RouterDeps extends NodeContext {

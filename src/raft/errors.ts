@@ -8,6 +8,8 @@
 export class RaftError<Code extends string = string> extends Error {
   /** A stable, machine-readable name of the cause, such as `"PROPOSAL_DROPPED"`. */
   readonly code: string;
+  /** @internal The option whose absence caused the error, for hosts that name it differently. */
+  declare missingOption?: string;
 
   /** Creates an error with a machine-readable code and a human-readable message. */
   constructor(code: Code, message: string, options?: { cause?: unknown }) {

@@ -54,11 +54,12 @@ export function inspectSurvivor(directory: string, scratchDirectory?: string): S
 export function survivorOf(directory: string, report: DataDirectoryReport): Survivor {
   const { identity, fingerprint, regions, machine, notes } = requireValid(directory, report);
   if (machine?.format === "multi-region" || regions.length > 1) {
-    throw new BackupError(
+    const error = new BackupError(
       "SURVIVOR_UNUSABLE",
-      `${directory} belongs to a multi-region node: name the lost nodes with ` +
-        "`flaredb recover --lost-nodes`, or call recoverRegions()",
+      `${directory} belongs to a multi-region node: call recoverRegions() with lostNodes`,
     );
+    error.missingOption = "lostNodes";
+    throw error;
   }
   const region = regions.at(0);
   if (identity === undefined || region === undefined || region.lastIndex === 0) {

@@ -182,11 +182,13 @@ function requireAllNodes(
     );
   }
   if (dryRun || allNodesListed === true) return;
-  throw new ConfigError(
+  const error = new ConfigError(
     `recovery would split region ${regionId} if it moved to a node that was added while the ` +
       "survivors were offline: list any such node, and confirm that the cluster has no nodes " +
-      `other than ${text(listed)} with --all-nodes-listed (allNodesListed)`,
+      `other than ${text(listed)} with allNodesListed`,
   );
+  error.missingOption = "allNodesListed";
+  throw error;
 }
 
 /** Returns the replica to continue a region from, or undefined if it needs no recovery. */

@@ -48,7 +48,9 @@ export function readReplay(
 ): Replay | undefined {
   if (directory === undefined) {
     if ((toIndex ?? toTimeMs) === undefined) return undefined;
-    throw new ConfigError("a target index or time needs a log: set replayFrom (--replay-from)");
+    const error = new ConfigError("a target index or time needs a log: set replayFrom");
+    error.missingOption = "replayFrom";
+    throw error;
   }
   if (backup === undefined) throw new ConfigError("cannot replay a log onto an etcd snapshot");
   if (toIndex !== undefined && toTimeMs !== undefined) {

@@ -361,8 +361,7 @@ function rejectNonMember(
 ): BootstrapStep {
   const text = `the cluster was already bootstrapped without ${describe("node", nodeId)}, which ` +
     `is configured to bootstrap ${nodeList(describe, initialNodes)}. Add it as a new member, ` +
-    "then start it with `--initial-cluster-state existing`, or call `open` with `address` and " +
-    "omit the node from `members`";
+    "then call `open` with `address` and omit the node from `members`";
   return { type: "reject", error: new BootstrapError("NOT_AN_INITIAL_MEMBER", text) };
 }
 

@@ -22,7 +22,7 @@ const codec = /* @__PURE__ */ bundle(() => ({
   "flaredb.raft.v1.Member": {"fields":{"peerId":{"id":1,"type":"uint64","options":{"protoName":"id"}},"nodeId":{"id":2,"type":"uint64","options":{"protoName":"node_id"}},"address":{"id":3,"type":"string"},"clientAddress":{"id":4,"type":"string","options":{"protoName":"client_address"}},"becomesVoter":{"id":5,"type":"bool","options":{"protoName":"becomes_voter"}},"replaces":{"id":6,"type":"uint64"},"name":{"id":7,"type":"string"},"joinToken":{"id":8,"type":"string","options":{"protoName":"join_token"}},"isSelfAdded":{"id":9,"type":"bool","options":{"protoName":"is_self_added"}},"versions":{"id":15,"type":".flaredb.raft.v1.Versions"}}},
   "flaredb.raft.v1.Versions": {"fields":{"version":{"id":1,"type":"uint64"},"machineVersion":{"id":2,"type":"uint64","options":{"protoName":"machine_version"}},"build":{"id":3,"type":"string"},"isHeld":{"id":4,"type":"bool","options":{"protoName":"is_held"}},"libraryVersion":{"id":5,"type":"uint64","options":{"protoName":"library_version"}}}},
   "flaredb.raft.v1.Upgrade": {"fields":{"index":{"id":1,"type":"uint64"},"versions":{"id":2,"type":".flaredb.raft.v1.Versions"}}},
-  "flaredb.raft.v1.PeerRequest": {"fields":{"bootstrap":{"id":1,"type":".flaredb.raft.v1.BootstrapReport"},"memberStatus":{"id":2,"type":".flaredb.raft.v1.MemberStatusRequest","options":{"protoName":"member_status"}},"memberChange":{"id":3,"type":".flaredb.raft.v1.MemberChangeRequest","options":{"protoName":"member_change"}},"dashboard":{"id":4,"type":".flaredb.raft.v1.DashboardRequest"},"application":{"id":5,"type":"bytes"},"join":{"id":11,"type":".flaredb.raft.v1.JoinRequest"},"comparison":{"id":10,"type":".flaredb.raft.v1.ComparisonRequest"}},"oneofs":{"request":{"oneof":["bootstrap","memberStatus","memberChange","dashboard","application","join","comparison"]}}},
+  "flaredb.raft.v1.PeerRequest": {"fields":{"bootstrap":{"id":1,"type":".flaredb.raft.v1.BootstrapReport"},"memberStatus":{"id":2,"type":".flaredb.raft.v1.MemberStatusRequest","options":{"protoName":"member_status"}},"memberChange":{"id":3,"type":".flaredb.raft.v1.MemberChangeRequest","options":{"protoName":"member_change"}},"application":{"id":5,"type":"bytes"},"join":{"id":11,"type":".flaredb.raft.v1.JoinRequest"},"comparison":{"id":10,"type":".flaredb.raft.v1.ComparisonRequest"}},"oneofs":{"request":{"oneof":["bootstrap","memberStatus","memberChange","application","join","comparison"]}}},
   "flaredb.raft.v1.DiscoveryRequest": {"fields":{"cluster":{"id":1,"type":"string"},"join":{"id":2,"type":".flaredb.raft.v1.JoinRequest"},"init":{"id":3,"type":".flaredb.raft.v1.InitRequest"},"permit":{"id":4,"type":"string"}},"oneofs":{"request":{"oneof":["join","init","permit"]}}},
   "flaredb.raft.v1.JoinRequest": {"fields":{"name":{"id":1,"type":"string"},"address":{"id":2,"type":"string"},"token":{"id":3,"type":"string"},"version":{"id":4,"type":"uint64"},"disk":{"id":5,"type":"string"},"isAutomatic":{"id":6,"type":"bool","options":{"protoName":"is_automatic"}},"libraryVersion":{"id":7,"type":"uint64","options":{"protoName":"library_version"}}}},
   "flaredb.raft.v1.InitRequest": {"fields":{"isDryRun":{"id":1,"type":"bool","options":{"protoName":"is_dry_run"}}}},
@@ -49,11 +49,6 @@ const codec = /* @__PURE__ */ bundle(() => ({
   "flaredb.raft.v1.ComparisonResponse": {"fields":{"reports":{"id":1,"type":".flaredb.raft.v1.ComparisonReport","rule":"repeated"}}},
   "flaredb.raft.v1.ComparisonReport": {"fields":{"regionId":{"id":1,"type":"uint64","options":{"protoName":"region_id"}},"peerId":{"id":2,"type":"uint64","options":{"protoName":"peer_id"}},"confStateIndex":{"id":3,"type":"uint64","options":{"protoName":"conf_state_index"}},"lastApplied":{"id":4,"type":"uint64","options":{"protoName":"last_applied"}},"firstIndex":{"id":5,"type":"uint64","options":{"protoName":"first_index"}},"lastIndex":{"id":6,"type":"uint64","options":{"protoName":"last_index"}},"failures":{"id":7,"type":"uint64","rule":"repeated"},"digest":{"id":8,"type":"string"},"digestFormat":{"id":9,"type":"string","options":{"protoName":"digest_format"}},"hashing":{"id":10,"type":"bool"},"sources":{"id":11,"type":"uint64","rule":"repeated"},"comparedIndex":{"id":12,"type":"uint64","options":{"protoName":"compared_index"}},"verifiedIndex":{"id":13,"type":"uint64","options":{"protoName":"verified_index"}},"exception":{"id":14,"type":"string"},"tables":{"id":15,"type":".flaredb.raft.v1.TableDigest","rule":"repeated"},"isReplaced":{"id":16,"type":"bool","options":{"protoName":"is_replaced"}}}},
   "flaredb.raft.v1.TableDigest": {"fields":{"name":{"id":1,"type":"string"},"digest":{"id":2,"type":"string"}}},
-  "flaredb.raft.v1.DashboardRequest": {"fields":{}},
-  "flaredb.raft.v1.DashboardReport": {"fields":{"nodeId":{"id":1,"type":"uint64","options":{"protoName":"node_id"}},"role":{"id":2,"type":"string"},"term":{"id":3,"type":"uint64"},"leaderNodeId":{"id":4,"type":"uint64","options":{"protoName":"leader_node_id"}},"commitIndex":{"id":5,"type":"uint64","options":{"protoName":"commit_index"}},"lastApplied":{"id":6,"type":"uint64","options":{"protoName":"last_applied"}},"lastIndex":{"id":7,"type":"uint64","options":{"protoName":"last_index"}},"problem":{"id":8,"type":"string"},"followers":{"id":9,"type":".flaredb.raft.v1.DashboardFollower","rule":"repeated"},"version":{"id":10,"type":"string"},"startedAt":{"id":11,"type":"double","options":{"protoName":"started_at"}},"cpuSeconds":{"id":12,"type":"double","options":{"protoName":"cpu_seconds"}},"memoryBytes":{"id":13,"type":"uint64","options":{"protoName":"memory_bytes"}},"revision":{"id":14,"type":"uint64"},"bytes":{"id":15,"type":"uint64"},"inUseBytes":{"id":16,"type":"uint64","options":{"protoName":"in_use_bytes"}},"elections":{"id":17,"type":".flaredb.raft.v1.DashboardElection","rule":"repeated"},"reads":{"id":18,"type":".flaredb.raft.v1.DashboardHistogram"},"writes":{"id":19,"type":".flaredb.raft.v1.DashboardHistogram"},"syncs":{"id":20,"type":".flaredb.raft.v1.DashboardHistogram"}}},
-  "flaredb.raft.v1.DashboardFollower": {"fields":{"nodeId":{"id":1,"type":"uint64","options":{"protoName":"node_id"}},"matchIndex":{"id":2,"type":"uint64","options":{"protoName":"match_index"}},"state":{"id":3,"type":"string"}}},
-  "flaredb.raft.v1.DashboardElection": {"fields":{"at":{"id":1,"type":"uint64"},"term":{"id":2,"type":"uint64"},"nodeId":{"id":3,"type":"uint64","options":{"protoName":"node_id"}},"role":{"id":4,"type":"string"}}},
-  "flaredb.raft.v1.DashboardHistogram": {"fields":{"bounds":{"id":1,"type":"double","rule":"repeated"},"counts":{"id":2,"type":"uint64","rule":"repeated"}}},
   "flaredb.raft.v1.AskRequest": {"fields":{"hello":{"id":1,"type":".flaredb.raft.v1.Hello"},"body":{"id":2,"type":"bytes"},"probe":{"id":3,"type":"bool"}}},
   "flaredb.raft.v1.AskResponse": {"fields":{"body":{"id":1,"type":"bytes"},"process":{"id":2,"type":"string"}}},
   "flaredb.raft.v1.Frame": {"fields":{"hello":{"id":1,"type":".flaredb.raft.v1.Hello"},"messages":{"id":2,"type":".flaredb.raft.v1.RegionMessage","rule":"repeated","options":{"lazy":true}}}},
@@ -281,16 +276,14 @@ export interface PeerRequest {
   readonly memberStatus?: MemberStatusRequest;
   /** Response: MemberChangeResponse. */
   readonly memberChange?: MemberChangeRequest;
-  /** Response: DashboardReport. */
-  readonly dashboard?: DashboardRequest;
-  /** Defined by the application, as is the response. The etcd server uses etcd/lease.proto. */
+  /** Defined by the application, as is the response. The etcd server uses etcd/server.proto. */
   readonly application?: Uint8Array;
   /** Forwarded to the leader. Response: DiscoveryResponse. */
   readonly join?: JoinRequest;
   /** Response: ComparisonResponse. A peer that does not support it is left out of comparisons. */
   readonly comparison?: ComparisonRequest;
   /** Name of the field that is set. Ignored when encoding. */
-  readonly request?: "bootstrap" | "memberStatus" | "memberChange" | "dashboard" | "application" | "join" | "comparison";
+  readonly request?: "bootstrap" | "memberStatus" | "memberChange" | "application" | "join" | "comparison";
 }
 /** @ignore */
 export const PeerRequest: Codec<PeerRequest> = /* @__PURE__ */ codec(".flaredb.raft.v1.PeerRequest");
@@ -649,86 +642,6 @@ export interface TableDigest {
   readonly name: string;
   /** `flaredb.raft.v1.TableDigest.digest`. */
   readonly digest: string;
-}
-
-/** `flaredb.raft.v1.DashboardRequest`. */
-export interface DashboardRequest {
-}
-
-/** A member's status, for display only. */
-export interface DashboardReport {
-  /** `flaredb.raft.v1.DashboardReport.node_id`. */
-  readonly nodeId: number;
-  /** "follower", "pre-candidate", "candidate" or "leader". */
-  readonly role: string;
-  /** `flaredb.raft.v1.DashboardReport.term`. */
-  readonly term: number;
-  /** `flaredb.raft.v1.DashboardReport.leader_node_id`. */
-  readonly leaderNodeId: number;
-  /** `flaredb.raft.v1.DashboardReport.commit_index`. */
-  readonly commitIndex: number;
-  /** `flaredb.raft.v1.DashboardReport.last_applied`. */
-  readonly lastApplied: number;
-  /** `flaredb.raft.v1.DashboardReport.last_index`. */
-  readonly lastIndex: number;
-  /** Empty on a healthy member. */
-  readonly problem: string;
-  /** Only on the leader. */
-  readonly followers: readonly DashboardFollower[];
-  /** `flaredb.raft.v1.DashboardReport.version`. */
-  readonly version: string;
-  /** Process start, in Unix milliseconds. */
-  readonly startedAt: number;
-  /** `flaredb.raft.v1.DashboardReport.cpu_seconds`. */
-  readonly cpuSeconds: number;
-  /** `flaredb.raft.v1.DashboardReport.memory_bytes`. */
-  readonly memoryBytes: number;
-  /** Revision, file size and used size of the key-value store. */
-  readonly revision: number;
-  /** `flaredb.raft.v1.DashboardReport.bytes`. */
-  readonly bytes: number;
-  /** `flaredb.raft.v1.DashboardReport.in_use_bytes`. */
-  readonly inUseBytes: number;
-  /** `flaredb.raft.v1.DashboardReport.elections`. */
-  readonly elections: readonly DashboardElection[];
-  /** `flaredb.raft.v1.DashboardReport.reads`. */
-  readonly reads?: DashboardHistogram;
-  /** `flaredb.raft.v1.DashboardReport.writes`. */
-  readonly writes?: DashboardHistogram;
-  /** `flaredb.raft.v1.DashboardReport.syncs`. */
-  readonly syncs?: DashboardHistogram;
-}
-/** @ignore */
-export const DashboardReport: Codec<DashboardReport> = /* @__PURE__ */ codec(".flaredb.raft.v1.DashboardReport");
-
-/** `flaredb.raft.v1.DashboardFollower`. */
-export interface DashboardFollower {
-  /** `flaredb.raft.v1.DashboardFollower.node_id`. */
-  readonly nodeId: number;
-  /** `flaredb.raft.v1.DashboardFollower.match_index`. */
-  readonly matchIndex: number;
-  /** "probe", "replicate" or "snapshot". */
-  readonly state: string;
-}
-
-/** A node's transition to "candidate" or "leader". */
-export interface DashboardElection {
-  /** Unix milliseconds. */
-  readonly at: number;
-  /** `flaredb.raft.v1.DashboardElection.term`. */
-  readonly term: number;
-  /** `flaredb.raft.v1.DashboardElection.node_id`. */
-  readonly nodeId: number;
-  /** `flaredb.raft.v1.DashboardElection.role`. */
-  readonly role: string;
-}
-
-/** Latencies since the process started. */
-export interface DashboardHistogram {
-  /** Upper bounds of the buckets, in seconds. */
-  readonly bounds: readonly number[];
-  /** One count per bucket, then the count above the last bound. */
-  readonly counts: readonly number[];
 }
 
 /** A peer request with its handshake. */

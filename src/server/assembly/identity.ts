@@ -35,6 +35,7 @@ import {
 import { type EtcdOptions, FREE_PORT, type Identity, resolveOptions } from "./options.ts";
 import { hasTls } from "./security.ts";
 import { urlsOf } from "../base/urls.ts";
+import { JOIN_ADVICE, refuseEtcdDirectory } from "./advice.ts";
 
 type IdentityOptions = EtcdOptions & { readonly data: string };
 
@@ -51,6 +52,7 @@ export async function resolveIdentity(options: IdentityOptions): Promise<Identit
   if (state !== "new" && state !== "existing") {
     throw new ConfigError(`initialClusterState must be "new" or "existing": got "${state}"`);
   }
+  refuseEtcdDirectory(options.data);
   const found = await StoredIdentity.read({ data: options.data });
   requireKeyValueStore(options.data, found.machineFormat);
   // Opening the log and the store would checkpoint them.
@@ -170,6 +172,7 @@ async function place(
         listen,
         tls,
         insecure: tls === undefined,
+        joinAdvice: JOIN_ADVICE,
       });
     },
   ).finally(() => certificates?.close());

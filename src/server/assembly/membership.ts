@@ -37,7 +37,12 @@ export function toServerError(
           `Its data in ${data} is obsolete`,
       );
     case "NOT_AN_INITIAL_MEMBER":
-      return new ServerError("JOIN_REQUIRED", error.message, { cause: error });
+      return new ServerError(
+        "JOIN_REQUIRED",
+        `the cluster "${clusterId}" was already bootstrapped without node ${nodeId}, which must ` +
+          "join it as a new member, with `--initial-cluster-state existing`",
+        { cause: error },
+      );
     default:
       return error;
   }

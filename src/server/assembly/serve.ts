@@ -33,6 +33,7 @@ import { describeListeners, describeTrust, unprotectedListeners } from "./securi
 import { walCorruption } from "../backup/mod.ts";
 import type { Node } from "../../api/node.ts";
 import { urlsOf } from "../base/urls.ts";
+import { JOIN_ADVICE, refuseEtcdDirectory } from "./advice.ts";
 
 /** Maximum bytes added to a client request when it is encoded as a Raft command. */
 const COMMAND_OVERHEAD_BYTES = 4096;
@@ -68,6 +69,7 @@ export interface RunningServer {
 export async function serve(serverOptions: ServerOptions): Promise<RunningServer> {
   const options = resolveOptions(serverOptions);
   const { self, tls, logger } = options;
+  refuseEtcdDirectory(options.data);
   const assembly = assemblyOf(options);
   makePrivateDirectory(options.data);
   const { members, isBarred } = assembly.names;
@@ -214,6 +216,7 @@ async function openNode(
     listen: options.peerListen,
     ...(tls === undefined ? { insecure: true } : { tls }),
     logger,
+    joinAdvice: JOIN_ADVICE,
   });
   /** Resolves with the ID of the first caller from another cluster with the same ID. */
   const foreignMember = new Promise<number>((resolve) => transport.onForeignMember(resolve));
@@ -244,8 +247,7 @@ async function openNode(
   });
   const requestLatency = new RequestLatency();
   const sources = { node, store, storage, requestLatency };
-  const reports = new MemberReports({ ...sources, elections }, transport);
-  node.serveReports(() => reports.encoded());
+  const reports = new MemberReports({ ...sources, elections });
   const probe = new PeerProbe(node, transport);
   return { ...sources, transport, reports, tracing, foreignMember, probe };
 }
@@ -328,6 +330,7 @@ async function openApi(
     }),
     peers: () => components.probe.peers(),
     requestLatency,
+    report: () => reports.encoded(),
     ...(options.ui && { paths: dashboardRoutes(options.ui, options.clusterId, node, reports) }),
     members: () => listMembers(node, options, own),
     membership: membershipOf(node, {

@@ -9,8 +9,8 @@ import process from "node:process";
 import { setTimeout } from "node:timers/promises";
 import type { Histogram, RequestLatency } from "../etcd/mod.ts";
 import type { KvStore } from "../kv/mod.ts";
-import type { Node, Observer, Transport } from "../../api/node.ts";
-import { DashboardReport, PeerRequest } from "../../api/internal.ts";
+import type { Node, Observer } from "../../api/node.ts";
+import { DashboardReport, ServerRequest } from "../proto/generated/etcd.ts";
 import type { SqliteNodeStorage } from "../../api/storage_sqlite.ts";
 import { VERSION } from "../base/version.ts";
 
@@ -110,12 +110,10 @@ function bucketsOf({ bounds, counts }: Histogram) {
 /** Builds the local member's report, and fetches and caches those of the other members. */
 export class MemberReports {
   readonly #sources: ReportSources;
-  readonly #transport: Pick<Transport, "request">;
   readonly #latest = new Map<number, { report?: MemberReport; at: number; requestedAt: number }>();
 
-  constructor(sources: ReportSources, transport: Pick<Transport, "request">) {
+  constructor(sources: ReportSources) {
     this.#sources = sources;
-    this.#transport = transport;
   }
 
   /** Returns the local member's report, encoded for another member. */
@@ -151,8 +149,8 @@ export class MemberReports {
     this.#latest.set(nodeId, latest);
     if (now - latest.requestedAt < REQUEST_INTERVAL_MS) return undefined;
     latest.requestedAt = now;
-    const request = PeerRequest.encode({ dashboard: {} });
-    return this.#transport.request(nodeId, request, REQUEST_TIMEOUT_MS).then((response) => {
+    const request = ServerRequest.encode({ dashboard: {} });
+    return this.#sources.node.request(nodeId, request, REQUEST_TIMEOUT_MS).then((response) => {
       latest.report = decodeReport(response);
       latest.at = performance.now();
     }).catch(() => {

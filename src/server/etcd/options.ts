@@ -259,6 +259,12 @@ export interface EtcdServerOptions extends EtcdApiOptions {
    */
   readonly paths?: Readonly<Record<string, HttpHandler>>;
   /**
+   * Returns this member's encoded `DashboardReport`, for the dashboards of other members.
+   *
+   * @default such requests are refused
+   */
+  readonly report?: () => Uint8Array;
+  /**
    * Records the latency of KV requests.
    *
    * @default no recording
@@ -282,9 +288,15 @@ export const FRAME_OVERHEAD_BYTES = 512 * 1024;
 /** Validated server options with defaults applied. */
 export type CheckedServerOptions =
   & Required<
-    Omit<EtcdServerOptions, "membership" | "autoCompaction" | "tracing" | "requestLatency">
+    Omit<
+      EtcdServerOptions,
+      "membership" | "autoCompaction" | "tracing" | "requestLatency" | "report"
+    >
   >
-  & Pick<EtcdServerOptions, "membership" | "autoCompaction" | "tracing" | "requestLatency">
+  & Pick<
+    EtcdServerOptions,
+    "membership" | "autoCompaction" | "tracing" | "requestLatency" | "report"
+  >
   & { readonly version: string };
 
 /** The options of the services that do not depend on the key-value store. */
@@ -332,6 +344,7 @@ export const ETCD_SERVER_OPTIONS = {
   peers: true,
   tracing: true,
   paths: { default: {} },
+  report: true,
   requestLatency: true,
 } as const satisfies ServerOptionTable<EtcdServerOptions>;
 

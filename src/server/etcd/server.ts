@@ -31,11 +31,13 @@ import { addSessionMethods } from "./services/sessions.ts";
 import { addSnapshotMethod, storeBackup } from "./services/snapshot_stream.ts";
 import { withTxnLimit } from "./services/validation.ts";
 import { addWatchMethod } from "./services/watch.ts";
+import { serveServerRequests } from "./server_requests.ts";
 
 /** Serves the etcd v3 API of one member. */
 export class EtcdServer {
   readonly #options: CheckedServerOptions;
   readonly #server: GrpcServer;
+  readonly #lessor: Lessor;
   readonly #probes: HttpHandler;
   #bound = { client: [] as string[], http: [] as string[], metrics: [] as string[] };
   /** Background tasks: lease expiry, automatic compaction and the member guard. */
@@ -51,7 +53,7 @@ export class EtcdServer {
     this.#options = checkServerOptions(options);
     const { limits, requestBytesMax, logger, tracing } = this.#options;
     const handlers = new EtcdHandlers(this.#options);
-    const lessor = new Lessor(this.#options.node, this.#options.store);
+    const lessor = this.#lessor = new Lessor(this.#options.node, this.#options.store);
     const member = new MemberGuard(this.#options.node);
     this.#background = [lessor, new AutoCompaction(this.#options), member];
     addServices(handlers, lessor);
@@ -92,6 +94,7 @@ export class EtcdServer {
       throw error;
     }
     for (const work of this.#background) work.start();
+    serveServerRequests(this.#options.node, this.#lessor, this.#options.report);
     return this.#bound.client[0];
   }
 

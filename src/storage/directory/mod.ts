@@ -6,5 +6,12 @@
 
 export { openBackup } from "./backup_file.ts";
 export { DataDirectory } from "./data_directory.ts";
-export { ETCD_PATHS, LOG_FILE, NODE_PATHS, requireRestored, STAGING } from "./startup_check.ts";
+export {
+  ETCD_PATHS,
+  isEtcdDirectory,
+  LOG_FILE,
+  NODE_PATHS,
+  requireRestored,
+  STAGING,
+} from "./startup_check.ts";
 export { newestStoredSnapshot } from "./store_check.ts";

@@ -20,6 +20,12 @@ export const NODE_PATHS: readonly string[] = [LOG_FILE, `${LOG_FILE}-wal`, "kv.d
 /** Paths that exist only in a data directory of etcd. */
 export const ETCD_PATHS: readonly string[] = ["member/snap", "member/wal"];
 
+/** Returns whether `path` holds the data of etcd, and no Raft log of this library. */
+export function isEtcdDirectory(path: string): boolean {
+  const has = (name: string): boolean => existsSync(join(path, name));
+  return !has(LOG_FILE) && ETCD_PATHS.some(has);
+}
+
 /**
  * Checks that a node started on `path` would not mistake existing data for an empty directory.
  * Modifies nothing.
@@ -29,13 +35,10 @@ export const ETCD_PATHS: readonly string[] = ["member/snap", "member/wal"];
 export function requireRestored(path: string): void {
   const has = (name: string): boolean => existsSync(join(path, name));
   if (has(LOG_FILE)) return;
-  if (ETCD_PATHS.some(has)) {
+  if (isEtcdDirectory(path)) {
     throw new BackupError(
       "RESTORE_REQUIRED",
-      `${path} is a data directory of etcd, and was not modified. To migrate, run ` +
-        "`etcdctl snapshot save etcd.db` against the etcd cluster, and then on each member " +
-        "`flaredb snapshot restore etcd.db --data-dir NEW-DIR --name NAME --initial-cluster LIST " +
-        "--initial-advertise-peer-urls URLS`",
+      `${path} is a data directory of etcd, and was not modified: use another directory`,
     );
   }
   if (has(STAGING)) {

@@ -40,8 +40,8 @@ export function rejectionOf(
     return {
       counter: "rejectedCluster",
       reason: `cluster must be ${quoted(options.cluster)}: found ${quoted(hello.clusterId)}. ` +
-        "Use the same initial members and cluster name or token on all members. To join, run " +
-        "`flaredb member add`, then start without data, with --initial-cluster-state existing",
+        "Use the same initial members and cluster name or token on all members. To join, " +
+        options.joinAdvice,
     };
   }
   if (hello.toNode !== options.id) return targetRejection(hello, context, identity);

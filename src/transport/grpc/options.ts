@@ -150,6 +150,8 @@ export interface GrpcTransportOptions {
    * @default no logging
    */
   readonly logger?: Logger;
+  /** @internal Completes "To join, " in the rejection of a node with another cluster name. */
+  readonly joinAdvice?: string;
 }
 
 /** Validated transport options with defaults applied. */
@@ -203,6 +205,7 @@ const TRANSPORT_OPTIONS = {
   backoffMsMax: { default: 2000 },
   nowMs: { default: () => performance.now() },
   logger: { default: SILENT_LOGGER },
+  joinAdvice: { default: "add the node as a new member, then start it without data" },
 } satisfies OptionTable<GrpcTransportOptions>;
 
 const TLS_OPTION_NAMES: OptionNames<TlsOptions> = {

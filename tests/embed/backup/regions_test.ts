@@ -124,7 +124,10 @@ clusterTest("recover changes only regions without a quorum, and fences the lost"
   assert.match((await flaredb("recover", c.data(1))).text, /multi-region node.*--lost-nodes/);
   const command = ["recover", c.data(1), c.data(4), "--lost-nodes", "2,3"];
   assert.match((await flaredb(...command)).text, /without a quorum: 2\.[^]*no changes were made/);
-  assert.match((await flaredb(...command, "--yes")).text, /other than 1, 2, 3, 4 with --all-nodes/);
+  assert.match(
+    (await flaredb(...command, "--yes")).text,
+    /other than 1, 2, 3, 4 .*--all-nodes-listed/,
+  );
   assert.deepEqual(regions(), before);
   assert.equal((await flaredb(...command, "--all-nodes-listed", "--yes")).code, 0);
   assert.deepEqual(regions()[2], before[2]);

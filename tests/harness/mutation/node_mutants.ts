@@ -224,7 +224,7 @@ export const NODE_MUTANTS: readonly Mutant[] = [
   ...mutantsOf("node/peer/apply_queue.ts", [
     [
       "keeps its members when it installs a snapshot",
-      "this.#members = members ?? this.#members;",
+      "if (members !== undefined) this.#members = decodeMemberList(members);",
       "",
     ],
   ]),

@@ -99,7 +99,7 @@ test("the request table refuses unknown kinds, and members-only kinds from other
     await assert.rejects(ask(new Uint8Array()), /unsupported kind of PeerRequest/);
     await assert.rejects(ask(Uint8Array.of(0xff)), /malformed PeerRequest/);
     for (
-      const request of [{ join: {} }, { dashboard: {} }, { application: Uint8Array.of(1) }]
+      const request of [{ join: {} }, { application: Uint8Array.of(1) }]
     ) {
       await assert.rejects(ask(PeerRequest.encode(request)), /node 9 is not a member/);
     }

@@ -25,6 +25,7 @@ import { fullTest, integrationTest } from "../../harness/tiers.ts";
 import { TIMEOUT_MS, until } from "../../harness/wait.ts";
 import { ForeignCa, type Issued } from "../../transport/tls/foreign_pki.ts";
 import { withDirectory } from "../../harness/temporary_directory.ts";
+import { DashboardReport, ServerRequest } from "../../../src/server/proto/generated/etcd.ts";
 
 const HTTP = "http://127.0.0.1:0";
 const HTTPS = "https://127.0.0.1:0";
@@ -422,7 +423,8 @@ integrationTest(
     await withTransports(async (start) => {
       const { transport } = await start(9, { cluster: "shop" });
       transport.addNode(1, address);
-      const report = transport.request(1, PeerRequest.encode({ dashboard: {} }), TIMEOUT_MS);
+      const application = ServerRequest.encode({ dashboard: {} });
+      const report = transport.request(1, PeerRequest.encode({ application }), TIMEOUT_MS);
       await assert.rejects(report, /node 9 is not a member/);
     });
     const foreign = new RawClient(address);
@@ -433,6 +435,42 @@ integrationTest(
       foreign.close();
     }
     await client.put("k", "w");
+  }),
+);
+
+integrationTest(
+  "before the bootstrap, a server reports its status to a member, but no leases",
+  withServers(async (servers) => {
+    const members = [1, 2, 3].map((nodeId) => ({ nodeId, address: `127.0.0.1:${nodeId}` }));
+    const server = await servers.serve({ members, peerListen: HTTP });
+    await withTransports(async (start) => {
+      const { transport } = await start(2, { cluster: "shop" });
+      transport.addNode(1, new URL(server.peerUrls[0]).host);
+      const ask = (request: ServerRequest) =>
+        transport.request(
+          1,
+          PeerRequest.encode({ application: ServerRequest.encode(request) }),
+          TIMEOUT_MS,
+        );
+      const report = DashboardReport.decode(await ask({ dashboard: {} }));
+      assert.equal(report.nodeId, 1);
+      assert.notEqual(report.problem, "");
+      assert.equal((await ask({ leases: { queries: [{ id: 1n, renew: true }] } })).length, 0);
+      await assert.rejects(ask({}), /unsupported kind of ServerRequest/);
+    });
+  }),
+);
+
+integrationTest(
+  "a server names the flag for joining to a node with another cluster ID",
+  withServers(async (servers) => {
+    const other = new RawClient(new URL((await servers.serve({})).peerUrls[0]).host);
+    try {
+      other.send(encodeHello({ ...HELLO, clusterId: "other" }));
+      assert.match((await other.ended()).details, /--initial-cluster-state existing$/);
+    } finally {
+      other.close();
+    }
   }),
 );
 

@@ -42,12 +42,21 @@ export class CommandFailedError extends RaftError {
   }
 }
 
+/** The flags of the library's options that `RaftError.missingOption` can name. */
+const FLAGS: Readonly<Record<string, string>> = {
+  allNodesListed: "--all-nodes-listed",
+  lostNodes: "--lost-nodes",
+  replayFrom: "--replay-from",
+};
+
 /**
  * Wraps `cause` in a command error prefixed with `context`, unless it already is a command error.
  */
 export function failureOf(context: string, cause: unknown): CommandFailedError {
   if (cause instanceof CommandFailedError) return cause;
-  return new CommandFailedError(`${context}: ${errorMessage(cause)}`, { cause });
+  const flag = cause instanceof RaftError ? FLAGS[cause.missingOption ?? ""] : undefined;
+  const advice = flag === undefined ? "" : `. On the command line, use ${flag}`;
+  return new CommandFailedError(`${context}: ${errorMessage(cause)}${advice}`, { cause });
 }
 
 /** Runs `action` and wraps any error with {@linkcode failureOf}. */

@@ -10,7 +10,7 @@ import { checkRecovery } from "../../../api/internal.ts";
 import { recoverRegions, type Survivor } from "../../../api/backup.ts";
 import { inspectSurvivor, recoverCluster } from "../../backup/mod.ts";
 import { examples, nonEmpty } from "../common/command.ts";
-import { CommandFailedError, failureOf, UsageError } from "../common/errors.ts";
+import { attempt, CommandFailedError, failureOf, UsageError } from "../common/errors.ts";
 import { boundedTable, table } from "../common/format.ts";
 import type { Terminal } from "../common/terminal.ts";
 import { addBumpOptions, type BumpFlags, bumpOf, warnWithoutBump } from "./revision_bump.ts";
@@ -104,7 +104,7 @@ async function runRecover(
 ): Promise<void> {
   const bumpRevision = bumpOf(flags);
   const survivors = directories.map((directory) =>
-    inspectSurvivor(resolve(directory), flags.scratch)
+    attempt("cannot recover", () => inspectSurvivor(resolve(directory), flags.scratch))
   );
   const [chosen] = survivors;
   terminal.out(`${table([HEADING, ...survivors.map(row)])}\n`);

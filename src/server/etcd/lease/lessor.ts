@@ -70,10 +70,9 @@ export class Lessor {
     return this.#pending >= RENEWALS_MAX / 2;
   }
 
-  /** Starts expiring leases and serving the queries of other members. */
+  /** Starts expiring leases. */
   start(): void {
     this.expiry.start();
-    this.#node.serveRequests((request) => this.#respond(request));
   }
 
   /** Stops expiring leases. Queries are served until the node stops, as it may still be leader. */
@@ -164,8 +163,8 @@ export class Lessor {
   async #askLeader(queries: readonly pb.LeaseQuery[]): Promise<readonly pb.LeaseReport[]> {
     const { nodeId, leaderNodeId } = this.#node.status();
     if (leaderNodeId === 0) return [];
-    if (leaderNodeId === nodeId) return await this.#serve(queries);
-    const request = pb.LeaseQueries.encode({ queries });
+    if (leaderNodeId === nodeId) return await this.serve(queries);
+    const request = pb.ServerRequest.encode({ leases: { queries } });
     let cancel = (): void => {};
     const response = await new Promise<Uint8Array | undefined>((resolve) => {
       const abandon = (): void => resolve(undefined);
@@ -178,12 +177,8 @@ export class Lessor {
     return response === undefined ? [] : pb.LeaseReports.decode(response).reports;
   }
 
-  async #respond(request: Uint8Array): Promise<Uint8Array> {
-    const reports = await this.#serve(pb.LeaseQueries.decode(request).queries);
-    return pb.LeaseReports.encode({ reports });
-  }
-
-  async #serve(queries: readonly pb.LeaseQuery[]): Promise<pb.LeaseReport[]> {
+  /** Answers the queries of any member. Returns no reports unless this is the confirmed leader. */
+  async serve(queries: readonly pb.LeaseQuery[]): Promise<pb.LeaseReport[]> {
     try {
       return await this.#leader.serve(queries, ATTEMPT_MS);
     } catch (error) {

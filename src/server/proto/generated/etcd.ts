@@ -47,6 +47,12 @@ const codec = /* @__PURE__ */ bundle(() => ({
   "flaredb.kv.NoOutcome": {"fields":{}},
   "flaredb.kv.FailureOutcome": {"fields":{"revision":{"id":1,"type":"int64"},"reason":{"id":2,"type":"string"},"message":{"id":3,"type":"string"}}},
   "flaredb.kv.DoneOutcome": {"fields":{"revision":{"id":1,"type":"int64"}}},
+  "flaredb.kv.ServerRequest": {"fields":{"leases":{"id":1,"type":".flaredb.kv.LeaseQueries"},"dashboard":{"id":2,"type":".flaredb.kv.DashboardRequest"}},"oneofs":{"request":{"oneof":["leases","dashboard"]}}},
+  "flaredb.kv.DashboardRequest": {"fields":{}},
+  "flaredb.kv.DashboardReport": {"fields":{"nodeId":{"id":1,"type":"uint64","options":{"protoName":"node_id"}},"role":{"id":2,"type":"string"},"term":{"id":3,"type":"uint64"},"leaderNodeId":{"id":4,"type":"uint64","options":{"protoName":"leader_node_id"}},"commitIndex":{"id":5,"type":"uint64","options":{"protoName":"commit_index"}},"lastApplied":{"id":6,"type":"uint64","options":{"protoName":"last_applied"}},"lastIndex":{"id":7,"type":"uint64","options":{"protoName":"last_index"}},"problem":{"id":8,"type":"string"},"followers":{"id":9,"type":".flaredb.kv.DashboardFollower","rule":"repeated"},"version":{"id":10,"type":"string"},"startedAt":{"id":11,"type":"double","options":{"protoName":"started_at"}},"cpuSeconds":{"id":12,"type":"double","options":{"protoName":"cpu_seconds"}},"memoryBytes":{"id":13,"type":"uint64","options":{"protoName":"memory_bytes"}},"revision":{"id":14,"type":"uint64"},"bytes":{"id":15,"type":"uint64"},"inUseBytes":{"id":16,"type":"uint64","options":{"protoName":"in_use_bytes"}},"elections":{"id":17,"type":".flaredb.kv.DashboardElection","rule":"repeated"},"reads":{"id":18,"type":".flaredb.kv.DashboardHistogram"},"writes":{"id":19,"type":".flaredb.kv.DashboardHistogram"},"syncs":{"id":20,"type":".flaredb.kv.DashboardHistogram"}}},
+  "flaredb.kv.DashboardFollower": {"fields":{"nodeId":{"id":1,"type":"uint64","options":{"protoName":"node_id"}},"matchIndex":{"id":2,"type":"uint64","options":{"protoName":"match_index"}},"state":{"id":3,"type":"string"}}},
+  "flaredb.kv.DashboardElection": {"fields":{"at":{"id":1,"type":"uint64"},"term":{"id":2,"type":"uint64"},"nodeId":{"id":3,"type":"uint64","options":{"protoName":"node_id"}},"role":{"id":4,"type":"string"}}},
+  "flaredb.kv.DashboardHistogram": {"fields":{"bounds":{"id":1,"type":"double","rule":"repeated"},"counts":{"id":2,"type":"uint64","rule":"repeated"}}},
   "flaredb.kv.SnapshotRecord": {"fields":{"header":{"id":1,"type":".flaredb.kv.SnapshotHeader"},"nodeState":{"id":2,"type":".flaredb.kv.NodeState","options":{"protoName":"node_state"}},"versions":{"id":3,"type":".flaredb.kv.Versions"},"end":{"id":4,"type":".flaredb.kv.SnapshotEnd"},"lease":{"id":5,"type":".flaredb.kv.Lease"},"alarm":{"id":6,"type":".flaredb.kv.Alarm"},"auth":{"id":7,"type":".flaredb.kv.NodeState"}},"oneofs":{"record":{"oneof":["header","nodeState","versions","end","lease","alarm","auth"]}}},
   "flaredb.kv.SnapshotHeader": {"fields":{"version":{"id":1,"type":"uint32"},"lastApplied":{"id":2,"type":"uint64","options":{"protoName":"last_applied"}},"revision":{"id":3,"type":"int64"},"compactedRevision":{"id":4,"type":"int64","options":{"protoName":"compacted_revision"}},"sequence":{"id":5,"type":"uint64"}}},
   "flaredb.kv.Lease": {"fields":{"id":{"id":1,"type":"int64","options":{"jstype":"JS_STRING"}},"ttl":{"id":2,"type":"int64"},"grantedIndex":{"id":3,"type":"uint64","options":{"protoName":"granted_index"}},"owner":{"id":4,"type":"string"}}},
@@ -455,8 +461,6 @@ export interface LeaseQueries {
   /** At most 2,000. */
   readonly queries: readonly LeaseQuery[];
 }
-/** @ignore */
-export const LeaseQueries: Codec<LeaseQueries> = /* @__PURE__ */ codec(".flaredb.kv.LeaseQueries");
 
 /** `flaredb.kv.LeaseQuery`. */
 export interface LeaseQuery {
@@ -566,6 +570,98 @@ export interface FailureOutcome {
 export interface DoneOutcome {
   /** `flaredb.kv.DoneOutcome.revision`. */
   readonly revision: number;
+}
+
+/** `flaredb.kv.ServerRequest`. */
+export interface ServerRequest {
+  /** Response: LeaseReports. */
+  readonly leases?: LeaseQueries;
+  /** Response: DashboardReport. */
+  readonly dashboard?: DashboardRequest;
+  /** Name of the field that is set. Ignored when encoding. */
+  readonly request?: "leases" | "dashboard";
+}
+/** @ignore */
+export const ServerRequest: Codec<ServerRequest> = /* @__PURE__ */ codec(".flaredb.kv.ServerRequest");
+
+/** `flaredb.kv.DashboardRequest`. */
+export interface DashboardRequest {
+}
+
+/** A member's status, for display only. */
+export interface DashboardReport {
+  /** `flaredb.kv.DashboardReport.node_id`. */
+  readonly nodeId: number;
+  /** "follower", "pre-candidate", "candidate" or "leader". */
+  readonly role: string;
+  /** `flaredb.kv.DashboardReport.term`. */
+  readonly term: number;
+  /** `flaredb.kv.DashboardReport.leader_node_id`. */
+  readonly leaderNodeId: number;
+  /** `flaredb.kv.DashboardReport.commit_index`. */
+  readonly commitIndex: number;
+  /** `flaredb.kv.DashboardReport.last_applied`. */
+  readonly lastApplied: number;
+  /** `flaredb.kv.DashboardReport.last_index`. */
+  readonly lastIndex: number;
+  /** Empty on a healthy member. */
+  readonly problem: string;
+  /** Only on the leader. */
+  readonly followers: readonly DashboardFollower[];
+  /** `flaredb.kv.DashboardReport.version`. */
+  readonly version: string;
+  /** Process start, in Unix milliseconds. */
+  readonly startedAt: number;
+  /** `flaredb.kv.DashboardReport.cpu_seconds`. */
+  readonly cpuSeconds: number;
+  /** `flaredb.kv.DashboardReport.memory_bytes`. */
+  readonly memoryBytes: number;
+  /** Revision, file size and used size of the key-value store. */
+  readonly revision: number;
+  /** `flaredb.kv.DashboardReport.bytes`. */
+  readonly bytes: number;
+  /** `flaredb.kv.DashboardReport.in_use_bytes`. */
+  readonly inUseBytes: number;
+  /** `flaredb.kv.DashboardReport.elections`. */
+  readonly elections: readonly DashboardElection[];
+  /** `flaredb.kv.DashboardReport.reads`. */
+  readonly reads?: DashboardHistogram;
+  /** `flaredb.kv.DashboardReport.writes`. */
+  readonly writes?: DashboardHistogram;
+  /** `flaredb.kv.DashboardReport.syncs`. */
+  readonly syncs?: DashboardHistogram;
+}
+/** @ignore */
+export const DashboardReport: Codec<DashboardReport> = /* @__PURE__ */ codec(".flaredb.kv.DashboardReport");
+
+/** `flaredb.kv.DashboardFollower`. */
+export interface DashboardFollower {
+  /** `flaredb.kv.DashboardFollower.node_id`. */
+  readonly nodeId: number;
+  /** `flaredb.kv.DashboardFollower.match_index`. */
+  readonly matchIndex: number;
+  /** "probe", "replicate" or "snapshot". */
+  readonly state: string;
+}
+
+/** A node's transition to "candidate" or "leader". */
+export interface DashboardElection {
+  /** Unix milliseconds. */
+  readonly at: number;
+  /** `flaredb.kv.DashboardElection.term`. */
+  readonly term: number;
+  /** `flaredb.kv.DashboardElection.node_id`. */
+  readonly nodeId: number;
+  /** `flaredb.kv.DashboardElection.role`. */
+  readonly role: string;
+}
+
+/** Latencies since the process started. */
+export interface DashboardHistogram {
+  /** Upper bounds of the buckets, in seconds. */
+  readonly bounds: readonly number[];
+  /** One count per bucket, then the count above the last bound. */
+  readonly counts: readonly number[];
 }
 
 /** `flaredb.kv.SnapshotRecord`. */

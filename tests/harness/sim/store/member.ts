@@ -27,6 +27,7 @@ import { PACE } from "./lease_times.ts";
 import type { MemberClock } from "./member_clock.ts";
 import type { StoreEvent } from "./store_events.ts";
 import type { StoreOracle } from "./store_oracle.ts";
+import { serveServerRequests } from "../../../../src/server/etcd/server_requests.ts";
 
 /** Default request timeout, in milliseconds. */
 const TIMEOUT_MS = 5_000;
@@ -95,6 +96,7 @@ export class Member implements ReplicatedNode {
     };
     this.#compaction = new AutoCompaction(options, clock);
     this.lessor.start();
+    serveServerRequests(this, this.lessor);
     this.#compaction.start();
   }
 

@@ -17,6 +17,7 @@ import { MemoryNodeStorage } from "../../../../src/storage/mod.ts";
 import { MemoryNetwork } from "../../../../src/transport/mod.ts";
 import { until } from "../../../harness/wait.ts";
 import { integrationTest } from "../../../harness/tiers.ts";
+import { serveServerRequests } from "../../../../src/server/etcd/server_requests.ts";
 
 const IDS = [1, 2, 3];
 const READS_MAX = 8;
@@ -42,6 +43,7 @@ async function openMember(nodeId: number, network: MemoryNetwork, directory: str
   let now = 0;
   const lessor = new Lessor(node, store, { ...SYSTEM_CLOCK, now: () => now });
   lessor.start();
+  serveServerRequests(node, lessor);
   return {
     node,
     store,
