@@ -57,7 +57,10 @@ const MODULES = {
     portable: true,
   },
   "embed/testing": { imports: ["raft", "base/option_names.ts", "transport", "node", "embed/open"] },
-  "embed/sqlite_machine": { imports: ["raft", "base", "node"] },
+  "embed/sqlite_machine": { imports: ["raft", "proto", "base", "node"] },
+  "embed/database": {
+    imports: ["raft", "base", "transport", "node", "embed/open", "embed/sqlite_machine"],
+  },
   "embed/drizzle": { imports: ["raft", "base", "embed/sqlite_machine"], packages: ["drizzle-orm"] },
   "embed/backup": {
     imports: ["raft", "proto", "base", "storage", "node", "embed/sqlite_machine/verify.ts"],

@@ -106,6 +106,7 @@ const BUNDLES = [
       "SnapshotContext",
       "SnapshotFrame",
       "SnapshotReply",
+      "SqlEntry",
       "Versions",
     ],
   },

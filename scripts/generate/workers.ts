@@ -21,6 +21,15 @@ const WORKERS = [
       serve(parentPort, workerData);`,
   },
   {
+    file: "src/embed/sqlite_machine/engine_script.ts",
+    constant: "ENGINE_SCRIPT",
+    description: "thread for long SQL statements",
+    entry: `
+      import { parentPort } from "node:worker_threads";
+      import { serve } from "./src/embed/sqlite_machine/engine/worker.ts";
+      serve(parentPort);`,
+  },
+  {
     file: "src/server/etcd/auth/bcrypt_script.ts",
     constant: "BCRYPT_SCRIPT",
     description: "password hashing thread",

@@ -1,11 +1,11 @@
 /**
- * A replicated state machine whose state is the application's own SQLite tables. See
- * `docs/library/sqlite.md`.
+ * A replicated SQL database inside the application's process. See `docs/library/sqlite.md`.
  *
  * @module
  */
 
-export { SqlError, sqlHandlers, SqliteMachine } from "../embed/sqlite_machine/mod.ts";
+export { ConflictError, Database, openDatabase, SqlError } from "../embed/database/mod.ts";
+export { SqliteMachine } from "../embed/sqlite_machine/mod.ts";
 
 export type {
   ApplyBatch,
@@ -17,11 +17,15 @@ export type {
   RequestOptions,
 } from "../node/mod.ts";
 export type {
+  Migration,
+  OpenDatabaseOptions,
   SqlArgument,
-  SqliteEntry,
-  SqliteMachineOptions,
-  SqlReader,
+  SqlChange,
+  SqlClient,
+  SqlOptions,
+  SqlResult,
   SqlRow,
-  SqlWriter,
-} from "../embed/sqlite_machine/mod.ts";
+  SqlStatement,
+} from "../embed/database/mod.ts";
+export type { SqliteMachineOptions } from "../embed/sqlite_machine/mod.ts";
 export type { SnapshotChunks } from "../transport/mod.ts";

@@ -73,6 +73,12 @@ export interface ConnectionOptions {
    * @default 0
    */
   readonly busyTimeoutMs?: number;
+  /**
+   * Treats a double-quoted name that matches no column as a string.
+   *
+   * @default false
+   */
+  readonly doubleQuotedStrings?: boolean | undefined;
 }
 
 /**
@@ -83,7 +89,10 @@ export interface ConnectionOptions {
 export function connect(path: string | URL, options: ConnectionOptions = {}): Connection {
   const { readOnly = false, busyTimeoutMs: timeout = 0 } = options;
   if (!readOnly) createPrivateDatabase(path);
-  const connection = new DatabaseSync(path, { readOnly });
+  const connection = new DatabaseSync(path, {
+    readOnly,
+    enableDoubleQuotedStringLiterals: options.doubleQuotedStrings ?? false,
+  });
   // Deno 2.9.3 ignores the `timeout` option and always waits 5 seconds.
   connection.exec(`PRAGMA busy_timeout = ${timeout}`);
   let open = true;

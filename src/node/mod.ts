@@ -96,3 +96,5 @@ export { checkMemberAddresses } from "./context/resolved_options.ts";
 export { isName, NAME_LENGTH_MAX } from "../base/member_name.ts";
 export { SnapshotStoreError } from "../storage/snapshot_store.ts";
 export { INITIAL_INDEX, INITIAL_TERM } from "./common/initial_position.ts";
+export { inRootContext } from "./common/async_context.ts";
+export type { LocalReplica } from "./requests/local_replica.ts";

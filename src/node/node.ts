@@ -71,6 +71,7 @@ import {
   stopComponents,
   summaryOf,
 } from "./assembly.ts";
+import { type LocalReplica, localReplicaOf } from "./requests/local_replica.ts";
 import type { ClientSession } from "./requests/client_session.ts";
 import type { NodeStatus, NodeSummary, ReplicaCheck } from "./contract/status.ts";
 import { applicationEntry } from "./routing.ts";
@@ -342,6 +343,11 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
   members(regionId?: number): MemberStatus[] {
     const { calls, members } = this.#components;
     return members.list(calls.region(regionId).peer);
+  }
+
+  /** @internal Returns what a client inside this process needs to know of a replica. */
+  localReplica(regionId?: number): LocalReplica {
+    return localReplicaOf(this.#components, this.#components.calls, regionId);
   }
 
   /** @internal Seconds from each local proposal until this member applied it. */

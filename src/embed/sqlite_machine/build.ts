@@ -4,8 +4,8 @@
  * @module
  */
 
+import { createHash } from "node:crypto";
 import { DatabaseSync } from "node:sqlite";
-import { BUILD_BYTES, fingerprint } from "./entries.ts";
 
 /** Compile options that describe the platform and do not affect SQL. */
 const PLATFORM_OPTION = /^(COMPILER|MUTEX_|ATOMIC_|HAVE_|MAX_MMAP_SIZE)/;
@@ -39,7 +39,8 @@ export function localBuild(database: DatabaseSync = new DatabaseSync(":memory:")
       }
     });
     const [version] = values("SELECT sqlite_version()");
-    return `${version}-${fingerprint([options, settings].join())}`.slice(0, BUILD_BYTES);
+    const hash = createHash("sha256").update([options, settings].join()).digest("hex");
+    return `${version}-${hash.slice(0, 8)}`;
   } finally {
     database.close();
   }

@@ -24,7 +24,13 @@ import {
   rewriteFile,
   syncDirectory,
 } from "../../base/files.ts";
-import { connect, type Connection, PAGE_BYTES, writeSettings } from "../../base/sqlite.ts";
+import {
+  connect,
+  type Connection,
+  PAGE_BYTES,
+  whileConnected,
+  writeSettings,
+} from "../../base/sqlite.ts";
 import { type SnapshotChunks, StateMachineError } from "../../node/mod.ts";
 import { errorMessage } from "../../base/error_message.ts";
 import { DiskThread } from "../../base/disk_thread.ts";
@@ -54,10 +60,19 @@ interface CatchUp {
   hasPinned?: boolean;
 }
 
+/** Options for a `DatabaseFile`. */
+interface DatabaseFileOptions {
+  readonly doubleQuotedStrings?: boolean;
+  /** Ends this process's read transactions, which would keep a checkpoint from completing. */
+  readonly endReads?: () => void;
+}
+
 /** An open database in WAL mode. The caller must be its only writer. */
 export class DatabaseFile {
   readonly writer: DatabaseSync;
-  readonly reader: DatabaseSync;
+  /** Runs checkpoints, which `writer` cannot do during a speculative transaction. */
+  readonly #checkpointer: DatabaseSync;
+  readonly #endReads: () => void;
   readonly #path: string;
   /** Owns `writer`. Undefined if it could not be opened. */
   readonly #connection: Connection | undefined;
@@ -70,6 +85,8 @@ export class DatabaseFile {
   readonly #closers: (() => void)[] = [];
   #snapshots = 0;
   #isPinned = false;
+  /** While another thread writes: the WAL frames of the state before its transaction, if known. */
+  #lent: { readonly frames: number | undefined } | undefined;
   #thread: DiskThread | undefined;
   #catchUp: CatchUp | undefined;
   /** The error of a background checkpoint. */
@@ -78,13 +95,14 @@ export class DatabaseFile {
   #syncedWalBytes = 0;
 
   /** Opens or creates the database, and makes its content durable. */
-  constructor(path: string) {
+  constructor(path: string, { doubleQuotedStrings, endReads }: DatabaseFileOptions = {}) {
+    this.#endReads = endReads ?? (() => {});
     this.#path = path;
     createPrivateDatabase(path);
     if (existsSync(`${path}-wal`)) rewriteFile(`${path}-wal`);
     try {
       this.#main = this.#openDescriptor(path, "r");
-      const connection = this.#connection = connect(path);
+      const connection = this.#connection = connect(path, { doubleQuotedStrings });
       this.#closers.push(connection.close);
       this.writer = connection.driver;
       this.run(`PRAGMA page_size = ${PAGE_BYTES}`);
@@ -95,8 +113,9 @@ export class DatabaseFile {
       // Windows can sync only through a writable descriptor.
       this.#wal = this.#openDescriptor(`${path}-wal`, "r+");
       this.#checkFiles = databaseFilesCheck(path);
-      this.reader = this.#openReader();
-      this.#pin = this.#openReader();
+      this.#checkpointer = this.#openConnection({ readOnly: false });
+      for (const sql of SETTINGS) this.#checkpointer.prepare(sql).all();
+      this.#pin = this.#openConnection({ readOnly: true });
       syncDirectory(dirname(path));
     } catch (error) {
       this.abandon();
@@ -124,10 +143,18 @@ export class DatabaseFile {
     return this.writer.prepare(sql).all();
   }
 
+  /** Calls `read` with a new connection that sees the committed state. */
+  read<Value>(read: (connection: DatabaseSync) => Value): Value {
+    return whileConnected(this.#path, { readOnly: true }, ({ driver }) => {
+      driver.exec(BEGIN_READ_SQL);
+      return read(driver);
+    });
+  }
+
   /** Returns true if all commits are now durable in the main file. A reader can prevent that. */
   checkpoint(mode: "PASSIVE" | "TRUNCATE"): boolean {
     if (this.#failure !== undefined) throw this.#failure;
-    if (this.#catchUp !== undefined) return false;
+    if (this.#catchUp !== undefined || this.#lent !== undefined) return false;
     this.#checkFiles();
     // The WAL grows during a snapshot. Syncing or truncating all of it at once would block the
     // event loop for long enough to cause an election, so both happen in steps.
@@ -141,25 +168,48 @@ export class DatabaseFile {
     }
     this.#syncedWalBytes = 0;
     this.run(`PRAGMA journal_size_limit = ${Math.max(WAL_BYTES_MAX, size - WAL_BYTES_MAX)}`);
-    const [{ busy, log, checkpointed }] = this.run(`PRAGMA wal_checkpoint(${mode})`);
+    const [{ busy, log, checkpointed }] = this.#checkpointer
+      .prepare(`PRAGMA wal_checkpoint(${mode})`).all();
     return busy === 0 && log === checkpointed;
+  }
+
+  /**
+   * Blocks checkpoints until the returned function is called, for a long query on another thread.
+   * Snapshots can start meanwhile, which the query's read transaction would otherwise prevent.
+   */
+  async hold(): Promise<() => void> {
+    while (this.#catchUp !== undefined) await this.#catchUp.ended;
+    this.#checkOpen();
+    return this.#isPinned || this.#pinFiles() ? this.#retain() : () => {};
+  }
+
+  /**
+   * Lets another thread write until the returned function is called. Snapshots that start meanwhile
+   * have the current state, even if that thread has already committed.
+   */
+  async lend(): Promise<() => void> {
+    const release = await this.hold();
+    this.#lent = { frames: this.#isPinned ? this.#committedFrames() : undefined };
+    return () => {
+      this.#lent = undefined;
+      release();
+    };
+  }
+
+  /** Checkpoints a WAL that readers have made grow, in the background if it is large. */
+  catchUp(): void {
+    if (this.#isPinned || this.#catchUp !== undefined || this.#lent !== undefined) return;
+    if (fstatSync(this.#wal).size <= 2 * WAL_BYTES_MAX) return;
+    const { promise: ended, resolve } = Promise.withResolvers<void>();
+    const catchUp = this.#catchUp = { ended, blocksWrites: false };
+    void this.#runCatchUp(catchUp).then(resolve);
   }
 
   /** Streams the committed state. Returns undefined if another program's reader prevents it. */
   snapshot(): SnapshotChunks | undefined {
-    let frames = 0;
-    if (this.#isPinned) {
-      const [{ busy, log, checkpointed }] = this.run("PRAGMA wal_checkpoint");
-      if (busy !== 0) return undefined;
-      // The next write may overwrite a WAL that is completely checkpointed.
-      if (log !== checkpointed) frames = Number(log);
-    } else if (!this.#pinFiles()) return undefined;
-    this.#snapshots++;
-    let isOpen = true;
-    const release = (): void => {
-      if (isOpen) this.#release();
-      isOpen = false;
-    };
+    const frames = this.#isPinned ? this.#committedFrames() : this.#pinFiles() ? 0 : undefined;
+    if (frames === undefined) return undefined;
+    const release = this.#retain();
     const spare: Uint8Array[] = [];
     const chunks = this.#read(
       frames && WAL_HEADER_BYTES + frames * WAL_FRAME_BYTES,
@@ -190,7 +240,7 @@ export class DatabaseFile {
   *view<Chunk>(read: (connection: DatabaseSync) => Iterable<Chunk>): Generator<Chunk | string> {
     if (!this.#isPinned && !this.#pinFiles()) throw this.#pinError();
     const catchUp = this.#catchUp;
-    this.#snapshots++;
+    const release = this.#retain();
     let connection: DatabaseSync | undefined;
     try {
       if (catchUp === undefined) {
@@ -207,7 +257,7 @@ export class DatabaseFile {
       }
     } finally {
       connection?.close();
-      this.#release();
+      release();
     }
   }
 
@@ -217,6 +267,7 @@ export class DatabaseFile {
    */
   #pinFiles(): boolean {
     if (this.#catchUp !== undefined) return this.#catchUp.blocksWrites = true;
+    this.#endReads();
     if (!this.checkpoint("PASSIVE")) return false;
     this.#pin.exec(BEGIN_READ_SQL);
     return this.#isPinned = true;
@@ -226,14 +277,27 @@ export class DatabaseFile {
     return this.#failure ?? new StateMachineError(`another connection is reading ${this.#path}`);
   }
 
-  #release(): void {
-    if (--this.#snapshots > 0 || !this.#isPinned || this.#closers.length === 0) return;
-    this.#pin.exec("COMMIT");
-    this.#isPinned = false;
-    if (fstatSync(this.#wal).size <= 2 * WAL_BYTES_MAX) return;
-    const { promise: ended, resolve } = Promise.withResolvers<void>();
-    const catchUp = this.#catchUp = { ended, blocksWrites: false };
-    void this.#runCatchUp(catchUp).then(resolve);
+  /** Returns the WAL frames that a snapshot of the pinned files needs, unless the WAL is locked. */
+  #committedFrames(): number | undefined {
+    if (this.#lent !== undefined) return this.#lent.frames;
+    const [{ busy, log, checkpointed }] = this.#checkpointer.prepare("PRAGMA wal_checkpoint").all();
+    if (busy !== 0) return undefined;
+    // The next write may overwrite a WAL that is completely checkpointed.
+    return log === checkpointed ? 0 : Number(log);
+  }
+
+  /** Keeps the files pinned until the returned function is called, which is idempotent. */
+  #retain(): () => void {
+    this.#snapshots++;
+    let isRetained = true;
+    return () => {
+      if (!isRetained) return;
+      isRetained = false;
+      if (--this.#snapshots > 0 || !this.#isPinned || this.#closers.length === 0) return;
+      this.#pin.exec("COMMIT");
+      this.#isPinned = false;
+      this.catchUp();
+    };
   }
 
   /** Repeats a background checkpoint until one is short, so that few frames were added during it. */
@@ -243,6 +307,7 @@ export class DatabaseFile {
       this.run(THREAD_BUSY_SQL);
       this.#thread ??= new DiskThread(this.#path, [THREAD_BUSY_SQL, ...SETTINGS]);
       for (let position = 0, frames = Infinity; frames * WAL_FRAME_BYTES > WAL_BYTES_MAX;) {
+        this.#endReads();
         // Before SQLite 3.51.3, a checkpoint that races with a WAL reset can corrupt the database.
         // A reader excludes one or the other.
         this.#pin.exec(BEGIN_READ_SQL);
@@ -256,6 +321,10 @@ export class DatabaseFile {
       this.run("PRAGMA busy_timeout = 0");
       this.#catchUp = undefined;
       catchUp.hasPinned = this.#snapshots > 0 && this.#pinFiles();
+      if (this.#snapshots > 0) return;
+      // Overlapping read transactions would otherwise keep the WAL from ever being reset.
+      this.#endReads();
+      this.checkpoint("PASSIVE");
     } catch (error) {
       if (this.#closers.length === 0) return;
       this.#failure = new StateMachineError(errorMessage(error), { cause: error });
@@ -320,10 +389,10 @@ export class DatabaseFile {
     return file;
   }
 
-  #openReader(): DatabaseSync {
-    const reader = new DatabaseSync(this.#path, { readOnly: true });
-    this.#closers.push(() => reader.close());
-    return reader;
+  #openConnection(options: { readOnly: boolean }): DatabaseSync {
+    const connection = new DatabaseSync(this.#path, options);
+    this.#closers.push(() => connection.close());
+    return connection;
   }
 }
 

@@ -6,7 +6,7 @@
 
 import { createHash } from "node:crypto";
 import type { DatabaseSync } from "node:sqlite";
-import { quote } from "./statements.ts";
+import { quote } from "./engine/statements.ts";
 
 /** Characters per chunk, so that reading one takes well under a millisecond. */
 const CHUNK_LENGTH = 32 * 1024;
@@ -14,16 +14,16 @@ const CHUNK_LENGTH = 32 * 1024;
 const SCHEMA_SQL = "SELECT hex(type || ' ' || name || ' ' || ifnull(sql, '')) AS text " +
   "FROM sqlite_schema ORDER BY type, name";
 const TABLES_SQL = "SELECT name, type, wr FROM pragma_table_list WHERE schema = 'main' " +
-  "AND type IN ('table', 'shadow') AND name <> 'sqlite_schema' AND name NOT GLOB '_flaredb_*' " +
-  "ORDER BY name";
+  "AND type IN ('table', 'shadow') AND name <> 'sqlite_schema' " +
+  "AND name NOT IN ('_flaredb_state', '_flaredb_sessions') ORDER BY name";
 /** Omits virtual generated columns, which each member's SQLite build computes when it reads them. */
 const COLUMNS_SQL = "SELECT name FROM pragma_table_xinfo(?) WHERE hidden <> 2 ORDER BY cid";
 const KEY_SQL = "SELECT name FROM pragma_index_list(?) WHERE origin = 'pk'";
 
 /** Returns the SHA-256 of `contentOf`, including the internal structure of virtual tables. */
-export function digestOf(connection: DatabaseSync, scripts: readonly string[]): string {
+export function digestOf(connection: DatabaseSync): string {
   const hash = createHash("sha256");
-  for (const chunk of contentOf(connection, scripts, true)) {
+  for (const chunk of contentOf(connection, true)) {
     hash.update(typeof chunk === "string" ? chunk : chunk.table);
   }
   return hash.digest("hex");
@@ -32,16 +32,14 @@ export function digestOf(connection: DatabaseSync, scripts: readonly string[]): 
 /**
  * Yields the schema and the application's rows, including hidden rowids.
  *
- * @param scripts Fingerprints of the applied scripts, which must also be equal on all members.
  * @param withIndexes Whether to include FTS5 and R*Tree indexes, whose structure depends on the
  * SQLite build. The text of FTS5 tables is always included.
  */
 export function* contentOf(
   connection: DatabaseSync,
-  scripts: readonly string[],
   withIndexes = false,
 ): Generator<string | { table: string }> {
-  yield JSON.stringify([scripts, connection.prepare(SCHEMA_SQL).all().map(({ text }) => text)]);
+  yield JSON.stringify(connection.prepare(SCHEMA_SQL).all().map(({ text }) => text));
   for (const { name, type, wr } of connection.prepare(TABLES_SQL).all()) {
     if (type === "shadow" && !withIndexes && !String(name).endsWith("_content")) continue;
     const columns = connection.prepare(COLUMNS_SQL).all(name).map((it) => valueOf(quote(it.name)));

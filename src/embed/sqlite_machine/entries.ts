@@ -1,99 +1,110 @@
 /**
- * Log entries of the SQLite state machine.
- *
- * | bytes | content |
- * |---|---|
- * | 0 | 1 for a command, 2 for a migration |
- * | 1-16 | the proposer's SQLite build, padded with spaces |
- * | 17-24 | fingerprint of the proposer's schema and migrations |
- * | 25-28 | the proposer's number of migrations, in decimal, padded with spaces |
- * | 29- | the encoded command, or a `Migration` as JSON |
- *
- * A command whose type only an earlier release handles has that release's fingerprint and number.
+ * Log entries of the SQLite state machine: one byte of flags, then a `SqlEntry` (`proto/sql.proto`).
+ * The flags hold what decides how an entry is batched, so that batching decodes nothing.
  *
  * @module
  */
 
-import { createHash } from "node:crypto";
-import { type Codec, json, StateMachineError } from "../../node/mod.ts";
+import type { Codec } from "../../node/mod.ts";
+import * as pb from "../../proto/generated/raft.ts";
+import type { Init } from "../../proto/mod.ts";
+import type { SqlValue, Write } from "./engine/model.ts";
 
-const [COMMAND, MIGRATION] = [1, 2];
-/** Maximum length of a SQLite build identifier. */
-export const BUILD_BYTES = 16;
-const FINGERPRINT_BYTES = 8;
-const VERSION_BYTES = 4;
-const HEADER_BYTES = 1 + BUILD_BYTES + FINGERPRINT_BYTES + VERSION_BYTES;
+const BACKGROUND = 1;
+const DOUBLE_QUOTED_STRINGS = 2;
+const NO_STATEMENTS = 4;
+const ALL_FLAGS = BACKGROUND | DOUBLE_QUOTED_STRINGS | NO_STATEMENTS;
+
+const KINDS = ["batch", "transaction", "migrations"] as const;
+
+/** The size limit of a command already bounds the number of elements. */
+const MESSAGE = pb.SqlEntry.with({ strict: true, rejectUnknown: true, elementsMax: Infinity });
+
+/** Schedules the attempts of conflicting transactions. Never affects a verdict. */
+export type TurnNotice = pb.SqlTurn;
+
+/** A log entry. `proto/sql.proto` describes the fields. */
+export interface Entry extends Write {
+  readonly term: number;
+  readonly doubleQuotedStrings: boolean;
+  readonly build: string;
+  readonly adoptsBuild: boolean;
+  readonly turn?: TurnNotice | undefined;
+}
+
+/** Returns whether an encoded entry has statements, rather than only a turn or a build. */
+export function hasStatements(bytes: Uint8Array): boolean {
+  return (bytes[0] & NO_STATEMENTS) === 0;
+}
 
 /**
- * Runs the scripts that follow schema `version`, except those already applied, and records the
- * proposer's SQLite build. They share one entry, so that no command runs at a schema between two
- * releases, for which no `apply` was written.
+ * Returns whether an encoded entry runs on a worker thread: because it may take long, or because it
+ * needs a connection with another setting than the member's own.
  */
-export class Migration {
-  readonly version: number;
-  readonly scripts: readonly string[];
+export function needsThread(bytes: Uint8Array, doubleQuotedStrings: boolean): boolean {
+  if (!hasStatements(bytes)) return false;
+  if ((bytes[0] & BACKGROUND) !== 0) return true;
+  return ((bytes[0] & DOUBLE_QUOTED_STRINGS) !== 0) !== doubleQuotedStrings;
+}
 
-  constructor(version: number, scripts: readonly string[]) {
-    this.version = version;
-    this.scripts = scripts;
+/** Codec for log entries. */
+export const ENTRY_CODEC: Codec<Entry> = { encode, decode };
+
+function encode(entry: Entry): Uint8Array {
+  if (!KINDS.includes(entry?.kind)) {
+    throw new TypeError("a SQL database takes no commands: use the methods of Database.of(node)");
   }
+  const texts = new Map<string, number>();
+  const statements = entry.statements.map(({ sql, args, digest, changes, rowid, name }) => {
+    if (!texts.has(sql)) texts.set(sql, texts.size);
+    return { text: texts.get(sql), args: args.map(encodeValue), digest, changes, rowid, name };
+  });
+  const message = {
+    ...entry,
+    kind: KINDS.indexOf(entry.kind),
+    texts: [...texts.keys()],
+    statements,
+  };
+  let bytes!: Uint8Array;
+  MESSAGE.encode(message, (length) => (bytes = new Uint8Array(1 + length)).subarray(1));
+  bytes[0] = (entry.isBackground ? BACKGROUND : 0) |
+    (entry.doubleQuotedStrings ? DOUBLE_QUOTED_STRINGS : 0) |
+    (statements.length === 0 ? NO_STATEMENTS : 0);
+  return bytes;
 }
 
-/** The proposer's release. That of the first entry decides how the cluster starts. */
-export interface Origin {
-  readonly build: string;
-  /** Fingerprint of the schema and the migrations. */
-  readonly schema: string;
-  /** Number of migrations. */
-  readonly version: number;
-}
-
-/** Returns 8 hexadecimal digits that detect an accidental change of `texts`. */
-export function fingerprint(...texts: string[]): string {
-  return createHash("sha256").update(texts.join("\0")).digest("hex").slice(0, FINGERPRINT_BYTES);
-}
-
-/** Returns whether an entry holds a command of the application. */
-export function isCommand(bytes: Uint8Array): boolean {
-  return bytes[0] === COMMAND;
-}
-
-/** Returns the release of the member that proposed an entry. */
-export function originOf(bytes: Uint8Array): Origin {
-  const text = new TextDecoder().decode(bytes.subarray(1, HEADER_BYTES));
+function decode(bytes: Uint8Array): Entry {
+  const flags = bytes[0];
+  if ((flags & ~ALL_FLAGS) !== 0) throw new RangeError(`unknown entry flags ${flags}`);
+  const message = MESSAGE.decode(bytes.subarray(1));
+  const kind = KINDS[message.kind];
+  if (kind === undefined) throw new RangeError(`unknown entry kind ${message.kind}`);
   return {
-    build: text.slice(0, BUILD_BYTES).trimEnd(),
-    schema: text.slice(BUILD_BYTES, -VERSION_BYTES),
-    version: Number(text.slice(-VERSION_BYTES)),
+    id: message.id,
+    kind,
+    statements: message.statements.map(({ text, args, digest, changes, rowid, name }) => {
+      const sql = message.texts[text] ?? "";
+      return { sql, args: args.map(decodeValue), digest, changes, rowid, name };
+    }),
+    timeMs: message.timeMs,
+    term: message.term,
+    isBackground: (flags & BACKGROUND) !== 0,
+    doubleQuotedStrings: (flags & DOUBLE_QUOTED_STRINGS) !== 0,
+    allowsRecursion: message.allowsRecursion,
+    build: message.build,
+    adoptsBuild: message.adoptsBuild,
+    follows: message.follows,
+    turn: message.turn,
   };
 }
 
-/** Returns the codec for entries proposed by a member with this release. */
-export function entryCodec<Command>(
-  commands: Codec<Command>,
-  { build, schema, version }: Origin,
-): Codec<Command | Migration> {
-  const text = build.padEnd(BUILD_BYTES) + schema + String(version).padEnd(VERSION_BYTES);
-  const origin = new TextEncoder().encode(text);
-  const migrations = json<Migration>();
-  return {
-    encode(value) {
-      const body = value instanceof Migration
-        ? migrations.encode({ ...value })
-        : commands.encode(value);
-      const bytes = new Uint8Array(HEADER_BYTES + body.length);
-      bytes[0] = value instanceof Migration ? MIGRATION : COMMAND;
-      bytes.set(origin, 1);
-      bytes.set(body, HEADER_BYTES);
-      return bytes;
-    },
-    decode(bytes) {
-      // Copy the bytes: they are shared, and their offset in the buffer differs between members.
-      const body = new Uint8Array(bytes.subarray(HEADER_BYTES));
-      if (bytes[0] === COMMAND) return commands.decode(body);
-      if (bytes[0] !== MIGRATION) throw new StateMachineError(`unknown entry type ${bytes[0]}`);
-      const { version, scripts } = migrations.decode(body);
-      return new Migration(version, scripts);
-    },
-  };
+function encodeValue(value: SqlValue): Init<pb.SqlEntryValue> {
+  if (typeof value === "string") return { text: value };
+  if (typeof value === "bigint") return { integer: value };
+  if (typeof value === "number") return { real: value };
+  return value === null ? {} : { blob: value };
+}
+
+function decodeValue({ text, integer, real, blob }: pb.SqlEntryValue): SqlValue {
+  return text ?? integer ?? real ?? blob ?? null;
 }

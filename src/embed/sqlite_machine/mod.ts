@@ -1,18 +1,38 @@
 /**
- * A replicated state machine whose state is the application's own SQLite tables. See
- * `docs/library/sqlite.md`.
+ * The state machine of a replicated SQL database, which runs on every member. `../database` is the
+ * part that runs in the caller. See `docs/contributing/sql.md`.
  *
  * @module
  */
 
-export { SqliteMachine } from "./machine.ts";
+export { digestOfOutcome, matches } from "./engine/comparison.ts";
+export { unexpectedChanges } from "./engine/executor.ts";
+export { APPLIED_MIGRATIONS_SQL, checksumOf } from "./engine/migrations.ts";
 export {
-  type SqlArgument,
-  SqlError,
-  type SqliteEntry,
-  type SqliteMachineOptions,
-  type SqlReader,
-  type SqlRow,
-  type SqlWriter,
-} from "./contract.ts";
-export { sqlHandlers } from "./handlers.ts";
+  CONFLICT,
+  type EntryContext,
+  type Failure,
+  FAILURE_CODES,
+  isFailure,
+  NO_ROWS,
+  type Outcome,
+  type Rows,
+  type SqlValue,
+  type Statement,
+  StatementError,
+  type Verdict,
+} from "./engine/model.ts";
+export { checkArgumentCount, type Positional, toPositional } from "./engine/parameters.ts";
+export { toFailure, toInteger } from "./engine/queries.ts";
+export { StatementCache } from "./engine/statement_cache.ts";
+export {
+  checkReplicated,
+  kindOf,
+  parseStatement,
+  type StatementKind,
+} from "./engine/statements.ts";
+export type { Entry, TurnNotice } from "./entries.ts";
+export { type MachineObserver, SqliteMachine, type SqliteMachineOptions } from "./machine.ts";
+export type { ReadView } from "./readers.ts";
+export type { ChangedTableNames } from "./results.ts";
+export type { Speculation } from "./writer.ts";

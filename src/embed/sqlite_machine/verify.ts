@@ -6,7 +6,7 @@
 
 import { TOO_NEW_ADVICE } from "../../base/library_version.ts";
 import type { Connection } from "../../base/sqlite.ts";
-import { METADATA_VERSION } from "./metadata.ts";
+import { METADATA_VERSION } from "./engine/metadata.ts";
 
 /** Reports structural corruption and returns the applied index. Throws if it is unreadable. */
 export function verifyDatabase(database: Connection, report: (problem: string) => void): number {

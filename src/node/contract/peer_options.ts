@@ -62,6 +62,11 @@ export interface PeerOptions
    */
   readonly isWatched?: () => boolean;
   /**
+   * Returns whether a command must be the only one of its batch.
+   * @default () => false
+   */
+  readonly appliesAlone?: ((bytes: Uint8Array) => boolean) | undefined;
+  /**
    * Returns whether the replica is backing off after it failed to take or install a snapshot.
    * @default () => false
    */

@@ -177,6 +177,12 @@ export interface DurableStateMachine<Command = unknown, Result = unknown> extend
    * @default () => false
    */
   isInternal?(bytes: Uint8Array): boolean;
+  /**
+   * Returns whether an encoded command must be the only one of its batch, for example because it
+   * runs on another thread.
+   * @default () => false
+   */
+  appliesAlone?(bytes: Uint8Array): boolean;
   /** Returns the rows stored from `ApplyBatch.sessionChanges`. Required with `resultCodec`. */
   sessionRows?(): ReadonlyMap<string, Uint8Array>;
   /**

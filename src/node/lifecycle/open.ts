@@ -11,6 +11,7 @@ import type { CheckedRegion } from "../context/resolved_options.ts";
 import { frozenTimeProblem } from "../common/cluster_clock.ts";
 import { EPOCH_BOUND } from "../common/integers.ts";
 import type { NodeLiveness } from "../contract/peer_options.ts";
+import type { DurableStateMachine } from "../contract/state_machine.ts";
 import { Random } from "../common/random.ts";
 import { fingerprintOf } from "../bootstrap/codec.ts";
 import type { BootstrapRecord } from "../bootstrap/protocol.ts";
@@ -107,6 +108,7 @@ export async function hostRegion(
     electionTick: options.electionTick,
     heartbeatTick: options.heartbeatTick,
     servesSessions: sessions !== undefined,
+    appliesAlone: (stateMachine as DurableStateMachine).appliesAlone?.bind(stateMachine),
     isWatched: () => feed.hasReaders || (stateMachine.isWatched?.() ?? false),
     isSnapshotFailing: () => failures.isBackingOff || receiveFailures.isBackingOff,
     wallMs,

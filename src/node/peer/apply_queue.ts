@@ -61,6 +61,8 @@ export interface AppliedState {
   readonly members: MemberList;
   /** Whether entries of client sessions can be applied. */
   readonly servesSessions: boolean;
+  /** See `DurableStateMachine.appliesAlone`. */
+  readonly appliesAlone?: ((bytes: Uint8Array) => boolean) | undefined;
   /** The versions that this replica supports. */
   readonly versions: Versions;
 }
@@ -190,6 +192,12 @@ export class ApplyQueue {
     return entry.type !== "normal" && entry.index > this.#confStateIndex;
   }
 
+  #appliesAlone({ type, command }: RaftLogEntry): boolean {
+    const { appliesAlone } = this.#start;
+    if (appliesAlone === undefined || type !== "normal") return false;
+    return command.length > 0 && appliesAlone(command);
+  }
+
   #configuration(entry: RaftLogEntry, applyConfChange: ApplyConfChange): ApplyWork {
     const change = decodeConfChange(entry.type, entry.command);
     const members = afterChange(this.#members, toConfChangeV2(change), entry.index);
@@ -204,13 +212,13 @@ export class ApplyQueue {
   #nextBatch(): ApplyWork {
     const endMax = Math.min(
       this.#entries.length,
-      this.#entriesMax,
+      this.#appliesAlone(this.#entries[0]) ? 1 : this.#entriesMax,
       this.#start.limit() - this.#lastApplied,
     );
     let end = 1;
     while (
       end < endMax && !this.#changesConfiguration(this.#entries[end]) &&
-      !isCheck(this.#entries[end - 1].context)
+      !this.#appliesAlone(this.#entries[end]) && !isCheck(this.#entries[end - 1].context)
     ) end++;
     const entries = end === this.#entries.length ? this.#entries : this.#entries.slice(0, end);
     const commands: LogCommand[] = [];

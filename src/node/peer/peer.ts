@@ -176,6 +176,7 @@ export class Peer {
       confStateIndex: storage.confStateIndex(),
       members,
       servesSessions: options.servesSessions ?? false,
+      appliesAlone: options.appliesAlone,
       versions,
     };
     const applies = this.#applies = new ApplyQueue(applied, counters);

@@ -6,12 +6,13 @@
  */
 
 import type { DatabaseSync, StatementSync } from "node:sqlite";
-import { SqlError } from "./contract.ts";
+import { StatementError } from "./model.ts";
 import { hasAutoincrement, quote } from "./statements.ts";
 
 const ROWID_MAX = 2n ** 63n - 1n;
 /** Bound on explicit AUTOINCREMENT keys. It leaves headroom, as ignored rows also consume keys. */
 const SEQUENCE_BOUND = ROWID_MAX - 2n ** 48n;
+/** Transactions compare this text, so it must be the same in all releases. */
 const MESSAGE =
   "the rowid is too close to 2^63, which makes later rowids random: use a smaller one";
 
@@ -34,9 +35,9 @@ export class RowidGuard {
     this.#connection = connection;
   }
 
-  /** Installs the rowid checks on all existing tables. */
+  /** Installs the rowid checks on all existing tables. Earlier triggers must have been dropped. */
   install(): void {
-    this.remove();
+    this.#probes = [];
     for (const { name, type, sql: definition } of this.#all(TABLES_SQL)) {
       if (type === "shadow") {
         const sql = `SELECT 1 FROM ${quote(name)} WHERE _rowid_ = ${ROWID_MAX}`;
@@ -55,17 +56,11 @@ export class RowidGuard {
     }
   }
 
-  /** Removes the rowid checks before a schema change. */
-  remove(): void {
-    this.#probes = [];
-    for (const { name } of this.#all("SELECT name FROM sqlite_temp_schema")) {
-      this.#all(`DROP TRIGGER temp.${quote(name)}`);
-    }
-  }
-
   /** Returns an error if a virtual table holds the largest rowid. */
-  violation(): SqlError | undefined {
-    return this.#probes.some((probe) => probe.all().length > 0) ? new SqlError(MESSAGE) : undefined;
+  violation(): StatementError | undefined {
+    return this.#probes.some((probe) => probe.all().length > 0)
+      ? new StatementError(MESSAGE)
+      : undefined;
   }
 
   #all(sql: string) {

@@ -5,20 +5,23 @@
  */
 
 import type { DatabaseSync, StatementSync } from "node:sqlite";
-import { TOO_NEW_ADVICE } from "../../base/library_version.ts";
-import { EMPTY_BLOB } from "../../base/sqlite.ts";
-import { type SessionRowChanges, StateMachineError } from "../../node/mod.ts";
+import { TOO_NEW_ADVICE } from "../../../base/library_version.ts";
+import { EMPTY_BLOB } from "../../../base/sqlite.ts";
+import { MIGRATIONS_SCHEMA } from "./migrations.ts";
+
+/** Updates to the client session table. An undefined value deletes its key. */
+export type SessionRows = readonly (readonly [key: string, value: Uint8Array | undefined])[];
 
 /** Replicated metadata of a `SqliteMachine`. */
 export interface Metadata {
   lastApplied: number;
   timeMs: number;
-  /** The cluster's SQLite build. Set by the first entry and by each migration. */
+  /** The cluster's SQLite build. Set by the first write, and again when all members have another. */
   build?: string;
   /** The SQLite build that computed the keys of this file's indexes. Not replicated. */
   indexBuild?: string;
-  /** Fingerprints of the initial schema and of each applied migration. */
-  scripts: readonly string[];
+  /** ID of the last entry whose statements took effect. */
+  lastWrite: string;
 }
 
 /** Version of the internal tables. `_flaredb_state.format` is the same in all future versions. */
@@ -28,6 +31,7 @@ export const METADATA_VERSION = 1;
 export const METADATA_SCHEMA: readonly string[] = [
   "CREATE TABLE _flaredb_state (format INTEGER PRIMARY KEY, json TEXT NOT NULL) WITHOUT ROWID",
   "CREATE TABLE _flaredb_sessions (key TEXT PRIMARY KEY, value BLOB NOT NULL) WITHOUT ROWID",
+  MIGRATIONS_SCHEMA,
 ];
 
 /** Reads and writes the internal tables. */
@@ -47,10 +51,10 @@ export class MetadataTables {
   load(): Metadata {
     const [row] = this.#connection.prepare("SELECT * FROM _flaredb_state").all();
     if (row?.format === METADATA_VERSION) return JSON.parse(String(row.json));
-    throw new StateMachineError(`unsupported database format ${row?.format}: ${TOO_NEW_ADVICE}`);
+    throw new Error(`unsupported database format ${row?.format}: ${TOO_NEW_ADVICE}`);
   }
 
-  save(metadata: Metadata, sessions: SessionRowChanges = []): void {
+  save(metadata: Metadata, sessions: SessionRows = []): void {
     this.#save.all(JSON.stringify(metadata));
     for (const [key, value] of sessions) {
       if (value === undefined) this.#deleteSession.all(key);

@@ -7,8 +7,8 @@
 
 import { createHash } from "node:crypto";
 import { DatabaseSync, type StatementSync } from "node:sqlite";
-import type { SqlParameter } from "../../base/sqlite.ts";
-import { SqlError } from "./contract.ts";
+import type { SqlParameter } from "../../../base/sqlite.ts";
+import { notReplicable } from "./model.ts";
 import { indexedFunctions, type ParsedStatement, unquote } from "./statements.ts";
 
 /** Positions of the time values among each date function's arguments. Modifiers follow them. */
@@ -38,7 +38,7 @@ export class Functions {
   /** A connection that still has the built-in date functions. */
   readonly #builtIn = new DatabaseSync(":memory:");
   readonly #calls = new Map<string, StatementSync>();
-  #index = 0;
+  #seed = "";
   #timeMs = 0;
   #draws = 0;
   #error: unknown;
@@ -63,16 +63,16 @@ export class Functions {
     define("current_timestamp", () => this.#now().slice(0, 19));
     define("random", () => new DataView(this.#random(8).buffer).getBigInt64(0));
     define("randomblob", ([bytes]) => this.#random(Math.max(1, Math.trunc(Number(bytes)) || 1)));
-    for (const name of ["last_insert_rowid", "changes", "total_changes"]) {
+    for (const name of ["changes", "total_changes"]) {
       define(name, () => {
-        throw new SqlError(`${name}() is not deterministic: use RETURNING or the result of run`);
+        throw notReplicable(`${name}() is not deterministic: use RETURNING or the result of run`);
       });
     }
     for (const name of INEXACT_MATH) define(name, () => rejectMath(name));
     // FTS5 registers it with two arguments, which takes precedence over a variadic function.
     this.#replaced.add("fts5_locale");
     connection.function("fts5_locale", (_locale, _text) => {
-      this.#error ??= new SqlError(
+      this.#error ??= notReplicable(
         "fts5_locale() differs between connections: pass the text without it",
       );
       return null;
@@ -93,15 +93,15 @@ export class Functions {
       this.#replaced.has(name) && (added[at + 1] === "(" || added[at].startsWith("current_"))
     );
     if (name === undefined) return;
-    throw new SqlError(
+    throw notReplicable(
       `ALTER TABLE cannot add a CHECK that uses ${name}, because members could disagree on the ` +
         "existing rows: rebuild the table with the constraint, or use a trigger",
     );
   }
 
   /** Sets the time and the random seed for a log entry. */
-  enter(index: number, timeMs: number): void {
-    this.#index = index;
+  enter(seed: string, timeMs: number): void {
+    this.#seed = seed;
     this.#timeMs = timeMs;
     this.#draws = 0;
   }
@@ -123,9 +123,9 @@ export class Functions {
 
   #random(outputLength: number): Uint8Array {
     if (outputLength > RANDOM_BYTES_MAX) {
-      throw new SqlError(`randomblob() is limited to ${RANDOM_BYTES_MAX} bytes: ${outputLength}`);
+      throw notReplicable(`randomblob() is limited to ${RANDOM_BYTES_MAX} bytes: ${outputLength}`);
     }
-    const seed = `${this.#index} ${this.#timeMs} ${this.#draws++}`;
+    const seed = `${this.#seed} ${this.#draws++}`;
     return new Uint8Array(createHash("shake128", { outputLength }).update(seed).digest());
   }
 
@@ -134,11 +134,11 @@ export class Functions {
     if (args.length === positions[0]) args.push("now");
     for (const [at, word] of args.map(keyword).entries()) {
       if (at > positions.at(-1)! && (word === "localtime" || word === "utc")) {
-        throw new SqlError(`'${word}' depends on the member's time zone: use an explicit offset`);
+        throw notReplicable(`'${word}' depends on the member's time zone: use an explicit offset`);
       }
       if (!positions.includes(at) || !/^(now|subsec|subsecond)$/.test(word)) continue;
       if (this.indexed.has(name)) {
-        throw new SqlError(
+        throw notReplicable(
           `${name}() cannot read the clock because an index or generated column uses it: ` +
             "pass CURRENT_TIMESTAMP instead of 'now'",
         );
@@ -157,9 +157,9 @@ export class Functions {
 }
 
 function rejectMath(name: string): never {
-  throw new SqlError(
-    `${name}() depends on the member's processor and C library: compute the value before you ` +
-      "propose the command, or when you read",
+  throw notReplicable(
+    `${name}() depends on the member's processor and C library: pass the value as a parameter, ` +
+      "or compute it when you read",
   );
 }
 

@@ -7,7 +7,7 @@
 
 import { Buffer } from "node:buffer";
 import type { DatabaseSync } from "node:sqlite";
-import { whileConnected } from "../../base/sqlite.ts";
+import { whileConnected } from "../../../base/sqlite.ts";
 import { isWrite, type ParsedStatement, quote, splitReturning } from "./statements.ts";
 
 let truncates: boolean | undefined;

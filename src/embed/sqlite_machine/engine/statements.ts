@@ -6,7 +6,7 @@
  * @module
  */
 
-import { SqlError } from "./contract.ts";
+import { notReplicable, StatementError } from "./model.ts";
 
 /** One SQL statement. */
 export interface ParsedStatement {
@@ -19,7 +19,7 @@ const TOKEN = new RegExp(
   [
     /--[^\n]*|\/\*[^]*?(?:\*\/|$)/,
     /(?:'[^']*')+|(?:"[^"]*")+|(?:`[^`]*`)+|\[[^\]]*\]/,
-    /\?\d*|(?!\ufeff)[\w$\u0080-\uffff]+|\S/,
+    /\?\d*|[:@#]?(?!\ufeff)[\w$\u0080-\uffff]+|\S/,
   ].map(({ source }) => source).join("|"),
   "g",
 );
@@ -28,12 +28,28 @@ const QUERIES = new Set(["select", "values", "with"]);
 const WRITES = new Set(["insert", "update", "delete"]);
 const DEFINITIONS = new Set(["create", "alter", "drop"]);
 
-const IS_ATOMIC = "remove it, because each command and migration is already a transaction";
+const SAVEPOINTS = new Set(["savepoint", "release"]);
+
+/** `PRAGMA foreign_keys`, with a group that matches if it enables them. */
+export const FOREIGN_KEYS_PRAGMA =
+  /^pragma foreign_keys [=(] ['"]?(?:(on|true|yes|1)|off|false|no|0)['"]?(?: \))?$/;
+
+/**
+ * - `query`: reads only.
+ * - `write`: INSERT, REPLACE, UPDATE or DELETE.
+ * - `definition`: changes the schema.
+ * - `savepoint`: SAVEPOINT, RELEASE or ROLLBACK TO.
+ * - `setting`: a PRAGMA that lasts until the end of its entry.
+ * - `other`: cannot be replicated.
+ */
+export type StatementKind = "query" | "write" | "definition" | "savepoint" | "setting" | "other";
+
+const IS_ATOMIC = "use db.transaction() or db.batch()";
 /** The fix for each kind of statement that migration tools and query builders emit. */
 const ALTERNATIVES = new Map([
   ["begin", IS_ATOMIC],
   ["commit", IS_ATOMIC],
-  ["savepoint", IS_ATOMIC],
+  ["rollback", IS_ATOMIC],
   ["pragma", "remove it; only a migration may use PRAGMA foreign_keys = OFF or ON"],
   ["reindex", "remove it, because indexes are rebuilt when the SQLite build changes"],
 ]);
@@ -43,7 +59,9 @@ const RESERVED_NAME = /^(?:(?:sqlite|pragma|_flaredb)_\w+|dbstat|fts3_tokenizer|
 
 /** Splits a script at the semicolons outside of quotes, comments and trigger bodies. */
 export function parseScript(script: string): ParsedStatement[] {
-  if (script.includes("\0")) throw new SqlError("SQL contains a NUL character: use a parameter");
+  if (script.includes("\0")) {
+    throw new StatementError("SQL contains a NUL character: use a parameter");
+  }
   const statements: ParsedStatement[] = [];
   let tokens: string[] = [];
   let [start, end] = [0, 0];
@@ -62,6 +80,68 @@ export function parseScript(script: string): ParsedStatement[] {
   }
   finish();
   return statements;
+}
+
+/** Parses text that must hold exactly one statement. */
+export function parseStatement(sql: string): ParsedStatement {
+  const statements = parseScript(sql);
+  if (statements.length === 1) return statements[0];
+  throw new StatementError(
+    `each call takes one SQL statement, but the text has ${statements.length}: use db.batch() ` +
+      "or db.migrate() for several",
+  );
+}
+
+/** Returns a statement's tokens in their original case. */
+export function tokensOf({ sql }: ParsedStatement): string[] {
+  return sql.match(TOKEN)!.filter((token) => !isComment(token));
+}
+
+/** Returns a statement's text with each token and comment replaced. */
+export function replaceTokens(
+  { sql }: ParsedStatement,
+  replace: (token: string) => string,
+): string {
+  return sql.replace(TOKEN, replace);
+}
+
+/** Classifies a statement by its text. */
+export function kindOf(statement: ParsedStatement): StatementKind {
+  const { tokens } = statement;
+  if (isWrite(statement)) return "write";
+  if (QUERIES.has(tokens[0])) return "query";
+  if (isDefinition(statement)) return "definition";
+  if (SAVEPOINTS.has(tokens[0])) return "savepoint";
+  if (tokens[0] === "rollback" && tokens.includes("to")) return "savepoint";
+  if (tokens.slice(0, 3).join(" ") === "explain query plan" && QUERIES.has(tokens[3])) {
+    return "query";
+  }
+  return FOREIGN_KEYS_PRAGMA.test(tokens.join(" ")) ? "setting" : "other";
+}
+
+/**
+ * Returns whether a common table expression refers to itself. SQLite does not require the keyword
+ * RECURSIVE for that.
+ */
+export function isRecursive({ tokens }: ParsedStatement): boolean {
+  if (!tokens.includes("with")) return false;
+  /** For each open parenthesis, the name of the table expression whose body it starts, if any. */
+  const open: (string | undefined)[] = [];
+  for (const [at, token] of tokens.entries()) {
+    if (token === "(") open.push(tableExpressionName(tokens, at));
+    else if (token === ")") open.pop();
+    else if (/^(from|join|,)$/.test(tokens[at - 1]) && open.includes(unquote(token))) return true;
+  }
+  return false;
+}
+
+/** Returns the name in `name [(columns)] AS [NOT] [MATERIALIZED] (`, given the last position. */
+function tableExpressionName(tokens: readonly string[], parenthesis: number): string | undefined {
+  let at = parenthesis - 1;
+  while (tokens[at] === "materialized" || tokens[at] === "not") at--;
+  if (tokens[at--] !== "as") return undefined;
+  if (tokens[at] === ")") at = tokens.lastIndexOf("(", at) - 1;
+  return unquote(tokens[at] ?? "");
 }
 
 function isComment(token: string): boolean {
@@ -141,15 +221,6 @@ export function targetTables({ tokens }: ParsedStatement): string[] {
   });
 }
 
-/** Returns the number of arguments that a statement takes. */
-export function parameterCount({ tokens }: ParsedStatement): number {
-  // The drivers disagree on how to bind named and numbered parameters.
-  if (tokens.some((token) => /^([$:@#]|\?\d)/.test(token))) {
-    throw new SqlError("named and numbered parameters are not supported: use ?");
-  }
-  return tokens.filter((token) => token === "?").length;
-}
-
 /** Returns the functions that a definition calls in an index or a generated column. */
 export function indexedFunctions({ tokens }: ParsedStatement): string[] {
   const isIndex = tokens.slice(1, 3).includes("index");
@@ -165,20 +236,21 @@ export function indexedFunctions({ tokens }: ParsedStatement): string[] {
 
 /** Rejects anything but a query. An open transaction, for example, would make reads stale. */
 export function checkQuery(statement: ParsedStatement): void {
-  const { tokens } = statement;
-  if (QUERIES.has(tokens[0]) && !isWrite(statement)) return;
-  if (tokens.slice(0, 3).join(" ") === "explain query plan" && QUERIES.has(tokens[3])) return;
-  throw new SqlError("this connection is read-only: propose a command to change the database");
+  if (kindOf(statement) === "query") return;
+  throw new StatementError(
+    `a read-only connection cannot run ${statement.tokens[0].toUpperCase()}`,
+  );
 }
 
 /** Rejects a statement whose effect could depend on the member or on how entries are batched. */
 export function checkReplicated(statement: ParsedStatement): void {
   const { tokens } = statement;
   const reject = (subject: string, fix: string): never => {
-    throw new SqlError(`${subject} is not allowed in a replicated database: ${fix}`);
+    throw notReplicable(`${subject} is not allowed in a replicated database: ${fix}`);
   };
-  const defines = isDefinition(statement);
-  if (!returnsData(statement) && !defines) {
+  const kind = kindOf(statement);
+  const defines = kind === "definition";
+  if (kind === "other" || tokens[0] === "explain") {
     reject(
       tokens[0].toUpperCase(),
       ALTERNATIVES.get(tokens[0]) ?? "use SELECT, INSERT, UPDATE or DELETE",
@@ -195,7 +267,7 @@ export function checkReplicated(statement: ParsedStatement): void {
     if (RESERVED_NAME.test(name)) {
       reject(`the name ${name}`, "use another name, or pass text as a parameter");
     }
-    if (token === "rollback") reject("ROLLBACK", "use ABORT, or throw from apply");
+    if (token === "rollback" && kind !== "savepoint") reject("ROLLBACK", "use ABORT");
     if (previous === "initially" && token === "deferred") {
       reject("a deferred foreign key", "remove INITIALLY DEFERRED and write the parent row first");
     }

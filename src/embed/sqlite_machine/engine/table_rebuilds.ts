@@ -8,9 +8,10 @@
  */
 
 import type { DatabaseSync } from "node:sqlite";
-import type { SqlParameter } from "../../base/sqlite.ts";
-import { SqlError } from "./contract.ts";
+import type { SqlParameter } from "../../../base/sqlite.ts";
+import { StatementError } from "./model.ts";
 import {
+  FOREIGN_KEYS_PRAGMA,
   hasAutoincrement,
   isWrite,
   type ParsedStatement,
@@ -19,7 +20,6 @@ import {
 } from "./statements.ts";
 
 const SQLITE_CONSTRAINT_FOREIGNKEY = 787;
-const PRAGMA = /^pragma foreign_keys [=(] ['"]?(?:(on|true|yes|1)|off|false|no|0)['"]?(?: \))?$/;
 const ACTION = /^(CASCADE|SET)/;
 
 const FOREIGN_KEYS_SQL = `
@@ -42,13 +42,10 @@ export class TableRebuilds {
     this.#connection = connection;
   }
 
-  /** Handles `PRAGMA foreign_keys`. Returns false for any other statement. */
-  acceptPragma({ tokens }: ParsedStatement): boolean {
-    const match = PRAGMA.exec(tokens.join(" "));
-    if (match === null) return false;
-    this.#areForeignKeysOff = match[1] === undefined;
+  /** Handles `PRAGMA foreign_keys`. */
+  acceptPragma({ tokens }: ParsedStatement): void {
+    this.#areForeignKeysOff = FOREIGN_KEYS_PRAGMA.exec(tokens.join(" "))![1] === undefined;
     if (this.#areForeignKeysOff) this.#defer();
-    return true;
   }
 
   /** Calls `execute`, which runs `statement`. */
@@ -59,8 +56,12 @@ export class TableRebuilds {
     if (this.#areForeignKeysOff && isWrite(statement)) this.#checkNoAction(statement);
     if (isDrop || isRename) this.#saveCounters();
     const cleanup = isDrop ? this.#protectChildren(statement) : [];
-    execute();
-    for (const sql of cleanup) this.#all(sql);
+    try {
+      execute();
+    } finally {
+      // A transaction may catch the error and continue.
+      for (const sql of cleanup) this.#all(sql);
+    }
     if (isRename) this.#restoreCounters();
   }
 
@@ -70,7 +71,7 @@ export class TableRebuilds {
     if (!this.#isDeferred) return;
     const [orphan] = this.#all('SELECT "table", parent FROM pragma_foreign_key_check LIMIT 1');
     if (orphan === undefined) return;
-    throw new SqlError(
+    throw new StatementError(
       `FOREIGN KEY constraint failed: rows of ${orphan.table} have no parent in ${orphan.parent}: ` +
         "keep the parent rows, or delete or update the child rows in the same migration",
       SQLITE_CONSTRAINT_FOREIGNKEY,
@@ -103,7 +104,7 @@ export class TableRebuilds {
     for (const { child, parent, on_delete, on_update } of this.#referencesTo(statement)) {
       const isUpdated = tokens.includes("update") && ACTION.test(String(on_update));
       if (!isUpdated && !(deletes && ACTION.test(String(on_delete)))) continue;
-      throw new SqlError(
+      throw new StatementError(
         `PRAGMA foreign_keys = OFF cannot keep this write to ${parent} from changing ${child}: ` +
           "move it outside of the pragmas to run the foreign key's action, or rebuild the table",
       );

@@ -6,9 +6,7 @@
  */
 
 import type { DatabaseSync } from "node:sqlite";
-import { StateMachineError } from "../../node/mod.ts";
-import { SqlError } from "./contract.ts";
-import { classify } from "./queries.ts";
+import { toFailure } from "./queries.ts";
 import { quote } from "./statements.ts";
 
 /** Partial indexes, and indexes on an expression (-2) or a virtual generated column (2). */
@@ -27,7 +25,7 @@ const STALE_FTS_SQL = `
  * Rebuilding those would change their shadow tables, which are part of the replicated state.
  *
  * @param takeError Returns the error of a replaced function during the last statement.
- * @throws StateMachineError if an index cannot be made to match its table.
+ * @throws Error if an index cannot be made to match its table.
  */
 export function rebuildIndexes(connection: DatabaseSync, takeError: () => unknown): void {
   for (const { name } of connection.prepare(COMPUTED_INDEXES_SQL).all()) {
@@ -36,9 +34,8 @@ export function rebuildIndexes(connection: DatabaseSync, takeError: () => unknow
       const error = takeError();
       if (error !== undefined) throw error;
     } catch (cause) {
-      const error = classify(cause);
-      if (!(error instanceof SqlError)) throw cause;
-      throw new StateMachineError(
+      const error = toFailure(cause);
+      throw new Error(
         `cannot rebuild the index ${name} for this SQLite build: ${error.message}: on the ` +
           "previous runtime version, fix the rows or drop the index",
         { cause },
@@ -47,7 +44,7 @@ export function rebuildIndexes(connection: DatabaseSync, takeError: () => unknow
   }
   const [stale] = connection.prepare(STALE_FTS_SQL).all();
   if (stale === undefined) return;
-  throw new StateMachineError(
+  throw new Error(
     `the index of ${stale.name} does not match its rows on this SQLite build: on the previous ` +
       "runtime version, update its REAL values with CAST(… AS TEXT), or drop the table",
   );

@@ -1,0 +1,41 @@
+/**
+ * The table of applied migrations. It is consulted in `apply`, so a migration runs once even if
+ * several members propose it at the same time.
+ *
+ * @module
+ */
+
+import { createHash } from "node:crypto";
+import type { DatabaseSync } from "node:sqlite";
+import { FAILURE_CODES, StatementError } from "./model.ts";
+import { parseScript, tokensOf } from "./statements.ts";
+
+/** Statement that creates the table. */
+export const MIGRATIONS_SCHEMA = "CREATE TABLE _flaredb_migrations " +
+  "(name TEXT PRIMARY KEY, checksum TEXT NOT NULL, applied_at TEXT NOT NULL) WITHOUT ROWID";
+
+/** Query for the name and checksum of each applied migration. */
+export const APPLIED_MIGRATIONS_SQL = "SELECT name, checksum FROM _flaredb_migrations";
+
+/** Returns a checksum that ignores comments, spacing and line endings, which tools may change. */
+export function checksumOf(script: string): string {
+  const statements = parseScript(script.replaceAll("\r\n", "\n")).map(tokensOf);
+  return createHash("sha256").update(JSON.stringify(statements)).digest("hex").slice(0, 16);
+}
+
+/** Records a migration. Returns false if it has already been applied. */
+export function recordMigration(connection: DatabaseSync, name: string, script: string): boolean {
+  const checksum = checksumOf(script);
+  const [applied] = connection.prepare(`${APPLIED_MIGRATIONS_SQL} WHERE name = ?`).all(name);
+  if (applied === undefined) {
+    connection.prepare("INSERT INTO _flaredb_migrations VALUES (?, ?, CURRENT_TIMESTAMP)")
+      .all(name, checksum);
+    return true;
+  }
+  if (applied.checksum === checksum) return false;
+  throw new StatementError(
+    "its statements differ from those that were applied under this name: restore them, and make " +
+      "changes in a new migration",
+    FAILURE_CODES.MIGRATION_CHANGED,
+  );
+}

@@ -1,0 +1,71 @@
+/**
+ * Queries on a read-only connection. They run on one member, so they need not be deterministic.
+ *
+ * @module
+ */
+
+import { DatabaseSync, type StatementSync } from "node:sqlite";
+import type { Outcome, Statement } from "./model.ts";
+import { Query, toFailure } from "./queries.ts";
+import { StatementCache } from "./statement_cache.ts";
+import { checkQuery, parseStatement } from "./statements.ts";
+
+/** What a connection is opened with. */
+export interface ConnectionSettings {
+  readonly path: string;
+  /** Whether a double-quoted name that matches no column is a string. */
+  readonly doubleQuotedStrings: boolean;
+}
+
+/** A read-only connection. */
+export class Reader {
+  readonly #connection: DatabaseSync;
+  readonly #queries: StatementCache<Query>;
+  readonly #readSchemaVersion: StatementSync;
+  #schemaVersion: unknown;
+
+  constructor({ path, doubleQuotedStrings }: ConnectionSettings) {
+    const connection = this.#connection = new DatabaseSync(path, {
+      readOnly: true,
+      enableDoubleQuotedStringLiterals: doubleQuotedStrings,
+    });
+    this.#readSchemaVersion = connection.prepare("PRAGMA schema_version");
+    this.#queries = new StatementCache((sql) => {
+      const statement = parseStatement(sql);
+      checkQuery(statement);
+      return new Query(connection, statement);
+    });
+  }
+
+  /** Starts a read transaction: until `end`, all queries see the current state and its schema. */
+  begin(): void {
+    this.#connection.exec("BEGIN");
+    const version = this.#readSchemaVersion.all()[0].schema_version;
+    if (version === this.#schemaVersion) return;
+    this.#schemaVersion = version;
+    this.#queries.clear();
+    // A connection notices a new schema only when it runs a statement, not when it prepares one.
+    this.#connection.exec("SELECT count(*) FROM sqlite_schema");
+  }
+
+  /** Ends the read transaction, if there is one. */
+  end(): void {
+    if (this.#connection.isTransaction) this.#connection.exec("COMMIT");
+  }
+
+  /** Runs queries. The schema must not have changed since the last `begin`. */
+  run(statements: readonly Statement[]): Outcome[] {
+    return statements.map(({ sql, args }) => {
+      try {
+        const query = this.#queries.get(sql);
+        return { columns: query.columns, values: query.run(args), changes: 0, rowid: 0n };
+      } catch (error) {
+        return toFailure(error);
+      }
+    });
+  }
+
+  close(): void {
+    this.#connection.close();
+  }
+}

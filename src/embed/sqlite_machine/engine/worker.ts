@@ -1,0 +1,97 @@
+/**
+ * The worker thread for long statements. `deno task generate workers` bundles it with the engine.
+ *
+ * @module
+ */
+
+import { DatabaseSync } from "node:sqlite";
+import type { MessagePort } from "node:worker_threads";
+import { errorMessage } from "../../../base/error_message.ts";
+import { writeSettings } from "../../../base/sqlite.ts";
+import { Executor } from "./executor.ts";
+import type { Metadata, SessionRows } from "./metadata.ts";
+import type { EntryContext, Failure, Outcome, Statement, Verdict, Write } from "./model.ts";
+import { type ConnectionSettings, Reader } from "./reader.ts";
+
+const CACHE_BYTES = 16 * 1024 * 1024;
+
+/** The operations of a thread. It has at most one transaction at a time, on its own connection. */
+export class BackgroundEngine {
+  #connection: DatabaseSync | undefined;
+  #executor: Executor | undefined;
+
+  /** Runs queries on one state. */
+  read(settings: ConnectionSettings, statements: readonly Statement[]): Outcome[] {
+    const reader = new Reader(settings);
+    try {
+      reader.begin();
+      return reader.run(statements);
+    } finally {
+      reader.close();
+    }
+  }
+
+  /** Opens a connection and starts a write transaction. `end` must follow, also after an error. */
+  begin({ path, doubleQuotedStrings }: ConnectionSettings): void {
+    const options = { enableDoubleQuotedStringLiterals: doubleQuotedStrings };
+    const connection = this.#connection = new DatabaseSync(path, options);
+    // The event loop would otherwise have to sync the large WAL that this transaction may write.
+    for (const sql of writeSettings({ synchronous: "full", cacheBytes: CACHE_BYTES })) {
+      connection.prepare(sql).all();
+    }
+    this.#executor = new Executor(connection);
+    this.#executor.begin();
+  }
+
+  apply(write: Write): Verdict {
+    return this.#executor!.apply(write);
+  }
+
+  enter(context: EntryContext): void {
+    this.#executor!.enter(context);
+  }
+
+  run(statements: readonly Statement[]): Outcome[] {
+    return this.#executor!.run(statements);
+  }
+
+  keep(): Failure | undefined {
+    return this.#executor!.keep();
+  }
+
+  discard(): void {
+    this.#executor!.discard();
+  }
+
+  commit(metadata: Metadata, sessions: SessionRows | undefined): void {
+    this.#executor!.commit(metadata, sessions);
+  }
+
+  /** Closes the connection, which rolls back what was not committed. */
+  end(): void {
+    this.#executor?.close();
+    this.#connection?.close();
+    this.#connection = this.#executor = undefined;
+  }
+}
+
+/** A call of a `BackgroundEngine` method. */
+export interface EngineRequest {
+  readonly method: keyof BackgroundEngine;
+  readonly args: unknown[];
+}
+
+/** The return value of a call, or the message of its exception. */
+export type EngineReply = { readonly value: unknown } | { readonly error: string };
+
+/** Responds to each request with one reply. */
+export function serve(port: MessagePort): void {
+  const engine = new BackgroundEngine();
+  port.on("message", ({ method, args }: EngineRequest) => {
+    try {
+      port.postMessage({ value: Reflect.apply(engine[method], engine, args) });
+    } catch (error) {
+      port.postMessage({ error: errorMessage(error) });
+    }
+  });
+}
