@@ -33,6 +33,8 @@ test(
     );
     replica.sql("INSERT INTO k VALUES (1, 'z'), (2, 'a')");
     assert.deepEqual([...replica.machine.digestChunks()].slice(1), [
+      { table: "_flaredb_migrations" },
+      "\n",
       { table: "k" },
       "\ni1,t7A\ni2,t61\n",
       { table: "t" },
