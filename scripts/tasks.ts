@@ -86,6 +86,7 @@ export const TASKS: Readonly<Record<string, Task>> = {
   bench: {
     subcommands: {
       library: [run("scripts/bench/library/main.ts")],
+      sql: [run("scripts/bench/sql/main.ts")],
       cluster: [run("scripts/bench/cluster/main.ts")],
       failover: [run("scripts/bench/failover/main.ts")],
       loads: [run("scripts/bench/loads/main.ts")],

@@ -91,9 +91,9 @@ export function comparisonTask(name: string, warmupSeconds: number): Command {
     );
 }
 
-/** Has `generator` apply a load, and measures the cluster whose processes are `pids`. */
+/** Has each generator apply a load, and measures the cluster whose processes are `pids`. */
 export async function measureLoad(
-  generator: JsonProcess,
+  generators: readonly JsonProcess[],
   pids: readonly number[],
   load: Load,
   seconds: number,
@@ -101,16 +101,23 @@ export async function measureLoad(
   const sample = () => ({
     at: performance.now() / 1000,
     cpu: cpuSeconds(pids),
-    otherCpu: machineSeconds() - cpuSeconds([...new Set([...pids, generator.pid])]),
+    otherCpu: machineSeconds() -
+      cpuSeconds([...new Set([...pids, ...generators.map(({ pid }) => pid)])]),
     written: pids.reduce((total, pid) => total + writtenBytes(pid), 0),
   });
-  await generator.call({ ...load, ms: SETTLE_MS });
+  const run = (ms: number) =>
+    Promise.all(generators.map((generator) => generator.call<LoadResponse>({ ...load, ms })));
+  await run(SETTLE_MS);
   const before = sample();
-  const request = { ...load, ms: seconds * 1000 };
-  const { calls, p99Ms = NaN, failures } = await generator.call<LoadResponse>(request);
+  const responses = await run(seconds * 1000);
   const after = sample();
+  const calls = responses.reduce((total, response) => total + response.calls, 0);
+  const p99Ms = Math.max(...responses.map((response) => response.p99Ms ?? NaN));
+  const failures = responses.flatMap((response) => response.failures ?? []);
   const change = (name: keyof typeof after): number => after[name] - before[name];
-  if (failures?.length) console.error(`${failures.length} calls failed, such as: ${failures[0]}`);
+  if (failures.length > 0) {
+    console.error(`${failures.length} calls failed, such as: ${failures[0]}`);
+  }
   return {
     rate: calls / change("at"),
     p99Ms,
@@ -118,7 +125,7 @@ export async function measureLoad(
     writtenKib: change("written") / 1024 / pids.length / calls,
     residentMib: median(pids.map(residentMib)),
     otherCores: change("otherCpu") / change("at"),
-    failures: failures?.length ?? 0,
+    failures: failures.length,
   };
 }
 

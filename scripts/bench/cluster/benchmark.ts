@@ -41,7 +41,7 @@ export async function benchmark(system: System, options: BenchmarkOptions): Prom
     }
     const round: Record<string, Figures> = {};
     for (const [title, load] of loads) {
-      round[title] = await measureLoad(generator, members.pids, load, options.seconds);
+      round[title] = await measureLoad([generator], members.pids, load, options.seconds);
     }
     members.checkRunning();
     console.error(`  ${await generator.call(null)} values were read back and verified`);

@@ -80,7 +80,8 @@ export function percentile(ascending: Float64Array, quantile: number): number {
 
 /** Returns the upper median, or NaN if there are no values. */
 export function median(values: readonly number[]): number {
-  return percentile(Float64Array.from(values).sort(), 0.5);
+  const sorted = Float64Array.from(values).sort();
+  return (sorted[(sorted.length - 1) >> 1] + sorted[sorted.length >> 1]) / 2;
 }
 
 /** Returns the median latency of a 4 KiB write and fdatasync in `directory`. */

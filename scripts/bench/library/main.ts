@@ -6,12 +6,10 @@
  * @module
  */
 
-import { mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
 import { buildGo } from "../../../tests/harness/compat/clients/programs.ts";
-import { reservePorts } from "../../../tests/harness/reserved_ports.ts";
 import { subset } from "../../options.ts";
 import { findBuilds, temporaryDirectory } from "../cluster/systems.ts";
 import {
@@ -24,8 +22,7 @@ import {
   type Round,
   tables,
 } from "../comparison.ts";
-import { JsonProcess } from "../json_process.ts";
-import { leaderOf, memberCommand } from "./members.ts";
+import { leaderOf, memberCommand, withMembers } from "./members.ts";
 
 const GO_MODULE = fileURLToPath(new URL("go", import.meta.url));
 
@@ -49,28 +46,20 @@ const options = comparisonTask("bench library", 3)
 const parent = temporaryDirectory(options.directory);
 
 /** Measures a new cluster. `command` starts a member, given its ID, directory and the addresses. */
-async function measure(command: readonly string[], hasReads = true): Promise<Round> {
-  const directory = mkdtempSync(join(parent, "cluster-"));
-  const addresses = (await reservePorts(3)).map((port) => `127.0.0.1:${port}`);
-  const members = ["1", "2", "3"].map((id) =>
-    new JsonProcess([...command, id, join(directory, id), ...addresses])
-  );
-  const pids = members.map(({ pid }) => pid);
+function measure(command: readonly string[], hasReads = true): Promise<Round> {
   const supported = (names: readonly LoadName[]) =>
     names.map((name) => LOADS[name]).filter(({ operation }) => hasReads || operation === "write");
-  try {
+  return withMembers(command, parent, async (members) => {
+    const pids = members.map(({ pid }) => pid);
     for (const load of supported(WARMUP)) {
       await (await leaderOf(members)).call({ ...load, ms: options.warmupSeconds * 1000 });
     }
     const round: Record<string, Figures> = {};
     for (const load of supported(options.only)) {
-      round[load.title] = await measureLoad(await leaderOf(members), pids, load, options.seconds);
+      round[load.title] = await measureLoad([await leaderOf(members)], pids, load, options.seconds);
     }
     return round;
-  } finally {
-    await Promise.all(members.map((member) => member.kill()));
-    rmSync(directory, { recursive: true, force: true });
-  }
+  });
 }
 
 /** Builds the member of the Go libraries and returns its path. Exits if the build fails. */

@@ -9,9 +9,9 @@
 import { join } from "node:path";
 import process from "node:process";
 import { createInterface } from "node:readline";
-import { setTimeout as sleep } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
 import type * as library from "../../../mod.ts";
+import { runClosedLoop } from "../closed_loop.ts";
 import type { Load, LoadResponse } from "../comparison.ts";
 import { firstWrite, WRITE_TIMEOUT_MS } from "../failover/outage.ts";
 
@@ -25,26 +25,12 @@ const node = await open({
   machine: { apply: () => 1, snapshot: () => new Uint8Array(1), restore() {} },
 });
 
-async function run(
-  { operation, inFlight, bytes, ms }: Load & { ms: number },
-): Promise<LoadResponse> {
-  const latencies: number[] = [];
-  const failures: string[] = [];
-  const end = performance.now() + ms;
-  await Promise.all(Array.from({ length: inFlight }, async () => {
-    const command = new Uint8Array(bytes);
-    for (let start = performance.now(); start < end; start = performance.now()) {
-      try {
-        await (operation === "write" ? node.propose(command) : node.read());
-        latencies.push(performance.now() - start);
-      } catch (error) {
-        failures.push(String(error));
-        await sleep(20);
-      }
-    }
-  }));
-  const calls = latencies.length;
-  return { calls, failures, p99Ms: Float64Array.from(latencies).sort()[Math.floor(calls * 0.99)] };
+function run(load: Load & { ms: number }): Promise<LoadResponse> {
+  const command = new Uint8Array(load.bytes);
+  return runClosedLoop(
+    load,
+    () => load.operation === "write" ? node.propose(command) : node.read(),
+  );
 }
 
 async function respond(request: Load & { ms: number } | "write" | null): Promise<unknown> {
