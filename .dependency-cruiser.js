@@ -61,7 +61,7 @@ const MODULES = {
   "embed/database": {
     imports: ["raft", "base", "transport", "node", "embed/open", "embed/sqlite_machine"],
   },
-  "embed/drizzle": { imports: ["raft", "base", "embed/sqlite_machine"], packages: ["drizzle-orm"] },
+  "embed/drizzle": { imports: ["raft", "base", "embed/database"], packages: ["drizzle-orm"] },
   "embed/backup": {
     imports: ["raft", "proto", "base", "storage", "node", "embed/sqlite_machine/verify.ts"],
   },

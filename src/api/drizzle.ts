@@ -1,10 +1,11 @@
 /**
- * Drizzle ORM and drizzle-kit migrations for a `SqliteMachine`. Needs the optional peer dependency
- * `drizzle-orm`. See `docs/library/sqlite.md`.
+ * Drizzle ORM and drizzle-kit migrations for the replicated SQL database. Needs the optional peer
+ * dependency `drizzle-orm`, 0.45 or 1.0. See `docs/library/drizzle.md`.
  *
  * @module
  */
 
-export { createOrm, readMigrations } from "../embed/drizzle/mod.ts";
+export { drizzle, migrate, readMigrations } from "../embed/drizzle/mod.ts";
 
-export type { SqlArgument, SqlReader, SqlRow } from "../embed/sqlite_machine/mod.ts";
+export type { Database, Migration } from "../embed/database/mod.ts";
+export type { DrizzleDatabase } from "../embed/drizzle/mod.ts";
