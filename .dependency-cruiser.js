@@ -62,6 +62,7 @@ const MODULES = {
     imports: ["raft", "base", "transport", "node", "embed/open", "embed/sqlite_machine"],
   },
   "embed/drizzle": { imports: ["raft", "base", "embed/database"], packages: ["drizzle-orm"] },
+  "embed/kysely": { imports: ["raft", "embed/database"], packages: ["kysely"] },
   "embed/backup": {
     imports: ["raft", "proto", "base", "storage", "node", "embed/sqlite_machine/verify.ts"],
   },

@@ -1,18 +1,33 @@
-/** Kysely on a `SqliteMachine`, for the `db` of `apply` and for `machine.db`. */
-import type { Generated } from "kysely";
+/** Kysely on a database for one process. Run it with a data directory as its argument. */
+import process from "node:process";
+import { dialect, migrate } from "@flaredb/raft/kysely";
+import { openDatabase } from "@flaredb/raft/sqlite";
+import { type Generated, Kysely } from "kysely";
+import type { Migration } from "kysely/migration";
 
 interface Tables {
   users: { id: Generated<number>; name: string };
-  posts: { id: Generated<number>; author: number; title: string };
 }
 
-import { type Compilable, Kysely, SqliteDialect } from "kysely";
-import type { SqlArgument, SqlReader } from "@flaredb/raft/sqlite";
+const migrations: Record<string, Migration> = {
+  "001_users": {
+    up: ({ schema }) =>
+      schema.createTable("users")
+        .addColumn("id", "integer", (column) => column.primaryKey())
+        .addColumn("name", "text", (column) => column.notNull())
+        .execute(),
+  },
+};
 
-const database = () => Promise.reject(new Error("use run(db, query) instead of execute()"));
-export const kysely = new Kysely<Tables>({ dialect: new SqliteDialect({ database }) });
+const db = await openDatabase({ data: process.argv[2] });
+await migrate(db, { provider: { getMigrations: () => Promise.resolve(migrations) } });
+const kysely = new Kysely<Tables>({ dialect: dialect(db) });
 
-export function run<Row>(db: SqlReader, query: Compilable<Row>): Row[] {
-  const { sql, parameters } = query.compile();
-  return db.all<Row>(sql, ...parameters as SqlArgument[]);
-}
+await db.retry(() =>
+  kysely.transaction().execute(async (tx) => {
+    const anyone = await tx.selectFrom("users").select("id").limit(1).executeTakeFirst();
+    if (anyone === undefined) await tx.insertInto("users").values({ name: "admin" }).execute();
+  })
+);
+console.log(JSON.stringify(await kysely.selectFrom("users").selectAll().execute()));
+await db.close();
