@@ -43,8 +43,6 @@ export interface MemberRecord {
 export interface Versions {
   /** Application version. */
   readonly version: number;
-  /** The state machine's own version. */
-  readonly machineVersion: number;
   /** Version of the library's own formats. */
   readonly libraryVersion: number;
   /** The state machine's build, or the empty string. Agreed only while equal on all members. */

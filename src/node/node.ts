@@ -167,7 +167,7 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
    *
    * @param command The command to apply. Bytes must not be modified afterwards.
    * @returns The command's log position and result, once the local state machine has applied it.
-   * With `handlers` or `sqlHandlers`, the result has the return type of the command's handler.
+   * With `handlers`, the result has the return type of the command's handler.
    * @throws RequestError: `OverloadedError`, `CommandTooLargeError`, `InvalidCommandError`,
    * `TimedOutError`, `CancelledError`, `StoppedError`, `UnknownRegionError`, `ApplyError`,
    * `VersionError` or `SessionError`. Check `mayHaveTakenEffect` before retrying.
@@ -218,7 +218,7 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
 
   /**
    * Yields each command that this member applies after the call, with its result, once the state
-   * machine has committed it. Omits rejected commands, session duplicates and migrations. Works on
+   * machine has committed it. Omits rejected commands and session duplicates. Works on
    * any member; see `docs/library/changes.md`.
    *
    * A `reload` event replaces the commands that a snapshot covers, or that exceed the reader's queue

@@ -66,15 +66,19 @@ for (const release of readdirSync(FIXTURES)) {
       () =>
         withDirectory(async (directory) => {
           const data = copyFixture(release, name, directory);
-          await withResource(await open(data, options), async ({ node, words }) => {
+          await withResource(await open(data, options), async (opened) => {
+            const { node, command, words } = opened;
             await node.read(WAIT);
-            assert.deepEqual(words(), ALL);
+            assert.deepEqual(await words(), ALL);
             // The first result is in the snapshot or database, and the second comes from the log.
             for (const sequence of [1, SAVED.length + 1]) {
               const session = { id: sessions[name], sequence, acknowledged: 0 };
-              assert.equal((await node.propose("retry", { session, ...WAIT })).result, sequence);
+              const { result } = await node.propose(command("retry"), { session, ...WAIT });
+              assert.deepEqual(result, name === "memory" ? sequence : { tables: [] });
             }
-            assert.equal((await node.propose("new", WAIT)).result, ALL.length + 1);
+            assert.deepEqual(await opened.migrate?.() ?? [], []);
+            await node.propose(command("new"), WAIT);
+            assert.deepEqual(await words(), [...ALL, "new"]);
           });
         }),
     );
@@ -86,9 +90,9 @@ for (const release of readdirSync(FIXTURES)) {
           const file = copyFixture(release, `${name}.backup`, directory);
           const data = join(directory, "data");
           await restoreBackup({ file, data, id: 1, voters: [1] });
-          await withResource(await open(data, options), async ({ node, words }) => {
-            await node.propose("new", WAIT);
-            assert.deepEqual(words(), [...SAVED, "new"]);
+          await withResource(await open(data, options), async ({ node, command, words }) => {
+            await node.propose(command("new"), WAIT);
+            assert.deepEqual(await words(), [...SAVED, "new"]);
           });
         }),
     );
@@ -148,10 +152,10 @@ for (const release of readdirSync(FIXTURES)) {
 
             try {
               await replay(RAFT_SERVICE.sendSnapshot);
-              await until("the snapshot", () => member.words().length > 0);
+              await until("the snapshot", async () => (await member.words()).length > 0);
               await replay(RAFT_SERVICE.deliver);
-              await until("the appends", () => member.words().length === ALL.length);
-              assert.deepEqual(member.words(), ALL);
+              await until("the appends", async () => (await member.words()).length === ALL.length);
+              assert.deepEqual(await member.words(), ALL);
 
               const asks = calls.filter(({ path, sent }) =>
                 path === RAFT_SERVICE.ask.path &&

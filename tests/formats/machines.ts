@@ -3,9 +3,10 @@ import { cpSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { json, type Node, open, type OpenNodeOptions } from "../../mod.ts";
-import { SqliteMachine } from "../../src/api/sqlite.ts";
+import { Database, SqliteMachine } from "../../src/api/sqlite.ts";
 import { startEtcd } from "../../src/server/api/server.ts";
 import { reservePorts } from "../harness/reserved_ports.ts";
+import { sqlEntry } from "../harness/sql_entry.ts";
 
 /** The directory with one subdirectory per release. */
 export const FIXTURES: string = fileURLToPath(new URL("./fixtures", import.meta.url));
@@ -30,12 +31,21 @@ export interface RecordedCall {
   readonly received: string[];
 }
 
-/** A running node, whose commands return the length of its list. */
+/** A running node. */
 export interface Opened extends AsyncDisposable {
-  readonly node: Node<string, number>;
+  readonly node: Node<unknown, unknown>;
   readonly build?: string;
-  words(): string[];
+  /** Applies the pending migrations, and returns their names. */
+  migrate?(): Promise<string[]>;
+  /** Returns the command that appends a word. In memory, its result is the length of the list. */
+  command(word: string): unknown;
+  words(): Promise<string[]>;
 }
+
+const MIGRATIONS = [
+  "CREATE TABLE words (id INTEGER PRIMARY KEY, word TEXT)",
+  "CREATE INDEX by_word ON words (word)",
+];
 
 type Options = Partial<OpenNodeOptions> & { readonly compatibleBuilds?: string[] };
 
@@ -69,25 +79,28 @@ export async function openMemory(data: string, options: Options = {}): Promise<O
       restore: (state: Uint8Array) => void (words = json<string[]>().decode(state)),
     },
   });
-  return { node, words: () => words, [Symbol.asyncDispose]: () => node.stop() };
+  return {
+    node: node as Opened["node"],
+    command: (word) => word,
+    words: () => Promise.resolve(words),
+    [Symbol.asyncDispose]: () => node.stop(),
+  };
 }
 
 /** Opens a node with the SQLite machine. */
 export async function openSqlite(data: string, options: Options = {}): Promise<Opened> {
-  const machine = new SqliteMachine<string, number>({
-    path: join(data, "app.db"),
-    schema: "CREATE TABLE words (id INTEGER PRIMARY KEY, word TEXT)",
-    migrations: ["CREATE INDEX by_word ON words (word)"],
-    compatibleBuilds: options.compatibleBuilds,
-    apply(db, word) {
-      db.run("INSERT INTO words (word) VALUES (?)", word);
-      return db.all("SELECT id FROM words").length;
-    },
-  });
+  const { compatibleBuilds } = options;
+  const machine = new SqliteMachine({ path: join(data, "app.db"), compatibleBuilds });
   const node = await open({ ...await nodeOptions(data, options), machine });
-  const words = () =>
-    machine.db.all("SELECT word FROM words ORDER BY id").map((it) => `${it.word}`);
-  return { node, words, build: machine.build, [Symbol.asyncDispose]: () => node.stop() };
+  const rows = () => Database.of(node).all("SELECT word FROM words ORDER BY id");
+  return {
+    node,
+    build: machine.build,
+    migrate: () => Database.of(node).migrate(MIGRATIONS),
+    command: (word) => sqlEntry(["INSERT INTO words (word) VALUES (?)", word]),
+    words: async () => (await rows()).map(({ word }) => `${word}`),
+    [Symbol.asyncDispose]: () => node.stop(),
+  };
 }
 
 /** The embedded machines by fixture name. */

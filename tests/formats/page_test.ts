@@ -4,7 +4,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { LIBRARY_VERSION, RECORD_VERSION } from "../../src/base/library_version.ts";
-import { METADATA_VERSION } from "../../src/embed/sqlite_machine/metadata.ts";
+import { METADATA_VERSION } from "../../src/embed/sqlite_machine/engine/metadata.ts";
 import { SESSION_RECORD_VERSION } from "../../src/node/sessions/session.ts";
 import { SCHEMA_VERSION } from "../../src/server/kv/database/schema.ts";
 import { STORE_VERSION } from "../../src/server/kv/mod.ts";

@@ -54,11 +54,13 @@ function readFirstIndex(data: string): number {
 const manifest = { sqliteBuild: "", sessions: {} as Record<string, string> };
 for (const [name, open] of Object.entries(EMBEDDED)) {
   const data = join(root, name);
-  await withResource(await open(data, { compaction: COMPACTION }), async ({ node, build }) => {
+  await withResource(await open(data, { compaction: COMPACTION }), async (opened) => {
+    const { node, build, command } = opened;
+    await opened.migrate?.();
     manifest.sqliteBuild = build ?? "";
     const id = manifest.sessions[name] = await node.openSessionId({ idleTimeoutMs: 3_600_000 });
     for (const [at, word] of SAVED.entries()) {
-      await node.propose(word, { session: { id, sequence: at + 1, acknowledged: 0 } });
+      await node.propose(command(word), { session: { id, sequence: at + 1, acknowledged: 0 } });
     }
     await until("compaction", () => node.status().firstIndex > 8);
     await saveBackup(node, `${data}.backup`);
@@ -66,14 +68,14 @@ for (const [name, open] of Object.entries(EMBEDDED)) {
   await behindLog(
     join(data, "app.db"),
     async () =>
-      await withResource(await open(data), async ({ node }) => {
+      await withResource(await open(data), async ({ node, command }) => {
         const session = {
           id: manifest.sessions[name],
           sequence: SAVED.length + 1,
           acknowledged: 0,
         };
-        await node.propose(TAIL[0], { session });
-        await node.propose(TAIL[1]);
+        await node.propose(command(TAIL[0]), { session });
+        await node.propose(command(TAIL[1]));
       }),
   );
 }
@@ -146,7 +148,7 @@ await withDirectory(async (directory) => {
   for (const word of SAVED) await first.node.propose(word);
   await until("compaction", () => first.node.status().firstIndex > 8);
   await withResource(await start(2), async ({ node, words }) => {
-    await until("the snapshot", () => words().length === SAVED.length);
+    await until("the snapshot", async () => (await words()).length === SAVED.length);
     const session = await node.openSession();
     await session.propose(TAIL[0]);
     await node.propose(TAIL[1]);

@@ -155,7 +155,7 @@ integrationTest(
       writeFileSync(path, editSnapshot(path, "{", '{"unknown":true,'));
       const { node, words } = await OPEN.memory(data);
       await node.stop();
-      assert.ok(words().length > 0);
+      assert.ok((await words()).length > 0);
     }),
 );
 

@@ -230,7 +230,6 @@ test("a snapshot that is too new stops a replica only if its known leader offers
       const { snapshot, ...fields } = snapshotMessage({ from, to, index: 90, term });
       const versions = {
         version: 9,
-        machineVersion: 0,
         libraryVersion: 0,
         build: "",
         isHeld: false,

@@ -20,33 +20,27 @@ const LONG = { timeout: 300_000 };
 /** Replicates a row between two nodes, then starts a store. */
 const PROGRAM = `
 import process from "node:process";
-import { open } from "@flaredb/raft";
 import { adminPort } from "flaredb/admin";
 import { startEtcd } from "flaredb";
-import { SqliteMachine } from "@flaredb/raft/sqlite";
+import { openDatabase } from "@flaredb/raft/sqlite";
 
 async function main(directory, first, second, admin, peer, client) {
   const logger = { debug() {}, info: console.log, warn: console.log, error: console.log };
   const common = { tickMs: 30, logger };
-  const machines = [1, 2].map((id) => new SqliteMachine({
-    path: directory + "/" + id + "/app.db",
-    schema: "CREATE TABLE notes (id INTEGER PRIMARY KEY, text TEXT)",
-    apply: (db, text) => db.run("INSERT INTO notes (text) VALUES (?)", text),
-  }));
-  const nodes = await Promise.all([1, 2].map((id) => open({
+  const dbs = await Promise.all([1, 2].map((id) => openDatabase({
     ...common,
     id,
     cluster: "bundle",
     data: directory + "/" + id,
     members: { 1: first, 2: second },
-    machine: machines[id - 1],
     admin: id === 1 ? adminPort({ address: admin }) : undefined,
   })));
-  await nodes[0].propose("hello", { timeoutMs: 60000 });
+  await dbs[0].migrate(["CREATE TABLE notes (id INTEGER PRIMARY KEY, text TEXT)"]);
+  const add = (text) => dbs[0].run("INSERT INTO notes (text) VALUES (?)", text);
+  await add("hello");
   // Enough for a checkpoint of the log.
-  for (let i = 0; i < 12; i++) await nodes[0].propose("x".repeat(500000), { timeoutMs: 60000 });
-  await nodes[1].read({ timeoutMs: 60000 });
-  console.log("replicated", machines[1].db.get("SELECT text FROM notes").text);
+  for (let i = 0; i < 12; i++) await add("x".repeat(500000));
+  console.log("replicated", (await dbs[1].get("SELECT text FROM notes LIMIT 1")).text);
   const store = await startEtcd({
     ...common,
     data: directory + "/store",
@@ -56,7 +50,7 @@ async function main(directory, first, second, admin, peer, client) {
   for (const address of [admin, client]) {
     console.log(await (await fetch("http://" + address + "/metrics")).text());
   }
-  await Promise.all([store, ...nodes].map((running) => running.stop()));
+  await Promise.all([store.stop(), ...dbs.map((db) => db.close())]);
 }
 main(...process.argv.slice(2));
 `;

@@ -9,6 +9,7 @@ import { fullTest } from "../harness/tiers.ts";
 /** Modules that must be loaded only when imported explicitly. */
 const OPTIONAL = [
   "embed/backup",
+  "embed/database",
   "embed/sqlite_machine",
   "embed/testing",
   "server/assembly",
@@ -27,7 +28,7 @@ const BACKUP = ["embed/backup", "embed/sqlite_machine"];
 const NEEDED: Readonly<Record<string, readonly string[]>> = {
   "@flaredb/raft/sim": ["sim"],
   "@flaredb/raft/testing": ["embed/testing"],
-  "@flaredb/raft/sqlite": ["embed/sqlite_machine"],
+  "@flaredb/raft/sqlite": ["embed/database", "embed/sqlite_machine"],
   "@flaredb/raft/backup": BACKUP,
   "@flaredb/raft/storage/conformance": ["storage/conformance"],
   "@flaredb/raft/transport/conformance": ["transport/conformance"],

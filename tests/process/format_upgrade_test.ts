@@ -150,7 +150,7 @@ fullTest(
         );
         assert.deepEqual(
           JSON.parse(await status("--json"))[0].rollbackLimit,
-          { version: 2, machineVersion: 0, libraryVersion: 1 },
+          { version: 2, libraryVersion: 1 },
         );
 
         const { data } = await cluster.kill(3);

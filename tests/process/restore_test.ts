@@ -30,12 +30,12 @@ fullTest(
       const path = (name: string) => join(sandbox.directory, name);
       const ports = await reservePorts(3);
       const members = Object.fromEntries(NAMES.map((name, at) => [name, `127.0.0.1:${ports[at]}`]));
-      const startAll = (prefix: string, isUpgraded = true) =>
+      const startAll = (prefix: string) =>
         NAMES.map((id) => {
-          const options = JSON.stringify({ id, data: path(prefix + id), members, isUpgraded });
+          const options = JSON.stringify({ id, data: path(prefix + id), members });
           return sandbox.spawn(execPath, [...RUN, SERVICE, options]);
         });
-      const first = startAll("old-", false);
+      const first = startAll("old-");
       await send(first[0], INSERT);
       await Promise.all(first.map((member) => member.stop("SIGKILL")));
       const old = startAll("old-");

@@ -133,7 +133,7 @@ fullTest(
       for (const id of initial) service.start(id);
       for (const id of initial) await service.add(id, `user ${id}`);
       const duplicate = await service.call(2, "add", { name: "user 1" });
-      assert.deepEqual([duplicate.status, duplicate.body.code], [409, "APPLY"]);
+      assert.deepEqual([duplicate.status, duplicate.body.code], [409, "SQLITE_CONSTRAINT_UNIQUE"]);
       await service.assertRows("bootstrap");
 
       const [user] = service.users;

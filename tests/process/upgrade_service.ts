@@ -1,46 +1,40 @@
 /**
  * One member of a service in release 1 or 2, which writes continuously and prints each outcome.
- * Release 2 adds a command, changes another and migrates at startup. A line on standard input ends
+ * Release 2 adds a command and changes another. A line on standard input ends
  * the writes; the next one prints the state.
  */
 import process from "node:process";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
-import { open, RequestError } from "../../mod.ts";
+import { json, type LogCommand, open, RequestError } from "../../mod.ts";
 import { adminPort } from "../../src/server/api/admin.ts";
-import {
-  type SqliteEntry,
-  SqliteMachine,
-  type SqlWriter,
-} from "../../src/embed/sqlite_machine/mod.ts";
 
 const { id, data, client, members, version } = JSON.parse(process.argv[2]);
-function apply(db: SqlWriter, { type, key }: { type: string; key: string }, entry: SqliteEntry) {
-  if (version >= 2 && type === "tag") {
-    db.run("INSERT INTO items (key, price) VALUES (?, 0)", key);
-    if (entry.schemaVersion >= 1) db.run("UPDATE items SET tag = 'new' WHERE key = ?", key);
-    return;
-  }
-  const price = version >= 2 && entry.version >= 2 ? 20 : 10;
-  db.run("INSERT INTO items (key, price) VALUES (?, ?)", key, price);
-}
-const machine = new SqliteMachine({
-  path: `${data}/app.db`,
-  schema: "CREATE TABLE items (key TEXT PRIMARY KEY, price INTEGER)",
-  apply,
-  ...version >= 2 && { migrations: ["ALTER TABLE items ADD tag TEXT"], previous: { 0: apply } },
-});
+let rows: { key: string; price: number }[] = [];
+const machine = {
+  apply({ type, key }: { type: string; key: string }, entry: Pick<LogCommand, "version">) {
+    const price = version >= 2 && entry.version >= 2 ? 20 : 10;
+    rows.push({ key, price: version >= 2 && type === "tag" ? 0 : price });
+  },
+  snapshot: () => json().encode(rows),
+  restore: (state: Uint8Array) => void (rows = json<typeof rows>().decode(state)),
+};
 const admin = adminPort({ address: client });
-const node = await open({ id, cluster: "shop", data, members, machine, version, admin });
+const node = await open({
+  id,
+  cluster: "shop",
+  data,
+  members,
+  machine,
+  commands: json(),
+  version,
+  admin,
+});
 process.once("SIGTERM", () => node.stop());
 void node.stopped.then((error) => {
   if (error !== undefined) console.error(error);
   process.exit(error === undefined ? 0 : 1);
 });
-machine.migrate(node, { timeoutMs: Infinity }).then(
-  (schemaVersion) => console.log(`migrated ${schemaVersion}`),
-  console.error,
-);
 
 let isWriting = true;
 const writers = ["add", version >= 2 ? "tag" : "add"].map(async (type, writer) => {
@@ -65,6 +59,5 @@ for await (const _ of createInterface({ input: process.stdin })) {
     continue;
   }
   await node.read({ timeoutMs: Infinity });
-  const rows = machine.db.all("SELECT * FROM items");
-  console.log(`state ${JSON.stringify({ rows, digest: await machine.digest() })}`);
+  console.log(`state ${JSON.stringify(rows)}`);
 }

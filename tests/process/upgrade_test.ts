@@ -59,7 +59,6 @@ fullTest(
       assert.match(stdout, /ROLLBACK LIMIT +UPGRADE BLOCKERS[^]*\(cluster 1\) +1 .* 3 is \w+/);
 
       await deploy(3, 2);
-      for (const id of [1, 2, 3]) await prints(id, "migrated 1");
       for (const id of [1, 2, 3]) {
         const tags = printed(cluster.running.get(id)!.process, "acknowledged tag").length;
         await prints(id, "acknowledged tag", tags + 20);
@@ -70,14 +69,13 @@ fullTest(
         for (const process of cluster.processes) process.writeLine("");
         for (const id of [1, 2, 3]) await prints(id, response);
       }
-      const states = cluster.processes.map((process) => JSON.parse(printed(process, "state ")[0]));
-      assert.equal(new Set(states.map(({ digest }) => digest)).size, 1);
-      const rows: { key: string; price: number; tag: string | null }[] = states[0].rows;
+      const states = cluster.processes.map((process) => printed(process, "state ")[0]);
+      assert.equal(new Set(states).size, 1);
+      const rows: { key: string; price: number }[] = JSON.parse(states[0]);
       const keys = new Set(rows.map(({ key }) => key));
       const all = (prefix: string) => started.flatMap((process) => printed(process, prefix));
       assert.deepEqual(all("acknowledged ").filter((key) => !keys.has(key)), []);
       assert.deepEqual(all("rejected ").filter((key) => keys.has(key)), []);
       assert.deepEqual(new Set(rows.map(({ price }) => price)), new Set([0, 10, 20]));
-      assert.ok(rows.some(({ tag }) => tag === "new"));
     }),
 );

@@ -158,7 +158,6 @@ function addStatus(metrics: Metrics, status: Status): void {
   const versions = [
     ["member", "Application version that this member supports.", status.version],
     ["cluster", "Agreed application version.", status.clusterVersion],
-    ["schema", "Agreed schema version of the state machine.", status.machineRelease?.version],
   ] as const;
   for (const [what, help, version] of versions) {
     metrics.add(`flaredb_${what}_version`, help, version);

@@ -111,7 +111,7 @@ export class SqliteMachine implements DurableStateMachine<unknown, unknown> {
   /** Description for backups and offline tools. */
   readonly descriptor: MachineDescriptor;
   /** Names `build` during a runtime upgrade. Read by the node. */
-  readonly release: { readonly version: number; readonly build: string };
+  readonly release: { readonly build: string };
   /** Format of `digestChunks`, which is the same in all application versions. */
   readonly digestFormat: string = "sqlite 1";
   /** Codec for log entries. */
@@ -150,7 +150,7 @@ export class SqliteMachine implements DurableStateMachine<unknown, unknown> {
     this.settings = { path, doubleQuotedStrings };
     this.descriptor = { format: "sqlite", path };
     this.#compatibleBuilds = compatibleBuilds;
-    this.release = { version: 0, build: compatibleBuilds.length > 0 ? this.build : "" };
+    this.release = { build: compatibleBuilds.length > 0 ? this.build : "" };
     makePrivateDirectory(dirname(path));
     this.#lock = connect(`${path}-lock`);
     try {

@@ -128,21 +128,17 @@ const CLUSTER_OPTIONS = {
  *
  * @example
  * ```ts
- * import { SqliteMachine } from "@flaredb/raft/sqlite";
+ * import { Database, SqliteMachine } from "@flaredb/raft/sqlite";
  * import { TestCluster } from "@flaredb/raft/testing";
  *
  * await using cluster = await TestCluster.open({
- *   machine: ({ data }) =>
- *     new SqliteMachine({
- *       path: `${data}/app.db`,
- *       schema: "CREATE TABLE users (name TEXT)",
- *       apply: (db, name: string) => db.run("INSERT INTO users VALUES (?)", name),
- *     }),
+ *   machine: ({ data }) => new SqliteMachine({ path: `${data}/app.db` }),
  * });
- * await cluster.member(1).node.propose("ada");
- * const { node, machine } = await cluster.restart(2);
- * await node.read();
- * if (machine.db.all("SELECT * FROM users").length !== 1) throw new Error("no user");
+ * const db = (id: number) => Database.of(cluster.member(id).node);
+ * await db(1).migrate(["CREATE TABLE users (name TEXT)"]);
+ * await db(1).run("INSERT INTO users VALUES (?)", "ada");
+ * await cluster.restart(2);
+ * if ((await db(2).all("SELECT * FROM users")).length !== 1) throw new Error("no user");
  * ```
  */
 export class TestCluster<Machine extends TestMachine> implements AsyncDisposable {
@@ -248,15 +244,16 @@ export class TestCluster<Machine extends TestMachine> implements AsyncDisposable
   }
 
   /**
-   * Rehearses a rolling upgrade: restarts one member at a time with the next release, and then calls
-   * `migrate` if the machine is a `SqliteMachine`. Runs `workload` before the first step and after
-   * each one, and then compares the members with `Node.checkReplicas`. All members must be running.
+   * Rehearses a rolling upgrade: restarts one member at a time with the next release. Runs `workload`
+   * before the first restart, after each one, and at the end on the leader. Each time, it then
+   * compares the members with `Node.checkReplicas`. All members must be running. The others keep
+   * running during a restart, so the release's `onStart` may wait for a quorum, as `migrate` does.
    *
    * @param release The options that change. They also apply to later calls of `restart` and `add`.
    * @param workload Proposes every kind of command of the current release. `step` counts from 0.
    * @returns This cluster, with the types of the next release.
    * @throws StateMachineError if the members differ. The error that stops a member is passed on, as
-   * are those of `workload` and `migrate`.
+   * are those of `workload` and `onStart`.
    *
    * @example
    * ```ts ignore
@@ -283,10 +280,7 @@ export class TestCluster<Machine extends TestMachine> implements AsyncDisposable
       await verify(await this.#start(id));
     }
     this.#options = { ...this.#options, ...changes };
-    const leader = await this.leader();
-    const machine = leader.machine as { migrate?(node: unknown, options: object): unknown };
-    await machine.migrate?.(leader.node, { timeoutMs: this.#timeoutMs });
-    await verify(leader);
+    await verify(await this.leader());
     return this as unknown as TestCluster<Next>;
   }
 
@@ -302,7 +296,7 @@ export class TestCluster<Machine extends TestMachine> implements AsyncDisposable
       if (divergences.length > 0) {
         throw new StateMachineError(
           `the releases apply the same commands differently (${JSON.stringify(divergences)}): ` +
-            "keep the earlier behavior until the cluster's version or schema has changed",
+            "keep the earlier behavior until the cluster's version has changed",
         );
       }
     } finally {

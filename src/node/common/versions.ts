@@ -10,7 +10,6 @@ import { VersionError } from "../contract/errors.ts";
 /** The versions of a member that sets none, and of a region that has agreed on none. */
 export const NO_VERSIONS: Versions = Object.freeze({
   version: 0,
-  machineVersion: 0,
   libraryVersion: 0,
   build: "",
   isHeld: false,
@@ -19,7 +18,6 @@ export const NO_VERSIONS: Versions = Object.freeze({
 /** The numbers that members agree on, with their names in error messages. */
 const NAMES = {
   version: "version",
-  machineVersion: "schema version",
   libraryVersion: "library version",
 } as const;
 const NUMBERS = Object.keys(NAMES) as (keyof typeof NAMES)[];
@@ -36,7 +34,7 @@ export function isSame(a: Versions, b: Versions): boolean {
 
 /** Returns whether a member can apply the entries of a region at the `agreed` versions. */
 export function supports(member: Versions, agreed: Versions): boolean {
-  return member.version >= agreed.version && member.machineVersion >= agreed.machineVersion &&
+  return member.version >= agreed.version &&
     member.libraryVersion >= agreed.libraryVersion;
 }
 
@@ -45,7 +43,6 @@ export function commonVersions(members: readonly Versions[]): Versions {
   const [{ build }] = members;
   return {
     version: Math.min(...members.map(({ version }) => version)),
-    machineVersion: Math.min(...members.map(({ machineVersion }) => machineVersion)),
     libraryVersion: Math.min(...members.map(({ libraryVersion }) => libraryVersion)),
     build: members.every((member) => member.build === build) ? build : "",
     isHeld: false,

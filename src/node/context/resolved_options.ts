@@ -234,7 +234,6 @@ export function checkMachine(replica: ReplicaMachine): CheckedMachine {
       "the commands and results codecs cannot be used with a DurableStateMachine",
     );
   }
-  if (isDurable) checkInteger("release.version", stateMachine.release?.version ?? 0, 0);
   return {
     stateMachine: isDurable ? stateMachine : new MemoryMachine(stateMachine, commands, results),
     commands: isDurable ? stateMachine.commandCodec : commands,

@@ -11,7 +11,7 @@ import type { OptionNames } from "../../base/option_names.ts";
  * An event of `Node.changes`: an applied command, or a request to reload the state because commands
  * were skipped.
  *
- * With `handlers` or `sqlHandlers`, test `commandType` to narrow both `command` and `result`.
+ * With `handlers`, test `commandType` to narrow both `command` and `result`.
  * TypeScript does not narrow an object by a nested property such as `command.type`.
  */
 export type Change<Command = Uint8Array, Result = unknown> =

@@ -74,7 +74,7 @@ export class CommandTooLargeError extends RequestError {
 }
 
 /**
- * The cluster has not reached the version that a proposal or migration requires, or this member is
+ * The cluster has not reached the version that a proposal requires, or this member is
  * too old for the cluster's version and has stopped.
  */
 export class VersionError extends RequestError {
@@ -145,7 +145,7 @@ export class DivergedError extends RequestError {
 
 /**
  * The state machine's `apply` threw for this command, as it does on every member. A
- * `SqliteMachine` rolls the command back; an in-memory state machine keeps its partial changes.
+ * An in-memory state machine keeps its partial changes.
  * `cause` is the exception. On a session's retry it is a plain `Error` with the same `name`,
  * `message`, `code` and `errcode`, so test `causeCode` instead of its class.
  */

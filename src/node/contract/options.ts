@@ -212,8 +212,8 @@ export interface NodeOptions {
    */
   readonly version?: number | undefined;
   /**
-   * Keeps the cluster at its current version and holds back migrations, so that members can still
-   * be rolled back. A new cluster starts at its members' common version regardless.
+   * Keeps the cluster at its current version, so that members can still be rolled back.
+   * A new cluster starts at its members' common version regardless.
    * @default false
    */
   readonly holdVersion?: boolean | undefined;
@@ -452,13 +452,10 @@ export interface ProposalOptions extends RequestOptions {
   readonly session?: SessionPosition | undefined;
   /**
    * Rejects the command without effect, with `VERSION_UNSUPPORTED`, unless the cluster has reached
-   * this application version. An object can also name the `schemaVersion` of a `SqliteMachine`.
+   * this application version.
    * @default 0
    */
-  readonly requires?:
-    | number
-    | { readonly version?: number | undefined; readonly schemaVersion?: number | undefined }
-    | undefined;
+  readonly requires?: number | undefined;
 }
 
 /** The table of `ProposalOptions`. */

@@ -172,7 +172,7 @@ export interface DurableStateMachine<Command = unknown, Result = unknown> extend
    */
   isWatched?(): boolean;
   /**
-   * Returns whether an encoded command is the state machine's own, such as a schema migration.
+   * Returns whether an encoded command is the state machine's own bookkeeping.
    * `Node.changes` omits it.
    * @default () => false
    */
@@ -206,17 +206,11 @@ export interface DurableStateMachine<Command = unknown, Result = unknown> extend
    */
   readonly resultCodec?: Codec<Result> | undefined;
   /**
-   * The state machine's own version, which members agree on like `NodeOptions.version`, and the name
-   * of its build. `NodeStatus.machineRelease` has the agreed values.
-   * @default { version: 0, build: "" }
+   * The name of the state machine's build, which the member publishes to the others.
+   * `NodeStatus.machineRelease` has the agreed value.
+   * @default { build: "" }
    */
-  readonly release?: { readonly version: number; readonly build: string } | undefined;
-  /**
-   * The version of the applied state's schema, for `ProposalOptions.requires`. It must not decrease
-   * once `lastTimeMs` is positive.
-   * @default 0
-   */
-  readonly schemaVersion?: number | undefined;
+  readonly release?: { readonly build: string } | undefined;
   /**
    * Description for backups and offline tools.
    * @default { format: "custom" }

@@ -119,15 +119,13 @@ export interface PeerStatus {
   /** The region's agreed application version, as far as this member has applied the log. */
   readonly clusterVersion: number;
   /** The agreed `DurableStateMachine.release`. `build` is empty unless all members have the same. */
-  readonly machineRelease: { readonly version: number; readonly build: string };
+  readonly machineRelease: { readonly build: string };
   /**
-   * The lowest `version`, `DurableStateMachine.release.version` and library version (see
-   * `docs/reference/formats.md`) to which this member can be rolled back. They rise before the agreed
-   * ones do.
+   * The lowest `version` and library version (see `docs/reference/formats.md`) to which this member
+   * can be rolled back. They rise before the agreed ones do.
    */
   readonly rollbackLimit: {
     readonly version: number;
-    readonly machineVersion: number;
     readonly libraryVersion: number;
   };
   /** Voter IDs, ascending. */

@@ -60,7 +60,6 @@ export async function hostRegion(
   const appliedBefore = stateMachine.lastApplied();
   const versions = {
     version: options.version ?? 0,
-    machineVersion: stateMachine.release?.version ?? 0,
     libraryVersion: LIBRARY_VERSION,
     build: stateMachine.release?.build ?? "",
     isHeld: options.holdVersion ?? false,

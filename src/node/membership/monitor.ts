@@ -284,8 +284,7 @@ function describeChange(change: MemberChange, describe: Describe): string {
       return `removed ${describe("peer", change.peerId)}, which is silent while the voter of its ` +
         "name responds";
     case "upgrade":
-      return `the cluster is at version ${change.versions.version} ` +
-        `and schema version ${change.versions.machineVersion}, ` +
+      return `the cluster is at version ${change.versions.version}, ` +
         `with library version ${change.versions.libraryVersion}`;
     default:
       return "published its addresses and version to the cluster";

@@ -551,7 +551,7 @@ export class Peer {
 
   /** Returns the current status and counters. */
   status(): PeerStatus {
-    const { version, machineVersion, build } = this.agreedVersions;
+    const { version, build } = this.agreedVersions;
     const { softState, hardState, confState, firstIndex, lastIndex, progress } = this.#core
       .status();
     const { voters, learners, votersOutgoing } = confState;
@@ -577,10 +577,9 @@ export class Peer {
       lastApplied: this.lastApplied,
       version: this.versions.version,
       clusterVersion: version,
-      machineRelease: { version: machineVersion, build },
+      machineRelease: { build },
       rollbackLimit: {
         version: limit.version,
-        machineVersion: limit.machineVersion,
         libraryVersion: limit.libraryVersion,
       },
       pendingProposals: this.#proposals.count,

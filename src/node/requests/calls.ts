@@ -5,15 +5,9 @@
  * @module
  */
 
-import { checkOptionNames } from "../../base/option_names.ts";
 import { checkInteger, ConfigError, type PeerId } from "../../raft/mod.ts";
 import { CHECK_COMMAND } from "../common/envelope.ts";
-import {
-  SessionError,
-  StoppedError,
-  UnknownRegionError,
-  VersionError,
-} from "../contract/errors.ts";
+import { SessionError, StoppedError, UnknownRegionError } from "../contract/errors.ts";
 import {
   type MemberChange,
   type MemberChangeResult,
@@ -100,13 +94,13 @@ export class Calls {
         ? region.encode(command)
         : NO_COMMAND;
       const session = operation && encodeSessionEntry(operation);
-      const { regionId, signal } = options;
-      const { version, schemaVersion } = requiredVersions(options);
+      const { regionId, signal, requires = 0 } = options;
+      checkInteger("requires", requires, 0);
       const enqueue = ({ inbox }: Region) =>
         inbox.request<ProposalResult<Result>>("proposal", signal, (caller) => {
           const untypedCaller = caller as WaitingCaller<ProposalResult>;
           const proposal = new ProposalRequest(bytes, deadline, session, untypedCaller);
-          proposal.requires = version;
+          proposal.requires = requires;
           proposal.startedAt = this.now();
           inbox.propose(proposal);
           return proposal;
@@ -116,18 +110,10 @@ export class Calls {
         target.sessions?.checkResult(applied.result);
         return applied;
       };
-      if (hasReached(region, version, schemaVersion)) return submit(region);
+      if (requires === 0 || requires <= region.peer.agreedVersions.version) return submit(region);
       // This member may not have applied the latest upgrade yet. Without the read, it would reject
       // a command that the cluster supports.
-      return this.read(options).then(() => {
-        const current = this.region(regionId);
-        const found = current.stateMachine.schemaVersion ?? 0;
-        if (schemaVersion <= found) return submit(current);
-        throw new VersionError(
-          `the command requires schema version ${schemaVersion}, but the cluster is at ${found}: ` +
-            "retry once all members are upgraded and migrate() has finished",
-        );
-      });
+      return this.read(options).then(() => submit(this.region(regionId)));
     });
   }
 
@@ -183,23 +169,4 @@ export class Calls {
       return Promise.reject(error);
     }
   }
-}
-
-/** Validates `requires`, and fills in its defaults. */
-function requiredVersions({ requires = 0 }: ProposalOptions) {
-  const isObject = typeof requires === "object";
-  if (isObject) checkOptionNames(requires, { version: true, schemaVersion: true });
-  const { version = 0, schemaVersion = 0 } = isObject ? requires : { version: requires };
-  checkInteger("requires", version, 0);
-  checkInteger("requires.schemaVersion", schemaVersion, 0);
-  return { version, schemaVersion };
-}
-
-/** Returns whether a member's own state shows that its region has reached both versions. */
-function hasReached({ peer, stateMachine }: Region, version: number, schema: number): boolean {
-  if (version > 0 && version > peer.agreedVersions.version) return false;
-  if (schema === 0) return true;
-  // A machine that has applied no command yet may report its own schema version while the cluster
-  // is at an older one. Trusting it would admit a command that the cluster cannot run.
-  return (stateMachine.lastTimeMs?.() ?? 0) > 0 && schema <= (stateMachine.schemaVersion ?? 0);
 }

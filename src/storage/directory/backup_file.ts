@@ -116,9 +116,7 @@ function parseDescription(text: string): BackupDescription {
     format: typeof format === "string" && format !== "",
     hasSessions: typeof hasSessions === "boolean",
     versions: versions === undefined || (typeof versions?.build === "string" &&
-      [versions.version, versions.machineVersion, versions.libraryVersion].every((n) =>
-        Number.isSafeInteger(n) && n >= 0
-      )),
+      [versions.version, versions.libraryVersion].every((n) => Number.isSafeInteger(n) && n >= 0)),
     removedNames: removedNames === undefined ||
       Array.isArray(removedNames) && removedNames.every(isName),
   };

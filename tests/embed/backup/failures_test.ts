@@ -107,11 +107,13 @@ for (const [kind, application] of Object.entries({ memory: memory(), sqlite: sql
         const old = await start(cluster, application, "old", 1, [1]);
         const session = { id: await old.node.openSessionId(LONG), sequence: 1, acknowledged: 0 };
         await restore(cluster, old);
-        const { node } = await start(cluster, application, "new", 1, [1]);
+        const restored = await start(cluster, application, "new", 1, [1]);
+        const { node, command } = restored;
         const propose = (id: string) =>
           node.propose(command("a"), { ...LONG, session: { ...session, id } });
         await assert.rejects(propose(session.id), { code: "SESSION_EXPIRED" });
-        assert.equal((await propose(await node.openSessionId(LONG))).result, 1);
+        await propose(await node.openSessionId(LONG));
+        assert.deepEqual(await read(restored), ["a"]);
       }),
   );
 }

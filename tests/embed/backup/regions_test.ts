@@ -3,7 +3,13 @@ import assert from "node:assert/strict";
 import { readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
-import { json, type Node, openMultiRegion, type ReplicaId } from "../../../mod.ts";
+import {
+  json,
+  type Node,
+  openMultiRegion,
+  type ProposalOptions,
+  type ReplicaId,
+} from "../../../mod.ts";
 import { adminPort } from "../../../src/server/api/admin.ts";
 import { recoverRegions, saveBackup, verifyDataDirectory } from "../../../src/embed/backup/mod.ts";
 import { saveSoleMember } from "../../../src/embed/backup/single_member.ts";
@@ -11,9 +17,10 @@ import { soleBootstrap, withLostNodes } from "../../../src/node/bootstrap/codec.
 import { seedRegion } from "../../../src/node/lifecycle/seed.ts";
 import { regionInitOf } from "../../../src/node/region/recovery.ts";
 import { FileSnapshotStore } from "../../../src/storage/directory/file_store.ts";
-import { SqliteMachine } from "../../../src/embed/sqlite_machine/mod.ts";
+import { Database, SqliteMachine } from "../../../src/api/sqlite.ts";
 import { SqliteNodeStorage } from "../../../src/storage/sqlite/mod.ts";
 import { flaredb } from "../open/support.ts";
+import { sqlEntry } from "../../harness/sql_entry.ts";
 import { fullTest } from "../../harness/tiers.ts";
 import { until } from "../../harness/wait.ts";
 import { openBackup } from "../../../src/storage/directory/mod.ts";
@@ -23,12 +30,27 @@ import {
   withLoopbackCluster,
 } from "../../harness/loopback_cluster.ts";
 
-type Counter = Node<number, number>;
+type Counter = Node<unknown, unknown>;
 
 const at = (regionId: number) => ({ regionId, timeoutMs: 60_000 });
 const peers = (node: Counter, regionId: number) => node.members(regionId).map((it) => it.peerId);
-const add = async (node: Counter, regionId: number, amount: number) =>
-  (await node.propose(amount, at(regionId))).result;
+const isSql = (node: Counter, regionId: number) =>
+  node.localReplica(regionId).machine instanceof SqliteMachine;
+
+/** Adds an amount to a region's counter, and returns the sum. */
+async function add(
+  node: Counter,
+  regionId: number,
+  amount: number,
+  session?: ProposalOptions["session"],
+): Promise<unknown> {
+  const options = { ...at(regionId), session };
+  if (!isSql(node, regionId)) return (await node.propose(amount, options)).result;
+  const db = Database.of(node, regionId);
+  const insert = "INSERT INTO amounts VALUES (?)";
+  await (session ? node.propose(sqlEntry([insert, amount]), options) : db.run(insert, amount));
+  return (await db.get("SELECT sum(amount) AS sum FROM amounts"))!.sum;
+}
 
 type Kind = "memory" | "sqlite";
 
@@ -48,18 +70,11 @@ function openCounter(kind: Kind, placement: Placement, { admin }: Counters): Pro
         restore: (bytes: Uint8Array) => void (sum = json<number>().decode(bytes)),
       };
     }
-    return new SqliteMachine({
-      path: join(folder(replica), "app.db"),
-      schema: "CREATE TABLE amounts (amount INTEGER)",
-      apply(db, amount: number) {
-        db.run("INSERT INTO amounts VALUES (?)", amount);
-        return db.get<{ sum: number }>("SELECT sum(amount) AS sum FROM amounts")!.sum;
-      },
-    });
+    return new SqliteMachine({ path: join(folder(replica), "app.db") });
   };
-  return openMultiRegion<number, number>({
+  return openMultiRegion<unknown, unknown>({
     ...placement,
-    ...(kind === "memory" && { commands: json<number>(), results: json<number>() }),
+    ...(kind === "memory" && { commands: json(), results: json() }),
     machine: machine as never,
     destroy: (replica) => rmSync(folder(replica), { recursive: true, force: true }),
     admin: placement.id === 1 ? adminPort({ address: admin(1) }) : undefined,
@@ -69,6 +84,9 @@ function openCounter(kind: Kind, placement: Placement, { admin }: Counters): Pro
 async function create({ nodes }: Counters, regionId: number, ids: number[]): Promise<void> {
   const members = ids.map((peerId) => ({ peerId }));
   await Promise.all(ids.map((id) => nodes[id].createRegion({ ...at(regionId), members })));
+  if (isSql(nodes[ids[0]], regionId)) {
+    await Database.of(nodes[ids[0]], regionId).migrate(["CREATE TABLE amounts (amount INTEGER)"]);
+  }
   await add(nodes[ids[0]], regionId, 1);
   await Promise.all(ids.map((id) => nodes[id].read(at(regionId))));
 }
@@ -117,7 +135,7 @@ clusterTest("recover changes only regions without a quorum, and fences the lost"
   for (const regionId of [1, 2]) await create(c, regionId, [1, 2, 3]);
   await create(c, 3, [1, 2, 4]);
   const session = { id: await c.nodes[1].openSessionId(at(2)), sequence: 1, acknowledged: 0 };
-  await c.nodes[1].propose(5, { ...at(2), session });
+  await add(c.nodes[1], 2, 5, session);
   await c.stop(1, 2, 3, 4);
   const regions = () => verifyDataDirectory(c.data(1)).regions;
   const before = regions();
@@ -134,7 +152,7 @@ clusterTest("recover changes only regions without a quorum, and fences the lost"
 
   await c.start(4);
   const node = await c.start(1);
-  assert.equal((await node.propose(5, { ...at(2), session })).result, 6);
+  assert.equal(await add(node, 2, 5, session), 6);
   assert.deepEqual([await add(node, 1, 1), await add(node, 3, 1)], [2, 2]);
   assert.deepEqual([1, 2, 3].map((id) => peers(node, id)), [[1], [1], [1, 2, 4]]);
   for (const id of [2, 3]) {
@@ -262,7 +280,7 @@ clusterTest("a region's backup is restored into a running cluster", 2, async (c,
     const save = ["snapshot", "save", backup, "--endpoints", c.admin(1)];
     assert.match((await flaredb(...save)).text, /choose one with --region/);
     assert.equal((await flaredb(...save, "--region", String(regionId))).code, 0);
-    await node.propose(100, { ...at(regionId), session });
+    await add(node, regionId, 100, session);
     const restore = { regionId, backup, members: [{ peerId: 3, nodeId: 1 }] };
     await assert.rejects(node.createRegion(restore), /destroy the region on all members first/);
     if (kind === "sqlite") {
@@ -275,7 +293,7 @@ clusterTest("a region's backup is restored into a running cluster", 2, async (c,
     const members = [...restore.members, { peerId: 4, nodeId: 2 }];
     await assert.rejects(node.createRegion({ ...restore, members }), /only this node/);
     await node.createRegion(restore);
-    await assert.rejects(node.propose(100, { ...at(regionId), session }), {
+    await assert.rejects(add(node, regionId, 100, session), {
       code: "SESSION_EXPIRED",
     });
     await grow(c, regionId, 1, 2);
@@ -306,7 +324,7 @@ clusterTest("a restore that a crash interrupts still expires the sessions", 1, a
     await assert.rejects(seeding, /crash/);
   });
   const node = await c.start(1);
-  await assert.rejects(node.propose(1, { ...at(3), session }), { code: "SESSION_EXPIRED" });
+  await assert.rejects(add(node, 3, 1, session), { code: "SESSION_EXPIRED" });
   assert.equal(await add(node, 3, 1), 2);
 });
 
@@ -339,12 +357,15 @@ clusterTest("doctor checks every region, and member rebuild repairs a node", 3, 
   const doctor = async () => (await flaredb("doctor", c.admin(1))).text;
   await Promise.all([2, 4, 6].map((regionId) => create(c, regionId, [1, 2, 3])));
   await create(c, 8, [1, 2]);
-  await c.nodes[1].transferLeader(1, at(8));
+  await c.stop(2);
   for (const regionId of [2, 6, 8]) {
     const database = new DatabaseSync(join(c.data(2), `${regionId}-2`, "app.db"));
     database.exec("UPDATE amounts SET amount = 100");
     database.close();
   }
+  await c.start(2);
+  for (const regionId of [2, 4, 6, 8]) await c.nodes[2].read(at(regionId));
+  await c.nodes[1].transferLeader(1, at(8));
   const found = await doctor();
   assert.match(found, /diverged replica \(2, 6\).*`flaredb member rebuild node-2`/);
   assert.match(found, /replicas differ \(8\).*no majority.*--from CORRECT --region 8.*amounts/);

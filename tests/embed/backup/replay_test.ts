@@ -8,7 +8,17 @@ import { restoreBackup, type RestoreOptions, saveBackup } from "../../../src/emb
 import { until } from "../../harness/wait.ts";
 import { command } from "../../harness/list_machine.ts";
 import { withSingleServer } from "../../server/assembly/single_server.ts";
-import { type Application, LONG, memory, read, sqlite, start, stop, write } from "./support.ts";
+import {
+  type Application,
+  LONG,
+  type Member,
+  memory,
+  read,
+  sqlite,
+  start,
+  stop,
+  write,
+} from "./support.ts";
 import { withLoopbackCluster } from "../../harness/loopback_cluster.ts";
 import { flaredb } from "../open/support.ts";
 import { integrationTest } from "../../harness/tiers.ts";
@@ -28,7 +38,7 @@ const positions: Application = async (options) => {
       restore: (state) => texts = json<string[]>().decode(state),
     },
   });
-  return { node, texts: () => texts };
+  return { node: node as Member["node"], command, texts: () => texts };
 };
 
 function filesOf(directory: string): [string, Uint8Array][] {
@@ -124,7 +134,7 @@ integrationTest(
       const indexes = [];
       for (const name of ["other", "shop"]) {
         const member = await start(cluster, sqlite(), name, 1, [1], LONG_LOG);
-        await member.node.propose(command(name), LONG);
+        await member.node.propose(member.command(name), LONG);
         indexes.push((await saveBackup(member.node, cluster.path("backup"), LONG)).index);
         if (name === "shop") await write(member, 1);
         await stop(member);

@@ -7,16 +7,19 @@
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { json, type Node, open, type OpenNodeOptions, type StateMachine } from "../../../mod.ts";
-import { SqliteMachine } from "../../../src/embed/sqlite_machine/mod.ts";
+import { Database, SqliteMachine } from "../../../src/api/sqlite.ts";
 import { command, ListMachine } from "../../harness/list_machine.ts";
 import type { LoopbackCluster } from "../../harness/loopback_cluster.ts";
+import { sqlEntry } from "../../harness/sql_entry.ts";
 
 export const LONG = { timeoutMs: 60_000 };
 
 /** A running member. */
 export interface Member {
-  readonly node: Node;
-  readonly texts: () => string[];
+  readonly node: Node<unknown, unknown>;
+  /** Returns the command that appends a string. */
+  readonly command: (text: string) => unknown;
+  readonly texts: () => string[] | Promise<string[]>;
 }
 
 /** Opens a member with one kind of state machine. */
@@ -32,7 +35,8 @@ export function memory(initial: string[] = [], overrides: Partial<StateMachine> 
       restore: (state) => texts = json<string[]>().decode(state),
       ...overrides,
     };
-    return { node: await open({ ...options, machine, results: json() }), texts: () => texts };
+    const node = await open({ ...options, machine, results: json() });
+    return { node: node as Member["node"], command, texts: () => texts };
   };
 }
 
@@ -49,17 +53,17 @@ export const custom: Application = async (options) => {
 /** A list in a SQLite table. `file` is relative to the data directory. */
 export function sqlite(file = "app.db"): Application {
   return async (options) => {
-    const machine = new SqliteMachine<Uint8Array>({
-      path: join(options.data, file),
-      schema: "CREATE TABLE list (id INTEGER PRIMARY KEY, text TEXT)",
-      commands: { encode: (bytes) => bytes, decode: (bytes) => bytes },
-      apply: (db, bytes) =>
-        db.run("INSERT INTO list (text) VALUES (?)", new TextDecoder().decode(bytes)),
-    });
-    const rows = () => machine.db.all<{ text: string }>("SELECT text FROM list ORDER BY id");
+    const machine = new SqliteMachine({ path: join(options.data, file) });
+    const node = await open({ ...options, machine });
+    const rows = () => Database.of(node).all<{ text: string }>("SELECT text FROM list ORDER BY id");
     return {
-      node: await open({ ...options, machine }),
-      texts: () => rows().map(({ text }) => text),
+      node,
+      command: (text) =>
+        sqlEntry(
+          ["CREATE TABLE IF NOT EXISTS list (id INTEGER PRIMARY KEY, text TEXT)"],
+          ["INSERT INTO list (text) VALUES (?)", text],
+        ),
+      texts: async () => (await rows()).map(({ text }) => text),
     };
   };
 }
@@ -68,6 +72,7 @@ export function sqlite(file = "app.db"): Application {
 export function durable(machine: ListMachine): Application {
   return async (options) => ({
     node: await open({ ...options, machine }),
+    command,
     texts: () => machine.texts,
   });
 }
@@ -98,12 +103,12 @@ export async function stop(...members: Member[]): Promise<void> {
 }
 
 /** Appends `count` strings to the list. */
-export async function write({ node }: Member, count: number): Promise<void> {
+export async function write({ node, command }: Member, count: number): Promise<void> {
   await Promise.all(Array.from({ length: count }, (_, at) => node.propose(command(`${at}`), LONG)));
 }
 
 /** Returns the list after a linearizable read. */
 export async function read({ node, texts }: Member): Promise<string[]> {
   await node.read(LONG);
-  return [...texts()];
+  return [...await texts()];
 }

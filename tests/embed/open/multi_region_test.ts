@@ -8,33 +8,25 @@ import { Registry } from "prom-client";
 import { type Node, openMultiRegion, type ReplicaId } from "../../../mod.ts";
 import { verifyDataDirectory } from "../../../src/embed/backup/verify.ts";
 import { diagnoseDirectory } from "../../../src/server/cli/repair/doctor_data_directory.ts";
-import { SqliteMachine } from "../../../src/embed/sqlite_machine/mod.ts";
+import { Database, SqliteMachine } from "../../../src/api/sqlite.ts";
 import { fullTest, integrationTest } from "../../harness/tiers.ts";
 import { until } from "../../harness/wait.ts";
 import { type Placement, withLoopbackCluster } from "../../harness/loopback_cluster.ts";
 
 const options = { regionId: 7, timeoutMs: 60_000 };
 
-/** Returns the options of a node whose regions count their notes. */
+/** Returns the options of a node with a database per region. */
 function nodeOptions(placement: Placement) {
   const folderOf = ({ regionId, peerId }: ReplicaId) =>
     join(placement.data, `${regionId}-${peerId}`);
   return {
     ...placement,
-    machine: (replica: ReplicaId) =>
-      new SqliteMachine({
-        path: join(folderOf(replica), "app.db"),
-        schema: "CREATE TABLE notes (text TEXT)",
-        apply(db, text: string) {
-          db.run("INSERT INTO notes VALUES (?)", text);
-          return db.get<{ count: number }>("SELECT count(*) AS count FROM notes")!.count;
-        },
-      }),
+    machine: (replica: ReplicaId) => new SqliteMachine({ path: join(folderOf(replica), "app.db") }),
     destroy: (replica: ReplicaId) => rmSync(folderOf(replica), { recursive: true, force: true }),
   };
 }
 
-function launch(placement: Placement): Promise<Node<string, number>> {
+function launch(placement: Placement): Promise<Node<unknown, unknown>> {
   return openMultiRegion(nodeOptions(placement));
 }
 
@@ -45,14 +37,16 @@ fullTest("a region moves to a node that joined later, and survives its restart",
     const [first, second] = [await start(1), await start(2)];
     first.addNode(2, peer(2));
     await first.createRegion({ ...options, members: [{ peerId: 1 }] });
-    await first.propose("a", options);
+    await Database.of(first, 7).migrate(["CREATE TABLE notes (text TEXT)"]);
+    await Database.of(first, 7).run("INSERT INTO notes VALUES (?)", "a");
     await second.createRegion({ ...options, peerId: 2, members: first.members(7), join: true });
     await first.replace(1, { peerId: 2, address: peer(2) }, options);
     await until("the old replica's files are deleted", () =>
       !existsSync(join(directory, "1", "7-1")));
     assert.deepEqual(first.regionIds(), []);
     await second.stop();
-    assert.equal((await (await start(2)).propose("b", options)).result, 2);
+    const db = Database.of(await start(2), 7);
+    assert.equal((await db.run("INSERT INTO notes VALUES (?)", "b")).lastInsertRowid, 2);
   }));
 
 integrationTest(

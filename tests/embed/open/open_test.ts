@@ -68,11 +68,7 @@ integrationTest(
         cluster: "a",
         data,
         members: { 1: `127.0.0.1:${port}` },
-        machine: new SqliteMachine({
-          path: join(data, "app.db"),
-          schema: "CREATE TABLE t (a)",
-          apply() {},
-        }),
+        machine: new SqliteMachine({ path: join(data, "app.db") }),
         ...changes,
       });
     try {

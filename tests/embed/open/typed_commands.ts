@@ -15,7 +15,7 @@ import {
   openMultiRegion,
   type OpenNodeOptions,
 } from "@flaredb/raft";
-import { sqlHandlers, SqliteMachine } from "@flaredb/raft/sqlite";
+import { Database, SqliteMachine } from "@flaredb/raft/sqlite";
 import { TestCluster } from "@flaredb/raft/testing";
 
 type Equal<A, B> = (<T>() => T extends A ? 1 : 2) extends <T>() => T extends B ? 1 : 2 ? true
@@ -39,41 +39,28 @@ const memory = {
   restore() {},
 };
 
-const sqlite = new SqliteMachine({
-  path: "",
-  schema: "",
-  apply: sqlHandlers({
-    add: (db, { task }: { task: string; runAt?: Date }, { index }) => db.run("", index, task),
-    claim: (db) => db.get<Job>(""),
-    sweep(db, _, { schemaVersion }) {
-      return db.run("", schemaVersion) > 0;
-    },
-  }),
-});
-
 export async function resultsFollowFromCommands(): Promise<void> {
   const cluster = await TestCluster.open({ machine: () => memory, commands: json() });
   const nodes = [
     await open({ ...options, machine: memory, commands: json(), results: json() }),
     await openMultiRegion({ ...options, machine: () => memory, commands: json() }),
     cluster.member(1).node,
-    await open({ ...options, machine: sqlite }),
-    await openMultiRegion({ ...options, machine: () => sqlite }),
-    (await TestCluster.open({ machine: () => sqlite })).member(1).node,
   ] as const;
   const claim = { type: "claim" } as const;
   typeOf((await nodes[0].propose(claim)).result).is<Job | undefined>(true);
   typeOf((await nodes[1].propose(claim)).result).is<Job | undefined>(true);
   typeOf((await nodes[2].propose(claim)).result).is<Job | undefined>(true);
-  typeOf((await nodes[3].propose(claim)).result).is<Job | undefined>(true);
-  typeOf((await nodes[4].propose(claim)).result).is<Job | undefined>(true);
-  typeOf((await nodes[5].propose(claim)).result).is<Job | undefined>(true);
-  await sqlite.migrate(nodes[3]);
   await callers(nodes[0]);
-  await callers(nodes[3]);
 }
 
-async function callers(node: NodeOf<typeof sqlite>): Promise<void> {
+export async function everyNodeCanHaveADatabase(machine: SqliteMachine): Promise<void> {
+  Database.of(await openMultiRegion({ ...options, machine: () => machine }), 7);
+  Database.of((await TestCluster.open({ machine: () => machine })).member(1).node);
+  const db = Database.of(await open({ ...options, machine }));
+  typeOf(await db.transaction((tx) => tx.get<Job>(""))).is<Job | undefined>(true);
+}
+
+async function callers(node: NodeOf<typeof memory>): Promise<void> {
   typeOf((await node.propose({ type: "add", task: "a" })).result).is<number>(true);
   const either = options.id > 1 ? { type: "sweep" as const } : { type: "claim" as const };
   typeOf((await node.propose(either)).result).is<boolean | Job | undefined>(true);
@@ -111,10 +98,8 @@ async function callers(node: NodeOf<typeof sqlite>): Promise<void> {
 export function handlersAreChecked(): void {
   // @ts-expect-error: asynchronous
   handlers({ add: () => Promise.resolve(1) });
-  // @ts-expect-error: asynchronous
-  sqlHandlers({ add: (db) => Promise.resolve(db.run("")) });
   // @ts-expect-error: undeclared field
-  sqlHandlers({ add: (db, { task }) => db.run("", task) });
+  handlers({ add: ({ task }) => task });
   // @ts-expect-error: a command is an object
   handlers({ add: (task: string) => task });
   // @ts-expect-error: not a function
@@ -145,8 +130,8 @@ export async function plainMachines(durable: DurableStateMachine<string, number>
   // @ts-expect-error: the codec is for other commands
   await open({ ...options, machine: memory, commands: json<string>() });
 
-  const apply = (_: unknown, command: { type: "a" } | { type: "b" }) => command.type.length;
-  const machine = new SqliteMachine({ path: "", schema: "", apply });
+  const apply = (command: { type: "a" } | { type: "b" }) => command.type.length;
+  const machine = { apply, snapshot, restore };
   const union = await open<{ type: "a" } | { type: "b" }, number>({ ...options, machine });
   typeOf((await union.propose({ type: "a" })).result).is<number>(true);
   typeOf(await open({ ...options, machine: durable })).is<Node<string, number>>(true);

@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { json, TimedOutError } from "../../../mod.ts";
+import { Database, SqliteMachine } from "../../../src/api/sqlite.ts";
 import {
   TestCluster,
   type TestClusterOptions,
@@ -12,19 +13,26 @@ import {
 import { fullTest, integrationTest } from "../../harness/tiers.ts";
 import { TIMEOUT_MS, until } from "../../harness/wait.ts";
 import { withResource } from "../../harness/with_resource.ts";
-import { FileNames, MemoryNames, sqliteNames } from "./machines.ts";
+import { FileNames, MemoryNames } from "./machines.ts";
 
 const OPTIONS = { requestTimeoutMs: TIMEOUT_MS, timeoutMs: TIMEOUT_MS };
 const MEMORY = { ...OPTIONS, machine: () => new MemoryNames(), commands: json<string>() };
+const SQL = {
+  ...OPTIONS,
+  machine: ({ data }: { data: string }) => new SqliteMachine({ path: `${data}/app.db` }),
+};
+const NAMES = "CREATE TABLE names (name TEXT UNIQUE)";
 
 async function survivesFaults<Machine extends TestMachine>(
   options: TestClusterOptions<Machine>,
-  namesOf: (machine: Machine) => unknown[],
+  namesOf: (member: TestMember<Machine>) => unknown[] | Promise<unknown[]>,
+  add = ({ node }: TestMember<Machine>, name: string): Promise<unknown> =>
+    node.propose(name as never),
 ): Promise<void> {
   await withResource(await TestCluster.open(options), async (cluster) => {
     const write = async (name: string) => {
       const leader = await cluster.leader();
-      await leader.node.propose(name as never);
+      await add(leader, name);
       return leader;
     };
     const stopped = await write("a");
@@ -35,33 +43,76 @@ async function survivesFaults<Machine extends TestMachine>(
     const isolated = await cluster.leader();
     cluster.partition([isolated.id]);
     assert.notEqual((await write("c")).id, isolated.id);
-    assert.deepEqual(namesOf(isolated.machine), ["a", "b"]);
+    assert.deepEqual(await namesOf(isolated), ["a", "b"]);
     cluster.heal();
     assert.equal((await cluster.add()).id, 4);
     for (const { id } of cluster.members) await cluster.stop(id);
     for (const id of [1, 2, 3, 4]) await cluster.restart(id);
-    for (const { node, machine } of cluster.members) {
-      await node.read();
-      assert.deepEqual(namesOf(machine), ["a", "b", "c"]);
+    for (const member of cluster.members) {
+      await member.node.read();
+      assert.deepEqual(await namesOf(member), ["a", "b", "c"]);
     }
   });
 }
 
 fullTest(
   "an in-memory state machine survives stops, restarts and partitions",
-  () => survivesFaults(MEMORY, ({ names }) => names),
+  () => survivesFaults(MEMORY, ({ machine }) => machine.names),
 );
 
 fullTest(
   "a durable state machine survives stops, restarts and partitions",
-  () => survivesFaults({ ...OPTIONS, machine: (at) => new FileNames(at) }, ({ names }) => names),
+  () =>
+    survivesFaults(
+      { ...OPTIONS, machine: (at) => new FileNames(at) },
+      ({ machine }) => machine.names,
+    ),
 );
 
 fullTest("a SQLite state machine survives stops, restarts and partitions", () =>
   survivesFaults(
-    { ...OPTIONS, machine: (member) => sqliteNames(member) },
-    ({ db }) => db.all("SELECT name FROM names ORDER BY rowid").map(({ name }) => name),
+    SQL,
+    async ({ node }) => {
+      const db = Database.of(node).with({ consistency: "local" });
+      return (await db.run("SELECT name FROM names ORDER BY rowid")).values.flat();
+    },
+    async ({ node }, name) => {
+      await Database.of(node).migrate([NAMES]);
+      await Database.of(node).run("INSERT INTO names VALUES (?)", name);
+    },
   ));
+
+fullTest("upgrade runs the old release's statements on the next release's schema", async () => {
+  await withResource(await TestCluster.open(SQL), async (cluster) => {
+    const migrations = [NAMES];
+    const onStart = ({ node }: TestMember<SqliteMachine>) => Database.of(node).migrate(migrations);
+    const upgrade = () =>
+      cluster.upgrade(
+        { machine: SQL.machine, onStart },
+        ({ node }) => Database.of(node).run("INSERT INTO names (name) VALUES (random())"),
+      );
+    await onStart(cluster.member(1));
+    migrations.push("ALTER TABLE names ADD note");
+    await upgrade();
+    const rows = await Database.of(cluster.member(1).node).all("SELECT note FROM names");
+    assert.equal(rows.length, 5);
+    migrations.push("ALTER TABLE names RENAME name TO title");
+    await assert.rejects(upgrade(), /no column named name/);
+  });
+});
+
+fullTest("upgrade fails if the next release applies a command differently", async () => {
+  const release = (suffix: string) => () => {
+    const machine = new MemoryNames();
+    machine.apply = (name) => machine.names.push(name + suffix);
+    return Object.assign(machine, { digest: () => machine.names.join() });
+  };
+  const cluster = await TestCluster.open({ ...MEMORY, machine: release("") });
+  const upgrade = async () => {
+    await cluster.upgrade({ machine: release("!") }, ({ node }) => node.propose("a"));
+  };
+  await assert.rejects(withResource(cluster, upgrade), /differ/);
+});
 
 integrationTest(
   "production options are accepted, onStart runs at every start, and close cleans up",

@@ -9,7 +9,6 @@ import { rename, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { joinBytes } from "../../../src/base/join_bytes.ts";
 import { type ApplyBatch, type DurableStateMachine, json } from "../../../src/node/mod.ts";
-import { SqliteMachine } from "../../../src/embed/sqlite_machine/mod.ts";
 
 const NAMES = json<string[]>();
 const FILE = json<[number, string[]]>();
@@ -74,17 +73,4 @@ export class FileNames implements DurableStateMachine<string, number> {
     await rename(`${this.#path}.new`, this.#path);
     this.#durableIndex = index;
   }
-}
-
-/** Opens a `SqliteMachine`, which rejects a duplicate name. */
-export function sqliteNames(
-  { data }: { readonly data: string },
-  decorate = (name: string) => name,
-): SqliteMachine<string, number> {
-  return new SqliteMachine({
-    path: join(data, "names.db"),
-    schema: "CREATE TABLE names (name TEXT UNIQUE, time INTEGER)",
-    apply: (db, name: string, { timeMs }) =>
-      db.run("INSERT INTO names VALUES (?, ?)", decorate(name), timeMs),
-  });
 }

@@ -11,7 +11,7 @@ import { Comparison } from "../../../src/node/divergence/comparison.ts";
 import { Provenance } from "../../../src/node/divergence/provenance.ts";
 import { Replacement } from "../../../src/node/divergence/replacement.ts";
 import { json, type Node, type ReplicaCheck } from "../../../src/node/mod.ts";
-import { SqliteMachine } from "../../../src/embed/sqlite_machine/mod.ts";
+import { Database, SqliteMachine } from "../../../src/api/sqlite.ts";
 import { TestCluster, type TestClusterOptions } from "../../../src/embed/testing/mod.ts";
 import { reservePorts } from "../../harness/reserved_ports.ts";
 import { fullTest } from "../../harness/tiers.ts";
@@ -560,19 +560,20 @@ fullTest("a check awaits a member that goes silent while it is hashing", async (
 });
 
 fullTest("a check finds a row that was changed behind a SqliteMachine", async () => {
-  const machine = ({ data }: { data: string }) =>
-    new SqliteMachine({
-      path: join(data, "app.db"),
-      schema: "CREATE TABLE users (name)",
-      apply: (db, name: string) => db.run("INSERT INTO users VALUES (?)", name),
-    });
+  const machine = ({ data }: { data: string }) => new SqliteMachine({ path: join(data, "app.db") });
   await withResource(await TestCluster.open({ machine, logger: QUIET }), async (cluster) => {
-    const [{ node }, victim] = [cluster.member(1), cluster.member(2)];
-    await victim.node.propose("ada");
+    const [{ node }, { data }] = [cluster.member(1), cluster.member(2)];
+    await Database.of(node).migrate([
+      "CREATE TABLE users (name); INSERT INTO users VALUES ('ada')",
+    ]);
+    await cluster.member(2).node.read();
     assert.deepEqual((await node.checkReplicas()).divergences, []);
-    const database = new DatabaseSync(join(victim.data, "app.db"));
+    await cluster.stop(2, { handoverMs: 1_000 });
+    const database = new DatabaseSync(join(data, "app.db"));
     database.exec("UPDATE users SET name = 'eve'");
     database.close();
+    const victim = Database.of((await cluster.restart(2)).node);
+    assert.deepEqual(await victim.all("SELECT * FROM users"), [{ name: "eve" }]);
     const { index, divergences } = await node.checkReplicas();
     assert.deepEqual(divergences.map(({ recordedAt: _, ...finding }) => finding), [
       {
@@ -583,9 +584,9 @@ fullTest("a check finds a row that was changed behind a SqliteMachine", async ()
         cause: 'the rows differ in table "users"',
       },
     ]);
-    assert.deepEqual(victim.machine.db.all("SELECT * FROM users"), [{ name: "eve" }]);
+    await assert.rejects(victim.all("SELECT * FROM users"), { code: "DIVERGED" });
     await victim.node.rebuild(2, { timeoutMs: 60_000 });
-    assert.deepEqual(victim.machine.db.all("SELECT * FROM users"), [{ name: "ada" }]);
+    assert.deepEqual(await victim.all("SELECT * FROM users"), [{ name: "ada" }]);
     const after = await node.checkReplicas();
     assert.deepEqual([after.divergences, after.unchecked], [[], []]);
   });

@@ -73,12 +73,12 @@ test("a state machine's release is recorded while a member is down", () =>
     await cluster.crash(3);
     await create(cluster, 1, [1, 2]);
     await versionAt(cluster, 1);
-    assert.deepEqual(cluster.node(1).status(1).machineRelease, { version: 2, build: "b" });
+    assert.deepEqual(cluster.node(1).status(1).machineRelease, { build: "b" });
   }, {
     holdVersion: true,
     replicas: {
       open: () => ({
-        machine: Object.assign(new ListMachine(), { release: { version: 2, build: "b" } }),
+        machine: Object.assign(new ListMachine(), { release: { build: "b" } }),
       }),
       destroy() {},
     },

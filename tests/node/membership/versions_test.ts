@@ -12,7 +12,6 @@ import { open as openNode } from "../../../src/embed/open/mod.ts";
 import { json, type LogCommand } from "../../../src/node/mod.ts";
 import { decodeChangeContext } from "../../../src/node/common/member_list.ts";
 import { decodeConfChange, type RaftLogEntry } from "../../../src/raft/mod.ts";
-import { SqliteMachine, type SqlWriter } from "../../../src/embed/sqlite_machine/mod.ts";
 import { TestCluster, type TestClusterOptions } from "../../../src/embed/testing/mod.ts";
 import { MemoryNetwork } from "../../../src/transport/mod.ts";
 import { fullTest, integrationTest } from "../../harness/tiers.ts";
@@ -323,45 +322,5 @@ fullTest("a cluster that is restored from a backup without a version is new", as
   } finally {
     await cluster.close();
     rmSync(directory, { recursive: true });
-  }
-});
-
-fullTest("migrate() waits for all members, although the application sets no version", async () => {
-  let migrations: string[] = [];
-  const apply = (db: SqlWriter, value: number) => db.run("INSERT INTO t (v) VALUES (?)", value);
-  const cluster = await TestCluster.open({
-    requestTimeoutMs: 30_000,
-    machine: ({ data }) =>
-      new SqliteMachine({
-        path: `${data}/app.db`,
-        schema: "CREATE TABLE t (v)",
-        migrations,
-        apply,
-        previous: migrations.length > 0 ? { 0: apply } : {},
-      }),
-  });
-  try {
-    await cluster.member(1).node.propose(1);
-    migrations = ["ALTER TABLE missing ADD w"];
-    const first = await cluster.restart(1);
-    await first.node.read();
-    await assert.rejects(first.machine.migrate(first.node, { timeoutMs: 500 }), UNSUPPORTED);
-    for (const id of [2, 3]) await cluster.restart(id);
-    await assert.rejects(first.machine.migrate(first.node, { timeoutMs: 60_000 }), {
-      code: "APPLY",
-    });
-    // The members now have the same number of migrations, but not the same text.
-    migrations = ["ALTER TABLE t ADD w"];
-    const { node, machine } = await cluster.restart(1);
-    await node.read();
-    await assert.rejects(machine.migrate(node, { timeoutMs: 500 }), UNSUPPORTED);
-    const migrated = machine.migrate(node, { timeoutMs: Infinity });
-    await cluster.restart(2);
-    await cluster.member(3).node.propose(2);
-    assert.equal(machine.schemaVersion, 0);
-    await cluster.restart(3);
-    assert.equal(await migrated, 1);
-  } finally {
-    await cluster.close();
   }
 });

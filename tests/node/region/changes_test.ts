@@ -12,7 +12,7 @@ import {
   QUEUE_BYTES_MAX,
   QUEUE_ENTRIES_MAX,
 } from "../../../src/node/region/change_feed.ts";
-import { SqliteMachine } from "../../../src/embed/sqlite_machine/mod.ts";
+import { Database, SqliteMachine } from "../../../src/api/sqlite.ts";
 import { MemoryNodeStorage } from "../../../src/storage/memory.ts";
 import { TestCluster } from "../../../src/embed/testing/mod.ts";
 import { MemoryNetwork } from "../../../src/transport/mod.ts";
@@ -105,16 +105,11 @@ integrationTest(
 );
 
 integrationTest(
-  "changes() omits migrations, and yields a command after its transaction",
+  "changes() yields the tables of a SQL write after its transaction",
   async () => {
     const directory = mkdtempSync(join(tmpdir(), "flaredb-changes-"));
-    const machine = new SqliteMachine({
-      path: join(directory, "app.db"),
-      schema: "CREATE TABLE t (v)",
-      migrations: ["CREATE TABLE u (v)"],
-      apply: (db, v: number) => db.get("INSERT INTO t VALUES (?) RETURNING x'07' AS blob", v)!.blob,
-    });
-    const node = await Node.open<number, unknown>({
+    const machine = new SqliteMachine({ path: join(directory, "app.db") });
+    const node = await Node.open({
       id: 1,
       storage: new MemoryNodeStorage({ id: 1, cluster: "a" }),
       transport: new MemoryNetwork().transport(1),
@@ -122,14 +117,14 @@ integrationTest(
       tickMs: 10,
     });
     try {
-      const seen = node.changes().next().then(({ value }) => [
-        value.command,
-        [...value.result],
-        machine.db.all("SELECT v FROM t").length,
+      const db = Database.of(node);
+      await db.migrate(["CREATE TABLE t (v)"]);
+      const seen = db.changes().next().then(async ({ value }) => [
+        value.tables,
+        await db.with({ consistency: "local" }).all("SELECT v FROM t"),
       ]);
-      await machine.migrate(node, LONG);
-      await node.propose(5, LONG);
-      assert.deepEqual(await seen, [5, [7], 1]);
+      await db.run("INSERT INTO t VALUES (5)");
+      assert.deepEqual(await seen, [["t"], [{ v: 5 }]]);
     } finally {
       await node.stop();
       rmSync(directory, { recursive: true });

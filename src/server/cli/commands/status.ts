@@ -69,7 +69,6 @@ async function fetchStatus(endpoint: string, client: EtcdClient) {
       clusterAppVersion: status.clusterAppVersion,
       rollbackLimit: {
         version: status.rollbackAppVersion,
-        machineVersion: status.rollbackMachineVersion,
         libraryVersion: status.rollbackLibraryVersion,
       },
       upgradeBlockers: status.upgradeBlockers,
@@ -101,8 +100,8 @@ const VERSION_COLUMNS: readonly Column[] = [
   ],
   [
     "ROLLBACK LIMIT",
-    ({ rollbackLimit: { version, machineVersion: machine, libraryVersion: library } }) =>
-      [version, machine && `machine ${machine}`, library && `library ${library}`].filter(Boolean)
+    ({ rollbackLimit: { version, libraryVersion: library } }) =>
+      [version, library && `library ${library}`].filter(Boolean)
         .join(", "),
   ],
   ["UPGRADE BLOCKERS", (it) => it.upgradeBlockers.join(", ")],

@@ -145,7 +145,6 @@ export class MemberHandlers<Options extends MemberOptions = MemberOptions> {
       appVersion: status.version ?? 0,
       clusterAppVersion: status.clusterVersion ?? 0,
       rollbackAppVersion: status.rollbackLimit?.version ?? 0,
-      rollbackMachineVersion: status.rollbackLimit?.machineVersion ?? 0,
       rollbackLibraryVersion: status.rollbackLimit?.libraryVersion ?? 0,
       upgradeBlockers: (status.upgradeBlockers ?? [])
         .map(({ peerId, name, reason }) => `${name ?? peerId} is ${reason}`),

@@ -8,11 +8,10 @@
  */
 
 import { createServer } from "node:http";
-import { join } from "node:path";
 import process from "node:process";
 import { json, open } from "../../../../mod.ts";
 import { saveBackup } from "../../../../src/api/backup.ts";
-import { SqliteMachine } from "../../../../src/api/sqlite.ts";
+import { openDatabase } from "../../../../src/api/sqlite.ts";
 
 const [kind, id, data, httpPort, ...peerPorts] = process.argv.slice(2);
 
@@ -34,24 +33,36 @@ async function inMemory() {
     snapshot: () => state.encode(items),
     restore: (bytes: Uint8Array) => void (items = state.decode(bytes)),
   };
-  return { node: await open({ ...options, machine, commands: json<string>() }), list: () => items };
+  const node = await open({ ...options, machine, commands: json<string>() });
+  return {
+    node,
+    add: (item: string) => node.propose(item),
+    list: () => node.read().then(() => items),
+  };
 }
 
 async function inSqlite() {
-  const machine = new SqliteMachine({
-    path: join(data, "list.db"),
-    schema: "CREATE TABLE items (id INTEGER PRIMARY KEY, item TEXT)",
-    apply: (db, item: string) => void db.run("INSERT INTO items VALUES (NULL, ?)", item),
-  });
-  const rows = () => machine.db.all<{ item: string }>("SELECT item FROM items ORDER BY id");
-  return { node: await open({ ...options, machine }), list: () => rows().map(({ item }) => item) };
+  const db = await openDatabase(options);
+  // Members start one at a time, and must report their status before there is a quorum.
+  const migrate = () => db.migrate(["CREATE TABLE items (id INTEGER PRIMARY KEY, item TEXT)"]);
+  return {
+    node: db.node,
+    async add(item: string) {
+      await migrate();
+      await db.run("INSERT INTO items VALUES (NULL, ?)", item);
+    },
+    async list() {
+      await migrate();
+      return (await db.run("SELECT item FROM items ORDER BY id")).values.flat();
+    },
+  };
 }
 
-const { node, list } = await (kind === "sqlite" ? inSqlite() : inMemory());
+const { node, add, list } = await (kind === "sqlite" ? inSqlite() : inMemory());
 
 const requests: Record<string, (argument: string) => Promise<unknown>> = {
-  add: (item) => node.propose(item),
-  list: () => node.read().then(list),
+  add,
+  list,
   status() {
     const { role, firstIndex, lastIndex } = node.status();
     return Promise.resolve({ role, firstIndex, lastIndex });

@@ -7,7 +7,6 @@
 import { mkdirSync } from "node:fs";
 import { createHash } from "node:crypto";
 import process from "node:process";
-import { joinBytes } from "../../../../src/base/join_bytes.ts";
 import {
   encodeCommand,
   KvStore,
@@ -17,14 +16,15 @@ import {
 } from "../../../../src/server/kv/mod.ts";
 import { type Member, Node } from "../../../../src/node/mod.ts";
 import type { Logger } from "../../../../src/raft/mod.ts";
-import { SqliteMachine } from "../../../../src/embed/sqlite_machine/mod.ts";
+import { Database, SqliteMachine } from "../../../../src/api/sqlite.ts";
+import { resultOf } from "../../../../src/embed/database/result.ts";
 import { SqliteNodeStorage } from "../../../../src/storage/sqlite/mod.ts";
 import { GrpcTransport } from "../../../../src/transport/grpc/mod.ts";
 
 const encoder = new TextEncoder();
 const CLUSTER_ID = "snapshot-large";
 
-type Store = KvStore | SqliteMachine<Uint8Array>;
+type Store = KvStore | SqliteMachine;
 
 /** Proposes one key-value pair. */
 export type Put = (key: string, value: Uint8Array) => Promise<unknown>;
@@ -60,7 +60,7 @@ export async function startMember(options: MemberOptions): Promise<RunningMember
   const identity = { cluster: CLUSTER_ID, id: nodeId };
   const storage = await SqliteNodeStorage.open({ data: directory, ...identity });
   const store = options.machine === "sqlite"
-    ? openTable(directory)
+    ? new SqliteMachine({ path: `${directory}/app.db` })
     : KvStore.open({ directory, cacheBytes: 4 * 1024 * 1024 });
   const listen = options.listen ?? "127.0.0.1:0";
   const transport = new GrpcTransport({ ...identity, listen, insecure: true });
@@ -73,26 +73,20 @@ export async function startMember(options: MemberOptions): Promise<RunningMember
     requestTimeoutMs: 60_000,
     logger,
   });
-  const put: Put = (key, value) =>
-    node.propose(
-      store instanceof KvStore
-        ? encodeCommand("put", putRequest({ key: encoder.encode(key), value }))
-        : joinBytes([Uint8Array.of(key.length), encoder.encode(key), value]),
-    );
+  const put: Put = store instanceof KvStore
+    ? (key, value) =>
+      node.propose(encodeCommand("put", putRequest({ key: encoder.encode(key), value })))
+    : putInTable(Database.of(node).with({ timeoutMs: 60_000 }));
   return { node, store, put, transport };
 }
 
-/** Opens a table of pairs. A command is the length of the key (1 byte), the key and the value. */
-function openTable(directory: string): SqliteMachine<Uint8Array> {
-  return new SqliteMachine<Uint8Array>({
-    path: `${directory}/app.db`,
-    schema: "CREATE TABLE pairs (key BLOB PRIMARY KEY, value BLOB)",
-    commands: { encode: (bytes) => bytes, decode: (bytes) => bytes },
-    apply(db, bytes) {
-      const end = 1 + bytes[0];
-      db.run("REPLACE INTO pairs VALUES (?, ?)", bytes.subarray(1, end), bytes.subarray(end));
-    },
-  });
+/** Returns a function that puts a pair in a table, which its first call creates. */
+function putInTable(db: Database): Put {
+  let migrated: Promise<unknown> | undefined;
+  return async (key, value) => {
+    await (migrated ??= db.migrate(["CREATE TABLE pairs (key TEXT PRIMARY KEY, value BLOB)"]));
+    await db.run("REPLACE INTO pairs VALUES (?, ?)", key, value);
+  };
 }
 
 /** Returns a logger that writes info level and above to standard error. */
@@ -104,9 +98,8 @@ export function stderrLogger(prefix: string): Logger {
 /** Returns the size of the database. */
 export function sizeOf(store: Store): { inUseBytes: number } {
   if (store instanceof KvStore) return store.size();
-  const sql =
-    "SELECT page_count * page_size AS inUseBytes FROM pragma_page_count, pragma_page_size";
-  return store.db.get<{ inUseBytes: number }>(sql)!;
+  const sql = "SELECT page_count * page_size FROM pragma_page_count, pragma_page_size";
+  return { inUseBytes: Number(resultOf(store.read([{ sql, args: [] }])[0]).values[0][0]) };
 }
 
 /** Writes incompressible values of `valueBytes` each, totalling `bytes`. */
