@@ -224,7 +224,7 @@ export function statusOf(components: NodeComponents, region: Region): NodeStatus
   const { findings = [], rebuilds = [] } = region.peer.members.repairs ?? {};
   const dispute = findings.find(({ isStopped }) => !isStopped);
   const problem = peer.problem ?? (dispute && disputeProblem(dispute.index, dispute.cause)) ??
-    region.snapshotProblem ??
+    region.snapshotProblem ?? region.stateMachine.problem?.() ??
     clockProblem(components, region);
   const known = members.names(region.regionId);
   const nameOf = (peerId: PeerId) => known.find((it) => it.peerId === peerId)?.name;

@@ -7,6 +7,7 @@
 import { TimedOutError } from "../../node/mod.ts";
 import { NO_ROWS, type Outcome, type ReadView } from "../sqlite_machine/mod.ts";
 import { Attempt, type History } from "./attempt.ts";
+import { BackgroundRoute } from "./background_route.ts";
 import type { Bound } from "./binding.ts";
 import type { SqlClient, SqlResult } from "./contract.ts";
 import { ConflictError, errorOf, readOnlyError } from "./errors.ts";
@@ -78,6 +79,7 @@ class Route {
   readonly #attempt: Attempt;
   #usesView: boolean;
   #view: ReadView | undefined;
+  #background: BackgroundRoute | undefined;
 
   constructor(transaction: Transaction, attempt: Attempt) {
     const { call: { options }, history } = this.#transaction = transaction;
@@ -94,7 +96,9 @@ class Route {
     }
     const result = attempt.request(statement);
     if (!this.#usesView) this.#transaction.scheduler.notify(attempt);
-    else {
+    else if (attempt.isBackground) {
+      (this.#background ??= new BackgroundRoute(this.#transaction.host, attempt)).notify();
+    } else {
       try {
         this.#read(statement);
       } catch (error) {
@@ -105,6 +109,7 @@ class Route {
   };
 
   closeView(): void {
+    this.#background?.close();
     this.#view?.close();
     this.#view = undefined;
   }

@@ -16,15 +16,19 @@ import {
   type ApplyBatch,
   type Codec,
   decodeCommand,
+  DivergedError,
   type DurableStateMachine,
   type LogCommand,
   type MachineDescriptor,
+  type MachineHost,
   type SnapshotChunks,
   StateMachineError,
+  StoppedError,
 } from "../../node/mod.ts";
 import { ConfigError } from "../../raft/mod.ts";
+import { BackgroundReaders, type BackgroundView } from "./background_readers.ts";
 import { localBuild } from "./build.ts";
-import { DatabaseFile, removeDatabase, writeSnapshot } from "./database_file.ts";
+import { DatabaseFile, removeDatabase, writeSnapshot } from "./file/database_file.ts";
 import { contentOf, digestOf } from "./digest.ts";
 import { Executor } from "./engine/executor.ts";
 import { type Metadata, METADATA_SCHEMA, MetadataTables } from "./engine/metadata.ts";
@@ -38,8 +42,11 @@ import {
 } from "./engine/model.ts";
 import type { ConnectionSettings } from "./engine/reader.ts";
 import { type Entry, ENTRY_CODEC, hasStatements, needsThread } from "./entries.ts";
-import { Readers, type ReadView, VIEW_MS_MAX } from "./readers.ts";
+import { forgetForeignWrites, markerOf } from "./file/foreign_writes.ts";
+import { Maintenance } from "./maintenance.ts";
+import { Readers, type ReadView } from "./readers.ts";
 import { RESULT_CODEC, resultOf } from "./results.ts";
+import { SlowStatements } from "./slow_statements.ts";
 import { READ_THREADS, WRITE_THREADS } from "./threads.ts";
 import { type Speculation, Writer } from "./writer.ts";
 
@@ -78,6 +85,8 @@ interface OpenDatabase {
   readonly tables: MetadataTables;
   readonly writer: Writer;
   readonly readers: Readers;
+  readonly backgroundReaders: BackgroundReaders;
+  readonly maintenance: Maintenance;
 }
 
 const OPTION_NAMES: OptionNames<SqliteMachineOptions> = {
@@ -126,14 +135,14 @@ export class SqliteMachine implements DurableStateMachine<unknown, unknown> {
   readonly #path: string;
   readonly #compatibleBuilds: readonly string[];
   readonly #lock: Connection;
-  readonly #backgroundReads = new Set<Promise<unknown>>();
+  readonly #slow = new SlowStatements(() => this.#host);
+  #host: MachineHost | undefined;
   #database: OpenDatabase | undefined;
   #metadata: Metadata = { lastApplied: 0, timeMs: 0, lastWrite: "" };
   #durableIndex = 0;
-  /** When read-only transactions began to postpone a checkpoint. */
-  #postponedAt: number | undefined;
   /** Set while a restore waits for the users of the old file. */
   #replacing: Promise<void> | undefined;
+  #isClosing = false;
   #failure: unknown;
 
   /**
@@ -157,6 +166,7 @@ export class SqliteMachine implements DurableStateMachine<unknown, unknown> {
       this.#lock.run("PRAGMA journal_mode = memory");
       this.#lock.run("BEGIN EXCLUSIVE");
       removeDatabase(`${path}-restore`);
+      if (!existsSync(path)) forgetForeignWrites(path);
       this.#open();
       this.#checkCompatible(this.#metadata);
       this.#reindex();
@@ -173,35 +183,72 @@ export class SqliteMachine implements DurableStateMachine<unknown, unknown> {
     return this.#metadata;
   }
 
+  /** @internal */
+  attach(host: MachineHost): void {
+    this.#host = host;
+    this.#live.maintenance.schedule();
+  }
+
+  /** @internal */
+  problem(): string | undefined {
+    return this.#database?.maintenance.problem;
+  }
+
+  /** @internal */
+  damage(): string | undefined {
+    if (!this.#database?.file.foreignWrites.check()) return undefined;
+    return `another program has written to the database, as ${markerOf(this.#path)} records`;
+  }
+
   /** @internal Runs queries on the applied state. */
   read(statements: readonly Statement[]): Outcome[] {
-    return this.#live.readers.read(statements);
+    const outcomes = this.#slow.time(statements, () => this.#live.readers.read(statements));
+    this.#checkIntact();
+    return outcomes;
   }
 
   /** @internal Runs queries on the applied state, on a worker thread. */
   async readInBackground(statements: readonly Statement[]): Promise<Outcome[]> {
-    const thread = await READ_THREADS.acquire();
-    try {
-      while (this.#replacing !== undefined) await this.#replacing;
-      const read = this.#live.file.hold()
-        .then((release) => thread.call("read", this.settings, statements).finally(release));
-      this.#backgroundReads.add(read);
-      return await read.finally(() => this.#backgroundReads.delete(read));
-    } finally {
-      thread.release();
+    for (;;) {
+      const view = await this.viewInBackground();
+      const outcomes = view.run(statements);
+      view.close();
+      if (outcomes !== undefined) return await outcomes;
     }
   }
 
   /** @internal Opens a fixed view of the applied state. */
   view(): ReadView {
-    return this.#live.readers.view(this.lastApplied());
+    const { run, close } = this.#live.readers.view(this.lastApplied());
+    this.#checkIntact(close);
+    return { run: (statements) => this.#slow.time(statements, () => run(statements)), close };
+  }
+
+  /** @internal Waits for a worker thread, and opens a fixed view of the applied state on it. */
+  async viewInBackground(): Promise<BackgroundView> {
+    for (;;) {
+      const thread = await READ_THREADS.acquire();
+      const readers = this.#isClosing ? undefined : this.#database?.backgroundReaders;
+      const wait = this.#replacing ?? readers?.draining;
+      if (readers !== undefined && wait === undefined) return readers.view(thread);
+      // The other databases of this process need the thread meanwhile.
+      thread.release();
+      if (readers === undefined) throw new StoppedError(false, { cause: this.#failure });
+      await wait;
+    }
   }
 
   /** @internal Waits for the writer, and starts a speculation on the applied state. */
   async speculate(isBackground: boolean): Promise<Speculation> {
     for (let wait; (wait = this.#replacing ?? this.#live.writer.busy);) await wait;
     const { writer } = this.#live;
-    return isBackground ? await writer.speculateInBackground(this.settings) : writer.speculate();
+    const speculation = isBackground
+      ? await writer.speculateInBackground(this.settings)
+      : writer.speculate(this.#slow);
+    // The speculation holds the write lock, so no other program can write until it ends.
+    if (this.damage() === undefined) return speculation;
+    await speculation.end();
+    throw this.#divergedError();
   }
 
   /**
@@ -214,7 +261,7 @@ export class SqliteMachine implements DurableStateMachine<unknown, unknown> {
 
   /** Yields the schema and all rows as of the first chunk. Called by the node to compare members. */
   digestChunks(): Iterable<string | { readonly table: string }> {
-    this.#write(({ file }) => file.checkpoint("PASSIVE"));
+    this.#write(({ file }) => file.catchUp());
     return this.#live.file.view(contentOf);
   }
 
@@ -232,10 +279,11 @@ export class SqliteMachine implements DurableStateMachine<unknown, unknown> {
       const executor = writer.take();
       executor.begin();
       const verdicts = entries.map((entry, at) =>
-        this.#prejudge(commands[at], entry, next) ?? record(entry, executor.apply(entry), next)
+        this.#prejudge(commands[at], entry, next) ??
+          record(entry, this.#slow.time(entry.statements, () => executor.apply(entry)), next)
       );
       const results = verdicts.map(resultOf);
-      executor.commit(next, batch.sessionChanges?.(results));
+      file.foreignWrites.own(() => executor.commit(next, batch.sessionChanges?.(results)));
       this.#committed(next, entries, verdicts);
       return results;
     });
@@ -263,17 +311,7 @@ export class SqliteMachine implements DurableStateMachine<unknown, unknown> {
 
   /** Checkpoints the WAL, unless it is being read or a background checkpoint is running. */
   flush(): void {
-    this.#write(({ file, readers }) => {
-      if (file.caughtUp !== undefined) return;
-      if (readers.hasViews) {
-        const now = performance.now();
-        if (now - (this.#postponedAt ??= now) < VIEW_MS_MAX) return;
-        readers.revokeViews();
-      }
-      if (this.#postponedAt !== undefined) file.catchUp();
-      this.#postponedAt = undefined;
-      if (file.checkpoint("PASSIVE")) this.#durableIndex = this.lastApplied();
-    });
+    this.#write(({ maintenance }) => maintenance.checkpoint());
   }
 
   /** Returns whether a transaction of this member is waiting for other members' entries. */
@@ -316,6 +354,7 @@ export class SqliteMachine implements DurableStateMachine<unknown, unknown> {
           );
         }
         renameSync(staged, this.#path);
+        forgetForeignWrites(this.#path);
         this.#open();
       });
       this.#reindex();
@@ -331,6 +370,7 @@ export class SqliteMachine implements DurableStateMachine<unknown, unknown> {
    * the node when it stops. Idempotent.
    */
   close(): void | Promise<void> {
+    this.#isClosing = true;
     this.observer?.closed();
     const wait = this.#otherUsers();
     if (wait !== undefined) return wait.then(() => this.close());
@@ -338,10 +378,21 @@ export class SqliteMachine implements DurableStateMachine<unknown, unknown> {
     this.#lock.close();
   }
 
-  /** Returns a promise while a speculation or a worker thread is using the file. */
+  /** Revokes the background views. Returns a promise while a speculation or a thread uses the file. */
   #otherUsers(): Promise<unknown> | undefined {
-    if (this.#backgroundReads.size > 0) return Promise.allSettled(this.#backgroundReads);
-    return this.#database?.writer.busy;
+    this.#database?.backgroundReaders.revokeViews();
+    return this.#database?.backgroundReaders.draining ?? this.#database?.writer.busy;
+  }
+
+  /** Calls `release` and throws if what has been read may include another program's write. */
+  #checkIntact(release?: () => void): void {
+    if (this.damage() === undefined) return;
+    release?.();
+    throw this.#divergedError();
+  }
+
+  #divergedError(): DivergedError {
+    return new DivergedError(this.lastApplied(), false);
   }
 
   get #live(): OpenDatabase {
@@ -362,15 +413,24 @@ export class SqliteMachine implements DurableStateMachine<unknown, unknown> {
   }
 
   #fail(error: unknown): never {
-    this.#failure ??= error;
-    this.#database?.file.abandon();
-    this.#closeDatabase();
+    this.#abandon(error);
     throw error;
+  }
+
+  #abandon(error: unknown): void {
+    this.#failure ??= error;
+    const database = this.#database;
+    // The program that holds the write lock may commit after this member has stopped watching.
+    if (failureOf(error) === "locked") database?.file.foreignWrites.found();
+    database?.file.abandon();
+    this.#closeDatabase();
   }
 
   #closeDatabase(): void {
     const database = this.#database;
     this.#database = undefined;
+    database?.maintenance.close();
+    database?.backgroundReaders.revokeViews();
     // Only a writable connection that closes last checkpoints the WAL.
     database?.readers.close();
     database?.file.close();
@@ -380,8 +440,14 @@ export class SqliteMachine implements DurableStateMachine<unknown, unknown> {
   #open(): void {
     const readers = new Readers(this.settings);
     const { doubleQuotedStrings } = this.settings;
-    const endReads = () => readers.revokeViews();
-    const file = new DatabaseFile(this.#path, { doubleQuotedStrings, endReads });
+    const file = new DatabaseFile(this.#path, {
+      doubleQuotedStrings,
+      endReads: () => readers.revokeViews(),
+      checkpointed: () => {
+        this.#durableIndex = this.lastApplied();
+        this.#database?.maintenance.checkpointed();
+      },
+    });
     try {
       const names = file.run("SELECT name FROM sqlite_schema").map(({ name }) => name);
       if (names.length === 0) this.#create(file);
@@ -392,7 +458,19 @@ export class SqliteMachine implements DurableStateMachine<unknown, unknown> {
       this.#metadata = tables.load();
       this.#durableIndex = this.lastApplied();
       const writer = new Writer(file, new Executor(file.writer), WRITE_THREADS);
-      this.#database = { file, tables, writer, readers };
+      const backgroundReaders = new BackgroundReaders(
+        file,
+        this.settings,
+        () => this.#checkIntact(),
+      );
+      const parts = { file, writer, readers, backgroundReaders };
+      const failed = (error: unknown) => {
+        this.#abandon(error);
+        this.#host?.fail(error);
+      };
+      const maintenance = new Maintenance({ ...parts, host: () => this.#host, failed });
+      this.#database = { ...parts, tables, maintenance };
+      maintenance.schedule();
     } catch (error) {
       file.abandon();
       throw error;
@@ -403,18 +481,18 @@ export class SqliteMachine implements DurableStateMachine<unknown, unknown> {
     file.run("BEGIN IMMEDIATE");
     for (const sql of METADATA_SCHEMA) file.run(sql);
     new MetadataTables(file.writer).save({ ...this.#metadata, indexBuild: this.build });
-    file.run("COMMIT");
+    file.foreignWrites.own(() => file.run("COMMIT"));
   }
 
   /** Rebuilds the indexes of another SQLite build, which may format a REAL differently, for example. */
   #reindex(): void {
     if (this.#metadata.indexBuild === this.build) return;
-    this.#write(({ writer }) => {
+    this.#write(({ file, writer }) => {
       this.#metadata = { ...this.#metadata, indexBuild: this.build };
       const executor = writer.take();
       executor.begin();
       executor.reindex();
-      executor.commit(this.#metadata);
+      file.foreignWrites.own(() => executor.commit(this.#metadata));
     });
   }
 
@@ -425,7 +503,7 @@ export class SqliteMachine implements DurableStateMachine<unknown, unknown> {
       const tables = new MetadataTables(file.writer);
       const metadata = tables.load();
       this.#checkCompatible(metadata);
-      tables.save({ ...metadata, lastApplied });
+      file.foreignWrites.own(() => tables.save({ ...metadata, lastApplied }));
       if (!file.checkpoint("TRUNCATE")) throw new StateMachineError(`${path} is in use`);
     } finally {
       file.close();
@@ -435,14 +513,15 @@ export class SqliteMachine implements DurableStateMachine<unknown, unknown> {
   async #applyInBackground(batch: ApplyBatch, entries: Entry[], next: Metadata) {
     if (entries.length > 1) throw new StateMachineError("a batch must honor appliesAlone()");
     const [entry] = entries;
-    const { writer, readers } = this.#live;
+    const { file, writer, readers } = this.#live;
     const { doubleQuotedStrings } = entry;
     const { call, end } = await writer.beginInBackground({ path: this.#path, doubleQuotedStrings });
     try {
       const verdict = this.#prejudge(batch.commands[0], entry, next) ??
         record(entry, await call("apply", entry), next);
       const results = [resultOf(verdict)];
-      await readers.during(() => call("commit", next, batch.sessionChanges?.(results)));
+      const commit = () => call("commit", next, batch.sessionChanges?.(results));
+      await readers.during(() => file.foreignWrites.ownInBackground(commit));
       // A snapshot has the old state until the transaction ends, and must match `lastApplied()`.
       await end(() => this.#committed(next, entries, [verdict]));
       return results;
@@ -477,8 +556,11 @@ export class SqliteMachine implements DurableStateMachine<unknown, unknown> {
 
   #committed(next: Metadata, entries: readonly Entry[], verdicts: readonly Verdict[]): void {
     this.#metadata = next;
-    entries.forEach((entry, at) => this.observer?.applied(entry, verdicts[at]));
-    if (this.#live.file.isCheckpointDue) this.flush();
+    // On modified data, a verdict may differ from the cluster's.
+    if (this.damage() === undefined) {
+      entries.forEach((entry, at) => this.observer?.applied(entry, verdicts[at]));
+    }
+    this.#live.maintenance.committed();
   }
 
   /** Throws if this member could apply statements differently from the rest of the cluster. */

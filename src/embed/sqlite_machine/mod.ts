@@ -5,6 +5,7 @@
  * @module
  */
 
+export type { BackgroundView } from "./background_readers.ts";
 export { digestOfOutcome, matches } from "./engine/comparison.ts";
 export { unexpectedChanges } from "./engine/executor.ts";
 export { APPLIED_MIGRATIONS_SQL, checksumOf } from "./engine/migrations.ts";

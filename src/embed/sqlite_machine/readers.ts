@@ -8,9 +8,6 @@
 import type { Outcome, Statement } from "./engine/model.ts";
 import { type ConnectionSettings, Reader } from "./engine/reader.ts";
 
-/** Time for which views may postpone a checkpoint, while the WAL grows. */
-export const VIEW_MS_MAX = 5_000;
-
 /** Maximum number of states that have a view. Each takes a connection. */
 const VIEWS_MAX = 64;
 /** Unused connections that stay open, with their prepared statements. */

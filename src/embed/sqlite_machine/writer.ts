@@ -5,10 +5,11 @@
  * @module
  */
 
-import type { DatabaseFile } from "./database_file.ts";
+import type { DatabaseFile } from "./file/database_file.ts";
 import type { Executor } from "./engine/executor.ts";
 import type { EntryContext, Failure, Outcome, Statement } from "./engine/model.ts";
 import type { ConnectionSettings } from "./engine/reader.ts";
+import type { SlowStatements } from "./slow_statements.ts";
 import type { EngineThread, ThreadSource } from "./threads.ts";
 
 /** A SQLite transaction that never commits. The first four methods are those of `Executor`. */
@@ -63,13 +64,13 @@ export class Writer {
   }
 
   /** Starts a speculation on the event loop. The writer must be free. */
-  speculate(): Speculation {
+  speculate(slow: SlowStatements): Speculation {
     const executor = this.take();
     executor.begin();
     this.#lock = Promise.withResolvers();
     const speculation: Speculation = this.#speculation = {
       enter: (context) => executor.enter(context),
-      run: (statements) => executor.run(statements),
+      run: (statements) => slow.time(statements, () => executor.run(statements)),
       keep: () => executor.keep(),
       discard: () => executor.discard(),
       suspend: () => this.#unlock(),

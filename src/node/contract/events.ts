@@ -210,6 +210,8 @@ export type PeerEvent =
   }
   /** The last snapshot could not be restored. Directly follows its `appended` event, if any. */
   | { readonly type: "state-lost" }
+  /** Something other than the log has changed the state, at or before `index`. */
+  | { readonly type: "state-damaged"; readonly index: number; readonly cause: string }
   /** The snapshot that `Peer.beginRestore` accepted has been restored. */
   | { readonly type: "state-restored"; readonly index: number }
   /** The outstanding configuration is durable. */

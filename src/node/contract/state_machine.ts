@@ -5,6 +5,9 @@
  * @module
  */
 
+import type { Logger } from "../../raft/mod.ts";
+import type { Clock } from "./clock.ts";
+
 import type { SnapshotChunks } from "../../transport/contract.ts";
 
 export type { SnapshotChunks } from "../../transport/contract.ts";
@@ -216,8 +219,29 @@ export interface DurableStateMachine<Command = unknown, Result = unknown> extend
    * @default { format: "custom" }
    */
   readonly descriptor?: MachineDescriptor | undefined;
+  /** @internal Receives the node's services, before the first batch. May be called again. */
+  attach?(host: MachineHost): void;
+  /** @internal Returns a condition for `NodeStatus.problem`. */
+  problem?(): string | undefined;
+  /**
+   * Returns the cause if something other than the log has changed the state. The replica is then out
+   * of service until `restore`. Must be cheap, and must return the same after a restart.
+   * @internal
+   */
+  damage?(): string | undefined;
   /** Releases resources when the node stops. */
   close?(): void | Promise<void>;
+}
+
+/**
+ * The node's services for the background work of a state machine.
+ * @internal
+ */
+export interface MachineHost {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** Stops the node, as an exception of `apply` does. */
+  readonly fail: (cause: unknown) => void;
 }
 
 /** Identifies a state machine's data to tools that run without the application. */

@@ -67,7 +67,7 @@ import type { PeerOptions } from "../contract/peer_options.ts";
 import { ProposalQueue } from "./proposals.ts";
 import { Quiescence } from "./quiescence.ts";
 import { ReadQueue } from "./reads.ts";
-import { type Phase, ReplicaState } from "./replica_state.ts";
+import { type Damage, type Phase, ReplicaState } from "./replica_state.ts";
 import { SnapshotRequests } from "./snapshot_request.ts";
 import { PeerCounters, type PeerStatus } from "../contract/status.ts";
 import { type Describe, describeById } from "../common/member_names.ts";
@@ -268,6 +268,14 @@ export class Peer {
     return this.#state.divergedIndex;
   }
 
+  /**
+   * The damage that the state machine has reported, until a snapshot replaces its state.
+   * @internal
+   */
+  get damage(): Damage | undefined {
+    return this.#state.damage;
+  }
+
   /** Peer ID of the leader, or 0 if unknown. */
   get leader(): PeerId {
     return this.#basic.leader;
@@ -336,12 +344,7 @@ export class Peer {
     if (this.#failover.forgetLeader(now)) this.#quiescence?.wake();
     if (!this.#disk.isStalled) this.#failover.advance(now, effects);
     this.#refresh();
-    if (this.#state.follow(this.members)) this.#replayAfter(this.#applies.lastApplied);
-    this.#logProblem();
-    if (this.divergedIndex > 0) {
-      const errorOf: ErrorOf = (_, hasBegun) => new DivergedError(this.divergedIndex, hasBegun);
-      rejectDue([this.#proposals, this.#reads], Infinity, errorOf, effects);
-    }
+    this.#followOrders(effects);
     const skipped = this.#applies.skip();
     if (skipped !== undefined) {
       this.#skippedTerm = skipped.entries[skipped.entries.length - 1].term;
@@ -360,6 +363,16 @@ export class Peer {
     this.#sendPolicy.pace(effects, now);
     this.#context.counters.messagesSent += effects.messages.length + effects.snapshots.length;
     effects.leaderState = this.#leaderStateChange();
+  }
+
+  /** Takes the replica out of service or back into it. */
+  #followOrders(effects: PeerEffects): void {
+    if (this.#state.follow(this.members)) this.#replayAfter(this.#applies.lastApplied);
+    this.#logProblem();
+    if (this.divergedIndex > 0) {
+      const errorOf: ErrorOf = (_, hasBegun) => new DivergedError(this.divergedIndex, hasBegun);
+      rejectDue([this.#proposals, this.#reads], Infinity, errorOf, effects);
+    }
   }
 
   #logProblem(): void {
@@ -667,6 +680,10 @@ export class Peer {
         return this.#applied(event.results, effects);
       case "state-lost":
         return this.#state.failed();
+      case "state-damaged":
+        this.#state.damaged({ index: event.index, cause: event.cause });
+        // The next event may carry results that were computed on the damaged state.
+        return this.#followOrders(effects);
       case "state-restored":
         this.#replayAfter(event.index);
         return this.#restored(event.index);

@@ -49,6 +49,12 @@ export interface Order {
   readonly source: PeerId;
 }
 
+/** A state machine's own report that its state is wrong. See `DurableStateMachine.damage`. */
+export interface Damage {
+  readonly index: number;
+  readonly cause: string;
+}
+
 /** Log and status message of a replica that lost its state. */
 const LOST_STATE_PROBLEM: string =
   "the state is lost: the replica votes and stores entries, but serves no requests until it " +
@@ -76,6 +82,7 @@ export class ReplicaState {
   #phase: Phase;
   #order: Order | undefined;
   #restoredIndex = 0;
+  #damage: Damage | undefined;
 
   /** @param isLost Whether the state machine lacks the state that precedes the log. */
   constructor(peerId: PeerId, isLost: boolean, list: MemberList, describe: Describe) {
@@ -87,6 +94,10 @@ export class ReplicaState {
 
   get phase(): Phase {
     return this.#phase;
+  }
+
+  get damage(): Damage | undefined {
+    return this.#damage;
   }
 
   get serves(): boolean {
@@ -116,7 +127,9 @@ export class ReplicaState {
     if (this.serves) return undefined;
     if (source !== 0) return `the state is being rebuilt from ${this.#describe("peer", source)}`;
     if (divergedIndex === undefined) return LOST_STATE_PROBLEM;
-    return `the state has diverged from the majority's at index ${divergedIndex}: the replica ` +
+    const cause = this.#damage?.cause ??
+      `the state has diverged from the majority's at index ${divergedIndex}`;
+    return `${cause}: the replica ` +
       "keeps its data, votes and stores entries, but serves no requests. Fix the cause, then " +
       "rebuild it with `flaredb member rebuild` or `node.rebuild`";
   }
@@ -129,10 +142,19 @@ export class ReplicaState {
 
   /** Obeys the member list. Returns whether that brought a kept state back into service. */
   follow(list: MemberList): boolean {
-    const order = this.#order = orderOf(list, this.#peerId, this.#restoredIndex);
+    const logged = orderOf(list, this.#peerId, this.#restoredIndex);
+    // A damaged state must not serve while the log has yet to stop it, nor apply any more entries.
+    const order = this.#order = this.#damage === undefined
+      ? logged
+      : { divergedIndex: this.#damage.index, stopIndex: 1, source: logged?.source ?? 0 };
     const wasServing = this.serves;
     this.#step(order === undefined ? "resume" : order.source === 0 ? "stop" : "rebuild");
     return this.serves && !wasServing;
+  }
+
+  /** Records damage, which takes the replica out of service at the next `follow`. */
+  damaged(damage: Damage): void {
+    this.#damage = damage;
   }
 
   /** Records that a snapshot begins to replace the state. */
@@ -143,6 +165,7 @@ export class ReplicaState {
   /** Records that the snapshot at `index` has replaced the state. */
   restored(index: number): void {
     this.#restoredIndex = index;
+    this.#damage = undefined;
     this.#step("restored");
   }
 

@@ -141,6 +141,11 @@ export class Region implements ReceivingRegion, SendingRegion {
       provenance,
       changed: () => changed(true),
     });
+    machine.attach?.({
+      clock: deps.clock,
+      logger,
+      fail: (cause) => this.#stateMachineFailed(cause),
+    });
   }
 
   get regionId(): number {
@@ -200,6 +205,14 @@ export class Region implements ReceivingRegion, SendingRegion {
   throwIfDiverged(): void {
     const { divergedIndex } = this.peer;
     if (divergedIndex > 0) throw new DivergedError(divergedIndex, false);
+    this.#throwIfDamaged();
+  }
+
+  #throwIfDamaged(): void {
+    if (this.stateMachine.damage?.() === undefined) return;
+    // A quiesced region would not notice otherwise.
+    this.inbox.push({ type: "wake" });
+    throw new DivergedError(this.stateMachine.lastApplied(), false);
   }
 
   sent(peerId: PeerId, ok: boolean): void {
@@ -262,8 +275,12 @@ export class Region implements ReceivingRegion, SendingRegion {
     const failures = this.snapshotFailures;
     const { installs } = this;
     try {
+      const checkSpace = this.#deps.snapshots.guardSpace?.();
       return observeChunks(this.stateMachine.snapshot(), {
-        check: this.#deps.snapshots.guardSpace?.(),
+        check: () => {
+          checkSpace?.();
+          this.#throwIfDamaged();
+        },
         failed: (error) => {
           // An installation ends the streams of the state that it replaces. Counting that as a
           // failure would report a problem and delay the next snapshot of a healthy machine.
@@ -303,7 +320,7 @@ export class Region implements ReceivingRegion, SendingRegion {
   /** Passes the contents of the inbox to the peer. */
   handle(now: number): PeerEffects {
     const [incoming, wasInService] = [this.#incoming, this.peer.divergedIndex === 0];
-    const effects = this.peer.handle(this.inbox.take(), now);
+    const effects = this.peer.handle(this.#takeEvents(), now);
     if (incoming && incoming.appendId === undefined) this.#settleReceived(incoming.stored, effects);
     if (this.peer.members.repairs !== this.#repairs) this.#repairsChanged();
     if (wasInService && this.peer.divergedIndex > 0) {
@@ -312,6 +329,16 @@ export class Region implements ReceivingRegion, SendingRegion {
     }
     if (effects.wakeAt !== Infinity) this.#scheduleWake(effects.wakeAt, now);
     return effects;
+  }
+
+  /** Empties the inbox. New damage comes first, so that no result from that state is delivered. */
+  #takeEvents(): readonly PeerEvent[] {
+    const events = this.inbox.take();
+    const cause = this.peer.damage === undefined ? this.stateMachine.damage?.() : undefined;
+    if (cause === undefined) return events;
+    this.#comparisonDeps.changed(true);
+    const index = Math.max(1, this.stateMachine.lastApplied());
+    return [{ type: "state-damaged", index, cause }, ...events];
   }
 
   /** Logs new findings, and schedules this replica's part in a rebuild. */
@@ -585,7 +612,7 @@ export class Region implements ReceivingRegion, SendingRegion {
         `lastApplied() must return ${batch.lastApplied} after this batch: it returned ${found}`,
       );
     }
-    this.feed.applied(batch.commands, results);
+    if (this.stateMachine.damage?.() === undefined) this.feed.applied(batch.commands, results);
     if (!this.#stopped) this.comparison.applied(batch, results, isCheck);
     this.inbox.push({ type: "applied", results, blockedMs });
   }

@@ -243,7 +243,9 @@ export class DivergenceMonitor {
     const { source = 0, index = 0 } = runningRebuild(peer.members) ?? {};
     const end = replacement.outcome;
     const fail = (failure: string) => this.#submit(region, { end: { index, keptAt: "", failure } });
-    if (region.isStopped || (source === 0 && !replacement.isRebuilding)) {
+    const report = source === 0 && !region.isStopped ? damageReport(region) : undefined;
+    if (report !== undefined) this.#submit(region, { report });
+    else if (region.isStopped || (source === 0 && !replacement.isRebuilding)) {
       this.#rebuilding.delete(region);
     } else if (end !== undefined) {
       this.#submit(region, { end }, () => replacement.reported(end.index));
@@ -253,6 +255,7 @@ export class DivergenceMonitor {
       fail("its source has fallen too far behind to catch up from the log");
     } else if (source !== peer.id) return;
     else if (peer.phase === "lost") fail("its source has lost its state");
+    else if (peer.damage !== undefined) fail(`on its source, ${peer.damage.cause}`);
     else if (peer.state !== "leader" && peer.lastApplied >= index) {
       // Only a leader sends snapshots, so the rebuild makes no progress until its source leads.
       this.#request(region, () => this.#deps.calls.transferLeader(peer.id, { regionId }));
@@ -375,6 +378,18 @@ export class DivergenceMonitor {
 function otherMembers({ peer }: Region): PeerId[] {
   const { voters, votersOutgoing, learners } = peer.status();
   return [...new Set([...voters, ...votersOutgoing, ...learners])].filter((id) => id !== peer.id);
+}
+
+/** Returns the finding with which a damaged replica stops itself, unless the log has one. */
+function damageReport({ peer }: Region): RepairRequest["report"] {
+  const isStopped = (id: PeerId) => findingOf(peer.members, id)?.isStopped;
+  if (peer.damage === undefined || isStopped(peer.id)) return undefined;
+  const differsFrom = peer.status().voters.filter((id) => id !== peer.id && !isStopped(id));
+  // Only a rebuild lifts a stop in the log, and the last voter would have no source.
+  if (differsFrom.length === 0) return undefined;
+  // The leader rejects a finding that is older than another member's latest rebuild.
+  const index = Math.max(peer.damage.index, peer.confStateIndex);
+  return { peerId: peer.id, index, cause: peer.damage.cause, isStopped: true, differsFrom };
 }
 
 function reportOf({ comparison, replacement }: Region, query: ComparisonQuery) {

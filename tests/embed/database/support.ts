@@ -13,7 +13,7 @@ export const BANK = `
   INSERT INTO accounts VALUES (1, 100), (2, 100)`;
 
 /** Options for `sqlCluster`. */
-export interface SqlClusterOptions extends Pick<ClusterOptions, "nodes" | "node"> {
+export interface SqlClusterOptions extends Pick<ClusterOptions, "nodes" | "node" | "directory"> {
   readonly schema?: string;
   /** Returns the options of a member's state machine, at each start. */
   readonly machine?: (nodeId: number) => Omit<SqliteMachineOptions, "path">;

@@ -1,9 +1,11 @@
 /** Behavior that differs between SQLite builds, drivers and processors. */
 import assert from "node:assert/strict";
+import { rmSync } from "node:fs";
 import { DatabaseSync } from "node:sqlite";
 import { test } from "node:test";
+import { whileConnected } from "../../../src/base/sqlite.ts";
 import { localBuild } from "../../../src/embed/sqlite_machine/build.ts";
-import { rejected, type Replica, withReplicas } from "./support.ts";
+import { rejected, type Replica, resultsOf, withReplicas } from "./support.ts";
 
 /** Writes as a SQLite build whose `upper` returns its argument unchanged. */
 function writeAsOtherBuild(replica: Replica, sql: string): void {
@@ -21,11 +23,17 @@ test(
       CREATE TABLE u (a PRIMARY KEY) WITHOUT ROWID; CREATE INDEX "nocase" ON u (upper(a))`;
     const [source, target] = [create(schema), create(schema)];
     writeAsOtherBuild(source, "INSERT INTO t VALUES ('x'); INSERT INTO u VALUES ('x')");
-    const problems = ({ machine }: Replica) =>
-      machine.db.raw("SELECT * FROM pragma_integrity_check").rows.flat();
+    const problems = (replica: Replica) =>
+      whileConnected(
+        replica.path,
+        { readOnly: true },
+        (it) => it.prepare("PRAGMA integrity_check").all().flat(),
+      );
     assert.equal(problems(source).filter((text) => /missing from index/.test(`${text}`)).length, 4);
     const digest = source.machine.digest();
     await target.machine.restore(source.machine.snapshot(), 1);
+    source.machine.close();
+    rmSync(`${source.path}-modified`);
     source.restart();
     for (const replica of [source, target]) {
       assert.deepEqual([problems(replica), replica.machine.digest()], [["ok"], digest]);
@@ -89,9 +97,10 @@ test(
           CREATE VIRTUAL TABLE g USING fts5(a)`,
       ]
     ) {
-      if (!sql.includes(";")) assert.throws(() => replica.sql(sql), error, sql);
-      replica.restart({ migrations: [sql] });
-      await assert.rejects(replica.migrate(), error, sql);
+      if (!sql.includes(";")) {
+        await assert.rejects(async () => resultsOf((await replica.start(sql))[0]), error, sql);
+      }
+      await assert.rejects(replica.migrate(sql), error, sql);
     }
     replica.sql("INSERT INTO t (f_data) SELECT count(*) FROM f_content");
   }),
@@ -101,7 +110,7 @@ test(
   "functions that depend on the processor or the connection are rejected",
   withReplicas((create) => {
     const replica = create("CREATE TABLE log (a DEFAULT (exp(1))); CREATE VIEW v AS SELECT sin(1)");
-    const message = /depends on the member's processor and C library: compute the value before/;
+    const message = /depends on the member's processor and C library: compute/;
     for (const from of ["POW(2, 0.5)", "ln(2)", "log(2, 3)", "atan2(1, 2)", "* FROM v"]) {
       assert.throws(() => replica.sql(`SELECT ${from}`), rejected(message), from);
     }
@@ -123,10 +132,11 @@ test(
         "CHECK (random() > 0)",
       ]
     ) {
-      replica.restart({ migrations: [`ALTER TABLE t ADD ${check}`] });
-      await assert.rejects(replica.migrate(), rejected(/rebuild the table with the constraint/));
+      await assert.rejects(
+        replica.migrate(`ALTER TABLE t ADD ${check}`),
+        rejected(/rebuild the table with the constraint/),
+      );
     }
-    replica.restart({ migrations: ["ALTER TABLE t ADD b CHECK (date > CURRENT_TIMESTAMP)"] });
-    await replica.migrate();
+    await replica.migrate("ALTER TABLE t ADD b CHECK (date > CURRENT_TIMESTAMP)");
   }),
 );

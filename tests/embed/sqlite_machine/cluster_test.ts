@@ -2,84 +2,36 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
 import { json, type LogCommand, type Node, type RegionOptions } from "../../../src/node/mod.ts";
-import { SqliteMachine, type SqlWriter } from "../../../src/embed/sqlite_machine/mod.ts";
-import { ManualCluster } from "../../harness/manual_cluster.ts";
+import { Database } from "../../../src/embed/database/mod.ts";
+import { SqliteMachine } from "../../../src/embed/sqlite_machine/mod.ts";
+import { ManualCluster, settle } from "../../harness/manual_cluster.ts";
 import { withResource } from "../../harness/with_resource.ts";
 import { withDirectory } from "../../harness/temporary_directory.ts";
-import { TestCluster } from "../../../src/embed/testing/mod.ts";
-import { fullTest } from "../../harness/tiers.ts";
-import { TIMEOUT_MS, until } from "../../harness/wait.ts";
+import { sqlCluster } from "../database/support.ts";
 
 const IDS = [1, 2, 3];
 const node = { compaction: { entriesMax: 20, keepEntries: 5, laggingEntriesMax: 30 } };
 
-function member(cluster: ManualCluster, id: number): Node<string, number> {
-  return cluster.node(id) as unknown as Node<string, number>;
+/** Makes a write, and returns its time. */
+async function write(cluster: ManualCluster, id: number): Promise<number> {
+  const node = cluster.node(id) as unknown as Node<string, number>;
+  if (!(node.localReplica().machine instanceof SqliteMachine)) {
+    return (await node.propose("")).result;
+  }
+  const sql = "INSERT INTO t VALUES (round(unixepoch('subsec') * 1000)) RETURNING ms";
+  return Number((await Database.of(node).get(sql))!.ms);
 }
 
 /** Writes on member `id` until the running members have compacted all earlier entries. */
 async function compact(cluster: ManualCluster, id: number): Promise<void> {
   const { lastIndex } = cluster.node(id).status();
-  const writes = Array.from({ length: 40 }, (_, at) => member(cluster, id).propose(`${at}`));
+  const writes = Array.from({ length: 40 }, () => write(cluster, id));
   await cluster.complete(Promise.all(writes));
   await cluster.until(
     "the logs are compacted",
     () => [...cluster.nodes.values()].every((node) => node.status().firstIndex > lastIndex + 1),
   );
 }
-
-fullTest("rows, migrations and cached results reach a member by snapshot", async () => {
-  const apply = (db: SqlWriter, name: string) =>
-    db.run("INSERT INTO users (name) VALUES (?)", name);
-  let upgrade = {};
-  const opened = await TestCluster.open({
-    ...node,
-    electionTick: 150,
-    requestTimeoutMs: TIMEOUT_MS,
-    timeoutMs: TIMEOUT_MS,
-    machine: ({ data }) =>
-      new SqliteMachine({
-        path: join(data, "app.db"),
-        schema: "CREATE TABLE users (name UNIQUE)",
-        apply,
-        ...upgrade,
-      }),
-  });
-  await withResource(opened, async (cluster) => {
-    await assert.rejects(cluster.member(1).node.propose({} as never), { code: "APPLY" });
-    upgrade = { migrations: ["ALTER TABLE users ADD age DEFAULT 7"], previous: { 0: apply } };
-    for (const id of IDS) {
-      await cluster.stop(id, { handoverMs: TIMEOUT_MS });
-      await cluster.restart(id);
-    }
-    await until(
-      "the members agree on the release",
-      () => cluster.members.every(({ node }) => node.status().machineRelease.version === 1),
-    );
-    const leader = await cluster.leader();
-    const [follower, behind] = cluster.members.filter(({ id }) => id !== leader.id);
-    const id = await leader.node.openSessionId();
-    const add = ({ node }: typeof leader, sequence: number) =>
-      node.propose("ada", { session: { id, sequence, acknowledged: 0 } });
-    await cluster.stop(behind.id);
-    const first = await add(leader, 1);
-    await assert.rejects(add(follower, 2), { code: "APPLY", message: /UNIQUE/ });
-    assert.equal(await follower.machine.migrate(follower.node), 1);
-    const { lastIndex } = leader.node.status();
-    await Promise.all(Array.from({ length: 40 }, (_, at) => leader.node.propose(`${at}`)));
-    await until(
-      "the logs are compacted",
-      () => cluster.members.every(({ node }) => node.status().firstIndex > lastIndex + 1),
-    );
-    const restarted = await cluster.restart(behind.id);
-    await restarted.node.read();
-    assert.deepEqual(await add(restarted, 1), first);
-    await assert.rejects(add(restarted, 2), { code: "APPLY", message: /UNIQUE/ });
-    assert.deepEqual(restarted.machine.db.get("SELECT * FROM users"), { name: "ada", age: 7 });
-    await Promise.all(cluster.members.map(({ node }) => node.read()));
-    assert.equal(new Set(cluster.members.map(({ machine }) => machine.digest())).size, 1);
-  });
-});
 
 type Recorder = (entry: Pick<LogCommand, "index" | "timeMs">) => number;
 type Create = (record: Recorder, path: string) => Omit<RegionOptions, "members">;
@@ -93,9 +45,7 @@ const MACHINES: Record<string, Create> = {
     },
     commands: json(),
   }),
-  SQLite: (record, path) => ({
-    machine: new SqliteMachine({ path, schema: "", apply: (_db, _, entry) => record(entry) }),
-  }),
+  SQLite: (_, path) => ({ machine: new SqliteMachine({ path }) }),
 };
 
 for (const [name, create] of Object.entries(MACHINES)) {
@@ -120,10 +70,13 @@ for (const [name, create] of Object.entries(MACHINES)) {
           const leader = await cluster.leader();
           if (leader !== id) await cluster.complete(cluster.node(leader).transferLeader(id));
         };
-        const time = async (id: number) =>
-          (await cluster.complete(member(cluster, id).propose(""))).result;
+        const time = async (id: number) => await cluster.complete(write(cluster, id));
         for (const id of IDS) await start(id);
         await lead(1);
+        const databases = () =>
+          name === "SQLite" ? IDS.map((id) => Database.of(cluster.node(id))) : [];
+        await cluster.ticks(10);
+        for (const db of databases()) await db.migrate(["CREATE TABLE t (ms)"]);
         await cluster.crash(3);
         assert.equal(await time(2), 5_000, "a follower's clock is ignored");
         wallMs[1] = wallMs[2] = 2_000;
@@ -139,8 +92,62 @@ for (const [name, create] of Object.entries(MACHINES)) {
         for (const id of IDS) assert.equal(await time(id), 5_000, "after a restart");
         wallMs.fill(6_000);
         assert.equal(await time(2), 6_000);
+        const copies = await cluster.complete(
+          Promise.all(databases().map((db) => db.all("SELECT * FROM t"))),
+        );
+        for (const rows of copies) assert.deepEqual(rows, copies[0]);
         const agreed = new Map(seen);
         for (const [index, timeMs] of seen) assert.equal(timeMs, agreed.get(index));
       });
     }));
 }
+
+test("a write that reaches its member by snapshot commits once, without its result", () =>
+  withDirectory(async (directory) =>
+    withResource(
+      await sqlCluster({ node, directory }),
+      async ({ cluster, db, column, machines }) => {
+        const behind = db(3).with({ timeoutMs: Infinity });
+        await behind.run("INSERT INTO notes (text) VALUES ('taken')");
+        // The proposals get through, but their entries do not come back.
+        cluster.delayMs = 100;
+        let attempts = 0;
+        const pending = Promise.all([
+          behind.run("UPDATE accounts SET cents = cents + 1 WHERE id = 1 RETURNING cents"),
+          behind.transaction(async (tx) => {
+            attempts++;
+            return await tx.get(
+              "UPDATE accounts SET cents = cents + 2 WHERE id = 2 RETURNING cents",
+            );
+          }, { consistency: "local" }),
+          assert.rejects(behind.run("INSERT INTO notes (text) VALUES ('taken')"), {
+            code: "SQLITE_CONSTRAINT_UNIQUE",
+            message: /snapshot/,
+          }),
+        ]);
+        await settle();
+        await cluster.ticks(1);
+        cluster.isolate(3);
+        cluster.delayMs = 0;
+        assert.deepEqual(
+          await cluster.complete(cluster.ticks(3).then(() => column("SELECT cents FROM accounts"))),
+          [101, 102],
+        );
+        await db().migrate([{ name: "age", sql: "ALTER TABLE notes ADD age DEFAULT 7" }]);
+        const { lastIndex } = cluster.node(1).status();
+        await Promise.all(Array.from({ length: 60 }, () => db().run("DELETE FROM notes WHERE 0")));
+        await cluster.until("the log is compacted", () =>
+          cluster.node(1).status().firstIndex > lastIndex);
+        cluster.network.heal();
+        const [result, row] = await cluster.complete(pending);
+        assert.throws(() =>
+          result.rows, { code: "RESULT_FORGOTTEN", mayHaveTakenEffect: true });
+        assert.deepEqual([row, attempts], [{ cents: 102 }, 1]);
+        assert.deepEqual(await column("SELECT age FROM notes", 3), [7]);
+        for (const id of IDS) {
+          assert.deepEqual(await column("SELECT cents FROM accounts", id), [101, 102]);
+        }
+        assert.equal(new Set([...machines.values()].map((machine) => machine.digest())).size, 1);
+      },
+    )
+  ));

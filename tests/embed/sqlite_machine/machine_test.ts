@@ -16,75 +16,29 @@ async function* chunksOf(...chunks: Uint8Array[]): AsyncGenerator<Uint8Array> {
 }
 
 test(
-  "a migration applies once, and cached statements see it",
+  "cached statements see a migration",
   withReplicas(async (create) => {
-    const replica = create(TABLE, { migrations: [ADD_COLUMN, "ALTER TABLE t RENAME a TO c"] });
+    const replica = create(TABLE);
     const sql = "SELECT * FROM t";
-    const both = () => [replica.machine.db.get(sql), replica.run((db) => db.get(sql))];
+    const both = () => [replica.read(sql).rows[0], replica.run(sql)[0].rows[0]];
     assert.deepEqual(both(), [{ a: 1 }, { a: 1 }]);
-    for (const entry of await replica.migrate()) replica.run(entry);
+    await replica.migrate(ADD_COLUMN, "ALTER TABLE t RENAME a TO c");
     assert.deepEqual(both(), [{ c: 1, b: 2 }, { c: 1, b: 2 }]);
-    replica.restart({ apply: (_db, _command, { schemaVersion }) => schemaVersion });
-    assert.equal(replica.run(() => {}), 2);
   }),
 );
 
 test(
   "a failed migration is rolled back and can be corrected",
   withReplicas(async (create) => {
-    const replica = create(TABLE, { migrations: [ADD_COLUMN, "DROP TABLE missing"] });
+    const replica = create(TABLE);
     const before = replica.machine.digest();
-    await assert.rejects(replica.migrate(), rejected(/no such table: missing$/));
-    assert.deepEqual([replica.machine.digest(), replica.machine.schemaVersion], [before, 0]);
-    replica.restart({ migrations: [ADD_COLUMN] });
-    await replica.migrate();
+    await assert.rejects(
+      replica.migrate(ADD_COLUMN, "DROP TABLE missing"),
+      rejected(/no such table: missing$/),
+    );
+    assert.equal(replica.machine.digest(), before);
+    await replica.migrate(ADD_COLUMN);
     assert.deepEqual(replica.sql("SELECT * FROM t"), [1, 2]);
-  }),
-);
-
-test(
-  "a member that lacks a migration stops, and resumes once upgraded",
-  withReplicas(async (create) => {
-    const [entry] = await create(TABLE, { migrations: [ADD_COLUMN] }).migrate();
-    const old = create(TABLE);
-    assert.throws(() => old.apply(entry), /migration 1 is unknown/);
-    old.restart({ migrations: [ADD_COLUMN] });
-    assert.equal(old.machine.lastApplied(), 0);
-    old.run(entry);
-    assert.throws(() => old.restart(), /migration 1 is unknown/);
-    assert.throws(() => old.restart({ migrations: ["DROP TABLE t"] }), /migration 1 differs/);
-    assert.throws(() => old.restart({ schema: "" }), /the schema differs/);
-  }),
-);
-
-test(
-  "the first entry decides the initial schema version, and reads see the latest until then",
-  withReplicas((create) => {
-    const [fresh, joining, edited, old] = [0, 1, 2, 3].map(() => create(TABLE));
-    const open = (replica: Replica, migration: string) => {
-      replica.machine.close();
-      const { options } = replica;
-      const previous = { 0: options.apply };
-      replica.machine = new SqliteMachine({ ...options, migrations: [migration], previous });
-    };
-    const state = (
-      { machine }: Replica,
-    ) => [machine.schemaVersion, machine.db.get("SELECT * FROM t")];
-    assert.throws(() => open(fresh, "DROP TABLE missing"), /invalid migration 1: no such table/);
-    for (const replica of [fresh, joining]) open(replica, ADD_COLUMN);
-    assert.deepEqual(state(fresh), [1, { a: 1, b: 2 }]);
-    assert.equal(fresh.machine.digest(), old.machine.digest());
-
-    const first = fresh.encode((db) => db.run("UPDATE t SET b = 3"));
-    fresh.run(first);
-    assert.deepEqual(state(fresh), [1, { a: 1, b: 3 }]);
-    assert.equal(existsSync(`${fresh.path}-preview`), false);
-    joining.run(old.encode(() => {}));
-    assert.deepEqual(state(joining), [0, { a: 1 }]);
-
-    open(edited, "ALTER TABLE t ADD b");
-    assert.throws(() => edited.apply(first), /the schema differs/);
-    assert.throws(() => old.apply(first), /migration 1 is unknown/);
   }),
 );
 
@@ -156,7 +110,7 @@ test(
     }
     const stale = target.machine.snapshot();
     await target.machine.restore(chunksOf(bytes.subarray(0, 7), bytes.subarray(7)), 9);
-    assert.deepEqual(target.machine.db.all("SELECT a FROM t"), [{ a: 1 }]);
+    assert.deepEqual(target.read("SELECT a FROM t").rows, [{ a: 1 }]);
     await assert.rejects(Array.fromAsync(stale), /replaced during a snapshot/);
   }),
 );
@@ -239,7 +193,7 @@ test(
     const [digest, index] = [replica.machine.digest(), replica.machine.lastApplied()];
     const chunks = replica.machine.digestChunks()[Symbol.iterator]();
     let content = chunks.next().value;
-    const deleting = replica.start((db) => db.run("DELETE FROM t"));
+    const deleting = replica.start("DELETE FROM t");
     const snapshot = replica.machine.snapshot();
     await deleting;
     assert.deepEqual(replica.sql("SELECT count(*) FROM t"), [0]);
@@ -275,7 +229,7 @@ test(
 );
 
 test(
-  "a disk error stops the member even if apply catches it",
+  "a disk error stops the member and rolls back its batch",
   withReplicas((create) => {
     const replica = create(`${TABLE}; CREATE TABLE last (a)`);
     replica.machine.close();
@@ -284,10 +238,10 @@ test(
     replica.restart();
     assert.throws(() =>
       replica.apply(
-        (db) => db.run("DELETE FROM t"),
-        (db) => assert.throws(() => db.all("SELECT * FROM last")),
+        "DELETE FROM t",
+        "SELECT * FROM last",
       ), /malformed/);
-    assert.throws(() => replica.machine.db.all("SELECT 1"), /closed after a failure/);
+    assert.throws(() => replica.read("SELECT 1"), /closed after a failure/);
     replica.restart();
     assert.equal(replica.machine.lastApplied(), 0);
     assert.deepEqual(replica.sql("SELECT a FROM t"), [1]);
@@ -301,8 +255,12 @@ test(
     assert.throws(() => new SqliteMachine(options), /already in use/);
     const path = `${options.path}.other`;
     whileConnected(path, {}, (other) => other.run("CREATE TABLE mine (a)"));
-    assert.throws(() => new SqliteMachine({ ...options, path }), /not created by a SqliteMachine/);
-    for (const invalid of [{ path: ":memory:" }, { schema: 1 }, { apply: 1 }, { migrations: "" }]) {
+    assert.throws(() => new SqliteMachine({ ...options, path }), /not a replicated database/);
+    for (
+      const invalid of [{ path: ":memory:" }, { schema: "" }, { doubleQuotedStrings: 1 }, {
+        compatibleBuilds: "",
+      }]
+    ) {
       assert.throws(() => new SqliteMachine({ ...options, ...invalid } as never), {
         code: "INVALID_CONFIG",
       });

@@ -19,22 +19,24 @@ const CACHE_BYTES = 16 * 1024 * 1024;
 export class BackgroundEngine {
   #connection: DatabaseSync | undefined;
   #executor: Executor | undefined;
+  #reader: Reader | undefined;
 
-  /** Runs queries on one state. */
-  read(settings: ConnectionSettings, statements: readonly Statement[]): Outcome[] {
-    const reader = new Reader(settings);
-    try {
-      reader.begin();
-      return reader.run(statements);
-    } finally {
-      reader.close();
-    }
+  /** Opens a connection and starts a read transaction. `end` must follow, also after an error. */
+  beginRead(settings: ConnectionSettings): void {
+    this.#reader = new Reader(settings);
+    this.#reader.begin();
+  }
+
+  read(statements: readonly Statement[]): Outcome[] {
+    return this.#reader!.run(statements);
   }
 
   /** Opens a connection and starts a write transaction. `end` must follow, also after an error. */
   begin({ path, doubleQuotedStrings }: ConnectionSettings): void {
     const options = { enableDoubleQuotedStringLiterals: doubleQuotedStrings };
     const connection = this.#connection = new DatabaseSync(path, options);
+    // Another program may hold the write lock for an instant.
+    connection.exec("PRAGMA busy_timeout = 5000");
     // The event loop would otherwise have to sync the large WAL that this transaction may write.
     for (const sql of writeSettings({ synchronous: "full", cacheBytes: CACHE_BYTES })) {
       connection.prepare(sql).all();
@@ -71,7 +73,8 @@ export class BackgroundEngine {
   end(): void {
     this.#executor?.close();
     this.#connection?.close();
-    this.#connection = this.#executor = undefined;
+    this.#reader?.close();
+    this.#connection = this.#executor = this.#reader = undefined;
   }
 }
 

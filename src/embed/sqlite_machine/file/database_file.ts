@@ -23,17 +23,19 @@ import {
   databaseFilesCheck,
   rewriteFile,
   syncDirectory,
-} from "../../base/files.ts";
+} from "../../../base/files.ts";
 import {
   connect,
   type Connection,
   PAGE_BYTES,
   whileConnected,
   writeSettings,
-} from "../../base/sqlite.ts";
-import { type SnapshotChunks, StateMachineError } from "../../node/mod.ts";
-import { errorMessage } from "../../base/error_message.ts";
-import { DiskThread } from "../../base/disk_thread.ts";
+} from "../../../base/sqlite.ts";
+import { type SnapshotChunks, StateMachineError } from "../../../node/mod.ts";
+import { errorMessage } from "../../../base/error_message.ts";
+import { DiskThread } from "../../../base/disk_thread.ts";
+import { ForeignWrites } from "./foreign_writes.ts";
+import { backlogFrames, commitCount } from "./wal_index.ts";
 
 const MAGIC = 0x53514c31;
 const HEADER_BYTES = 20;
@@ -47,8 +49,8 @@ const WAL_FRAME_BYTES = 24 + PAGE_BYTES;
 const SYNC_BYTES = 16 * 1024 * 1024;
 const SETTINGS = writeSettings({ synchronous: "normal", cacheBytes: CACHE_BYTES });
 const BEGIN_READ_SQL = "BEGIN; SELECT count(*) FROM sqlite_schema";
-/** A checkpoint in another thread may hold the write lock for an instant, to read the WAL index. */
-const THREAD_BUSY_SQL = "PRAGMA busy_timeout = 5000";
+/** A checkpoint in another thread, or another program, may hold the write lock for an instant. */
+const BUSY_SQL = "PRAGMA busy_timeout = 5000";
 
 /** A background checkpoint, which lasts until little of the WAL is left to copy. */
 interface CatchUp {
@@ -65,15 +67,19 @@ interface DatabaseFileOptions {
   readonly doubleQuotedStrings?: boolean;
   /** Ends this process's read transactions, which would keep a checkpoint from completing. */
   readonly endReads?: () => void;
+  /** Called whenever a checkpoint has made all commits durable. */
+  readonly checkpointed?: () => void;
 }
 
 /** An open database in WAL mode. The caller must be its only writer. */
 export class DatabaseFile {
+  readonly path: string;
+  readonly foreignWrites: ForeignWrites;
   readonly writer: DatabaseSync;
   /** Runs checkpoints, which `writer` cannot do during a speculative transaction. */
   readonly #checkpointer: DatabaseSync;
   readonly #endReads: () => void;
-  readonly #path: string;
+  readonly #checkpointed: () => void;
   /** Owns `writer`. Undefined if it could not be opened. */
   readonly #connection: Connection | undefined;
   /** Holds the read transaction while snapshots are open. */
@@ -81,23 +87,27 @@ export class DatabaseFile {
   /** Closed last, because closing a descriptor releases the process's POSIX locks on the file. */
   readonly #main: number;
   readonly #wal: number;
+  readonly #walIndex: number;
   readonly #checkFiles: () => void;
   readonly #closers: (() => void)[] = [];
   #snapshots = 0;
   #isPinned = false;
+  #isBlocked = false;
   /** While another thread writes: the WAL frames of the state before its transaction, if known. */
   #lent: { readonly frames: number | undefined } | undefined;
   #thread: DiskThread | undefined;
   #catchUp: CatchUp | undefined;
-  /** The error of a background checkpoint. */
+  /** The error of a checkpoint. */
   #failure: unknown;
   /** Size of the WAL when it was last synced during the open snapshots. */
   #syncedWalBytes = 0;
 
   /** Opens or creates the database, and makes its content durable. */
-  constructor(path: string, { doubleQuotedStrings, endReads }: DatabaseFileOptions = {}) {
+  constructor(path: string, options: DatabaseFileOptions = {}) {
+    const { doubleQuotedStrings, endReads, checkpointed } = options;
+    this.#checkpointed = checkpointed ?? (() => {});
     this.#endReads = endReads ?? (() => {});
-    this.#path = path;
+    this.path = path;
     createPrivateDatabase(path);
     if (existsSync(`${path}-wal`)) rewriteFile(`${path}-wal`);
     try {
@@ -106,12 +116,19 @@ export class DatabaseFile {
       this.#closers.push(connection.close);
       this.writer = connection.driver;
       this.run(`PRAGMA page_size = ${PAGE_BYTES}`);
+      if (fstatSync(this.#main).size === 0) this.run("PRAGMA auto_vacuum = incremental");
       connection.useJournal("wal");
       for (const sql of SETTINGS) this.run(sql);
       this.run(`PRAGMA journal_size_limit = ${WAL_BYTES_MAX}`);
       this.run("SELECT count(*) FROM sqlite_schema");
       // Windows can sync only through a writable descriptor.
       this.#wal = this.#openDescriptor(`${path}-wal`, "r+");
+      this.#walIndex = this.#openDescriptor(`${path}-shm`, "r");
+      this.foreignWrites = new ForeignWrites(path, () => {
+        this.#checkOpen();
+        return commitCount(this.#walIndex);
+      });
+      this.run(BUSY_SQL);
       this.#checkFiles = databaseFilesCheck(path);
       this.#checkpointer = this.#openConnection({ readOnly: false });
       for (const sql of SETTINGS) this.#checkpointer.prepare(sql).all();
@@ -125,6 +142,28 @@ export class DatabaseFile {
 
   get isCheckpointDue(): boolean {
     return fstatSync(this.#wal).size > WAL_BYTES_MAX;
+  }
+
+  /** Size of the commits that no checkpoint has copied yet. The WAL's file can be larger. */
+  get backlogBytes(): number {
+    return backlogFrames(this.#walIndex) * WAL_FRAME_BYTES;
+  }
+
+  /** Whether a snapshot, a digest or a worker thread is blocking checkpoints. */
+  get isPinned(): boolean {
+    return this.#isPinned;
+  }
+
+  /** Whether a reader kept the last checkpoint from completing. */
+  get isBlocked(): boolean {
+    return this.#isBlocked;
+  }
+
+  /** Returns the pages of the committed state, and how many of them a vacuum can release. */
+  pageCounts(): { total: number; free: number } {
+    const pragma = (name: string) =>
+      Number(this.#checkpointer.prepare(`PRAGMA ${name}`).all()[0][name]);
+    return { total: pragma("page_count"), free: pragma("auto_vacuum") && pragma("freelist_count") };
   }
 
   /** Resolves when the background checkpoint has ended, if one is running. */
@@ -145,7 +184,7 @@ export class DatabaseFile {
 
   /** Calls `read` with a new connection that sees the committed state. */
   read<Value>(read: (connection: DatabaseSync) => Value): Value {
-    return whileConnected(this.#path, { readOnly: true }, ({ driver }) => {
+    return whileConnected(this.path, { readOnly: true }, ({ driver }) => {
       driver.exec(BEGIN_READ_SQL);
       return read(driver);
     });
@@ -155,6 +194,15 @@ export class DatabaseFile {
   checkpoint(mode: "PASSIVE" | "TRUNCATE"): boolean {
     if (this.#failure !== undefined) throw this.#failure;
     if (this.#catchUp !== undefined || this.#lent !== undefined) return false;
+    try {
+      return this.#checkpoint(mode);
+    } catch (error) {
+      // The caller may be a mere query, but a second attempt at a failed sync would falsely succeed.
+      throw this.#failure = error;
+    }
+  }
+
+  #checkpoint(mode: "PASSIVE" | "TRUNCATE"): boolean {
     this.#checkFiles();
     // The WAL grows during a snapshot. Syncing or truncating all of it at once would block the
     // event loop for long enough to cause an election, so both happen in steps.
@@ -170,7 +218,9 @@ export class DatabaseFile {
     this.run(`PRAGMA journal_size_limit = ${Math.max(WAL_BYTES_MAX, size - WAL_BYTES_MAX)}`);
     const [{ busy, log, checkpointed }] = this.#checkpointer
       .prepare(`PRAGMA wal_checkpoint(${mode})`).all();
-    return busy === 0 && log === checkpointed;
+    this.#isBlocked = busy !== 0 || log !== checkpointed;
+    if (!this.#isBlocked) this.#checkpointed();
+    return !this.#isBlocked;
   }
 
   /**
@@ -178,6 +228,7 @@ export class DatabaseFile {
    * Snapshots can start meanwhile, which the query's read transaction would otherwise prevent.
    */
   async hold(): Promise<() => void> {
+    this.catchUp();
     while (this.#catchUp !== undefined) await this.#catchUp.ended;
     this.#checkOpen();
     return this.#isPinned || this.#pinFiles() ? this.#retain() : () => {};
@@ -196,10 +247,10 @@ export class DatabaseFile {
     };
   }
 
-  /** Checkpoints a WAL that readers have made grow, in the background if it is large. */
+  /** Starts a background checkpoint if the backlog is too large for the event loop. */
   catchUp(): void {
     if (this.#isPinned || this.#catchUp !== undefined || this.#lent !== undefined) return;
-    if (fstatSync(this.#wal).size <= 2 * WAL_BYTES_MAX) return;
+    if (this.backlogBytes <= 2 * WAL_BYTES_MAX) return;
     const { promise: ended, resolve } = Promise.withResolvers<void>();
     const catchUp = this.#catchUp = { ended, blocksWrites: false };
     void this.#runCatchUp(catchUp).then(resolve);
@@ -244,7 +295,7 @@ export class DatabaseFile {
     let connection: DatabaseSync | undefined;
     try {
       if (catchUp === undefined) {
-        connection = new DatabaseSync(this.#path, { readOnly: true });
+        connection = new DatabaseSync(this.path, { readOnly: true });
         connection.exec(BEGIN_READ_SQL);
       } else {
         while (catchUp.hasPinned === undefined) yield "";
@@ -274,7 +325,7 @@ export class DatabaseFile {
   }
 
   #pinError(): unknown {
-    return this.#failure ?? new StateMachineError(`another connection is reading ${this.#path}`);
+    return this.#failure ?? new StateMachineError(`another connection is reading ${this.path}`);
   }
 
   /** Returns the WAL frames that a snapshot of the pinned files needs, unless the WAL is locked. */
@@ -304,8 +355,7 @@ export class DatabaseFile {
   async #runCatchUp(catchUp: CatchUp): Promise<void> {
     try {
       this.#checkFiles();
-      this.run(THREAD_BUSY_SQL);
-      this.#thread ??= new DiskThread(this.#path, [THREAD_BUSY_SQL, ...SETTINGS]);
+      this.#thread ??= new DiskThread(this.path, [BUSY_SQL, ...SETTINGS]);
       for (let position = 0, frames = Infinity; frames * WAL_FRAME_BYTES > WAL_BYTES_MAX;) {
         this.#endReads();
         // Before SQLite 3.51.3, a checkpoint that races with a WAL reset can corrupt the database.
@@ -318,7 +368,6 @@ export class DatabaseFile {
         if (copied > frames * 3 / 4) catchUp.blocksWrites = true;
         [position, frames] = [position + copied, copied];
       }
-      this.run("PRAGMA busy_timeout = 0");
       this.#catchUp = undefined;
       catchUp.hasPinned = this.#snapshots > 0 && this.#pinFiles();
       if (this.#snapshots > 0) return;
@@ -336,6 +385,8 @@ export class DatabaseFile {
 
   /** Closes the database. Open snapshots fail at their next chunk. Idempotent. */
   close(): void {
+    // Undefined if the constructor has failed.
+    if (this.#closers.length > 0) this.foreignWrites?.check();
     this.#thread?.close();
     if (this.#failure !== undefined || this.#thread?.hasFailed) this.#connection?.keepLog();
     while (this.#closers.length > 0) this.#closers.pop()!();
@@ -368,7 +419,7 @@ export class DatabaseFile {
           this.#checkOpen();
           const chunk = spare.pop() ?? new Uint8Array(CHUNK_BYTES);
           const read = readSync(file, chunk, 0, Math.min(CHUNK_BYTES, size - offset), offset);
-          if (read === 0) throw new StateMachineError(`${this.#path} shrank during a snapshot`);
+          if (read === 0) throw new StateMachineError(`${this.path} shrank during a snapshot`);
           offset += read;
           yield chunk.subarray(0, read);
         }
@@ -380,17 +431,19 @@ export class DatabaseFile {
 
   #checkOpen(): void {
     if (this.#closers.length > 0) return;
-    throw new StateMachineError(`${this.#path} was closed or replaced during a snapshot`);
+    throw new StateMachineError(`${this.path} was closed or replaced during a snapshot`);
   }
 
   #openDescriptor(path: string, flags: "r" | "r+"): number {
     const file = openSync(path, flags);
-    this.#closers.push(() => closeSync(file));
+    // SQLite takes no locks on the WAL, and Windows cannot delete it while it is open.
+    if (path.endsWith("-wal")) this.#closers.push(() => closeSync(file));
+    else this.#closers.unshift(() => closeSync(file));
     return file;
   }
 
   #openConnection(options: { readOnly: boolean }): DatabaseSync {
-    const connection = new DatabaseSync(this.#path, options);
+    const connection = new DatabaseSync(this.path, options);
     this.#closers.push(() => connection.close());
     return connection;
   }
