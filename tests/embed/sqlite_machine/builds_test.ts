@@ -110,7 +110,7 @@ test(
   "functions that depend on the processor or the connection are rejected",
   withReplicas((create) => {
     const replica = create("CREATE TABLE log (a DEFAULT (exp(1))); CREATE VIEW v AS SELECT sin(1)");
-    const message = /depends on the member's processor and C library: compute/;
+    const message = /depends on the member's processor and C library: pass the value/;
     for (const from of ["POW(2, 0.5)", "ln(2)", "log(2, 3)", "atan2(1, 2)", "* FROM v"]) {
       assert.throws(() => replica.sql(`SELECT ${from}`), rejected(message), from);
     }
