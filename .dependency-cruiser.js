@@ -59,7 +59,15 @@ const MODULES = {
   "embed/testing": { imports: ["raft", "base/option_names.ts", "transport", "node", "embed/open"] },
   "embed/sqlite_machine": { imports: ["raft", "proto", "base", "node"] },
   "embed/database": {
-    imports: ["raft", "base", "transport", "node", "embed/open", "embed/sqlite_machine"],
+    imports: [
+      "raft",
+      "base",
+      "transport",
+      "node",
+      "embed/monitor",
+      "embed/open",
+      "embed/sqlite_machine",
+    ],
   },
   "embed/drizzle": { imports: ["raft", "base", "embed/database"], packages: ["drizzle-orm"] },
   "embed/kysely": { imports: ["raft", "embed/database"], packages: ["kysely"] },

@@ -32,6 +32,7 @@ import { errorOf, isConflict, readOnlyError, SqlError, withSqlErrors } from "./e
 import { type Call, readBarrier, withinCall } from "./host.ts";
 import { Member } from "./member.ts";
 import type { Draft } from "./proposer.ts";
+import { warnWhileWaiting } from "./quorum_warning.ts";
 import { resultOf } from "./result.ts";
 import { runTransaction } from "./transaction.ts";
 
@@ -193,6 +194,8 @@ export class Database implements SqlClient, AsyncDisposable {
    * an earlier release still starts.
    *
    * They run on a worker thread. Writes and linearizable reads wait for them; local reads do not.
+   * While the call waits for other members, it gives the reason to `logger` or, without one, to
+   * `process.emitWarning`.
    *
    * @param migrations A plain script is named by its position in the list, from "1".
    * @returns The names of the migrations that this call applied.
@@ -200,7 +203,10 @@ export class Database implements SqlClient, AsyncDisposable {
    * @throws ConfigError if the list is malformed or repeats a name.
    */
   async migrate(migrations: readonly (string | Migration)[]): Promise<string[]> {
-    const named = namedMigrations(migrations);
+    return await warnWhileWaiting(this.#member.host, this.#migrate(namedMigrations(migrations)));
+  }
+
+  async #migrate(named: readonly Migration[]): Promise<string[]> {
     const call = this.#call("migration", Infinity);
     const [applied] = await this.#read([bind(APPLIED_MIGRATIONS_SQL)], call);
     const checksums = new Map(resultOf(applied).values as [string, string][]);

@@ -6,9 +6,10 @@
 
 import { join } from "node:path";
 import { checkOptionNames } from "../../base/option_names.ts";
-import { ConfigError } from "../../raft/mod.ts";
+import { SHARED_OPTIONS } from "../../node/contract/options.ts";
+import { ConfigError, type OptionTable } from "../../raft/mod.ts";
 import { MemoryNetwork } from "../../transport/mod.ts";
-import { open, OPEN_OPTIONS, type OpenNodeOptions } from "../open/mod.ts";
+import { open, type OpenNodeOptions, StoredIdentity } from "../open/mod.ts";
 import { SqliteMachine, type SqliteMachineOptions } from "../sqlite_machine/mod.ts";
 import { Database } from "./database.ts";
 
@@ -18,7 +19,13 @@ const FILE_NAME = "app.db";
 /** Default of `limits.commandBytesMax`. A whole transaction is one command. */
 const COMMAND_BYTES_DEFAULT = 8 * 1024 * 1024;
 
-/** Options for `openDatabase`: those of `open`, apart from the state machine. */
+/** Cluster name of every standalone database, by which its directory is recognized. */
+const STANDALONE = "standalone";
+
+/**
+ * Options for `openDatabase`: those of `open`, apart from the state machine. Set all of `id`,
+ * `cluster` and `members`, or none of them.
+ */
 export interface OpenDatabaseOptions
   extends
     Partial<OpenNodeOptions>,
@@ -27,13 +34,46 @@ export interface OpenDatabaseOptions
   readonly data: string;
 }
 
-const { machine: _machine, commands: _commands, results: _results, ...NODE_OPTIONS } = OPEN_OPTIONS;
-const OPTIONS = { ...NODE_OPTIONS, doubleQuotedStrings: true, compatibleBuilds: true };
+const OPTIONS = {
+  ...SHARED_OPTIONS,
+  id: true,
+  data: true,
+  storage: true,
+  transport: true,
+  members: true,
+  autoJoin: true,
+  signal: true,
+  address: true,
+  listen: true,
+  tls: true,
+  insecure: true,
+  metrics: true,
+  admin: true,
+  doubleQuotedStrings: true,
+  compatibleBuilds: true,
+} satisfies OptionTable<OpenDatabaseOptions>;
+
+/** The options that a standalone database does not have. */
+const MEMBER_OPTIONS = [
+  "id",
+  "cluster",
+  "address",
+  "listen",
+  "tls",
+  "autoJoin",
+  "initialNodes",
+  "storage",
+  "transport",
+] as const;
 
 /**
- * Opens one member of a replicated SQL database. Without `members`, opens a database that this
- * process alone serves, and listens on no port. `limits.commandBytesMax` defaults to 8 MiB. See
- * `open` for errors and warnings.
+ * Opens one member of a replicated SQL database. `limits.commandBytesMax` defaults to 8 MiB.
+ *
+ * Without `members`, opens a standalone database, which this process alone serves, without a peer
+ * port. To turn it into a cluster later, see `docs/library/backup.md`.
+ *
+ * @throws ConfigError if an option is invalid, if `data` belongs to a cluster and `members` is not
+ * set, or the reverse. See `open` for other errors, and for warnings.
  *
  * @example
  * ```ts
@@ -49,15 +89,19 @@ const OPTIONS = { ...NODE_OPTIONS, doubleQuotedStrings: true, compatibleBuilds: 
  */
 export async function openDatabase(options: OpenDatabaseOptions): Promise<Database> {
   checkOptionNames(options, OPTIONS);
-  if (typeof options?.data !== "string" || options.data === "") {
-    throw new ConfigError(`data must be a path: current value is ${String(options?.data)}`);
+  if (typeof options?.data !== "string" || options.data === "" || options.data === ":memory:") {
+    throw new ConfigError(
+      `data must be the path of a directory: current value is ${String(options?.data)}`,
+    );
   }
   const { doubleQuotedStrings, compatibleBuilds, ...given } = options;
-  const nodeOptions = given.members === undefined ? standalone(given) : given as OpenNodeOptions;
+  const nodeOptions = given.members === undefined ? standalone(given) : member(given);
+  if (given.storage === undefined) await checkDirectory(options.data, nodeOptions);
   const path = join(options.data, FILE_NAME);
+  const commandBytesMax = options.limits?.commandBytesMax ?? COMMAND_BYTES_DEFAULT;
   const node = await open({
     ...nodeOptions,
-    limits: { commandBytesMax: COMMAND_BYTES_DEFAULT, ...options.limits },
+    limits: { ...options.limits, commandBytesMax },
     machine: new SqliteMachine({ path, doubleQuotedStrings, compatibleBuilds }),
   });
   return Database.of(node);
@@ -66,18 +110,59 @@ export async function openDatabase(options: OpenDatabaseOptions): Promise<Databa
 /** Returns the options of a sole member without a peer port. */
 function standalone(given: Partial<OpenNodeOptions>): OpenNodeOptions {
   // If a deployment lost its list of members, each process would start a database of its own.
-  for (const name of ["id", "address", "listen", "tls", "autoJoin", "transport"] as const) {
+  for (const name of MEMBER_OPTIONS) {
     if (given[name] === undefined) continue;
     throw new ConfigError(
       `members is required with ${name}: list the initial members, or remove ${name} to open a ` +
-        "database for one process",
+        "standalone database",
     );
   }
   return {
     ...given,
     id: 1,
-    cluster: given.cluster ?? "database",
+    cluster: STANDALONE,
     members: { 1: "127.0.0.1:7001" },
     transport: () => new MemoryNetwork().transport(1),
   };
+}
+
+/** Returns the options of a cluster's member. */
+function member(given: Partial<OpenNodeOptions>): OpenNodeOptions {
+  for (const name of ["id", "cluster"] as const) {
+    if (given[name] === undefined) throw new ConfigError(`${name} is required with members`);
+  }
+  if (given.cluster !== STANDALONE) return given as OpenNodeOptions;
+  throw new ConfigError(
+    `the cluster name "${STANDALONE}" is reserved for a database without members: choose another`,
+  );
+}
+
+/** Throws if a directory holds another kind of database than the options describe. */
+async function checkDirectory(data: string, { cluster }: OpenNodeOptions): Promise<void> {
+  const { contents, machineFormat = "sqlite" } = await StoredIdentity.read({ data });
+  if (contents === undefined) return;
+  if (machineFormat !== "sqlite") {
+    throw new ConfigError(
+      `${data} holds a state machine of format "${machineFormat}", not a SQL database: use another directory`,
+    );
+  }
+  const { identity, regions } = contents;
+  if (identity.cluster !== STANDALONE) {
+    if (cluster !== STANDALONE) return;
+    throw new ConfigError(
+      `${data} belongs to a member of the cluster "${identity.cluster}": set id, cluster and members`,
+    );
+  }
+  // Without a peer port, the member would wait for the other voters forever.
+  if (regions.some(({ state }) => state.confState.voters.some((id) => id !== 1))) {
+    throw new ConfigError(
+      `${data} was restored for a cluster, but from a standalone database, which has no cluster ` +
+        "name: restore it again, and name the cluster",
+    );
+  }
+  if (cluster === STANDALONE) return;
+  throw new ConfigError(
+    `${data} holds a standalone database: open it without members. To turn it into a cluster, ` +
+      `restore its backup on each member with the cluster name "${cluster}"`,
+  );
 }

@@ -18,6 +18,8 @@ export interface LocalReplica {
   readonly machine: DurableStateMachine;
   readonly clock: Clock;
   readonly logger: Logger;
+  /** Whether the application has set a logger. Otherwise `logger` discards its messages. */
+  readonly hasLogger: boolean;
   readonly commandBytesMax: number;
   /** Returns the cluster's time in Unix milliseconds, as far as this member knows it. */
   readonly wallMs: () => number;
@@ -42,6 +44,7 @@ export function localReplicaOf(
     machine: region.stateMachine,
     clock,
     logger,
+    hasLogger: options.logger !== undefined,
     commandBytesMax: checkLimits(options.limits).commandBytesMax,
     wallMs: () => peer.wallMs(),
     randomId: () => crypto.randomUUID(),
