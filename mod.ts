@@ -4,7 +4,8 @@
  *
  * Other entry points of `@flaredb/raft`:
  *
- * - `/sqlite`, `/drizzle`: a state machine on your own SQLite tables, and Drizzle ORM for it.
+ * - `/sqlite`: `openDatabase`, a replicated SQL database with transactions and migrations.
+ * - `/drizzle`, `/kysely`: drivers of Drizzle ORM and Kysely for that database.
  * - `/node`: `Node`, for assembling a node by hand.
  * - `/storage`, `/storage/sqlite`, `/transport`, `/transport/grpc`: their interfaces and
  *   implementations.

@@ -2,6 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { readSource } from "../../scripts/project_files.ts";
+import { COMMAND_BYTES_DEFAULT } from "../../src/embed/database/open.ts";
+import { IN_FLIGHT_MAX } from "../../src/embed/database/proposer.ts";
 import { checkLimits } from "../../src/node/contract/limits.ts";
 import { checkCompaction } from "../../src/node/log_compaction/policy.ts";
 import { QUEUE_BYTES_MAX, QUEUE_ENTRIES_MAX } from "../../src/node/region/change_feed.ts";
@@ -51,6 +53,8 @@ const ACTUAL: Record<string, number> = {
   "Cached results per session": sessions.SESSION_LIMITS.sessionResultBytesMax,
   "Cached results per region": sessions.SESSION_LIMITS.resultBytesMax,
   "Regions per node": SLOT_MAX,
+  "Command size (`limits.commandBytesMax`) of `openDatabase`": COMMAND_BYTES_DEFAULT,
+  "SQL writes in flight per member": IN_FLIGHT_MAX,
   "--max-request-bytes": ETCD_API_OPTIONS.requestBytesMax.default,
   "--max-txn-ops": Number(SETTINGS.get("max-txn-ops")!.default),
   "--max-response-bytes": ETCD_API_OPTIONS.responseBytesMax.default,

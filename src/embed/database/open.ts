@@ -17,7 +17,7 @@ import { Database } from "./database.ts";
 const FILE_NAME = "app.db";
 
 /** Default of `limits.commandBytesMax`. A whole transaction is one command. */
-const COMMAND_BYTES_DEFAULT = 8 * 1024 * 1024;
+export const COMMAND_BYTES_DEFAULT = 8 * 1024 * 1024;
 
 /** Cluster name of every standalone database, by which its directory is recognized. */
 const STANDALONE = "standalone";

@@ -16,7 +16,7 @@ import { SqlError } from "./errors.ts";
 import { type Call, delay, type Host, requestOptions, withinCall } from "./host.ts";
 
 /** Writes in flight. More wait in order, rather than exceed the session's window and fail. */
-const IN_FLIGHT_MAX = 2_048;
+export const IN_FLIGHT_MAX = 2_048;
 /** Time without writes after which the session is closed, so that an idle region can quiesce. */
 const SESSION_IDLE_MS = 30_000;
 /** Pause before a write that the node had no room for is proposed again. */
