@@ -41,7 +41,9 @@ export function exportsList(): string {
       const known = names.get(symbol.name) ?? { target, subpaths: [] };
       const extendsLibrary = path === `./${SERVER_TREE}api/backup.ts` &&
         target.flags & ts.SymbolFlags.Function;
-      if (known.target !== target && !extendsLibrary) {
+      // Each ORM driver has its own `migrate`, as the drivers that come with Drizzle do.
+      const isPerDriver = symbol.name === "migrate";
+      if (known.target !== target && !extendsLibrary && !isPerDriver) {
         throw new Error(
           `${symbol.name} differs in ${known.subpaths[0]} and ${subpath}: rename one`,
         );

@@ -7,5 +7,6 @@
 
 export { drizzle, migrate, readMigrations } from "../embed/drizzle/mod.ts";
 
-export type { Database, Migration } from "../embed/database/mod.ts";
+export type * from "./types/database.ts";
+export type { Database } from "../embed/database/mod.ts";
 export type { DrizzleDatabase } from "../embed/drizzle/mod.ts";

@@ -7,4 +7,5 @@
 
 export { dialect, migrate } from "../embed/kysely/mod.ts";
 
+export type * from "./types/database.ts";
 export type { Database } from "../embed/database/mod.ts";

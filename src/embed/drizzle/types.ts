@@ -10,11 +10,9 @@ import type { BatchItem, BatchResponse } from "drizzle-orm/batch";
 import type * as core from "drizzle-orm/sqlite-core";
 import type { Database, SqlResult } from "../database/mod.ts";
 
-/** @ignore */
 /** @ts-ignore Only in Drizzle 0.45. */
 export type Base0<S extends Tables> = core.BaseSQLiteDatabase<"async", SqlResult, S>;
 
-/** @ignore */
 /** @ts-ignore Only in Drizzle 1.0. */
 export type Base1<S extends Tables> = core.SQLiteAsyncDatabase<"async", SqlResult, S>;
 
@@ -38,8 +36,14 @@ export type Config<Schema extends Tables> = "relations" extends keyof DrizzleCon
  * @typeParam Schema The type of the option `schema` in Drizzle 0.45, or of `relations` in 1.0.
  */
 export type DrizzleDatabase<Schema extends Tables = Record<string, never>> =
-  & ("relations" extends keyof DrizzleConfig ? Base1<Schema> : Base0<Schema>)
+  & Base<Schema>
   & Extensions;
+
+/**
+ * The base class of the installed version.
+ * @ignore
+ */
+export type Base<S extends Tables> = "relations" extends keyof DrizzleConfig ? Base1<S> : Base0<S>;
 
 /**
  * What the driver adds to Drizzle's base class.
