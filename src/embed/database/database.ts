@@ -264,7 +264,10 @@ export class Database implements SqlClient, AsyncDisposable {
   }
 
   #execute(statements: readonly Bound[]): Promise<readonly Outcome[]> {
-    if (statements.every(({ kind, changes }) => kind === "query" && changes === undefined)) {
+    const onlyReads = statements.every(({ kind, changes }) =>
+      (kind === "query" || kind === "setting") && changes === undefined
+    );
+    if (onlyReads) {
       return this.#read(statements, this.#call("read"));
     }
     const isBackground = statements.some(needsBackground);

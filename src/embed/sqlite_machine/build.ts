@@ -6,6 +6,7 @@
 
 import { createHash } from "node:crypto";
 import { DatabaseSync } from "node:sqlite";
+import { limitValueSize } from "./engine/size_limits.ts";
 
 /** Compile options that describe the platform and do not affect SQL. */
 const PLATFORM_OPTION = /^(COMPILER|MUTEX_|ATOMIC_|HAVE_|MAX_MMAP_SIZE)/;
@@ -38,6 +39,7 @@ export function localBuild(database: DatabaseSync = new DatabaseSync(":memory:")
         return "rejected";
       }
     });
+    if (!limitValueSize(database)) settings.push(["no limits"]);
     const [version] = values("SELECT sqlite_version()");
     const hash = createHash("sha256").update([options, settings].join()).digest("hex");
     return `${version}-${hash.slice(0, 8)}`;

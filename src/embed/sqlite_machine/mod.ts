@@ -25,13 +25,9 @@ export {
 } from "./engine/model.ts";
 export { checkArgumentCount, type Positional, toPositional } from "./engine/parameters.ts";
 export { toFailure, toInteger } from "./engine/queries.ts";
+export { checkReplicated } from "./engine/restrictions.ts";
 export { StatementCache } from "./engine/statement_cache.ts";
-export {
-  checkReplicated,
-  kindOf,
-  parseStatement,
-  type StatementKind,
-} from "./engine/statements.ts";
+export { kindOf, parseStatement, type StatementKind } from "./engine/statements.ts";
 export type { Entry, TurnNotice } from "./entries.ts";
 export { type MachineObserver, SqliteMachine, type SqliteMachineOptions } from "./machine.ts";
 export type { ReadView } from "./readers.ts";

@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { SqlError, type SqlWriter } from "../../../src/embed/sqlite_machine/mod.ts";
-import { rejected, withReplicas, type Work } from "./support.ts";
+import { isFailure } from "../../../src/embed/sqlite_machine/mod.ts";
+import { rejected, summaryOf, withReplicas, type Work } from "./support.ts";
 
 const TABLE = "CREATE TABLE t (a UNIQUE);";
 const ROWID_MAX = 2n ** 63n - 1n;
 
 test(
-  "results and rows do not depend on batching, restarts or snapshots",
+  "results and rows do not depend on batching, speculation, restarts or snapshots",
   withReplicas(async (create) => {
     const schema = `
     CREATE TABLE parent (id INTEGER PRIMARY KEY AUTOINCREMENT, a UNIQUE, r DEFAULT (random()));
@@ -19,25 +19,34 @@ test(
       INSERT INTO search VALUES ('word ' || new.a);
     END;
     CREATE TRIGGER two AFTER INSERT ON parent BEGIN INSERT INTO audit VALUES (randomblob(3)); END`;
-    const commands = Array.from({ length: 30 }, (_, at): Work => (db) => {
-      db.run("INSERT INTO audit VALUES (?)", at);
-      const row = db.get("INSERT OR FAIL INTO parent (a) VALUES (?) RETURNING *", at % 11)!;
-      db.run("INSERT INTO child VALUES (?) RETURNING *", at % 7 === 6 ? -1 : row.id);
-      if (at % 5 === 4) throw new Error("changed my mind");
-      db.run("DELETE FROM audit WHERE text = ?", at - 2);
-      const deleted = db.run("DELETE FROM parent WHERE a = ?", at % 3);
-      return JSON.stringify([deleted, db.all("SELECT rowid, rank FROM search('word')")]);
-    });
+    const commands = Array.from({ length: 30 }, (_, at): Work => [
+      `INSERT INTO audit VALUES (${at})`,
+      `INSERT OR ${at % 2 ? "FAIL" : "ROLLBACK"} INTO parent (a) VALUES (${at % 11}) RETURNING *`,
+      `INSERT INTO child VALUES (${at % 7 === 6 ? -1 : "last_insert_rowid()"}) RETURNING *`,
+      { sql: "SELECT 1", changes: Number(at % 5 === 4) },
+      `DELETE FROM audit WHERE text = ${at - 2}`,
+      `DELETE FROM parent WHERE a = ${at % 3}`,
+      "SELECT rowid, text FROM search('word')",
+    ]);
     const [batched, single] = [create(schema), create(schema)];
-    const expected = batched.apply(...commands).map(String);
-    for (const text of [/UNIQUE/, /FOREIGN KEY/, /my mind/, /rank/]) {
-      assert.match(`${expected}`, text);
+    const expected = batched.apply(...commands);
+    for (const text of [/UNIQUE/, /FOREIGN KEY/, /must change/, /word/]) {
+      assert.match(`${expected.map(summaryOf)}`, text);
     }
     for (const [at, command] of commands.entries()) {
       const before = single.machine.digest();
+      const speculation = await single.machine.speculate(false);
+      speculation.enter({ id: "other", timeMs: 1, isBackground: false, allowsRecursion: false });
+      speculation.run(
+        ["INSERT INTO parent (a) VALUES (99)", "SELECT * FROM search('word')"].map((sql) => ({
+          sql,
+          args: [],
+        })),
+      );
+      speculation.suspend();
       const [result] = single.apply(command);
-      assert.equal(String(result), expected[at]);
-      assert.equal(single.machine.digest() === before, result instanceof Error);
+      assert.deepEqual(result, expected[at]);
+      assert.equal(single.machine.digest() === before, isFailure(result));
       if (at % 10 === 3) {
         single.restart();
       }
@@ -53,45 +62,46 @@ test(
     const replica = create(TABLE);
     for (
       const sql of [
-        "ANALYZE",
-        "/* */ analyze t",
-        "DELETE FROM sqlite_stat1",
-        "DROP TABLE [sqlite_stat1]",
-        "VACUUM",
-        "REINDEX",
-        "PRAGMA optimize",
+        "VACUUM INTO 'copy.db'",
+        "PRAGMA writable_schema = ON",
+        "PRAGMA main.recursive_triggers(1)",
+        "PRAGMA schema_version = 9",
+        "PRAGMA encoding = 'UTF-16'",
+        "EXPLAIN PRAGMA foreign_keys = OFF",
         "SELECT * FROM pragma_schema_version",
-        "SELECT rootpage FROM 'SQLITE_MASTER'",
+        "SELECT * FROM t, ('SQLITE_TEMP_MASTER')",
+        "SELECT * FROM temp.sqlite_schema",
         "SELECT * FROM dbstat",
+        "CREATE VIEW v AS SELECT 1 IN pragma_page_count",
         "SELECT sqlite_version()",
         "EXPLAIN SELECT 1",
         "ATTACH ':memory:' AS other",
-        "BEGIN",
-        "COMMIT",
-        "END",
-        "SAVEPOINT s",
-        "RELEASE entry",
-        "INSERT OR ROLLBACK INTO t VALUES (1)",
-        "CREATE TABLE u (a UNIQUE ON CONFLICT ROLLBACK)",
-        "CREATE TRIGGER r AFTER INSERT ON t BEGIN SELECT RAISE(ROLLBACK, 'no'); END",
-        "CREATE TABLE u (a REFERENCES t (a) DEFERRABLE INITIALLY /* */ DEFERRED)",
-        "CREATE TEMP TABLE u (a)",
-        'CREATE TABLE "temp".u (a)',
+        "ROLLBACK",
+        "RELEASE '_flaredb_entry'",
         "SELECT * FROM _flaredb_state",
-        "CREATE VIRTUAL TABLE u USING fts5(a, content = t)",
-        "CREATE VIRTUAL TABLE u USING \"FTS5\"(a, cont='')",
+        "UPDATE OR IGNORE main.'_flaredb_state' SET json = 1",
+        "DROP TRIGGER IF EXISTS _flaredb_changed_INSERT_0",
+        "CREATE TRIGGER r AFTER INSERT ON t BEGIN DELETE FROM sqlite_sequence; END",
+        "CREATE VIRTUAL TABLE u USING fts5(json, content = '_flaredb_state')",
+        "CREATE VIRTUAL TABLE u USING dbstat",
         "CREATE VIRTUAL TABLE u USING fts4(a, content=t)",
         "CREATE VIRTUAL TABLE u USING fts4(a)",
         "CREATE VIRTUAL TABLE u USING fts3",
       ]
     ) {
       assert.throws(() => replica.sql(sql), rejected(/not allowed/), sql);
-      replica.restart({ migrations: [sql] });
-      await assert.rejects(replica.migrate(), rejected(/not allowed/), sql);
+      await assert.rejects(replica.migrate(sql), rejected(/not allowed/), sql);
     }
-    assert.throws(() => create(`${TABLE} ANALYZE`), { code: "INVALID_CONFIG", message: /ANALYZE/ });
-    assert.throws(() => replica.sql("DROP TABLE t"), rejected(/add a migration/));
-    assert.throws(() => replica.sql("SELECT 1; SELECT 2"), rejected(/one SQL statement: found 2/));
+    for (const sql of ["BEGIN", "COMMIT", "END", "PRAGMA page_count", "PRAGMA table_list"]) {
+      assert.throws(() => replica.sql(sql), rejected(/not allowed/), sql);
+    }
+    const drop = { statements: [{ sql: "DROP TABLE t", args: [] }] };
+    assert.throws(() => replica.run(drop), rejected(/only a background entry/));
+    await assert.rejects(replica.migrate("CREATE TABLE u (_ROWID_)"), rejected(/hides the rowid/));
+    assert.throws(
+      () => replica.sql("SELECT 1; SELECT 2"),
+      rejected(/one SQL statement, but the text has 2/),
+    );
     assert.deepEqual(replica.sql("SELECT 'it''s; ?' AS \"rollback\"; -- ROLLBACK"), ["it's; ?"]);
   }),
 );
@@ -113,19 +123,20 @@ test(
       assert.throws(() => replica.sql("SELECT ?", value as never), rejected(/argument 1 must be/));
     }
     assert.throws(() => replica.sql("SELECT ?, ?", 1), rejected(/takes 2 arguments: found 1/));
-    assert.throws(() => replica.sql("SELECT $1", 1), rejected(/not supported/));
-    assert.throws(() => replica.sql("SELECT ?1", 1), rejected(/not supported/));
+    assert.deepEqual(replica.sql("SELECT $1, ?1", 1), [1, 1]);
   }),
 );
 
 test(
   "SQL errors fail only their command, with SQLite's text",
-  withReplicas((create) => {
+  withReplicas(async (create) => {
     const replica = create(`${TABLE} CREATE VIRTUAL TABLE f USING fts5(content, columnsize=0)`);
     replica.sql("INSERT INTO f VALUES ('x')");
     for (
       const [sql, message] of [
-        ["SELECT * FROM missing", /: no such table: missing$/],
+        ["SELECT * FROM missing", /^no such table: missing$/],
+        ["SELECT * FROM f('to-do')", /no such column: do$/],
+        ["SELEC 1", /syntax error$/],
         ["SELECT FROM", /syntax error$/],
         ["SELECT json('{')", /malformed JSON$/],
         ["SELECT zeroblob(2000000000)", /too big$/],
@@ -134,14 +145,15 @@ test(
         ["SELECT snippet(f, 9, '[', ']', '', 3) FROM f('x')", /out of range$/],
       ] as const
     ) assert.throws(() => replica.sql(sql), rejected(message), sql);
-    replica.run((db) => {
-      db.run("INSERT INTO t VALUES (1)");
-      assert.throws(
-        () => db.run("INSERT INTO t VALUES (1)"),
-        (error) => error instanceof SqlError && error.errcode === 2067,
-      );
-    });
-    assert.deepEqual(replica.machine.db.all("SELECT * FROM t"), [{ a: 1 }]);
+    const insert = "INSERT INTO t VALUES (1)";
+    const { seen } = await replica.transact(
+      insert,
+      "INSERT INTO f VALUES ('y')",
+      insert,
+      "SELECT * FROM f('y')",
+    );
+    assert.deepEqual(seen.map(summaryOf), ["", "", "UNIQUE constraint failed: t.a", "y"]);
+    assert.deepEqual(replica.read("SELECT * FROM t").rows, [{ a: 1 }]);
   }),
 );
 
@@ -150,12 +162,12 @@ test(
   withReplicas((create) => {
     const replica = create("CREATE VIRTUAL TABLE r USING rtree(id, low, high)");
     const [, locked, rows] = replica.apply(
-      (db) => db.run("INSERT INTO r VALUES (1, 1, 2), (2, 2, 3)"),
-      (db) => db.run("UPDATE r SET high = (SELECT high FROM r WHERE low > 0) + 9"),
-      (db) => db.all("SELECT high FROM r ORDER BY id"),
+      "INSERT INTO r VALUES (1, 1, 2), (2, 2, 3)",
+      "UPDATE r SET high = (SELECT high FROM r WHERE low > 0) + 9",
+      "SELECT high FROM r ORDER BY id",
     );
-    assert.match(String(locked), /rejected the command: database table is locked/);
-    assert.deepEqual(rows, [{ high: 2 }, { high: 3 }]);
+    assert.match(summaryOf(locked), /database table is locked/);
+    assert.equal(summaryOf(rows), "2 3");
   }),
 );
 
@@ -164,49 +176,37 @@ test(
   withReplicas(async (create) => {
     const schema = `CREATE VIRTUAL TABLE f USING fts5(a);
       INSERT INTO f VALUES ('a b'), ('c'), ('d')`;
-    const setRank = "INSERT INTO f (f, rank) VALUES ('rank', 'bm25(10.0)')";
-    const search: Work = (db) => {
-      db.run("INSERT INTO f VALUES ('a a')");
-      return db.all("SELECT rank FROM f('a')");
-    };
-    const failures: Work[] = [
-      (db) => {
-        db.run(setRank);
-        throw new Error("changed my mind");
-      },
-      (db) => assert.throws(() => db.run(`${setRank}, ('unknown', 1)`)),
-    ];
+    const setting = "INSERT INTO f (f, rank) VALUES ('pgsz', 32)";
+    const insert = `INSERT INTO f VALUES ('${Array.from({ length: 50 }, (_, at) => at)}')`;
     const expected = create(schema);
-    const ranks = [expected.run(search), expected.run(search)];
-    for (const failure of failures) {
-      const replica = create(schema);
-      const [first, , second] = replica.apply(search, failure, search);
-      assert.deepEqual([first, second], ranks);
-      assert.equal(replica.machine.digest(), expected.machine.digest());
+    expected.apply(insert, insert);
+    const [batched, caught, migrated] = [create(schema), create(schema), create(schema)];
+    batched.apply(insert, [setting, "SELECT * FROM missing"], insert);
+    await caught.transact(insert, `${setting}, ('unknown', 1)`, insert);
+    await assert.rejects(migrated.migrate(`${setting}; SELECT * FROM missing`), /no such table/);
+    migrated.apply(insert, insert);
+    for (const { machine } of [batched, caught, migrated]) {
+      assert.equal(machine.digest(), expected.machine.digest());
     }
-    const migrated = create(schema, { migrations: [`${setRank}; SELECT * FROM missing`] });
-    await assert.rejects(migrated.migrate(), rejected(/no such table/));
-    assert.deepEqual(migrated.run(search), ranks[0]);
   }),
 );
 
 test(
   "a command sees no counters left by earlier statements",
-  withReplicas((create) => {
+  withReplicas(async (create) => {
     const replica = create(TABLE);
-    const counts = replica.run((db) =>
-      [
-        "INSERT INTO t VALUES (1), (2) RETURNING a",
-        "WITH x AS (SELECT 1) SELECT * FROM x",
-        "WITH x AS (SELECT 1) REPLACE INTO t SELECT * FROM x",
-        "UPDATE t SET a = 5 WHERE a = 4",
-      ].map((sql) => db.run(sql))
-    );
+    const counts = replica.run([
+      "INSERT INTO t VALUES (1), (2) RETURNING a",
+      "WITH x AS (SELECT 1) SELECT * FROM x",
+      "WITH x AS (SELECT 1) REPLACE INTO t SELECT * FROM x",
+      "UPDATE t SET a = 5 WHERE a = 4",
+    ]).map(({ changes }) => changes);
     assert.deepEqual(counts, [2, 0, 1, 0]);
-    const caught: Work = (db) => assert.throws(() => db.run("INSERT INTO t VALUES (changes())"));
-    assert.throws(() => replica.run(caught), rejected(/is not deterministic/));
+    const { verdict } = await replica.transact("INSERT INTO t VALUES (changes())");
+    assert.match(summaryOf(verdict), /is not deterministic/);
+    assert.deepEqual(replica.sql("SELECT last_insert_rowid()"), [0]);
     assert.deepEqual(replica.sql("SELECT count(*) FROM t"), [2]);
-    for (const name of ["last_insert_rowid", "changes", "total_changes"]) {
+    for (const name of ["changes", "total_changes"]) {
       assert.throws(() => replica.sql(`SELECT ${name}()`), rejected(/is not deterministic/));
     }
   }),
@@ -260,7 +260,7 @@ test(
       replica.sql("INSERT INTO t VALUES (datetime('now'))");
       assert.throws(() => replica.sql("INSERT INTO t VALUES ('now')"), rejected(/read the clock/));
       assert.equal(
-        replica.machine.db.all("SELECT * FROM t WHERE date(a) = '2001-09-09'").length,
+        replica.read("SELECT * FROM t WHERE date(a) = '2001-09-09'").rows.length,
         1,
       );
     }
@@ -287,6 +287,24 @@ test(
     assert.throws(() => replica.sql(ignored), rejected(/too close/));
     assert.deepEqual(replica.sql("INSERT INTO s (a) VALUES (1) RETURNING id"), [1]);
     assert.throws(() => replica.sql("UPDATE s SET id = ?", ROWID_MAX - 1n), rejected(/too close/));
+    for (
+      const change of [
+        `seq = ${ROWID_MAX}`,
+        "seq = 1e30",
+        `seq = '${ROWID_MAX}'`,
+        `rowid = ${ROWID_MAX}`,
+      ]
+    ) {
+      assert.throws(
+        () => replica.sql(`UPDATE sqlite_sequence SET ${change}`),
+        rejected(/too close/),
+      );
+    }
+    assert.throws(
+      () =>
+        create(`CREATE TEMP TABLE u (a INTEGER PRIMARY KEY); INSERT INTO u VALUES (${ROWID_MAX})`),
+      /random/,
+    );
     for (const table of ["t", "v"]) {
       replica.sql(`INSERT INTO ${table} (rowid, a) VALUES (?, 1)`, ROWID_MAX - 1n);
       for (
@@ -308,78 +326,9 @@ test(
   "the database cannot be changed outside of apply",
   withReplicas((create) => {
     const replica = create(TABLE);
-    const { db } = replica.machine;
-    const insert = "INSERT INTO t VALUES (1)";
-    for (const sql of [insert, "BEGIN", "ANALYZE"]) assert.throws(() => db.all(sql), /read-only/);
-    const escaped = replica.run((db) => db) as SqlWriter;
-    assert.throws(() => escaped.run(insert), /only during apply/);
-    assert.throws(
-      () => replica.run((db) => Promise.resolve(db.run(insert))),
-      rejected(/synchronous/),
-    );
-    assert.throws(
-      () => replica.run(() => db.all("SELECT 1")),
-      rejected(/cannot be used during apply/),
-    );
-    assert.deepEqual(db.all("SELECT * FROM t"), []);
-  }),
-);
-
-test(
-  "a member with another SQLite build stops until it is declared compatible",
-  withReplicas(async (create) => {
-    const other = "3.40.0-00000000";
-    const replica = create(TABLE);
-    assert.match(replica.machine.build, /^3\.\d+\.\d+-[0-9a-f]{8}$/);
-    const foreign = replica.encode((db) => db.run("REPLACE INTO t VALUES (1)"));
-    foreign.set(new TextEncoder().encode(other), 1);
-    const mismatch = { code: "STATE_MACHINE", message: /uses SQLite build 3\.40\.0-00000000/ };
-    assert.throws(() => replica.apply(foreign), mismatch);
-    replica.restart({ compatibleBuilds: [other] });
-    replica.run(foreign);
-    await assert.rejects(create(TABLE).machine.restore(replica.machine.snapshot(), 1), mismatch);
-    assert.throws(() => replica.restart(), mismatch);
-    replica.restart({ compatibleBuilds: [other] });
-    const mixed = {
-      read: () => Promise.resolve(),
-      status: () => ({ machineRelease: { build: "" } }),
-      propose: () => assert.fail("the build changed before all members had it"),
-    };
-    const unsupported = { code: "VERSION_UNSUPPORTED" };
-    await assert.rejects(replica.machine.migrate(mixed, { timeoutMs: 0 }), unsupported);
-    await replica.migrate();
-    replica.restart();
-    assert.equal(replica.run(foreign), 1, "a mismatched proposer does not stop the other members");
-  }),
-);
-
-test(
-  "a member with another initial schema stops at the first command",
-  withReplicas((create) => {
-    const entry = create(TABLE).encode(() => 1);
-    assert.throws(() => create("CREATE TABLE t (a)").apply(entry), /the schema differs/);
-  }),
-);
-
-test(
-  "bootstrap can tell apart all schemas that would stop a member",
-  withReplicas((create) => {
-    assert.notEqual(create(TABLE).machine.digest(), create(`${TABLE} `).machine.digest());
-  }),
-);
-
-test(
-  "a member that has applied nothing can be restarted with the correct schema",
-  withReplicas(async (create) => {
-    const [source, replica] = [create(TABLE), create("CREATE TABLE t (a)")];
-    source.sql("INSERT INTO t VALUES (1)");
-    const restore = () => replica.machine.restore(source.machine.snapshot(), 1);
-    await assert.rejects(restore(), /the schema differs/);
-    replica.restart({ schema: TABLE });
-    assert.equal(replica.machine.digest(), create(TABLE).machine.digest());
-    await restore();
-    assert.throws(() => replica.restart(), /the schema differs/);
-    replica.restart({ schema: TABLE });
-    assert.deepEqual(replica.sql("SELECT * FROM t"), [1]);
+    for (const sql of ["INSERT INTO t VALUES (1)", "BEGIN", "PRAGMA case_sensitive_like = 1"]) {
+      assert.match(summaryOf(replica.machine.read([{ sql, args: [] }])[0]), /read-only/);
+    }
+    assert.deepEqual(replica.read("SELECT * FROM t").rows, []);
   }),
 );

@@ -12,8 +12,10 @@ import { resultOf } from "../../../src/embed/database/result.ts";
 import { parseScript } from "../../../src/embed/sqlite_machine/engine/statements.ts";
 import { BackgroundEngine } from "../../../src/embed/sqlite_machine/engine/worker.ts";
 import {
+  digestOfOutcome,
   type Entry,
   isFailure,
+  type Outcome,
   SqliteMachine,
   type SqliteMachineOptions,
   type Verdict,
@@ -108,6 +110,25 @@ export class Replica {
     resultsOf((await this.start({ kind: "migrations", statements, ...flags }))[0]);
   }
 
+  /** Runs statements as a transaction that catches every error: first speculatively, then applied. */
+  async transact(...texts: string[]): Promise<{ seen: Outcome[]; verdict: Verdict }> {
+    const entry = { ...this.#entryOf(texts, this.machine.lastApplied() + 1), timeMs: TIME_MS };
+    const speculation = await this.machine.speculate(entry.isBackground);
+    let seen: Outcome[];
+    try {
+      await speculation.enter(entry);
+      seen = await speculation.run(entry.statements);
+    } finally {
+      await speculation.end();
+    }
+    const statements = entry.statements.map((one, at) => ({
+      ...one,
+      digest: digestOfOutcome(seen[at]),
+    }));
+    const [verdict] = await this.start({ ...entry, kind: "transaction", statements });
+    return { seen, verdict };
+  }
+
   async remove(): Promise<void> {
     await this.machine?.close();
     this.#directory.remove();
@@ -145,6 +166,12 @@ export class Replica {
 export function resultsOf(verdict: Verdict): SqlResult[] {
   if (isFailure(verdict)) throw errorOf(verdict);
   return verdict.outcomes.map(resultOf);
+}
+
+/** Returns the message of a failure, or else the values of all rows. */
+export function summaryOf(result: Verdict | Outcome): string {
+  if (isFailure(result)) return result.message;
+  return ("outcomes" in result ? result.outcomes.map(summaryOf) : result.values).join(" ").trim();
 }
 
 /** Returns a test body that can create replicas, which are removed afterwards. */

@@ -11,10 +11,11 @@
 import type { DatabaseSync, StatementSync } from "node:sqlite";
 import { ChangedTables } from "./changed_tables.ts";
 import { matches, sawError } from "./comparison.ts";
+import { DeferredKeys, installActions } from "./foreign_keys.ts";
 import { Functions } from "./functions.ts";
 import { rebuildIndexes } from "./indexes.ts";
 import { type Metadata, MetadataTables, type SessionRows } from "./metadata.ts";
-import { recordMigration } from "./migrations.ts";
+import { recordMigration, statementsOf } from "./migrations.ts";
 import {
   CONFLICT,
   type EntryContext,
@@ -31,16 +32,17 @@ import {
   type Verdict,
   type Write,
 } from "./model.ts";
-import { Query, toFailure } from "./queries.ts";
+import { pragmaOf } from "./pragmas.ts";
+import { Query, SQLITE_CORRUPT_VTAB, toFailure } from "./queries.ts";
+import { checkReplicated } from "./restrictions.ts";
 import { RowidGuard } from "./rowid_guard.ts";
+import { Schema } from "./schema.ts";
+import { limitValueSize, ResultBudget } from "./size_limits.ts";
 import { StatementCache } from "./statement_cache.ts";
 import {
-  checkReplicated,
-  indexedFunctions,
-  isRecursive,
+  ignoredResult,
   kindOf,
   type ParsedStatement,
-  parseScript,
   parseStatement,
   quote,
   type StatementKind,
@@ -48,8 +50,8 @@ import {
 } from "./statements.ts";
 import { TableRebuilds } from "./table_rebuilds.ts";
 
-const SHADOW_TABLES_SQL = "SELECT name FROM pragma_table_list WHERE type = 'shadow'";
-const TEMPORARY_TRIGGERS_SQL = "SELECT name FROM sqlite_temp_schema WHERE type = 'trigger'";
+const TEMPORARY_TRIGGERS_SQL =
+  "SELECT name FROM sqlite_temp_schema WHERE type = 'trigger' AND name GLOB '_flaredb_*'";
 
 /** A statement that has passed the checks. */
 interface Checked {
@@ -61,6 +63,12 @@ interface Checked {
   query?: Query;
 }
 
+/** An entry, and the statements that it has run so far. */
+interface Started {
+  readonly context: EntryContext;
+  readonly statements: Statement[];
+}
+
 /** Executes entries. `begin` and `commit` or `rollback` enclose any number of them. */
 export class Executor {
   readonly tables: MetadataTables;
@@ -68,6 +76,8 @@ export class Executor {
   readonly #functions: Functions;
   readonly #guard: RowidGuard;
   readonly #changed: ChangedTables;
+  readonly #deferredKeys: DeferredKeys;
+  readonly #results: ResultBudget;
   readonly #statements = new StatementCache((sql) => this.#checked(parseStatement(sql)));
   readonly #savepoint: StatementSync;
   readonly #release: StatementSync;
@@ -75,15 +85,18 @@ export class Executor {
   readonly #resetRowid: StatementSync;
   /** A no-op statement whose `run` reports the change count and rowid of the previous write. */
   readonly #counts: StatementSync;
-  #context: EntryContext | undefined;
+  #entry: Started | undefined;
+  /** The entries whose effects the open transaction holds. */
+  #kept: Started[] = [];
   /** Set while an entry that may change the schema is running. */
   #rebuilds: TableRebuilds | undefined;
   /** The error that has aborted the current entry. */
   #abort: Failure | undefined;
-  /** Whether the temporary triggers, and what is derived from the schema, are current. */
+  /** Whether the temporary triggers are current. */
   #isLoaded = false;
-  #hasVirtualTables = false;
-  #shadowTables: string[] | undefined;
+  #cachedSchema: Schema | undefined;
+  /** The schema as the latest statement found it. */
+  #lastSchema: Schema | undefined;
 
   /** @param connection A connection to a database that has the internal tables. */
   constructor(connection: DatabaseSync) {
@@ -92,6 +105,9 @@ export class Executor {
     this.#functions = new Functions(connection);
     this.#guard = new RowidGuard(connection);
     this.#changed = new ChangedTables(connection);
+    this.#deferredKeys = new DeferredKeys(connection);
+    this.#results = new ResultBudget(connection);
+    limitValueSize(connection);
     this.#savepoint = connection.prepare("SAVEPOINT _flaredb_entry");
     this.#release = connection.prepare("RELEASE _flaredb_entry");
     this.#rollback = connection.prepare("ROLLBACK TO _flaredb_entry");
@@ -112,16 +128,25 @@ export class Executor {
   commit(metadata: Metadata, sessions?: SessionRows): void {
     this.tables.save(metadata, sessions);
     this.#connection.exec("COMMIT");
+    this.#kept = [];
   }
 
   /** Discards all entries since `begin`, including an unfinished one. */
   rollback(): void {
     if (this.#connection.isTransaction) this.#connection.exec("ROLLBACK");
+    this.#kept = [];
     this.#rolledBack();
   }
 
-  /** Runs a whole entry, and keeps its effects unless it fails. */
+  /**
+   * Runs a whole entry, and keeps its effects unless it fails. A background entry must be the only
+   * one that its connection keeps, because it may leave temporary objects and settings.
+   */
   apply(write: Write): Verdict {
+    if (write.kind === "migrations" && write.isBackground) {
+      // SQLite ignores this pragma in a transaction.
+      this.#connection.exec("ROLLBACK; PRAGMA foreign_keys = OFF; BEGIN IMMEDIATE");
+    }
     this.enter(write);
     const outcomes: Outcome[] = [];
     for (const statement of write.statements) {
@@ -140,9 +165,10 @@ export class Executor {
 
   /** Starts an entry. */
   enter(context: EntryContext): void {
-    this.#context = context;
+    this.#entry = { context, statements: [] };
+    this.#results.reset();
     this.#abort = undefined;
-    this.#rebuilds = context.isBackground ? new TableRebuilds(this.#connection) : undefined;
+    this.#rebuilds = context.isBackground ? new TableRebuilds(this.#connection, false) : undefined;
     this.#functions.enter(context.id, context.timeMs);
     // SQLite's last rowid survives rollbacks but not restarts, so it differs between members.
     this.#resetRowid.all();
@@ -156,17 +182,28 @@ export class Executor {
 
   /** Ends the current entry and keeps its effects, unless it fails a final check. */
   keep(): Failure | undefined {
-    const outcome = this.#attempt(() => this.#finishDefinitions());
+    const outcome = this.#attempt(() => {
+      this.#finishScript();
+      // A schema that cannot be loaded must fail this entry, not stop the member at the next one.
+      this.#loadSchema();
+      if (this.#readSchema().hasDeferredKeys || this.#rebuilds !== undefined) {
+        this.#deferredKeys.check();
+      }
+      this.#flushVirtualTables();
+      return NO_ROWS;
+    });
     if (isFailure(outcome)) {
       this.discard();
       return outcome;
     }
     this.#release.all();
+    this.#kept.push(this.#entry!);
     return undefined;
   }
 
   /** Ends the current entry and undoes its effects. */
   discard(): void {
+    if (!this.#connection.isTransaction) return this.#recover();
     this.#rollback.all();
     this.#rebuilds?.close();
     this.#release.all();
@@ -176,8 +213,12 @@ export class Executor {
   /** Drops what depends on the schema, before this or another connection changes it. */
   unloadSchema(): void {
     this.#isLoaded = false;
-    this.#shadowTables = undefined;
+    this.#cachedSchema = undefined;
     this.#statements.clear();
+    this.#dropTriggers();
+  }
+
+  #dropTriggers(): void {
     for (const { name } of this.#connection.prepare(TEMPORARY_TRIGGERS_SQL).all()) {
       this.#connection.prepare(`DROP TRIGGER temp.${quote(name)}`).all();
     }
@@ -185,6 +226,7 @@ export class Executor {
 
   /** Rebuilds the indexes that depend on the SQLite build. */
   reindex(): void {
+    this.#readSchema();
     rebuildIndexes(this.#connection, () => this.#functions.takeError());
   }
 
@@ -192,32 +234,60 @@ export class Executor {
     this.#functions.close();
   }
 
-  #runOne({ sql, args }: Statement): Outcome {
+  #readSchema(): Schema {
+    if (this.#cachedSchema === undefined) {
+      this.#cachedSchema = this.#lastSchema = new Schema(this.#connection);
+      this.#functions.indexed = new Set(this.#cachedSchema.indexedFunctions);
+    }
+    return this.#cachedSchema;
+  }
+
+  /** Restores the earlier entries after SQLite has rolled back all of them, as for OR ROLLBACK. */
+  #recover(): void {
+    const kept = this.#kept;
+    this.#rebuilds?.close();
+    this.rollback();
+    this.begin();
+    for (const { context, statements } of kept) {
+      this.enter(context);
+      this.run(statements);
+      const failure = this.keep();
+      if (failure !== undefined) throw new Error(`cannot repeat an entry: ${failure.message}`);
+    }
+    this.#changed.take();
+  }
+
+  #runOne(statement: Statement): Outcome {
+    const { sql, args } = statement;
+    this.#entry!.statements.push(statement);
     return this.#attempt(() => this.#execute(this.#statements.get(sql), args));
   }
 
   #migrate({ name = "", sql }: Statement): Outcome {
     const outcome = this.#attempt(() => {
+      if (this.#rebuilds === undefined) throw notInBackground();
       if (!recordMigration(this.#connection, name, sql)) return NO_ROWS;
-      for (const statement of parseScript(sql)) {
+      this.#rebuilds = new TableRebuilds(this.#connection, true);
+      this.unloadSchema();
+      for (const statement of statementsOf(sql)) {
+        this.#results.reset();
         this.#execute(this.#checked(statement), []);
         if (this.#abort !== undefined) return NO_ROWS;
       }
-      return { ...this.#finishDefinitions(), changes: 1 };
+      this.#finishScript();
+      return { ...NO_ROWS, changes: 1 };
     });
     if (!isFailure(outcome)) return outcome;
     return { ...outcome, message: `migration "${name}" failed: ${outcome.message}` };
   }
 
   /** Runs the checks that a script's schema changes have postponed. */
-  #finishDefinitions(): Rows {
-    if (this.#rebuilds === undefined) return NO_ROWS;
+  #finishScript(): void {
+    if (this.#rebuilds === undefined) return;
+    this.unloadSchema();
     this.#rebuilds.finish();
     this.#rebuilds.close();
-    this.#rebuilds = new TableRebuilds(this.#connection);
-    // A schema that cannot be loaded must fail this entry, not stop the member at the next one.
-    this.#loadSchema();
-    return NO_ROWS;
+    this.#rebuilds = new TableRebuilds(this.#connection, false);
   }
 
   #attempt(run: () => Rows): Outcome {
@@ -226,18 +296,36 @@ export class Executor {
       const rows = run();
       return this.#abort ?? rows;
     } catch (cause) {
-      const failure = toFailure(cause);
-      if (!this.#connection.isTransaction) {
-        throw new Error(`SQLite aborted the transaction: ${failure.message}`, { cause });
+      const failure = this.#failed(cause);
+      if (this.#abort !== undefined) return this.#abort;
+      try {
+        // The reload would hide the rows that FTS5 still buffers from the rest of the entry.
+        this.#flushVirtualTables();
+        this.#reloadVirtualTables();
+      } catch (error) {
+        this.#abort = { ...this.#failed(error), abortsEntry: true };
       }
-      this.#reloadVirtualTables();
       return this.#abort ?? failure;
     }
   }
 
+  /** Converts an exception, and aborts the entry if it cannot continue. */
+  #failed(error: unknown): Failure {
+    const failure = toFailure(error);
+    if (failure.errcode === SQLITE_CORRUPT_VTAB) {
+      // SQL cannot damage any other index, so the fault is in this member's file.
+      if (!this.#lastSchema?.hasExternalContent) throw error;
+      const message = "a full-text index does not match its content: correct the statements or " +
+        "triggers that update it, and run FTS5's 'rebuild' command";
+      this.#abort ??= { ...failure, message, abortsEntry: true };
+    }
+    if (!this.#connection.isTransaction) this.#abort ??= { ...failure, abortsEntry: true };
+    return failure;
+  }
+
   #execute(statement: Checked, args: readonly SqlValue[]): Rows {
     const { parsed, kind } = statement;
-    if (statement.isRecursive && !this.#context!.allowsRecursion) {
+    if (statement.isRecursive && !this.#entry!.context.allowsRecursion) {
       throw notReplicable(
         "a recursive query that never ends would stall every member: bound it, and pass " +
           "recursiveWrites to db.with() to allow it in a write",
@@ -246,10 +334,11 @@ export class Executor {
     const rebuilds = this.#rebuilds;
     if (rebuilds === undefined) {
       if (kind !== "definition" && kind !== "setting") return this.#step(statement, args);
-      throw new StatementError("only a background entry can change the schema or a setting");
+      throw notInBackground();
     }
     if (kind === "setting") {
-      rebuilds.acceptPragma(parsed);
+      rebuilds.set(pragmaOf(parsed.tokens)!);
+      this.unloadSchema();
       return NO_ROWS;
     }
     if (kind === "definition") {
@@ -265,9 +354,11 @@ export class Executor {
   }
 
   #step(statement: Checked, args: readonly SqlValue[]): Rows {
+    const ignored = ignoredResult(statement.parsed);
+    if (ignored !== undefined) return ignored;
     const isWrite = statement.kind === "write";
     try {
-      const query = statement.query ??= new Query(this.#connection, statement.parsed);
+      const query = statement.query ??= new Query(this.#connection, statement.parsed, true);
       const values = query.run(args);
       if (statement.parsed.tokens[0] === "rollback") this.#reloadVirtualTables();
       if (!isWrite) return { columns: query.columns, values, changes: 0, rowid: 0n };
@@ -277,40 +368,29 @@ export class Executor {
       return { columns: query.columns, values, changes: Number(changes), rowid };
     } finally {
       // These checks also follow an error, because a statement with OR FAIL keeps its earlier rows.
-      const error = this.#functions.takeError() ?? (isWrite ? this.#guard.violation() : undefined);
+      const error = this.#functions.takeError() ?? this.#results.violation() ??
+        (isWrite && this.#connection.isTransaction
+          ? this.#guard.violation(statement.targets)
+          : undefined);
       if (error !== undefined) this.#abort ??= { ...toFailure(error), abortsEntry: true };
     }
   }
 
   #checked(parsed: ParsedStatement): Checked {
     checkReplicated(parsed);
-    const targets = targetTables(parsed);
-    // Only some drivers enable defensive mode, and without it such a write can corrupt the table.
-    const shadows = this.#shadowTables ??= this.#connection.prepare(SHADOW_TABLES_SQL).all()
-      .map(({ name }) => String(name).toLowerCase());
-    const shadow = targets.find((name) => shadows.includes(name));
-    if (shadow !== undefined) {
-      throw notReplicable(
-        `the shadow table ${shadow} is read-only: change its virtual table instead`,
-      );
-    }
-    return { parsed, kind: kindOf(parsed), targets, isRecursive: isRecursive(parsed) };
+    const { isRecursive } = this.#readSchema().check(parsed);
+    return { parsed, kind: kindOf(parsed), targets: targetTables(parsed), isRecursive };
   }
 
   #loadSchema(): void {
     if (this.#isLoaded) return;
-    // This query comes first, because it makes the connection notice another one's schema change.
-    const definitions = this.#connection.prepare("SELECT sql FROM sqlite_schema").all()
-      .flatMap(({ sql }) => parseScript(String(sql)));
-    this.unloadSchema();
+    // A connection notices another one's schema change only when it runs a statement.
+    this.#connection.exec("SELECT count(*) FROM sqlite_schema");
+    // A load that failed may have left some.
+    this.#dropTriggers();
     this.#guard.install();
     this.#changed.install();
-    const { indexed } = this.#functions;
-    indexed.clear();
-    for (const name of definitions.flatMap(indexedFunctions)) indexed.add(name);
-    // A trigger can be older than the virtual table that it writes to.
-    for (const one of definitions) if (one.tokens[1] === "trigger") this.#checked(one);
-    this.#hasVirtualTables = definitions.some(({ tokens }) => tokens[1] === "virtual");
+    if (this.#rebuilds?.needsActions) installActions(this.#connection);
     this.#isLoaded = true;
   }
 
@@ -320,10 +400,20 @@ export class Executor {
     if (this.#rebuilds !== undefined) this.unloadSchema();
   }
 
+  /** Makes FTS5 write its buffered rows, which can fail, while the entry can still be undone. */
+  #flushVirtualTables(): void {
+    if (!this.#lastSchema?.hasVirtualTables) return;
+    this.#connection.exec("SAVEPOINT _flaredb_flush; RELEASE _flaredb_flush");
+  }
+
   /** FTS5 keeps a setting in the connection after the statement that made it is rolled back. */
   #reloadVirtualTables(): void {
-    if (this.#hasVirtualTables) this.#connection.exec("PRAGMA writable_schema = RESET");
+    if (this.#lastSchema?.hasVirtualTables) this.#connection.exec("PRAGMA writable_schema = RESET");
   }
+}
+
+function notInBackground(): StatementError {
+  return new StatementError("only a background entry can change the schema or a setting");
 }
 
 /** Returns why the outcome of the statement at a position fails its entry, if it does. */

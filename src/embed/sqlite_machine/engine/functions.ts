@@ -9,7 +9,9 @@ import { createHash } from "node:crypto";
 import { DatabaseSync, type StatementSync } from "node:sqlite";
 import type { SqlParameter } from "../../../base/sqlite.ts";
 import { notReplicable } from "./model.ts";
-import { indexedFunctions, type ParsedStatement, unquote } from "./statements.ts";
+import { limitValueSize } from "./size_limits.ts";
+import { indexedFunctions, type ParsedStatement } from "./statements.ts";
+import { unquote } from "./tokens.ts";
 
 /** Positions of the time values among each date function's arguments. Modifiers follow them. */
 const TIME_ARGUMENTS: Readonly<Record<string, readonly number[]>> = {
@@ -28,12 +30,14 @@ const INEXACT_MATH = (
 ).split(" ");
 
 const RANDOM_BYTES_MAX = 16 * 1024 * 1024;
+/** More than the length of any keyword or number. */
+const KEYWORD_LENGTH_MAX = 64;
 const DECODER = new TextDecoder();
 
 /** The replaced functions of a connection. */
 export class Functions {
   /** Functions used by an index or generated column, which a changing result would corrupt. */
-  readonly indexed = new Set<string>();
+  indexed = new Set<string>();
   readonly #replaced = new Set<string>();
   /** A connection that still has the built-in date functions. */
   readonly #builtIn = new DatabaseSync(":memory:");
@@ -44,6 +48,7 @@ export class Functions {
   #error: unknown;
 
   constructor(connection: DatabaseSync) {
+    limitValueSize(this.#builtIn);
     const define = (name: string, call: (args: SqlParameter[]) => SqlParameter): void => {
       this.#replaced.add(name);
       const deterministic = name in TIME_ARGUMENTS || INEXACT_MATH.includes(name);
@@ -62,7 +67,10 @@ export class Functions {
     define("current_time", () => this.#now().slice(11, 19));
     define("current_timestamp", () => this.#now().slice(0, 19));
     define("random", () => new DataView(this.#random(8).buffer).getBigInt64(0));
-    define("randomblob", ([bytes]) => this.#random(Math.max(1, Math.trunc(Number(bytes)) || 1)));
+    define(
+      "randomblob",
+      ([bytes]) => this.#random(Math.max(1, Math.trunc(Number(keyword(bytes))) || 1)),
+    );
     for (const name of ["changes", "total_changes"]) {
       define(name, () => {
         throw notReplicable(`${name}() is not deterministic: use RETURNING or the result of run`);
@@ -104,6 +112,7 @@ export class Functions {
     this.#seed = seed;
     this.#timeMs = timeMs;
     this.#draws = 0;
+    this.#error = undefined;
   }
 
   /** Returns and clears the first function error. The statement saw NULL and must be undone. */
@@ -165,6 +174,8 @@ function rejectMath(name: string): never {
 
 /** Returns an argument as the date functions compare it: as a C string, ignoring case. */
 function keyword(value: SqlParameter): string {
-  const text = value instanceof Uint8Array ? DECODER.decode(value) : String(value);
+  const text = value instanceof Uint8Array
+    ? DECODER.decode(value.subarray(0, KEYWORD_LENGTH_MAX))
+    : String(value).slice(0, KEYWORD_LENGTH_MAX);
   return text.split("\0", 1)[0].toLowerCase();
 }

@@ -8,7 +8,13 @@
 import { createHash } from "node:crypto";
 import type { DatabaseSync } from "node:sqlite";
 import { FAILURE_CODES, StatementError } from "./model.ts";
-import { parseScript, tokensOf } from "./statements.ts";
+import { kindOf, type ParsedStatement, parseScript, tokensOf } from "./statements.ts";
+import { scan } from "./tokens.ts";
+
+/** The comment with which goose, sql-migrate and dbmate start a direction's section of a file. */
+const SECTION = /^--\s*(?:\+goose\s+|\+migrate\s+|migrate:)(up|down)\b/i;
+const TRANSACTION_CONTROL =
+  /^(begin( deferred| immediate| exclusive)?|commit|end)( transaction( \S+)?)?$/;
 
 /** Statement that creates the table. */
 export const MIGRATIONS_SCHEMA = "CREATE TABLE _flaredb_migrations " +
@@ -19,7 +25,7 @@ export const APPLIED_MIGRATIONS_SQL = "SELECT name, checksum FROM _flaredb_migra
 
 /** Returns a checksum that ignores comments, spacing and line endings, which tools may change. */
 export function checksumOf(script: string): string {
-  const statements = parseScript(script.replaceAll("\r\n", "\n")).map(tokensOf);
+  const statements = parseScript(upSections(script.replaceAll("\r\n", "\n"))).map(tokensOf);
   return createHash("sha256").update(JSON.stringify(statements)).digest("hex").slice(0, 16);
 }
 
@@ -38,4 +44,28 @@ export function recordMigration(connection: DatabaseSync, name: string, script: 
       "changes in a new migration",
     FAILURE_CODES.MIGRATION_CHANGED,
   );
+}
+
+/**
+ * Returns the statements that a migration runs. It is atomic without its own BEGIN and COMMIT, and
+ * nobody would see the result of a pragma that only reads.
+ */
+export function statementsOf(script: string): ParsedStatement[] {
+  return parseScript(upSections(script)).filter((statement) => {
+    const { tokens } = statement;
+    if (tokens[0] === "pragma") return kindOf(statement) !== "query";
+    return !TRANSACTION_CONTROL.test(tokens.slice(0, 5).join(" "));
+  });
+}
+
+/** Removes the sections that undo a migration, which would otherwise drop what it has just created. */
+function upSections(script: string): string {
+  let [kept, start, isUp] = ["", 0, true];
+  for (const { token, index } of scan(script)) {
+    const direction = SECTION.exec(token)?.[1];
+    if (direction === undefined) continue;
+    if (isUp) kept += script.slice(start, index);
+    [start, isUp] = [index, direction.toLowerCase() === "up"];
+  }
+  return isUp ? kept + script.slice(start) : kept;
 }

@@ -8,14 +8,18 @@ import type { DatabaseSync, StatementSync } from "node:sqlite";
 import { EMPTY_BLOB } from "../../../base/sqlite.ts";
 import { type Failure, type SqlValue, StatementError } from "./model.ts";
 import { checkArgumentCount, parameterCount } from "./parameters.ts";
+import { metered } from "./size_limits.ts";
 import { type ParsedStatement, returnsData } from "./statements.ts";
-import { escapeResults, truncatesText, unescapeText } from "./text.ts";
+import { convertResults, escapeText, truncatesText, unescapeText } from "./text.ts";
 
 /**
  * Codes that depend only on statement and data: ERROR, LOCKED, TOOBIG, CONSTRAINT, MISMATCH, RANGE.
  * LOCKED is a conflict within the connection; one with another connection is BUSY.
  */
 const DETERMINISTIC_CODES = new Set([1, 6, 18, 19, 20, 25]);
+
+/** The code for an FTS5 index that disagrees with its rows, which SQL alone can cause. */
+export const SQLITE_CORRUPT_VTAB = 267;
 
 /** A prepared statement. It must be discarded after a schema change, which may change its columns. */
 export class Query {
@@ -24,13 +28,19 @@ export class Query {
   readonly #statement: StatementSync;
   readonly #isEscaped: boolean;
 
-  constructor(connection: DatabaseSync, parsed: ParsedStatement) {
+  /** @param isMetered Whether results count against the connection's `ResultBudget`. */
+  constructor(connection: DatabaseSync, parsed: ParsedStatement, isMetered = false) {
     this.#parameters = parameterCount(parsed);
     this.#statement = connection.prepare(parsed.sql);
     const columns = this.columns = Object.freeze(this.#statement.columns().map(({ name }) => name));
-    this.#isEscaped = columns.length > 0 && returnsData(parsed) && truncatesText();
-    if (this.#isEscaped) {
-      this.#statement = connection.prepare(escapeResults(connection, parsed, columns.length));
+    const hasData = columns.length > 0 && returnsData(parsed);
+    this.#isEscaped = hasData && truncatesText();
+    if (this.#isEscaped || (hasData && isMetered)) {
+      const sql = convertResults(connection, parsed, columns.length, (column) => {
+        const value = this.#isEscaped ? escapeText(column) : column;
+        return isMetered ? metered(column, value) : value;
+      });
+      this.#statement = connection.prepare(sql);
     }
     this.#statement.setReadBigInts(true);
     this.#statement.setReturnArrays(true);
@@ -57,7 +67,9 @@ export function toInteger(value: bigint): number | bigint {
 /** Returns an error that every member gets as a `Failure`. Rethrows any other. */
 export function toFailure(error: unknown): Failure {
   const { errcode = 0, message } = error as { errcode?: number; message: string };
-  if (error instanceof StatementError || DETERMINISTIC_CODES.has(errcode & 0xff)) {
+  const isDeterministic = DETERMINISTIC_CODES.has(errcode & 0xff) ||
+    errcode === SQLITE_CORRUPT_VTAB;
+  if (error instanceof StatementError || isDeterministic) {
     return { errcode, message };
   }
   throw error;

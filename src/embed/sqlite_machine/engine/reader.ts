@@ -5,10 +5,12 @@
  */
 
 import { DatabaseSync, type StatementSync } from "node:sqlite";
-import type { Outcome, Statement } from "./model.ts";
+import type { Outcome, Rows, Statement } from "./model.ts";
 import { Query, toFailure } from "./queries.ts";
+import { checkQuery } from "./restrictions.ts";
+import { limitValueSize } from "./size_limits.ts";
 import { StatementCache } from "./statement_cache.ts";
-import { checkQuery, parseStatement } from "./statements.ts";
+import { ignoredResult, parseStatement } from "./statements.ts";
 
 /** What a connection is opened with. */
 export interface ConnectionSettings {
@@ -20,7 +22,7 @@ export interface ConnectionSettings {
 /** A read-only connection. */
 export class Reader {
   readonly #connection: DatabaseSync;
-  readonly #queries: StatementCache<Query>;
+  readonly #queries: StatementCache<Query | Rows>;
   readonly #readSchemaVersion: StatementSync;
   #schemaVersion: unknown;
 
@@ -29,11 +31,12 @@ export class Reader {
       readOnly: true,
       enableDoubleQuotedStringLiterals: doubleQuotedStrings,
     });
+    limitValueSize(connection);
     this.#readSchemaVersion = connection.prepare("PRAGMA schema_version");
     this.#queries = new StatementCache((sql) => {
       const statement = parseStatement(sql);
       checkQuery(statement);
-      return new Query(connection, statement);
+      return ignoredResult(statement) ?? new Query(connection, statement);
     });
   }
 
@@ -58,6 +61,7 @@ export class Reader {
     return statements.map(({ sql, args }) => {
       try {
         const query = this.#queries.get(sql);
+        if (!(query instanceof Query)) return structuredClone(query);
         return { columns: query.columns, values: query.run(args), changes: 0, rowid: 0n };
       } catch (error) {
         return toFailure(error);

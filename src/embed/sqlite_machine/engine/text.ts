@@ -33,28 +33,30 @@ export function unescapeText(text: string): string {
 }
 
 /**
- * Rewrites a query or a write with RETURNING to escape its results. Each result expression is still
- * evaluated once, because SQLite does not flatten a subquery with OFFSET or without FROM.
+ * Rewrites a query or a write with RETURNING to convert its results. Each result expression is
+ * still evaluated once, because SQLite does not flatten a subquery with OFFSET or without FROM.
  *
  * @param width Number of the statement's result columns.
+ * @param convert Returns the expression that replaces a column.
  */
-export function escapeResults(
+export function convertResults(
   connection: DatabaseSync,
   statement: ParsedStatement,
   width: number,
+  convert: (column: string) => string,
 ): string {
   if (!isWrite(statement)) {
     const names = Array.from({ length: width }, (_, at) => `c${at}`);
-    return `WITH _flaredb_rows (${names}) AS (${statement.sql}) SELECT ${names.map(escapeText)} ` +
+    return `WITH _flaredb_rows (${names}) AS (${statement.sql}) SELECT ${names.map(convert)} ` +
       "FROM (SELECT * FROM _flaredb_rows LIMIT -1 OFFSET 0)";
   }
-  const { head, results } = splitReturning(statement);
+  const { head, results, tail } = splitReturning(statement);
   const all = connection.prepare(`${head} *`).columns().map(({ name }) => quote(name));
-  const escaped = results.flatMap((result) => {
-    if (result === "*") return all.map(escapeText);
+  const converted = results.flatMap((result) => {
+    if (result === "*") return all.map(convert);
     // The second column correlates the subquery, so that it is evaluated for every row.
     const row = `WITH _flaredb_row (c0, c1) AS (SELECT ${result}, ${all[0]})`;
-    return `(${row} SELECT ${escapeText("c0")} FROM _flaredb_row)`;
+    return `(${row} SELECT ${convert("c0")} FROM _flaredb_row)`;
   });
-  return `${head} ${escaped}`;
+  return `${head} ${converted} ${tail}`;
 }
