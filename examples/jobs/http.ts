@@ -1,26 +1,31 @@
 /** The HTTP API, which every replica serves. It has no authentication. */
 import { once } from "node:events";
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
-import { ApplyError, RequestError } from "@flaredb/raft";
-import { eventsAfter, jobsAfter, type Queue, type QueueNode } from "./queue.ts";
+import { RequestError } from "@flaredb/raft";
+import type { DrizzleDatabase } from "@flaredb/raft/drizzle";
+import { add, eventsAfter, jobsAfter } from "./queue.ts";
 
 const BODY_LENGTH_MAX = 100_000;
 
 class BadRequestError extends Error {}
 
-export function createApi(node: QueueNode, queue: Queue): Server {
+export function createApi(orm: DrizzleDatabase, migrated: Promise<unknown>): Server {
+  const { node } = orm.$client;
+
   async function route(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const { pathname, searchParams } = new URL(`http://jobs${request.url}`);
     const after = Number(request.headers["last-event-id"] ?? searchParams.get("after"));
     if (!Number.isSafeInteger(after)) throw new BadRequestError("after must be an integer");
+    if (pathname !== "/livez") await migrated;
     switch (`${request.method} ${pathname}`) {
       case "POST /jobs": {
-        const { result } = await node.propose({ type: "add", ...await readJob(request) });
-        return reply(response, 200, result);
+        const job = await readJob(request);
+        const { id, payload } = await add(orm, job);
+        if (payload === job.payload) return reply(response, 200, { id });
+        return reply(response, 409, { message: `the key ${job.key} has another payload` });
       }
       case "GET /jobs":
-        await node.read(); // waits until this replica has every acknowledged write
-        return reply(response, 200, jobsAfter(queue, after));
+        return reply(response, 200, await jobsAfter(orm, after));
       case "GET /events":
         return streamEvents(response, after);
       case "GET /livez":
@@ -41,9 +46,9 @@ export function createApi(node: QueueNode, queue: Queue): Server {
     const { signal } = disconnect;
     response.once("close", () => disconnect.abort());
     response.writeHead(200, { "content-type": "text/event-stream" }).flushHeaders();
-    const changes = node.changes({ signal });
+    const changes = orm.$client.with({ signal }).changes();
     for (;;) {
-      const page = eventsAfter(queue, after);
+      const page = await eventsAfter(orm, after);
       for (const { id, ...event } of page) {
         const hasRoom = response.write(`id: ${id}\ndata: ${JSON.stringify(event)}\n\n`);
         if (!hasRoom) await once(response, "drain", { signal });
@@ -62,10 +67,10 @@ export function createApi(node: QueueNode, queue: Queue): Server {
   );
 }
 
-function statusOf(error: unknown): number {
+function statusOf(error: Error): number {
   if (error instanceof BadRequestError || error instanceof SyntaxError) return 400;
-  if (error instanceof ApplyError) return 409;
-  return error instanceof RequestError ? 503 : 500; // 503: retry with the same key, on any replica
+  // 503: retry with the same key, on any replica. Drizzle wraps the error of a query.
+  return error instanceof RequestError || error.cause instanceof RequestError ? 503 : 500;
 }
 
 function reply(response: ServerResponse, status: number, body: unknown): void {

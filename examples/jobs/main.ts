@@ -1,10 +1,11 @@
 /** One replica of a job queue. `docs/library/embedding.md` builds and runs it step by step. */
 import process from "node:process";
 import { parseArgs } from "node:util";
-import { CertificateFiles, open } from "@flaredb/raft";
+import { CertificateFiles } from "@flaredb/raft";
+import { drizzle, migrate } from "@flaredb/raft/drizzle";
+import { openDatabase } from "@flaredb/raft/sqlite";
 import { adminPort } from "flaredb/admin";
 import { createApi } from "./http.ts";
-import { createQueue } from "./queue.ts";
 import { startTasks } from "./tasks.ts";
 
 const LOCAL_PEERS = "jobs-0=127.0.0.1:7000,jobs-1=127.0.0.1:7001,jobs-2=127.0.0.1:7002";
@@ -30,18 +31,16 @@ const certificates = certs === undefined ? undefined : new CertificateFiles({
   privateKey: `${certs}/node.key`,
 });
 
-// A container's first process ignores signals without a handler, and `open` may wait for long.
+// A container's first process ignores signals without a handler, and opening may wait for long.
 let stop: () => void = () => process.exit(0);
 for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => stop());
 
-const queue = createQueue({ data });
-const node = await open({
+const db = await openDatabase({
   id: name,
   cluster: "jobs",
   data,
   members: Object.fromEntries(flags.peers.split(",").map((peer) => peer.split("="))),
   autoJoin: true,
-  machine: queue,
   address: flags.address,
   listen: flags.listen,
   tls: certificates && { certificates },
@@ -49,13 +48,16 @@ const node = await open({
   admin: flags.admin === undefined ? undefined : adminPort({ address: flags.admin }),
   logger: { ...console, debug() {} },
 });
-stop = () => node.stop(); // hands over leadership first
+stop = () => db.close(); // hands over leadership first
 
-queue.migrate(node, { timeoutMs: Infinity }).catch((error) => console.error(error.message));
-startTasks(node, queue, flags.webhook);
+const orm = drizzle(db);
+const migrated = migrate(orm, { migrationsFolder: new URL("./drizzle", import.meta.url) });
 const { hostname, port } = new URL(`http://${flags.http}`);
-createApi(node, queue).listen(Number(port), hostname);
+createApi(orm, migrated).listen(Number(port), hostname);
+await migrated.then(() => startTasks(orm, flags.webhook)).catch((error) => {
+  if (error.code !== "STOPPED") throw error;
+});
 
-const error = await node.stopped;
+const error = await db.node.stopped;
 if (error !== undefined) console.error(`${error.code}: ${error.message}`);
 process.exit(error === undefined ? 0 : 1);

@@ -1,39 +1,60 @@
-/** The state machine, and the queries on a replica's own copy of the tables. */
-import type { NodeOf } from "@flaredb/raft";
-import { createOrm, readMigrations } from "@flaredb/raft/drizzle";
-import { SqliteMachine } from "@flaredb/raft/sqlite";
+/** The queue's operations. Each runs only on the replica that calls it. */
+import type { DrizzleDatabase } from "@flaredb/raft/drizzle";
 import { and, eq, gt, lte } from "drizzle-orm";
-import { apply } from "./commands.ts";
 import { events, jobs, outbox } from "./schema.ts";
 
-export function createQueue({ data }: { data: string }) {
-  const migrations = readMigrations(new URL("./drizzle", import.meta.url));
-  return new SqliteMachine({ path: `${data}/app.db`, ...migrations, apply });
-}
-export type Queue = ReturnType<typeof createQueue>;
-export type QueueNode = NodeOf<Queue>;
-
-const PAGE_ROWS = 1_000;
+const PAGE_ROWS = 100;
 const DELIVERIES_MAX = 16;
+const BACKOFF_MS_MAX = 60_000;
 
-const orm = createOrm();
+type NewJob = { key: string; payload: string; delayMs: number };
 
-// Naming the columns keeps the queries valid while a migration that adds one is pending.
-const job = { id: jobs.id, key: jobs.key, payload: jobs.payload, state: jobs.state };
-const event = { id: events.id, jobId: events.jobId, state: events.state };
+/** Schedules a job, and returns it. A retry with the same key returns the first job. */
+export const add = (orm: DrizzleDatabase, { key, payload, delayMs }: NewJob) =>
+  orm.transaction(async (tx) => {
+    const first = await tx.select().from(jobs).where(eq(jobs.key, key)).get();
+    if (first !== undefined) return first;
+    const [job] = await tx.insert(jobs)
+      .values({ key, payload, runAtMs: Date.now() + delayMs, state: "scheduled" }).returning();
+    await tx.insert(events).values({ jobId: job.id, state: "scheduled" });
+    return job;
+  });
 
-export const jobsAfter = ({ db }: Queue, id: number) =>
-  orm(db).select(job).from(jobs).where(gt(jobs.id, id)).orderBy(jobs.id).limit(PAGE_ROWS).all();
+/** Moves due jobs to the outbox. Each fires once, however many replicas call this. */
+export const fire = (orm: DrizzleDatabase) =>
+  orm.transaction(async (tx) => {
+    const isDue = and(eq(jobs.state, "scheduled"), lte(jobs.runAtMs, Date.now()));
+    const due = await tx.select().from(jobs).where(isDue).orderBy(jobs.runAtMs).limit(PAGE_ROWS);
+    for (const { id } of due) {
+      await tx.update(jobs).set({ state: "fired" }).where(eq(jobs.id, id));
+      await tx.insert(outbox).values({ jobId: id, sendAtMs: Date.now() });
+      await tx.insert(events).values({ jobId: id, state: "fired" });
+    }
+  });
 
-export const eventsAfter = ({ db }: Queue, id: number) =>
-  orm(db).select(event).from(events).where(gt(events.id, id)).orderBy(events.id)
-    .limit(PAGE_ROWS).all();
+/** Records a delivery attempt. After a failure, the job is sent again later. */
+export const settle = (orm: DrizzleDatabase, id: number, isDelivered: boolean) =>
+  orm.transaction(async (tx) => {
+    const [entry] = await tx.delete(outbox).where(eq(outbox.jobId, id)).returning();
+    if (entry === undefined) return; // another leader has delivered it
+    if (isDelivered) {
+      await tx.update(jobs).set({ state: "delivered" }).where(eq(jobs.id, id));
+      await tx.insert(events).values({ jobId: id, state: "delivered" });
+    } else {
+      const failures = entry.failures + 1;
+      const sendAtMs = Date.now() + Math.min(failures * 1_000, BACKOFF_MS_MAX);
+      await tx.insert(outbox).values({ jobId: id, failures, sendAtMs });
+    }
+  });
 
-export const hasDueJob = ({ db }: Queue) =>
-  orm(db).select(job).from(jobs)
-    .where(and(eq(jobs.state, "scheduled"), lte(jobs.runAtMs, Date.now()))).limit(1).all().length >
-    0;
+const summary = { id: jobs.id, key: jobs.key, payload: jobs.payload, state: jobs.state };
 
-export const jobsToSend = ({ db }: Queue) =>
-  orm(db).select(job).from(outbox).innerJoin(jobs, eq(jobs.id, outbox.jobId))
-    .where(lte(outbox.sendAtMs, Date.now())).orderBy(outbox.sendAtMs).limit(DELIVERIES_MAX).all();
+export const jobsAfter = (orm: DrizzleDatabase, id: number) =>
+  orm.select(summary).from(jobs).where(gt(jobs.id, id)).orderBy(jobs.id).limit(PAGE_ROWS);
+
+export const eventsAfter = (orm: DrizzleDatabase, id: number) =>
+  orm.select().from(events).where(gt(events.id, id)).orderBy(events.id).limit(PAGE_ROWS);
+
+export const jobsToSend = (orm: DrizzleDatabase) =>
+  orm.select(summary).from(outbox).innerJoin(jobs, eq(jobs.id, outbox.jobId))
+    .where(lte(outbox.sendAtMs, Date.now())).orderBy(outbox.sendAtMs).limit(DELIVERIES_MAX);

@@ -1,25 +1,26 @@
 /** The background work, which runs on the leader. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { hasDueJob, jobsToSend, type Queue, type QueueNode } from "./queue.ts";
+import type { DrizzleDatabase } from "@flaredb/raft/drizzle";
+import { fire, jobsToSend, settle } from "./queue.ts";
 
 const POLL_MS = 100;
 const WEBHOOK_TIMEOUT_MS = 10_000;
 
 /** Fires due jobs, and posts them to `webhook` at least once. Without one, prints them. */
-export function startTasks(node: QueueNode, queue: Queue, webhook?: string): void {
-  node.whileLeader(async ({ signal }) => {
-    for (;;) {
-      if (hasDueJob(queue)) await node.propose({ type: "fire" }, { signal });
+export function startTasks(orm: DrizzleDatabase, webhook?: string): void {
+  orm.$client.node.whileLeader(async ({ signal }) => {
+    while (!signal.aborted) {
+      await fire(orm);
       await sleep(POLL_MS, undefined, { signal });
     }
   });
 
-  node.whileLeader(async ({ signal }) => {
-    for (;;) {
-      const batch = jobsToSend(queue);
+  orm.$client.node.whileLeader(async ({ signal }) => {
+    while (!signal.aborted) {
+      const batch = await jobsToSend(orm);
       await Promise.all(batch.map(async ({ id, key, payload }) => {
         const isDelivered = await deliver(JSON.stringify({ id, key, payload }), signal);
-        await node.propose({ type: "settle", id, isDelivered }, { signal });
+        await settle(orm, id, isDelivered);
       }));
       if (batch.length === 0) await sleep(POLL_MS, undefined, { signal });
     }

@@ -33,6 +33,17 @@ integrationTest("the core example replicates two commands to three replicas", as
   ]);
 });
 
+integrationTest(
+  "the Kysely example creates its user once",
+  () =>
+    withSandbox(async ({ directory }) => {
+      for (let run = 0; run < 2; run++) {
+        const output = await outputOf("query_builders/kysely.ts", [directory]);
+        assert.deepEqual(output, ['[{"id":1,"name":"admin"}]']);
+      }
+    }),
+);
+
 test("examples import only the packages, built-ins, query builders and their own files", () => {
   for (const path of sourceFiles("examples")) {
     for (const [, specifier] of readSource(path).matchAll(/ from "([^"]+)";/g)) {

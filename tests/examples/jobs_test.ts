@@ -11,9 +11,11 @@ import { text } from "node:stream/consumers";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { createApi } from "../../examples/jobs/http.ts";
-import { createQueue } from "../../examples/jobs/queue.ts";
+import { add, fire, settle } from "../../examples/jobs/queue.ts";
 import { PROJECT_ROOT, readSource } from "../../scripts/project_files.ts";
-import { simulate, simulatedDurable } from "../../src/api/sim.ts";
+import { drizzle, migrate } from "../../src/api/drizzle.ts";
+import { sqlCluster } from "../embed/database/support.ts";
+import { withResource } from "../harness/with_resource.ts";
 import type { TestProcess } from "../harness/process.ts";
 import { withClient } from "../harness/process_cluster.ts";
 import { reservePorts } from "../harness/reserved_ports.ts";
@@ -37,13 +39,10 @@ const DELAY_MS = 300;
 type Job = { id: number; key: string; payload: string };
 type JobEvent = { id: number; jobId: number; state: string };
 
-/** Follows the guide's last two steps on a copy of the example, and returns its folder. */
+/** Follows the guide's upgrade on a copy of the example, and returns its folder. */
 function writeNextRelease(directory: string): string {
   const [example, next] = [join(PROJECT_ROOT, "examples/jobs"), join(directory, "next")];
   cpSync(example, next, { recursive: true });
-  for (const name of /cp -r (.+) v0`/.exec(GUIDE)![1].split(" ")) {
-    cpSync(join(example, name), join(next, "v0", name), { recursive: true });
-  }
   const edit = (name: string, change: (text: string) => string) =>
     writeFileSync(join(next, name), change(readFileSync(join(next, name), "utf8")));
   for (const hunk of /```diff\n([^]*?)```/.exec(GUIDE)![1].split(/^@@ /m).slice(1)) {
@@ -59,10 +58,10 @@ function writeNextRelease(directory: string): string {
   writeFileSync(join(next, "drizzle/0001_fired.sql"), MIGRATION);
   edit("drizzle/meta/_journal.json", (text) => {
     const { entries } = JSON.parse(text);
-    return JSON.stringify({ entries: [...entries, { idx: 1, tag: "0001_fired" }] });
+    return JSON.stringify({
+      entries: [...entries, { idx: 1, when: entries[0].when + 1, tag: "0001_fired" }],
+    });
   });
-  const [, rehearsal] = /```ts ignore\n(import { TestCluster }[^]*?)```/.exec(GUIDE)!;
-  writeFileSync(join(next, "rehearse.ts"), rehearsal);
   importByUrl(next);
   return next;
 }
@@ -168,7 +167,7 @@ async function follow(service: Service, events: JobEvent[], signal: AbortSignal)
   }
 }
 
-/** Keeps adding jobs, each twice, while the leader is killed and all replicas are upgraded. */
+/** Keeps adding jobs, each twice, while the leader is killed and replicas are upgraded and rolled back. */
 async function addJobsDuringFaults(
   service: Service,
   next: string,
@@ -205,9 +204,11 @@ async function addJobsDuringFaults(
     await progress("after the leader was killed");
     restart(leader);
     await service.call([leader], "/readyz");
-    for (const replica of REPLICAS) {
+    // The first replica migrates, and is rolled back once.
+    for (const [step, replica] of [0, 0, ...REPLICAS].entries()) {
       await service.stop(replica, "SIGTERM");
-      service.start(replica, join(next, "main.ts"));
+      if (step === 1) restart(replica);
+      else service.start(replica, join(next, "main.ts"));
       await service.call([replica], "/readyz");
       await progress(`after the upgrade of jobs-${replica}`);
     }
@@ -306,47 +307,39 @@ fullTest(
 );
 
 fullTest(
-  "the guide's upgrade rehearsal passes, and fails without the frozen commands",
-  () =>
-    withSandbox(async (sandbox) => {
-      const next = writeNextRelease(sandbox.directory);
-      const rehearse = () =>
-        sandbox.runProgram(process.execPath, [...RUN_FLAGS, join(next, "rehearse.ts")]);
-      const passed = await rehearse();
-      assert.equal(passed.code, 0, passed.stderr);
-      const queue = join(next, "queue.ts");
-      writeFileSync(queue, readFileSync(queue, "utf8").replace("./v0/commands", "./commands"));
-      assert.match((await rehearse()).stderr, /previous\[0\] does not fit schema version 0/);
+  "a job changes state once, although all replicas work on it",
+  async () =>
+    await withResource(await sqlCluster(), async ({ all, column }) => {
+      await Promise.all(
+        all().map(async (db) => {
+          const orm = drizzle(db);
+          await migrate(orm, { migrationsFolder: join(PROJECT_ROOT, "examples/jobs/drizzle") });
+          const { id } = await add(orm, { key: "a", payload: "mail", delayMs: 0 });
+          await fire(orm);
+          await settle(orm, id, true);
+        }),
+      );
+      assert.deepEqual(await column("SELECT state FROM events"), [
+        "scheduled",
+        "fired",
+        "delivered",
+      ]);
     }),
 );
-
-fullTest("the queue's replicas stay equal under simulated faults", async () => {
-  const queue = simulatedDurable({
-    machine: createQueue,
-    next: (random) =>
-      random.pick(
-        [
-          { type: "add", key: `${random.below(30)}`, payload: "mail", delayMs: random.below(500) },
-          { type: "fire" },
-          { type: "settle", id: random.below(20), isDelivered: random.hits(500) },
-        ] as const,
-      ),
-  });
-  for (let seed = 0; seed < 2; seed++) {
-    assert.equal((await simulate({ seed, steps: 500, ...queue })).violation, undefined);
-  }
-});
 
 test("the event stream pauses for a stalled client, and ends when it disconnects", async () => {
   const [port] = await reservePorts(1);
   const [offered, state] = [200, "".padEnd(1_000_000)];
   let pulled = 0;
   let following: AbortSignal | undefined;
-  const node = {
-    changes: ({ signal }: { signal: AbortSignal }) => (following = signal, [].keys()),
+  const db = {
+    migrate() {},
+    with: (
+      { signal }: { signal: AbortSignal },
+    ) => (following = signal, { changes: () => [].keys() }),
+    run: () => Promise.resolve({ values: pulled < offered ? [[++pulled, 1, state]] : [] }),
   };
-  const raw = () => ({ columns: [], rows: pulled < offered ? [[++pulled, 1, state]] : [] });
-  const server = createApi(node as never, { db: { raw } } as never).listen(port, "127.0.0.1");
+  const server = createApi(drizzle(db as never), Promise.resolve()).listen(port, "127.0.0.1");
   await once(server, "listening");
   const client = connect(port, "127.0.0.1").pause();
   try {
