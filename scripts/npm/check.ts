@@ -15,14 +15,17 @@ import { createInterface } from "node:readline";
 import { reservePorts } from "../../tests/harness/reserved_ports.ts";
 import {
   builtFile,
-  DRIZZLE_ENTRY_POINT,
   entryPoints,
   packages,
   projectManifest,
+  QUERY_BUILDER_ENTRY_POINTS,
+  QUERY_BUILDERS,
 } from "./manifest.ts";
+import { DRIZZLE_PROGRAMS } from "./drizzle_consumer.ts";
 import { measureCore } from "./size.ts";
 import {
   compileConsumer,
+  compileProgram,
   STORE,
   STORE_LINE,
   THREE_NODES_LINES,
@@ -69,7 +72,9 @@ export async function checkPackages(directory: string): Promise<void> {
     // The library must work without the server and its dependencies.
     await run(node, ["--input-type=module", "-e", importsOfLibrary()], { cwd: consumer });
     await install(consumer, server);
-    await install(consumer, `drizzle-orm@${projectManifest().peerDependencies["drizzle-orm"]}`);
+    for (const name of QUERY_BUILDERS) {
+      await install(consumer, `${name}@${projectManifest().peerDependencies[name]}`);
+    }
     for (const resolution of ["bundler", "nodenext"] as const) {
       const errors = compileConsumer(consumer, resolution);
       if (errors.length > 0) throw new Error(`under ${resolution}:\n${errors.join("\n")}`);
@@ -79,6 +84,7 @@ export async function checkPackages(directory: string): Promise<void> {
       await embed(consumer, runtime);
       await serve(consumer, runtime);
     }
+    await queryBuilders(consumer, node);
     await dev(consumer, node);
     const { line, problem } = measureCore();
     if (problem !== undefined) throw new Error(problem);
@@ -110,8 +116,22 @@ async function install(consumer: string, tarball: string): Promise<number> {
 }
 
 function importsOfLibrary(): string {
-  return entryPoints(packages()[0]).filter(([specifier]) => specifier !== DRIZZLE_ENTRY_POINT)
+  return entryPoints(packages()[0]).filter(([specifier]) =>
+    !QUERY_BUILDER_ENTRY_POINTS.includes(specifier)
+  )
     .map(([specifier]) => `import "${specifier}";`).join("");
+}
+
+async function queryBuilders(consumer: string, node: string): Promise<void> {
+  await run(node, ["query_builders/kysely.js", "data-kysely"], { cwd: consumer });
+  reportPassed("Kysely migrates and commits");
+  for (const { version, text } of DRIZZLE_PROGRAMS) {
+    await install(consumer, `drizzle-orm@${version}`);
+    const errors = compileProgram(consumer, "drizzle.ts", text);
+    if (errors.length > 0) throw new Error(`with Drizzle ${version}:\n${errors.join("\n")}`);
+    await run(node, ["drizzle.js", `data-${version}`], { cwd: consumer });
+    reportPassed(`Drizzle ${version} compiles and runs`);
+  }
 }
 
 async function serve(consumer: string, runtime: Runtime): Promise<void> {

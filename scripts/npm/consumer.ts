@@ -9,7 +9,7 @@ import { copyFileSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import ts from "typescript";
 import { PROJECT_ROOT } from "../project_files.ts";
-import { DRIZZLE_ENTRY_POINT, entryPoints, packages } from "./manifest.ts";
+import { entryPoints, packages, QUERY_BUILDER_ENTRY_POINTS, QUERY_BUILDERS } from "./manifest.ts";
 
 /** Examples that import the package by name, relative to `examples/`. */
 export const EXAMPLES: readonly string[] = [
@@ -17,12 +17,12 @@ export const EXAMPLES: readonly string[] = [
   "core.ts",
   "custom_storage/journal_storage.ts",
   "embed.ts",
-  "jobs/commands.ts",
   "jobs/http.ts",
   "jobs/main.ts",
   "jobs/queue.ts",
   "jobs/schema.ts",
   "jobs/tasks.ts",
+  "query_builders/kysely.ts",
 ];
 
 /** Program that runs three nodes in one process, at the addresses in its arguments. */
@@ -89,7 +89,7 @@ export function writeConsumer(directory: string): void {
 
 function allSubpaths(): string {
   const specifiers = packages().flatMap((it) => entryPoints(it)).map(([specifier]) => specifier)
-    .filter((specifier) => specifier !== DRIZZLE_ENTRY_POINT);
+    .filter((specifier) => !QUERY_BUILDER_ENTRY_POINTS.includes(specifier));
   const lines = specifiers.map((specifier, index) =>
     `import * as module${index} from "${specifier}";`
   );
@@ -98,7 +98,7 @@ function allSubpaths(): string {
 }
 
 /**
- * Symlinks the built packages and Drizzle into the sample project. `built` must be under this
+ * Symlinks the built packages and peers into the sample project. `built` must be under this
  * repository's `node_modules`, so that its dependencies resolve.
  */
 export function linkPackages(directory: string, built: string): void {
@@ -107,8 +107,13 @@ export function linkPackages(directory: string, built: string): void {
     mkdirSync(dirname(path), { recursive: true });
     symlinkSync(join(built, it.directory), path, "dir");
   }
-  const drizzle = "node_modules/drizzle-orm";
-  symlinkSync(join(PROJECT_ROOT, drizzle), join(directory, drizzle), "dir");
+  for (const name of QUERY_BUILDERS) {
+    symlinkSync(
+      join(PROJECT_ROOT, "node_modules", name),
+      join(directory, "node_modules", name),
+      "dir",
+    );
+  }
 }
 
 /** TypeScript `moduleResolution` setting. */
@@ -138,6 +143,17 @@ export function compileConsumer(directory: string, resolution: Resolution): stri
       skipDefaultLibCheck: true,
     }),
   ];
+}
+
+/** Compiles the examples with one more program, and returns the errors. */
+export function compileProgram(directory: string, name: string, text: string): string[] {
+  writeFileSync(join(directory, name), text);
+  const options = {
+    types: ["node"],
+    typeRoots: [join(PROJECT_ROOT, "node_modules/@types")],
+    skipLibCheck: true,
+  };
+  return errorsOf(directory, [name, ...EXAMPLES], "nodenext", options);
 }
 
 function errorsOf(

@@ -39,11 +39,14 @@ export const SERVER_TREE = "src/server/";
 
 const LIBRARY_DEPENDENCIES = ["@grpc/grpc-js", "asn1js", "protobufjs", "tinyqueue"];
 
-/** The library's optional peer dependency. The others are the server's. */
-const DRIZZLE = "drizzle-orm";
+/** The library's optional peer dependencies. The others are the server's. */
+export const QUERY_BUILDERS: readonly string[] = ["drizzle-orm", "kysely"];
 
-/** The only entry point that needs an optional peer dependency to load. */
-export const DRIZZLE_ENTRY_POINT = "@flaredb/raft/drizzle";
+/** The only entry points that need an optional peer dependency to load. */
+export const QUERY_BUILDER_ENTRY_POINTS: readonly string[] = [
+  "@flaredb/raft/drizzle",
+  "@flaredb/raft/kysely",
+];
 
 /** The server also imports the library's other dependencies itself. */
 const SIMULATOR_DEPENDENCY = "tinyqueue";
@@ -82,7 +85,7 @@ export function packages(): readonly [library: Package, server: Package] {
       "./internal/client": "./src/api/internal_client.ts",
     },
     dependencies: dependencies((name) => LIBRARY_DEPENDENCIES.includes(name)),
-    ...peers((name) => name === DRIZZLE),
+    ...peers((name) => QUERY_BUILDERS.includes(name)),
   }, {
     directory: "flaredb",
     name: "flaredb",
@@ -96,7 +99,7 @@ export function packages(): readonly [library: Package, server: Package] {
     ),
     bin,
     dependencies: { [name]: version, ...dependencies((name) => name !== SIMULATOR_DEPENDENCY) },
-    ...peers((name) => name !== DRIZZLE),
+    ...peers((name) => !QUERY_BUILDERS.includes(name)),
   }];
 }
 
