@@ -47,6 +47,8 @@ export interface Versions {
   readonly libraryVersion: number;
   /** The state machine's build, or the empty string. Agreed only while equal on all members. */
   readonly build: string;
+  /** Other agreed builds that the member can work with. */
+  readonly compatibleBuilds?: readonly string[];
   /** Whether the member holds back changes of the agreed versions. */
   readonly isHeld: boolean;
 }

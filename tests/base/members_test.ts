@@ -22,7 +22,13 @@ function received(members: Uint8Array | undefined) {
 }
 
 test("every field of a member list survives the wire", () => {
-  const versions = { version: 1, libraryVersion: 3, build: "b", isHeld: true };
+  const versions = {
+    version: 1,
+    libraryVersion: 3,
+    build: "b",
+    compatibleBuilds: ["a"],
+    isHeld: true,
+  };
   const list: Required<MemberList> = {
     records: [
       { peerId: 1, nodeId: 2, address: "a:1", clientAddress: "https://a:2", name: "ü", versions },

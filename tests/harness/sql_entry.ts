@@ -17,6 +17,5 @@ export function sqlEntry(...statements: [sql: string, ...args: SqlValue[]][]): E
     doubleQuotedStrings: false,
     allowsRecursion: false,
     build: BUILD,
-    adoptsBuild: false,
   };
 }

@@ -11,7 +11,6 @@ import {
   type MachineObserver,
   type Verdict,
 } from "../sqlite_machine/mod.ts";
-import { adoptBuild } from "./builds.ts";
 import type { Host } from "./host.ts";
 import { Proposer } from "./proposer.ts";
 import { Scheduler } from "./scheduler.ts";
@@ -23,14 +22,12 @@ export class Member implements MachineObserver {
   readonly proposer: Proposer;
   readonly turns: Turns;
   readonly scheduler: Scheduler;
-  readonly #stopAdopting: () => void;
 
   constructor(host: Host) {
     this.host = host;
     this.proposer = new Proposer(host);
     this.turns = new Turns(host.node.nodeId, host.clock);
     this.scheduler = new Scheduler(host, this.proposer, this.turns);
-    this.#stopAdopting = adoptBuild(host, this.proposer);
   }
 
   applied(entry: Entry, verdict: Verdict): void {
@@ -46,7 +43,6 @@ export class Member implements MachineObserver {
   }
 
   closed(): void {
-    this.#stopAdopting();
     this.scheduler.close();
     this.turns.close();
     this.proposer.close();

@@ -10,7 +10,7 @@ import { SHARED_OPTIONS } from "../../node/contract/options.ts";
 import { ConfigError, type OptionTable } from "../../raft/mod.ts";
 import { MemoryNetwork } from "../../transport/mod.ts";
 import { open, type OpenNodeOptions, StoredIdentity } from "../open/mod.ts";
-import { SqliteMachine, type SqliteMachineOptions } from "../sqlite_machine/mod.ts";
+import { SqliteMachine, type SqliteMachineOptions, STANDALONE } from "../sqlite_machine/mod.ts";
 import { Database } from "./database.ts";
 
 /** Name of the database file in the data directory. */
@@ -102,7 +102,12 @@ export async function openDatabase(options: OpenDatabaseOptions): Promise<Databa
   const node = await open({
     ...nodeOptions,
     limits: { ...options.limits, commandBytesMax },
-    machine: new SqliteMachine({ path, doubleQuotedStrings, compatibleBuilds }),
+    machine: new SqliteMachine({
+      path,
+      doubleQuotedStrings,
+      compatibleBuilds,
+      ...given.members === undefined && { [STANDALONE]: true },
+    }),
   });
   return Database.of(node);
 }

@@ -72,7 +72,7 @@ export class Proposer {
   }
 
   /** Sends an entry without statements, which is harmless to lose. Returns whether it was applied. */
-  announce(fields: { turn?: TurnNotice; adoptsBuild?: boolean }): Promise<boolean> {
+  announce(fields: { turn?: TurnNotice }): Promise<boolean> {
     const { node, regionId } = this.#host;
     const entry = this.#complete({ id: "", kind: "batch", statements: [], ...fields }, {});
     return node.propose(entry, { regionId, timeoutMs: ATTEMPT_MS }).then(() => true, () => false);
@@ -100,7 +100,6 @@ export class Proposer {
       doubleQuotedStrings: machine.settings.doubleQuotedStrings,
       allowsRecursion: options.recursiveWrites ?? draft.kind === "migrations",
       build: machine.build,
-      adoptsBuild: draft.adoptsBuild ?? false,
       follows: draft.follows,
       turn: draft.turn,
     };

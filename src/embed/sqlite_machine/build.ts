@@ -11,8 +11,8 @@ import { limitValueSize } from "./engine/size_limits.ts";
 /** Compile options that describe the platform and do not affect SQL. */
 const PLATFORM_OPTION = /^(COMPILER|MUTEX_|ATOMIC_|HAVE_|MAX_MMAP_SIZE)/;
 
-/** Statements that reveal the settings a driver makes when it opens a connection. */
-const SETTING_PROBES = [
+/** Statements that reveal the settings a driver makes, and how it converts values. */
+const DRIVER_PROBES = [
   // Defensive mode ignores this assignment.
   "PRAGMA schema_version = 1",
   "PRAGMA schema_version",
@@ -21,10 +21,14 @@ const SETTING_PROBES = [
   "PRAGMA trusted_schema",
   "PRAGMA recursive_triggers",
   "PRAGMA legacy_alter_table",
+  // If the driver truncates this text, queries are rewritten, which can change their plans.
+  "SELECT char(97, 0, 98)",
+  // Transactions hash decoded text: invalid, truncated and surrogate UTF-8, and a byte order mark.
+  ...["61ff62", "61e282", "eda080", "efbbbf61"].map((hex) => `SELECT CAST(x'${hex}' AS TEXT)`),
 ];
 
 /**
- * Returns the SQLite version and a fingerprint of its compile options and the driver's settings.
+ * Returns the SQLite version and a fingerprint of its compile options and the driver's behavior.
  *
  * @param database A new in-memory database, which this function closes.
  */
@@ -32,7 +36,7 @@ export function localBuild(database: DatabaseSync = new DatabaseSync(":memory:")
   const values = (sql: string) => database.prepare(sql).all().flatMap(Object.values);
   try {
     const options = values("PRAGMA compile_options").filter((name) => !PLATFORM_OPTION.test(name));
-    const settings = SETTING_PROBES.map((sql) => {
+    const settings = DRIVER_PROBES.map((sql) => {
       try {
         return values(sql);
       } catch {
@@ -41,7 +45,7 @@ export function localBuild(database: DatabaseSync = new DatabaseSync(":memory:")
     });
     if (!limitValueSize(database)) settings.push(["no limits"]);
     const [version] = values("SELECT sqlite_version()");
-    const hash = createHash("sha256").update([options, settings].join()).digest("hex");
+    const hash = createHash("sha256").update(JSON.stringify([options, settings])).digest("hex");
     return `${version}-${hash.slice(0, 8)}`;
   } finally {
     database.close();

@@ -28,11 +28,10 @@ export interface Entry extends Write {
   readonly term: number;
   readonly doubleQuotedStrings: boolean;
   readonly build: string;
-  readonly adoptsBuild: boolean;
   readonly turn?: TurnNotice | undefined;
 }
 
-/** Returns whether an encoded entry has statements, rather than only a turn or a build. */
+/** Returns whether an encoded entry has statements, rather than only a turn. */
 export function hasStatements(bytes: Uint8Array): boolean {
   return (bytes[0] & NO_STATEMENTS) === 0;
 }
@@ -92,7 +91,6 @@ function decode(bytes: Uint8Array): Entry {
     doubleQuotedStrings: (flags & DOUBLE_QUOTED_STRINGS) !== 0,
     allowsRecursion: message.allowsRecursion,
     build: message.build,
-    adoptsBuild: message.adoptsBuild,
     follows: message.follows,
     turn: message.turn,
   };

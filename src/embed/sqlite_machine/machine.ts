@@ -32,17 +32,11 @@ import { DatabaseFile, removeDatabase, writeSnapshot } from "./file/database_fil
 import { contentOf, digestOf } from "./digest.ts";
 import { Executor } from "./engine/executor.ts";
 import { type Metadata, METADATA_SCHEMA, MetadataTables } from "./engine/metadata.ts";
-import {
-  CONFLICT,
-  FAILURE_CODES,
-  isFailure,
-  type Outcome,
-  type Statement,
-  type Verdict,
-} from "./engine/model.ts";
+import type { Outcome, Statement, Verdict } from "./engine/model.ts";
 import type { ConnectionSettings } from "./engine/reader.ts";
 import { type Entry, ENTRY_CODEC, hasStatements, needsThread } from "./entries.ts";
 import { forgetForeignWrites, markerOf } from "./file/foreign_writes.ts";
+import { Judge } from "./judge.ts";
 import { Maintenance } from "./maintenance.ts";
 import { Readers, type ReadView } from "./readers.ts";
 import { RESULT_CODEC, resultOf } from "./results.ts";
@@ -62,8 +56,9 @@ export interface SqliteMachineOptions {
    */
   readonly doubleQuotedStrings?: boolean | undefined;
   /**
-   * Other values of `SqliteMachine.build` that the cluster may use, for a runtime upgrade. Members
-   * diverge if the application's writes behave differently on these builds.
+   * For a runtime upgrade, the old and the new value of `SqliteMachine.build`. Set it on all members
+   * before the first is upgraded. Members diverge if the application's writes behave differently on
+   * these builds. Transactions conflict more often until it is removed.
    *
    * @default []
    */
@@ -89,13 +84,14 @@ interface OpenDatabase {
   readonly maintenance: Maintenance;
 }
 
+/** Marks the options of a database that has no other members, and so can change its build freely. */
+export const STANDALONE: symbol = Symbol("standalone");
+
 const OPTION_NAMES: OptionNames<SqliteMachineOptions> = {
   path: true,
   doubleQuotedStrings: true,
   compatibleBuilds: true,
 };
-
-const NOTHING_CHANGED: Verdict = { outcomes: [], tables: [] };
 
 /**
  * The state machine of a replicated SQL database. `openDatabase` creates one for you. Create it
@@ -119,8 +115,8 @@ export class SqliteMachine implements DurableStateMachine<unknown, unknown> {
   readonly build: string = localBuild();
   /** Description for backups and offline tools. */
   readonly descriptor: MachineDescriptor;
-  /** Names `build` during a runtime upgrade. Read by the node. */
-  readonly release: { readonly build: string };
+  /** The builds that this member can work with. Read by the node. */
+  readonly release: { readonly build: string; readonly compatibleBuilds: readonly string[] };
   /** Format of `digestChunks`, which is the same in all application versions. */
   readonly digestFormat: string = "sqlite 1";
   /** Codec for log entries. */
@@ -133,7 +129,7 @@ export class SqliteMachine implements DurableStateMachine<unknown, unknown> {
   observer: MachineObserver | undefined;
 
   readonly #path: string;
-  readonly #compatibleBuilds: readonly string[];
+  readonly #judge: Judge;
   readonly #lock: Connection;
   readonly #slow = new SlowStatements(() => this.#host);
   #host: MachineHost | undefined;
@@ -149,17 +145,20 @@ export class SqliteMachine implements DurableStateMachine<unknown, unknown> {
    * Opens the database, or creates an empty one.
    *
    * @throws ConfigError if an option is invalid.
-   * @throws StateMachineError if the database is in use or unreadable, or has another SQLite build.
+   * @throws StateMachineError if the database is in use or unreadable.
    */
   constructor(options: SqliteMachineOptions) {
     checkOptionNames(options, OPTION_NAMES);
     checkOptions(options);
     const { doubleQuotedStrings = false, compatibleBuilds = [] } = options;
+    const isStandalone = STANDALONE in options;
     const path = this.#path = resolve(options.path);
     this.settings = { path, doubleQuotedStrings };
     this.descriptor = { format: "sqlite", path };
-    this.#compatibleBuilds = compatibleBuilds;
-    this.release = { build: compatibleBuilds.length > 0 ? this.build : "" };
+    this.release = isStandalone
+      ? { build: "", compatibleBuilds: [] }
+      : { build: this.build, compatibleBuilds: [...compatibleBuilds] };
+    this.#judge = new Judge(this, isStandalone);
     makePrivateDirectory(dirname(path));
     this.#lock = connect(`${path}-lock`);
     try {
@@ -168,7 +167,6 @@ export class SqliteMachine implements DurableStateMachine<unknown, unknown> {
       removeDatabase(`${path}-restore`);
       if (!existsSync(path)) forgetForeignWrites(path);
       this.#open();
-      this.#checkCompatible(this.#metadata);
       this.#reindex();
     } catch (cause) {
       this.#closeDatabase();
@@ -279,8 +277,12 @@ export class SqliteMachine implements DurableStateMachine<unknown, unknown> {
       const executor = writer.take();
       executor.begin();
       const verdicts = entries.map((entry, at) =>
-        this.#prejudge(commands[at], entry, next) ??
-          record(entry, this.#slow.time(entry.statements, () => executor.apply(entry)), next)
+        this.#judge.before(commands[at], entry, next) ??
+          this.#judge.after(
+            entry,
+            this.#slow.time(entry.statements, () => executor.apply(entry)),
+            next,
+          )
       );
       const results = verdicts.map(resultOf);
       file.foreignWrites.own(() => executor.commit(next, batch.sessionChanges?.(results)));
@@ -502,7 +504,6 @@ export class SqliteMachine implements DurableStateMachine<unknown, unknown> {
     try {
       const tables = new MetadataTables(file.writer);
       const metadata = tables.load();
-      this.#checkCompatible(metadata);
       file.foreignWrites.own(() => tables.save({ ...metadata, lastApplied }));
       if (!file.checkpoint("TRUNCATE")) throw new StateMachineError(`${path} is in use`);
     } finally {
@@ -517,8 +518,8 @@ export class SqliteMachine implements DurableStateMachine<unknown, unknown> {
     const { doubleQuotedStrings } = entry;
     const { call, end } = await writer.beginInBackground({ path: this.#path, doubleQuotedStrings });
     try {
-      const verdict = this.#prejudge(batch.commands[0], entry, next) ??
-        record(entry, await call("apply", entry), next);
+      const verdict = this.#judge.before(batch.commands[0], entry, next) ??
+        this.#judge.after(entry, await call("apply", entry), next);
       const results = [resultOf(verdict)];
       const commit = () => call("commit", next, batch.sessionChanges?.(results));
       await readers.during(() => file.foreignWrites.ownInBackground(commit));
@@ -530,30 +531,6 @@ export class SqliteMachine implements DurableStateMachine<unknown, unknown> {
     }
   }
 
-  /** Updates the metadata for an entry. Returns its verdict if that does not depend on its SQL. */
-  #prejudge(command: LogCommand, entry: Entry, next: Metadata): Verdict | undefined {
-    next.timeMs = command.timeMs;
-    if (entry.adoptsBuild || next.build === undefined) {
-      next.build = entry.build;
-      this.#checkCompatible(next);
-    }
-    if (entry.statements.length === 0) return NOTHING_CHANGED;
-    if (entry.term !== 0 && entry.term !== command.term) {
-      const message = `the write requires term ${entry.term}, but the term is ${command.term}`;
-      return { errcode: FAILURE_CODES.FENCED, message };
-    }
-    if (entry.kind !== "transaction") return undefined;
-    if (entry.follows !== undefined) return entry.follows === next.lastWrite ? undefined : CONFLICT;
-    if (entry.build !== next.build) return CONFLICT;
-    if (entry.build === this.build) return undefined;
-    // Builds differ in row order and number formatting, so this one could reach another verdict.
-    throw new StateMachineError(
-      `the transaction at index ${command.index} can be validated only by SQLite build ` +
-        `${entry.build}: start this member on its previous runtime, and set compatibleBuilds on ` +
-        "all members before you upgrade the first one",
-    );
-  }
-
   #committed(next: Metadata, entries: readonly Entry[], verdicts: readonly Verdict[]): void {
     this.#metadata = next;
     // On modified data, a verdict may differ from the cluster's.
@@ -562,26 +539,11 @@ export class SqliteMachine implements DurableStateMachine<unknown, unknown> {
     }
     this.#live.maintenance.committed();
   }
-
-  /** Throws if this member could apply statements differently from the rest of the cluster. */
-  #checkCompatible({ build = this.build }: Metadata): void {
-    if (build === this.build || this.#compatibleBuilds.includes(build)) return;
-    throw new StateMachineError(
-      `the cluster uses SQLite build ${build}, but this runtime has ${this.build}: run the ` +
-        `same runtime version on all members, or add "${build}" to compatibleBuilds to upgrade`,
-    );
-  }
 }
 
 function entryOf({ bytes, index, timeMs }: LogCommand): Entry {
   const entry = decodeCommand(ENTRY_CODEC, bytes, index);
   return entry.timeMs === 0 ? Object.assign(entry, { timeMs }) : entry;
-}
-
-/** Records an entry that took effect as the last write. */
-function record(entry: Entry, verdict: Verdict, next: Metadata): Verdict {
-  if (!isFailure(verdict)) next.lastWrite = entry.id;
-  return verdict;
 }
 
 function checkOptions(options: SqliteMachineOptions): void {

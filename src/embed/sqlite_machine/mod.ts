@@ -29,7 +29,12 @@ export { checkReplicated } from "./engine/restrictions.ts";
 export { StatementCache } from "./engine/statement_cache.ts";
 export { kindOf, parseStatement, type StatementKind } from "./engine/statements.ts";
 export type { Entry, TurnNotice } from "./entries.ts";
-export { type MachineObserver, SqliteMachine, type SqliteMachineOptions } from "./machine.ts";
+export {
+  type MachineObserver,
+  SqliteMachine,
+  type SqliteMachineOptions,
+  STANDALONE,
+} from "./machine.ts";
 export type { ReadView } from "./readers.ts";
 export type { ChangedTableNames } from "./results.ts";
 export type { Speculation } from "./writer.ts";

@@ -5,6 +5,7 @@
  */
 
 import type { MemberList, Versions } from "../../base/members.ts";
+import { majorityOf } from "../../raft/mod.ts";
 import { VersionError } from "../contract/errors.ts";
 
 /** The versions of a member that sets none, and of a region that has agreed on none. */
@@ -12,6 +13,7 @@ export const NO_VERSIONS: Versions = Object.freeze({
   version: 0,
   libraryVersion: 0,
   build: "",
+  compatibleBuilds: [],
   isHeld: false,
 });
 
@@ -29,13 +31,30 @@ export function agreedVersions({ upgrades }: MemberList, index = Infinity): Vers
 
 /** Returns whether two values are equal in all fields. */
 export function isSame(a: Versions, b: Versions): boolean {
-  return supports(a, b) && supports(b, a) && a.build === b.build && a.isHeld === b.isHeld;
+  return supports(a, b) && supports(b, a) && a.build === b.build && a.isHeld === b.isHeld &&
+    String(a.compatibleBuilds ?? []) === String(b.compatibleBuilds ?? []);
 }
 
 /** Returns whether a member can apply the entries of a region at the `agreed` versions. */
 export function supports(member: Versions, agreed: Versions): boolean {
   return member.version >= agreed.version &&
     member.libraryVersion >= agreed.libraryVersion;
+}
+
+/** Returns whether a member can work in a region whose agreed build is `agreed`. */
+function acceptsBuild({ build, compatibleBuilds = [] }: Versions, agreed: string): boolean {
+  return agreed === "" || build === "" || build === agreed || compatibleBuilds.includes(agreed);
+}
+
+/**
+ * Returns the build for a region that has none: of those that `members` run, the one that most of
+ * them accept. Undefined unless those are a majority of `size`, because the others will stop.
+ */
+export function firstBuild(members: readonly Versions[], size: number): string | undefined {
+  const votes = (build: string) => members.filter((it) => acceptsBuild(it, build)).length;
+  const [best = ""] = members.map(({ build }) => build).filter((build) => build !== "")
+    .sort().sort((a, b) => votes(b) - votes(a));
+  return votes(best) >= majorityOf(size) ? best : undefined;
 }
 
 /** Returns the versions that all of `members` support. */
@@ -45,6 +64,7 @@ export function commonVersions(members: readonly Versions[]): Versions {
     version: Math.min(...members.map(({ version }) => version)),
     libraryVersion: Math.min(...members.map(({ libraryVersion }) => libraryVersion)),
     build: members.every((member) => member.build === build) ? build : "",
+    compatibleBuilds: [],
     isHeld: false,
   };
 }
@@ -53,7 +73,10 @@ export function commonVersions(members: readonly Versions[]): Versions {
 export function nextVersions(agreed: Versions, members: readonly Versions[]): Versions | undefined {
   if (members.some(({ isHeld }) => isHeld)) return undefined;
   const common = commonVersions(members);
-  return supports(common, agreed) && !isSame(common, agreed) ? common : undefined;
+  // If mixed builds cleared the agreed one, a member with any third build would be accepted.
+  const build = common.build || agreed.build || (firstBuild(members, members.length) ?? "");
+  const next = { ...common, build };
+  return supports(next, agreed) && !isSame(next, agreed) ? next : undefined;
 }
 
 /** Returns whether a member has no state machine build, and all its versions are 0. */
@@ -61,9 +84,15 @@ export function isUnversioned(member: Versions): boolean {
   return isSame({ ...member, isHeld: false }, NO_VERSIONS);
 }
 
-/** Returns the error that stops a member that is too old for a member list's versions. */
+/** Returns the error that stops a member that lacks a member list's versions or build. */
 export function tooOldError(own: Versions, list: MemberList | undefined): VersionError | undefined {
   const agreed = list === undefined ? NO_VERSIONS : agreedVersions(list);
+  if (!acceptsBuild(own, agreed.build)) {
+    return new VersionError(
+      `the cluster uses build ${agreed.build}, but this member has ${own.build}: run the same ` +
+        "runtime version on all members or, to upgrade, list both in compatibleBuilds on all members",
+    );
+  }
   const key = NUMBERS.find((key) => own[key] < agreed[key]);
   return key && new VersionError(
     `the cluster is at ${NAMES[key]} ${agreed[key]}, but this member supports only ${own[key]}: ` +

@@ -209,11 +209,15 @@ export interface DurableStateMachine<Command = unknown, Result = unknown> extend
    */
   readonly resultCodec?: Codec<Result> | undefined;
   /**
-   * The name of the state machine's build, which the member publishes to the others.
-   * `NodeStatus.machineRelease` has the agreed value.
+   * The name of the build that computes this member's results. A region starts with a build that a
+   * majority accepts, and changes it once all members have another. A member stops with
+   * `VersionError` unless the agreed build, `NodeStatus.machineRelease`, is its own or one of its
+   * `compatibleBuilds`. An empty name accepts any build.
    * @default { build: "" }
    */
-  readonly release?: { readonly build: string } | undefined;
+  readonly release?:
+    | { readonly build: string; readonly compatibleBuilds?: readonly string[] }
+    | undefined;
   /**
    * Description for backups and offline tools.
    * @default { format: "custom" }

@@ -118,7 +118,7 @@ export interface PeerStatus {
   readonly version: number;
   /** The region's agreed application version, as far as this member has applied the log. */
   readonly clusterVersion: number;
-  /** The agreed `DurableStateMachine.release`. `build` is empty unless all members have the same. */
+  /** The agreed `DurableStateMachine.release`. `build` is empty until there is one. */
   readonly machineRelease: { readonly build: string };
   /**
    * The lowest `version` and library version (see `docs/reference/formats.md`) to which this member

@@ -62,6 +62,7 @@ export async function hostRegion(
     version: options.version ?? 0,
     libraryVersion: LIBRARY_VERSION,
     build: stateMachine.release?.build ?? "",
+    compatibleBuilds: stateMachine.release?.compatibleBuilds ?? [],
     isHeld: options.holdVersion ?? false,
   };
   // Check before recovery, or the state machine could misread a snapshot that a newer version

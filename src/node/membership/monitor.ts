@@ -203,8 +203,10 @@ export class MemberMonitor {
       [peerId, await query(peerId)] as const
     );
     const reports = new Map(await Promise.all(queries));
+    const warn = (text: string) =>
+      this.#deps.notifier.warnOnce(`build ${regionId}`, text, regionId);
     const step = awaitsVersion
-      ? firstUpgrade(peer, reports, regions.values())
+      ? firstUpgrade(peer, reports, regions.values(), warn)
       : laterUpgrade(peer, reports);
     if (step === undefined) return;
     const precondition = () => peer.awaitsVersion === awaitsVersion;

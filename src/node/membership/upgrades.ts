@@ -6,7 +6,14 @@
 
 import type { Versions } from "../../base/members.ts";
 import { majorityOf, type PeerId } from "../../raft/mod.ts";
-import { commonVersions, isSame, nextVersions, NO_VERSIONS, supports } from "../common/versions.ts";
+import {
+  commonVersions,
+  firstBuild,
+  isSame,
+  nextVersions,
+  NO_VERSIONS,
+  supports,
+} from "../common/versions.ts";
 import { NoResponseError } from "../../transport/contract.ts";
 import type { UpgradeBlocker } from "../contract/status.ts";
 import type { Peer } from "../peer/peer.ts";
@@ -37,7 +44,12 @@ export async function reportOf(
 }
 
 /** Returns the first version of a new region: the lowest among a responding majority. */
-export function firstUpgrade(peer: Peer, reports: Reports, regions: Iterable<Region>): Step {
+export function firstUpgrade(
+  peer: Peer,
+  reports: Reports,
+  regions: Iterable<Region>,
+  warn: (text: string) => void,
+): Step {
   const { voters, progress } = peer.status();
   const silent = [...reports.keys()].filter((id) => !reports.get(id));
   // Another node may create its replica a moment later. Deciding without it could start the region
@@ -47,7 +59,17 @@ export function firstUpgrade(peer: Peer, reports: Reports, regions: Iterable<Reg
   }
   if (voters.filter((id) => reports.get(id)).length < majorityOf(voters.length)) return undefined;
   const all = [...reports.values()].flatMap((report) => report?.versions ?? []);
-  const common = commonVersions(all);
+  const build = firstBuild(voters.flatMap((id) => reports.get(id)?.versions ?? []), voters.length);
+  if (build === undefined) {
+    warn(
+      `no majority of the voters shares a build (found ${
+        all.map((it) => it.build).join(", ")
+      }), so ` +
+        "writes wait: start all members on the same runtime version, or set compatibleBuilds",
+    );
+    return undefined;
+  }
+  const common = { ...commonVersions(all), build };
   // A silent member may be older, and a held one may be rolled back. A version above that of the
   // other regions could then lock it out of this one.
   if (silent.length === 0 && !all.some(({ isHeld }) => isHeld)) {

@@ -25,8 +25,8 @@ export interface LocalReplica {
   readonly wallMs: () => number;
   /** Returns an unpredictable ID. */
   readonly randomId: () => string;
-  /** Returns the `release.build` that the members have agreed on, and that each has published. */
-  readonly builds: () => { readonly agreed: string; readonly published: readonly string[] };
+  /** Returns the builds that the members have published, as their own or as compatible. */
+  readonly builds: () => readonly string[];
   /** Throws `StoppedError`, `UnknownRegionError` or `DivergedError` if the state must not be read. */
   readonly checkServing: () => void;
 }
@@ -48,10 +48,10 @@ export function localReplicaOf(
     commandBytesMax: checkLimits(options.limits).commandBytesMax,
     wallMs: () => peer.wallMs(),
     randomId: () => crypto.randomUUID(),
-    builds: () => ({
-      agreed: peer.agreedVersions.build,
-      published: peer.members.records.map(({ versions }) => versions?.build ?? ""),
-    }),
+    builds: () =>
+      peer.members.records.flatMap(({ versions }) =>
+        versions?.build ? [versions.build, ...versions.compatibleBuilds ?? []] : []
+      ),
     checkServing() {
       if (calls.region(regionId) !== region) throw new UnknownRegionError(regionId);
       region.throwIfDiverged();

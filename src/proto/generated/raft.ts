@@ -20,7 +20,7 @@ const codec = /* @__PURE__ */ bundle(() => ({
   "flaredb.raft.v1.Finding": {"fields":{"peerId":{"id":1,"type":"uint64","options":{"protoName":"peer_id"}},"index":{"id":2,"type":"uint64"},"isStopped":{"id":3,"type":"bool","options":{"protoName":"is_stopped"}},"differsFrom":{"id":4,"type":"uint64","rule":"repeated","options":{"protoName":"differs_from"}},"cause":{"id":5,"type":"string"},"recordedAt":{"id":6,"type":"uint64","options":{"protoName":"recorded_at"}}}},
   "flaredb.raft.v1.Rebuild": {"fields":{"peerId":{"id":1,"type":"uint64","options":{"protoName":"peer_id"}},"source":{"id":2,"type":"uint64"},"index":{"id":3,"type":"uint64"},"isRunning":{"id":4,"type":"bool","options":{"protoName":"is_running"}},"failure":{"id":5,"type":"string"},"keptAt":{"id":6,"type":"string","options":{"protoName":"kept_at"}}}},
   "flaredb.raft.v1.Member": {"fields":{"peerId":{"id":1,"type":"uint64","options":{"protoName":"id"}},"nodeId":{"id":2,"type":"uint64","options":{"protoName":"node_id"}},"address":{"id":3,"type":"string"},"clientAddress":{"id":4,"type":"string","options":{"protoName":"client_address"}},"becomesVoter":{"id":5,"type":"bool","options":{"protoName":"becomes_voter"}},"replaces":{"id":6,"type":"uint64"},"name":{"id":7,"type":"string"},"joinToken":{"id":8,"type":"string","options":{"protoName":"join_token"}},"isSelfAdded":{"id":9,"type":"bool","options":{"protoName":"is_self_added"}},"versions":{"id":15,"type":".flaredb.raft.v1.Versions"}}},
-  "flaredb.raft.v1.Versions": {"fields":{"version":{"id":1,"type":"uint64"},"build":{"id":2,"type":"string"},"isHeld":{"id":3,"type":"bool","options":{"protoName":"is_held"}},"libraryVersion":{"id":4,"type":"uint64","options":{"protoName":"library_version"}}}},
+  "flaredb.raft.v1.Versions": {"fields":{"version":{"id":1,"type":"uint64"},"build":{"id":2,"type":"string"},"isHeld":{"id":3,"type":"bool","options":{"protoName":"is_held"}},"libraryVersion":{"id":4,"type":"uint64","options":{"protoName":"library_version"}},"compatibleBuilds":{"id":6,"type":"string","rule":"repeated","options":{"protoName":"compatible_builds"}}}},
   "flaredb.raft.v1.Upgrade": {"fields":{"index":{"id":1,"type":"uint64"},"versions":{"id":2,"type":".flaredb.raft.v1.Versions"}}},
   "flaredb.raft.v1.PeerRequest": {"fields":{"bootstrap":{"id":1,"type":".flaredb.raft.v1.BootstrapReport"},"memberStatus":{"id":2,"type":".flaredb.raft.v1.MemberStatusRequest","options":{"protoName":"member_status"}},"memberChange":{"id":3,"type":".flaredb.raft.v1.MemberChangeRequest","options":{"protoName":"member_change"}},"application":{"id":5,"type":"bytes"},"join":{"id":11,"type":".flaredb.raft.v1.JoinRequest"},"comparison":{"id":10,"type":".flaredb.raft.v1.ComparisonRequest"}},"oneofs":{"request":{"oneof":["bootstrap","memberStatus","memberChange","application","join","comparison"]}}},
   "flaredb.raft.v1.DiscoveryRequest": {"fields":{"cluster":{"id":1,"type":"string"},"join":{"id":2,"type":".flaredb.raft.v1.JoinRequest"},"init":{"id":3,"type":".flaredb.raft.v1.InitRequest"},"permit":{"id":4,"type":"string"}},"oneofs":{"request":{"oneof":["join","init","permit"]}}},
@@ -70,7 +70,7 @@ const codec = /* @__PURE__ */ bundle(() => ({
   "flaredb.raft.v1.SessionResult": {"fields":{"sequence":{"id":1,"type":"uint64"},"index":{"id":2,"type":"uint64"},"term":{"id":3,"type":"uint64"},"isKept":{"id":4,"type":"bool","options":{"protoName":"is_kept"}},"bytes":{"id":5,"type":"bytes"}}},
   "flaredb.raft.v1.SessionRows": {"fields":{"rows":{"id":1,"type":".flaredb.raft.v1.SessionRow","rule":"repeated"},"timeMs":{"id":2,"type":"uint64","options":{"protoName":"time_ms"}}}},
   "flaredb.raft.v1.SessionRow": {"fields":{"key":{"id":1,"type":"string"},"value":{"id":2,"type":"bytes"}}},
-  "flaredb.raft.v1.SqlEntry": {"fields":{"id":{"id":1,"type":"string"},"kind":{"id":2,"type":"uint32"},"texts":{"id":3,"type":"string","rule":"repeated"},"statements":{"id":4,"type":".flaredb.raft.v1.SqlEntryStatement","rule":"repeated"},"timeMs":{"id":5,"type":"uint64","options":{"protoName":"time_ms"}},"term":{"id":6,"type":"uint64"},"allowsRecursion":{"id":7,"type":"bool","options":{"protoName":"allows_recursion"}},"build":{"id":8,"type":"string"},"adoptsBuild":{"id":9,"type":"bool","options":{"protoName":"adopts_build"}},"follows":{"id":10,"type":"string"},"turn":{"id":11,"type":".flaredb.raft.v1.SqlTurn"}},"oneofs":{"_follows":{"oneof":["follows"]}}},
+  "flaredb.raft.v1.SqlEntry": {"fields":{"id":{"id":1,"type":"string"},"kind":{"id":2,"type":"uint32"},"texts":{"id":3,"type":"string","rule":"repeated"},"statements":{"id":4,"type":".flaredb.raft.v1.SqlEntryStatement","rule":"repeated"},"timeMs":{"id":5,"type":"uint64","options":{"protoName":"time_ms"}},"term":{"id":6,"type":"uint64"},"allowsRecursion":{"id":7,"type":"bool","options":{"protoName":"allows_recursion"}},"build":{"id":8,"type":"string"},"follows":{"id":10,"type":"string"},"turn":{"id":11,"type":".flaredb.raft.v1.SqlTurn"}},"oneofs":{"_follows":{"oneof":["follows"]}}},
   "flaredb.raft.v1.SqlEntryStatement": {"fields":{"text":{"id":1,"type":"uint32"},"args":{"id":2,"type":".flaredb.raft.v1.SqlEntryValue","rule":"repeated"},"digest":{"id":3,"type":"string"},"changes":{"id":4,"type":"uint64"},"rowid":{"id":5,"type":"int64","options":{"jstype":"JS_STRING"}},"name":{"id":6,"type":"string"}},"oneofs":{"_digest":{"oneof":["digest"]},"_changes":{"oneof":["changes"]},"_rowid":{"oneof":["rowid"]},"_name":{"oneof":["name"]}}},
   "flaredb.raft.v1.SqlEntryValue": {"fields":{"integer":{"id":1,"type":"int64","options":{"jstype":"JS_STRING"}},"real":{"id":2,"type":"double"},"text":{"id":3,"type":"string"},"blob":{"id":4,"type":"bytes"}},"oneofs":{"value":{"oneof":["integer","real","text","blob"]}}},
   "flaredb.raft.v1.SqlTurn": {"fields":{"member":{"id":1,"type":"uint64"},"ends":{"id":2,"type":"bool"},"requestMs":{"id":3,"type":"uint32","options":{"protoName":"request_ms"}},"isExclusive":{"id":4,"type":"bool","options":{"protoName":"is_exclusive"}}}},
@@ -252,12 +252,14 @@ export interface Member {
 export interface Versions {
   /** Application version. */
   readonly version: number;
-  /** The state machine's build. Agreed only while equal on all members. */
+  /** The state machine's build. See docs/contributing/sql.md. */
   readonly build: string;
   /** Whether the member holds back changes of the agreed versions. */
   readonly isHeld: boolean;
   /** Version of the library's formats. See docs/reference/formats.md. */
   readonly libraryVersion: number;
+  /** Other agreed builds that the member can work with. */
+  readonly compatibleBuilds: readonly string[];
 }
 /** @ignore */
 export const Versions: Codec<Versions> = /* @__PURE__ */ codec(".flaredb.raft.v1.Versions");
@@ -934,8 +936,6 @@ export interface SqlEntry {
   readonly allowsRecursion: boolean;
   /** The caller's SQLite build. */
   readonly build: string;
-  /** Whether all members have that build, so that it becomes the cluster's. */
-  readonly adoptsBuild: boolean;
   /** If set, the transaction commits if this is the ID of the last write, and results are not compared. Used while members have different SQLite builds. */
   readonly follows?: string;
   /** `flaredb.raft.v1.SqlEntry.turn`. */

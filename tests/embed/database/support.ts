@@ -36,6 +36,13 @@ export async function sqlCluster({ schema = BANK, machine, ...options }: SqlClus
   cluster.node(1).campaign();
   await cluster.leader();
   await cluster.complete(db().node.read());
+  await cluster.until(
+    "the members have published their builds",
+    () =>
+      [...cluster.nodes.values()].every((node) =>
+        node.localReplica().builds().length >= cluster.nodes.size
+      ),
+  );
   await db().migrate([schema]);
   await Promise.all(all().map(({ node }) => node.read()));
   return {

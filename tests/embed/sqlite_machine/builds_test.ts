@@ -5,6 +5,7 @@ import { DatabaseSync } from "node:sqlite";
 import { test } from "node:test";
 import { whileConnected } from "../../../src/base/sqlite.ts";
 import { localBuild } from "../../../src/embed/sqlite_machine/build.ts";
+import { STANDALONE } from "../../../src/embed/sqlite_machine/mod.ts";
 import { rejected, type Replica, resultsOf, withReplicas } from "./support.ts";
 
 /** Writes as a SQLite build whose `upper` returns its argument unchanged. */
@@ -138,5 +139,39 @@ test(
       );
     }
     await replica.migrate("ALTER TABLE t ADD b CHECK (date > CURRENT_TIMESTAMP)");
+  }),
+);
+
+test("the build depends on how the driver decodes text", () => {
+  const builds = ["char(97, 0, 98)", "x'61ff62'"].map((value) => {
+    const database = new DatabaseSync(":memory:");
+    const prepare = (sql: string) => database.prepare(sql.replace(value, "'other'"));
+    return localBuild({ prepare, close: () => database.close() } as DatabaseSync);
+  });
+  assert.equal(new Set([localBuild(), ...builds]).size, 3);
+});
+
+const INSERT = { sql: "INSERT INTO t VALUES (1)", args: [], digest: "" };
+const FOREIGN = { kind: "transaction" as const, build: "other", statements: [INSERT] };
+const MISMATCHED = { ...FOREIGN, statements: [{ ...INSERT, digest: "differs" }] };
+
+test(
+  "a member never compares the digests of another build",
+  withReplicas((create) => {
+    const replica = create("CREATE TABLE t (a)");
+    replica.sql(INSERT.sql);
+    assert.throws(() => replica.run(FOREIGN), { code: "CONFLICT" });
+    replica.run({ ...MISMATCHED, follows: "entry 1" });
+    assert.throws(() => replica.run({ ...FOREIGN, follows: "entry 1" }), { code: "CONFLICT" });
+    assert.throws(() => replica.run(FOREIGN), /validated only by SQLite build other/);
+  }),
+);
+
+test(
+  "a single process commits its previous build's transaction if it matches, and never drops one",
+  withReplicas((create) => {
+    const replica = create("CREATE TABLE t (a)", { [STANDALONE]: true });
+    assert.equal(replica.run(FOREIGN)[0].changes, 1);
+    assert.throws(() => replica.run(MISMATCHED), /validated only by SQLite build other/);
   }),
 );

@@ -156,7 +156,6 @@ export class Replica {
       allowsRecursion: false,
       doubleQuotedStrings: this.machine.settings.doubleQuotedStrings,
       build: this.machine.build,
-      adoptsBuild: false,
       ...(Array.isArray(work) ? {} : work),
     };
   }

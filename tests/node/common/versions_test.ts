@@ -26,7 +26,7 @@ test("a new region uses no library version that a silent member may lack", () =>
   const first = (third: typeof report | undefined, inUse: number) => {
     const other = { peer: { agreedVersions: at(inUse) } } as Region;
     const reports = new Map([[1, report], [2, report], [3, third]]);
-    return firstUpgrade(peer, reports, [other])?.versions.libraryVersion;
+    return firstUpgrade(peer, reports, [other], assert.fail)?.versions.libraryVersion;
   };
   assert.deepEqual([first(report, 0), first(undefined, 0), first(undefined, 1)], [2, 0, 1]);
 });

@@ -16,12 +16,12 @@ export type SessionRows = readonly (readonly [key: string, value: Uint8Array | u
 export interface Metadata {
   lastApplied: number;
   timeMs: number;
-  /** The cluster's SQLite build. Set by the first write, and again when all members have another. */
-  build?: string;
   /** The SQLite build that computed the keys of this file's indexes. Not replicated. */
   indexBuild?: string;
   /** ID of the last entry whose statements took effect. */
   lastWrite: string;
+  /** The SQLite build of that entry's caller. */
+  lastWriteBuild?: string;
 }
 
 /** Version of the internal tables. `_flaredb_state.format` is the same in all future versions. */

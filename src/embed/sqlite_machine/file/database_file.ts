@@ -436,7 +436,7 @@ export class DatabaseFile {
 
   #openDescriptor(path: string, flags: "r" | "r+"): number {
     const file = openSync(path, flags);
-    // SQLite takes no locks on the WAL, and Windows cannot delete it while it is open.
+    // SQLite takes no locks on the WAL, and deletes it when the last connection closes.
     if (path.endsWith("-wal")) this.#closers.push(() => closeSync(file));
     else this.#closers.unshift(() => closeSync(file));
     return file;
