@@ -1,5 +1,5 @@
 /**
- * What the driver needs from each version of Drizzle. The types are those of 0.45.
+ * The interface to each version of Drizzle. The types are those of 0.45.
  *
  * @module
  */

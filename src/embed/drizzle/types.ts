@@ -46,7 +46,7 @@ export type DrizzleDatabase<Schema extends Tables = Record<string, never>> =
 export type Base<S extends Tables> = "relations" extends keyof DrizzleConfig ? Base1<S> : Base0<S>;
 
 /**
- * What the driver adds to Drizzle's base class.
+ * The additions of the driver to Drizzle's base class.
  * @ignore
  */
 export interface Extensions {

@@ -12,7 +12,7 @@ import type { Tables } from "./types.ts";
 
 type Cache = DrizzleConfig["cache"];
 
-/** What Drizzle derives from its options. It keeps them in private fields of a session. */
+/** The objects that Drizzle derives from its options, and keeps in private fields of a session. */
 type Settings = Pick<Connection, "dialect" | "schema"> & { readonly logger: Logger };
 
 /** Creates a database of Drizzle 0.45. */

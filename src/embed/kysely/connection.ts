@@ -15,7 +15,7 @@ import {
 } from "../database/mod.ts";
 import { lazyResultOf, resultOf } from "./results.ts";
 
-/** What the function of a transaction throws to roll back. */
+/** The exception with which the function of a transaction rolls back. */
 const ROLLBACK = new Error("rolled back");
 
 type Ending = "commit" | "rollback";
