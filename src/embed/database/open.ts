@@ -10,7 +10,7 @@ import { SHARED_OPTIONS } from "../../node/contract/options.ts";
 import { ConfigError, type OptionTable } from "../../raft/mod.ts";
 import { MemoryNetwork } from "../../transport/mod.ts";
 import { open, type OpenNodeOptions, StoredIdentity } from "../open/mod.ts";
-import { SqliteMachine, type SqliteMachineOptions, STANDALONE } from "../sqlite_machine/mod.ts";
+import { IS_STANDALONE, SqliteMachine, type SqliteMachineOptions } from "../sqlite_machine/mod.ts";
 import { Database } from "./database.ts";
 
 /** Name of the database file in the data directory. */
@@ -106,7 +106,7 @@ export async function openDatabase(options: OpenDatabaseOptions): Promise<Databa
       path,
       doubleQuotedStrings,
       compatibleBuilds,
-      ...given.members === undefined && { [STANDALONE]: true },
+      ...given.members === undefined && { [IS_STANDALONE]: true },
     }),
   });
   return Database.of(node);

@@ -85,7 +85,7 @@ interface OpenDatabase {
 }
 
 /** Marks the options of a database that has no other members, and so can change its build freely. */
-export const STANDALONE: symbol = Symbol("standalone");
+export const IS_STANDALONE: symbol = Symbol("standalone");
 
 const OPTION_NAMES: OptionNames<SqliteMachineOptions> = {
   path: true,
@@ -151,7 +151,7 @@ export class SqliteMachine implements DurableStateMachine<unknown, unknown> {
     checkOptionNames(options, OPTION_NAMES);
     checkOptions(options);
     const { doubleQuotedStrings = false, compatibleBuilds = [] } = options;
-    const isStandalone = STANDALONE in options;
+    const isStandalone = IS_STANDALONE in options;
     const path = this.#path = resolve(options.path);
     this.settings = { path, doubleQuotedStrings };
     this.descriptor = { format: "sqlite", path };

@@ -30,10 +30,10 @@ export { StatementCache } from "./engine/statement_cache.ts";
 export { kindOf, parseStatement, type StatementKind } from "./engine/statements.ts";
 export type { Entry, TurnNotice } from "./entries.ts";
 export {
+  IS_STANDALONE,
   type MachineObserver,
   SqliteMachine,
   type SqliteMachineOptions,
-  STANDALONE,
 } from "./machine.ts";
 export type { ReadView } from "./readers.ts";
 export type { ChangedTableNames } from "./results.ts";

@@ -5,7 +5,7 @@ import { DatabaseSync } from "node:sqlite";
 import { test } from "node:test";
 import { whileConnected } from "../../../src/base/sqlite.ts";
 import { localBuild } from "../../../src/embed/sqlite_machine/build.ts";
-import { STANDALONE } from "../../../src/embed/sqlite_machine/mod.ts";
+import { IS_STANDALONE } from "../../../src/embed/sqlite_machine/mod.ts";
 import { rejected, type Replica, resultsOf, withReplicas } from "./support.ts";
 
 /** Writes as a SQLite build whose `upper` returns its argument unchanged. */
@@ -170,7 +170,7 @@ test(
 test(
   "a single process commits its previous build's transaction if it matches, and never drops one",
   withReplicas((create) => {
-    const replica = create("CREATE TABLE t (a)", { [STANDALONE]: true });
+    const replica = create("CREATE TABLE t (a)", { [IS_STANDALONE]: true });
     assert.equal(replica.run(FOREIGN)[0].changes, 1);
     assert.throws(() => replica.run(MISMATCHED), /validated only by SQLite build other/);
   }),
