@@ -51,6 +51,8 @@ export type Invariant =
   | "exactly-once"
   /** Reads and writes take effect at one moment between call and response. */
   | "linearizability"
+  /** SQL transactions have one serial order that respects real time, and each sees one state. */
+  | "serializability"
   /** No unexpected exception is thrown and no peer fails. */
   | "no-exception"
   /** Key-value responses and watch events match the committed commands. */
@@ -79,4 +81,11 @@ export class InvariantViolation extends RaftError {
 /** Fails the run by throwing an `InvariantViolation`. */
 export function violated(invariant: Invariant, message: string, cause?: unknown): never {
   throw new InvariantViolation(invariant, message, { cause });
+}
+
+/** Converts the exception that has ended a run. */
+export function asViolation(error: unknown): InvariantViolation {
+  if (error instanceof InvariantViolation) return error;
+  const text = error instanceof Error ? error.stack ?? error.message : String(error);
+  return new InvariantViolation("no-exception", text, { cause: error });
 }

@@ -16,7 +16,7 @@ import { converge } from "./checks/convergence.ts";
 import { checkQuiescence } from "./checks/quiescence.ts";
 import type { Environment, FaultOptions } from "./world/environment.ts";
 import { drawEnvironment, withChurn } from "./world/random_environment.ts";
-import { InvariantViolation, violated } from "./errors.ts";
+import { asViolation, type InvariantViolation, violated } from "./errors.ts";
 import { Faults, type InjectedFault } from "./faults/faults.ts";
 import { hashValue } from "./world/trace.ts";
 import type { HistoryOperation } from "./checks/history.ts";
@@ -308,10 +308,4 @@ function checkHistories(cluster: Cluster, model: Model | undefined, stepsMax?: n
     );
   }
   return isUndecided;
-}
-
-function asViolation(error: unknown): InvariantViolation {
-  if (error instanceof InvariantViolation) return error;
-  const text = error instanceof Error ? error.stack ?? error.message : String(error);
-  return new InvariantViolation("no-exception", text, { cause: error });
 }

@@ -10,6 +10,7 @@ import { GET, type KeyInput } from "../harness/torture/model.ts";
 import { perform, readVersion } from "../harness/torture/operation.ts";
 import { Recorder } from "../harness/torture/recorder.ts";
 import { torture } from "../harness/torture/run.ts";
+import { tortureSql } from "../harness/torture/sql/run.ts";
 import { EtcdClient } from "../../src/server/etcd/mod.ts";
 import { fullTest } from "../harness/tiers.ts";
 import { withSandbox } from "./support.ts";
@@ -30,6 +31,15 @@ fullTest(
     for (const kind of FAULT_KINDS) assert.ok(report.faults[kind] > 0, `no ${kind}`);
   },
 );
+
+fullTest("SQL transactions on three processes stay strictly serializable", LONG, async () => {
+  const report = await tortureSql({ seed: 5, seconds: 20, roundSeconds: 20, clients: 10 });
+  const { committed, observed } = report.responses;
+  assert.ok(committed > 50 && observed > 10, `only ${committed} commits and ${observed} reads`);
+  assert.ok(report.elections > 1, `only ${report.elections} elections`);
+  assert.ok(report.snapshots > 0, "no snapshots");
+  for (const kind of FAULT_KINDS) assert.ok(report.faults[kind] > 0, `no ${kind}`);
+});
 
 fullTest(
   "the checker detects a stale serializable read from a partitioned member",

@@ -3,10 +3,13 @@
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { test } from "node:test";
-import type { DurableStateMachine } from "../../src/node/mod.ts";
+import type { ApplyBatch, DurableStateMachine } from "../../src/node/mod.ts";
 import { RARE_EVENTS, type RareEvent, simulate, simulatedDurable } from "../../src/sim/mod.ts";
+import { ENTRY_CODEC } from "../../src/embed/sqlite_machine/entries.ts";
+import { SqliteMachine } from "../../src/embed/sqlite_machine/mod.ts";
+import { entryOf, schemaEntry } from "../harness/sim/sql/entries.ts";
 import { fullTest } from "../harness/tiers.ts";
-import { FileNames, MemoryNames, sqliteNames } from "../embed/testing/machines.ts";
+import { FileNames, MemoryNames } from "../embed/testing/machines.ts";
 
 type Open = (replica: { readonly data: string }) => DurableStateMachine<string, unknown>;
 
@@ -21,8 +24,20 @@ async function firstViolation(machine: Open): Promise<string | undefined> {
   }
 }
 
+/** Opens a `SqliteMachine` that rejects a duplicate name. Some names stand for its migration. */
+const sqliteNames: Open = ({ data }) => {
+  const encode = (name: string) =>
+    ENTRY_CODEC.encode(
+      name.endsWith("0") ? schemaEntry("CREATE TABLE names (name TEXT UNIQUE, time)") : entryOf({
+        statements: [{ sql: "INSERT INTO names VALUES (?, unixepoch('subsec'))", args: [name] }],
+      }),
+    );
+  const machine = new SqliteMachine({ path: `${data}/names.db` });
+  return Object.assign(machine, { commandCodec: { encode, decode: String } });
+};
+
 const MACHINES: Record<string, Open> = {
-  "a SQLite state machine": (replica) => sqliteNames(replica),
+  "a SQLite state machine": sqliteNames,
   "a state machine with asynchronous I/O": (replica) => new FileNames(replica),
 };
 
@@ -50,10 +65,31 @@ for (const [name, open] of Object.entries(MACHINES)) {
   });
 }
 
-test("a nondeterministic SQLite apply is detected", async () => {
+test("a nondeterministic apply is detected", async () => {
   let calls = 0;
-  const found = await firstViolation((replica) => sqliteNames(replica, (name) => name + calls++));
+  const found = await firstViolation((replica) => {
+    const machine = new FileNames(replica);
+    const commandCodec = { ...machine.commandCodec, decode: () => `name ${calls++}` };
+    return Object.assign(machine, { commandCodec });
+  });
   assert.match(found ?? "", /^equal-state/);
+});
+
+test("a command that applies alone shares no batch", async () => {
+  const sizes = { alone: new Set<number>(), others: new Set<number>() };
+  class Selective extends FileNames {
+    appliesAlone = (bytes: Uint8Array) => this.commandCodec.decode(bytes).startsWith("name 1");
+    override apply(batch: ApplyBatch): Promise<number[]> {
+      const isAlone = batch.commands.some(({ bytes }) => this.appliesAlone(bytes));
+      sizes[isAlone ? "alone" : "others"].add(batch.commands.length);
+      return super.apply(batch);
+    }
+  }
+  const options = { seed: 1, steps: 500, clients: 16, faults: { intervalUs: Infinity } };
+  const { violation } = await simulate({ ...options, ...names((it) => new Selective(it)) });
+  assert.equal(violation, undefined);
+  assert.deepEqual([...sizes.alone], [1]);
+  assert.ok(Math.max(...sizes.others) > 1);
 });
 
 test("a durableIndex ahead of the persisted state is detected", async () => {

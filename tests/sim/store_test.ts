@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { missedEvents } from "../harness/sim/report.ts";
-import { runStoreSeeds } from "../harness/sim/store/seeds.ts";
+import { runServiceSeeds } from "../harness/sim/services.ts";
 import { simulateStore } from "../harness/sim/store/simulate_store.ts";
 import { STORE_EVENTS } from "../harness/sim/store/store_events.ts";
 import { fullTest } from "../harness/tiers.ts";
@@ -11,7 +11,7 @@ const SEEDS = 80;
 fullTest(
   "the store preserves its key-value, watch and lease invariants under faults",
   async () => {
-    const summary = await runStoreSeeds(0, SEEDS);
+    const summary = await runServiceSeeds("store", 0, SEEDS);
     assert.deepEqual(summary.failed, []);
     assert.equal(summary.seeds, SEEDS);
     assert.deepEqual(missedEvents(summary, STORE_EVENTS), []);

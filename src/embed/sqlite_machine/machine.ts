@@ -41,7 +41,7 @@ import { Maintenance } from "./maintenance.ts";
 import { Readers, type ReadView } from "./readers.ts";
 import { RESULT_CODEC, resultOf } from "./results.ts";
 import { SlowStatements } from "./slow_statements.ts";
-import { READ_THREADS, WRITE_THREADS } from "./threads.ts";
+import { READ_THREADS, type ThreadSource, WRITE_THREADS } from "./threads.ts";
 import { type Speculation, Writer } from "./writer.ts";
 
 /** Options for a `SqliteMachine`. */
@@ -93,6 +93,9 @@ const OPTION_NAMES: OptionNames<SqliteMachineOptions> = {
   compatibleBuilds: true,
 };
 
+/** Probed once, because a process may open thousands of databases. */
+let runtimeBuild: string | undefined;
+
 /**
  * The state machine of a replicated SQL database. `openDatabase` creates one for you. Create it
  * yourself for `openMultiRegion` or `TestCluster`, and use it through `Database.of`. The node owns
@@ -112,7 +115,7 @@ const OPTION_NAMES: OptionNames<SqliteMachineOptions> = {
  */
 export class SqliteMachine implements DurableStateMachine<unknown, unknown> {
   /** This runtime's SQLite version and a fingerprint of its compile options and driver settings. */
-  readonly build: string = localBuild();
+  readonly build: string = runtimeBuild ??= localBuild();
   /** Description for backups and offline tools. */
   readonly descriptor: MachineDescriptor;
   /** The builds that this member can work with. Read by the node. */
@@ -127,6 +130,10 @@ export class SqliteMachine implements DurableStateMachine<unknown, unknown> {
   readonly settings: ConnectionSettings;
   /** @internal */
   observer: MachineObserver | undefined;
+  /** @internal Replaced by the simulator. */
+  readThreads: ThreadSource = READ_THREADS;
+  /** @internal Replaced by the simulator. */
+  writeThreads: ThreadSource = WRITE_THREADS;
 
   readonly #path: string;
   readonly #judge: Judge;
@@ -225,7 +232,7 @@ export class SqliteMachine implements DurableStateMachine<unknown, unknown> {
   /** @internal Waits for a worker thread, and opens a fixed view of the applied state on it. */
   async viewInBackground(): Promise<BackgroundView> {
     for (;;) {
-      const thread = await READ_THREADS.acquire();
+      const thread = await this.readThreads.acquire();
       const readers = this.#isClosing ? undefined : this.#database?.backgroundReaders;
       const wait = this.#replacing ?? readers?.draining;
       if (readers !== undefined && wait === undefined) return readers.view(thread);
@@ -459,7 +466,9 @@ export class SqliteMachine implements DurableStateMachine<unknown, unknown> {
       const tables = new MetadataTables(file.writer);
       this.#metadata = tables.load();
       this.#durableIndex = this.lastApplied();
-      const writer = new Writer(file, new Executor(file.writer), WRITE_THREADS);
+      const writer = new Writer(file, new Executor(file.writer), {
+        acquire: () => this.writeThreads.acquire(),
+      });
       const backgroundReaders = new BackgroundReaders(
         file,
         this.settings,

@@ -23,6 +23,8 @@ interface Change {
 
 /** The command results retained by a region's client sessions. */
 export class RetainedResults {
+  /** The result codec of the state machine. */
+  codec: Codec = JSON_RESULTS;
   readonly #limits: Omit<SessionLimits, "sessionsMax">;
   readonly #waiting: Change[] = [];
   /** Size in bytes of every result ever retained, by log index, including released results. */
@@ -49,7 +51,7 @@ export class RetainedResults {
   settle(index: number, result: unknown): void {
     const position = this.#waiting.findIndex(({ added }) => added > 0);
     if (this.#waiting[position]?.added !== index) return;
-    const bytes = JSON_RESULTS.encode(result).length;
+    const bytes = this.codec.encode(result).length;
     for (const change of this.#waiting.splice(0, position + 1)) this.#apply(change, bytes);
   }
 

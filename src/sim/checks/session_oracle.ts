@@ -66,15 +66,15 @@ export class SessionOracle {
    * Processes the next committed entry. Returns the expected outcome.
    *
    * @param operation The session position with which a client proposed the entry's command.
+   * Undefined without a session, or if the node's own `ClientSession` has chosen the position.
    */
   commit(entry: RaftLogEntry, operation: SessionCommand | undefined): SessionOutcome {
     const { index, command, context } = entry;
-    if (command.length > 0) {
-      return operation ? this.#command(index, operation) : APPLIED;
-    }
+    if (operation !== undefined) return this.#command(index, operation);
     const session = context && EntryFields.decode(context.subarray(FIELDS_OFFSET)).session;
-    if (session === undefined) return DONE;
-    const { open, keepAlive, close, elapsedMs } = SessionEntry.decode(session);
+    if (session === undefined) return command.length > 0 ? APPLIED : DONE;
+    const { open, keepAlive, close, elapsedMs, command: position } = SessionEntry.decode(session);
+    if (command.length > 0) return this.#command(index, position as SessionCommand);
     if (open) this.#open(index, open.nonce, open.timeoutMs);
     if (keepAlive && this.#use(keepAlive, index)) this.#coverage.add("sessions kept alive");
     if (close && this.#use(close, index)) this.#end(close.index);

@@ -4,7 +4,13 @@
  * @module
  */
 
-import { INITIAL_INDEX, INITIAL_TERM, type NamedReplica, SESSION_LIMITS } from "../../node/mod.ts";
+import {
+  type DurableStateMachine,
+  INITIAL_INDEX,
+  INITIAL_TERM,
+  type NamedReplica,
+  SESSION_LIMITS,
+} from "../../node/mod.ts";
 import { createConfState, type PeerId } from "../../raft/mod.ts";
 import { FAULT_KINDS } from "../world/environment.ts";
 import { RandomStream } from "../world/random.ts";
@@ -12,6 +18,7 @@ import { Clients } from "../workload/clients.ts";
 import { Host, type HostHandler, type NodeCall, type Outcome } from "./host.ts";
 import { LogImage } from "../../storage/log_image.ts";
 import type { SimStateMachine, Workload } from "../workload/machine.ts";
+import { createMachine, type MachineOptions } from "./machines.ts";
 import { cutLinks, Network } from "./network.ts";
 import { Pods } from "./pods.ts";
 import { inspectRead } from "../checks/effect_checks.ts";
@@ -288,6 +295,10 @@ export class Cluster implements HostHandler {
       joining.every(({ hasBootstrapped, isRunning }) =>
         !hasBootstrapped && !(isBootstrapped && isRunning)
       );
+  }
+
+  hostedMachine(options: MachineOptions): DurableStateMachine {
+    return createMachine(options);
   }
 
   started(host: Host): void {

@@ -9,6 +9,7 @@ import {
   BootstrapError,
   type Clock,
   createPeerEffects,
+  type DurableStateMachine,
   findPlacement,
   holdsMember,
   type NamedReplica,
@@ -38,7 +39,7 @@ import { type DiskContents, HostStorage, type Write } from "./host_storage.ts";
 import { HostTransport } from "./host_transport.ts";
 import { ChangeReader } from "../checks/changes.ts";
 import { inspect, type Replicas } from "../checks/effect_checks.ts";
-import { createMachine } from "./machines.ts";
+import type { MachineOptions } from "./machines.ts";
 import type { Network } from "./network.ts";
 import type { Replica } from "./replica.ts";
 import { SnapshotFaults } from "./snapshot_faults.ts";
@@ -63,6 +64,8 @@ export interface HostHandler {
   readonly hosts: ReadonlyMap<number, Host>;
   region(regionId: number): { readonly allReplicas: Replicas };
   peerOn(regionId: number, nodeId: number, isFirst: boolean): PeerId;
+  /** Returns the state machine that a node gets for a replica. */
+  hostedMachine(options: MachineOptions): DurableStateMachine;
   /** Called when the process stops. Its pending requests get no response. */
   stopped(host: Host): void;
   /**
@@ -274,8 +277,9 @@ export class Host {
     const others = [...hosts.keys()].filter((id) => id !== this.id);
     const write = this.#writer(enter);
     const machineOf = (replica: Replica) => ({
-      machine: createMachine({
+      machine: this.#handler.hostedMachine({
         replica,
+        clock: this.#clockOf(enter),
         write,
         idle: () => this.#idle(enter),
         snapshotting: () => this.snapshotFaults.taking(replica),

@@ -8,6 +8,7 @@
 import { Buffer } from "node:buffer";
 import {
   type ApplyBatch,
+  type Clock,
   type Codec,
   type DurableStateMachine,
   MemoryMachine,
@@ -21,6 +22,8 @@ import { parseSnapshot } from "./replicated_state.ts";
 /** Dependencies of a simulated state machine. */
 export interface MachineOptions {
   readonly replica: Replica;
+  /** The clock of the process. */
+  readonly clock: Clock;
   /** Submits a write to the virtual disk. */
   readonly write: (commit: () => void) => Promise<void>;
   /** Resolves after the simulated apply delay. */

@@ -66,7 +66,11 @@ export class ReplicatedState {
 
   /** Applies a batch and returns one result per command. */
   apply(batch: ApplyBatch): unknown[] | Promise<unknown[]> {
-    const { lastApplied, sessionChanges } = batch;
+    const { lastApplied } = batch;
+    // The node allows one call, and a machine that stores the rows itself also makes it.
+    let changes: SessionRowChanges | undefined;
+    const sessionChanges: ApplyBatch["sessionChanges"] = batch.sessionChanges &&
+      ((results) => changes ??= batch.sessionChanges!(results));
     const commands = batch.commands.map(({ index, term, timeMs, version, bytes }) => ({
       index,
       term,

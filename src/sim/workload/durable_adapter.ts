@@ -48,27 +48,44 @@ type OpenMachine = (replica: { readonly data: string }) => DurableStateMachine;
 const OPTION_NAMES: OptionNames<SimulatedDurableOptions> = { machine: true, next: true };
 
 /**
- * Returns `simulate` options that test a `DurableStateMachine`, such as a `SqliteMachine`. In
- * addition to the checks of `simulated`, a run fails if the machine loses state when it is closed
- * and reopened. The simulator keeps the client session table itself.
+ * Returns `simulate` options that test a `DurableStateMachine`. In addition to the checks of
+ * `simulated`, a run fails if the machine loses state when it is closed and reopened. The simulator
+ * keeps the client session table itself.
  *
  * @throws ConfigError if `machine` does not return a `DurableStateMachine`.
  *
  * @example
  * ```ts
+ * import { existsSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+ * import { json } from "node:stream/consumers";
  * import { simulate, simulatedDurable } from "@flaredb/raft/sim";
- * import { SqliteMachine } from "@flaredb/raft/sqlite";
  *
- * const users = simulatedDurable({
- *   machine: ({ data }) =>
- *     new SqliteMachine({
- *       path: `${data}/app.db`,
- *       schema: "CREATE TABLE users (name TEXT UNIQUE)",
- *       apply: (db, name: string) => db.run("INSERT INTO users VALUES (?)", name),
- *     }),
- *   next: (random) => `user ${random.below(50)}`,
+ * const counter = simulatedDurable<Uint8Array>({
+ *   machine({ data }) {
+ *     const path = `${data}/count.json`;
+ *     let [index, count] = existsSync(path) ? JSON.parse(readFileSync(path, "utf8")) : [0, 0];
+ *     const save = (lastApplied: number) => {
+ *       writeFileSync(`${path}.new`, JSON.stringify([index = lastApplied, count]));
+ *       renameSync(`${path}.new`, path); // A real machine also syncs the file and its directory.
+ *     };
+ *     return {
+ *       apply({ commands, lastApplied }) {
+ *         const results = commands.map(({ bytes }) => count += bytes[0]);
+ *         save(lastApplied);
+ *         return results;
+ *       },
+ *       lastApplied: () => index,
+ *       durableIndex: () => index,
+ *       snapshot: () => new Blob([String(count)]).stream(),
+ *       async restore(chunks, lastApplied) {
+ *         count = await json(chunks);
+ *         save(lastApplied);
+ *       },
+ *     };
+ *   },
+ *   next: (random) => Uint8Array.of(random.below(10)),
  * });
- * const { violation } = await simulate({ seed: 1, steps: 500, ...users });
+ * const { violation } = await simulate({ seed: 1, steps: 500, ...counter });
  * if (violation !== undefined) throw violation;
  * ```
  */
@@ -182,7 +199,24 @@ class DurableAdapter implements SimStateMachine {
     return this.#context.external(() => this.#files.remove());
   }
 
-  async #apply(batch: ApplyBatch): Promise<unknown[]> {
+  /** Applies commands in as many batches as `appliesAlone` requires. */
+  async #apply({ commands, lastApplied }: ApplyBatch): Promise<unknown[]> {
+    const isAlone = commands.map(({ bytes }) => this.#files.machine.appliesAlone?.(bytes));
+    const results: unknown[] = [];
+    let start = 0;
+    for (let end = 1; end < commands.length; end++) {
+      if (!isAlone[end - 1] && !isAlone[end]) continue;
+      const batch = { commands: commands.slice(start, end), lastApplied: commands[end - 1].index };
+      results.push(...await this.#applyBatch(batch));
+      start = end;
+    }
+    return [
+      ...results,
+      ...await this.#applyBatch({ commands: commands.slice(start), lastApplied }),
+    ];
+  }
+
+  async #applyBatch(batch: ApplyBatch): Promise<unknown[]> {
     const { machine } = this.#files;
     const results = await machine.apply(batch);
     if (machine.lastApplied() === batch.lastApplied) return results;

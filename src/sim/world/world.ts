@@ -86,8 +86,8 @@ export class World {
   }
 
   /** Makes pending promise continuations run before the next event. */
-  requestFlush(): void {
-    this.#roundsLeft = MICROTASK_ROUNDS;
+  requestFlush(rounds: number = MICROTASK_ROUNDS): void {
+    this.#roundsLeft = Math.max(this.#roundsLeft, rounds);
   }
 
   /** Runs an action after the current event and its microtasks, without advancing virtual time. */

@@ -13,11 +13,12 @@ import { CORE_MUTANTS, SAFETY_MUTANTS } from "./core_mutants.ts";
 import { DIVERGENCE_MUTANTS } from "./divergence_mutants.ts";
 import type { Mutant } from "./mutant.ts";
 import { checkMutants, runMutant, runMutants } from "./runner.ts";
-import { simDetector } from "./sim_detector.ts";
+import { serviceOf, simDetector } from "./sim_detector.ts";
 import { testDetector } from "./test_detector.ts";
 import { NODE_MUTANTS } from "./node_mutants.ts";
 import { REGION_MUTANTS } from "./region_mutants.ts";
 import { SESSION_MUTANTS } from "./session_mutants.ts";
+import { SQL_MUTANTS } from "./sql_mutants.ts";
 import { STORE_MUTANTS } from "./store_mutants.ts";
 import { VERSION_MUTANTS } from "./version_mutants.ts";
 import { WORLD_MUTANTS } from "./world_mutants.ts";
@@ -33,6 +34,7 @@ const SIM_MUTANTS: readonly Mutant[] = [
   ...DIVERGENCE_MUTANTS,
   ...REGION_MUTANTS,
   ...SESSION_MUTANTS,
+  ...SQL_MUTANTS,
   ...STORE_MUTANTS,
   ...VERSION_MUTANTS,
   ...WORLD_MUTANTS,
@@ -64,8 +66,16 @@ async function main(): Promise<void> {
   );
   if (selected.length === 0) command.error(`error: no mutant matches "${filters.join('" or "')}"`);
   checkMutants(mutants);
-  const baseline = await runMutant(undefined, detector(BASELINE_SEEDS));
-  if (baseline.kind !== "survived") throw new Error(`unmodified sources fail: ${baseline.message}`);
+  // A simulation that always fails would kill all of its mutants.
+  for (const [mutant] of Map.groupBy(selected, serviceOf).values()) {
+    const baseline = await runMutant(
+      undefined,
+      (root) => detector(BASELINE_SEEDS)(root, suite === "sim" ? mutant : undefined),
+    );
+    if (baseline.kind !== "survived") {
+      throw new Error(`unmodified sources fail: ${baseline.message}`);
+    }
+  }
   const failures = await runMutants(selected, jobs, detector(seeds), console.log);
   console.log(`${selected.length - failures.length} of ${selected.length} mutants killed`);
   for (const failure of failures) console.error(failure);

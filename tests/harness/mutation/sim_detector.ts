@@ -9,7 +9,9 @@ import { spawn } from "node:child_process";
 import { join } from "node:path";
 import process from "node:process";
 import { createInterface } from "node:readline";
+import type { Mutant } from "./mutant.ts";
 import type { Detector, Verdict } from "./runner.ts";
+import type { Service } from "../sim/arguments.ts";
 import type { Summary } from "../sim/seeds.ts";
 
 /** Limits for simulating one mutant. */
@@ -20,18 +22,26 @@ export interface TrialLimits {
   readonly seedTimeoutMs: number;
 }
 
-/** Returns a detector that simulates seeds. Mutants in `kv` and `etcd` run with the real store. */
+/** The service that runs the code of each folder of `src/`. Other code needs none. */
+const SERVICES: Readonly<Partial<Record<string, Service>>> = { server: "store", embed: "sql" };
+
+/** Returns the service whose simulation runs a mutant's code. */
+export function serviceOf({ file }: Mutant): Service | undefined {
+  return SERVICES[file.split("/")[0]];
+}
+
+/** Returns a detector that simulates seeds. */
 export function simDetector(limits: TrialLimits): Detector {
   return (root, mutant) => {
-    const store = mutant !== undefined && /^(kv|etcd)\//.test(mutant.file);
-    return new Trial(join(root, "tests/harness/sim/worker.ts"), limits, store).run();
+    const service = mutant && serviceOf(mutant);
+    return new Trial(join(root, "tests/harness/sim/worker.ts"), limits, service).run();
   };
 }
 
 /** The simulation of one mutant in a worker process. */
 class Trial {
   readonly #limits: TrialLimits;
-  readonly #store: boolean;
+  readonly #service: Service | undefined;
   readonly #child;
   /** Resolves with the worker's exit code or signal. */
   readonly #ended: Promise<string>;
@@ -39,10 +49,10 @@ class Trial {
   #timer: ReturnType<typeof setTimeout> | undefined;
   #timedOut = false;
 
-  /** Starts the worker. `store` selects the production key-value store as the state machine. */
-  constructor(worker: string, limits: TrialLimits, store: boolean) {
+  /** Starts the worker. */
+  constructor(worker: string, limits: TrialLimits, service: Service | undefined) {
     this.#limits = limits;
-    this.#store = store;
+    this.#service = service;
     const args = "deno" in process.versions ? ["run", "-A", "--no-check", worker] : [worker];
     const child = spawn(process.execPath, args, {
       // Silence Node 22's SQLite warning: any output on stderr marks the mutant as unusable.
@@ -101,7 +111,7 @@ class Trial {
       this.#timedOut = true;
       this.#child.kill("SIGKILL");
     }, this.#limits.seedTimeoutMs);
-    const range = { from: seed, to: seed + 1, options: {}, store: this.#store };
+    const range = { from: seed, to: seed + 1, options: {}, service: this.#service };
     this.#child.stdin.write(`${JSON.stringify(range)}\n`);
   }
 }

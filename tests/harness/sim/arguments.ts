@@ -7,8 +7,12 @@
 import { type Command, Option, type OptionValues } from "commander";
 import { integer, list, task } from "../../../scripts/options.ts";
 import { RARE_EVENTS, type SimulationOptions } from "../../../src/sim/mod.ts";
+import { SQL_EVENTS } from "./sql/sql_events.ts";
 import { STORE_EVENTS } from "./store/store_events.ts";
 import { parseWorld } from "./world_settings.ts";
+
+/** A production state machine that has its own clients and checks. */
+export type Service = "store" | "sql";
 
 /** A parsed command line. */
 export interface SimArguments {
@@ -22,8 +26,7 @@ export interface SimArguments {
   readonly verbose: boolean;
   readonly shrink: boolean;
   readonly history: string | undefined;
-  /** Whether to simulate the production key-value store. */
-  readonly store: boolean;
+  readonly service: Service | undefined;
   /** Options applied to every seed. */
   readonly options: Partial<SimulationOptions>;
 }
@@ -44,6 +47,10 @@ function simCommand(): Command {
       new Option("--store", "simulate the key-value store with watches, leases and compaction")
         .default(false).conflicts(["json", "shrink", "history", ...WORLD]),
     )
+    .addOption(
+      new Option("--sql", "simulate the SQL database with transactions and migrations")
+        .default(false).conflicts(["store", "json", "shrink", "history", ...WORLD]),
+    )
     .optionsGroup("Sweep:")
     .option("--seeds <n>", "number of seeds", integer(1), 1000)
     .option("--from <seed>", "first seed", integer(0), 0)
@@ -52,7 +59,7 @@ function simCommand(): Command {
     .option("--json <file>", "also write the summary as JSON")
     .addOption(
       new Option("--merge <files>", "merge comma-separated JSON summaries instead of running")
-        .conflicts([...SWEEP_ONLY, ...SINGLE_RUN_ONLY, ...WORLD, "seed", "store", "only"]),
+        .conflicts([...SWEEP_ONLY, ...SINGLE_RUN_ONLY, ...WORLD, "seed", "store", "sql", "only"]),
     )
     .optionsGroup("Single run:")
     .addOption(
@@ -92,6 +99,7 @@ export function parseSimArguments(
   try {
     return {
       ...command.opts<SimArguments>(),
+      service: (["store", "sql"] as const).find((name) => values[name]),
       merge: values.merge?.split(","),
       options: optionsOfRuns(values),
     };
@@ -113,8 +121,8 @@ function omitUndefined<T extends object>(object: T): Partial<T> {
 }
 
 /** Returns the coverage events that a seed sweep must trigger at least once. */
-export function eventsOf({ store }: SimArguments): readonly string[] {
-  return store ? STORE_EVENTS : RARE_EVENTS;
+export function eventsOf({ service }: Pick<SimArguments, "service">): readonly string[] {
+  return service ? { store: STORE_EVENTS, sql: SQL_EVENTS }[service] : RARE_EVENTS;
 }
 
 /**

@@ -10,7 +10,7 @@ import { eventsOf, parseSimArguments, runOfSeed, type SimArguments } from "./arg
 import { oneRun } from "./one_run.ts";
 import { failureLines, failureReasons, fullReport, missedEvents, progressLine } from "./report.ts";
 import type { Summary } from "./seeds.ts";
-import { oneStoreRun } from "./store/seeds.ts";
+import { oneServiceRun } from "./services.ts";
 import { mergeSummaries, writeSummary } from "./summary_files.ts";
 import { sweep } from "./sweep.ts";
 
@@ -29,11 +29,11 @@ export async function main(args: readonly string[], output: Output = console): P
     return error.exitCode === 0 ? 0 : 2;
   }
   if (parsed.merge !== undefined) return merge(parsed.merge, output);
-  if (parsed.seed !== undefined && parsed.store) {
-    const { seed, verbose, options } = parsed;
+  if (parsed.seed !== undefined && parsed.service !== undefined) {
+    const { service, seed, verbose, options } = parsed;
     const print = (line: string): void => output.log(line);
     const trace = verbose ? print : undefined;
-    return await oneStoreRun({ seed, only: options.faults?.only, trace }, print);
+    return await oneServiceRun(service, { seed, only: options.faults?.only, trace }, print);
   }
   if (parsed.seed !== undefined) {
     return oneRun(runOfSeed(parsed.seed, parsed.options), parsed, (line) => output.log(line));

@@ -49,7 +49,7 @@ async function work(
   nextRange: () => { from: number; to: number } | undefined,
   report: (part: Summary) => void,
 ): Promise<void> {
-  const { options, store } = args;
+  const { options, service } = args;
   const isDeno = "deno" in process.versions;
   const child = spawn(process.execPath, [...(isDeno ? ["run", "-A"] : []), WORKER], {
     stdio: ["pipe", "pipe", "inherit"],
@@ -58,7 +58,7 @@ async function work(
   const send = (): void => {
     const range = nextRange();
     if (range === undefined) child.stdin.end();
-    else child.stdin.write(`${JSON.stringify({ ...range, options, store })}\n`);
+    else child.stdin.write(`${JSON.stringify({ ...range, options, service })}\n`);
   };
   send();
   for await (const line of createInterface({ input: child.stdout })) {

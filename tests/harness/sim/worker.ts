@@ -8,7 +8,7 @@
 import process from "node:process";
 import { createInterface } from "node:readline";
 import { runSeeds } from "./seeds.ts";
-import { runStoreSeeds } from "./store/seeds.ts";
+import { runServiceSeeds } from "./services.ts";
 
 // Errors are routine in simulations, and capturing their stacks would cost 10% of the run time.
 Error.stackTraceLimit = 0;
@@ -17,7 +17,9 @@ Error.stackTraceLimit = 0;
 process.on("SIGINT", () => {});
 
 for await (const line of createInterface({ input: process.stdin })) {
-  const { from, to, options, store } = JSON.parse(line);
-  const summary = store ? await runStoreSeeds(from, to) : await runSeeds(from, to, options);
+  const { from, to, options, service } = JSON.parse(line);
+  const summary = service
+    ? await runServiceSeeds(service, from, to)
+    : await runSeeds(from, to, options);
   process.stdout.write(`${JSON.stringify(summary)}\n`);
 }

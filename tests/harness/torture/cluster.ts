@@ -9,6 +9,7 @@
 import { appendFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { type Credentials, memberIdOf } from "../../../src/server/etcd/mod.ts";
+import { type Admin, etcdAdmin } from "./admin.ts";
 import { TortureNetwork } from "./network.ts";
 import {
   allocateMembers,
@@ -22,10 +23,11 @@ import { TestProcess } from "../process.ts";
 import { selfCommand } from "../../../src/server/cli/common/self_command.ts";
 
 const HOST = "127.0.0.1";
-const TICK_MS = 50;
+/** Heartbeat interval of the members. */
+export const TICK_MS = 50;
 
 /** Log length that triggers compaction. */
-const LOG_ENTRIES_MAX = 60;
+export const LOG_ENTRIES_MAX = 60;
 
 /**
  * Fraction of all entries that is retained for lagging followers. The store keeps every revision,
@@ -70,6 +72,13 @@ export interface Member {
   onServing: () => void;
 }
 
+/** A program that the members run instead of `flaredb start`, with the same log and exit codes. */
+export interface MemberProgram {
+  /** Returns the executable and the arguments that start a member. */
+  command(member: Member, clusterId: string): readonly [string, readonly string[]];
+  admin(endpoints: readonly string[], timeoutMs: number): Admin;
+}
+
 /** A cluster whose peer traffic passes through fault proxies. */
 export class TortureCluster {
   readonly network: TortureNetwork;
@@ -92,6 +101,7 @@ export class TortureCluster {
   readonly #slots: readonly Slot[];
   readonly #members = new Map<number, Member>();
   readonly #processes = new ProcessCluster([], (config) => this.#launch(config));
+  #program: MemberProgram | undefined;
   #clusterId = "";
   #leader = 0;
   #leaderTerm = 0;
@@ -117,6 +127,7 @@ export class TortureCluster {
     directory: string,
     count: number,
     hasShortLogs = true,
+    program?: MemberProgram,
   ): Promise<TortureCluster> {
     const network = new TortureNetwork();
     const slots: Slot[] = [];
@@ -129,6 +140,7 @@ export class TortureCluster {
     // A new cluster numbers its members in the order of their peer addresses.
     slots.sort((a, b) => a.proxies[0] < b.proxies[0] ? -1 : 1);
     const cluster = new TortureCluster(directory, slots, network, hasShortLogs);
+    cluster.#program = program;
     slots.forEach((slot, at) => cluster.#enroll(at + 1, slot, slot.proxies[0], false));
     for (const member of cluster.#members.values()) member.knownMembers = cluster.#list();
     cluster.#clusterId = clusterIdOf([...cluster.#members.values()].map(configOf));
@@ -154,6 +166,13 @@ export class TortureCluster {
   /** Client addresses, which stay fixed across membership changes. */
   get endpoints(): string[] {
     return this.#slots.map(({ client }) => client);
+  }
+
+  /** Opens a client for membership changes and leadership transfers. */
+  admin(timeoutMs: number): Admin {
+    const { endpoints, credentials } = this;
+    return this.#program?.admin(endpoints, timeoutMs) ??
+      etcdAdmin({ endpoints, credentials, timeoutMs }, (id) => this.memberId(id));
   }
 
   /** Data directories of the members. */
@@ -192,7 +211,7 @@ export class TortureCluster {
     const member = this.#member(config.id);
     const listen = member.slot.listen;
     const proxies = this.#slots.flatMap(({ proxies }) => proxies);
-    const [program, args] = selfCommand([
+    const [program, args] = this.#program?.command(member, this.#clusterId) ?? selfCommand([
       ...flaredbArguments({ ...config, peer: listen }),
       ...["--initial-cluster", member.knownMembers, "--stop-with-stdin"],
       ...[`--heartbeat-interval=${TICK_MS}`, `--election-timeout=${10 * TICK_MS}`],

@@ -10,7 +10,8 @@ import { execFile } from "node:child_process";
 import { createHash } from "node:crypto";
 import { promisify } from "node:util";
 import { selfCommand } from "../../../src/server/cli/common/self_command.ts";
-import { type Credentials, EtcdClient, EtcdError } from "../../../src/server/etcd/mod.ts";
+import { type Credentials, EtcdClient } from "../../../src/server/etcd/mod.ts";
+import { isFailedCall } from "./admin.ts";
 
 const CALL_TIMEOUT_MS = 2_000;
 const PAUSE_MS = 50;
@@ -126,7 +127,7 @@ async function withClients<T>(
   }
 }
 
-/** Polls `condition` until it returns a value, retrying on `EtcdError`. */
+/** Polls `condition` until it returns a value, retrying after a failed call. */
 export async function untilDone<T>(
   { timeoutMs, check }: Wait,
   what: () => string,
@@ -139,7 +140,7 @@ export async function untilDone<T>(
       const value = await condition();
       if (value !== undefined) return value;
     } catch (error) {
-      if (!(error instanceof EtcdError)) throw error;
+      if (!isFailedCall(error)) throw error;
       last = `: ${error.message}`;
     }
     check();

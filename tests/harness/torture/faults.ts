@@ -4,8 +4,8 @@
  * @module
  */
 
-import { EtcdClient, EtcdError } from "../../../src/server/etcd/mod.ts";
 import type { RandomStream } from "../../../src/sim/mod.ts";
+import { isFailedCall } from "./admin.ts";
 import { ELECTION_TIMEOUT_MS, type TortureCluster } from "./cluster.ts";
 import { removeAndAdd, replaceLost } from "./membership.ts";
 import type { PathFault } from "./network.ts";
@@ -155,16 +155,13 @@ function resetAfter(fault: Fault, [victim, others]: [number, readonly number[]])
   };
 }
 
-/** Requests a leadership transfer through any member, ignoring etcd errors. */
+/** Requests a leadership transfer through any member, ignoring its failure. */
 async function transfer(cluster: TortureCluster, target: number): Promise<Heal> {
-  const client = new EtcdClient({
-    endpoints: cluster.endpoints,
-    timeoutMs: TRANSFER_TIMEOUT_MS,
-  });
+  const client = cluster.admin(TRANSFER_TIMEOUT_MS);
   try {
-    await client.moveLeader(cluster.memberId(target));
+    await client.transfer(cluster.nodeId(target));
   } catch (error) {
-    if (!(error instanceof EtcdError)) throw error;
+    if (!isFailedCall(error)) throw error;
   } finally {
     client.close();
   }

@@ -5,8 +5,10 @@
  */
 
 import process from "node:process";
+import { Option } from "commander";
 import { integer, task } from "../../../scripts/options.ts";
 import { torture, TortureFailure, type TortureOptions, type TortureReport } from "./run.ts";
+import { describeSql, tortureSql } from "./sql/run.ts";
 
 /** Runs the command; returns its exit code. */
 export async function main(args: readonly string[]): Promise<number> {
@@ -15,7 +17,9 @@ export async function main(args: readonly string[]): Promise<number> {
   process.once("SIGINT", () => process.exit(130));
   process.once("SIGTERM", () => process.exit(143));
   try {
-    console.log(describe(await torture(options)));
+    console.log(
+      options.sql ? describeSql(await tortureSql(options)) : describe(await torture(options)),
+    );
     return 0;
   } catch (error) {
     if (!(error instanceof TortureFailure)) throw error;
@@ -24,8 +28,11 @@ export async function main(args: readonly string[]): Promise<number> {
   }
 }
 
-function parseOptions(args: readonly string[]): TortureOptions {
+function parseOptions(args: readonly string[]): TortureOptions & { readonly sql?: boolean } {
   const command = task("torture")
+    .addOption(
+      new Option("--sql", "run SQL transactions on an embedded database").conflicts("keys"),
+    )
     .option("--seconds <n>", "fault duration", integer(1), 3600)
     .option("--round-seconds <n>", "interval between consistency checks", integer(1), 60)
     .option(

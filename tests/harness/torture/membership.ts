@@ -5,11 +5,7 @@
  * @module
  */
 
-import {
-  EtcdClient,
-  EtcdError,
-  type Member as ListedMember,
-} from "../../../src/server/etcd/mod.ts";
+import { type Admin, isFailedCall, type ListedMember } from "./admin.ts";
 import type { Member, TortureCluster } from "./cluster.ts";
 import { untilDone, type Wait } from "./convergence.ts";
 import { until } from "../wait.ts";
@@ -25,11 +21,10 @@ export async function replaceLost(cluster: TortureCluster, lost: Member): Promis
   const { slot } = lost;
   const [primary, alternate] = slot.proxies;
   const peer = lost.peer === primary ? alternate : primary;
-  const url = `http://${peer}`;
   let id = 0;
   await retry(cluster, async (client) => {
-    const members = await listMembers(client);
-    id ||= await ensureMember(client, members, url, { replaces: cluster.memberId(lost.nodeId) });
+    const members = await client.members();
+    id ||= await ensureMember(client, members, peer, lost.nodeId);
     if (!cluster.ids.includes(id)) void cluster.join(id, slot, peer);
     return hasVote(members, cluster.nodeId(id)) &&
       !members.some((member) => member.nodeId === lost.nodeId);
@@ -40,21 +35,20 @@ export async function replaceLost(cluster: TortureCluster, lost: Member): Promis
 export async function removeAndAdd(cluster: TortureCluster, id: number): Promise<void> {
   cluster.expectRemoval(id);
   await retry(cluster, async (client) => {
-    if (!(await listMembers(client)).some(({ nodeId }) => nodeId === cluster.nodeId(id))) {
+    if (!(await client.members()).some(({ nodeId }) => nodeId === cluster.nodeId(id))) {
       return true;
     }
-    await client.memberRemove(cluster.memberId(id));
+    await client.remove(cluster.nodeId(id));
     return true;
   });
   const { slot, peer } = await cluster.retire(id, REMOVAL_TIMEOUT_MS);
-  const url = `http://${peer}`;
   let next = 0;
   await retry(cluster, async (client) => {
-    const members = await listMembers(client);
-    next ||= await ensureMember(client, members, url, { isLearner: true });
+    const members = await client.members();
+    next ||= await ensureMember(client, members, peer);
     if (!cluster.ids.includes(next)) void cluster.join(next, slot, peer);
     if (hasVote(members, cluster.nodeId(next))) return true;
-    await client.memberPromote(cluster.memberId(next));
+    await client.promote(cluster.nodeId(next));
     return false;
   });
 }
@@ -64,14 +58,13 @@ export async function removeAndAdd(cluster: TortureCluster, id: number): Promise
  * Resolves when the member list matches the running nodes and all are voters.
  */
 export async function settleMembers(cluster: TortureCluster, wait: Wait): Promise<void> {
-  const { endpoints, credentials } = cluster;
   const ids = cluster.ids.map((id) => cluster.nodeId(id));
-  const client = new EtcdClient({ endpoints, credentials, timeoutMs: CALL_TIMEOUT_MS });
+  const client = cluster.admin(CALL_TIMEOUT_MS);
   try {
     await untilDone(wait, () => `the membership is not exactly the voters ${ids}`, async () => {
-      const members = await listMembers(client);
+      const members = await client.members();
       const stray = members.find(({ nodeId }) => !ids.includes(nodeId));
-      if (stray !== undefined) await client.memberRemove(stray.id);
+      if (stray !== undefined) await client.remove(stray.nodeId);
       return stray === undefined && ids.every((id) => hasVote(members, id)) ? true : undefined;
     });
   } finally {
@@ -79,19 +72,15 @@ export async function settleMembers(cluster: TortureCluster, wait: Wait): Promis
   }
 }
 
-async function listMembers(client: EtcdClient): Promise<readonly ListedMember[]> {
-  return (await client.memberList()).members;
-}
-
-/** Returns the node ID of the member at `url`, adding the member if necessary. */
+/** Returns the node ID of the member at `peer`, adding the member if necessary. */
 async function ensureMember(
-  client: EtcdClient,
+  client: Admin,
   members: readonly ListedMember[],
-  url: string,
-  options: { readonly replaces?: bigint; readonly isLearner?: boolean },
+  peer: string,
+  replaces?: number,
 ): Promise<number> {
-  const known = members.find(({ peerUrls }) => peerUrls.includes(url));
-  return (known ?? (await client.memberAdd(url, options)).member).nodeId;
+  const known = members.find(({ address }) => address === peer);
+  return known?.nodeId ?? await client.add(peer, replaces);
 }
 
 function hasVote(members: readonly ListedMember[], id: number): boolean {
@@ -101,14 +90,13 @@ function hasVote(members: readonly ListedMember[], id: number): boolean {
 /** Retries `step` until it returns true or the cluster records a problem. */
 async function retry(
   cluster: TortureCluster,
-  step: (client: EtcdClient) => Promise<boolean>,
+  step: (client: Admin) => Promise<boolean>,
 ): Promise<void> {
-  const { endpoints, credentials } = cluster;
-  const client = new EtcdClient({ endpoints, credentials, timeoutMs: CALL_TIMEOUT_MS });
+  const client = cluster.admin(CALL_TIMEOUT_MS);
   try {
     const attempt = () =>
       cluster.problems.length > 0 || step(client).catch((error) => {
-        if (error instanceof EtcdError) return false;
+        if (isFailedCall(error)) return false;
         throw error;
       });
     await until("the membership change", attempt, Infinity, PAUSE_MS);

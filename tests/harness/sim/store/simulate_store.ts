@@ -21,8 +21,8 @@ import { checkBareMajority } from "../../../../src/sim/checks/majority.ts";
 import { converge } from "../../../../src/sim/checks/convergence.ts";
 import type { Environment, FaultKind } from "../../../../src/sim/world/environment.ts";
 import { drawEnvironment } from "../../../../src/sim/world/random_environment.ts";
-import { InvariantViolation, violated } from "../../../../src/sim/errors.ts";
-import { Faults, type InjectedFault } from "../../../../src/sim/faults/faults.ts";
+import { asViolation, type InvariantViolation, violated } from "../../../../src/sim/errors.ts";
+import { Faults } from "../../../../src/sim/faults/faults.ts";
 import type { Workload } from "../../../../src/sim/workload/machine.ts";
 import { Membership } from "../../../../src/sim/faults/membership.ts";
 import { World } from "../../../../src/sim/world/world.ts";
@@ -33,35 +33,17 @@ import { StoreCluster } from "./store_cluster.ts";
 import { StoreMachine } from "./store_machine.ts";
 import { StoreOracle } from "./store_oracle.ts";
 import { StoreWatcher } from "./store_watcher.ts";
-import type { StoreCounts } from "./store_events.ts";
+import type { ServiceRunOptions, ServiceRunResult } from "../service_run.ts";
 import { StoreWorld } from "./store_world.ts";
 
 /** Options for {@link simulateStore}. */
-export interface StoreRunOptions {
-  /** An integer from 0 to 2^53-1. */
-  readonly seed: number;
+export interface StoreRunOptions extends ServiceRunOptions {
   /**
    * Duration of fault injection, in seconds on the simulated store's clock.
    *
    * @default 10
    */
   readonly seconds?: number;
-  /** Injects only the faults with these numbers. */
-  readonly only?: readonly number[];
-  /** Receives a readable trace. */
-  readonly trace?: (line: string) => void;
-}
-
-/** The result of a store simulation. */
-export interface StoreRunResult {
-  readonly seed: number;
-  /** The violated invariant, or undefined if the run passed. */
-  readonly violation: InvariantViolation | undefined;
-  /** Hash of all events in the run. Identical on every runtime. */
-  readonly traceHash: string;
-  readonly steps: number;
-  readonly counts: StoreCounts;
-  readonly faults: readonly InjectedFault[];
 }
 
 const WEIGHTS: Partial<Readonly<Record<FaultKind, number>>> = {
@@ -104,7 +86,7 @@ const CHANGING_WEIGHTS: typeof WEIGHTS = {
 const LEASE_LATE_MAX = 4 + 7;
 
 /** Runs a simulation to completion. Violations are returned, not thrown. */
-export async function simulateStore(options: StoreRunOptions): Promise<StoreRunResult> {
+export async function simulateStore(options: StoreRunOptions): Promise<ServiceRunResult> {
   const directory = mkdtempSync(
     join(existsSync("/dev/shm") ? "/dev/shm" : tmpdir(), "flaredb-sim-"),
   );
@@ -201,7 +183,7 @@ class StoreRun {
     return false;
   }
 
-  async result(): Promise<StoreRunResult> {
+  async result(): Promise<ServiceRunResult> {
     const { world, counts } = this.#store;
     let violation: InvariantViolation | undefined;
     try {
@@ -211,10 +193,9 @@ class StoreRun {
       world.log?.(violation.message);
     }
     for (const host of this.#cluster.hosts.values()) host.crash(false);
-    const { seed } = this.#options;
     const traceHash = world.trace.digest();
     const { injected: faults } = this.#faults;
-    return { seed, violation, traceHash, steps: world.steps, counts, faults };
+    return { violation, traceHash, steps: world.steps, counts, faults };
   }
 
   async #run(): Promise<void> {
@@ -278,9 +259,3 @@ const NO_WORKLOAD: Workload = {
   read: () => undefined,
   output: (result) => result,
 };
-
-function asViolation(error: unknown): InvariantViolation {
-  if (error instanceof InvariantViolation) return error;
-  const text = error instanceof Error ? error.stack ?? error.message : String(error);
-  return new InvariantViolation("no-exception", text, { cause: error });
-}
