@@ -40,6 +40,10 @@ export function* contentOf(
   withIndexes = false,
 ): Generator<string | { table: string }> {
   yield JSON.stringify(connection.prepare(SCHEMA_SQL).all().map(({ text }) => text));
+  for (const field of ["user_version", "application_id"]) {
+    const [{ [field]: value }] = connection.prepare(`PRAGMA ${field}`).all();
+    if (value !== 0) yield `\n${field} ${value}`;
+  }
   for (const { name, type, wr } of connection.prepare(TABLES_SQL).all()) {
     if (type === "shadow" && !withIndexes && !String(name).endsWith("_content")) continue;
     const columns = connection.prepare(COLUMNS_SQL).all(name).map((it) => valueOf(quote(it.name)));

@@ -3,6 +3,7 @@ import { DatabaseSync } from "node:sqlite";
 import { test } from "node:test";
 import { Database, SqliteMachine } from "../../../src/api/sqlite.ts";
 import { TestCluster } from "../../../src/api/testing.ts";
+import { integrationTest } from "../../harness/tiers.ts";
 import { sqlCluster } from "../database/support.ts";
 import { rejected, summaryOf, withReplicas } from "./support.ts";
 
@@ -93,23 +94,26 @@ test(
   }),
 );
 
-test("a new cluster's first migration has its own random bytes and the current time", async () => {
-  const schema = "CREATE TABLE t AS SELECT hex(randomblob(8)) AS key, unixepoch() AS time";
-  const keys = new Set();
-  for (let count = 0; count < 2; count++) {
-    await using cluster = await TestCluster.open({
-      size: 1,
-      machine: ({ data }) => new SqliteMachine({ path: `${data}/app.db` }),
-    });
-    const db = Database.of(cluster.member(1).node);
-    const before = Math.floor(Date.now() / 1000) - 1;
-    await db.migrate([schema]);
-    const { key, time } = (await db.get("SELECT * FROM t"))!;
-    keys.add(key);
-    assert.ok(Number(time) >= before);
-  }
-  assert.equal(keys.size, 2);
-});
+integrationTest(
+  "a new cluster's first migration has its own random bytes and the current time",
+  async () => {
+    const schema = "CREATE TABLE t AS SELECT hex(randomblob(8)) AS key, unixepoch() AS time";
+    const keys = new Set();
+    for (let count = 0; count < 2; count++) {
+      await using cluster = await TestCluster.open({
+        size: 1,
+        machine: ({ data }) => new SqliteMachine({ path: `${data}/app.db` }),
+      });
+      const db = Database.of(cluster.member(1).node);
+      const before = Math.floor(Date.now() / 1000) - 1;
+      await db.migrate([schema]);
+      const { key, time } = (await db.get("SELECT * FROM t"))!;
+      keys.add(key);
+      assert.ok(Number(time) >= before);
+    }
+    assert.equal(keys.size, 2);
+  },
+);
 
 test("connection settings, pragmas that read and EXPLAIN need no log entry", async () => {
   await using fixture = await sqlCluster({ schema: PONDS });

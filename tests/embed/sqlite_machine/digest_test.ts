@@ -55,3 +55,11 @@ test(
     assert.equal(replica.machine.digest(), source.machine.digest());
   }),
 );
+
+test(
+  "digest() covers the header fields that SQL can set",
+  withReplicas((create) => {
+    const schemas = ["", "PRAGMA user_version = 1", "PRAGMA application_id = 1"];
+    assert.equal(new Set(schemas.map((schema) => create(schema).machine.digest())).size, 3);
+  }),
+);

@@ -129,7 +129,7 @@ test(
 );
 
 test(
-  "a write can search, but only a read can rank",
+  "a write can search, but only a read can rank or see the cursor ID",
   withReplicas((create) => {
     const replica = create(`CREATE VIRTUAL TABLE f USING fts5(a); INSERT INTO f VALUES ('x');
       CREATE TABLE t (rank); CREATE VIEW best AS SELECT a FROM f('x') ORDER BY rank`);
@@ -138,6 +138,8 @@ test(
         "SELECT bm25(f) FROM f('x')",
         "SELECT g.rank FROM f(lower('x')) AS g",
         "SELECT * FROM best",
+        "SELECT f.f FROM f",
+        "SELECT hex(f) FROM f",
       ]
     ) {
       assert.throws(() => replica.sql(sql), { code: "NOT_REPLICABLE" }, sql);
@@ -146,6 +148,8 @@ test(
     replica.run([
       "SELECT t.rank, 'rank', rank() OVER () FROM t, f('x')",
       "UPDATE t SET rank = 1",
+      "INSERT INTO f SELECT highlight(f.f, 0, '[', ']') FROM main.f WHERE f MATCH 'x'",
+      "UPDATE f SET a = f.a WHERE f = 'x'",
       "INSERT INTO f (f, rank) VALUES ('rank', 'bm25(2.0)')",
     ]);
   }),

@@ -82,6 +82,7 @@ export class Executor {
   readonly #savepoint: StatementSync;
   readonly #release: StatementSync;
   readonly #rollback: StatementSync;
+  readonly #flush: StatementSync[];
   readonly #resetRowid: StatementSync;
   /** A no-op statement whose `run` reports the change count and rowid of the previous write. */
   readonly #counts: StatementSync;
@@ -110,6 +111,9 @@ export class Executor {
     limitValueSize(connection);
     this.#savepoint = connection.prepare("SAVEPOINT _flaredb_entry");
     this.#release = connection.prepare("RELEASE _flaredb_entry");
+    this.#flush = ["SAVEPOINT", "RELEASE"].map((verb) =>
+      connection.prepare(`${verb} _flaredb_flush`)
+    );
     this.#rollback = connection.prepare("ROLLBACK TO _flaredb_entry");
     connection.exec("CREATE TEMP TABLE _flaredb_rowid (id INTEGER PRIMARY KEY)");
     this.#resetRowid = connection.prepare("REPLACE INTO temp._flaredb_rowid VALUES (0)");
@@ -403,7 +407,8 @@ export class Executor {
   /** Makes FTS5 write its buffered rows, which can fail, while the entry can still be undone. */
   #flushVirtualTables(): void {
     if (!this.#lastSchema?.hasVirtualTables) return;
-    this.#connection.exec("SAVEPOINT _flaredb_flush; RELEASE _flaredb_flush");
+    // On Deno, an error of `exec` would have no code.
+    for (const statement of this.#flush) statement.all();
   }
 
   /** FTS5 keeps a setting in the connection after the statement that made it is rolled back. */

@@ -27,7 +27,10 @@ const ALTERNATIVES = new Map([
   ["explain", READ_IT],
 ]);
 
-/** Tables and functions that expose a member's file, connection or SQLite build. */
+/**
+ * Tables and functions that expose a member's file, connection or SQLite build. `sqlite_schema` does
+ * not: with `auto_vacuum`, root pages are numbered by the history of the schema alone.
+ */
 const LOCAL_TABLES = words(`dbstat sqlite_dbpage sqlite_stmt sqlite_temp_master
   sqlite_temp_schema`);
 const LOCAL_FUNCTIONS = words(`fts3_tokenizer fts5_source_id sqlite_compileoption_get

@@ -16,7 +16,7 @@ import {
   parseScript,
   targetTables,
 } from "./statements.ts";
-import { unquote } from "./tokens.ts";
+import { unquote, words } from "./tokens.ts";
 
 const DEFINITIONS_SQL = `
   SELECT tbl_name, sql FROM main.sqlite_schema WHERE sql NOT NULL UNION ALL
@@ -27,6 +27,11 @@ const SHADOW_TABLES_SQL = "SELECT name FROM pragma_table_list WHERE type = 'shad
 const definitions = new StatementCache((sql) => parseScript(sql)[0]);
 
 const EVENTS = ["insert", "update", "delete"];
+
+/** Tokens next to which the name of an FTS5 table does not stand for the value of its column. */
+const BEFORE_TABLE = words("into as table");
+const AFTER_TABLE = words(". ( match = ==");
+const SEARCH_FUNCTIONS = words("highlight snippet");
 
 /** An operation and a table in lower case, such as `read users` or `delete users`. */
 type Access = string;
@@ -70,7 +75,7 @@ export class Schema {
       const effects = typeof one === "string" ? this.#effects.get(one) ?? [] : accessesOf(one);
       for (const effect of effects) reached.add(effect);
       if (typeof one === "string") continue;
-      this.#checkRanking(one);
+      this.#checkSearch(one);
       isRecursive ||= tableReferences(one.tokens).some((table) => table.isRecursive);
     }
     return { isRecursive };
@@ -121,23 +126,39 @@ export class Schema {
     );
   }
 
-  /** BM25 calls the C library's `log`, whose last bit depends on the processor. */
-  #checkRanking({ tokens }: ParsedStatement): void {
+  /**
+   * Rejects the values of FTS5's hidden columns. `rank` calls the C library's `log`, whose last bit
+   * depends on the processor. The column with the table's name counts the connection's cursors.
+   */
+  #checkSearch({ tokens }: ParsedStatement): void {
     if (this.#searchTables.size === 0) return;
+    const isSearchTable = (at: number) => this.#searchTables.has(unquote(tokens[at]));
     const updated = tokens.flatMap((token, at) => token === "update" ? [at + 1] : []);
-    const names = [...tableReferences(tokens).map(({ at }) => at), ...updated]
-      .filter((at) => this.#searchTables.has(unquote(tokens[at])))
-      .flatMap((at) => [unquote(tokens[at]), aliasOf(tokens, at)]);
-    const ranks = names.length > 0 && tokens.some((token, at) => {
-      if (tokens[at + 1] === "(") return unquote(token) === "bm25";
-      if (token[0] === "'" || unquote(token) !== "rank") return false;
-      return tokens[at - 1] !== "." || names.includes(unquote(tokens[at - 2]));
-    });
-    if (!ranks) return;
-    throw notReplicable(
-      "the rank of a full-text search depends on the member's processor and C library: search " +
-        "outside of the write, and pass the results as parameters",
+    const tables = [...tableReferences(tokens).map(({ at }) => at), ...updated].filter(
+      isSearchTable,
     );
+    if (tables.length === 0) return;
+    const qualifiers = tables.flatMap((at) => [unquote(tokens[at]), aliasOf(tokens, at)]);
+    for (const [at, token] of tokens.entries()) {
+      const isQualified = tokens[at - 1] === ".";
+      if (token[0] === "'" || (isQualified && !qualifiers.includes(unquote(tokens[at - 2])))) {
+        continue;
+      }
+      if (unquote(token) === (tokens[at + 1] === "(" ? "bm25" : "rank")) {
+        throw notReplicable(
+          "the rank of a full-text search depends on the member's processor and C library: " +
+            "search outside of the write, and pass the results as parameters",
+        );
+      }
+      if (!isSearchTable(at) || tables.includes(at) || AFTER_TABLE.has(tokens[at + 1])) continue;
+      const before = at - (isQualified ? 3 : 1);
+      const takesTable = SEARCH_FUNCTIONS.has(tokens[before - 1]) || isSearchTable(before - 1);
+      if (tokens[before] === "(" ? takesTable : BEFORE_TABLE.has(tokens[before])) continue;
+      throw notReplicable(
+        `the hidden column ${token} differs between connections: use it only with MATCH, ` +
+          "highlight() and snippet()",
+      );
+    }
   }
 }
 
