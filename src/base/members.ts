@@ -51,6 +51,8 @@ export interface Versions {
   readonly compatibleBuilds?: readonly string[];
   /** Whether the member holds back changes of the agreed versions. */
   readonly isHeld: boolean;
+  /** The sorted command types that have a handler. Absent if they are not declared. */
+  readonly handlers?: { readonly types: readonly string[] } | undefined;
 }
 
 /** Member addresses and removed IDs, which a node stores alongside the configuration. */

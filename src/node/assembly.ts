@@ -83,6 +83,7 @@ export function createComponents(
     directory,
     clusterClock: new ClusterClock(nodeId, clock, logger, describe),
     transport,
+    markers: options.storage.directory?.openApplyMarkers(),
     transfers: new Waiters(true),
     notifier: new Notifier(nodeId, names, options.observer ?? {}, counters),
     counters,
@@ -311,6 +312,7 @@ export async function stopComponents(
   // Closing the storage unlocks the data directory. A snapshot deletion that was still running
   // could then remove a file of the next node that opens it.
   await components.snapshots.close();
+  components.markers?.close();
   await closeOrWarn("the storage", () => options.storage.close());
   notifier.stopped(error);
 }

@@ -163,6 +163,30 @@ export interface StorageDirectory {
   readonly path: string;
   /** @internal Opens a backup file at any path, and verifies its checksum. */
   openBackup(file: string): Promise<OpenBackup>;
+  /** @internal Returns the node's markers, which the caller closes. */
+  openApplyMarkers(): ApplyMarkers;
+}
+
+/**
+ * The log entries that a state machine has begun to apply.
+ * @ignore
+ */
+export interface ApplyMarker {
+  readonly firstIndex: number;
+  readonly lastIndex: number;
+  /** Whether `firstIndex` is being applied alone, after an earlier run ended in its batch. */
+  readonly isRetry: boolean;
+}
+
+/**
+ * At most one marker per region. Markers survive the death of the process, but may be stale after a
+ * power failure. No method throws.
+ * @ignore
+ */
+export interface ApplyMarkers {
+  get(regionId: number): ApplyMarker | undefined;
+  set(regionId: number, marker: ApplyMarker | undefined): void;
+  close(): void;
 }
 
 /** A node's database. Only one instance may have the same data open at a time. */

@@ -9,7 +9,9 @@
  */
 
 import { TOO_NEW_ADVICE } from "../../base/library_version.ts";
+import { checkOptionNames } from "../../base/option_names.ts";
 import {
+  checkInteger,
   ConfigError,
   type ConfState,
   JointQuorum,
@@ -100,10 +102,11 @@ export function hasQuorum(
  * @throws BackupError `QUORUM_INTACT`, `SURVIVOR_OUTDATED` or `SURVIVOR_UNUSABLE`.
  * @throws ConfigError if `survivors` is empty.
  */
-export function checkRecovery(survivors: readonly Survivor[]): void {
+export function checkRecovery(survivors: readonly Survivor[], toIndex?: number): void {
   if (survivors.length === 0) throw new ConfigError("survivors must list at least one member");
   requireOneCluster(survivors);
-  requireLostQuorum(survivors);
+  if (toIndex === undefined) requireLostQuorum(survivors);
+  else requireStateUpTo(survivors[0], toIndex);
   requireMostUpToDate(survivors);
 }
 
@@ -113,10 +116,17 @@ export function checkRecovery(survivors: readonly Survivor[]): void {
  * must never be restarted with their old data. The whole directory is copied, including the files
  * of a durable state machine.
  *
+ * @param options `toIndex` discards the commands after that log index, for a cluster whose members
+ * all stall or die in the next entry. The survivors may then form a quorum.
  * @throws BackupError `DATA_EXISTS`, or any error of {@linkcode checkRecovery}.
  */
-export async function recoverCluster(survivors: readonly Survivor[], data: string): Promise<void> {
-  await recoverWith(survivors, data, undefined);
+export async function recoverCluster(
+  survivors: readonly Survivor[],
+  data: string,
+  options: { readonly toIndex?: number | undefined } = {},
+): Promise<void> {
+  checkOptionNames(options, { toIndex: true });
+  await recoverWith(survivors, data, undefined, options.toIndex);
 }
 
 /** Like {@linkcode recoverCluster}, and appends `command` to the recovered log. */
@@ -124,10 +134,32 @@ export async function recoverWith(
   survivors: readonly Survivor[],
   data: string,
   command: Uint8Array | undefined,
+  toIndex?: number,
 ): Promise<void> {
-  checkRecovery(survivors);
+  checkRecovery(survivors, toIndex);
   const [{ directory, identity, region }] = survivors;
-  await copyAsSingleMember(directory, data, identity, region.regionId, command);
+  await copyAsSingleMember(directory, data, identity, region.regionId, command, toIndex);
+}
+
+/** Requires that replaying the survivor's log onto its stored state can end at `toIndex`. */
+function requireStateUpTo({ directory, region }: Survivor, toIndex: number): void {
+  checkInteger("toIndex", toIndex, 1);
+  const { appliedIndex, firstIndex, lastIndex } = region;
+  const refuse = (problem: string) =>
+    new BackupError(
+      "SURVIVOR_UNUSABLE",
+      `cannot recover ${directory} to index ${toIndex}: ${problem}`,
+    );
+  if (appliedIndex === undefined) {
+    throw refuse("its state cannot be inspected; restore a backup with replayFrom");
+  }
+  const included = Math.max(appliedIndex, firstIndex - 1);
+  if (included > toIndex) {
+    throw refuse(`its state already includes index ${included}; restore a backup with replayFrom`);
+  }
+  if (lastIndex <= toIndex) {
+    throw refuse(`its log ends at ${lastIndex}; use a member that has named the next entry`);
+  }
 }
 
 /** Rejects recovery if the survivors form a quorum and can therefore restart without data loss. */

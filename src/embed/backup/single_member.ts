@@ -21,18 +21,20 @@ import type { MemberList } from "../../base/members.ts";
 import type { NodeIdentity, RaftStorage } from "../../storage/mod.ts";
 import { LOCK_FILE, SqliteNodeStorage, withDirectoryLock } from "../../storage/sqlite/mod.ts";
 import { createDataDirectory } from "./staging.ts";
-import { STAGING } from "../../storage/directory/mod.ts";
+import { discardCommands } from "./discard.ts";
+import { MARKER_FILE, STAGING } from "../../storage/directory/mod.ts";
 
 const READ_BYTES = 4 * 1024 * 1024;
 
 /** Entries that hold no data. Reading the lock file would also release the lock. */
-const SKIPPED = [LOCK_FILE, STAGING, "lost+found"];
+const SKIPPED = [LOCK_FILE, MARKER_FILE, STAGING, "lost+found"];
 
 /**
  * Copies a stopped node's data from `from` to `to` as the only member of a new cluster. The copy is
  * staged in a subdirectory, because until its membership is reset it duplicates the old member.
  *
  * @param command A command to apply after all entries of the old log.
+ * @param toIndex The index after which the commands of the old log are discarded.
  * @throws StorageError `STORAGE_LOCKED` if the node is running. File system errors propagate.
  */
 export async function copyAsSingleMember(
@@ -41,9 +43,11 @@ export async function copyAsSingleMember(
   identity: NodeIdentity,
   regionId: number,
   command: Uint8Array | undefined,
+  toIndex?: number,
 ): Promise<void> {
   await createDataDirectory(to, async (staging) => {
     withDirectoryLock(from, "shared", () => copyAll(from, staging, realpathSync(to)));
+    if (toIndex !== undefined) await discardCommands(staging, identity, toIndex);
     const storage = await SqliteNodeStorage.open({ data: staging, ...identity });
     try {
       const region = storage.region(regionId)!;

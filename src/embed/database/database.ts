@@ -82,8 +82,12 @@ export class Database implements SqlClient, AsyncDisposable {
       throw new ConfigError("the node has no SQL database: open it with a SqliteMachine");
     }
     const machine = replica.machine as SqliteMachine;
-    machine.observer ??= new Member({ ...replica, node: node as Node<unknown, unknown>, machine });
-    return new Database(machine.observer as Member, {});
+    if (machine.observer === undefined) {
+      const member = new Member({ ...replica, node: node as Node<unknown, unknown>, machine });
+      machine.observer = Object.assign(member, { database: new Database(member, {}) });
+    }
+    // A `Database` from another copy of the library would not share the member's module state.
+    return (machine.observer as Member & { database: Database }).database;
   }
 
   /** The member's node, for its status, membership changes, leader tasks and backups. */

@@ -303,6 +303,11 @@ export class SqliteMachine implements DurableStateMachine<unknown, unknown> {
     return needsThread(bytes, this.settings.doubleQuotedStrings);
   }
 
+  /** Returns the distinct statements of an entry, without their arguments. */
+  describeCommand(bytes: Uint8Array): string {
+    return [...new Set(ENTRY_CODEC.decode(bytes).statements.map(({ sql }) => sql))].join("; ");
+  }
+
   /** Returns the index of the last applied entry. */
   lastApplied(): number {
     return this.#metadata.lastApplied;

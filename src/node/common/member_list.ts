@@ -12,6 +12,7 @@ import { type ConfChangeV2, NO_PEER, type PeerId } from "../../raft/mod.ts";
 import { fromMember, hasIds, type MemberList, type MemberRecord } from "../../base/members.ts";
 import { sharesEndpoint } from "../../base/address.ts";
 import { withoutMembers } from "./repairs.ts";
+import { agreedVersions, filterHandlers, handles } from "./versions.ts";
 
 /** The decoded context of a configuration change. */
 export type ChangeContext = Omit<pb.ConfChangeContext, "members"> & {
@@ -35,8 +36,17 @@ export function afterChange(list: MemberList, change: ConfChangeV2, index: numbe
   const { members = [], versions, isFinal } = context ?? {};
   const repairs = withoutMembers(context?.repairs ?? list.repairs, removed);
   for (const record of members) records.set(record.peerId, record);
-  const upgrades = versions && isFinal
-    ? [...list.upgrades ?? [], { index, versions }]
+  const before = agreedVersions(list);
+  const published = [...records.values()].flatMap((it) =>
+    removed.has(it.peerId) ? [] : it.versions ?? []
+  );
+  // An upgrade waits for all members. Meanwhile, a command could stop the one that lacks its handler.
+  const after = filterHandlers(
+    versions && isFinal ? versions : before,
+    (type) => published.every((member) => handles(member, type)),
+  );
+  const upgrades = after !== before
+    ? [...list.upgrades ?? [], { index, versions: after }]
     : list.upgrades;
   const names = new Set(list.removedNames);
   for (const { peerId, name } of records.values()) if (name && removed.has(peerId)) names.add(name);

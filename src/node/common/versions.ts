@@ -32,7 +32,36 @@ export function agreedVersions({ upgrades }: MemberList, index = Infinity): Vers
 /** Returns whether two values are equal in all fields. */
 export function isSame(a: Versions, b: Versions): boolean {
   return supports(a, b) && supports(b, a) && a.build === b.build && a.isHeld === b.isHeld &&
-    String(a.compatibleBuilds ?? []) === String(b.compatibleBuilds ?? []);
+    String(a.compatibleBuilds ?? []) === String(b.compatibleBuilds ?? []) &&
+    hasSameHandlers(a, b);
+}
+
+function hasSameHandlers({ handlers: a }: Versions, { handlers: b }: Versions): boolean {
+  if (a === undefined || b === undefined) return a === b;
+  return a.types.length === b.types.length && a.types.every((type, at) => type === b.types[at]);
+}
+
+/** Returns false if a member or region declares its command types, and `type` is not among them. */
+export function handles({ handlers }: Versions, type: unknown): boolean {
+  return handlers === undefined || handlers.types.includes(type as string);
+}
+
+/** Removes the command types that fail a test. Returns `versions` itself if none does. */
+export function filterHandlers(versions: Versions, keeps: (type: string) => boolean): Versions {
+  const { handlers } = versions;
+  if (handlers === undefined || handlers.types.every(keeps)) return versions;
+  return { ...versions, handlers: { types: handlers.types.filter(keeps) } };
+}
+
+/** Returns the error for a command whose type the region has not agreed on. */
+export function unhandledError(
+  type: unknown,
+  reason = "not every member has confirmed its handler",
+): VersionError {
+  return new VersionError(
+    `the command type ${JSON.stringify(type)} is refused because ${reason}: retry once all ` +
+      "members are upgraded and running, and none sets holdVersion",
+  );
 }
 
 /** Returns whether a member can apply the entries of a region at the `agreed` versions. */
@@ -60,13 +89,16 @@ export function firstBuild(members: readonly Versions[], size: number): string |
 /** Returns the versions that all of `members` support. */
 export function commonVersions(members: readonly Versions[]): Versions {
   const [{ build }] = members;
-  return {
+  const handlers = members.find((member) => member.handlers)?.handlers;
+  const common = {
     version: Math.min(...members.map(({ version }) => version)),
     libraryVersion: Math.min(...members.map(({ libraryVersion }) => libraryVersion)),
     build: members.every((member) => member.build === build) ? build : "",
     compatibleBuilds: [],
     isHeld: false,
+    ...(handlers && { handlers }),
   };
+  return filterHandlers(common, (type) => members.every((member) => handles(member, type)));
 }
 
 /** Returns the versions that all members support, if they differ from `agreed` and none holds. */
@@ -79,7 +111,7 @@ export function nextVersions(agreed: Versions, members: readonly Versions[]): Ve
   return supports(next, agreed) && !isSame(next, agreed) ? next : undefined;
 }
 
-/** Returns whether a member has no state machine build, and all its versions are 0. */
+/** Returns whether a member has no state machine build or handlers, and all its versions are 0. */
 export function isUnversioned(member: Versions): boolean {
   return isSame({ ...member, isHeld: false }, NO_VERSIONS);
 }

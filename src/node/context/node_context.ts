@@ -6,6 +6,7 @@
 
 import type { Histogram } from "../../base/histogram.ts";
 import type { PeerId, RaftError } from "../../raft/mod.ts";
+import type { ApplyMarkers } from "../../storage/contract.ts";
 import type { Transport } from "../../transport/contract.ts";
 import type { ClusterClock } from "../common/cluster_clock.ts";
 import type { Describe, MemberNames } from "../common/member_names.ts";
@@ -39,6 +40,8 @@ export interface NodeContext extends Omit<CheckedNodeOptions, "regions"> {
   readonly directory: PeerDirectory;
   readonly clusterClock: ClusterClock;
   readonly transport: Transport;
+  /** Undefined without a data directory. */
+  readonly markers: ApplyMarkers | undefined;
   readonly transfers: Waiters<Transfer>;
   readonly notifier: Notifier;
   readonly counters: NodeCounters;

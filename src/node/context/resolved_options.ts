@@ -8,7 +8,6 @@ import { checkOptionNames } from "../../base/option_names.ts";
 import { applyOptionTable, checkInteger, ConfigError } from "../../raft/mod.ts";
 import { checkReachable, isLocal } from "../../base/address.ts";
 import { checkCompaction, type CheckedCompaction } from "../log_compaction/policy.ts";
-import { handledOnly } from "../contract/handlers.ts";
 import { MemoryMachine } from "../region/memory_machine.ts";
 import type { Placement } from "../region/recovery.ts";
 import {
@@ -226,8 +225,7 @@ export function checkMachine(replica: ReplicaMachine): CheckedMachine {
   if (typeof replica?.machine?.apply !== "function") {
     throw new ConfigError("machine must be an object with an apply method");
   }
-  const { machine: stateMachine, results } = replica;
-  const commands = replica.commands && handledOnly(replica.commands, stateMachine.apply);
+  const { machine: stateMachine, commands, results } = replica;
   const isDurable = "durableIndex" in stateMachine;
   if (isDurable && (commands ?? results) !== undefined) {
     throw new ConfigError(

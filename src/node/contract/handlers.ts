@@ -9,17 +9,17 @@
  */
 
 import { ConfigError } from "../../raft/mod.ts";
-import type { Codec, LogCommand } from "./state_machine.ts";
+import type { LogCommand } from "./state_machine.ts";
 
 /**
- * The union of the commands of `Handlers`, whose parameter number `At` is the command.
+ * The union of the commands of `Handlers`.
  * @ignore
  */
-export type HandledCommand<Handlers, At extends number> = {
+export type HandledCommand<Handlers> = {
   [Type in keyof Handlers & string]: Handlers[Type] extends (...args: infer Args) => infer Result
     ? Flatten<
       & { readonly type: Type }
-      & (`${At}` extends keyof Args ? NonNullable<Args[At]> : unknown)
+      & ("0" extends keyof Args ? NonNullable<Args[0]> : unknown)
       & { readonly "~result"?: [Result] }
     >
     : never;
@@ -74,23 +74,20 @@ export type ResultFor<Command, Result, Type> = [Type] extends [never] ? Result
   : Command extends { readonly type: Type; readonly "~result"?: [infer Own] } ? Own
   : never;
 
-type Handler = (...args: never[]) => unknown;
-
-/** The handlers of each function that `dispatcher` has returned. */
-const TABLES = new WeakMap<object, ReadonlyMap<unknown, Handler>>();
+/** Registered, so that a node recognizes the handlers of another copy of the library. */
+const TYPES = Symbol.for("@flaredb/raft/handlers");
 
 /**
- * Builds the `apply` of an in-memory state machine from one handler per command type. For a
- * `SqliteMachine`, use `sqlHandlers`.
+ * Builds the `apply` of an in-memory state machine from one handler per command type.
  *
  * A command is `{ type, ...fields }`: `type` is the handler's name, and the fields are those of its
  * first parameter. `propose`, sessions and `changes` then give each command its handler's return
  * type. Do not annotate the state machine's type, which would discard the inferred one; `NodeOf`
  * names the type of its node.
  *
- * Proposing a type that has no handler fails with `InvalidCommandError`. A member that finds one in
- * the log stops until it is upgraded, so propose a new type with `requires`. Fields are not validated
- * at run time.
+ * Proposing a type that has no handler fails with `InvalidCommandError`. While another member
+ * lacks the handler, it fails with `VersionError`. Both need the returned function itself as `apply`.
+ * Fields are not validated at run time.
  *
  * @throws ConfigError if a handler is not a function.
  *
@@ -122,53 +119,32 @@ export function handlers<
   Handlers extends Record<string, { run(command: object, entry: LogCommand): unknown }["run"]>,
 >(
   byType: Handlers & NoInfer<Synchronous<Handlers>>,
-): (command: HandledCommand<Handlers, 0>, entry: LogCommand) => HandledResult<Handlers> {
-  return dispatcher(byType, 0);
-}
-
-/** Returns a function that calls the handler for the `type` of its argument number `at`. */
-export function dispatcher<Result>(
-  byType: Readonly<Record<string, Handler>>,
-  at: number,
-): (...args: unknown[]) => Result {
-  const table = new Map<unknown, Handler>(Object.entries(byType));
+): (command: HandledCommand<Handlers>, entry: LogCommand) => HandledResult<Handlers> {
+  const table = new Map<unknown, Handlers[string]>(Object.entries(byType) as []);
   for (const [type, handler] of table) {
     if (typeof handler === "function") continue;
     throw new ConfigError(`handler ${type} must be a function: current value is ${handler}`);
   }
-  const apply = (...args: unknown[]) => Reflect.apply(lookUp(table, args[at]), byType, args);
-  TABLES.set(apply, table);
-  return apply;
-}
-
-function lookUp(table: ReadonlyMap<unknown, Handler>, command: unknown): Handler {
-  const { type } = Object(command);
-  const handler = table.get(type);
-  if (handler !== undefined) return handler;
-  throw new TypeError(`no handler for the command type ${JSON.stringify(type)}`);
-}
-
-/**
- * Restricts a codec to the commands that `apply` has handlers for. Others are then rejected before
- * they are proposed, and stop a member that would otherwise diverge from upgraded ones.
- *
- * @param previous Functions of earlier releases, whose commands the log may still hold.
- */
-export function handledOnly(codec: Codec, apply: object, previous: object[] = []): Codec {
-  const table = TABLES.get(apply);
-  if (table === undefined) return codec;
-  return {
-    encode: (command) => codec.encode(command),
-    decode(bytes) {
-      const command = codec.decode(bytes);
-      const { type } = Object(command);
-      if (!previous.some((older) => TABLES.get(older)?.has(type))) lookUp(table, command);
-      return command;
-    },
+  const apply = (command: unknown, entry: LogCommand) => {
+    const handler = table.get(typeOf(command));
+    if (handler === undefined) throw noHandlerError(command);
+    return Reflect.apply(handler, byType, [command, entry]);
   };
+  return Object.assign(apply, { [TYPES]: new Set(Object.keys(byType).sort()) });
 }
 
-/** Returns whether `apply` was built from handlers, of which none is for `command`. */
-export function lacksHandler(apply: object, command: unknown): boolean {
-  return TABLES.get(apply)?.has(Object(command).type) === false;
+/** Returns the sorted command types of an `apply` that `handlers` has built. */
+export function handledTypes(apply: object): ReadonlySet<string> | undefined {
+  return Reflect.get(apply, TYPES);
+}
+
+/** Returns the `type` of a command, or the empty string if it has none. */
+export function typeOf(command: unknown): string {
+  const { type } = Object(command);
+  return typeof type === "string" ? type : "";
+}
+
+/** Returns the error for a command that this process has no handler for. */
+export function noHandlerError(command: unknown): TypeError {
+  return new TypeError(`no handler for the command type ${JSON.stringify(typeOf(command))}`);
 }

@@ -65,7 +65,7 @@ export interface PeerOptions
    * Returns whether a command must be the only one of its batch.
    * @default () => false
    */
-  readonly appliesAlone?: ((bytes: Uint8Array) => boolean) | undefined;
+  readonly appliesAlone?: ((bytes: Uint8Array, index: number) => boolean) | undefined;
   /**
    * Returns whether the replica is backing off after it failed to take or install a snapshot.
    * @default () => false

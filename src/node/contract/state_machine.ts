@@ -186,6 +186,12 @@ export interface DurableStateMachine<Command = unknown, Result = unknown> extend
    * @default () => false
    */
   appliesAlone?(bytes: Uint8Array): boolean;
+  /**
+   * Describes an encoded command for the log line of a member that died while applying it. Omit
+   * confidential values.
+   * @default only the command's index is logged
+   */
+  describeCommand?(bytes: Uint8Array): string;
   /** Returns the rows stored from `ApplyBatch.sessionChanges`. Required with `resultCodec`. */
   sessionRows?(): ReadonlyMap<string, Uint8Array>;
   /**

@@ -16,8 +16,9 @@ import { Random } from "../common/random.ts";
 import { fingerprintOf } from "../bootstrap/codec.ts";
 import type { BootstrapRecord } from "../bootstrap/protocol.ts";
 import { formatOf } from "../bootstrap/initial_state.ts";
+import { ApplyTrace } from "../region/apply_trace.ts";
 import { ChangeFeed } from "../region/change_feed.ts";
-import { checkSupported } from "../common/versions.ts";
+import { agreedVersions, checkSupported } from "../common/versions.ts";
 import { MemoryMachine } from "../region/memory_machine.ts";
 import {
   finishInstallation,
@@ -51,19 +52,21 @@ export async function hostRegion(
   isBootstrapped: boolean,
   deps: HostRegionOptions,
 ): Promise<Region> {
-  const { options, checked, directory, snapshots, eventLoop: { wake }, fail } = deps;
+  const { options, checked, directory, snapshots, markers, eventLoop: { wake }, fail } = deps;
   const { regionId, peerId, stateMachine, commands } = region;
   const storage = isBootstrapped
     ? await openRegion(options.storage, region)
     : options.storage.region(regionId) ?? placeholderLog(regionInitOf(region));
   const logger = deps.names.logger(regionId);
   const appliedBefore = stateMachine.lastApplied();
+  const types = stateMachine instanceof MemoryMachine && stateMachine.types;
   const versions = {
     version: options.version ?? 0,
     libraryVersion: LIBRARY_VERSION,
     build: stateMachine.release?.build ?? "",
     compatibleBuilds: stateMachine.release?.compatibleBuilds ?? [],
     isHeld: options.holdVersion ?? false,
+    ...(types && { handlers: { types: [...types] } }),
   };
   // Check before recovery, or the state machine could misread a snapshot that a newer version
   // wrote.
@@ -83,7 +86,12 @@ export async function hostRegion(
   // never see a change.
   const feed = deps.regions.get(regionId)?.feed ?? new ChangeFeed(stateMachine, commands);
   if (stateMachine.lastApplied() !== appliedBefore) feed.restored();
-  if (stateMachine instanceof MemoryMachine) stateMachine.feed = feed;
+  if (stateMachine instanceof MemoryMachine) {
+    stateMachine.feed = feed;
+    stateMachine.agreedAt = (index) => agreedVersions(peer.members, index);
+  }
+  const machine: DurableStateMachine = stateMachine;
+  const trace = markers && new ApplyTrace({ markers, storage, machine, logger });
   const random = new Random((checked.seed + regionId) % Number.MAX_SAFE_INTEGER);
   const voterNodes = (): number[] => {
     const { voters, votersOutgoing } = peer.status();
@@ -108,7 +116,8 @@ export async function hostRegion(
     electionTick: options.electionTick,
     heartbeatTick: options.heartbeatTick,
     servesSessions: sessions !== undefined,
-    appliesAlone: (stateMachine as DurableStateMachine).appliesAlone?.bind(stateMachine),
+    appliesAlone: (bytes, index) =>
+      trace?.isSuspect(index) || (bytes.length > 0 && (machine.appliesAlone?.(bytes) ?? false)),
     isWatched: () => feed.hasReaders || (stateMachine.isWatched?.() ?? false),
     isSnapshotFailing: () => failures.isBackingOff || receiveFailures.isBackingOff,
     wallMs,
@@ -125,6 +134,7 @@ export async function hostRegion(
     stateMachine,
     sessions,
     feed,
+    trace,
     memory,
     electionTimeoutMs: checked.electionTick * checked.tickMs,
     snapshots,

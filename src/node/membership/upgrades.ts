@@ -8,7 +8,9 @@ import type { Versions } from "../../base/members.ts";
 import { majorityOf, type PeerId } from "../../raft/mod.ts";
 import {
   commonVersions,
+  filterHandlers,
   firstBuild,
+  handles,
   isSame,
   nextVersions,
   NO_VERSIONS,
@@ -76,13 +78,21 @@ export function firstUpgrade(
     return { versions: common, isFinal: true };
   }
   const inUse = { version: 0, libraryVersion: 0 };
-  for (const { peer: { agreedVersions } } of regions) {
+  const refused = new Set<string>();
+  for (const { peer: { agreedVersions, versions } } of regions) {
+    for (const type of versions.handlers?.types ?? []) {
+      if (!handles(agreedVersions, type)) refused.add(type);
+    }
     inUse.version = Math.max(inUse.version, agreedVersions.version);
     inUse.libraryVersion = Math.max(inUse.libraryVersion, agreedVersions.libraryVersion);
   }
   const version = Math.min(common.version, inUse.version || Infinity);
   const libraryVersion = Math.min(common.libraryVersion, inUse.libraryVersion);
-  return { versions: { ...common, version, libraryVersion }, isFinal: true };
+  const versions = filterHandlers(
+    { ...common, version, libraryVersion },
+    (type) => !refused.has(type),
+  );
+  return { versions, isFinal: true };
 }
 
 /** Returns the next step of an upgrade. It is final once all members have stored its announcement. */
@@ -124,4 +134,14 @@ export function upgradeBlockers(peer: Peer, members: NodeMembers): UpgradeBlocke
       : all[at].isHeld && "held";
     return reason ? { peerId, ...(name !== undefined && { name }), reason } as const : [];
   });
+}
+
+/** Returns why a region will not agree on a command type, or undefined if it may do so shortly. */
+export function handlerBlocker(peer: Peer, type: unknown): string | undefined {
+  for (const { peerId, versions: published = NO_VERSIONS } of peer.members.records) {
+    const versions = peerId === peer.id ? peer.versions : published;
+    if (!handles(versions, type)) return `${peer.describe("peer", peerId)} has no handler for it`;
+    if (versions.isHeld) return `${peer.describe("peer", peerId)} sets holdVersion`;
+  }
+  return undefined;
 }

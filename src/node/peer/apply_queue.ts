@@ -62,7 +62,7 @@ export interface AppliedState {
   /** Whether entries of client sessions can be applied. */
   readonly servesSessions: boolean;
   /** See `DurableStateMachine.appliesAlone`. */
-  readonly appliesAlone?: ((bytes: Uint8Array) => boolean) | undefined;
+  readonly appliesAlone?: ((bytes: Uint8Array, index: number) => boolean) | undefined;
   /** The versions that this replica supports. */
   readonly versions: Versions;
 }
@@ -192,10 +192,10 @@ export class ApplyQueue {
     return entry.type !== "normal" && entry.index > this.#confStateIndex;
   }
 
-  #appliesAlone({ type, command }: RaftLogEntry): boolean {
+  #appliesAlone({ type, command, index }: RaftLogEntry): boolean {
     const { appliesAlone } = this.#start;
     if (appliesAlone === undefined || type !== "normal") return false;
-    return command.length > 0 && appliesAlone(command);
+    return appliesAlone(command, index);
   }
 
   #configuration(entry: RaftLogEntry, applyConfChange: ApplyConfChange): ApplyWork {

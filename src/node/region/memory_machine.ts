@@ -9,7 +9,10 @@
  */
 
 import { CodecWithErrors, decodeCommand, toApplyError } from "../common/apply_errors.ts";
-import { ApplyError } from "../contract/errors.ts";
+import type { Versions } from "../../base/members.ts";
+import { handles, NO_VERSIONS, unhandledError } from "../common/versions.ts";
+import { ApplyError, StateMachineError } from "../contract/errors.ts";
+import { handledTypes, noHandlerError, typeOf } from "../contract/handlers.ts";
 import { EncodedResult } from "../sessions/machine.ts";
 import { encodeRows, takeRows } from "../sessions/rows.ts";
 import type {
@@ -41,6 +44,12 @@ export class MemoryMachine implements DurableStateMachine {
   readonly digestFormat: string | undefined;
   /** Receives each result before the next command is applied. Set by the node. */
   feed: { add(command: LogCommand, result: unknown): void } | undefined;
+  /** The sorted command types, if `handlers` has built the wrapped `apply`. */
+  readonly types: ReadonlySet<string> | undefined;
+  /** Returns the region's versions at a log index. Set by the node. */
+  agreedAt: (index: number) => Versions = () => NO_VERSIONS;
+  /** Index of the latest command that `apply` began, which names the one that it threw for. */
+  applyingIndex = 0;
   readonly #machine: StateMachine<unknown>;
   readonly #commands: Codec | undefined;
   #lastApplied = 0;
@@ -61,6 +70,7 @@ export class MemoryMachine implements DurableStateMachine {
     if (machine.digestChunks !== undefined) this.digestChunks = () => this.#digestChunks();
     this.digestFormat = machine.digestFormat;
     this.#commands = commands;
+    this.types = commands && handledTypes(machine.apply);
     this.resultCodec = results && new CodecWithErrors(results);
   }
 
@@ -89,6 +99,7 @@ export class MemoryMachine implements DurableStateMachine {
     if (this.#readers.size > 0) return Promise.all(this.#readers).then(() => this.apply(batch));
     const cached: unknown[] = [];
     const results = batch.commands.map((command) => {
+      this.applyingIndex = command.index;
       const result = this.#applyOne(command);
       this.feed?.add(command, result);
       // A result may refer to state that later commands modify. Members batch differently, so if it
@@ -182,6 +193,17 @@ export class MemoryMachine implements DurableStateMachine {
     // Without a copy, a machine that modifies them or reads their `buffer` would diverge.
     const bytes = new Uint8Array(shared);
     const command = this.#commands ? decodeCommand(this.#commands, bytes, index) : bytes;
+    const agreed = this.agreedAt(index);
+    // The proposer's member list may have been outdated, so only the log can decide this.
+    if (agreed.handlers && !handles(agreed, typeOf(command))) {
+      return toApplyError(unhandledError(typeOf(command)));
+    }
+    // Rejecting a command that the other members apply would make this one diverge.
+    if (this.types?.has(typeOf(command)) === false) {
+      throw new StateMachineError(
+        `${noHandlerError(command).message}, which the log holds: run a release that has one`,
+      );
+    }
     let result: unknown;
     try {
       result = this.#machine.apply(command, { index, term, timeMs, version, bytes });

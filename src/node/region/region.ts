@@ -25,12 +25,15 @@ import {
   UnknownRegionError,
 } from "../contract/errors.ts";
 import type { AppendWork, ApplyWork, PeerEffects, PeerEvent } from "../contract/events.ts";
+import { type ApplyTrace, describeRange } from "./apply_trace.ts";
 import type { ChangeFeed } from "./change_feed.ts";
 import { Comparison, type ComparisonDeps } from "../divergence/comparison.ts";
 import { NEWER_RELEASE, Provenance } from "../divergence/provenance.ts";
 import { Replacement, type ReplacementDeps, snapshotContext } from "../divergence/replacement.ts";
-import { agreedVersions, supports } from "../common/versions.ts";
+import { agreedVersions, handles, supports } from "../common/versions.ts";
+import { noHandlerError, typeOf } from "../contract/handlers.ts";
 import { Inbox } from "./inbox.ts";
+import { MemoryMachine } from "./memory_machine.ts";
 import type { Peer } from "../peer/peer.ts";
 import { type RecoveredMemory, restoreReceived } from "./recovery.ts";
 import type { ReceivingRegion } from "../snapshots/receiver.ts";
@@ -55,6 +58,8 @@ export interface RegionDeps extends SnapshotRetentionDeps {
   /** The client session layer. Present if the state machine has a `resultCodec`. */
   readonly sessions: SessionMachine | undefined;
   readonly feed: ChangeFeed;
+  /** Present if the node has a data directory. */
+  readonly trace?: ApplyTrace | undefined;
   /** Set if the state machine depends on its stored snapshot to survive a restart. */
   readonly memory: RecoveredMemory | undefined;
   readonly electionTimeoutMs: number;
@@ -306,7 +311,11 @@ export class Region implements ReceivingRegion, SendingRegion {
     try {
       if (codec !== undefined) bytes = codec.encode(command);
       // Check the round trip: a committed command that cannot be decoded would stop every member.
-      if (bytes instanceof Uint8Array) codec?.decode(new Uint8Array(bytes));
+      if (bytes instanceof Uint8Array && codec !== undefined) {
+        const decoded = codec.decode(new Uint8Array(bytes));
+        const { versions } = this.peer;
+        if (versions.handlers && !handles(versions, typeOf(decoded))) throw noHandlerError(decoded);
+      }
     } catch (error) {
       throw new InvalidCommandError(error);
     }
@@ -589,6 +598,7 @@ export class Region implements ReceivingRegion, SendingRegion {
   /** Returns a promise if the state machine applies the batch asynchronously. */
   #applyBatch(batch: ApplyBatch, isCheck: boolean): Promise<void> | void {
     this.feed.applying();
+    this.#deps.trace?.applying(batch);
     try {
       const start = this.#deps.clock.now();
       const results = this.sessions === undefined
@@ -598,9 +608,9 @@ export class Region implements ReceivingRegion, SendingRegion {
       if (Array.isArray(results)) return this.#applied(batch, results, blockedMs, isCheck);
       return Promise.resolve(results)
         .then((resolved) => this.#applied(batch, resolved, blockedMs, isCheck))
-        .catch((error) => this.#stateMachineFailed(error));
+        .catch((error) => this.#stateMachineFailed(error, batch));
     } catch (error) {
-      this.#stateMachineFailed(error);
+      this.#stateMachineFailed(error, batch);
     }
   }
 
@@ -613,6 +623,7 @@ export class Region implements ReceivingRegion, SendingRegion {
       );
     }
     if (this.stateMachine.damage?.() === undefined) this.feed.applied(batch.commands, results);
+    this.#deps.trace?.applied(batch);
     if (!this.#stopped) this.comparison.applied(batch, results, isCheck);
     this.inbox.push({ type: "applied", results, blockedMs });
   }
@@ -621,10 +632,16 @@ export class Region implements ReceivingRegion, SendingRegion {
     this.#deps.fail(storageFailure(error));
   }
 
-  #stateMachineFailed(cause: unknown): void {
+  #stateMachineFailed(cause: unknown, { commands = [] }: Partial<ApplyBatch> = {}): void {
+    const exact = this.stateMachine instanceof MemoryMachine && this.stateMachine.applyingIndex;
+    const place = commands.length === 0
+      ? ""
+      : ` (while applying ${
+        describeRange(exact || commands[0].index, exact || commands.at(-1)!.index)
+      })`;
     this.#deps.fail(
       new StateMachineError(
-        `the state machine of region ${this.regionId} failed: ${errorMessage(cause)}`,
+        `the state machine of region ${this.regionId} failed: ${errorMessage(cause)}${place}`,
         { cause },
       ),
     );

@@ -7,6 +7,9 @@
 
 import { checkInteger, ConfigError, type PeerId } from "../../raft/mod.ts";
 import { CHECK_COMMAND } from "../common/envelope.ts";
+import { throwIfCancelled } from "../common/cancellation.ts";
+import { handles, unhandledError } from "../common/versions.ts";
+import { handlerBlocker } from "../membership/upgrades.ts";
 import { SessionError, StoppedError, UnknownRegionError } from "../contract/errors.ts";
 import {
   type MemberChange,
@@ -17,6 +20,7 @@ import {
   type ReadResult,
   type WaitingCaller,
 } from "../contract/events.ts";
+import { typeOf } from "../contract/handlers.ts";
 import type { ProposalOptions, ReadOptions, RequestOptions } from "../contract/options.ts";
 import type { Call, MemberForwarding } from "../membership/forwarding.ts";
 import type { Region } from "../region/region.ts";
@@ -110,11 +114,31 @@ export class Calls {
         target.sessions?.checkResult(applied.result);
         return applied;
       };
-      if (requires === 0 || requires <= region.peer.agreedVersions.version) return submit(region);
+      const agreed = region.peer.agreedVersions;
+      const isTyped = agreed.handlers !== undefined && isCommand && command !== CHECK_COMMAND;
+      if (isTyped && !handles(agreed, typeOf(command))) {
+        return this.#awaitHandlers(typeOf(command), options, deadline).then(submit);
+      }
+      if (requires === 0 || requires <= agreed.version) return submit(region);
       // This member may not have applied the latest upgrade yet. Without the read, it would reject
       // a command that the cluster supports.
       return this.read(options).then(() => submit(this.region(regionId)));
     });
+  }
+
+  /** Waits for the members to agree on a command type, unless one is known to prevent that. */
+  async #awaitHandlers(type: unknown, options: RequestOptions, deadline: number): Promise<Region> {
+    const { clock, tickMs } = this.#deps;
+    // This member's records of the others may be outdated.
+    await this.read(options);
+    for (;;) {
+      const region = this.region(options.regionId);
+      if (handles(region.peer.agreedVersions, type)) return region;
+      const blocker = handlerBlocker(region.peer, type);
+      if (blocker !== undefined || this.now() >= deadline) throw unhandledError(type, blocker);
+      await new Promise<void>((resolve) => clock.after(tickMs, resolve));
+      throwIfCancelled("proposal", options.signal);
+    }
   }
 
   /** Resolves once the local state machine can serve a linearizable read. */

@@ -20,7 +20,8 @@ const codec = /* @__PURE__ */ bundle(() => ({
   "flaredb.raft.v1.Finding": {"fields":{"peerId":{"id":1,"type":"uint64","options":{"protoName":"peer_id"}},"index":{"id":2,"type":"uint64"},"isStopped":{"id":3,"type":"bool","options":{"protoName":"is_stopped"}},"differsFrom":{"id":4,"type":"uint64","rule":"repeated","options":{"protoName":"differs_from"}},"cause":{"id":5,"type":"string"},"recordedAt":{"id":6,"type":"uint64","options":{"protoName":"recorded_at"}}}},
   "flaredb.raft.v1.Rebuild": {"fields":{"peerId":{"id":1,"type":"uint64","options":{"protoName":"peer_id"}},"source":{"id":2,"type":"uint64"},"index":{"id":3,"type":"uint64"},"isRunning":{"id":4,"type":"bool","options":{"protoName":"is_running"}},"failure":{"id":5,"type":"string"},"keptAt":{"id":6,"type":"string","options":{"protoName":"kept_at"}}}},
   "flaredb.raft.v1.Member": {"fields":{"peerId":{"id":1,"type":"uint64","options":{"protoName":"id"}},"nodeId":{"id":2,"type":"uint64","options":{"protoName":"node_id"}},"address":{"id":3,"type":"string"},"clientAddress":{"id":4,"type":"string","options":{"protoName":"client_address"}},"becomesVoter":{"id":5,"type":"bool","options":{"protoName":"becomes_voter"}},"replaces":{"id":6,"type":"uint64"},"name":{"id":7,"type":"string"},"joinToken":{"id":8,"type":"string","options":{"protoName":"join_token"}},"isSelfAdded":{"id":9,"type":"bool","options":{"protoName":"is_self_added"}},"versions":{"id":15,"type":".flaredb.raft.v1.Versions"}}},
-  "flaredb.raft.v1.Versions": {"fields":{"version":{"id":1,"type":"uint64"},"build":{"id":2,"type":"string"},"isHeld":{"id":3,"type":"bool","options":{"protoName":"is_held"}},"libraryVersion":{"id":4,"type":"uint64","options":{"protoName":"library_version"}},"compatibleBuilds":{"id":6,"type":"string","rule":"repeated","options":{"protoName":"compatible_builds"}}}},
+  "flaredb.raft.v1.Versions": {"fields":{"version":{"id":1,"type":"uint64"},"build":{"id":2,"type":"string"},"isHeld":{"id":3,"type":"bool","options":{"protoName":"is_held"}},"libraryVersion":{"id":4,"type":"uint64","options":{"protoName":"library_version"}},"handlers":{"id":5,"type":".flaredb.raft.v1.Handlers"},"compatibleBuilds":{"id":6,"type":"string","rule":"repeated","options":{"protoName":"compatible_builds"}}}},
+  "flaredb.raft.v1.Handlers": {"fields":{"types":{"id":1,"type":"string","rule":"repeated"}}},
   "flaredb.raft.v1.Upgrade": {"fields":{"index":{"id":1,"type":"uint64"},"versions":{"id":2,"type":".flaredb.raft.v1.Versions"}}},
   "flaredb.raft.v1.PeerRequest": {"fields":{"bootstrap":{"id":1,"type":".flaredb.raft.v1.BootstrapReport"},"memberStatus":{"id":2,"type":".flaredb.raft.v1.MemberStatusRequest","options":{"protoName":"member_status"}},"memberChange":{"id":3,"type":".flaredb.raft.v1.MemberChangeRequest","options":{"protoName":"member_change"}},"application":{"id":5,"type":"bytes"},"join":{"id":11,"type":".flaredb.raft.v1.JoinRequest"},"comparison":{"id":10,"type":".flaredb.raft.v1.ComparisonRequest"}},"oneofs":{"request":{"oneof":["bootstrap","memberStatus","memberChange","application","join","comparison"]}}},
   "flaredb.raft.v1.DiscoveryRequest": {"fields":{"cluster":{"id":1,"type":"string"},"join":{"id":2,"type":".flaredb.raft.v1.JoinRequest"},"init":{"id":3,"type":".flaredb.raft.v1.InitRequest"},"permit":{"id":4,"type":"string"}},"oneofs":{"request":{"oneof":["join","init","permit"]}}},
@@ -258,11 +259,19 @@ export interface Versions {
   readonly isHeld: boolean;
   /** Version of the library's formats. See docs/reference/formats.md. */
   readonly libraryVersion: number;
+  /** Absent if the state machine does not declare its command types. */
+  readonly handlers?: Handlers;
   /** Other agreed builds that the member can work with. */
   readonly compatibleBuilds: readonly string[];
 }
 /** @ignore */
 export const Versions: Codec<Versions> = /* @__PURE__ */ codec(".flaredb.raft.v1.Versions");
+
+/** The command types that a member, or every member, has a handler for. */
+export interface Handlers {
+  /** Sorted. */
+  readonly types: readonly string[];
+}
 
 /** Versions that apply to the entries after `index`. */
 export interface Upgrade {

@@ -6,8 +6,9 @@
 
 import { join } from "node:path";
 import type { OpenBackup } from "../backup_format.ts";
-import type { StorageDirectory } from "../contract.ts";
+import type { ApplyMarkers, StorageDirectory } from "../contract.ts";
 import type { SnapshotStore } from "../snapshot_store.ts";
+import { FileApplyMarkers, MARKER_FILE } from "./apply_markers.ts";
 import { openBackup } from "./backup_file.ts";
 import { FileSnapshotStore } from "./file_store.ts";
 import { SNAPSHOT_DIRECTORY } from "./snapshot_file.ts";
@@ -29,6 +30,11 @@ export class DataDirectory implements StorageDirectory {
   /** Returns a new store of the directory's snapshot files, which the caller closes. */
   openSnapshots(): SnapshotStore {
     return new FileSnapshotStore(join(this.path, SNAPSHOT_DIRECTORY));
+  }
+
+  /** @internal */
+  openApplyMarkers(): ApplyMarkers {
+    return new FileApplyMarkers(join(this.path, MARKER_FILE));
   }
 
   /** @internal */

@@ -15,3 +15,4 @@ export {
   STAGING,
 } from "./startup_check.ts";
 export { newestStoredSnapshot } from "./store_check.ts";
+export { MARKER_FILE } from "./apply_markers.ts";

@@ -46,7 +46,7 @@ async function withSums(
   options: Partial<Omit<TestClusterOptions<Sum>, "machine">>,
   body: (cluster: TestCluster<Sum>) => Promise<void>,
 ): Promise<void> {
-  await withResource(await TestCluster.open({ ...SUMS, ...options }), body);
+  await withResource(await TestCluster.open({ ...SUMS, allowDivergence: true, ...options }), body);
 }
 
 /** Replaces a method or getter, and returns a function that puts it back. */
@@ -540,19 +540,22 @@ fullTest("a check awaits a member that goes silent while it is hashing", async (
   };
   const options = { machine, commands: json(), logger: QUIET, electionTick: 100 };
   try {
-    await withResource(await TestCluster.open(options), async (cluster) => {
-      const { node } = cluster.member(1);
-      await node.transferLeader(1, { timeoutMs: 60_000 });
-      let hasEnded = false;
-      const check = node.checkReplicas({ timeoutMs: 60_000 }).finally(() => hasEnded = true);
-      await until("it is seen hashing", () => polls.hashing > 10);
-      cluster.partition([1, 2], [3]);
-      const { own } = polls;
-      await until("it misses polls", () => hasEnded || polls.own > own + 1);
-      cluster.heal();
-      isHashing = false;
-      assert.deepEqual((await check).unchecked, []);
-    });
+    await withResource(
+      await TestCluster.open({ ...options, allowDivergence: true }),
+      async (cluster) => {
+        const { node } = cluster.member(1);
+        await node.transferLeader(1, { timeoutMs: 60_000 });
+        let hasEnded = false;
+        const check = node.checkReplicas({ timeoutMs: 60_000 }).finally(() => hasEnded = true);
+        await until("it is seen hashing", () => polls.hashing > 10);
+        cluster.partition([1, 2], [3]);
+        const { own } = polls;
+        await until("it misses polls", () => hasEnded || polls.own > own + 1);
+        cluster.heal();
+        isHashing = false;
+        assert.deepEqual((await check).unchecked, []);
+      },
+    );
   } finally {
     isHashing = false;
     Comparison.prototype.report = report;
@@ -561,33 +564,36 @@ fullTest("a check awaits a member that goes silent while it is hashing", async (
 
 fullTest("a check finds a row that was changed behind a SqliteMachine", async () => {
   const machine = ({ data }: { data: string }) => new SqliteMachine({ path: join(data, "app.db") });
-  await withResource(await TestCluster.open({ machine, logger: QUIET }), async (cluster) => {
-    const [{ node }, { data }] = [cluster.member(1), cluster.member(2)];
-    await Database.of(node).migrate([
-      "CREATE TABLE users (name); INSERT INTO users VALUES ('ada')",
-    ]);
-    await cluster.member(2).node.read();
-    assert.deepEqual((await node.checkReplicas()).divergences, []);
-    await cluster.stop(2, { handoverMs: 1_000 });
-    const database = new DatabaseSync(join(data, "app.db"));
-    database.exec("UPDATE users SET name = 'eve'");
-    database.close();
-    const victim = Database.of((await cluster.restart(2)).node);
-    assert.deepEqual(await victim.all("SELECT * FROM users"), [{ name: "eve" }]);
-    const { index, divergences } = await node.checkReplicas();
-    assert.deepEqual(divergences.map(({ recordedAt: _, ...finding }) => finding), [
-      {
-        peerId: 2,
-        index,
-        isStopped: true,
-        differsFrom: [1, 3],
-        cause: 'the rows differ in table "users"',
-      },
-    ]);
-    await assert.rejects(victim.all("SELECT * FROM users"), { code: "DIVERGED" });
-    await victim.node.rebuild(2, { timeoutMs: 60_000 });
-    assert.deepEqual(await victim.all("SELECT * FROM users"), [{ name: "ada" }]);
-    const after = await node.checkReplicas();
-    assert.deepEqual([after.divergences, after.unchecked], [[], []]);
-  });
+  await withResource(
+    await TestCluster.open({ machine, logger: QUIET, allowDivergence: true }),
+    async (cluster) => {
+      const [{ node }, { data }] = [cluster.member(1), cluster.member(2)];
+      await Database.of(node).migrate([
+        "CREATE TABLE users (name); INSERT INTO users VALUES ('ada')",
+      ]);
+      await cluster.member(2).node.read();
+      assert.deepEqual((await node.checkReplicas()).divergences, []);
+      await cluster.stop(2, { handoverMs: 1_000 });
+      const database = new DatabaseSync(join(data, "app.db"));
+      database.exec("UPDATE users SET name = 'eve'");
+      database.close();
+      const victim = Database.of((await cluster.restart(2)).node);
+      assert.deepEqual(await victim.all("SELECT * FROM users"), [{ name: "eve" }]);
+      const { index, divergences } = await node.checkReplicas();
+      assert.deepEqual(divergences.map(({ recordedAt: _, ...finding }) => finding), [
+        {
+          peerId: 2,
+          index,
+          isStopped: true,
+          differsFrom: [1, 3],
+          cause: 'the rows differ in table "users"',
+        },
+      ]);
+      await assert.rejects(victim.all("SELECT * FROM users"), { code: "DIVERGED" });
+      await victim.node.rebuild(2, { timeoutMs: 60_000 });
+      assert.deepEqual(await victim.all("SELECT * FROM users"), [{ name: "ada" }]);
+      const after = await node.checkReplicas();
+      assert.deepEqual([after.divergences, after.unchecked], [[], []]);
+    },
+  );
 });
