@@ -37,6 +37,7 @@ import {
   type RaftError,
 } from "../../raft/mod.ts";
 import { MemoryNetwork } from "../../transport/mod.ts";
+import { compareStates, isCatchingUp } from "./final_states.ts";
 
 const POLL_MS = 5;
 const HANDOVER_MS = 1_000;
@@ -102,10 +103,15 @@ export interface TestClusterOptions<Machine> extends
    */
   readonly tickMs?: number;
   /**
-   * Milliseconds that `open`, `leader` and `add` wait for the cluster.
+   * Milliseconds that `open`, `leader`, `add` and `close` wait for the cluster.
    * @default 30000
    */
   readonly timeoutMs?: number | undefined;
+  /**
+   * Lets `close` succeed although the members' states differ.
+   * @default false
+   */
+  readonly allowDivergence?: boolean | undefined;
   /**
    * Sets up a member's services, such as leader tasks, at every start. Must not wait for a quorum,
    * because members start one at a time.
@@ -119,6 +125,7 @@ const CLUSTER_OPTIONS = {
   tickMs: { default: 20, min: 1 },
   size: { default: 3, min: 1 },
   timeoutMs: { default: 30_000 },
+  allowDivergence: true,
   onStart: true,
 } satisfies OptionTable<TestClusterOptions<unknown>>;
 
@@ -159,7 +166,7 @@ export class TestCluster<Machine extends TestMachine> implements AsyncDisposable
   readonly #opening = new Set<Promise<unknown>>();
   /** The groups of the current partition, which together hold all members. */
   #groups: number[][] = [];
-  #isClosed = false;
+  #closed: Promise<void> | undefined;
 
   private constructor(options: TestClusterOptions<Machine>, size: number) {
     this.#options = options;
@@ -186,7 +193,7 @@ export class TestCluster<Machine extends TestMachine> implements AsyncDisposable
       for (const id of idsUpTo(size)) await cluster.#start(id);
       await cluster.#waitForLeader(cluster.#timeoutMs, true);
     } catch (error) {
-      await cluster.close();
+      await cluster.#close(false);
       throw error;
     }
     return cluster;
@@ -371,12 +378,30 @@ export class TestCluster<Machine extends TestMachine> implements AsyncDisposable
     this.#groups = [];
   }
 
-  /** Stops all members and deletes their data. Pending calls reject. Idempotent. */
-  async close(): Promise<void> {
-    this.#isClosed = true;
+  /**
+   * Ends all partitions, lets the running members catch up and compares their states. Then stops
+   * them and deletes their data. Pending calls reject. Further calls only wait for the first.
+   *
+   * @throws StateMachineError if the states differ, unless `allowDivergence` is set.
+   */
+  close(): Promise<void> {
+    return this.#closed?.catch(() => {}) ??
+      (this.#closed = this.#close(!this.#options.allowDivergence));
+  }
+
+  async #close(compares: boolean): Promise<void> {
     await Promise.allSettled(this.#opening);
-    await Promise.all([...this.#members.keys()].map((id) => this.stop(id)));
-    rmSync(this.#directory, { recursive: true, force: true });
+    try {
+      if (!compares) return;
+      this.heal();
+      const nodes = () => this.members.map(({ node }) => node);
+      const end = performance.now() + this.#timeoutMs;
+      while (isCatchingUp(nodes()) && performance.now() < end) await sleep(POLL_MS);
+      await compareStates(nodes());
+    } finally {
+      await Promise.all([...this.#members.keys()].map((id) => this.stop(id)));
+      rmSync(this.#directory, { recursive: true, force: true });
+    }
   }
 
   /** Calls `close`. */
@@ -412,7 +437,7 @@ export class TestCluster<Machine extends TestMachine> implements AsyncDisposable
   }
 
   #checkOpen(): void {
-    if (this.#isClosed) throw new StoppedError(false);
+    if (this.#closed !== undefined) throw new StoppedError(false);
   }
 
   async #open(id: number): Promise<TestMember<Machine>> {
