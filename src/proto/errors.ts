@@ -29,6 +29,10 @@ export type WireErrorCode =
 
 /** A protobuf message cannot be decoded or encoded. */
 export class WireError extends RaftError {
+  static {
+    this.brand("WireError");
+  }
+
   /** Failure category. */
   declare readonly code: WireErrorCode;
   /** Set if a message exceeded its total number of list elements, as opposed to another limit. */

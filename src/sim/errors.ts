@@ -68,6 +68,10 @@ export type Invariant =
 
 /** An invariant was violated, indicating a bug in the simulated system or the simulator. */
 export class InvariantViolation extends RaftError {
+  static {
+    this.brand("InvariantViolation");
+  }
+
   /** The violated invariant. */
   readonly invariant: Invariant;
 

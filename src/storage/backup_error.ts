@@ -34,6 +34,10 @@ export type BackupErrorCode =
 
 /** A backup, restore or recovery failed. */
 export class BackupError extends RaftError {
+  static {
+    this.brand("BackupError");
+  }
+
   /** Machine-readable cause. */
   declare readonly code: BackupErrorCode;
 

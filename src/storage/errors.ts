@@ -54,6 +54,10 @@ export type StorageErrorCode =
 
 /** A failed or rejected storage operation. `cause` holds the driver's error, if any. */
 export class StorageError extends RaftError {
+  static {
+    this.brand("StorageError");
+  }
+
   /** Category of the failure. */
   declare readonly code: StorageErrorCode;
 

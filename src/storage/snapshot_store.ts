@@ -11,6 +11,10 @@ import type { SnapshotChunks } from "../base/snapshot_chunks.ts";
 
 /** Snapshot data could not be stored or read back, or is no longer needed. See `cause`. */
 export class SnapshotStoreError extends RaftError {
+  static {
+    this.brand("SnapshotStoreError");
+  }
+
   /** Creates an error with code `SNAPSHOT_STORE`. */
   constructor(message: string, options?: { cause?: unknown }) {
     super("SNAPSHOT_STORE", message, options);

@@ -19,6 +19,10 @@ export type TransportErrorCode = "LISTEN_FAILED" | "TRANSPORT_STATE" | "NO_RESPO
 
 /** A failed transport operation. */
 export class TransportError extends RaftError {
+  static {
+    this.brand("TransportError");
+  }
+
   /** Creates an error with a code and an optional cause. */
   constructor(code: TransportErrorCode, message: string, options?: { cause?: unknown }) {
     super(code, message, options);
@@ -27,6 +31,10 @@ export class TransportError extends RaftError {
 
 /** A request to another node failed without a response. */
 export class NoResponseError extends TransportError {
+  static {
+    this.brand("NoResponseError");
+  }
+
   /** Why the request failed, without the ID of the node. */
   readonly reason: string;
   /** Whether the node may have received and executed the request. */

@@ -49,6 +49,10 @@ const CAUSES_MAX = 8;
  * - `NOT_REPLICABLE`: the statement could have different results on different members.
  */
 export class SqlError extends RequestError {
+  static {
+    this.brand("SqlError");
+  }
+
   /** Creates an error whose `mayHaveTakenEffect` is false. */
   constructor(code: string, message: string) {
     super(code, message, false);
@@ -60,6 +64,10 @@ export class SqlError extends RequestError {
  * serialization failure in Postgres, it had no effect and is safe to retry.
  */
 export class ConflictError extends RequestError {
+  static {
+    this.brand("ConflictError");
+  }
+
   /** Creates an error with code `CONFLICT`. */
   constructor(reason: string) {
     super("CONFLICT", `the transaction had no effect, and can be retried: ${reason}`, false);

@@ -10,6 +10,10 @@ import { type PeerId, RaftError } from "../../raft/mod.ts";
 
 /** Base class of errors that fail a proposal, read or membership change. */
 export class RequestError<Code extends string = string> extends RaftError {
+  static {
+    this.brand("RequestError");
+  }
+
   /**
    * Whether the command may have been applied or may still be. If false, retrying is safe. Always
    * false for reads.
@@ -33,6 +37,10 @@ export class RequestError<Code extends string = string> extends RaftError {
  * leader automatically; code that drives a `Peer` directly must do so itself.
  */
 export class NotLeaderError extends RequestError {
+  static {
+    this.brand("NotLeaderError");
+  }
+
   /** Peer ID of the leader, or 0 if unknown. */
   readonly leaderPeerId: PeerId;
   /** Node ID of the leader, or 0 if unknown. */
@@ -51,6 +59,10 @@ export class NotLeaderError extends RequestError {
 
 /** The member has too many pending requests. Retry later or on another member. */
 export class OverloadedError extends RequestError {
+  static {
+    this.brand("OverloadedError");
+  }
+
   /** Creates the error from the exhausted resource, its limit and its current usage. */
   constructor(resource: string, limit: number, current: number) {
     super(
@@ -63,6 +75,10 @@ export class OverloadedError extends RequestError {
 
 /** The command exceeds `commandBytesMax` and was not proposed. */
 export class CommandTooLargeError extends RequestError {
+  static {
+    this.brand("CommandTooLargeError");
+  }
+
   /** Creates the error from the limit and the command size, in bytes. */
   constructor(limit: number, bytes: number) {
     super(
@@ -78,6 +94,10 @@ export class CommandTooLargeError extends RequestError {
  * too old for the cluster's version and has stopped.
  */
 export class VersionError extends RequestError {
+  static {
+    this.brand("VersionError");
+  }
+
   /** Creates an error with code `VERSION_UNSUPPORTED`. */
   constructor(message: string) {
     super("VERSION_UNSUPPORTED", message, false);
@@ -86,6 +106,10 @@ export class VersionError extends RequestError {
 
 /** The command codec rejected the command, which was not proposed. `cause` is the codec's error. */
 export class InvalidCommandError extends RequestError {
+  static {
+    this.brand("InvalidCommandError");
+  }
+
   /** Creates the error from what the codec threw. */
   constructor(cause: unknown) {
     const message = `the command codec rejected the command: ${errorMessage(cause)}`;
@@ -98,6 +122,10 @@ export class InvalidCommandError extends RequestError {
  * leader, in which case `mayHaveTakenEffect` is false.
  */
 export class TimedOutError extends RequestError {
+  static {
+    this.brand("TimedOutError");
+  }
+
   /** Creates the error for an operation, with the reason for the delay if known. */
   constructor(operation: string, mayHaveTakenEffect: boolean, reason?: string) {
     super(
@@ -112,6 +140,10 @@ export class TimedOutError extends RequestError {
 
 /** The caller's signal was aborted. */
 export class CancelledError extends RequestError {
+  static {
+    this.brand("CancelledError");
+  }
+
   /** Creates the error for the named operation. */
   constructor(operation: string, mayHaveTakenEffect: boolean, options?: { cause?: unknown }) {
     super(
@@ -126,6 +158,10 @@ export class CancelledError extends RequestError {
 
 /** The node stopped before or during the request. If the node failed, `cause` is the failure. */
 export class StoppedError extends RequestError {
+  static {
+    this.brand("StoppedError");
+  }
+
   /** Creates the error. `options.cause` is the failure that stopped the node, if any. */
   constructor(mayHaveTakenEffect: boolean, options?: { cause?: unknown }) {
     const cause = options?.cause instanceof Error ? `: ${options.cause.message}` : "";
@@ -135,6 +171,10 @@ export class StoppedError extends RequestError {
 
 /** A majority has outvoted this member, or it is being rebuilt, so it serves no requests. */
 export class DivergedError extends RequestError {
+  static {
+    this.brand("DivergedError");
+  }
+
   /** Creates the error for a member that differed at log index `index`. */
   constructor(index: number, mayHaveTakenEffect: boolean) {
     const text = `this member has diverged at index ${index}: use another member until this one ` +
@@ -150,6 +190,10 @@ export class DivergedError extends RequestError {
  * `message`, `code` and `errcode`, so test `causeCode` instead of its class.
  */
 export class ApplyError extends RequestError {
+  static {
+    this.brand("ApplyError");
+  }
+
   /** The `code` of the exception, if it is a string or a number. The same on a session's retry. */
   readonly causeCode: string | number | undefined;
 
@@ -198,10 +242,18 @@ export type MembershipErrorCode =
   | "QUORUM_AT_RISK";
 
 /** A membership change failed. `code` gives the reason. */
-export class MembershipError extends RequestError<MembershipErrorCode> {}
+export class MembershipError extends RequestError<MembershipErrorCode> {
+  static {
+    this.brand("MembershipError");
+  }
+}
 
 /** A request or response from another node is malformed or cannot be handled. */
 export class NodeRequestError extends RaftError {
+  static {
+    this.brand("NodeRequestError");
+  }
+
   /** Creates an error with code `NODE_REQUEST`. */
   constructor(message: string) {
     super("NODE_REQUEST", message);
@@ -232,10 +284,18 @@ export type SessionErrorCode =
  * A client session request was rejected, and this attempt had no effect. `mayHaveTakenEffect`
  * refers to earlier attempts with the same sequence number.
  */
-export class SessionError extends RequestError<SessionErrorCode> {}
+export class SessionError extends RequestError<SessionErrorCode> {
+  static {
+    this.brand("SessionError");
+  }
+}
 
 /** The requested region is not hosted by this node, or was destroyed during the request. */
 export class UnknownRegionError extends RequestError {
+  static {
+    this.brand("UnknownRegionError");
+  }
+
   /** Creates an error with code `UNKNOWN_REGION`. */
   constructor(regionId: number | undefined, mayHaveTakenEffect = false) {
     const text = regionId === undefined
@@ -250,6 +310,10 @@ export class UnknownRegionError extends RequestError {
  * from `apply` to stop this member instead of rejecting the command.
  */
 export class StateMachineError extends RaftError {
+  static {
+    this.brand("StateMachineError");
+  }
+
   /** Creates an error with code `STATE_MACHINE`. */
   constructor(message: string, options?: { cause?: unknown }) {
     super("STATE_MACHINE", message, options);
@@ -265,6 +329,10 @@ export function resultCountError(expected: number, found: number): StateMachineE
 
 /** The storage threw something other than a `RaftError`, and the node stopped. See `cause`. */
 export class StorageFailedError extends RaftError {
+  static {
+    this.brand("StorageFailedError");
+  }
+
   /** Creates an error with code `STORAGE_FAILED`. */
   constructor(message: string, options?: { cause?: unknown }) {
     super("STORAGE_FAILED", message, options);
@@ -282,6 +350,10 @@ export function storageFailure(cause: unknown): RaftError {
 
 /** An unexpected exception stopped the node. This indicates a bug. See `cause`. */
 export class InternalError extends RaftError {
+  static {
+    this.brand("InternalError");
+  }
+
   /** Creates an error with code `INTERNAL`. */
   constructor(message: string, options?: { cause?: unknown }) {
     super("INTERNAL", message, options);
@@ -290,6 +362,10 @@ export class InternalError extends RaftError {
 
 /** The node cannot start because its stored data is inconsistent or conflicts with its options. */
 export class RecoveryError extends RaftError {
+  static {
+    this.brand("RecoveryError");
+  }
+
   /** Creates an error with code `RECOVERY`. */
   constructor(message: string) {
     super("RECOVERY", message);
@@ -323,10 +399,18 @@ export type BootstrapErrorCode =
   | "INIT_REFUSED";
 
 /** The node must not participate in its cluster, or create one. `code` gives the reason. */
-export class BootstrapError extends RaftError<BootstrapErrorCode> {}
+export class BootstrapError extends RaftError<BootstrapErrorCode> {
+  static {
+    this.brand("BootstrapError");
+  }
+}
 
 /** A log entry cannot be applied because this version does not support its envelope format. */
 export class EnvelopeError extends RaftError {
+  static {
+    this.brand("EnvelopeError");
+  }
+
   /** Creates an error with code `ENVELOPE`. */
   constructor(message: string) {
     super("ENVELOPE", message);
@@ -357,7 +441,11 @@ export type MessageRejectionCode =
   | "VOTER_WITHOUT_LOG";
 
 /** The node rejected a message before it reached the Raft core. No state changed. */
-export class PeerMessageError extends RaftError<MessageRejectionCode> {}
+export class PeerMessageError extends RaftError<MessageRejectionCode> {
+  static {
+    this.brand("PeerMessageError");
+  }
+}
 
 /** Advice for a member whose state cannot be restored. */
 export const REPLACE_ADVICE = "replace this member with a new one that has an empty data directory";

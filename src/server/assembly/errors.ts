@@ -27,6 +27,10 @@ export type ServerErrorCode =
 
 /** A server operation failed and requires action by the operator. */
 export class ServerError extends RaftError {
+  static {
+    this.brand("ServerError");
+  }
+
   /** Machine-readable cause. */
   declare readonly code: ServerErrorCode;
 

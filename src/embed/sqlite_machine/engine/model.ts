@@ -105,12 +105,18 @@ export function isFailure(value: object): value is Failure {
 
 /** A `Failure` as an exception. Any other exception in the engine is specific to this member. */
 export class StatementError extends Error {
+  override readonly name = "StatementError";
   readonly errcode: number;
 
   /** @param errcode Defaults to `SQLITE_ERROR`. */
   constructor(message: string, errcode: number = 1) {
     super(message);
     this.errcode = errcode;
+  }
+
+  /** A `Database` also receives the errors of a state machine from another copy of the library. */
+  static override [Symbol.hasInstance](value: unknown): boolean {
+    return value instanceof Error && value.name === "StatementError";
   }
 }
 

@@ -24,6 +24,10 @@ export const EXIT_CODE = {
 
 /** The command line is invalid: an unknown option, a missing argument or an out-of-range value. */
 export class UsageError extends RaftError {
+  static {
+    this.brand("UsageError");
+  }
+
   constructor(message: string) {
     super("USAGE", message);
   }
@@ -31,6 +35,10 @@ export class UsageError extends RaftError {
 
 /** A CLI command failed; the message states the cause and what to check. */
 export class CommandFailedError extends RaftError {
+  static {
+    this.brand("CommandFailedError");
+  }
+
   readonly exitCode: number;
 
   constructor(

@@ -19,6 +19,10 @@ export interface UnreachableEndpoint extends ConnectionProblem {
 
 /** Thrown when a call fails. `code` is the gRPC status name, such as `"UNAVAILABLE"`. */
 export class EtcdError extends RaftError {
+  static {
+    this.brand("EtcdError");
+  }
+
   /** Numeric gRPC status code. */
   readonly status: number;
   /** Error message from the server or the connection, such as `"etcdserver: no leader"`. */
@@ -57,6 +61,10 @@ export function mostInformativeError(earlier: EtcdError | undefined, later: Etcd
 
 /** Thrown when the server cannot listen on its address. `cause` is the underlying error. */
 export class ListenError extends RaftError {
+  static {
+    this.brand("ListenError");
+  }
+
   /** Creates an error with code `LISTEN`. */
   constructor(address: string, cause: Error) {
     super("LISTEN", `cannot listen on ${address}: ${cause.message}`, { cause });

@@ -10,6 +10,10 @@ import type { AuthFailureReason } from "./auth_messages.ts";
 
 /** The caller violated the store's contract, for example by applying a batch out of order. */
 export class KvUsageError extends RaftError {
+  static {
+    this.brand("KvUsageError");
+  }
+
   /** Creates an error with the given message. */
   constructor(message: string) {
     super("KV_USAGE", message);
@@ -18,6 +22,10 @@ export class KvUsageError extends RaftError {
 
 /** The store is closed or its database has failed. Expected for calls made during shutdown. */
 export class KvClosedError extends RaftError {
+  static {
+    this.brand("KvClosedError");
+  }
+
   /** Creates an error with the given message. */
   constructor(message: string) {
     super("KV_CLOSED", message);
@@ -26,6 +34,10 @@ export class KvClosedError extends RaftError {
 
 /** The database cannot be opened, read or written. The store must be closed; nothing is retried. */
 export class KvStorageError extends RaftError {
+  static {
+    this.brand("KvStorageError");
+  }
+
   /** Creates an error with the given message. */
   constructor(message: string, options?: { cause?: unknown }) {
     super("KV_STORAGE", message, options);
@@ -37,6 +49,10 @@ export class KvStorageError extends RaftError {
  * store, then replace the member or restore it from a backup.
  */
 export class KvCorruptError extends RaftError {
+  static {
+    this.brand("KvCorruptError");
+  }
+
   /** Description of the corruption, without the path or recovery advice. */
   readonly found: string;
   /** Creates an error for corruption found in the file at `path`. */
@@ -52,6 +68,10 @@ export class KvCorruptError extends RaftError {
 
 /** A snapshot stream is corrupt, truncated or has an unsupported version. */
 export class KvSnapshotError extends RaftError {
+  static {
+    this.brand("KvSnapshotError");
+  }
+
   /** Creates an error with the given message. */
   constructor(message: string, options?: { cause?: unknown }) {
     super("KV_SNAPSHOT", message, options);
@@ -60,6 +80,10 @@ export class KvSnapshotError extends RaftError {
 
 /** The caller is not authorized. The operation had no effect. */
 export class KvAccessError extends RaftError {
+  static {
+    this.brand("KvAccessError");
+  }
+
   /** Reason that access was denied. */
   readonly reason: AuthFailureReason;
   /** Creates an error with the given reason. */
@@ -79,6 +103,10 @@ export type KvReadErrorCode =
 
 /** A read cannot be served. The store remains usable. */
 export class KvReadError extends RaftError {
+  static {
+    this.brand("KvReadError");
+  }
+
   /** Creates an error from the offending revision or size and the limit that it violates. */
   constructor(code: KvReadErrorCode, found = 0, limit = 0) {
     super(code, readFailure(code, found, limit));
