@@ -22,6 +22,7 @@
  */
 
 export {
+  inspectRegion,
   inspectSurvivor,
   recoverCluster,
   recoverRegions,

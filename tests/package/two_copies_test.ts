@@ -71,7 +71,7 @@ integrationTest("a minified copy's errors and handlers are recognized", async ()
 for (const foreign of ["SqliteMachine", "Database"] as const) {
   integrationTest(`a node works with the ${foreign} of another copy`, async () => {
     const other = await otherCopy();
-    const { SqliteMachine, Database } = { ...own, [foreign]: other[foreign] };
+    const { SqliteMachine, Database }: typeof own = { ...own, [foreign]: other[foreign] };
     const machine = ({ data }: { data: string }) => new SqliteMachine({ path: `${data}/app.db` });
     await withResource(await TestCluster.open({ size: 1, machine }), async (cluster) => {
       const { node } = cluster.member(1);

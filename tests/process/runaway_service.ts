@@ -27,7 +27,6 @@ let stalled = 0;
 const network = new MemoryNetwork();
 const members = { 1: "127.0.0.1:1", 2: "127.0.0.1:2", 3: "127.0.0.1:3" };
 const all = await Promise.all([1, 2, 3].map((id) => {
-  const log = (text: string) => print(`${id}: ${text}`);
   return openDatabase({
     id,
     cluster: "runaway",
@@ -35,7 +34,7 @@ const all = await Promise.all([1, 2, 3].map((id) => {
     members,
     tickMs: 30,
     transport: () => network.transport(id),
-    logger: { debug() {}, info() {}, warn: log, error: log },
+    logger: { debug() {}, info() {}, warn: print, error: print },
   });
 }));
 const db = all[0].with({ timeoutMs: 60_000 });

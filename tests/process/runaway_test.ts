@@ -24,7 +24,7 @@ const LONG = { timeout: 300_000 };
 /** Runs the members until they exit or have all stalled, and returns their output. */
 async function run(root: string, mode: "write" | "restart" | "fixed"): Promise<string> {
   const child = new TestProcess(process.execPath, [
-    ...runArguments(currentRuntime(), SERVICE),
+    ...runArguments(currentRuntime().name, SERVICE),
     root,
     mode,
   ]);
@@ -44,7 +44,7 @@ integrationTest(
     withDirectory(async (root) => {
       await run(`${root}/old`, "write");
       const output = await run(`${root}/old`, "restart");
-      const [, index, sql] = [...output.matchAll(/^2: reapplying entry (\d+) (.*)/gm)].at(-1)!;
+      const [, index, sql] = [...output.matchAll(/^node 2: reapplying entry (\d+) (.*)/gm)].at(-1)!;
       assert.equal(sql, '"UPDATE t SET a = ?"');
       assert.doesNotMatch(output, /secret|repeatedly/);
       const blamed = `2: this member has repeatedly stopped while applying entry ${index} ${sql}`;

@@ -14,13 +14,14 @@ import { SqliteNodeStorage } from "../../storage/sqlite/mod.ts";
 const READ_BYTES = 4 * 1024 * 1024;
 
 /**
- * Replaces the commands after `toIndex` with no-ops, in a staging directory with one region. The log
+ * Replaces a region's commands after `toIndex` with no-ops, and drops all other regions. The log
  * is written anew, because a storage never replaces a committed entry. Configuration changes are
  * kept, so that removed members stay barred.
  */
 export async function discardCommands(
   staging: string,
   identity: NodeIdentity,
+  regionId: number,
   toIndex: number,
 ): Promise<void> {
   const scratch = mkdtempSync(join(staging, "log-"));
@@ -30,7 +31,7 @@ export async function discardCommands(
     target = await SqliteNodeStorage.open({ data: scratch, ...identity });
     const record = source.bootstrapRecord();
     if (record !== undefined) await target.saveBootstrapRecord(record);
-    await copyLog(source.region(source.regionIds()[0])!, target, toIndex);
+    await copyLog(source.region(regionId)!, target, toIndex);
   } finally {
     await target?.close();
     await source.close();

@@ -8,6 +8,7 @@
 
 export {
   checkRecovery,
+  inspectRegion,
   inspectSurvivor,
   recoverCluster,
   recoverWith,

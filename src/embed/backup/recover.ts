@@ -52,6 +52,29 @@ export function inspectSurvivor(directory: string, scratchDirectory?: string): S
   return survivorOf(directory, verifyWith(directory, { scratchDirectory }));
 }
 
+/**
+ * Like {@linkcode inspectSurvivor}, for one region of a multi-region node. With `toIndex`,
+ * {@linkcode recoverCluster} makes it the only region of a separate node, which can back it up.
+ */
+export function inspectRegion(
+  directory: string,
+  regionId: number,
+  scratchDirectory?: string,
+): Survivor {
+  const report = requireValid(directory, verifyWith(directory, { scratchDirectory }));
+  const regions = report.regions.filter((region) => region.regionId === regionId);
+  if (regions.length === 0) {
+    throw new BackupError(
+      "SURVIVOR_UNUSABLE",
+      `${directory} does not host region ${regionId}: use the directory of another node`,
+    );
+  }
+  return {
+    ...survivorOf(directory, { ...report, regions, machine: undefined }),
+    format: "multi-region",
+  };
+}
+
 /** Like {@linkcode inspectSurvivor}, for a directory whose verification gave `report`. */
 export function survivorOf(directory: string, report: DataDirectoryReport): Survivor {
   const { identity, fingerprint, regions, machine, notes } = requireValid(directory, report);
@@ -105,8 +128,9 @@ export function hasQuorum(
 export function checkRecovery(survivors: readonly Survivor[], toIndex?: number): void {
   if (survivors.length === 0) throw new ConfigError("survivors must list at least one member");
   requireOneCluster(survivors);
-  if (toIndex === undefined) requireLostQuorum(survivors);
-  else requireStateUpTo(survivors[0], toIndex);
+  if (toIndex !== undefined) requireStateUpTo(survivors[0], toIndex);
+  else if (survivors[0].format !== "multi-region") requireLostQuorum(survivors);
+  else throw new ConfigError("a region needs toIndex: after a lost quorum, call recoverRegions()");
   requireMostUpToDate(survivors);
 }
 

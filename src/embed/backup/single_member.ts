@@ -47,7 +47,7 @@ export async function copyAsSingleMember(
 ): Promise<void> {
   await createDataDirectory(to, async (staging) => {
     withDirectoryLock(from, "shared", () => copyAll(from, staging, realpathSync(to)));
-    if (toIndex !== undefined) await discardCommands(staging, identity, toIndex);
+    if (toIndex !== undefined) await discardCommands(staging, identity, regionId, toIndex);
     const storage = await SqliteNodeStorage.open({ data: staging, ...identity });
     try {
       const region = storage.region(regionId)!;
