@@ -12,7 +12,13 @@ import {
   type RaftLogEntry,
   type SnapshotMetadata,
 } from "../../raft/mod.ts";
-import { encodeMemberList, type MemberList, type MemberRecord } from "../../base/members.ts";
+import {
+  encodeMemberList,
+  type MemberList,
+  type MemberRecord,
+  NO_MEMBERS,
+  snapshotMembers,
+} from "../../base/members.ts";
 import type { NodeStorage, RaftStorage, RegionInit } from "../../storage/contract.ts";
 import { restoredBootstrap } from "../bootstrap/codec.ts";
 import { encodeProposalId, sessionPartOf } from "../common/envelope.ts";
@@ -93,7 +99,12 @@ export async function seedRegion(
 ): Promise<void> {
   const { index, versions } = backup;
   const upgrades = versions && { upgrades: [{ index, versions }] };
-  const initial = { ...init.initial!, index, members: { ...init.initial!.members!, ...upgrades } };
+  const members = encodeMemberList({
+    ...NO_MEMBERS,
+    ...snapshotMembers(init.initial),
+    ...upgrades,
+  });
+  const initial = { ...init.initial!, index, members };
   const stored = await storeState(snapshots, init.regionId, initial, backup.state());
   try {
     await write(storage.createRegion({ ...init, initial }));

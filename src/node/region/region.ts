@@ -636,12 +636,12 @@ export class Region implements ReceivingRegion, SendingRegion {
     const exact = this.stateMachine instanceof MemoryMachine && this.stateMachine.applyingIndex;
     const place = commands.length === 0
       ? ""
-      : ` (while applying ${
+      : `while applying ${
         describeRange(exact || commands[0].index, exact || commands.at(-1)!.index)
-      })`;
+      }, `;
     this.#deps.fail(
       new StateMachineError(
-        `the state machine of region ${this.regionId} failed: ${errorMessage(cause)}${place}`,
+        `${place}the state machine of region ${this.regionId} failed: ${errorMessage(cause)}`,
         { cause },
       ),
     );

@@ -37,6 +37,7 @@ function openNode(data: string, id: number, network: MemoryNetwork, isBarred = f
     cluster: "regions",
     members: { 1: "127.0.0.1:1", 2: "127.0.0.1:2" },
     commands: json(),
+    version: 3,
     tickMs: 30,
     logger: SILENT_LOGGER,
     transport: () => network.transport(id),
@@ -75,6 +76,7 @@ integrationTest(
         nodes = await openBoth(true);
         for (const node of nodes) await node.destroyRegion(2);
         await nodes[0].createRegion({ ...at(2), members: [{ peerId: 3, nodeId: 1 }], backup });
+        assert.equal(nodes[0].status(2).clusterVersion, 3);
         for (const id of [1, 2]) assert.equal((await nodes[0].propose(ADD, at(id))).result, 2);
       } finally {
         await stop();

@@ -110,7 +110,7 @@ test("a member that lacks the handler of an applied command names the entry, and
     const { lastApplied } = cluster.node(1).status(1);
     await cluster.start(3, release(OLD));
     const error = await cluster.complete(cluster.node(3).stopped);
-    assert.match(error!.message, new RegExp(`no handler .*"double".*entry ${lastApplied}\\)`));
+    assert.match(error!.message, new RegExp(`entry ${lastApplied},.*no handler .*"double"`));
     await deploy(cluster, [3], NEW);
     await assertApplied(cluster, 1);
   }));
