@@ -7,17 +7,17 @@
 import { checkOptionNames, pickOptions } from "../../base/option_names.ts";
 import { type MetricsRegistry, PROCESS_WARNINGS } from "../monitor/mod.ts";
 import { SHARED_OPTIONS } from "../../node/contract/options.ts";
-import {
-  type Codec,
-  type DurableStateMachine,
-  type Member,
-  type Node,
-  type NodeOptions,
-  type Placement,
-  type RegionOptions,
-  type ReplicaFactory,
-  type ReplicaId,
-  type StateMachine,
+import type {
+  Codec,
+  DurableStateMachine,
+  Member,
+  Node,
+  NodeOptions,
+  Placement,
+  RegionOptions,
+  ReplicaFactory,
+  ReplicaId,
+  StateMachine,
 } from "../../node/mod.ts";
 import { checkInteger, ConfigError, mapLogger, type OptionTable } from "../../raft/mod.ts";
 import { isLocal } from "../../base/address.ts";

@@ -33,7 +33,7 @@ interface PlaceOptions extends
   readonly autoJoin?: boolean | undefined;
 }
 
-/** What a node's storage says about its owner. Holds no lock or open file. */
+/** The owner of a node's storage, as recorded there. Holds no lock or open file. */
 export class StoredIdentity {
   readonly #options: StorageOptions;
   /** The stored IDs, bootstrap record and members, or undefined if there is no storage. */

@@ -92,7 +92,7 @@ test("open() rejects a storage or transport that it cannot use", () =>
     }
     await assert.rejects(initCluster(addressOf("a"), { transport }), /no discover method/);
     assert.equal(replicas.disks.size, 0);
-    // An initial member without autoJoin asks nobody for its ID.
+    // An initial member without autoJoin derives its ID from the member list.
     assert.equal((await replicas.open("b", { transport, autoJoin: false })).nodeId, 2);
   }));
 
