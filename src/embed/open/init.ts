@@ -6,7 +6,7 @@
 
 import { checkOptionNames } from "../../base/option_names.ts";
 import { BootstrapError, CancelledError, requestInit, TimedOutError } from "../../node/mod.ts";
-import { checkInteger } from "../../raft/mod.ts";
+import { applyOptionTable, type OptionTable } from "../../raft/mod.ts";
 import { certificateDnsNames, certificateSource, parseNodeName } from "../../transport/tls/mod.ts";
 import { checkReachable } from "../../base/address.ts";
 import { GrpcTransport, type TlsOptions } from "../../transport/grpc/mod.ts";
@@ -41,6 +41,13 @@ export interface InitOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
+const INIT_OPTIONS = {
+  tls: true,
+  transport: true,
+  timeoutMs: { default: 60_000, min: 1 },
+  signal: true,
+} satisfies OptionTable<InitOptions>;
+
 /**
  * Creates a cluster whose replicas run with `autoJoin`, like `flaredb init`. Call it once, from any
  * process, while the initial members are waiting in `open`. Resolves once they have bootstrapped.
@@ -56,9 +63,9 @@ export interface InitOptions {
  * @throws ConfigError or CertificateError if an argument is invalid.
  */
 export async function initCluster(address: string, options: InitOptions = {}): Promise<void> {
-  checkOptionNames(options, { tls: true, transport: true, timeoutMs: true, signal: true });
-  const { tls, timeoutMs = 60_000, signal } = options;
-  checkInteger("timeoutMs", timeoutMs, 1);
+  checkOptionNames(options, INIT_OPTIONS);
+  const { tls, signal } = options;
+  const { timeoutMs } = applyOptionTable(options, INIT_OPTIONS);
   checkReachable("address", address);
   const { transport: createTransport = (settings) => new GrpcTransport(settings) } = options;
   checkTransportFactory(createTransport);

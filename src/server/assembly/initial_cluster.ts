@@ -67,6 +67,9 @@ export interface InitialCluster {
 /** Default member name, as in etcd. */
 export const DEFAULT_NAME = "default";
 
+/** Cluster token if none is given, as in etcd. */
+export const DEFAULT_TOKEN = "etcd-cluster";
+
 /** Maximum number of members in `initialCluster`. */
 export const MEMBERS_MAX = 31;
 
@@ -112,7 +115,7 @@ export function resolveInitialCluster(options: InitialClusterOptions): InitialCl
  */
 export function listedCluster(
   list: string,
-  token = "etcd-cluster",
+  token: string = DEFAULT_TOKEN,
 ): Omit<InitialCluster, "nodeId"> {
   const members = parseInitialCluster(list);
   const sockets = members.map(({ address }) => endpointsOf(address).map(socketOf));

@@ -12,6 +12,7 @@ import { AlarmType } from "../../kv/model/mod.ts";
 import { ConfigError } from "../../../api/raft.ts";
 import {
   DEFAULT_NAME,
+  DEFAULT_TOKEN,
   type InitialCluster,
   memberRecords,
   resolveInitialCluster,
@@ -27,7 +28,7 @@ function addOptions(command: Command) {
     .option("--data-dir <dir>", "new data directory (default: NAME.etcd)", nonEmpty)
     .option("--name <name>", `member name (default: ${DEFAULT_NAME})`, nonEmpty)
     .option("--initial-cluster <list>", "members as NAME=PEER-URL,… (default: this member)")
-    .option("--initial-cluster-token <token>", "distinguishes clusters (default: etcd-cluster)")
+    .option("--initial-cluster-token <token>", `distinguishes clusters (default: ${DEFAULT_TOKEN})`)
     .option("--initial-advertise-peer-urls <urls>", "peer URLs of this member")
     .option(
       "--replay-from <dir>",

@@ -21,6 +21,7 @@ import { COMPACTION_OPTIONS } from "../../../api/internal.ts";
 import { ETCD_OPTIONS } from "../../assembly/options.ts";
 import { TLS_OPTIONS } from "../../assembly/security.ts";
 import { LIMIT_OPTIONS } from "../../etcd/api_options.ts";
+import { DEFAULT_TOKEN } from "../../assembly/initial_cluster.ts";
 
 /** A setting, whose key in the table is its flag name. */
 export interface Setting {
@@ -98,7 +99,7 @@ const CLUSTER = {
   },
   "initial-cluster-token": {
     type: optionalText("token"),
-    help: "distinguishes new clusters with the same peer URLs (default: etcd-cluster)",
+    help: `distinguishes new clusters with the same peer URLs (default: ${DEFAULT_TOKEN})`,
   },
   "auto-join": {
     type: BOOLEAN,
