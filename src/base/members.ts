@@ -138,6 +138,14 @@ export function encodeMemberList(list: MemberList): Uint8Array {
  * @throws WireError if the bytes are malformed, or a member lacks its peer ID or node ID.
  */
 export function decodeMemberList(bytes: Uint8Array): MemberList {
+  // A custom storage that passed the bytes through JSON returns an object, which would decode as
+  // the empty list and so erase the members.
+  if (!ArrayBuffer.isView(bytes)) {
+    throw new WireError(
+      "WIRE_MALFORMED",
+      `a member list must be a Uint8Array: found ${typeof bytes}`,
+    );
+  }
   const list = pb.MemberList.decode(bytes);
   const { records, removed, removedNames, announced, repairs } = list;
   if (!records.every(hasIds)) {

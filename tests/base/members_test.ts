@@ -68,3 +68,8 @@ test("the wire and the storage reject a malformed member list", async () => {
     });
   }
 });
+
+test("decodeMemberList() rejects bytes that passed through JSON", () => {
+  const text = JSON.stringify(encodeMemberList({ records: [], removed: [3] }));
+  assert.throws(() => decodeMemberList(JSON.parse(text)), /must be a Uint8Array/);
+});

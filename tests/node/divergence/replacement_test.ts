@@ -5,10 +5,18 @@ import { test } from "node:test";
 import { Replacement, type ReplacementDeps } from "../../../src/node/divergence/replacement.ts";
 import { SnapshotContext } from "../../../src/proto/generated/raft.ts";
 import type { Message } from "../../../src/raft/mod.ts";
+import { encodeMemberList, NO_MEMBERS } from "../../../src/base/members.ts";
 
 const [TARGET, SOURCE, OTHER] = [1, 2, 3];
-const rebuilds = [{ peerId: TARGET, source: SOURCE, index: 7, isRunning: true }];
-const members = { repairs: { findings: [], rebuilds } };
+const rebuilds = [{
+  peerId: TARGET,
+  source: SOURCE,
+  index: 7,
+  isRunning: true,
+  failure: "",
+  keptAt: "",
+}];
+const members = { ...NO_MEMBERS, repairs: { findings: [], rebuilds } };
 
 /** Returns the receiving side of a target that has no state to keep. */
 function target(): Replacement {
@@ -24,7 +32,11 @@ function target(): Replacement {
 /** Offers a snapshot at index 8. Returns whether it is accepted. */
 async function offer(replacement: Replacement, from: number, isNeeded = false): Promise<boolean> {
   const context = SnapshotContext.encode({ isNeeded });
-  const message = { from, context, snapshot: { metadata: { index: 8, members } } };
+  const message = {
+    from,
+    context,
+    snapshot: { metadata: { index: 8, members: encodeMemberList(members) } },
+  };
   const prepare = replacement.admit(message as unknown as Message);
   if (typeof prepare === "string") return false;
   await prepare();
