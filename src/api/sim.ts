@@ -43,3 +43,4 @@ export type {
   Workload,
 } from "../sim/mod.ts";
 export type { SnapshotChunks } from "../transport/mod.ts";
+export type { DigestChunk } from "../node/contract/state_machine.ts";

@@ -25,3 +25,4 @@ export type {
   SqlWriter,
 } from "../embed/sqlite_machine/mod.ts";
 export type { SnapshotChunks } from "../transport/mod.ts";
+export type { DigestChunk } from "../node/contract/state_machine.ts";
