@@ -6,8 +6,13 @@
 
 import { checkOptionNames, type OptionNames } from "../../base/option_names.ts";
 import { type Seed, seedStorage } from "../../node/lifecycle/seed.ts";
-import { INITIAL_INDEX, isName, type MachineDescriptor } from "../../node/mod.ts";
-import { ConfigError } from "../../raft/mod.ts";
+import {
+  checkMemberAddresses,
+  INITIAL_INDEX,
+  isName,
+  type MachineDescriptor,
+} from "../../node/mod.ts";
+import { checkInteger, ConfigError } from "../../raft/mod.ts";
 import type { MemberRecord } from "../../base/members.ts";
 import { SqliteNodeStorage } from "../../storage/sqlite/mod.ts";
 import { originOf, readReplay } from "./replay.ts";
@@ -110,7 +115,7 @@ export const RESTORE_OPTIONS: OptionNames<RestoreOptions> = {
  *
  * A backup is loaded into its state machine when the node first starts.
  *
- * @throws ConfigError if `voters`, `cluster` or the replay target is invalid.
+ * @throws ConfigError if `voters`, `members`, `cluster` or the replay target is invalid.
  * @throws BackupError `DATA_EXISTS` if the directory already contains data.
  * @throws BackupError `BACKUP` if the file is truncated or corrupted.
  * @throws BackupError `LOG_UNUSABLE` if the log does not lead from the backup to the target.
@@ -179,6 +184,12 @@ function membershipOf(
     );
   }
   if (isNumbered) {
+    // Decoding a member list drops invalid names and addresses, so they would be lost silently.
+    for (const member of members ?? []) {
+      checkInteger("members[].peerId", member.peerId, 1);
+      checkInteger("members[].nodeId", member.nodeId, 1);
+      checkMemberAddresses("members[].", member, false);
+    }
     return { nodeId: Number(id), voters: voters.map(Number).sort((a, b) => a - b), members };
   }
   if (members !== undefined) throw new ConfigError("members needs node IDs in id and voters");

@@ -12,7 +12,12 @@ import {
   type RaftLogEntry,
   type SnapshotMetadata,
 } from "../../raft/mod.ts";
-import { encodeMemberList, type MemberList, type MemberRecord } from "../../base/members.ts";
+import {
+  encodeMemberList,
+  type MemberList,
+  type MemberRecord,
+  snapshotMembers,
+} from "../../base/members.ts";
 import type { NodeStorage, RaftStorage, RegionInit } from "../../storage/contract.ts";
 import { restoredBootstrap } from "../bootstrap/codec.ts";
 import { encodeProposalId, sessionPartOf } from "../common/envelope.ts";
@@ -93,7 +98,8 @@ export async function seedRegion(
 ): Promise<void> {
   const { index, versions } = backup;
   const upgrades = versions && { upgrades: [{ index, versions }] };
-  const initial = { ...init.initial!, index, members: { ...init.initial!.members!, ...upgrades } };
+  const members = encodeMemberList({ ...snapshotMembers(init.initial)!, ...upgrades });
+  const initial = { ...init.initial!, index, members };
   const stored = await storeState(snapshots, init.regionId, initial, backup.state());
   try {
     await write(storage.createRegion({ ...init, initial }));
