@@ -1,5 +1,6 @@
 /** Tests the Kubernetes manifests and the systemd unit on the local machine. */
 import assert from "node:assert/strict";
+import type { TestContext } from "node:test";
 import { readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
