@@ -55,6 +55,8 @@ export class MemoryDisk {
   readonly regions: Map<number, MemoryRegion> = new Map();
   /** @internal */
   readonly snapshots: Set<MemorySnapshot> = new Set();
+  /** @internal */
+  readonly backups: Map<string, readonly Uint8Array[]> = new Map();
   /** Peer ID of the last destroyed replica, by region ID. */
   readonly tombstones: Map<number, PeerId> = new Map();
 }
@@ -184,9 +186,19 @@ export class MemoryNodeStorage implements NodeStorage {
     }
   }
 
-  /** Returns a store that keeps snapshots in memory, like the log, up to 64 MiB each. */
+  /** Returns a store that keeps snapshots in memory, like the log. */
   openSnapshots(): SnapshotStore {
-    return new MemorySnapshotStore(this.#disk.snapshots);
+    return new MemorySnapshotStore(this.#disk.snapshots, this.#disk.backups);
+  }
+
+  /**
+   * Returns a copy of the state that a rebuild has replaced, as the chunks of a backup file, or
+   * undefined if there is none at that location.
+   *
+   * @param location The rebuild's `keptAt`.
+   */
+  keptBackup(location: string): Uint8Array[] | undefined {
+    return this.#disk.backups.get(location)?.map((chunk) => chunk.slice());
   }
 
   /** Returns the saved cluster bootstrap record, if any. */

@@ -1,20 +1,16 @@
 /**
- * The snapshot store of `MemoryNodeStorage`. Suits tests and small states.
+ * The snapshot store of `MemoryNodeStorage`.
  *
  * @module
  */
 
 import type { SnapshotMetadata } from "../raft/mod.ts";
-import {
-  type SnapshotStore,
-  SnapshotStoreError,
-  type SnapshotWriter,
-  type StoredSnapshot,
-  type StoredSnapshots,
+import type {
+  SnapshotStore,
+  SnapshotWriter,
+  StoredSnapshot,
+  StoredSnapshots,
 } from "./snapshot_store.ts";
-
-/** Maximum size of an in-memory snapshot. */
-export const MEMORY_SNAPSHOT_BYTES_MAX: number = 64 * 1024 * 1024;
 
 /** A sealed snapshot. Garbage collection frees its data once no store or reader refers to it. */
 export type MemorySnapshot = Omit<StoredSnapshot, "remove">;
@@ -22,13 +18,22 @@ export type MemorySnapshot = Omit<StoredSnapshot, "remove">;
 /** Keeps snapshots in memory. */
 export class MemorySnapshotStore implements SnapshotStore {
   readonly #sealed: Set<MemorySnapshot>;
+  readonly #backups: Map<string, readonly Uint8Array[]>;
   /** The snapshot behind each handle that this store has returned. */
   readonly #handles = new WeakMap<StoredSnapshot, MemorySnapshot>();
   #closed = false;
 
-  /** @param sealed The store's contents, which outlive it. */
-  constructor(sealed: Set<MemorySnapshot> = new Set()) {
+  /** The arguments are the store's contents, which outlive it. */
+  constructor(
+    sealed: Set<MemorySnapshot> = new Set(),
+    backups: Map<string, readonly Uint8Array[]> = new Map(),
+  ) {
     this.#sealed = sealed;
+    this.#backups = backups;
+  }
+
+  kept(): string[] {
+    return [...this.#backups.keys()];
   }
 
   create(regionId: number, metadata: SnapshotMetadata): Promise<SnapshotWriter> {
@@ -37,14 +42,6 @@ export class MemorySnapshotStore implements SnapshotStore {
     return Promise.resolve({
       write(chunk) {
         bytes += chunk.length;
-        if (bytes > MEMORY_SNAPSHOT_BYTES_MAX) {
-          return Promise.reject(
-            new SnapshotStoreError(
-              `the snapshot exceeds the in-memory limit of ${MEMORY_SNAPSHOT_BYTES_MAX} bytes: ` +
-                "use a storage with another snapshot store",
-            ),
-          );
-        }
         // The caller reuses the chunk, and the `slice` of a Buffer would share its memory.
         chunks.push(new Uint8Array(chunk));
         return Promise.resolve();
@@ -53,6 +50,12 @@ export class MemorySnapshotStore implements SnapshotStore {
         const snapshot = sealed(regionId, metadata, bytes, chunks);
         this.#sealed.add(snapshot);
         return Promise.resolve(this.#open(snapshot));
+      },
+      keep: (name) => {
+        // Without the serial number, a backup would replace an earlier one of the same name.
+        const location = `memory:${this.#backups.size + 1}/${name}`;
+        this.#backups.set(location, chunks);
+        return Promise.resolve(location);
       },
       discard() {
         chunks = [];

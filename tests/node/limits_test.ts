@@ -2,10 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { checkLimits, Node, type PeerLimits } from "../../src/node/mod.ts";
 import { INBOX_MESSAGES_MAX } from "../../src/node/region/inbox.ts";
-import {
-  MEMORY_SNAPSHOT_BYTES_MAX,
-  MemorySnapshotStore,
-} from "../../src/storage/memory_snapshots.ts";
+import { MemorySnapshotStore } from "../../src/storage/memory_snapshots.ts";
 import { createMessage } from "../../src/raft/mod.ts";
 import { MemoryNodeStorage } from "../../src/storage/mod.ts";
 import type { TransportHandler } from "../../src/transport/contract.ts";
@@ -61,14 +58,10 @@ integrationTest(
   },
 );
 
-test("an in-memory snapshot is limited to 64 MiB", async () => {
+test("an in-memory snapshot has no size limit, which would stop log compaction", async () => {
   const metadata = { index: 2, term: 1 } as Parameters<MemorySnapshotStore["create"]>[1];
   const writer = await new MemorySnapshotStore().create(1, metadata);
   const part = new Uint8Array(1 << 20);
-  assert.equal(MEMORY_SNAPSHOT_BYTES_MAX, 64 << 20);
-  for (let bytes = 0; bytes < MEMORY_SNAPSHOT_BYTES_MAX; bytes += part.length) {
-    await writer.write(part);
-  }
-  await assert.rejects(writer.write(Uint8Array.of(1)), { name: "SnapshotStoreError" });
-  await writer.discard();
+  for (let count = 0; count < 65; count++) await writer.write(part);
+  assert.equal((await writer.seal()).bytes, 65 << 20);
 });

@@ -202,10 +202,11 @@ export class Replacement {
     const { peer: { regionId, members }, stateMachine, snapshots, logger } = this.#deps;
     const writer = await snapshots.create(regionId, snapshot!.metadata);
     try {
-      if (writer.keep === undefined) {
+      // Without `kept`, a replica whose state was displaced could pass as the source of a rebuild.
+      if (writer.keep === undefined || snapshots.kept === undefined) {
         throw new SnapshotStoreError(
-          "cannot keep the replaced state, because the snapshot store does not implement `keep`: " +
-            "remove the member and add it again",
+          "cannot keep the replaced state, because the snapshot store does not implement `keep` " +
+            "and `kept`: remove the member and add it again",
         );
       }
       const index = stateMachine.lastApplied();

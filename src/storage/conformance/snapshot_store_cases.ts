@@ -168,6 +168,25 @@ export const SNAPSHOT_STORE_CASES: Cases = {
     await expectListed(scenario, 11, [5]);
   },
 
+  async "a store that keeps backups never replaces or deletes one"(_, scenario) {
+    const locations: string[] = [];
+    for (const bytes of [3, 4]) {
+      const writer = await scenario.snapshots.create(1, metadataAt(5));
+      await writer.write(dataOf(bytes));
+      const location = await writer.keep?.("former-state");
+      await writer.discard();
+      expect(!writer.keep === !scenario.snapshots.kept, "keep and kept are implemented together");
+      if (location === undefined) return;
+      expect(location.includes("former-state"), "a backup's location contains its name");
+      expect(!locations.includes(location), "each backup has its own location");
+      locations.push(location);
+    }
+    await expectListed(scenario, 1, []);
+    await scenario.snapshots.clean([]);
+    await scenario.snapshots.purge(1);
+    expectEqual(scenario.snapshots.kept!().toSorted(), locations.toSorted(), "the kept backups");
+  },
+
   async "a closed snapshot store deletes nothing"(_, scenario) {
     const stored = await save(scenario.snapshots, 1, 5);
     await scenario.reopen();

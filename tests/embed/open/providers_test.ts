@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Registry } from "prom-client";
 import { initCluster, openMultiRegion, type TransportSettings } from "../../../mod.ts";
+import { MemoryNodeStorage } from "../../../src/storage/mod.ts";
 import { addressOf, Sum, withMemoryReplicas } from "./memory_replicas.ts";
 import { catchUpBySnapshot } from "./snapshot_scenario.ts";
 
@@ -118,3 +119,24 @@ test("openMultiRegion() reopens its regions from a custom storage", () =>
   }));
 
 test("a cluster in memory compacts its log and catches up by snapshot", catchUpBySnapshot);
+
+test("a diverged member in memory is rebuilt, and keeps its former state as a backup", () =>
+  withMemoryReplicas(async (replicas) => {
+    const { nodes, machines } = replicas;
+    await replicas.bootstrap();
+    await replicas.run(nodes.c.read());
+    machines.c.apply = () => assert.fail("only on c");
+    await replicas.run(nodes.a.propose(Uint8Array.of(1)));
+    await replicas.until(() => nodes.a.status().divergences.some(({ isStopped }) => isStopped));
+    const { keptAt } = await replicas.run(nodes.a.rebuild("c"));
+    await replicas.run(nodes.c.read());
+    assert.equal(machines.c.sum, 8);
+
+    await replicas.run(nodes.c.stop());
+    const disk = replicas.disks.get("c")!;
+    const storage = new MemoryNodeStorage(disk.identity!, disk);
+    // A backup ends with the state, its length and its checksum.
+    assert.equal(storage.keptBackup(keptAt)?.at(-3)?.at(-1), 7);
+    assert.equal(storage.keptBackup("elsewhere"), undefined);
+    await storage.close();
+  }));

@@ -13,6 +13,7 @@ import { Replacement } from "../../../src/node/divergence/replacement.ts";
 import { json, type Node, type ReplicaCheck } from "../../../src/node/mod.ts";
 import { SqliteMachine } from "../../../src/embed/sqlite_machine/mod.ts";
 import { TestCluster, type TestClusterOptions } from "../../../src/embed/testing/mod.ts";
+import { MemorySnapshotStore } from "../../../src/storage/memory_snapshots.ts";
 import { reservePorts } from "../../harness/reserved_ports.ts";
 import { fullTest } from "../../harness/tiers.ts";
 import { until } from "../../harness/wait.ts";
@@ -54,6 +55,16 @@ function override(prototype: object, name: string, value: unknown): () => void {
   const original = Object.getOwnPropertyDescriptor(prototype, name)!;
   Object.defineProperty(prototype, name, { value });
   return () => void Object.defineProperty(prototype, name, original);
+}
+
+/** Runs `body` while the in-memory snapshot store cannot keep a replaced state. */
+async function withoutKept<Result>(body: () => Promise<Result>): Promise<Result> {
+  const restore = override(MemorySnapshotStore.prototype, "kept", undefined);
+  try {
+    return await body();
+  } finally {
+    restore();
+  }
 }
 
 function reported(members: readonly { node: Pick<Node, "status"> }[], count: number) {
@@ -407,7 +418,10 @@ test("a stopped member stores entries again after each failed rebuild", async ()
     await cluster.complete(node.propose({ throwsOn: [2] }));
     await cluster.until("it stops", () => stoppedIn(node.status()).includes(2));
     for (let attempt = 0; attempt < 5; attempt++) {
-      await assert.rejects(cluster.complete(node.rebuild(2, PATIENT)), /implement `keep`/);
+      await assert.rejects(
+        withoutKept(() => cluster.complete(node.rebuild(2, PATIENT))),
+        /implement `keep`/,
+      );
       const { index } = await cluster.complete(node.propose({}, PATIENT));
       await cluster.until("it catches up", () => cluster.node(2).status().commitIndex >= index);
     }
@@ -494,7 +508,9 @@ test("a stopped member stays stopped after a restart on a storage without a dire
     await assert.rejects(restarted.backup({ stale: true }).next(), { code: "DIVERGED" });
     cluster.network.heal();
     await cluster.complete(node.read());
-    await assert.rejects(cluster.complete(restarted.rebuild(2)), { message: /implement `keep`/ });
+    await assert.rejects(withoutKept(() => cluster.complete(restarted.rebuild(2))), {
+      message: /implement `keep`/,
+    });
     await assert.rejects(restarted.read(), { code: "DIVERGED" });
   });
 });
