@@ -328,8 +328,8 @@ export const NODE_MUTANTS: readonly Mutant[] = [
     ],
     [
       "treats the state in memory as durable",
-      "? this.#newest?.metadata.index ?? 0\n",
-      "? this.#deps.stateMachine.lastApplied()\n",
+      "? 0 : this.#newest?.metadata.index ?? 0;",
+      "? 0 : this.#deps.stateMachine.lastApplied();",
     ],
   ]),
   ...mutantsOf("node/peer/peer.ts", [
