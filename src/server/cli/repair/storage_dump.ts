@@ -8,6 +8,7 @@ import { Buffer } from "node:buffer";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { dumpDataDirectory, type DumpRecord } from "../../../api/internal.ts";
+import { decodeMemberList } from "../../../api/storage.ts";
 import { StoreVerifier } from "../../backup/mod.ts";
 import { decodeCommand, KV_FILE } from "../../kv/mod.ts";
 import { EXIT_CODE } from "../common/errors.ts";
@@ -54,10 +55,10 @@ function jsonLine(record: Printed): string {
       contextBase64: context === undefined ? undefined : base64(context),
     });
   }
-  return JSON.stringify(
-    record,
-    (_name, value) => value instanceof Uint8Array ? { base64: base64(value) } : value,
-  );
+  return JSON.stringify(record, (name, value) => {
+    if (!(value instanceof Uint8Array)) return value;
+    return name === "members" ? decodeMemberList(value) : { base64: base64(value) };
+  });
 }
 
 /** Formats a record as text. Returns undefined for problems, which go only to stderr. */

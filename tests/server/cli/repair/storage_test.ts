@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { test } from "node:test";
+import { encodeMemberList } from "../../../../src/base/members.ts";
 import { serve } from "../../../../src/server/assembly/serve.ts";
 import { runCommandLine } from "../../../../src/server/cli/command_line.ts";
 import { KvStore } from "../../../../src/server/kv/mod.ts";
@@ -269,4 +270,16 @@ test("storage rejects invalid arguments and a directory without data", () =>
     const { code, errors } = await run("verify", join(data, "nothing"));
     assert.equal(code, 1);
     assert.match(errors, /there is no storage in /);
+  }));
+
+test("storage dump --json decodes the member list of a snapshot", () =>
+  withData(2, async (data) => {
+    const list = { records: [{ peerId: 3, nodeId: 3, name: "c" }], removed: [1] };
+    const confState = createConfState({ voters: [3] });
+    const metadata = { index: 9, term: 1, confState, members: encodeMemberList(list) };
+    const storage = await SqliteNodeStorage.open({ data, cluster: "tests", id: 3 });
+    await storage.region(1)!.append({ snapshot: { metadata, data: new Uint8Array(0) } });
+    await storage.close();
+    const [, region] = (await run("dump", data, "--json", "--log-only")).output.split("\n");
+    assert.deepEqual(JSON.parse(region).state.snapshot.members, list);
   }));
