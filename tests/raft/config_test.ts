@@ -25,7 +25,9 @@ function assertInvalid(fields: Partial<Config>, text: string): void {
 }
 
 test("all options except id, storage and random have defaults", () => {
-  assert.deepEqual(checkConfig(base), {
+  const { describePeers, ...values } = checkConfig(base);
+  assert.equal(describePeers(2), "peer 2");
+  assert.deepEqual(values, {
     ...base,
     electionTick: 10,
     heartbeatTick: 1,
