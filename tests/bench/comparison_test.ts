@@ -10,7 +10,7 @@ import { compare, type Contender, describeRun, tables } from "../../scripts/benc
 import { runArguments } from "../../scripts/npm/runtimes.ts";
 import { PROJECT_ROOT } from "../../scripts/project_files.ts";
 import { TestProcess } from "../harness/process.ts";
-import { fullTest } from "../harness/tiers.ts";
+import { fullTest, integrationTest } from "../harness/tiers.ts";
 import { until } from "../harness/wait.ts";
 import { withDirectory } from "../harness/temporary_directory.ts";
 
@@ -30,20 +30,24 @@ function contender(
   return { name, isReference, measure };
 }
 
-test("tables() compares each median with the best reference that ran the load", async () => {
-  const results = await compare([
-    contender("own", false, ["write", "read"], [900, 200, 100]),
-    contender("first", true, ["write"], [400, 400, 400]),
-    contender("second", true, ["write", "read"], [100, 100, 100]),
-  ], 3);
-  const rows = (metric: "rate" | "p99Ms") =>
-    tables(results, [metric]).replaceAll(/ +/g, " ").split("\n").slice(2);
-  const read = "| read | 200 (2.00) | – | 100 |";
-  assert.deepEqual(rows("rate"), ["| write | 200 (0.50) | 400 | 100 |", read]);
-  assert.deepEqual(rows("p99Ms"), ["| write | 200 (2.00) | 400 | 100 |", read]);
-});
+// compare() installs signal handlers, which would keep a shared module from ending on a signal.
+integrationTest(
+  "tables() compares each median with the best reference that ran the load",
+  async () => {
+    const results = await compare([
+      contender("own", false, ["write", "read"], [900, 200, 100]),
+      contender("first", true, ["write"], [400, 400, 400]),
+      contender("second", true, ["write", "read"], [100, 100, 100]),
+    ], 3);
+    const rows = (metric: "rate" | "p99Ms") =>
+      tables(results, [metric]).replaceAll(/ +/g, " ").split("\n").slice(2);
+    const read = "| read | 200 (2.00) | – | 100 |";
+    assert.deepEqual(rows("rate"), ["| write | 200 (0.50) | 400 | 100 |", read]);
+    assert.deepEqual(rows("p99Ms"), ["| write | 200 (2.00) | 400 | 100 |", read]);
+  },
+);
 
-test("describeRun() reports failed calls that the median hides", async () => {
+integrationTest("describeRun() reports failed calls that the median hides", async () => {
   const [own] = await compare([contender("own", false, ["write"], [100, 110, 100])], 3);
   assert.match(describeRun([own], tmpdir()), /Medians of 3 rounds, .* up to 10%\.$/);
   const rounds = own.rounds.with(0, { write: { ...own.loads.write, failures: 7 } });
