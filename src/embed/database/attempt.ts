@@ -27,7 +27,7 @@ import { Result, resultUnavailable } from "./result.ts";
 /** Statements that one attempt may replay in total. The work is quadratic if it keeps waiting. */
 export const REPLAYED_STATEMENTS_MAX = 2_000_000;
 
-/** What the earlier attempts of a transaction have shown. It only affects scheduling. */
+/** The record of a transaction's earlier attempts. It only affects scheduling. */
 export class History {
   readonly startedAt: number;
   conflicts = 0;

@@ -1,5 +1,5 @@
 /**
- * What the caller's side of a database needs from its member, and the deadline of a call.
+ * A member's services for the caller's side of a database, and the deadline of a call.
  *
  * @module
  */

@@ -155,14 +155,14 @@ export class Proposer {
     }
   }
 
-  #closeWhenIdle(): void {
+  #closeWhenIdle(delayMs = SESSION_IDLE_MS): void {
     const { clock } = this.#host;
     this.#cancelIdleCheck();
-    this.#cancelIdleCheck = clock.after(SESSION_IDLE_MS, () => {
-      const isIdle = this.#inFlight.size === 0 && clock.now() - this.#usedAt >= SESSION_IDLE_MS;
+    this.#cancelIdleCheck = clock.after(delayMs, () => {
+      const idleMs = this.#inFlight.size === 0 ? clock.now() - this.#usedAt : 0;
       // If closing fails, the session expires.
-      if (isIdle) this.#session?.close().catch(() => {});
-      else this.#closeWhenIdle();
+      if (idleMs >= SESSION_IDLE_MS) this.#session?.close().catch(() => {});
+      else this.#closeWhenIdle(Math.ceil(SESSION_IDLE_MS - idleMs));
     });
   }
 }

@@ -109,8 +109,8 @@ for (const [kind, application] of Object.entries({ memory: memory(), sqlite: sql
         await restore(cluster, old);
         const restored = await start(cluster, application, "new", 1, [1]);
         const { node, command } = restored;
-        const propose = (id: string) =>
-          node.propose(command("a"), { ...LONG, session: { ...session, id } });
+        const propose = async (id: string) =>
+          node.propose(await command("a"), { ...LONG, session: { ...session, id } });
         await assert.rejects(propose(session.id), { code: "SESSION_EXPIRED" });
         await propose(await node.openSessionId(LONG));
         assert.deepEqual(await read(restored), ["a"]);

@@ -84,10 +84,10 @@ function openCounter(kind: Kind, placement: Placement, { admin }: Counters): Pro
 async function create({ nodes }: Counters, regionId: number, ids: number[]): Promise<void> {
   const members = ids.map((peerId) => ({ peerId }));
   await Promise.all(ids.map((id) => nodes[id].createRegion({ ...at(regionId), members })));
-  if (isSql(nodes[ids[0]], regionId)) {
-    await Database.of(nodes[ids[0]], regionId).migrate(["CREATE TABLE amounts (amount INTEGER)"]);
-  }
-  await add(nodes[ids[0]], regionId, 1);
+  // `Database` would open a session, which wakes the region until it is closed.
+  const entry = sqlEntry(["CREATE TABLE amounts (amount)"], ["INSERT INTO amounts VALUES (1)"]);
+  const node = nodes[ids[0]];
+  await node.propose(isSql(node, regionId) ? { ...entry, isBackground: true } : 1, at(regionId));
   await Promise.all(ids.map((id) => nodes[id].read(at(regionId))));
 }
 

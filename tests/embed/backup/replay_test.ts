@@ -20,6 +20,7 @@ import {
   write,
 } from "./support.ts";
 import { withLoopbackCluster } from "../../harness/loopback_cluster.ts";
+import { sqlEntry } from "../../harness/sql_entry.ts";
 import { flaredb } from "../open/support.ts";
 import { integrationTest } from "../../harness/tiers.ts";
 
@@ -133,8 +134,11 @@ integrationTest(
     withLoopbackCluster({}, async (cluster) => {
       const indexes = [];
       for (const name of ["other", "shop"]) {
-        const member = await start(cluster, sqlite(), name, 1, [1], LONG_LOG);
-        await member.node.propose(member.command(name), LONG);
+        const options = { ...LONG_LOG, sessionClockMs: 3_600_000 };
+        const member = await start(cluster, sqlite(), name, 1, [1], options);
+        await member.node.propose(await member.command(name), LONG);
+        // The number of entries that a start writes depends on timing.
+        while (member.node.status().lastIndex < 20) await member.node.propose(sqlEntry(), LONG);
         indexes.push((await saveBackup(member.node, cluster.path("backup"), LONG)).index);
         if (name === "shop") await write(member, 1);
         await stop(member);

@@ -17,7 +17,7 @@ export const LONG = { timeoutMs: 60_000 };
 /** A running member. */
 export interface Member {
   readonly node: Node<unknown, unknown>;
-  /** Returns the command that appends a string. */
+  /** Returns the command that appends a string, or a promise of it. */
   readonly command: (text: string) => unknown;
   readonly texts: () => string[] | Promise<string[]>;
 }
@@ -56,13 +56,14 @@ export function sqlite(file = "app.db"): Application {
     const machine = new SqliteMachine({ path: join(options.data, file) });
     const node = await open({ ...options, machine });
     const rows = () => Database.of(node).all<{ text: string }>("SELECT text FROM list ORDER BY id");
+    const schema = "CREATE TABLE list (id INTEGER PRIMARY KEY, text TEXT)";
+    let migrated: Promise<unknown> | undefined;
     return {
       node,
-      command: (text) =>
-        sqlEntry(
-          ["CREATE TABLE IF NOT EXISTS list (id INTEGER PRIMARY KEY, text TEXT)"],
-          ["INSERT INTO list (text) VALUES (?)", text],
-        ),
+      async command(text) {
+        await (migrated ??= Database.of(node).migrate([schema]));
+        return sqlEntry(["INSERT INTO list (text) VALUES (?)", text]);
+      },
       texts: async () => (await rows()).map(({ text }) => text),
     };
   };
@@ -104,7 +105,9 @@ export async function stop(...members: Member[]): Promise<void> {
 
 /** Appends `count` strings to the list. */
 export async function write({ node, command }: Member, count: number): Promise<void> {
-  await Promise.all(Array.from({ length: count }, (_, at) => node.propose(command(`${at}`), LONG)));
+  await Promise.all(
+    Array.from({ length: count }, async (_, at) => node.propose(await command(`${at}`), LONG)),
+  );
 }
 
 /** Returns the list after a linearizable read. */

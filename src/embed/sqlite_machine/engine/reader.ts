@@ -12,7 +12,7 @@ import { limitValueSize } from "./size_limits.ts";
 import { StatementCache } from "./statement_cache.ts";
 import { ignoredResult, parseStatement } from "./statements.ts";
 
-/** What a connection is opened with. */
+/** The settings of a connection. */
 export interface ConnectionSettings {
   readonly path: string;
   /** Whether a double-quoted name that matches no column is a string. */
