@@ -15,7 +15,7 @@ import {
   openMultiRegion,
   type OpenNodeOptions,
 } from "@flaredb/raft";
-import { Database, SqliteMachine } from "@flaredb/raft/sqlite";
+import { Database, type SqliteMachine } from "@flaredb/raft/sqlite";
 import { TestCluster } from "@flaredb/raft/testing";
 
 type Equal<A, B> = (<T>() => T extends A ? 1 : 2) extends <T>() => T extends B ? 1 : 2 ? true
