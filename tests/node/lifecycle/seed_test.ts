@@ -14,7 +14,13 @@ test("seedRegion() stores the region's members and the backup's versions", async
   const list = { records: [MEMBER], removed: [] };
   const confState = createConfState({ voters: [4] });
   const initial = { index: 1, term: 1, confState, members: encodeMemberList(list) };
-  const versions = { version: 3, libraryVersion: 1, build: "", isHeld: false };
+  const versions = {
+    version: 3,
+    libraryVersion: 1,
+    build: "",
+    compatibleBuilds: [],
+    isHeld: false,
+  };
   const backup: Partial<OpenBackup> = {
     index: 9,
     versions,
