@@ -16,6 +16,7 @@ cat > run.mjs <<'END'
 import process from "node:process";
 import { DatabaseSync } from "node:sqlite";
 
+const database = new DatabaseSync(":memory:");
 database.exec("CREATE TABLE amounts (n); INSERT INTO amounts VALUES (1), (9223372036854775807), (2)");
 const seen = ["all", "iterate"].map((method) => {
   const query = database.prepare("SELECT sum(n) OVER (ORDER BY rowid) FROM amounts");

@@ -1,5 +1,5 @@
 /**
- * What SQLite's foreign keys cannot do inside a transaction: be switched on and off, and be checked
+ * Makes up for two limits of SQLite's foreign keys: a transaction cannot switch them, or check them
  * before COMMIT.
  *
  * @module

@@ -48,7 +48,7 @@ export function recordMigration(connection: DatabaseSync, name: string, script: 
 
 /**
  * Returns the statements that a migration runs. It is atomic without its own BEGIN and COMMIT, and
- * nobody would see the result of a pragma that only reads.
+ * its caller never sees the result of a pragma that only reads.
  */
 export function statementsOf(script: string): ParsedStatement[] {
   return parseScript(upSections(script)).filter((statement) => {

@@ -36,7 +36,7 @@ const SEARCH_FUNCTIONS = words("highlight snippet");
 /** An operation and a table in lower case, such as `read users` or `delete users`. */
 type Access = string;
 
-/** What has been derived from one state of the schema. */
+/** The analysis of one state of the schema. */
 export class Schema {
   /** Functions that an index or a generated column calls. */
   readonly indexedFunctions = new Set<string>();
@@ -46,7 +46,7 @@ export class Schema {
   hasExternalContent = false;
   readonly #shadowTables = new Set<string>();
   readonly #searchTables = new Set<string>();
-  /** What an access causes: other accesses, and the bodies of views and triggers. */
+  /** The effects of an access: other accesses, and the bodies of views and triggers. */
   readonly #effects = new Map<Access, (Access | ParsedStatement)[]>();
 
   constructor(connection: DatabaseSync) {

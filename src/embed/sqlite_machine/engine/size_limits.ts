@@ -12,7 +12,7 @@ import { StatementError } from "./model.ts";
 const VALUE_BYTES_MAX = 250_000_000;
 /** Maximum size of all results of one entry. */
 const RESULT_BYTES_MAX = 64 * 1024 * 1024;
-/** What each value of a result counts, apart from the bytes of a text or blob. */
+/** Size charged for each value of a result, apart from the bytes of a text or blob. */
 const VALUE_OVERHEAD_BYTES = 32;
 
 const SQLITE_TOOBIG = 18;
