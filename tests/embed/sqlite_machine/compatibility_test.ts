@@ -4,6 +4,7 @@ import { test } from "node:test";
 import { Database, SqliteMachine } from "../../../src/api/sqlite.ts";
 import { TestCluster } from "../../../src/api/testing.ts";
 import { integrationTest } from "../../harness/tiers.ts";
+import { withResource } from "../../harness/with_resource.ts";
 import { sqlCluster } from "../database/support.ts";
 import { rejected, summaryOf, withReplicas } from "./support.ts";
 
@@ -100,45 +101,48 @@ integrationTest(
     const schema = "CREATE TABLE t AS SELECT hex(randomblob(8)) AS key, unixepoch() AS time";
     const keys = new Set();
     for (let count = 0; count < 2; count++) {
-      await using cluster = await TestCluster.open({
+      const cluster = await TestCluster.open({
         size: 1,
         machine: ({ data }) => new SqliteMachine({ path: `${data}/app.db` }),
       });
-      const db = Database.of(cluster.member(1).node);
-      const before = Math.floor(Date.now() / 1000) - 1;
-      await db.migrate([schema]);
-      const { key, time } = (await db.get("SELECT * FROM t"))!;
-      keys.add(key);
-      assert.ok(Number(time) >= before);
+      await withResource(cluster, async () => {
+        const db = Database.of(cluster.member(1).node);
+        const before = Math.floor(Date.now() / 1000) - 1;
+        await db.migrate([schema]);
+        const { key, time } = (await db.get("SELECT * FROM t"))!;
+        keys.add(key);
+        assert.ok(Number(time) >= before);
+      });
     }
     assert.equal(keys.size, 2);
   },
 );
 
 test("connection settings, pragmas that read and EXPLAIN need no log entry", async () => {
-  await using fixture = await sqlCluster({ schema: PONDS });
-  const { db, column, machines } = fixture;
-  const before = machines.get(1)!.lastApplied();
-  for (
-    const setting of [
-      "foreign_keys = ON",
-      "synchronous = OFF",
-      "cache_size = -2000",
-      "busy_timeout(9)",
-      "encoding = 'UTF-8'",
-      "query_only = 0",
-      "wal_checkpoint(FULL)",
-    ]
-  ) await db().run(`PRAGMA ${setting}`);
-  assert.deepEqual(await column("PRAGMA main.journal_mode = DELETE"), ["wal"]);
-  assert.deepEqual(await column("PRAGMA table_info(pond)"), [0, 1]);
-  assert.deepEqual(await column("PRAGMA foreign_key_check"), []);
-  assert.deepEqual(await column("PRAGMA integrity_check"), ["ok"]);
-  assert.notDeepEqual(await column("EXPLAIN DELETE FROM pond"), []);
-  assert.notDeepEqual(await column("EXPLAIN QUERY PLAN UPDATE pond SET label = 1"), []);
-  await assert.rejects(db().run("PRAGMA foreign_keys = OFF"), rejected(/would not affect later/));
-  assert.deepEqual(await column("PRAGMA foreign_keys"), [1]);
-  assert.equal(machines.get(1)!.lastApplied(), before);
+  const fixture = await sqlCluster({ schema: PONDS });
+  await withResource(fixture, async ({ db, column, machines }) => {
+    const before = machines.get(1)!.lastApplied();
+    for (
+      const setting of [
+        "foreign_keys = ON",
+        "synchronous = OFF",
+        "cache_size = -2000",
+        "busy_timeout(9)",
+        "encoding = 'UTF-8'",
+        "query_only = 0",
+        "wal_checkpoint(FULL)",
+      ]
+    ) await db().run(`PRAGMA ${setting}`);
+    assert.deepEqual(await column("PRAGMA main.journal_mode = DELETE"), ["wal"]);
+    assert.deepEqual(await column("PRAGMA table_info(pond)"), [0, 1]);
+    assert.deepEqual(await column("PRAGMA foreign_key_check"), []);
+    assert.deepEqual(await column("PRAGMA integrity_check"), ["ok"]);
+    assert.notDeepEqual(await column("EXPLAIN DELETE FROM pond"), []);
+    assert.notDeepEqual(await column("EXPLAIN QUERY PLAN UPDATE pond SET label = 1"), []);
+    await assert.rejects(db().run("PRAGMA foreign_keys = OFF"), rejected(/would not affect later/));
+    assert.deepEqual(await column("PRAGMA foreign_keys"), [1]);
+    assert.equal(machines.get(1)!.lastApplied(), before);
+  });
 });
 
 test(
