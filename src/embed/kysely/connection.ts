@@ -76,7 +76,14 @@ export class Connection implements DatabaseConnection {
     }
   }
 
-  #run({ sql, parameters }: CompiledQuery): Promise<SqlResult> {
-    return (this.#transaction?.tx ?? this.#db).run({ sql, args: parameters as SqlArgument[] });
+  async #run({ sql, parameters }: CompiledQuery): Promise<SqlResult> {
+    const client = this.#transaction?.tx ?? this.#db;
+    try {
+      return await client.run({ sql, args: parameters as SqlArgument[] });
+    } catch (error) {
+      // In a transaction, the stack would show the scheduler instead of the application.
+      if (error instanceof SqlError) Error.captureStackTrace(error);
+      throw error;
+    }
   }
 }

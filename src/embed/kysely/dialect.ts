@@ -70,8 +70,26 @@ function driverOf(db: Database): Driver {
   };
 }
 
-/** Migrators need no lock: their transactions read the table of migrations, so only one commits. */
+/**
+ * Concurrent migrators are safe without a lock: each reads the table of migrations, so only one
+ * commits. Those of one `Kysely` queue all the same, rather than fail with a conflict.
+ */
 class Adapter extends SqliteAdapter {
+  /** Starts each migrator. The first one is running. */
+  readonly #migrators: (() => void)[] = [];
+
+  override acquireMigrationLock(): Promise<void> {
+    return new Promise((start) => {
+      if (this.#migrators.push(start) === 1) start();
+    });
+  }
+
+  override releaseMigrationLock(): Promise<void> {
+    this.#migrators.shift();
+    this.#migrators[0]?.();
+    return Promise.resolve();
+  }
+
   override get supportsMultipleConnections(): boolean {
     return true;
   }

@@ -185,7 +185,8 @@ integrationTest(
     await assert.rejects(migrate(db(), providerOf({ a: BONUS, b: failing })), /a mistake/);
     assert.equal(await balance(kysely), 100);
     const later = providerOf({ a: BONUS, b: { up: () => Promise.resolve() } });
-    assert.equal((await new Migrator({ db: kysely, ...later }).migrateToLatest()).error, undefined);
+    const runs = [1, 2].map(() => new Migrator({ db: kysely, ...later }).migrateToLatest());
+    assert.deepEqual((await Promise.all(runs)).map(({ error }) => error), [undefined, undefined]);
     const earlier = providerOf({ a: BONUS });
     assert.match(
       `${(await new Migrator({ db: kysely, ...earlier }).migrateToLatest()).error}`,
