@@ -12,7 +12,7 @@ import { isDeepStrictEqual } from "node:util";
 import { violated } from "../../../src/sim/errors.ts";
 import { INITIAL_STATE, replay, type State, type Step } from "./model.ts";
 
-/** What the caller of an operation was told. */
+/** The outcome of an operation, as its caller saw it. */
 export type Response =
   /** `position` is the rowid of the journal row, if its result was available. */
   | { readonly type: "committed"; readonly steps: Step[]; readonly position?: number | undefined }

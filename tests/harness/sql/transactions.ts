@@ -111,7 +111,7 @@ export type Program = (cells: Cells, random: RandomStream) => Promise<void>;
 export function drawTransfer(random: RandomStream) {
   const from = random.pick(ACCOUNTS);
   const to = random.pick(ACCOUNTS.filter((key) => key !== from));
-  return { from, to, amount: random.between(1, 90) };
+  return { from, to, amount: random.between(45, 105) };
 }
 
 /** Reads all accounts and a counter. */

@@ -39,8 +39,8 @@ const STEPS_MAX = 1_000;
 const STARTUP_STEPS_MAX = 3_000;
 /** Per-mille probability that faults start before the first commit. Such runs commit little. */
 const EARLY_FAULTS_PER_MILLE = 50;
-/** Per-mille probability that a run ends with the check for progress of a bare majority. */
-const MAJORITY_PER_MILLE = 100;
+/** Per-mille probability that a run ends with the costly checks of Raft's own liveness. */
+const RAFT_LIVENESS_PER_MILLE = 50;
 
 let initialFile: Uint8Array | undefined;
 
@@ -88,7 +88,7 @@ async function simulateIn(
     directory,
     initialFile,
     images: [],
-    pace: random.pick([1, 4, 10]),
+    pace: random.hits(150) ? 1 : 10,
     slowPerMille: random.pick([0, 0, 20]),
     upgradingPerMille: random.hits(150) ? random.pick([300, 1_000]) : 0,
     count: (event) => counts[event] = (counts[event] ?? 0) + 1,
@@ -122,10 +122,14 @@ async function simulateIn(
     );
     faults.end();
     cluster.isOver = true;
-    const command = ENTRY_CODEC.encode(entryOf());
-    if (random.hits(MAJORITY_PER_MILLE)) await checkBareMajority(cluster, command, random);
-    await converge(cluster, command);
+    world.speedUp();
+    if (random.hits(RAFT_LIVENESS_PER_MILLE)) {
+      const command = ENTRY_CODEC.encode(entryOf());
+      await checkBareMajority(cluster, command, random);
+      await converge(cluster, command);
+    }
     await commitOnEveryMember(cluster);
+    await waitFor(cluster, () => cluster.unanswered);
     await checkContents(cluster);
   } catch (error) {
     violation = asViolation(error);
@@ -161,7 +165,8 @@ async function checkContents(cluster: SqlCluster): Promise<void> {
   await waitFor(cluster, () => {
     const members = membersOf(region);
     const behind = members.find((replica) =>
-      !cluster.isLive(replica) || replica.state.lastApplied() < commitIndex ||
+      !cluster.isLive(replica) || machineOf(replica).isApplying ||
+      replica.state.lastApplied() < commitIndex ||
       machineOf(replica).digest() !== machineOf(members[0]).digest()
     );
     return behind && `${behind.name} has not applied all writes`;

@@ -44,6 +44,12 @@ export class SqlCluster extends Cluster {
     this.region(1).oracle.sessions.retained.codec = RESULT_CODEC;
   }
 
+  /** Describes an operation that is still in flight, if any. */
+  get unanswered(): string | undefined {
+    const [id] = this.#inFlight.keys();
+    return id === undefined ? undefined : `operation ${id} has no response`;
+  }
+
   override hostedMachine(options: MachineOptions): DurableStateMachine {
     return machineOf(options.replica).extend(super.hostedMachine(options), options);
   }
@@ -81,7 +87,8 @@ export class SqlCluster extends Cluster {
     const { world, random, pace } = this.#sql;
     const host = this.hostOf(replica);
     const id = this.history.call();
-    const timeoutMs = pace * random.between(20, world.environment.requestTimeoutMs);
+    // The node counts the same timeout on its own, slower clock.
+    const timeoutMs = Math.min(pace, 3) * random.between(20, world.environment.requestTimeoutMs);
     const signal = random.hits(ABORT_PER_MILLE) ? host.abortAfter(random.below(30_000)) : undefined;
     const end: Done = (response) => {
       this.#inFlight.delete(id);

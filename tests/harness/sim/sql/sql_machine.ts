@@ -35,6 +35,8 @@ const INITIAL_POSITION = -1;
 
 /** Adapts a `SqliteMachine` to the simulator. */
 export class SqlMachine implements SimStateMachine {
+  /** Whether a batch is in progress, so that the file may be ahead of `lastApplied`. */
+  isApplying = false;
   readonly #sql: SqlWorld;
   readonly #isUpgrading: boolean;
   #process: SqlProcess | undefined;
@@ -108,12 +110,14 @@ export class SqlMachine implements SimStateMachine {
     const finish = (results: unknown[]): unknown[] | Promise<never> => {
       if (this.#hasCrashed) return new Promise(() => {});
       this.#sql.world.requestFlush(STEP_ROUNDS);
+      this.isApplying = false;
       this.#advance(batch.lastApplied);
       return results;
     };
     if (this.#hasCrashed) return finish([]);
     const results = this.sqlite.apply(batch);
     if (Array.isArray(results)) return finish(results);
+    this.isApplying = true;
     this.#sql.count("batches that waited for the writer or a thread");
     return results.then(finish, (error) => this.#hasCrashed ? finish([]) : Promise.reject(error));
   }
