@@ -130,12 +130,13 @@ async function transferInBatch(db: Database, id: number, random: RandomStream): 
 
 async function transact(
   db: Database,
-  { id, seed }: Operation,
+  { id, kind, seed }: Operation,
   program: Program,
   caller: Caller,
 ): Promise<Response> {
   const random = new RandomStream(seed, 1);
-  const waitPerMille = random.hits(300) ? 400 : 0;
+  // Only a view that stays open for a while is ever revoked.
+  const waitPerMille = kind === "read-only transactions" ? 900 : random.hits(300) ? 400 : 0;
   const pause = () => {
     caller.progressed?.("statements in transactions");
     return random.hits(waitPerMille) ? caller.sleep(random.skewed(3, 60)) : undefined;
