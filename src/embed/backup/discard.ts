@@ -15,7 +15,7 @@ const READ_BYTES = 4 * 1024 * 1024;
 
 /**
  * Replaces a region's commands after `toIndex` with no-ops, and drops all other regions. The log
- * is written anew, because a storage never replaces a committed entry. Configuration changes are
+ * is written again, because a storage never replaces a committed entry. Configuration changes are
  * kept, so that removed members stay barred.
  */
 export async function discardCommands(

@@ -24,7 +24,7 @@ test("a new region uses no library version that a silent member may lack", () =>
   const peer = { status: () => ({ voters: [1, 2, 3] }), isAlive: () => false } as unknown as Peer;
   const report = { versions: at(2), configuredIndex: 0, isVersioned: true };
   const first = (third: typeof report | undefined, inUse: number) => {
-    const other = { peer: { agreedVersions: at(inUse) } } as Region;
+    const other = { peer: { agreedVersions: at(inUse), versions: at(2) } } as Region;
     const reports = new Map([[1, report], [2, report], [3, third]]);
     return firstUpgrade(peer, reports, [other], assert.fail)?.versions.libraryVersion;
   };
