@@ -96,7 +96,7 @@ export class Database implements SqlClient, AsyncDisposable {
   }
 
   /**
-   * Returns the same database with other options for its calls.
+   * Returns the same database with other options for its calls. An undefined one keeps its value.
    *
    * @throws ConfigError if an option is invalid.
    *
@@ -107,7 +107,9 @@ export class Database implements SqlClient, AsyncDisposable {
    */
   with(options: SqlOptions): Database {
     checkOptions(options);
-    return new Database(this.#member, { ...this.#options, ...options });
+    // An undefined `term` or `readOnly` must not lift the restriction that this instance has.
+    const given = Object.entries(options).filter(([, value]) => value !== undefined);
+    return new Database(this.#member, { ...this.#options, ...Object.fromEntries(given) });
   }
 
   /** Runs one statement. A write never conflicts: it runs on the state at its place in the log. */
@@ -283,7 +285,10 @@ export class Database implements SqlClient, AsyncDisposable {
     const barrier = readBarrier(host, call);
     if (barrier !== undefined) await barrier;
     if (!call.options.background) return host.machine.read(statements);
-    return await withinCall(host.clock, call, "read", host.machine.readInBackground(statements));
+    // Queries that have timed out would otherwise occupy the threads until all later ones do too.
+    const ended = new AbortController();
+    const outcomes = host.machine.readInBackground(statements, ended.signal);
+    return await withinCall(host.clock, call, "read", outcomes).finally(() => ended.abort());
   }
 
   async #write(draft: Draft, call: Call): Promise<readonly Outcome[]> {
@@ -300,6 +305,13 @@ function checkOptions(options: SqlOptions): void {
   checkOptionNames(options, OPTIONS);
   const { timeoutMs, consistency } = applyOptionTable(options, OPTIONS);
   if (timeoutMs !== Infinity) checkInteger("timeoutMs", Math.ceil(timeoutMs), 0);
+  for (const name of ["background", "readOnly", "recursiveWrites", "retry"] as const) {
+    if (options[name] === undefined || typeof options[name] === "boolean") continue;
+    throw new ConfigError(`${name} must be a boolean: current value is ${String(options[name])}`);
+  }
+  if (options.signal !== undefined && typeof options.signal?.addEventListener !== "function") {
+    throw new ConfigError(`signal must be an AbortSignal: current value is ${options.signal}`);
+  }
   if (consistency === "local" || consistency === "linearizable") return;
   throw new ConfigError(
     `consistency must be "linearizable" or "local": current value is ${String(consistency)}`,

@@ -4,6 +4,7 @@
  * @module
  */
 
+import { failureOf } from "../../base/sqlite.ts";
 import { RequestError } from "../../node/mod.ts";
 import { type Failure, FAILURE_CODES, toFailure } from "../sqlite_machine/mod.ts";
 
@@ -88,6 +89,15 @@ export function withSqlErrors<Value>(run: () => Value): Value {
   } catch (error) {
     throw errorOf(toFailure(error));
   }
+}
+
+/** Converts an exception that kept this member from running a transaction's statements. */
+export function speculationError(error: unknown): unknown {
+  if (error instanceof RequestError || failureOf(error) !== "locked") return error;
+  return new SqlError(
+    "SQLITE_BUSY",
+    "another program holds the write lock of this member's database: close it without committing",
+  );
 }
 
 /** Returns the error for a write with the option `readOnly`. */

@@ -15,6 +15,7 @@ import { inRootContext, StoppedError } from "../../node/mod.ts";
 import type { TurnNotice } from "../sqlite_machine/mod.ts";
 import type { Attempt } from "./attempt.ts";
 import { areBuildsMixed } from "./builds.ts";
+import { speculationError } from "./errors.ts";
 import { delay, type Host } from "./host.ts";
 import type { Proposer } from "./proposer.ts";
 import { RoundRunner, SLICE_MS } from "./round.ts";
@@ -135,7 +136,8 @@ export class Scheduler {
         if (clock.now() > endsAt) break;
       }
       finished = await this.#runner.finish();
-    } catch (error) {
+    } catch (cause) {
+      const error = speculationError(cause);
       await this.#runner.abandon(error);
       for (const attempt of ready) attempt.fail(error);
     }

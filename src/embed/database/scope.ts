@@ -8,7 +8,7 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import { unexpectedChanges } from "../sqlite_machine/mod.ts";
 import { bind, bindAll, type Bound } from "./binding.ts";
 import type { SqlArguments, SqlClient, SqlResult, SqlRow, SqlStatement } from "./contract.ts";
-import { errorOf, SqlError } from "./errors.ts";
+import { ConflictError, errorOf, SqlError } from "./errors.ts";
 
 const SAVEPOINT: Bound = { kind: "savepoint", sql: "SAVEPOINT nested", args: [] };
 const ROLLBACK: Bound = { kind: "savepoint", sql: "ROLLBACK TO nested", args: [] };
@@ -21,8 +21,8 @@ const NESTED = new AsyncLocalStorage<Scope>();
 export class Scope implements SqlClient {
   readonly #request: (statement: Bound) => Promise<SqlResult>;
   /**
-   * Resolves when the nested transactions so far have ended. Savepoints form a stack, so a rollback
-   * of one would also undo whatever else ran meanwhile.
+   * Resolves when the nested transactions so far, and the statements between them, have ended.
+   * Savepoints form a stack, so a rollback of one would also undo whatever else ran meanwhile.
    */
   #nested: Promise<unknown> | undefined;
   #hasEnded = false;
@@ -46,30 +46,34 @@ export class Scope implements SqlClient {
     }
   }
 
-  async run(sql: string | SqlStatement, ...args: SqlArguments): Promise<SqlResult> {
+  run(sql: string | SqlStatement, ...args: SqlArguments): Promise<SqlResult> {
+    return handlingConflict(() => this.#run(sql, args), (result) => result);
+  }
+
+  all<Row = SqlRow>(sql: string | SqlStatement, ...args: SqlArguments): Promise<Row[]> {
+    return handlingConflict(() => this.#run(sql, args), ({ rows }) => rows as Row[]);
+  }
+
+  get<Row = SqlRow>(sql: string | SqlStatement, ...args: SqlArguments): Promise<Row | undefined> {
+    return handlingConflict(() => this.#run(sql, args), ({ rows }) => rows[0] as Row | undefined);
+  }
+
+  batch(statements: readonly (string | SqlStatement)[]): Promise<SqlResult[]> {
+    return handlingConflict(() => this.#batch(bindAll(statements)), (results) => results);
+  }
+
+  transaction<Value>(run: (tx: SqlClient) => Value | Promise<Value>): Promise<Value> {
+    const call = () => Scope.call(this.#request, (scope) => NESTED.run(scope, run, scope));
+    return handlingConflict(() => this.#innermost().#inSavepoint(call), (value) => value);
+  }
+
+  #run(sql: string | SqlStatement, args: SqlArguments): Promise<SqlResult> {
     const statement = bind(sql, args);
-    if (statement.changes !== undefined) return (await this.#batch([statement]))[0];
+    if (statement.changes !== undefined) return this.#batch([statement]).then(([result]) => result);
     const scope = this.#innermost();
-    if (scope.#nested !== undefined) await scope.#nested;
-    return await this.#request(statement);
-  }
-
-  async all<Row = SqlRow>(sql: string | SqlStatement, ...args: SqlArguments): Promise<Row[]> {
-    return (await this.run(sql, ...args)).rows as Row[];
-  }
-
-  async get<Row = SqlRow>(sql: string | SqlStatement, ...args: SqlArguments) {
-    return (await this.run(sql, ...args)).rows[0] as Row | undefined;
-  }
-
-  async batch(statements: readonly (string | SqlStatement)[]): Promise<SqlResult[]> {
-    return await this.#batch(bindAll(statements));
-  }
-
-  async transaction<Value>(run: (tx: SqlClient) => Value | Promise<Value>): Promise<Value> {
-    return await this.#innermost().#inSavepoint(() =>
-      Scope.call(this.#request, (scope) => NESTED.run(scope, run, scope))
-    );
+    if (scope.#nested === undefined) return this.#request(statement);
+    // Without a place in the queue, it could end up inside a later savepoint, and be undone with it.
+    return scope.#inOrder(() => this.#request(statement));
   }
 
   /**
@@ -96,12 +100,8 @@ export class Scope implements SqlClient {
     });
   }
 
-  async #inSavepoint<Value>(run: () => Promise<Value>): Promise<Value> {
-    const earlier = this.#nested;
-    const { promise, resolve } = Promise.withResolvers<void>();
-    this.#nested = promise;
-    try {
-      if (earlier !== undefined) await earlier;
+  #inSavepoint<Value>(run: () => Promise<Value>): Promise<Value> {
+    return this.#inOrder(async () => {
       await this.#request(SAVEPOINT);
       try {
         return await run();
@@ -111,9 +111,41 @@ export class Scope implements SqlClient {
       } finally {
         await this.#request(RELEASE);
       }
+    });
+  }
+
+  /** Calls `run` after the earlier calls have ended, and makes later ones wait for it. */
+  async #inOrder<Value>(run: () => Promise<Value>): Promise<Value> {
+    const earlier = this.#nested;
+    const { promise, resolve } = Promise.withResolvers<void>();
+    this.#nested = promise;
+    try {
+      if (earlier !== undefined) await earlier;
+      return await run();
     } finally {
       if (this.#nested === promise) this.#nested = undefined;
       resolve();
     }
   }
+}
+
+/**
+ * Returns the converted result of `start`. A conflict does not count as an unhandled rejection: it
+ * fails all pending statements, and would end a process whose function awaits them one by one.
+ */
+function handlingConflict<Raw, Value>(
+  start: () => Promise<Raw>,
+  convert: (raw: Raw) => Value,
+): Promise<Value> {
+  let started: Promise<Raw>;
+  try {
+    started = start();
+  } catch (error) {
+    started = Promise.reject(error);
+  }
+  const result: Promise<Value> = started.then(convert, (error) => {
+    if (error instanceof ConflictError) result.catch(() => {});
+    throw error;
+  });
+  return result;
 }

@@ -212,12 +212,16 @@ export class SqliteMachine implements DurableStateMachine<unknown, unknown> {
     return outcomes;
   }
 
-  /** @internal Runs queries on the applied state, on a worker thread. */
-  async readInBackground(statements: readonly Statement[]): Promise<Outcome[]> {
+  /** @internal Runs queries on the applied state, on a worker thread, unless aborted by then. */
+  async readInBackground(
+    statements: readonly Statement[],
+    signal?: AbortSignal,
+  ): Promise<Outcome[]> {
     for (;;) {
       const view = await this.viewInBackground();
-      const outcomes = view.run(statements);
+      const outcomes = signal?.aborted ? undefined : view.run(statements);
       view.close();
+      signal?.throwIfAborted();
       if (outcomes !== undefined) return await outcomes;
     }
   }

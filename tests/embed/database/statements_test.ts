@@ -181,3 +181,13 @@ test("a background query sees acknowledged writes", async () => {
     await assert.rejects(background.all("SELECT missing"), { code: "SQLITE_ERROR" });
   });
 });
+
+test("with() keeps an option that is undefined, and rejects one of the wrong type", async () => {
+  await withResource(await sqlCluster({ nodes: 1 }), async ({ db }) => {
+    const fenced = db().with({ term: 99 }).with({ term: undefined });
+    await assert.rejects(fenced.run("DELETE FROM accounts"), { code: "FENCED" });
+    for (const options of [{ recursiveWrites: "false" }, { signal: new AbortController() }]) {
+      assert.throws(() => db().with(options as never), { name: "ConfigError" });
+    }
+  });
+});

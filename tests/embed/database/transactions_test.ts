@@ -297,3 +297,41 @@ test("a statement after the end of its transaction is rejected", async () => {
     await assert.rejects(note(leaked, "a"), { code: "SQLITE_MISUSE" });
   });
 });
+
+test("a statement that waits for one nested transaction is not undone with the next", async () => {
+  await withResource(await sqlCluster({ nodes: 1 }), async (sql) => {
+    const delays = [...Array(40).keys()];
+    for (const microtasks of delays) {
+      await sql.db().transaction((tx) =>
+        Promise.allSettled([
+          balance(tx).then(async () => {
+            for (let left = microtasks; left > 0; left--) await undefined;
+            await tx.transaction(() => Promise.reject(new Error("undone")));
+          }),
+          tx.transaction(balance),
+          note(tx, microtasks),
+        ])
+      );
+    }
+    assert.deepEqual(await sql.column(NOTES), delays);
+  });
+});
+
+test("a conflict is no unhandled rejection of statements that are awaited one by one", async () => {
+  await withResource(await sqlCluster({ nodes: 1 }), async (sql) => {
+    await sql.db().transaction(async (tx) => {
+      const cents = await balance(tx);
+      if (cents === 100) await setBalance(sql.db(), 7);
+      const pending = [
+        tx.run(NOTES),
+        note(tx, cents),
+        tx.get(NOTES),
+        tx.all(NOTES),
+        tx.batch([NOTES]),
+        tx.transaction(balance),
+      ];
+      for (const result of pending) await result;
+    });
+    assert.deepEqual(await sql.column(NOTES), [7]);
+  });
+});

@@ -138,3 +138,20 @@ fullTest(
     });
   },
 );
+
+test("a query whose call ends while it waits for a thread does not run", async () => {
+  await withResource(await sqlCluster({ nodes: 1 }), async ({ cluster, db, machines }) => {
+    const [free, released] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+    const calls: string[] = [];
+    const call = (method: string, ..._args: unknown[]) =>
+      Promise.resolve(calls.push(method) as never);
+    machines.get(1)!.readThreads = {
+      acquire: () => free.promise.then(() => ({ call, release: released.resolve })),
+    };
+    const query = db().with({ background: true, timeoutMs: 200 }).all("SELECT 1");
+    await assert.rejects(cluster.complete(query), { code: "TIMED_OUT" });
+    free.resolve();
+    await released.promise;
+    assert.ok(!calls.includes("read"));
+  });
+});

@@ -2,9 +2,10 @@
 import assert from "node:assert/strict";
 import { existsSync, rmSync } from "node:fs";
 import { test } from "node:test";
-import { whileConnected } from "../../../src/base/sqlite.ts";
+import { connect, whileConnected } from "../../../src/base/sqlite.ts";
 import type { Database } from "../../../src/embed/database/mod.ts";
 import { withDirectory } from "../../harness/temporary_directory.ts";
+import { fullTest } from "../../harness/tiers.ts";
 import { withResource } from "../../harness/with_resource.ts";
 import { sqlCluster } from "../database/support.ts";
 import { withReplicas } from "./support.ts";
@@ -122,3 +123,14 @@ for (const nodes of [1, 3]) {
       })
     ));
 }
+
+fullTest("a transaction has no effect while another program holds the write lock", async () => {
+  await withResource(await sqlCluster({ nodes: 1 }), async ({ db, pathOf }) => {
+    const transact = () => db().transaction((tx) => tx.run("DELETE FROM accounts"));
+    const other = connect(pathOf(1));
+    other.run("BEGIN IMMEDIATE");
+    const busy = { code: "SQLITE_BUSY", mayHaveTakenEffect: false };
+    await assert.rejects(transact().finally(other.close), busy);
+    assert.equal((await transact()).changes, 2);
+  });
+});
