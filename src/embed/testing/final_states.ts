@@ -6,6 +6,7 @@
  */
 
 import { createHash } from "node:crypto";
+import { setImmediate } from "node:timers/promises";
 import {
   type DurableStateMachine,
   MemoryMachine,
@@ -57,6 +58,8 @@ async function hashOf(machine: DurableStateMachine): Promise<string> {
   const hash = createHash("sha256");
   if (machine.digestChunks !== undefined) {
     for (const chunk of machine.digestChunks()) {
+      // A SQL database yields empty chunks until a checkpoint ends, which needs the event loop.
+      if (chunk === "") await setImmediate();
       hash.update(typeof chunk === "object" && "table" in chunk ? chunk.table : chunk);
     }
   } else if (machine.digest !== undefined) hash.update(machine.digest());
