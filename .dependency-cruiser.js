@@ -174,6 +174,7 @@ const NODE_PARTS = [
   "contract",
   "common",
   "sessions",
+  "lost_state",
   "peer",
   "snapshots",
   "log_compaction",

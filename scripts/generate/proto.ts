@@ -104,6 +104,7 @@ const BUNDLES = [
       "SessionRows",
       "Snapshot",
       "SnapshotContext",
+      "Witness",
       "SnapshotFrame",
       "SnapshotReply",
       "SqlEntry",

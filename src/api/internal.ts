@@ -94,3 +94,4 @@ export {
   protocolOptions,
 } from "../transport/tls/mod.ts";
 export { isEtcdDirectory, openBackup } from "../storage/directory/mod.ts";
+export { SupersededError } from "../node/mod.ts";

@@ -95,10 +95,11 @@ export function createComponents(
   const receiver = new SnapshotReceiver(snapshots, names);
   const tasks = new LeaderTasks(clock, names, options.logger && logger);
   const forwarding = new MemberForwarding(context);
-  const begin = (): Promise<void> => lifecycle.openAll(true);
+  const begin = (): Promise<void> => lifecycle.openAll(true).then(() => electSoleVoters(regions));
   const bootstrap = new BootstrapCoordinator({ ...context, begin });
   const status: StatusExchange = new StatusExchange({
     ...context,
+    bootstrap,
     introduced: (other, address) => unknownPeers.introduced(other, address),
     // A stranded replica has no leader, and admits an unknown one only when it gets a message from
     // it. A quiesced leader sends none, so wake the regions that this node leads there.
@@ -160,6 +161,14 @@ export function createComponents(
   return { ...services, divergence, lifecycle, sessions, table, router };
 }
 
+/** The election timeout keeps candidates from splitting the vote. A sole voter has no rival. */
+function electSoleVoters(regions: NodeContext["regions"]): void {
+  for (const { peer, inbox } of regions.values()) {
+    const { peerId, voters } = peer.status();
+    if (voters.length === 1 && voters[0] === peerId) inbox.push({ type: "campaign" });
+  }
+}
+
 /** Starts the transport and the tick timer. Returns a function that stops the timer. */
 export async function startTicking(components: NodeComponents): Promise<() => void> {
   const { transport, clock, tickMs, router, regions, sender, forwarding, sessions } = components;
@@ -168,13 +177,7 @@ export async function startTicking(components: NodeComponents): Promise<() => vo
   bootstrap.start();
   await status.checkNotLost();
   if (components.shutdown.hasBegun) return () => {};
-  for (const region of regions.values()) {
-    const { peerId, voters } = region.peer.status();
-    // The election timeout keeps candidates from splitting the vote. A sole voter has no rival, so
-    // waiting would only delay its first write.
-    const isAlone = voters.length === 1 && voters[0] === peerId;
-    if (isAlone && bootstrap.isComplete) region.inbox.push({ type: "campaign" });
-  }
+  if (bootstrap.isComplete) electSoleVoters(regions);
   const { clusterClock, directory, electionTick } = components;
   const leads = () => [...regions.values()].some(({ peer }) => peer.state === "leader");
   let ticks = 0;

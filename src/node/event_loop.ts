@@ -6,11 +6,12 @@
  * @module
  */
 
-import { type Message, NO_PEER } from "../raft/mod.ts";
+import { createMessage, NO_PEER } from "../raft/mod.ts";
 import type { RegionMessage } from "../transport/contract.ts";
 import { inRootContext } from "./common/async_context.ts";
-import { InternalError, RequestError } from "./contract/errors.ts";
+import { InternalError, RequestError, SupersededError } from "./contract/errors.ts";
 import type { PeerEffects, WaitingCaller } from "./contract/events.ts";
+import type { WitnessedMessage } from "./lost_state/marks.ts";
 import type { LeaderTasks } from "./requests/leader_tasks.ts";
 import type { Region } from "./region/region.ts";
 import type { Scheduler } from "./scheduling/scheduler.ts";
@@ -101,6 +102,10 @@ export class EventLoop {
       return false;
     }
     for (const { region, effects } of handled) {
+      // With `replicas`, one replica that was created by mistake must not stop the other regions.
+      if (region.peer.isSuperseded && this.#deps.options.replicas === undefined) {
+        this.#deps.fail(new SupersededError(region.peer.status().problem!));
+      }
       const { apply } = effects;
       if (apply === undefined || this.#deps.shutdown.hasBegun) continue;
       if (apply.type === "batch") this.#deps.notifier.committed(region.peer, apply.batch);
@@ -110,14 +115,18 @@ export class EventLoop {
   }
 
   /** Queues an outgoing message, or drops it if the recipient's node is unknown. */
-  #post(region: Region, message: Message, wallMs: number): void {
+  #post(region: Region, message: WitnessedMessage, wallMs: number): void {
     const { nodeId, directory, counters, notifier } = this.#deps;
     const { regionId } = region;
     const to = directory.routeTo(regionId, message.to);
     if (to !== 0 && to !== nodeId) {
+      const { witness } = message;
+      const item = witness === undefined
+        ? { regionId, message, wallMs }
+        : { regionId, message: createMessage(message), wallMs, witness };
       const batch = this.#outbox.get(to);
-      if (batch === undefined) this.#outbox.set(to, [{ regionId, message, wallMs }]);
-      else batch.push({ regionId, message, wallMs });
+      if (batch === undefined) this.#outbox.set(to, [item]);
+      else batch.push(item);
       return;
     }
     counters.messagesUndeliverable++;

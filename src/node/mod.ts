@@ -22,6 +22,7 @@
  * | `log_compaction/` | When and how far to compact |
  * | `snapshots/` | Sends, receives and retains snapshots |
  * | `peer/` | Drives the Raft core, without I/O |
+ * | `lost_state/` | Recognizes wiped and outdated disks |
  * | `sessions/` | The replicated session table |
  * | `common/` | Shared encodings and helpers |
  * | `contract/` | Options, events, errors and status |
@@ -49,7 +50,6 @@ export {
   recordedMachine,
   recordedNodes,
   soleBootstrap,
-  wasBootstrappedAlone,
   withLostNodes,
 } from "./bootstrap/codec.ts";
 export { checkLimits, type CompactionOptions, type PeerLimits } from "./contract/limits.ts";

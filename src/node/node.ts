@@ -154,6 +154,7 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
       await components.lifecycle.openAll(components.bootstrap.isComplete);
       await components.bootstrap.recordMachine();
       node.#stopTicks = await startTicking(components);
+      await components.bootstrap.awaitClaims();
     } catch (error) {
       await node.#shutDown(undefined);
       throw error;

@@ -99,7 +99,8 @@ export class Router implements TransportHandler {
     this.#deps.status.heard(fromNodeId);
     const wallMs = batch.at(-1)?.wallMs;
     if (wallMs !== undefined) this.#deps.clusterClock.observe(fromNodeId, wallMs);
-    for (const { regionId, message } of batch) {
+    for (const { regionId, message: plain, witness } of batch) {
+      const message = witness === undefined ? plain : { ...plain, witness };
       if (regionId === NODE_REGION_ID) {
         liveness?.receive(fromNodeId, message);
         continue;
@@ -118,7 +119,13 @@ export class Router implements TransportHandler {
         );
         continue;
       }
-      if (this.#rejectionOf(region, message, fromNodeId) !== undefined) continue;
+      if (this.#rejectionOf(region, message, fromNodeId) !== undefined) {
+        const isUnknown = this.#deps.directory.nodeOf(regionId, message.from) === 0;
+        if (isUnknown && message.type === "heartbeat" && region.peer.state === "leader") {
+          region.inbox.push({ type: "unknown-leader", message });
+        }
+        continue;
+      }
       if (!region.inbox.receive(message)) {
         counters.messagesOverflowed++;
         notifier.warnOnce(
@@ -192,6 +199,12 @@ export class Router implements TransportHandler {
   /** Handles a discovery request. */
   describe(request: Uint8Array, mayClaim: (name: string) => boolean): Promise<Uint8Array> {
     return this.#deps.admission.describe(request, mayClaim);
+  }
+
+  /** Handles a request that was meant for a member of another cluster. */
+  misdirected(request: Uint8Array): void {
+    const claim = decodePayload(PeerRequest, request).memberStatus?.claim;
+    if (claim !== undefined) inRootContext(() => this.#deps.bootstrap.claimed(claim));
   }
 
   /** Formats a node for the transport's log lines. */

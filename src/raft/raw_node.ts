@@ -21,12 +21,13 @@ import {
   toConfChangeV2,
 } from "./membership/codec.ts";
 import { checkMessage } from "./message_check.ts";
-import { Raft } from "./raft.ts";
+import { Raft, TERM_MAX } from "./raft.ts";
 import type { Ready } from "./ready.ts";
 import { advanceCommit } from "./roles/commit.ts";
 import { defaultCampaign, startCampaign } from "./roles/election.ts";
 import { forgetLeader, sendSnapshotRequest } from "./roles/follower.ts";
 import { noteSnapshotSent, noteUnreachable } from "./roles/leader.ts";
+import { becomeFollower } from "./roles/transitions.ts";
 import { applyConfChange } from "./roles/conf_change.ts";
 import { entriesSize } from "./size.ts";
 import { type BasicStatus, basicStatus, type Status, status } from "./status.ts";
@@ -202,6 +203,14 @@ export class RawNode {
       return new PeerNotFoundError();
     }
     return checkMessage(this.#raft, message) ?? step(this.#raft, message);
+  }
+
+  /**
+   * Becomes a follower in `term`, if that is higher than the current term.
+   * @internal
+   */
+  advanceTerm(term: number): void {
+    if (term > this.#raft.term && term <= TERM_MAX) becomeFollower(this.#raft, term, NO_PEER);
   }
 
   /** Whether there is work for the host. */

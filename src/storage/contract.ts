@@ -40,11 +40,23 @@ export interface NodeIdentity {
 export interface ReplicaFacts {
   /**
    * The last term in which this log was found to lack acknowledged entries, for example after a
-   * disk rollback. The replica must not vote until its log has an entry from a later term. A write
+   * disk rollback. The replica is refused until its log has an entry from a later term. A write
    * never lowers it.
    * @default 0
    */
   readonly lostTerm: number;
+  /**
+   * Whether the other members know this replica with another disk or history, so that it must never
+   * vote or serve again.
+   * @default false
+   */
+  readonly isSuperseded: boolean;
+  /**
+   * For each member, the latest committed entry that it is known to have stored, and on which disk.
+   * All values are safe integers. A busy replica writes them about once per heartbeat.
+   * @default []
+   */
+  readonly marks: readonly Readonly<Record<"peerId" | "disk" | "term" | "index", number>>[];
   /**
    * IDs of the replicas whose unconfirmed state this replica's state derives from.
    * @default []
@@ -59,7 +71,7 @@ export interface ReplicaFacts {
 }
 
 /** The facts of a new replica. */
-export const NO_FACTS: ReplicaFacts = { lostTerm: 0, sources: [] };
+export const NO_FACTS: ReplicaFacts = { lostTerm: 0, isSuperseded: false, marks: [], sources: [] };
 
 /** An atomic write to a region. Omitted fields leave the stored values unchanged. */
 export interface LogWrite {

@@ -165,7 +165,13 @@ function mergeFacts(stored: ReplicaFacts, given: Partial<ReplicaFacts>): Replica
   const { lostTerm = 0, sources = stored.sources, machine = stored.machine } = given;
   checkStorageInteger("lostTerm", lostTerm, 0);
   for (const source of sources) checkStorageInteger("the ID of a source", source, 0);
-  const facts = { lostTerm: Math.max(stored.lostTerm, lostTerm), sources: [...sources] };
+  const { isSuperseded = stored.isSuperseded, marks = stored.marks } = given;
+  const facts = {
+    lostTerm: Math.max(stored.lostTerm, lostTerm),
+    isSuperseded,
+    marks: [...marks],
+    sources: [...sources],
+  };
   return machine === undefined ? facts : { ...facts, machine };
 }
 

@@ -58,8 +58,9 @@ export interface TransportHandler {
    */
   describe?(request: Uint8Array, mayClaim: (name: string) => boolean): Promise<Uint8Array>;
   /**
-   * Receives a member's `request` that the transport rejects because this node has no ID or cluster
-   * identity yet. The caller has valid credentials, and gets no response from the handler.
+   * Receives a member's `request` that the transport rejects because this node has another ID,
+   * cluster or cluster identity, or none yet. The caller has valid credentials, and gets no response
+   * from the handler. A wiped or restored member learns from it that its cluster still runs.
    */
   misdirected?(request: Uint8Array): void;
   /**

@@ -157,10 +157,14 @@ export class MemoryNode implements Transport {
   async request(nodeId: number, request: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
     checkBody("request", nodeId, request);
     await new Promise<void>((resolve) => this.#network.report(resolve));
-    const mismatch = this.#identity === "" ? undefined : this.#mismatch(nodeId);
-    const linkError = this.#linkError(nodeId) ?? mismatch;
+    const linkError = this.#linkError(nodeId);
     if (linkError !== undefined) throw new NoResponseError(nodeId, linkError, false);
     const other = this.#network.find(nodeId)!;
+    const mismatch = this.#identity === "" ? undefined : this.#mismatch(nodeId);
+    if (mismatch !== undefined) {
+      other.#callHandler((handler) => handler.misdirected?.(request.slice()));
+      throw new NoResponseError(nodeId, mismatch, false);
+    }
     const respond = other.#handler?.respond?.bind(other.#handler, this.nodeId, request.slice());
     return await this.#awaitResponse(nodeId, other.#handleRequest(respond), timeoutMs);
   }

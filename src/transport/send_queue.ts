@@ -48,8 +48,8 @@ export class SendQueue {
     let entries = 0;
     let end = 0;
     while (end < limit) {
-      const { regionId, wallMs } = this.#items[end]!;
-      const size = frameItemSize(regionId, this.#messageBytes[end]!, wallMs);
+      const { regionId, wallMs, witness } = this.#items[end]!;
+      const size = frameItemSize(regionId, this.#messageBytes[end]!, wallMs, witness);
       entries += this.#items[end]!.message.entries.length;
       if (end > 0 && (bytes + size > frameBytesMax || entries > ENTRIES_PER_MESSAGE_MAX)) break;
       bytes += size;

@@ -215,6 +215,26 @@ export class ManualCluster implements AsyncDisposable {
     }
   }
 
+  /** Replaces the disk of a stopped node with an empty one. */
+  wipe(nodeId: number): void {
+    this.#disks.set(nodeId, new MemoryDisk());
+    this.forget(nodeId);
+  }
+
+  /** Copies a node's uncompacted logs. The result puts them back while the node is stopped. */
+  copyDisk(nodeId: number): () => void {
+    const disk = this.disk(nodeId);
+    const copies = [...disk.regions].map(([id, it]) =>
+      [id, { ...it, log: it.log.clone() }] as const
+    );
+    return () => {
+      disk.regions.clear();
+      for (const [id, region] of copies) disk.regions.set(id, region);
+      this.#disks.set(nodeId, disk);
+      this.forget(nodeId);
+    };
+  }
+
   /** Drops all messages to and from a node until `network.heal()`. */
   isolate(nodeId: number): void {
     this.network.partition(

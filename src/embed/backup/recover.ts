@@ -188,7 +188,9 @@ function requireStateUpTo({ directory, region }: Survivor, toIndex: number): voi
 
 /** Rejects recovery if the survivors form a quorum and can therefore restart without data loss. */
 function requireLostQuorum(survivors: readonly Survivor[]): void {
-  const peerIds = survivors.map(({ region }) => region.peerId);
+  const peerIds = survivors.filter(({ region }) => !region.hasLostEntries).map(({ region }) =>
+    region.peerId
+  );
   for (const { region: { confState } } of survivors) {
     if (!hasQuorum(confState, peerIds)) continue;
     throw new BackupError(

@@ -133,4 +133,6 @@ export async function saveSoleMember(
     removed: [...new Set(old.flat())].filter((id) => id !== peerId).sort((a, b) => a - b),
     ...kept,
   });
+  // The operator has chosen this log, and a copy gets a new disk ID, which the marks would refuse.
+  await region.append({ facts: { isSuperseded: false, marks: [] } });
 }

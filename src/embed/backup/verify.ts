@@ -97,7 +97,16 @@ export function verifyWith(
   const all = [...report.regions.flatMap(divergenceNotes), ...check.unverified, ...check.notes];
   const notes = all.slice(0, NOTES_MAX);
   if (all.length > NOTES_MAX) notes.push(`${all.length - NOTES_MAX} more notes omitted`);
-  const result = { ...report, machine: check.machine, fingerprint: check.fingerprint, notes };
+  const regions = report.regions.map((it) =>
+    check.isClaimed ? { ...it, hasLostEntries: true } : it
+  );
+  const result = {
+    ...report,
+    regions,
+    machine: check.machine,
+    fingerprint: check.fingerprint,
+    notes,
+  };
   const [unverified] = check.unverified;
   if (unverifiedAs === "note" || unverified === undefined || !report.valid) return result;
   return { ...result, valid: false, problems: [`${unverified}; set logOnly to skip the state`] };
@@ -128,6 +137,7 @@ const NOTES_MAX = 20;
 class MachineCheck {
   machine: MachineDescriptor | undefined;
   fingerprint = "";
+  isClaimed = false;
   readonly notes = new Set<string>();
   /** Describes the state that could not be verified. */
   readonly unverified = new Set<string>();
@@ -150,7 +160,10 @@ class MachineCheck {
   #check({ bootstrap, regions }: LogContents, problems: Problems): (number | undefined)[] {
     problems.attempt(() => {
       this.machine = recordedMachine(bootstrap);
-      if (bootstrap) this.fingerprint = fingerprintOf(decodeBootstrapRecord(bootstrap));
+      if (!bootstrap) return;
+      const record = decodeBootstrapRecord(bootstrap);
+      this.fingerprint = fingerprintOf(record);
+      this.isClaimed = record.isClaimed ?? false;
     });
     const durableIndex = this.#verifyDurable(this.machine ?? this.#verifier?.machine, problems);
     if (regions?.length === 0 && (durableIndex ?? 0) > INITIAL_INDEX) {

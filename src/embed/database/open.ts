@@ -126,6 +126,7 @@ function standalone(given: Partial<OpenNodeOptions>): OpenNodeOptions {
     ...given,
     id: 1,
     cluster: STANDALONE,
+    awaitsClaims: false,
     members: { 1: "127.0.0.1:7001" },
     transport: () => new MemoryNetwork().transport(1),
   };

@@ -6,7 +6,7 @@
 
 import { makePrivateDirectory } from "../../base/files.ts";
 import type { Histogram } from "../../base/histogram.ts";
-import { namedMembers, Node, type NodeOptions, wasBootstrappedAlone } from "../../node/mod.ts";
+import { namedMembers, Node, type NodeOptions } from "../../node/mod.ts";
 import type { Logger } from "../../raft/mod.ts";
 import { requireRestored } from "../../storage/directory/mod.ts";
 import type { NodeIdentity, NodeStorage } from "../../storage/mod.ts";
@@ -88,11 +88,6 @@ export class NodeAssembly {
       void node.stopped.then(() => space.stop());
     }
     return node;
-  }
-
-  /** Whether the cluster began with one member, and was neither restored nor recovered. */
-  get wasBootstrappedAlone(): boolean {
-    return wasBootstrappedAlone(this.#storage!.bootstrapRecord());
   }
 
   /** Returns the open node's counters that have a value, keyed as `component.counter`. */

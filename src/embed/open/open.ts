@@ -20,7 +20,7 @@ import type {
   StateMachine,
 } from "../../node/mod.ts";
 import { checkInteger, ConfigError, mapLogger, type OptionTable } from "../../raft/mod.ts";
-import { isLocal } from "../../base/address.ts";
+import { endpointsOf, isLocal } from "../../base/address.ts";
 import type { Transport } from "../../transport/contract.ts";
 import { GrpcTransport, type TlsOptions } from "../../transport/grpc/mod.ts";
 import { namedReplica } from "./names.ts";
@@ -51,6 +51,7 @@ export interface OpenNodeOptions extends
     | "id"
     | "cluster"
     | "localOnly"
+    | "awaitsClaims"
     | "autoJoin"
     | "storage"
     | "transport"
@@ -94,6 +95,14 @@ export interface OpenNodeOptions extends
    * @default false
    */
   readonly autoJoin?: boolean | undefined;
+  /**
+   * Makes the first `open` of a sole initial member, new or restored, listen for 2.5 election
+   * timeouts. If a running cluster lists it as a member, `open` rejects with `DISK_LOST` instead of
+   * starting a second cluster. Disable it for a node that will never have peers, as in a test.
+   *
+   * @default true, unless the member's port is 0 or `clock` is set
+   */
+  readonly awaitsClaims?: boolean | undefined;
   /** Interrupts `open` while a named node without data waits for its ID. */
   readonly signal?: AbortSignal | undefined;
   /**
@@ -176,6 +185,7 @@ export const OPEN_OPTIONS = {
   transport: true,
   members: true,
   autoJoin: true,
+  awaitsClaims: true,
   signal: true,
   address: true,
   listen: true,
@@ -439,13 +449,17 @@ async function prepareNode(given: OpenNodeOptions, names: object): Promise<Prepa
 
 /** Opens the node, which then owns the state machines of `hosted`, and starts its monitoring. */
 async function startNode(
-  { options, assembly, transport, monitoring, autoJoin, localOnly }: PreparedNode,
+  { options, assembly, transport, monitoring, members, autoJoin, localOnly }: PreparedNode,
   hosted: Pick<NodeOptions, "regions" | "replicas" | "nodes" | "initialNodes">,
 ): Promise<Node> {
   const node = await assembly.openNode({
     ...pickOptions(options, SHARED_OPTIONS),
     autoJoin,
     localOnly,
+    // No cluster can list a port that is chosen at each start. A custom clock may not advance while
+    // `open` is pending.
+    awaitsClaims: options.awaitsClaims ?? (options.clock === undefined &&
+      members.every(({ address }) => endpointsOf(address ?? []).every(({ port }) => port !== 0))),
     transport,
     ...hosted,
     onStop: async () => {

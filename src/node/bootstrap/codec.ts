@@ -27,6 +27,8 @@ export interface StoredBootstrap extends BootstrapRecord {
   readonly machine?: MachineDescriptor | undefined;
   /** Combined hash of the initial state machines that this node reported. */
   readonly stateDigest?: string | undefined;
+  /** Whether another cluster has claimed this node, which must then never run again. */
+  readonly isClaimed?: boolean | undefined;
   /** Nodes that a recovery of this node's regions declared lost. */
   readonly lostNodes?: readonly number[] | undefined;
 }
@@ -114,18 +116,6 @@ export function soleBootstrap(nodeId: number, machine?: MachineDescriptor): stri
  */
 export function recordedMachine(record: string | undefined): MachineDescriptor | undefined {
   return record === undefined ? undefined : decodeBootstrapRecord(record).machine;
-}
-
-/**
- * Returns whether a stored bootstrap record is that of a cluster with one initial member, which was
- * neither restored nor recovered.
- *
- * @throws RecoveryError if the record's format is unknown.
- */
-export function wasBootstrappedAlone(record: string | undefined): boolean {
-  if (record === undefined) return false;
-  const { origin, disks } = decodeBootstrapRecord(record);
-  return origin === "" && disks.length === 1;
 }
 
 /** Returns a hash of the secret cluster identity that may be shown, or "" before bootstrap. */

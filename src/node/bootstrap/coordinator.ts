@@ -13,12 +13,14 @@ import {
   bootstrapMessage,
   decodeBootstrapRecord,
   encodeBootstrapRecord,
+  fingerprintOf,
   randomDisk,
   readBootstrapReport,
   type StoredBootstrap,
 } from "./codec.ts";
 import { checkRestored, checkUnchanged, describeMachine, initialStates } from "./initial_state.ts";
 import type { NodeContext } from "../context/node_context.ts";
+import { CLAIM_WAIT_TIMEOUTS, claimedError, judgeClaim } from "../lost_state/claims.ts";
 import { decodePayload } from "../common/payloads.ts";
 import { Waiters } from "../common/waiters.ts";
 import { requestFailure } from "../common/member_names.ts";
@@ -55,6 +57,8 @@ export class BootstrapCoordinator {
   #saving: Promise<void> | undefined;
   #isComplete = false;
   #ticks = 0;
+  /** Remaining ticks for which a sole initial member listens for claims. */
+  #listenTicks = 0;
   #rounds = 0;
   #lastReason = "";
   #waitsFor = "the node is starting";
@@ -82,7 +86,7 @@ export class BootstrapCoordinator {
 
   /**
    * Loads the bootstrap record. Completes immediately if the node was already bootstrapped or is
-   * the only initial member.
+   * the only initial member and awaits no claims.
    *
    * @throws RecoveryError if the record is unreadable.
    * @throws BootstrapError if the node must not run.
@@ -94,6 +98,7 @@ export class BootstrapCoordinator {
       (checked.regions.length > 0 ? [] : Object.keys(nodes).map(Number));
     const text = storage.bootstrapRecord();
     const record = text === undefined ? undefined : decodeBootstrapRecord(text);
+    if (record?.isClaimed) throw claimedError(this.#deps.describe("node", nodeId), true);
     const states = await this.#checkMachines(record);
     const initialNodes = new Set<number>();
     const members = new Set<number>();
@@ -118,6 +123,10 @@ export class BootstrapCoordinator {
     const step = this.#bootstrap.next();
     if (step.type === "reject") throw step.error;
     if (step.type === "save" && step.record.isBootstrapped) {
+      if (this.#deps.options.awaitsClaims) {
+        this.#listenTicks = Math.ceil(CLAIM_WAIT_TIMEOUTS * this.#deps.electionTick);
+        return;
+      }
       await this.#write(step.record);
       this.#bootstrap.saved(step.record);
     }
@@ -154,7 +163,7 @@ export class BootstrapCoordinator {
     await this.#write(record);
   }
 
-  #write(record: BootstrapRecord): Promise<void> {
+  #write(record: StoredBootstrap): Promise<void> {
     const text = encodeBootstrapRecord({ ...record, ...this.#local });
     return this.#deps.options.storage.saveBootstrapRecord(text);
   }
@@ -170,6 +179,10 @@ export class BootstrapCoordinator {
       this.#deps.clock.now(),
       `the cluster is not bootstrapped: ${this.waitsFor}`,
     );
+    if (this.#listenTicks > 0) {
+      this.#listenTicks--;
+      return this.#proceed();
+    }
     if (++this.#ticks % this.#deps.electionTick !== 0) return;
     this.#warnIfStalled();
     this.#bootstrap!.startRound();
@@ -211,6 +224,50 @@ export class BootstrapCoordinator {
     await this.#waiters.wait({ operation, deadline, signal });
   }
 
+  /**
+   * Waits until a sole initial member that listens for claims has bootstrapped.
+   *
+   * @throws The error that stopped the node meanwhile.
+   */
+  async awaitClaims(): Promise<void> {
+    const { shutdown } = this.#deps;
+    if (this.#listenTicks === 0) return;
+    if (!shutdown.hasBegun) await this.wait("bootstrap", Infinity, undefined).catch(() => {});
+    if (shutdown.cause !== undefined) throw shutdown.cause;
+  }
+
+  /** Stops this node if another cluster rightly claims it as a member. */
+  claimed(claim: pb.Claim): void {
+    const { nodeId, regions, members, notifier, describe, shutdown, options: { storage } } =
+      this.#deps;
+    const { report } = this;
+    // Any other node asks the members before it bootstraps or joins.
+    if (shutdown.hasBegun || !(report.isBootstrapped || report.initialNodes.length === 1)) return;
+    const peers = [...regions.values()].map(({ peer }) => peer);
+    const verdict = judgeClaim(claim, {
+      cluster: storage.identity.cluster,
+      fingerprint: fingerprintOf(report),
+      nodeId,
+      name: (peers[0] && members.ownName(peers[0])) ?? "",
+      isRestored: report.origin !== "",
+      isAlone: report.disks.every(([id]) => id === nodeId) &&
+        peers.every((peer) => peer.status().voters.length <= 1),
+    });
+    if (verdict === "unrelated") return;
+    if (verdict === "contested") {
+      const text = "another cluster with a live quorum lists this node as its member, and both " +
+        "keep serving: stop the obsolete cluster, or remove this member from it";
+      return notifier.warnOnce("claimed", text);
+    }
+    if (report.isBootstrapped) {
+      // Without the record, each restart would serve until the next claim. Closing the storage waits
+      // for the write.
+      this.#write({ ...decodeBootstrapRecord(storage.bootstrapRecord()!), isClaimed: true })
+        .catch((error) => this.#deps.logger.error(`cannot record the refusal: ${error.message}`));
+    }
+    this.#deps.fail(claimedError(describe("node", nodeId), report.isBootstrapped));
+  }
+
   /** Rejects all queued requests. */
   stop(cause: RaftError | undefined): void {
     this.#waiters.stop(cause);
@@ -219,6 +276,7 @@ export class BootstrapCoordinator {
   /** Performs the next protocol step and sends any requests that are due. */
   #proceed(): void {
     if (this.#deps.shutdown.hasBegun || this.#isComplete || this.#saving !== undefined) return;
+    if (this.#listenTicks > 0) return;
     const bootstrap = this.#bootstrap!;
     const step = bootstrap.next();
     if (step.type === "reject") return this.#deps.fail(step.error);

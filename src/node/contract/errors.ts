@@ -449,3 +449,13 @@ export class PeerMessageError extends RaftError<MessageRejectionCode> {
 
 /** Advice for a member whose state cannot be restored. */
 export const REPLACE_ADVICE = "replace this member with a new one that has an empty data directory";
+
+/**
+ * `DISK_LOST` for a data directory that a restart cannot bring back, not even with `autoJoin`.
+ * @internal
+ */
+export class SupersededError extends BootstrapError {
+  constructor(message: string) {
+    super("DISK_LOST", message);
+  }
+}

@@ -227,6 +227,13 @@ export interface NodeOptions {
    */
   readonly localOnly?: boolean;
   /**
+   * Makes a sole initial member, new or restored, listen for 2.5 election timeouts before it
+   * bootstraps. If a running cluster lists it as a member, `Node.open` then rejects with `DISK_LOST`
+   * before a second cluster can acknowledge a write. Later starts do not wait.
+   * @default false
+   */
+  readonly awaitsClaims?: boolean;
+  /**
    * Maximum concurrent outgoing snapshots per receiving node. Further snapshots are queued.
    * @default 2
    */
@@ -359,6 +366,7 @@ export const NODE_OPTIONS = {
   storage: true,
   transport: true,
   localOnly: true,
+  awaitsClaims: true,
   autoJoin: true,
   nodes: true,
   regions: true,

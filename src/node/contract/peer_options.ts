@@ -46,6 +46,11 @@ export interface PeerOptions
    * @default all 0
    */
   readonly versions?: Versions;
+  /**
+   * Identifies the node's disk to the other members. With 0, the peer sends no witnesses.
+   * @default 0
+   */
+  readonly disk?: number;
   /** Incarnation ID, from 0 to 2^48-1. Must be different on every start of this peer. */
   readonly epoch: number;
   /** Returns a random integer from 0 to `bound - 1`, for election timeouts. */

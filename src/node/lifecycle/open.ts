@@ -16,6 +16,7 @@ import { Random } from "../common/random.ts";
 import { fingerprintOf } from "../bootstrap/codec.ts";
 import type { BootstrapRecord } from "../bootstrap/protocol.ts";
 import { formatOf } from "../bootstrap/initial_state.ts";
+import { diskNumber } from "../lost_state/marks.ts";
 import { ApplyTrace } from "../region/apply_trace.ts";
 import { ChangeFeed } from "../region/change_feed.ts";
 import { agreedVersions, checkSupported } from "../common/versions.ts";
@@ -111,6 +112,7 @@ export async function hostRegion(
     storage,
     lastApplied,
     versions,
+    disk: diskNumber(deps.bootstrap.report.disk),
     epoch: checked.entropy() % EPOCH_BOUND,
     random: (bound) => random.below(bound),
     electionTick: options.electionTick,

@@ -7,7 +7,7 @@
  */
 
 import type { PeerId } from "../../raft/mod.ts";
-import { lostVoterError } from "../peer/core_input.ts";
+import { lostVoterError } from "../lost_state/guard.ts";
 import { firstUpgrade, laterUpgrade, mayUpgrade, reportOf } from "./upgrades.ts";
 import { BootstrapError } from "../contract/errors.ts";
 import type { MemberChange } from "../contract/events.ts";

@@ -10,14 +10,16 @@
  */
 
 import { MemberStatusResponse, PeerRequest } from "../../proto/generated/raft.ts";
-import type { MemberStatusRequest } from "../../proto/generated/raft.ts";
+import type { Claim, MemberStatusRequest } from "../../proto/generated/raft.ts";
 import { NO_PEER, type PeerId } from "../../raft/mod.ts";
 import { isAddress } from "../../base/address.ts";
 import { BootstrapError, NodeRequestError } from "../contract/errors.ts";
 import type { NodeContext } from "../context/node_context.ts";
 import type { Region } from "../region/region.ts";
 import { decodeStatus, type ReportedStatus, ROLES } from "./request_codec.ts";
-import { recordedNodes } from "../bootstrap/codec.ts";
+import { fingerprintOf, recordedNodes } from "../bootstrap/codec.ts";
+import type { BootstrapRecord } from "../bootstrap/protocol.ts";
+import { liveQuorumSize } from "../lost_state/claims.ts";
 
 /** Timeout of a request. An unreachable node delays a start by at most this long. */
 const REQUEST_MS = 2_000;
@@ -32,6 +34,7 @@ interface Query {
   readonly peerId?: PeerId;
   /** The address that this node advertises. */
   readonly address?: string;
+  readonly claim?: Claim | undefined;
 }
 
 /** Requests a node's status. Rejects with `NoResponseError` or `NodeRequestError`. */
@@ -39,6 +42,7 @@ export type Ask = (nodeId: number, query: Query) => Promise<ReportedStatus>;
 
 /** Dependencies of a `StatusExchange`. */
 interface StatusExchangeDeps extends NodeContext {
+  readonly bootstrap: { readonly report: BootstrapRecord };
   /** Receives a caller's address, and returns whether a local replica is stranded. */
   readonly introduced: (nodeId: number, address: string | undefined) => boolean;
   /** Called when a silent node turns out to be running but stranded. */
@@ -122,7 +126,13 @@ export class StatusExchange {
     const { lost } = recordedNodes(options.storage.bootstrapRecord());
     if (lost.includes(fromNodeId)) return MemberStatusResponse.encode({ lost: true });
     if (regionId === 0) {
-      return MemberStatusResponse.encode({ stranded: introduced(fromNodeId, address) });
+      // A sole voter that has forgotten the caller learns so only from a heartbeat, which a quiesced
+      // leader would never send.
+      const mayHaveForgotten = request.claim !== undefined &&
+        !this.#deps.directory.hosts(fromNodeId) &&
+        [...regions.values()].some(({ peer }) => peer.progress?.size === 1);
+      const stranded = introduced(fromNodeId, address) || mayHaveForgotten;
+      return MemberStatusResponse.encode({ stranded });
     }
     const region = regions.get(regionId);
     if (region === undefined || region.isStopped) {
@@ -166,9 +176,9 @@ export class StatusExchange {
   };
 
   async #request(nodeId: number, query: Query): Promise<ReportedStatus> {
-    const { region, peerId = region?.peerId, address } = query;
+    const { region, peerId = region?.peerId, address, claim } = query;
     const request = PeerRequest.encode({
-      memberStatus: { regionId: region?.regionId, peerId, address },
+      memberStatus: { regionId: region?.regionId, peerId, address, claim },
     });
     return decodeStatus(await this.#deps.transport.request(nodeId, request, REQUEST_MS));
   }
@@ -181,7 +191,25 @@ export class StatusExchange {
       directory.peersOn(regionId, nodeId).length > 0
     );
     const own = region && members.list(region.peer).find(({ peerId }) => peerId === region.peerId);
-    return region && { address: own?.address };
+    return region && { address: own?.address, claim: this.#claimOn(nodeId) };
+  }
+
+  /** Returns a claim on a silent node, if it is a member of a region that has a quorum without it. */
+  #claimOn(nodeId: number): Claim | undefined {
+    const { regions, members, bootstrap, options } = this.#deps;
+    for (const { peer } of regions.values()) {
+      if (peer.state !== "leader") continue;
+      const member = members.list(peer).find((it) => it.nodeId === nodeId);
+      if (member === undefined) continue;
+      const liveVoters = liveQuorumSize(
+        peer.status(),
+        (id) => id !== member.peerId && peer.isAlive(id),
+      );
+      if (liveVoters === 0) continue;
+      const { cluster } = options.storage.identity;
+      const fingerprint = fingerprintOf(bootstrap.report);
+      return { cluster, fingerprint, nodeId, name: member.name ?? "", liveVoters };
+    }
   }
 
   #otherNodes(): number[] {

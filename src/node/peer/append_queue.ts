@@ -4,8 +4,8 @@
  * write.
  *
  * A change to the commit index alone is not written immediately, because it can be relearned after
- * a crash. It is merged into the next write, or written on a tick when the disk is idle. A message
- * with nothing to write still waits for earlier writes.
+ * a crash. It is merged into the next write, or written on a tick when the disk is idle. So are
+ * the marks. A message with nothing to write still waits for earlier writes.
  *
  * @module
  */
@@ -17,7 +17,7 @@ import {
   RaftInvariantError,
 } from "../../raft/mod.ts";
 import type { AppendWork } from "../contract/events.ts";
-import type { LogWrite } from "../../storage/contract.ts";
+import type { LogWrite, ReplicaFacts } from "../../storage/contract.ts";
 import type { PeerCounters } from "../contract/status.ts";
 
 interface PendingAppend {
@@ -44,6 +44,8 @@ export class AppendQueue {
   #issued: HardState;
   /** An unwritten `HardState` that changes only the commit index. */
   #deferred: HardState | undefined;
+  /** Unwritten marks. */
+  #marks: ReplicaFacts["marks"] | undefined;
 
   constructor(hardState: HardState, counters: PeerCounters) {
     this.#issued = hardState;
@@ -57,7 +59,7 @@ export class AppendQueue {
 
   /** Whether nothing is being written or waits to be. */
   get isIdle(): boolean {
-    return this.#pending.length === 0 && this.#deferred === undefined;
+    return this.#pending.length === 0 && this.#deferred === undefined && this.#marks === undefined;
   }
 
   /**
@@ -74,11 +76,11 @@ export class AppendQueue {
     return Math.floor(this.#slowestTicks);
   }
 
-  /** Counts a tick; returns the deferred hard state as a write when the disk is idle. */
+  /** Counts a tick; returns what was deferred as a write when the disk is idle. */
   tick(): AppendWork | undefined {
     this.#ticks++;
     this.#slowestTicks = Math.max(this.oldestTicks, this.#slowestTicks * SLOWEST_DECAY);
-    if (this.#deferred === undefined || this.#pending.length > 0) return undefined;
+    if (this.isIdle || this.#pending.length > 0) return undefined;
     return this.#start({ hardState: this.#takeHardState(undefined) }, NO_RESPONSES);
   }
 
@@ -124,14 +126,20 @@ export class AppendQueue {
     return oldest.responses;
   }
 
-  /**
-   * Issues a write recording that this log was found to lack acknowledged entries in `lostTerm`.
-   */
-  saveLostTerm(lostTerm: number): AppendWork {
-    return this.#start({ facts: { lostTerm } }, NO_RESPONSES);
+  /** Issues a write of facts. */
+  saveFacts(facts: Partial<ReplicaFacts>): AppendWork {
+    return this.#start({ facts }, NO_RESPONSES);
   }
 
-  #start(write: LogWrite, responses: readonly Message[]): AppendWork {
+  /** Adds marks to the next write. */
+  deferMarks(marks: ReplicaFacts["marks"]): void {
+    this.#marks = marks;
+  }
+
+  #start(given: LogWrite, responses: readonly Message[]): AppendWork {
+    const marks = this.#marks;
+    this.#marks = undefined;
+    const write = marks === undefined ? given : { ...given, facts: { ...given.facts, marks } };
     const id = this.#nextId++;
     this.#counters.appends++;
     this.#counters.appendEntries += write.entries?.length ?? 0;

@@ -7,9 +7,7 @@
  * - Snapshot messages that did not arrive with their data on a snapshot stream.
  * - Responses with no term or with the receiver as sender, which the core would mistake for its own
  *   storage acknowledgements.
- * - Vote requests to a replica with no log, and snapshots that list it as a voter. New members
- *   start as learners, so such a replica is a voter that lost its data. It could help elect two
- *   leaders in one term, or commit entries that no quorum holds (thesis §11.7.2).
+ * - Whatever the `LostStateGuard` refuses.
  *
  * @module
  */
@@ -31,7 +29,7 @@ import { EnvelopeError, PeerMessageError } from "../contract/errors.ts";
 import type { PeerEffects } from "../contract/events.ts";
 import { ForwardedProposals } from "./forwarded_proposals.ts";
 import type { CommittedHistory } from "./history.ts";
-import type { LogLossDetector } from "./log_loss.ts";
+import type { LostStateGuard } from "../lost_state/guard.ts";
 import { sessionPartOf, setTime } from "../common/envelope.ts";
 import { decodeSessionEntry } from "../sessions/operation.ts";
 import { reusedId } from "../common/member_list.ts";
@@ -54,7 +52,7 @@ const SELF_ADDRESSED: ReadonlySet<MessageType> = new Set<MessageType>([
 
 /** Dependencies of a `CoreInput`. */
 interface CoreInputDeps extends PeerContext {
-  readonly lostLog: LogLossDetector;
+  readonly guard: LostStateGuard;
   readonly history: CommittedHistory;
 }
 
@@ -62,13 +60,11 @@ interface CoreInputDeps extends PeerContext {
 export class CoreInput {
   readonly #deps: CoreInputDeps;
   readonly #forwarded = new ForwardedProposals();
-  #hasLog: boolean;
   /** Term of the last heartbeat that this replica acknowledged. */
   #acknowledgedTerm = 0;
 
   constructor(deps: CoreInputDeps) {
     this.#deps = deps;
-    this.#hasLog = deps.storage.lastIndex() > 0;
   }
 
   /**
@@ -76,45 +72,24 @@ export class CoreInput {
    * ReadIndex quorum. False if its log is empty or has lost entries.
    */
   get hasAcknowledgedLeader(): boolean {
-    return this.#acknowledgedTerm === this.#deps.core.basicStatus().hardState.currentTerm;
+    return this.#deps.guard.confirmsReads &&
+      this.#acknowledgedTerm === this.#deps.core.basicStatus().hardState.currentTerm;
   }
 
   /** Handles a message from another peer. */
   receive(message: Message, effects: PeerEffects): void {
-    const { counters, lostLog } = this.#deps;
+    const { counters, guard } = this.#deps;
     counters.messagesReceived++;
-    if (!lostLog.admits(message)) return;
-    const rejection = this.rejectionOf(message) ?? this.#rejectionOfForged(message);
+    const rejection = guard.rejectionOf(message) ?? this.#rejectionOfForged(message);
     if (rejection !== undefined) return this.#reject(rejection, effects);
     if (message.type === "propose") return this.#receiveProposals(message, effects);
-    // A replica without a log may have forgotten its vote for a newer leader. If it echoed the
-    // heartbeat's context, it could confirm a deposed leader's ReadIndex and allow a stale read.
-    const isSilenced = !this.#hasLog && message.type === "heartbeat";
-    this.step(isSilenced ? createMessage({ ...message, context: undefined }) : message, effects);
+    for (const admitted of guard.receive(message, effects)) this.step(admitted, effects);
   }
 
   /** Handles a snapshot message once its data has fully arrived. */
   receiveSnapshot(message: Message, effects: PeerEffects): void {
     this.#deps.counters.messagesReceived++;
-    this.step(message, effects);
-  }
-
-  /**
-   * Returns an error if the message shows that this replica is a voter that lost its data. Also
-   * called for a snapshot offer, before its data is sent.
-   */
-  rejectionOf({ type, snapshot }: Message): RaftError | undefined {
-    if (this.#hasLog) return undefined;
-    const { id, storage } = this.#deps;
-    this.#hasLog = storage.lastIndex() > 0;
-    if (this.#hasLog) return undefined;
-    const voter = this.#deps.describe("peer", id);
-    if (type === "vote" || type === "pre-vote") {
-      return lostVoterError(voter, "it received a vote request");
-    }
-    const confState = snapshot?.metadata.confState;
-    const votes = confState?.voters.includes(id) || confState?.votersOutgoing.includes(id);
-    return votes ? lostVoterError(voter, "a snapshot lists it as a voter") : undefined;
+    if (!this.#deps.guard.isSuperseded) this.step(message, effects);
   }
 
   /**
@@ -123,14 +98,16 @@ export class CoreInput {
    * @throws BootstrapError `HISTORY_CONFLICT` if it contradicts a committed entry.
    */
   step(message: Message, effects: PeerEffects): void {
-    const { core, storage, lostLog, history } = this.#deps;
+    const { core, storage, guard, history } = this.#deps;
     const conflict = history.conflictWith(message);
     const error = core.step(message);
     if (error === undefined) {
       // A conflict stops the node. Throw only after the core has accepted the message, or a
       // malformed one could stop a healthy member. The core's response is never sent.
       if (conflict !== undefined) throw conflict;
-      if (message.type === "heartbeat" && this.#hasLog) this.#acknowledgedTerm = message.term;
+      if (message.type === "heartbeat" && guard.confirmsReads) {
+        this.#acknowledgedTerm = message.term;
+      }
       return;
     }
     if (message.type !== "heartbeat" || message.commit <= storage.lastIndex()) {
@@ -138,11 +115,7 @@ export class CoreInput {
     }
     // A heartbeat's commit index never exceeds what the follower acknowledged, so this log has lost
     // entries.
-    this.#acknowledgedTerm = 0;
-    lostLog.lost(message.term, effects);
-    // Keep following the leader, but drop the commit index, which is beyond this log, and the read
-    // context: a replica that may have forgotten a vote could confirm a deposed leader's read.
-    core.step(createMessage({ ...message, commit: 0, context: undefined }));
+    guard.fallBehind(message.term, effects);
   }
 
   /** Counts and reports a rejected message. */
@@ -243,11 +216,4 @@ function hasKnownEnvelope({ index, context }: RaftLogEntry): boolean {
     if (error instanceof EnvelopeError) return false;
     throw error;
   }
-}
-
-/** Creates the error for a voter that lost its data. `evidence` says how the loss was detected. */
-export function lostVoterError(voter: string, evidence: string): PeerMessageError {
-  const text = `${voter} has no log, but ${evidence}: it was a voter and has lost its data; ` +
-    "remove it from its region and add a new member with an unused ID";
-  return new PeerMessageError("VOTER_WITHOUT_LOG", text);
 }

@@ -12,14 +12,12 @@ import type { CoreInput } from "./core_input.ts";
 import type { DiskWatchdog } from "./disk_watchdog.ts";
 import type { PeerEffects } from "../contract/events.ts";
 import type { CommittedHistory } from "./history.ts";
-import type { LogLossDetector } from "./log_loss.ts";
 import type { ReadQueue } from "./reads.ts";
 
 /** Dependencies of a `CoreOutput`. */
 interface CoreOutputDeps extends PeerContext {
   readonly applies: ApplyQueue;
   readonly reads: ReadQueue;
-  readonly lostLog: LogLossDetector;
   readonly history: CommittedHistory;
   readonly disk: DiskWatchdog;
   readonly input: CoreInput;
@@ -96,8 +94,7 @@ export class CoreOutput {
   }
 
   #send(message: Message, effects: PeerEffects): void {
-    const { lostLog, history, storage, appends } = this.#deps;
-    if (!lostLog.maySend(message)) return;
+    const { history, storage, appends } = this.#deps;
     if (message.type === "snapshot") effects.snapshots.push(message);
     else if (message.type === "heartbeat-response" && appends.slowestTicks > 0) {
       effects.messages.push(createMessage({ ...message, index: appends.slowestTicks }));

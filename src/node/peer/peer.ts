@@ -60,7 +60,7 @@ import {
 } from "../contract/events.ts";
 import { checkLimits } from "../contract/limits.ts";
 import { CommittedHistory } from "./history.ts";
-import { LogLossDetector } from "./log_loss.ts";
+import { LostStateGuard } from "../lost_state/guard.ts";
 import { isNewLog } from "./new_log.ts";
 import { MemberChanges } from "./member_changes.ts";
 import type { PeerOptions } from "../contract/peer_options.ts";
@@ -111,7 +111,7 @@ export class Peer {
   readonly #sendPolicy: SendPolicy;
   readonly #output: CoreOutput;
   readonly #input: CoreInput;
-  readonly #lostLog: LogLossDetector;
+  readonly #guard: LostStateGuard;
   readonly #followers = new Followers();
   readonly #snapshotRequests: SnapshotRequests;
   readonly #changes: MemberChanges;
@@ -192,10 +192,9 @@ export class Peer {
     const reads = this.#reads = new ReadQueue(context, history);
     this.#changes = new MemberChanges(context);
     this.#failover = new Failover(context);
-    const lostLog = this.#lostLog = new LogLossDetector(context);
-    const shared = { lostLog, ...context };
-    const input = this.#input = new CoreInput({ history, ...shared });
-    this.#output = new CoreOutput({ applies, reads, history, disk, input, ...shared });
+    const guard = this.#guard = new LostStateGuard({ ...context, disk: options.disk ?? 0 });
+    const input = this.#input = new CoreInput({ history, guard, ...context });
+    this.#output = new CoreOutput({ applies, reads, history, disk, input, ...context });
     this.#proposals = new ProposalQueue(context);
     this.#sendPolicy = new SendPolicy({
       ...context,
@@ -256,6 +255,14 @@ export class Peer {
   /** Whether the state is lost or out of service. The peer still votes and stores entries. */
   get lacksState(): boolean {
     return !this.#state.serves;
+  }
+
+  /**
+   * Whether the other members know this replica with another disk or history.
+   * @internal
+   */
+  get isSuperseded(): boolean {
+    return this.#guard.isSuperseded;
   }
 
   /** Whether a state that is out of service has yet to reach the entry at which it stopped. */
@@ -361,6 +368,7 @@ export class Peer {
     effects.apply = this.#applies.next((change) => this.#core.applyConfChange(change));
     this.#reads.settleApplied(this.lastApplied, effects);
     this.#sendPolicy.pace(effects, now);
+    this.#guard.send(effects);
     this.#context.counters.messagesSent += effects.messages.length + effects.snapshots.length;
     effects.leaderState = this.#leaderStateChange();
   }
@@ -601,7 +609,7 @@ export class Peer {
       pendingAppends: this.#context.appends.count,
       isDiskStalled: this.#disk.isStalled,
       isQuiesced: this.isQuiesced,
-      problem: this.#lostLog.problem ?? this.#state.problem,
+      problem: this.#guard.problem ?? this.#state.problem,
       counters: { ...this.#context.counters },
     };
   }
@@ -659,6 +667,7 @@ export class Peer {
         return this.#failover.leaderLost(event);
       case "messages":
         for (const message of event.messages) {
+          if (this.isSuperseded) return;
           if (this.#quiescence?.admits(message) === false) continue;
           if (!this.#failover.admits(message)) continue;
           if (isFromLeader(message) && message.term >= this.term) this.#heardLeader(message.from);
@@ -671,6 +680,8 @@ export class Peer {
           this.#sendPolicy.received(message, this.term);
         }
         return;
+      case "unknown-leader":
+        return this.#guard.checkSoleVoter(event.message, effects);
       case "appended":
         return this.#appended(event.id, effects);
       case "snapshot-received":
@@ -700,7 +711,7 @@ export class Peer {
         return this.#appendSessionClock(event.term, event.session);
       case "campaign":
         this.#failover.end();
-        return this.lacksState ? undefined : this.#core.campaign();
+        return this.lacksState || this.isSuperseded ? undefined : this.#core.campaign();
       case "stop":
         return this.#stop(event.cause, effects);
     }
@@ -710,6 +721,7 @@ export class Peer {
     const queues = [this.#proposals, this.#reads, this.#changes];
     if (this.hasCallers) rejectDue(queues, now, timedOut, effects);
     for (const queue of queues) queue.tick(effects);
+    this.#guard.updateMarks();
     const write = this.#context.appends.tick();
     if (write !== undefined) effects.appends.push(write);
     this.#disk.check();
@@ -718,8 +730,7 @@ export class Peer {
       this.#followers.tick(this.id, this.progress);
     }
     if (!this.#disk.isStalled) this.#quiescence?.tick(effects.messages);
-    if (!this.#disk.admitsTick() || this.isQuiesced) return;
-    for (const message of this.#lostLog.tick()) this.#input.step(message, effects);
+    if (!this.#disk.admitsTick() || this.isQuiesced || this.isSuperseded) return;
     if (this.#succeedsRemovedLeader()) this.#core.campaign();
     this.#snapshotRequests.tick();
   }
@@ -760,7 +771,7 @@ export class Peer {
 
   /** Returns an error if this replica must not accept an offered snapshot. */
   rejectionOf(message: Message): RaftError | undefined {
-    return this.#input.rejectionOf(message);
+    return this.#guard.rejectionOf(message);
   }
 
   /** Proposes a session clock advance. If the proposal is dropped, that time is not counted. */

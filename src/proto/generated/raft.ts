@@ -31,7 +31,10 @@ const codec = /* @__PURE__ */ bundle(() => ({
   "flaredb.raft.v1.BootstrapReport": {"fields":{"diskId":{"id":1,"type":"string","options":{"protoName":"disk_id"}},"origin":{"id":2,"type":"string"},"initialNodes":{"id":3,"type":"uint64","rule":"repeated","options":{"protoName":"initial_nodes"}},"disks":{"id":4,"type":".flaredb.raft.v1.BootstrapDisk","rule":"repeated"},"complete":{"id":5,"type":"bool"},"states":{"id":6,"type":".flaredb.raft.v1.InitialState","rule":"repeated"},"isCallerRemoved":{"id":7,"type":"bool","options":{"protoName":"is_caller_removed"}}}},
   "flaredb.raft.v1.InitialState": {"fields":{"regionId":{"id":1,"type":"uint64","options":{"protoName":"region_id"}},"digest":{"id":2,"type":"string"}}},
   "flaredb.raft.v1.BootstrapDisk": {"fields":{"nodeId":{"id":1,"type":"uint64","options":{"protoName":"node_id"}},"diskId":{"id":2,"type":"string","options":{"protoName":"disk_id"}}}},
-  "flaredb.raft.v1.MemberStatusRequest": {"fields":{"regionId":{"id":1,"type":"uint64","options":{"protoName":"region_id"}},"peerId":{"id":2,"type":"uint64","options":{"protoName":"peer_id"}},"address":{"id":3,"type":"string"}}},
+  "flaredb.raft.v1.MemberStatusRequest": {"fields":{"regionId":{"id":1,"type":"uint64","options":{"protoName":"region_id"}},"peerId":{"id":2,"type":"uint64","options":{"protoName":"peer_id"}},"address":{"id":3,"type":"string"},"claim":{"id":4,"type":".flaredb.raft.v1.Claim"}}},
+  "flaredb.raft.v1.Claim": {"fields":{"cluster":{"id":1,"type":"string"},"fingerprint":{"id":2,"type":"string"},"nodeId":{"id":3,"type":"uint64","options":{"protoName":"node_id"}},"name":{"id":4,"type":"string"},"liveVoters":{"id":5,"type":"uint64","options":{"protoName":"live_voters"}}}},
+  "flaredb.raft.v1.Witness": {"fields":{"disk":{"id":1,"type":"uint64"},"marks":{"id":2,"type":".flaredb.raft.v1.Mark","rule":"repeated"},"lastTerm":{"id":3,"type":"uint64","options":{"protoName":"last_term"}},"lastIndex":{"id":4,"type":"uint64","options":{"protoName":"last_index"}},"isBehind":{"id":5,"type":"bool","options":{"protoName":"is_behind"}}}},
+  "flaredb.raft.v1.Mark": {"fields":{"peerId":{"id":1,"type":"uint64","options":{"protoName":"peer_id"}},"disk":{"id":2,"type":"uint64"},"term":{"id":3,"type":"uint64"},"index":{"id":4,"type":"uint64"}}},
   "flaredb.raft.v1.MemberStatusResponse": {"fields":{"role":{"id":1,"type":".flaredb.raft.v1.MemberStatusResponse.Role"},"members":{"id":2,"type":".flaredb.raft.v1.Member","rule":"repeated"},"leaderPeerId":{"id":3,"type":"uint64","options":{"protoName":"leader_peer_id"}},"versions":{"id":4,"type":".flaredb.raft.v1.Versions"},"lost":{"id":5,"type":"bool"},"stranded":{"id":6,"type":"bool"},"configuredIndex":{"id":7,"type":"uint64","options":{"protoName":"configured_index"}},"isVersioned":{"id":8,"type":"bool","options":{"protoName":"is_versioned"}}},"nested":{"Role":{"values":{"NONE":0,"VOTER":1,"LEARNER":2,"REMOVED":3}}}},
   "flaredb.raft.v1.MemberChangeRequest": {"fields":{"regionId":{"id":1,"type":"uint64","options":{"protoName":"region_id"}},"timeoutMs":{"id":2,"type":"uint64","options":{"protoName":"timeout_ms"}},"addLearner":{"id":3,"type":".flaredb.raft.v1.Member","options":{"protoName":"add_learner"}},"update":{"id":4,"type":".flaredb.raft.v1.Member"},"promote":{"id":5,"type":".flaredb.raft.v1.MemberPromotion"},"remove":{"id":6,"type":".flaredb.raft.v1.MemberRemoval"},"swap":{"id":7,"type":".flaredb.raft.v1.MemberSwap"},"transfer":{"id":8,"type":".flaredb.raft.v1.LeadershipTransfer"},"repair":{"id":9,"type":".flaredb.raft.v1.RepairRequest"}},"oneofs":{"change":{"oneof":["addLearner","update","promote","remove","swap","transfer","repair"]}}},
   "flaredb.raft.v1.RepairRequest": {"fields":{"report":{"id":1,"type":".flaredb.raft.v1.Finding"},"start":{"id":2,"type":".flaredb.raft.v1.Rebuild"},"end":{"id":3,"type":".flaredb.raft.v1.Rebuild"}},"oneofs":{"request":{"oneof":["report","start","end"]}}},
@@ -56,7 +59,7 @@ const codec = /* @__PURE__ */ bundle(() => ({
   "flaredb.raft.v1.Reply": {"fields":{"welcome":{"id":1,"type":".flaredb.raft.v1.Welcome"},"receivedBytes":{"id":2,"type":"uint64","options":{"protoName":"received_bytes"}},"probe":{"id":3,"type":"bool"},"stopping":{"id":4,"type":"bool"}}},
   "flaredb.raft.v1.Hello": {"fields":{"protocolVersion":{"id":1,"type":"uint32","options":{"protoName":"protocol_version"}},"clusterId":{"id":2,"type":"string","options":{"protoName":"cluster_id"}},"fromNode":{"id":3,"type":"uint64","options":{"protoName":"from_node"}},"toNode":{"id":4,"type":"uint64","options":{"protoName":"to_node"}},"features":{"id":5,"type":"string","rule":"repeated"},"identity":{"id":6,"type":"string"},"process":{"id":7,"type":"string"},"protocolVersionMax":{"id":8,"type":"uint32","options":{"protoName":"protocol_version_max"}}},"oneofs":{"_protocolVersionMax":{"oneof":["protocolVersionMax"]}}},
   "flaredb.raft.v1.Welcome": {"fields":{"protocolVersion":{"id":1,"type":"uint32","options":{"protoName":"protocol_version"}},"node":{"id":2,"type":"uint64"},"features":{"id":3,"type":"string","rule":"repeated"},"messageBytesMax":{"id":4,"type":"uint64","options":{"protoName":"message_bytes_max"}},"windowBytes":{"id":5,"type":"uint64","options":{"protoName":"window_bytes"}},"process":{"id":6,"type":"string"}}},
-  "flaredb.raft.v1.RegionMessage": {"fields":{"regionId":{"id":1,"type":"uint64","options":{"protoName":"region_id"}},"message":{"id":2,"type":".eraftpb.Message","options":{"lazy":true}},"noWaiters":{"id":3,"type":"bool","options":{"protoName":"no_waiters"}},"wallMs":{"id":7,"type":"double","options":{"protoName":"wall_ms"}},"writeTicks":{"id":8,"type":"uint64","options":{"protoName":"write_ticks"}},"wakeUp":{"id":4,"type":"bool","options":{"protoName":"wake_up"}},"quiesceIncarnation":{"id":5,"type":"uint64","options":{"protoName":"quiesce_incarnation"}},"nodeHeartbeat":{"id":6,"type":".flaredb.raft.v1.NodeHeartbeat","options":{"protoName":"node_heartbeat"}}}},
+  "flaredb.raft.v1.RegionMessage": {"fields":{"regionId":{"id":1,"type":"uint64","options":{"protoName":"region_id"}},"message":{"id":2,"type":".eraftpb.Message","options":{"lazy":true}},"noWaiters":{"id":3,"type":"bool","options":{"protoName":"no_waiters"}},"wallMs":{"id":7,"type":"double","options":{"protoName":"wall_ms"}},"writeTicks":{"id":8,"type":"uint64","options":{"protoName":"write_ticks"}},"witness":{"id":9,"type":"bytes"},"wakeUp":{"id":4,"type":"bool","options":{"protoName":"wake_up"}},"quiesceIncarnation":{"id":5,"type":"uint64","options":{"protoName":"quiesce_incarnation"}},"nodeHeartbeat":{"id":6,"type":".flaredb.raft.v1.NodeHeartbeat","options":{"protoName":"node_heartbeat"}}}},
   "flaredb.raft.v1.NodeHeartbeat": {"fields":{"incarnation":{"id":1,"type":"uint64"},"outages":{"id":2,"type":"uint64"}}},
   "flaredb.raft.v1.SnapshotFrame": {"fields":{"hello":{"id":1,"type":".flaredb.raft.v1.Hello"},"begin":{"id":2,"type":".flaredb.raft.v1.SnapshotBegin"},"chunk":{"id":3,"type":".flaredb.raft.v1.SnapshotChunk"},"end":{"id":4,"type":".flaredb.raft.v1.SnapshotEnd"},"abort":{"id":5,"type":"string"}},"oneofs":{"_abort":{"oneof":["abort"]}}},
   "flaredb.raft.v1.SnapshotBegin": {"fields":{"transferId":{"id":1,"type":"bytes","options":{"protoName":"transfer_id"}},"regionId":{"id":2,"type":"uint64","options":{"protoName":"region_id"}},"message":{"id":3,"type":".eraftpb.Message"}}},
@@ -417,6 +420,50 @@ export interface MemberStatusRequest {
   readonly peerId: number;
   /** The sender's current host:port. Optional. With a region, the new address of `peer_id`, if that is the sender's peer. Without one, it lets a stranded receiver respond to an unknown sender. */
   readonly address: string;
+  /** Sent to a silent member by a leader with a live quorum. */
+  readonly claim?: Claim;
+}
+
+/** Says that the sender's cluster lists the receiver. It matters only to a receiver that rejects the request's Hello. See docs/contributing/lost-state.md. */
+export interface Claim {
+  /** `flaredb.raft.v1.Claim.cluster`. */
+  readonly cluster: string;
+  /** See DiscoveryResponse.fingerprint. */
+  readonly fingerprint: string;
+  /** The listed member. The name may be empty. */
+  readonly nodeId: number;
+  /** `flaredb.raft.v1.Claim.name`. */
+  readonly name: string;
+  /** `flaredb.raft.v1.Claim.live_voters`. */
+  readonly liveVoters: number;
+}
+
+/** `RegionMessage.witness`: what the sender knows about the replicas' disks and logs. See docs/contributing/lost-state.md. */
+export interface Witness {
+  /** 1 plus the low 48 bits of the sender's disk ID. */
+  readonly disk: number;
+  /** At most 256. Not set in responses to a leader. */
+  readonly marks: readonly Mark[];
+  /** The sender's last log entry. Set only in elections. */
+  readonly lastTerm: number;
+  /** `flaredb.raft.v1.Witness.last_index`. */
+  readonly lastIndex: number;
+  /** Whether the sender has lost acknowledged entries. */
+  readonly isBehind: boolean;
+}
+/** @ignore */
+export const Witness: Codec<Witness> = /* @__PURE__ */ codec(".flaredb.raft.v1.Witness");
+
+/** A committed entry that a replica has durably stored. */
+export interface Mark {
+  /** `flaredb.raft.v1.Mark.peer_id`. */
+  readonly peerId: number;
+  /** See Witness.disk. */
+  readonly disk: number;
+  /** `flaredb.raft.v1.Mark.term`. */
+  readonly term: number;
+  /** `flaredb.raft.v1.Mark.index`. */
+  readonly index: number;
 }
 
 /** `flaredb.raft.v1.MemberStatusResponse`. */
@@ -431,7 +478,7 @@ export interface MemberStatusResponse {
   readonly versions?: Versions;
   /** A recovery of regions declared the caller's node lost, which then shuts down. Nothing else is set. */
   readonly lost: boolean;
-  /** Without a region: a replica of the responder has long lacked a leader that it knows. */
+  /** Without a region: a replica of the responder has long lacked a leader that it knows, or is a sole voter that does not know the caller. */
   readonly stranded: boolean;
   /** The index up to which the responder has applied configuration changes and made them durable. */
   readonly configuredIndex: number;
@@ -751,6 +798,8 @@ export interface RegionMessage {
   readonly wallMs: number;
   /** With a MsgHeartbeatResponse: the duration in ticks of the sender's slowest recent log write. A leader with a stalled disk hands over only to followers that are faster. */
   readonly writeTicks: number;
+  /** An encoded Witness (peer.proto). Optional. */
+  readonly witness: Uint8Array;
   /** With a MsgHeartbeatResponse: wakes a quiesced replica. The message must not reach the Raft core. */
   readonly wakeUp: boolean;
   /** With a MsgHeartbeat: the leader stops its heartbeats while its node has this incarnation. */

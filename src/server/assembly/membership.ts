@@ -4,12 +4,11 @@
  * @module
  */
 
-import type { KvStore } from "../kv/mod.ts";
-import { BootstrapError, type Node } from "../../api/node.ts";
+import { BootstrapError } from "../../api/node.ts";
 import type { RaftError } from "../../api/raft.ts";
+import { SupersededError } from "../../api/internal.ts";
 import { ServerError } from "./errors.ts";
 import type { ServerOptions } from "./options.ts";
-import type { NodeAssembly } from "../../api/internal.ts";
 
 /** Converts a node's fatal membership error to a `ServerError`. Other errors pass through. */
 export function toServerError(
@@ -18,6 +17,9 @@ export function toServerError(
 ): RaftError | undefined {
   switch (error?.code) {
     case "DISK_LOST":
+      if (error instanceof SupersededError) {
+        return new ServerError("MEMBER_DATA_LOST", `${data}: ${error.message}`);
+      }
       // A restart resolves this, so it must not be reported as permanent.
       if (autoJoin) {
         return new BootstrapError(
@@ -46,28 +48,4 @@ export function toServerError(
     default:
       return error;
   }
-}
-
-/**
- * Called when a member of another cluster with the same ID connects. Returns a fatal error if this
- * shows that the node lost its data and bootstrapped again. The first member of a cluster that grew
- * lists no peers, so it bootstraps again if its disk is lost and its settings are unchanged. A
- * restored or recovered node is exempt, because members of the old cluster may still be running. So is a
- * store that clients have written to: any holder of a node certificate could otherwise stop it.
- */
-export function repeatedBootstrapError(
-  { node, assembly, store }: { node: Node; assembly: NodeAssembly; store: KvStore },
-  foreignNodeId: number,
-  { nodeId, clusterId, data }: ServerOptions,
-): ServerError | undefined {
-  if (store.revision > 1 || store.authState.revision > 1 || store.leases.size > 0) return undefined;
-  if (node.members().length !== 1 || !assembly.wasBootstrappedAlone) {
-    return undefined;
-  }
-  return new ServerError(
-    "MEMBER_DATA_LOST",
-    `node ${nodeId} bootstrapped a new cluster in ${data}, but node ${foreignNodeId} shows that ` +
-      `the cluster "${clusterId}" already exists. If the new cluster is intended, stop all ` +
-      "members of the old one first",
-  );
 }

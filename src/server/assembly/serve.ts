@@ -10,7 +10,7 @@ import { errorMessage, makePrivateDirectory, NodeAssembly } from "../../api/inte
 import { type ClusterMember, EtcdServer, RequestLatency, Tracing } from "../etcd/mod.ts";
 import { membershipOf, membersOf } from "../etcd/member/node_membership.ts";
 import { KV_FILE, type KvOutcome, KvStore, STORE_VERSION } from "../kv/mod.ts";
-import type { Logger, RaftError } from "../../api/raft.ts";
+import { type Logger, RaftError } from "../../api/raft.ts";
 import { SqliteNodeStorage } from "../../api/storage_sqlite.ts";
 import { GrpcTransport, type TlsOptions } from "../../api/transport_grpc.ts";
 import {
@@ -26,7 +26,7 @@ import { ElectionLog, MemberReports } from "../dashboard/member_reports.ts";
 import { dashboardRoutes } from "../dashboard/routes.ts";
 import { ServerError } from "./errors.ts";
 import { autoJoinOf } from "./identity.ts";
-import { repeatedBootstrapError, toServerError } from "./membership.ts";
+import { toServerError } from "./membership.ts";
 import { type ResolvedOptions, resolveOptions, type ServerOptions } from "./options.ts";
 import { PeerProbe } from "./peer_probe.ts";
 import { describeListeners, describeTrust, unprotectedListeners } from "./security.ts";
@@ -113,13 +113,6 @@ export async function serve(serverOptions: ServerOptions): Promise<RunningServer
     // Tools that launch etcd wait for this log message.
     void ready.then((isReady) => isReady && logger.info("ready to serve client requests"));
     void ready.then(() => opened.probe.run(stopping.signal));
-    let lostData: ServerError | undefined;
-    void opened.foreignMember.then(async (nodeId) => {
-      if (stopping.signal.aborted) return;
-      lostData = repeatedBootstrapError({ ...opened, assembly }, nodeId, options);
-      // Clients must not mistake the empty store for their data. The owner's `stop()` reports errors.
-      if (lostData !== undefined) await stop().catch(() => {});
-    });
     return {
       ready,
       clientUrls: urlsOf(bound.client, tls.client !== undefined),
@@ -127,7 +120,7 @@ export async function serve(serverOptions: ServerOptions): Promise<RunningServer
       peerUrls,
       metricsUrls: urlsOf(bound.metrics, tls.client !== undefined),
       stopped: Promise.race([
-        opened.node.stopped.then((error) => lostData ?? toServerError(error, options)),
+        opened.node.stopped.then((error) => toServerError(error, options)),
         opened.store.failed,
       ]),
       stop,
@@ -135,7 +128,8 @@ export async function serve(serverOptions: ServerOptions): Promise<RunningServer
   } catch (error) {
     await stop();
     // Prefer the node's own fatal error, such as its removal, over the failure that it caused.
-    throw toServerError(await node?.stopped, options) ?? error;
+    const fatal = await node?.stopped ?? (error instanceof RaftError ? error : undefined);
+    throw toServerError(fatal, options) ?? error;
   }
 }
 
@@ -218,8 +212,6 @@ async function openNode(
     logger,
     joinAdvice: JOIN_ADVICE,
   });
-  /** Resolves with the ID of the first caller from another cluster with the same ID. */
-  const foreignMember = new Promise<number>((resolve) => transport.onForeignMember(resolve));
   const { storage, store } = await openData(assembly, options);
   const members = options.members.map(({ nodeId, name, address, clientAddress }) => ({
     peerId: nodeId,
@@ -233,6 +225,7 @@ async function openNode(
   const node = await assembly.openNode({
     transport: tracing?.transport(transport) ?? transport,
     regions: [{ machine: store, members, join: options.join }],
+    awaitsClaims: isConfiguredForPeers(options),
     version: STORE_VERSION,
     holdVersion: options.holdVersion,
     autoJoin: options.autoJoin ? autoJoinOf(options) : undefined,
@@ -249,7 +242,13 @@ async function openNode(
   const sources = { node, store, storage, requestLatency };
   const reports = new MemberReports({ ...sources, elections });
   const probe = new PeerProbe(node, transport);
-  return { ...sources, transport, reports, tracing, foreignMember, probe };
+  return { ...sources, transport, reports, tracing, probe };
+}
+
+/** Whether the settings give this member a fixed peer address, which a running cluster may list. */
+function isConfiguredForPeers(options: ResolvedOptions): boolean {
+  return (options.initialCluster ?? options.initialAdvertisePeerUrls) !== undefined &&
+    options.peerListen.some((address) => ifBound(address) !== undefined);
 }
 
 /**

@@ -252,7 +252,7 @@ export class HostTransport implements Transport {
       return own?.identity || address === undefined ? own : transportAt?.(address) ?? own;
     };
     return this.#ask(to, receiver, timeoutMs, (other, handler) => {
-      if (this.identity !== "" && other.identity === "") handler.misdirected?.(request);
+      if (this.identity !== "" && other.identity !== this.identity) handler.misdirected?.(request);
       if (other.#options.nodeId !== to) return Promise.reject("another node has its address");
       if (this.identity !== "" && other.identity !== this.identity) return undefined;
       return handler.respond?.(this.#options.nodeId, request) ?? Promise.reject("it has no ID");

@@ -141,8 +141,15 @@ export const APPEND_CASES: Cases = {
     await scenario.expectDurable(region, { hardState: hardState(4, 7, 8) });
   },
   "facts are durable, and survive a snapshot and compaction": async (region, scenario) => {
-    expectContents(region, { facts: { lostTerm: 0, sources: [] } });
-    const facts = { lostTerm: 7, sources: [2, 3], machine: { format: "sqlite", path: "a.db" } };
+    expectContents(region, { facts: { lostTerm: 0, isSuperseded: false, marks: [], sources: [] } });
+    const marks = [{ peerId: 2, disk: 2 ** 48, term: 3, index: 9 }];
+    const facts = {
+      lostTerm: 7,
+      isSuperseded: true,
+      marks,
+      sources: [2, 3],
+      machine: { format: "sqlite", path: "a.db" },
+    };
     await region.append({ facts });
     await region.append({ snapshot: snapshotOf(9, 6, voters(1)), entries: entriesOf(10, 12, 6) });
     await region.compact(11);
@@ -150,11 +157,14 @@ export const APPEND_CASES: Cases = {
     await scenario.expectDurable(region, { facts });
   },
   "a write replaces only the given facts, and never lowers lostTerm": async (region, scenario) => {
-    await region.append({ facts: { lostTerm: 7, sources: [2, 3] } });
+    const marks = [{ peerId: 2, disk: 5, term: 3, index: 9 }];
+    const facts = { lostTerm: 7, isSuperseded: true, marks, sources: [2, 3] };
+    await region.append({ facts });
     await region.append({ facts: { lostTerm: 5 } });
-    expectContents(region, { facts: { lostTerm: 7, sources: [2, 3] } });
-    await region.append({ snapshot: snapshotOf(9, 6, voters(1)), facts: { sources: [4] } });
-    await scenario.expectDurable(region, { log: "9:6", facts: { lostTerm: 7, sources: [4] } });
+    expectContents(region, { facts });
+    const given = { isSuperseded: false, marks: [], sources: [4] };
+    await region.append({ snapshot: snapshotOf(9, 6, voters(1)), facts: given });
+    await scenario.expectDurable(region, { log: "9:6", facts: { lostTerm: 7, ...given } });
   },
   "a large term, vote and index survive": async (_, scenario) => {
     const index = 2 ** 45;

@@ -21,6 +21,7 @@ export class Recorder implements TransportHandler {
   readonly unreachableNodes: number[] = [];
   readonly goneNodes: number[] = [];
   readonly unsent: RegionMessage[] = [];
+  readonly misdirectedRequests: number[][] = [];
   /** Optional request handler. */
   respond?: (from: number, request: Uint8Array) => Promise<Uint8Array>;
   /** Optional discovery handler. */
@@ -36,6 +37,10 @@ export class Recorder implements TransportHandler {
   unreachable(nodeId: number): void {
     this.before();
     this.unreachableNodes.push(nodeId);
+  }
+
+  misdirected(request: Uint8Array): void {
+    this.misdirectedRequests.push([...request]);
   }
 
   gone(nodeId: number): void {

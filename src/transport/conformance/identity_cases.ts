@@ -36,6 +36,16 @@ export const IDENTITY_CASES: Cases = {
     await assert.rejects(echo(a, b), NoResponseError);
   },
 
+  async "a request from another cluster is rejected, but shown to the handler"(network, start) {
+    const [a, b] = [await start(1), await start(2)];
+    a.transport.identify("ours");
+    a.transport.addNode(2, network.address(b.transport));
+    await assert.rejects(echo(a, b), NoResponseError);
+    b.transport.identify("theirs");
+    await assert.rejects(echo(a, b), NoResponseError);
+    assert.deepEqual(b.recorder.misdirectedRequests, [[7], [7]]);
+  },
+
   async "a node can send only requests until it has the identity"(network, start) {
     const [a, b] = [await start(1), await start(2)];
     b.transport.identify("ours");

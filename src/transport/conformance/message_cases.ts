@@ -21,6 +21,7 @@ export const MESSAGE_CASES: Cases = {
       nodeHeartbeat({ incarnation: 7, outages: 1 }),
       proposal(100),
       { ...heartbeat(51), wallMs: 1_700_000_000_000 },
+      { ...heartbeat(52), witness: Uint8Array.of(8, 1) },
     ];
     a.transport.send(2, batch);
     await until("the batch", () => b.recorder.items.length >= batch.length);

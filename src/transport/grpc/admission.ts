@@ -91,18 +91,6 @@ export function callerRejection(
   return certificateRejection(hasNoId ? ANY_NODE : hello.fromNode, context, certificate);
 }
 
-/** Whether a trusted caller is a member of a separately bootstrapped cluster with this one's ID. */
-export function isForeignMember(
-  hello: Hello,
-  context: Context,
-  certificate: Uint8Array | undefined,
-): boolean {
-  const { options, identity } = context;
-  return identity !== "" && hello.identity !== "" && hello.identity !== identity &&
-    hello.clusterId === options.cluster &&
-    callerRejection(hello, context, certificate) === undefined;
-}
-
 /** Compares cluster identities, which distinguish separately bootstrapped clusters of one name. */
 function identityRejection(
   hello: Hello,

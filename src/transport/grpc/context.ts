@@ -52,8 +52,6 @@ export class Context {
   identity = "";
   /** The transport handler. Only set between `start` and `close`. */
   handler: TransportHandler | undefined;
-  /** Called with the node ID of each caller for which `isForeignMember` holds. */
-  onForeignMember: ((nodeId: number) => void) | undefined;
   readonly #process = randomUUID();
   readonly #waiting = new Set<Flushable>();
   #reports: ((handler: TransportHandler) => void)[] = [];

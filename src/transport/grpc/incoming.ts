@@ -9,7 +9,7 @@ import { clearTimeout } from "node:timers";
 import { GrpcStatus } from "../net/status.ts";
 import { decodeFrame, encodeReply, type Hello } from "../wire/mod.ts";
 import { NO_PROCESS } from "../processes.ts";
-import { certificateRejection, isForeignMember, rejectionOf } from "./admission.ts";
+import { certificateRejection, rejectionOf } from "./admission.ts";
 import type { Context } from "./context.ts";
 import { PeerStream } from "./peer_stream.ts";
 import { peerCertificate, type ServerStream } from "./server.ts";
@@ -118,9 +118,6 @@ class IncomingStream extends PeerStream {
     if (!this.call.writable) return;
     const { identity } = this.context;
     const certificate = this.#certificate = peerCertificate(this.call);
-    if (isForeignMember(hello, this.context, certificate)) {
-      this.context.onForeignMember?.(hello.fromNode);
-    }
     if (identity !== "" || hello.identity === "") return super.checkHello(hello);
     // Initial members finish bootstrap at slightly different times. Defer the handshake, so that a
     // faster peer need not reconnect.

@@ -234,9 +234,12 @@ function open(context: Context, call: AskCall, peer: string): AskRequest {
     if (!isDiscovery) context.slots.identify(peer, request.hello.fromNode);
     return request;
   }
-  // The certificate is checked first, so it is valid if the IDs were rejected.
-  const hasOtherIds = ["rejectedCluster", "rejectedTarget"].includes(rejected.counter);
-  if (hasOtherIds && context.identity === "") {
+  // Another cluster may use the caller's node ID for another name, so its certificate is checked as
+  // for discovery.
+  const isMisdirected = !isDiscovery &&
+    callerRejection({ ...request.hello, toNode: ANY_NODE }, context, peerCertificate(call)) ===
+      undefined;
+  if (isMisdirected) {
     // The request was meant for the former member at this address. It may be the only way for a
     // wiped replica to learn where its cluster is.
     context.callHandler((handler) => handler.misdirected?.(request.body));

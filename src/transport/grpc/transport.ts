@@ -235,14 +235,6 @@ export class GrpcTransport implements Transport {
     return this.#requestClient.request(ANY_NODE, address, request, timeoutMs);
   }
 
-  /**
-   * Sets the function that is called when a node of a separately bootstrapped cluster with the same
-   * ID connects with a valid certificate. Its connection is rejected regardless.
-   */
-  onForeignMember(listener: (nodeId: number) => void): void {
-    this.#context.onForeignMember = listener;
-  }
-
   /** Returns the age of the connection to a node in milliseconds, or undefined if there is none. */
   connectedMs(nodeId: number): number | undefined {
     return this.#links.get(nodeId)?.connectedMs;

@@ -19,7 +19,7 @@ import {
   type RegionMessage,
   withNamedSignal,
 } from "./signals.ts";
-import { lengthFieldSize, uintFieldSize } from "./sizes.ts";
+import { bytesFieldSize, lengthFieldSize, uintFieldSize } from "./sizes.ts";
 
 /** Maximum number of messages in a frame. */
 export const MESSAGES_PER_FRAME_MAX = 65_536;
@@ -56,11 +56,16 @@ const WALL_MS_BYTES = 9;
  *
  * @throws WireError `WIRE_INTEGER_RANGE` if the region ID is not an integer from 1 to 2^53-1.
  */
-export function frameItemSize(regionId: number, messageBytes: number, wallMs?: number): number {
+export function frameItemSize(
+  regionId: number,
+  messageBytes: number,
+  wallMs?: number,
+  witness?: Uint8Array,
+): number {
   if (regionId === 0) throw invalidRegion("encode", 0);
   return lengthFieldSize(
     uintFieldSize("RegionMessage.regionId", regionId) + lengthFieldSize(messageBytes) +
-      (wallMs ? WALL_MS_BYTES : 0),
+      (wallMs ? WALL_MS_BYTES : 0) + bytesFieldSize(witness),
   );
 }
 
@@ -122,7 +127,8 @@ function decodeRegionMessage(bytes: Uint8Array, messageBytesMax: number): Region
     throw new WireError("WIRE_MALFORMED", "cannot decode a RegionMessage without a message");
   }
   checkMessageBytes(message.length, messageBytesMax);
-  return withClock({ regionId, message: decodeWithSignal(message, item) }, wallMs);
+  const decoded = withClock({ regionId, message: decodeWithSignal(message, item) }, wallMs);
+  return item.witness.length === 0 ? decoded : { ...decoded, witness: item.witness };
 }
 
 function withClock(item: RegionMessage, wallMs: number | undefined): RegionMessage {

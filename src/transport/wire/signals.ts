@@ -27,6 +27,8 @@ export interface RegionMessage {
   readonly message: Message;
   /** The sender's wall clock in Unix milliseconds, if it sends one. */
   readonly wallMs?: number;
+  /** Opaque bytes by which members recognize a lost or outdated disk. Must arrive with the message. */
+  readonly witness?: Uint8Array;
 }
 
 /** The reserved region ID of node heartbeats. */
@@ -40,7 +42,7 @@ type Writable<Fields> = { -readonly [Name in keyof Fields]: Fields[Name] };
 
 /** Converts a message for encoding, and moves any signal to its named field. */
 export function withNamedSignal(
-  { regionId, message, wallMs }: RegionMessage,
+  { regionId, message, wallMs, witness }: RegionMessage,
 ): Init<pb.RegionMessage> {
   const { type, index, commit } = message;
   if (regionId === NODE_REGION_ID) {
@@ -54,7 +56,16 @@ export function withNamedSignal(
   if (noWaiters) proto.context = undefined;
   if (wakeUp) proto.reject = false;
   if (quiesceIncarnation !== 0 || writeTicks !== 0) proto.index = 0;
-  return { regionId, message: proto, wallMs, noWaiters, wakeUp, quiesceIncarnation, writeTicks };
+  return {
+    regionId,
+    message: proto,
+    wallMs,
+    witness,
+    noWaiters,
+    wakeUp,
+    quiesceIncarnation,
+    writeTicks,
+  };
 }
 
 /** Decodes a Raft message with the signals of `named`. It cannot carry a signal by itself. */

@@ -244,7 +244,8 @@ function regionReport(
     firstIndex: truncatedIndex + 1,
     lastIndex,
     lastTerm,
-    hasLostEntries: state.facts.lostTerm > 0 && lastTerm <= state.facts.lostTerm,
+    hasLostEntries: state.facts.isSuperseded ||
+      (state.facts.lostTerm > 0 && lastTerm <= state.facts.lostTerm),
     snapshotIndex: state.snapshot?.index,
     appliedIndex,
   };
