@@ -42,6 +42,7 @@ const OPTIONS = {
   transport: true,
   members: true,
   autoJoin: true,
+  awaitsClaims: true,
   signal: true,
   address: true,
   listen: true,
