@@ -34,6 +34,10 @@ export function judgeClaim(claim: Claim, own: Claimed): "unrelated" | "contested
     ? hasName || claim.nodeId === own.nodeId
     : hasName && own.isRestored;
   if (!isListed || claim.fingerprint === own.fingerprint) return "unrelated";
+  // An empty node has nothing to lose, and its cluster may lack a quorum only because it is missing.
+  if (own.fingerprint === "" && !own.isRestored) return "upheld";
+  // A restore or recovery is how the operator leaves a cluster without a quorum behind.
+  if (claim.liveVoters === 0) return "unrelated";
   // A claim cannot be verified, so any holder of a node certificate could otherwise stop a whole
   // cluster. The condition cannot hold in both directions, so two clusters never stop each other.
   return own.isAlone && claim.liveVoters > 1 ? "upheld" : "contested";
@@ -42,7 +46,7 @@ export function judgeClaim(claim: Claim, own: Claimed): "unrelated" | "contested
 /** Creates the error of a node that another cluster has claimed. */
 export function claimedError(node: string, isBootstrapped: boolean): SupersededError {
   return new SupersededError(
-    `a cluster with a live quorum lists ${node} as its member, but this data directory ` +
+    `a running cluster lists ${node} as its member, but this data directory ` +
       `${isBootstrapped ? "has started" : "would start"} another cluster: it was wiped, ` +
       "restored or recovered alone. Its data is unchanged. Move it aside and replace the " +
       "member; with autoJoin, just restart it empty. To keep this data instead, stop all members " +

@@ -194,22 +194,21 @@ export class StatusExchange {
     return region && { address: own?.address, claim: this.#claimOn(nodeId) };
   }
 
-  /** Returns a claim on a silent node, if it is a member of a region that has a quorum without it. */
+  /** Returns the strongest claim on a silent node, if a region lists it. */
   #claimOn(nodeId: number): Claim | undefined {
-    const { regions, members, bootstrap, options } = this.#deps;
-    for (const { peer } of regions.values()) {
-      if (peer.state !== "leader") continue;
+    const { regions, members, directory, bootstrap, options } = this.#deps;
+    let best: Pick<Claim, "name" | "liveVoters"> | undefined;
+    for (const { regionId, peer } of regions.values()) {
+      const leads = peer.state === "leader";
+      if ((best && !leads) || directory.peersOn(regionId, nodeId).length === 0) continue;
       const member = members.list(peer).find((it) => it.nodeId === nodeId);
       if (member === undefined) continue;
-      const liveVoters = liveQuorumSize(
-        peer.status(),
-        (id) => id !== member.peerId && peer.isAlive(id),
-      );
-      if (liveVoters === 0) continue;
-      const { cluster } = options.storage.identity;
-      const fingerprint = fingerprintOf(bootstrap.report);
-      return { cluster, fingerprint, nodeId, name: member.name ?? "", liveVoters };
+      const isAlive = (id: PeerId) => leads && id !== member.peerId && peer.isAlive(id);
+      best = { name: member.name ?? "", liveVoters: liveQuorumSize(peer.status(), isAlive) };
+      if (best.liveVoters > 1) break;
     }
+    const { cluster } = options.storage.identity;
+    return best && { ...best, cluster, nodeId, fingerprint: fingerprintOf(bootstrap.report) };
   }
 
   #otherNodes(): number[] {

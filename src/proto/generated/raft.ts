@@ -420,7 +420,7 @@ export interface MemberStatusRequest {
   readonly peerId: number;
   /** The sender's current host:port. Optional. With a region, the new address of `peer_id`, if that is the sender's peer. Without one, it lets a stranded receiver respond to an unknown sender. */
   readonly address: string;
-  /** Sent to a silent member by a leader with a live quorum. */
+  /** Sent to a silent member by a leader, or by a replica without one. */
   readonly claim?: Claim;
 }
 
@@ -434,7 +434,7 @@ export interface Claim {
   readonly nodeId: number;
   /** `flaredb.raft.v1.Claim.name`. */
   readonly name: string;
-  /** `flaredb.raft.v1.Claim.live_voters`. */
+  /** 0 unless the sender leads a live quorum. */
   readonly liveVoters: number;
 }
 

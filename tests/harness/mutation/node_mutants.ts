@@ -272,11 +272,11 @@ export const NODE_MUTANTS: readonly Mutant[] = [
       "if (initial !== undefined) return initial;",
     ],
   ]),
-  ...mutantsOf("node/peer/core_input.ts", [
+  ...mutantsOf("node/lost_state/guard.ts", [
     [
       "lets a voter without its data participate",
-      "this.#hasLog = deps.storage.lastIndex() > 0;",
-      "this.#hasLog = true;",
+      "if (storage.lastIndex() > 0) return undefined;",
+      "if (storage.lastIndex() >= 0) return undefined;",
     ],
     [
       "votes after losing its data",

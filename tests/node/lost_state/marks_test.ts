@@ -196,7 +196,7 @@ test("a wiped first member stops when it is claimed, whatever it has stored, and
     await write(cluster, 2, 1);
   }));
 
-test("a sole member that awaits claims bootstraps only if no live quorum lists it", () =>
+test("a sole member that awaits claims bootstraps only if no member lists it", () =>
   withCluster({ nodes: 1 }, async (cluster) => {
     const start = () => cluster.complete(cluster.start(1, { awaitsClaims: true }));
     const leader = await growAndLoseFirst(cluster);
@@ -204,7 +204,11 @@ test("a sole member that awaits claims bootstraps only if no live quorum lists i
     assert.equal(cluster.disk(1).bootstrapRecord, undefined);
     await cluster.crash(5 - leader);
     await cluster.ticks(11);
+    await assert.rejects(start(), { code: "DISK_LOST" }, "also without a quorum");
+    await cluster.crash(leader);
     await start();
+    await join(cluster, leader);
+    await cluster.ticks(30);
     await write(cluster, 1, 1);
   }));
 

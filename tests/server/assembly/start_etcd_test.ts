@@ -313,14 +313,8 @@ fullTest(
       await recoverCluster([inspectSurvivor(a.data)], recovered);
       rmSync(a.data, { recursive: true });
       const initialCluster = list("a");
-      for (const isJoining of [false, true]) {
-        const empty = await start("a", {
-          initialCluster,
-          initialClusterState: isJoining ? "existing" : "new",
-        });
-        assert.equal((await empty.stopped)?.code, "MEMBER_DATA_LOST");
-        await assert.rejects(fetch(`${empty.endpoints[0]}/version`));
-        await empty.stop();
+      for (let attempt = 0; attempt < 2; attempt++) {
+        await assert.rejects(start("a", { initialCluster }), { code: "MEMBER_DATA_LOST" });
       }
 
       rmSync(a.data, { recursive: true });
@@ -334,6 +328,49 @@ fullTest(
         const isRejection = (line: string) => line.includes("belongs to another cluster");
         await until("b's rejection", () => logger.warnings.some(isRejection));
         assert.equal(await valueAt(etcd, "k"), "v");
+        await etcd.stop();
+      }
+    }),
+);
+
+fullTest(
+  "a member that is restored or recovered alone stops beside a live majority, until the operator decides",
+  { timeout: 120_000 },
+  () =>
+    withMembers(async ({ start, bootstrap, list, directory }) => {
+      const [a, b, c] = await bootstrap(["a", "b", "c"]);
+      const [file, restored, first, second] = ["backup.db", "restored", "first", "second"].map((
+        name,
+      ) => join(directory, name));
+      await call(a.endpoints, async (client) => {
+        await client.put("k", "old");
+        await saveBackup(client, file);
+      });
+      await a.stop();
+      await call(b.endpoints, (client) => client.put("k", "new"));
+      const initialCluster = list("a", "b", "c");
+      const survivor = inspectSurvivor(a.data);
+      await restoreBackup({
+        file,
+        data: restored,
+        ...survivor.identity,
+        voters: [survivor.identity.id],
+      });
+      await assert.rejects(start("a", { data: restored, initialCluster }), {
+        code: "MEMBER_DATA_LOST",
+      });
+      await recoverCluster([survivor], first);
+      const error = await start("a", { data: first, initialCluster })
+        .then((etcd) => etcd.stopped.finally(etcd.stop), (error) => error);
+      assert.equal(error.code, "MEMBER_DATA_LOST");
+      assert.equal(await valueAt(c, "k"), "new");
+
+      for (const etcd of [b, c]) await etcd.stop();
+      await assert.rejects(start("a", { data: first, initialCluster }), /flaredb recover/);
+      await recoverCluster([inspectSurvivor(first)], second);
+      for (const data of [restored, second]) {
+        const etcd = await start("a", { data, initialCluster });
+        assert.equal(await valueAt(etcd, "k"), "old");
         await etcd.stop();
       }
     }),

@@ -119,7 +119,7 @@ function checkData({ locked, problems, regions, machine }: DirectoryReport["data
     const lost = regions.filter(({ hasLostEntries }) => hasLostEntries);
     const findings = lost.slice(0, REGIONS_MAX).map(({ regionId, peerId }) =>
       `Peer ${peerId} of region ${regionId} has lost acknowledged log entries and cannot vote: ` +
-      "replace it (`Node.replace`)."
+      "if it does not catch up beside the other voters, replace it (`Node.replace`)."
     );
     if (lost.length > REGIONS_MAX) findings.push(`So have ${lost.length - REGIONS_MAX} more.`);
     return findings;
@@ -131,7 +131,7 @@ function checkData({ locked, problems, regions, machine }: DirectoryReport["data
   if (region.hasLostEntries) {
     return [
       `Node ${region.peerId} has lost acknowledged log entries and cannot vote: ` +
-      "replace it (`flaredb member replace`).",
+      "if it does not catch up beside the other voters, replace it (`flaredb member replace`).",
     ];
   }
   const { peerId, members, confState } = region;

@@ -164,6 +164,18 @@ integrationTest(
     }),
 );
 
+test("a survivor that has lost entries does not count toward an intact quorum", () =>
+  withDirectory(async (root) => {
+    const intact = await makeNode(join(root, "1"), 1, [put(2, 2, "a"), put(3, 2, "b")]);
+    const data = await makeNode(join(root, "2"), 2, [put(2, 2, "a")]);
+    assert.match((await recover(intact, data)).output, /form a quorum/);
+    const storage = await SqliteNodeStorage.open({ data, cluster: CLUSTER, id: 2 });
+    await storage.region(1)!.append({ facts: { lostTerm: 2 } });
+    await storage.close();
+    const { code, output } = await recover(intact, data, "--data-dir", join(root, "new"), "--yes");
+    assert.equal(code, 0, output);
+  }));
+
 test("recover rejects a locked, corrupted or missing data directory", () =>
   withDirectory(async (root) => {
     assert.match((await recover(root)).output, /there is no storage in /);
