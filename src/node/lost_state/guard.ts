@@ -252,7 +252,11 @@ export class LostStateGuard {
     this.#merge(witness.marks);
     const own = markOf(this.#marks, id);
     if (own !== undefined && own.disk !== disk) this.#supersede(effects);
-    else if (own !== undefined && isBefore(endOf(storage), own)) this.fallBehind(own.term, effects);
+    else if (own !== undefined && isBefore(endOf(storage), own)) {
+      // The entry may have arrived again in this batch, and not have reached the storage yet.
+      const [entry] = core.logEntries(own.index, 0);
+      if (entry?.term !== own.term) this.fallBehind(own.term, effects);
+    }
     const isKnown = isFromLeader && markOf(this.#marks, message.from)?.disk === witness.disk;
     // A copy, because the bytes are a view that would retain their whole frame.
     this.#repeated = isKnown ? new Uint8Array(bytes) : undefined;

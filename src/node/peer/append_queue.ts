@@ -31,6 +31,9 @@ interface PendingAppend {
 /** Factor by which the memory of a slow write fades per tick. It halves in about 70 ticks. */
 const SLOWEST_DECAY = 0.99;
 
+/** Ticks after the last write for which marks wait for another one, which saves them a sync. */
+const MARKS_DELAY_TICKS = 3;
+
 const NO_RESPONSES: readonly Message[] = Object.freeze([]);
 
 /** The in-flight log writes of a replica. */
@@ -39,6 +42,7 @@ export class AppendQueue {
   #pending: PendingAppend[] = [];
   #nextId = 1;
   #ticks = 0;
+  #lastWriteTick = 0;
   #slowestTicks = 0;
   /** The latest `HardState` issued to the storage. */
   #issued: HardState;
@@ -81,6 +85,8 @@ export class AppendQueue {
     this.#ticks++;
     this.#slowestTicks = Math.max(this.oldestTicks, this.#slowestTicks * SLOWEST_DECAY);
     if (this.isIdle || this.#pending.length > 0) return undefined;
+    const isRecent = this.#ticks - this.#lastWriteTick < MARKS_DELAY_TICKS;
+    if (this.#deferred === undefined && isRecent) return undefined;
     return this.#start({ hardState: this.#takeHardState(undefined) }, NO_RESPONSES);
   }
 
@@ -141,6 +147,7 @@ export class AppendQueue {
     this.#marks = undefined;
     const write = marks === undefined ? given : { ...given, facts: { ...given.facts, marks } };
     const id = this.#nextId++;
+    this.#lastWriteTick = this.#ticks;
     this.#counters.appends++;
     this.#counters.appendEntries += write.entries?.length ?? 0;
     const installs = write.snapshot !== undefined;

@@ -205,9 +205,9 @@ test("a sole member that awaits claims bootstraps only if no member lists it", (
     await cluster.crash(5 - leader);
     await cluster.ticks(11);
     await assert.rejects(start(), { code: "DISK_LOST" }, "also without a quorum");
-    await cluster.crash(leader);
+    cluster.network.partition([1], [leader]);
     await start();
-    await join(cluster, leader);
+    cluster.network.heal();
     await cluster.ticks(30);
     await write(cluster, 1, 1);
   }));
@@ -271,7 +271,7 @@ async function write(cluster: ManualCluster, id: number, count: number): Promise
   while (count-- > 0) {
     ({ index } = await cluster.complete(cluster.node(id).propose(command("a"), { regionId: 1 })));
   }
-  await cluster.ticks(3);
+  await cluster.ticks(5);
   return index;
 }
 
