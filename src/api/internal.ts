@@ -8,6 +8,7 @@
 
 export * from "./internal_client.ts";
 
+export { isName } from "../base/member_name.ts";
 export { ChurnMap } from "../base/churn_map.ts";
 export {
   createPrivateFile,

@@ -8,6 +8,7 @@ import { Histogram } from "../base/histogram.ts";
 import { NO_PEER, type PeerId, type RaftError } from "../raft/mod.ts";
 import { Calls } from "./requests/calls.ts";
 import type { CheckedNodeOptions } from "./context/resolved_options.ts";
+import { AcceptedRequests } from "./common/accepted_requests.ts";
 import { inRootContext } from "./common/async_context.ts";
 import { ClusterClock, frozenTimeProblem } from "./common/cluster_clock.ts";
 import { MemberNames } from "./common/member_names.ts";
@@ -27,7 +28,7 @@ import { NodeMembers } from "./context/node_members.ts";
 import { Notifier } from "./common/notifier.ts";
 import { RegionLifecycle } from "./lifecycle/lifecycle.ts";
 import { Scheduler } from "./scheduling/scheduler.ts";
-import type { NodeOptions } from "./contract/options.ts";
+import { type NodeOptions, STOP_OPTIONS, type StopOptions } from "./contract/options.ts";
 import { disputeProblem, type Region } from "./region/region.ts";
 import { applicationEntry, type RequestTable, Router } from "./routing.ts";
 import { ClientSessions } from "./requests/client_session.ts";
@@ -88,6 +89,7 @@ export function createComponents(
     notifier: new Notifier(nodeId, names, options.observer ?? {}, counters),
     counters,
     proposalDurations: new Histogram(),
+    accepted: new AcceptedRequests(clock),
     shutdown: { hasBegun: false },
     fail,
   };
@@ -199,19 +201,21 @@ export async function startTicking(components: NodeComponents): Promise<() => vo
 }
 
 /**
- * Transfers leadership of every region this node leads, so that followers need not wait for an
- * election timeout after it stops. Leader tasks end first, so that the successor's do not overlap.
- *
- * @param handoverMs Maximum wait for each of these steps, in milliseconds. Defaults to one election timeout.
+ * Prepares a planned stop. Lets the accepted requests finish, and then transfers leadership of every
+ * region this node leads, so that followers need not wait for an election timeout. Leader tasks end
+ * before that, so that the successor's do not overlap.
  */
-export async function handOver(components: NodeComponents, handoverMs?: number): Promise<void> {
-  const { electionTick, tickMs, regions, transfers, shutdown, clock, tasks } = components;
-  const electionMs = electionTick * tickMs;
+export async function handOver(components: NodeComponents, options: StopOptions): Promise<void> {
+  const { electionTick, tickMs, regions, transfers, shutdown, clock, tasks, accepted } = components;
+  const { handoverMs = electionTick * tickMs } = options;
+  const { drainMs = handoverMs === 0 ? 0 : STOP_OPTIONS.drainMs.default } = options;
   tasks.stop();
+  const draining = accepted.drain(drainMs);
+  if (draining !== undefined) await draining;
   if (handoverMs === 0) return;
-  if (tasks.isRunning) await tasks.drain(handoverMs ?? electionMs);
+  if (tasks.isRunning) await tasks.drain(handoverMs);
   if (shutdown.hasBegun) return;
-  const deadline = clock.now() + (handoverMs ?? electionMs);
+  const deadline = clock.now() + handoverMs;
   await Promise.allSettled([...regions.values()].map(({ regionId, peer, inbox }) => {
     const to = peer.successor;
     if (to === NO_PEER) return undefined;
@@ -289,6 +293,7 @@ export async function stopComponents(
     rejectEnded(region.stop(error, now));
     region.feed.stop(error && new StoppedError(false, { cause: error }));
   }
+  components.accepted.stop(error);
   components.bootstrap.stop(error);
   components.transfers.stop(error);
   components.forwarding.retries.settle();

@@ -116,9 +116,10 @@ export class EventLoop {
 
   /** Queues an outgoing message, or drops it if the recipient's node is unknown. */
   #post(region: Region, message: WitnessedMessage, wallMs: number): void {
-    const { nodeId, directory, counters, notifier } = this.#deps;
+    const { nodeId, directory, members, counters, notifier } = this.#deps;
     const { regionId } = region;
-    const to = directory.routeTo(regionId, message.to);
+    const to = directory.routeTo(regionId, message.to) ||
+      members.routeToAdded(region.peer, message.to);
     if (to !== 0 && to !== nodeId) {
       const { witness } = message;
       const item = witness === undefined

@@ -14,7 +14,13 @@
 import type { Histogram } from "../base/histogram.ts";
 import { checkOptionNames } from "../base/option_names.ts";
 import { PeerRequest } from "../proto/generated/raft.ts";
-import { checkInteger, type PeerId, type RaftError, type RaftLogEntry } from "../raft/mod.ts";
+import {
+  applyOptionTable,
+  checkInteger,
+  type PeerId,
+  type RaftError,
+  type RaftLogEntry,
+} from "../raft/mod.ts";
 import type { MemberRecord, Rebuild } from "../base/members.ts";
 import {
   type CheckedNodeOptions,
@@ -94,11 +100,13 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
   readonly stopped: Promise<RaftError | undefined>;
 
   readonly #components: NodeComponents;
+  readonly #accept: NodeComponents["accepted"]["run"];
   #stopTicks: () => void = () => {};
   #reportStopped: (error: RaftError | undefined) => void = () => {};
 
   private constructor(components: NodeComponents) {
     this.#components = components;
+    this.#accept = components.accepted.run;
     this.nodeId = components.checked.nodeId;
     this.stopped = new Promise((resolve) => this.#reportStopped = resolve);
   }
@@ -197,8 +205,9 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
       return Promise.reject(error);
     }
     const { calls, sessions } = this.#components;
-    if (options.session === undefined) return calls.propose(command, options);
-    return sessions.propose(command, options, options.session);
+    const { session } = options;
+    if (session === undefined) return this.#accept(() => calls.propose(command, options));
+    return this.#accept(() => sessions.propose(command, options, session));
   }
 
   /**
@@ -214,7 +223,7 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
     } catch (error) {
       return Promise.reject(error);
     }
-    return this.#components.calls.read(options);
+    return this.#accept(() => this.#components.calls.read(options));
   }
 
   /**
@@ -312,7 +321,9 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
    */
   async openSession(options: SessionOptions = {}): Promise<ClientSession<Command, Result>> {
     checkOptionNames(options, SESSION_OPTIONS);
-    return await this.#components.sessions.open(options);
+    return await this.#accept(() =>
+      this.#components.sessions.open<Command, Result>(options, this.#accept)
+    );
   }
 
   /**
@@ -323,7 +334,7 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
    */
   async openSessionId(options: SessionIdOptions = {}): Promise<string> {
     checkOptionNames(options, SESSION_ID_OPTIONS);
-    return await this.#components.sessions.openId(options);
+    return await this.#accept(() => this.#components.sessions.openId(options));
   }
 
   /**
@@ -333,7 +344,7 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
    */
   async closeSessionId(id: string, options: SessionEndOptions = {}): Promise<void> {
     checkOptionNames(options, SESSION_END_OPTIONS);
-    await this.#components.sessions.closeId(id, options);
+    await this.#accept(() => this.#components.sessions.closeId(id, options));
   }
 
   /**
@@ -348,7 +359,7 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
 
   /** @internal Returns what a client inside this process needs to know of a replica. */
   localReplica(regionId?: number): LocalReplica {
-    return localReplicaOf(this.#components, this.#components.calls, regionId);
+    return localReplicaOf(this.#components, regionId);
   }
 
   /** @internal Seconds from each local proposal until this member applied it. */
@@ -410,8 +421,10 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
    */
   async addLearner(member: NewMember, options: RequestOptions = {}): Promise<MemberChangeResult> {
     checkOptionNames(options, REQUEST_OPTIONS);
-    const change = { kind: "add-learner", member: this.#recordOf(member, options) } as const;
-    return await this.#components.calls.changeMembers(change, options);
+    return await this.#accept(async () => {
+      const change = { kind: "add-learner", member: this.#recordOf(member, options) } as const;
+      return await this.#components.calls.changeMembers(change, options);
+    });
   }
 
   /**
@@ -420,17 +433,19 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
    *
    * @throws MembershipError `NOT_CAUGHT_UP` if the learner does not respond, or lacks more than
    * 1,024 committed entries and does not receive them within an election timeout, or
-   * `QUORUM_AT_RISK` if a voter does not respond. See `addLearner` for other errors.
+   * `QUORUM_AT_RISK` if no majority of the new voters responds. See `addLearner` for other errors.
    */
   async promote(
     member: PeerId | string,
     options: RequestOptions = {},
   ): Promise<MemberChangeResult> {
     checkOptionNames(options, REQUEST_OPTIONS);
-    const peerId = typeof member === "string"
-      ? (await this.#named(member, options)).at(-1)!
-      : member;
-    return await this.#components.calls.changeMembers({ kind: "promote", peerId }, options);
+    return await this.#accept(async () => {
+      const peerId = typeof member === "string"
+        ? (await this.#named(member, options)).at(-1)!
+        : member;
+      return await this.#components.calls.changeMembers({ kind: "promote", peerId }, options);
+    });
   }
 
   /**
@@ -443,14 +458,16 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
     options: RequestOptions = {},
   ): Promise<MemberChangeResult> {
     checkOptionNames(options, REQUEST_OPTIONS);
-    const { calls, members } = this.#components;
-    const { address, clientAddress, name } = member;
-    const { peerId = name ? (await this.#named(name, options)).at(-1)! : undefined! } = member;
-    checkInteger("peerId", peerId, 1);
-    checkMemberAddresses("", member, this.#components.options.localOnly);
-    const nodeId = members.nodeOf(calls.region(options.regionId).peer, peerId) || peerId;
-    const record = { peerId, nodeId, address, clientAddress, name };
-    return await calls.changeMembers({ kind: "update", member: record }, options);
+    return await this.#accept(async () => {
+      const { calls, members } = this.#components;
+      const { address, clientAddress, name } = member;
+      const { peerId = name ? (await this.#named(name, options)).at(-1)! : undefined! } = member;
+      checkInteger("peerId", peerId, 1);
+      checkMemberAddresses("", member, this.#components.options.localOnly);
+      const nodeId = members.nodeOf(calls.region(options.regionId).peer, peerId) || peerId;
+      const record = { peerId, nodeId, address, clientAddress, name };
+      return await calls.changeMembers({ kind: "update", member: record }, options);
+    });
   }
 
   /**
@@ -463,9 +480,11 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
    */
   async remove(member: PeerId | string, options: RemovalOptions = {}): Promise<MemberChangeResult> {
     checkOptionNames(options, REMOVAL_OPTIONS);
-    const { force = false } = options;
-    const peerId = typeof member === "string" ? (await this.#named(member, options))[0] : member;
-    return await this.#components.calls.changeMembers({ kind: "remove", peerId, force }, options);
+    return await this.#accept(async () => {
+      const { force = false } = options;
+      const peerId = typeof member === "string" ? (await this.#named(member, options))[0] : member;
+      return await this.#components.calls.changeMembers({ kind: "remove", peerId, force }, options);
+    });
   }
 
   /**
@@ -482,18 +501,24 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
     options: RequestOptions = {},
   ): Promise<MemberChangeResult> {
     checkOptionNames(options, REQUEST_OPTIONS);
-    const replaces = typeof voter === "string" ? (await this.#named(voter, options))[0] : voter;
-    checkInteger("peerId", replaces, 1);
-    const { calls, members, forwarding } = this.#components;
-    const { peer } = calls.region(options.regionId);
-    const {
-      peerId = members.list(peer).find((member) =>
-        !member.voter && by.name !== undefined && member.name === by.name
-      )?.peerId,
-    } = by;
-    const nodeId = by.nodeId ?? (members.nodeOf(peer, peerId ?? 0) || peerId);
-    const member = this.#recordOf({ ...by, peerId, nodeId, replaces }, options);
-    return await calls.atLeader("replacement", options, (call) => forwarding.replace(call, member));
+    return await this.#accept(async () => {
+      const replaces = typeof voter === "string" ? (await this.#named(voter, options))[0] : voter;
+      checkInteger("peerId", replaces, 1);
+      const { calls, members, forwarding } = this.#components;
+      const { peer } = calls.region(options.regionId);
+      const {
+        peerId = members.list(peer).find((member) =>
+          !member.voter && by.name !== undefined && member.name === by.name
+        )?.peerId,
+      } = by;
+      const nodeId = by.nodeId ?? (members.nodeOf(peer, peerId ?? 0) || peerId);
+      const member = this.#recordOf({ ...by, peerId, nodeId, replaces }, options);
+      return await calls.atLeader(
+        "replacement",
+        options,
+        (call) => forwarding.replace(call, member),
+      );
+    });
   }
 
   /**
@@ -505,7 +530,9 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
    */
   async transferLeader(to: PeerId | string, options: RequestOptions = {}): Promise<void> {
     checkOptionNames(options, REQUEST_OPTIONS);
-    await this.#components.calls.transferLeader(this.#idOf("to", to, options), options);
+    await this.#accept(() =>
+      this.#components.calls.transferLeader(this.#idOf("to", to, options), options)
+    );
   }
 
   /**
@@ -517,7 +544,7 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
    */
   async checkReplicas(options: RequestOptions = {}): Promise<ReplicaCheck> {
     checkOptionNames(options, REQUEST_OPTIONS);
-    return await this.#components.divergence.check(options);
+    return await this.#accept(() => this.#components.divergence.check(options));
   }
 
   /**
@@ -532,9 +559,13 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
    */
   async rebuild(member: PeerId | string, options: RebuildOptions = {}): Promise<Rebuild> {
     checkOptionNames(options, REBUILD_OPTIONS);
-    const peerId = this.#idOf("peerId", member, options);
-    const source = options.source === undefined ? 0 : this.#idOf("source", options.source, options);
-    return await this.#components.divergence.rebuild(peerId, source, options);
+    return await this.#accept(async () => {
+      const peerId = this.#idOf("peerId", member, options);
+      const source = options.source === undefined
+        ? 0
+        : this.#idOf("source", options.source, options);
+      return await this.#components.divergence.rebuild(peerId, source, options);
+    });
   }
 
   /**
@@ -574,7 +605,7 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
    */
   async createRegion(options: CreateRegionOptions): Promise<void> {
     checkOptionNames(options, CREATE_REGION_OPTIONS);
-    await this.#components.lifecycle.create(options);
+    await this.#accept(() => this.#components.lifecycle.create(options));
   }
 
   /**
@@ -587,7 +618,7 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
    * repeating the call deletes its data.
    */
   destroyRegion(regionId: number): Promise<void> {
-    return this.#components.lifecycle.destroy(regionId);
+    return this.#accept(() => this.#components.lifecycle.destroy(regionId));
   }
 
   /** Returns the IDs of the regions that this node hosts, in ascending order. */
@@ -659,14 +690,18 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
   }
 
   /**
-   * Stops the node. A leader first aborts its leader tasks and tries to transfer leadership. Pending
-   * requests are then rejected and the transport is closed. In-flight writes and applies finish
+   * Stops the node. New requests fail at once with a `StoppedError` without effect, and leader tasks
+   * are aborted. Accepted requests have `drainMs` to finish; the streams of `changes` and `backup`
+   * are not awaited. A leader then tries to transfer leadership.
+   *
+   * Remaining requests are rejected and the transport is closed. In-flight writes and applies finish
    * before the state machines and storage are closed, as do leader tasks that end within
-   * `requestTimeoutMs`. Idempotent.
+   * `requestTimeoutMs`. Idempotent; of several calls, the earliest deadline applies.
    */
   async stop(options: StopOptions = {}): Promise<void> {
     checkOptionNames(options, STOP_OPTIONS);
-    if (!this.#components.shutdown.hasBegun) await handOver(this.#components, options.handoverMs);
+    applyOptionTable(options, STOP_OPTIONS);
+    if (!this.#components.shutdown.hasBegun) await handOver(this.#components, options);
     await this.#shutDown(undefined);
   }
 

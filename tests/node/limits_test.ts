@@ -7,7 +7,7 @@ import { createMessage } from "../../src/raft/mod.ts";
 import { MemoryNodeStorage } from "../../src/storage/mod.ts";
 import type { TransportHandler } from "../../src/transport/contract.ts";
 import { MemoryNetwork } from "../../src/transport/mod.ts";
-import { bootstrappedBy } from "../harness/manual_cluster.ts";
+import { bootstrappedBy, ManualCluster } from "../harness/manual_cluster.ts";
 import { ListMachine } from "../harness/list_machine.ts";
 import { integrationTest } from "../harness/tiers.ts";
 
@@ -64,4 +64,9 @@ test("an in-memory snapshot has no size limit, which would stop log compaction",
   const part = new Uint8Array(1 << 20);
   for (let count = 0; count < 65; count++) await writer.write(part);
   assert.equal((await writer.seal()).bytes, 65 << 20);
+});
+
+test("appendBytesMax must stay below the transport's message limit", async () => {
+  const node = { limits: { appendBytesMax: 16 * 1024 * 1024 + 1 } };
+  await assert.rejects(ManualCluster.open({ node }), /limits.appendBytesMax/);
 });

@@ -65,6 +65,13 @@ export interface RestoreOptions {
   readonly toIndex?: number | undefined;
   /** Replays the commands up to and including this time, in Unix milliseconds, instead. */
   readonly toTimeMs?: number | undefined;
+  /**
+   * Names of members that were removed after the backup. Unless they are listed here, or the log of
+   * `replayFrom` records their removal, `autoJoin` admits them again. Must be equal on all members.
+   *
+   * @default none
+   */
+  readonly removedNames?: readonly string[] | undefined;
   /** Cancels the restore, which then rejects with the signal's reason. */
   readonly signal?: AbortSignal;
 }
@@ -104,14 +111,16 @@ export const RESTORE_OPTIONS: OptionNames<RestoreOptions> = {
   replayFrom: true,
   toIndex: true,
   toTimeMs: true,
+  removedNames: true,
   signal: true,
 };
 
 /**
  * Creates the data directory of one member. Call it for every voter with the same file, voters
  * and replay target. The cluster keeps its name, but gets a new identity, so old
- * members cannot connect to it. Membership is reset, removed names stay barred, and client sessions
- * expire. A failed restore leaves nothing behind.
+ * members cannot connect to it. Membership is reset, and client sessions expire. Names that were
+ * removed before the backup stay barred; for later ones, see `removedNames`.
+ * A failed restore leaves nothing behind.
  *
  * A backup is loaded into its state machine when the node first starts.
  *
@@ -134,6 +143,7 @@ export async function restoreWith(
   const { file, signal } = options;
   signal?.throwIfAborted();
   const { nodeId, voters, members } = membershipOf(options);
+  const barred = barredNames(options, members);
   const backup = importer === undefined ? await openBackup(file, signal) : undefined;
   const clusterId = options.cluster ?? backup?.clusterId;
   if (clusterId === undefined) throw new ConfigError("cluster is required for an etcd snapshot");
@@ -147,10 +157,12 @@ export async function restoreWith(
     // Members that were restored differently, or with different quorums, reject each other.
     const origin = originOf({ sha256 }) + (replay?.origin ?? "") +
       (command ? ` with ${command.description}` : "") +
+      (barred.length > 0 ? ` without ${barred.join(", ")}` : "") +
       ` for ${voters.map((id, at) => isName(options.id) ? members![at].name : id).join(", ")}`;
     const seed: Seed = {
       ...backup ?? { regionId: 1, index: IMPORT_INDEX, hasSessions: false },
       ...replay,
+      removedNames: [...new Set([...(replay ?? backup)?.removedNames ?? [], ...barred])].sort(),
       machine,
       origin,
       voters,
@@ -170,6 +182,17 @@ export async function restoreWith(
       await storage.close();
     }
   });
+}
+
+/** Validates `removedNames`, and returns them sorted. */
+function barredNames({ removedNames = [] }: RestoreOptions, voters: Seed["members"]): string[] {
+  const isValid = (name: string) => isName(name) && !voters?.some((voter) => voter.name === name);
+  if (Array.isArray(removedNames) && removedNames.every(isValid)) {
+    return [...new Set(removedNames)].sort();
+  }
+  throw new ConfigError(
+    `removedNames must list names of members that are not restored: current value is ${removedNames}`,
+  );
 }
 
 /** Returns the node IDs of the voters. As in `open`, names are numbered in their order. */

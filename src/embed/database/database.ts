@@ -6,7 +6,7 @@
 
 import { AsyncLocalStorage } from "node:async_hooks";
 import { checkOptionNames } from "../../base/option_names.ts";
-import { type Node, throwIfCancelled } from "../../node/mod.ts";
+import { type Node, type StopOptions, throwIfCancelled } from "../../node/mod.ts";
 import { applyOptionTable, checkInteger, ConfigError, type OptionTable } from "../../raft/mod.ts";
 import {
   APPLIED_MIGRATIONS_SQL,
@@ -116,7 +116,7 @@ export class Database implements SqlClient, AsyncDisposable {
     if (statement.kind === "savepoint") {
       throw new SqlError("SQLITE_MISUSE", "a savepoint needs a transaction: use db.transaction()");
     }
-    return resultOf((await this.#execute([statement]))[0]);
+    return resultOf((await this.#accept(() => this.#execute([statement])))[0]);
   }
 
   /** Runs one statement, and returns its rows. */
@@ -145,7 +145,7 @@ export class Database implements SqlClient, AsyncDisposable {
    */
   async batch(statements: readonly (string | SqlStatement)[]): Promise<SqlResult[]> {
     const bound = bindAll(statements);
-    const outcomes = await this.#execute(bound);
+    const outcomes = await this.#accept(() => this.#execute(bound));
     return bound.map((_, at) => resultOf(outcomes[at]));
   }
 
@@ -170,7 +170,7 @@ export class Database implements SqlClient, AsyncDisposable {
     const call = this.#call("transaction");
     const retried = call.options.retry === false ? RETRIED.getStore() : undefined;
     const history = retried ?? new History(host.clock.now());
-    return await runTransaction({ host, scheduler, call, history }, run);
+    return await this.#accept(() => runTransaction({ host, scheduler, call, history }, run));
   }
 
   /**
@@ -179,15 +179,23 @@ export class Database implements SqlClient, AsyncDisposable {
    * transaction and no other write, because all of it is repeated.
    */
   async retry<Value>(run: () => Promise<Value>): Promise<Value> {
+    return await this.#accept(() => this.#retry(run));
+  }
+
+  async #retry<Value>(run: () => Promise<Value>): Promise<Value> {
     const { clock } = this.#member.host;
     const { deadline, options } = this.#call("transaction");
     const history = new History(clock.now());
+    const { retries } = this.#member;
     for (;;) {
+      retries.add(history);
       try {
         return await RETRIED.run(history, run);
       } catch (error) {
         if (!isConflict(error) || clock.now() >= deadline) throw error;
         throwIfCancelled("transaction", options.signal);
+      } finally {
+        retries.delete(history);
       }
     }
   }
@@ -207,7 +215,8 @@ export class Database implements SqlClient, AsyncDisposable {
    * @throws ConfigError if the list is malformed or repeats a name.
    */
   async migrate(migrations: readonly (string | Migration)[]): Promise<string[]> {
-    return await warnWhileWaiting(this.#member.host, this.#migrate(namedMigrations(migrations)));
+    const named = namedMigrations(migrations);
+    return await this.#accept(() => warnWhileWaiting(this.#member.host, this.#migrate(named)));
   }
 
   async #migrate(named: readonly Migration[]): Promise<string[]> {
@@ -251,14 +260,24 @@ export class Database implements SqlClient, AsyncDisposable {
     return iterator;
   }
 
-  /** Stops the member's node, with all of its regions. See `Node.stop`. */
-  async close(): Promise<void> {
-    await this.node.stop();
+  /**
+   * Stops the member's node, with all of its regions. Running statements and transactions have
+   * `drainMs` to finish, and new ones fail with a `StoppedError` without effect. See `Node.stop`.
+   */
+  async close(options: StopOptions = {}): Promise<void> {
+    await this.node.stop(options);
   }
 
   /** Calls `close`. */
   async [Symbol.asyncDispose](): Promise<void> {
     await this.close();
+  }
+
+  /** Runs a call for which `close` waits. Calls inside a running `retry` were accepted with it. */
+  #accept<Value>(call: () => Promise<Value>): Promise<Value> {
+    const { host, retries } = this.#member;
+    const history = RETRIED.getStore();
+    return history !== undefined && retries.has(history) ? call() : host.accept(call);
   }
 
   #call(operation: string, defaultMs = OPTIONS.timeoutMs.default): Call {

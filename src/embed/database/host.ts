@@ -38,7 +38,7 @@ export function requestOptions({ clock }: Host, { options: { signal }, deadline 
 /** Waits until the member's copy is as recent as the call's `consistency` requires. */
 export function readBarrier(host: Host, call: Call): Promise<unknown> | void {
   if (call.options.consistency === "local") return host.checkServing();
-  return host.node.read({ regionId: host.regionId, ...requestOptions(host, call) });
+  return host.steps.read(requestOptions(host, call));
 }
 
 /** Resolves after `delayMs`. With 0, resolves in the next iteration of the event loop. */

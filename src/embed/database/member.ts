@@ -11,6 +11,7 @@ import {
   type MachineObserver,
   type Verdict,
 } from "../sqlite_machine/mod.ts";
+import type { History } from "./attempt.ts";
 import type { Host } from "./host.ts";
 import { Proposer } from "./proposer.ts";
 import { Scheduler } from "./scheduler.ts";
@@ -22,6 +23,8 @@ export class Member implements MachineObserver {
   readonly proposer: Proposer;
   readonly turns: Turns;
   readonly scheduler: Scheduler;
+  /** The histories of the running calls of `Database.retry`. */
+  readonly retries: Set<History> = new Set();
 
   constructor(host: Host) {
     this.host = host;

@@ -6,10 +6,11 @@
 
 import { join } from "node:path";
 import { checkOptionNames } from "../../base/option_names.ts";
+import { failureOf } from "../../base/sqlite.ts";
 import { SHARED_OPTIONS } from "../../node/contract/options.ts";
 import { ConfigError, type OptionTable } from "../../raft/mod.ts";
 import { MemoryNetwork } from "../../transport/mod.ts";
-import { open, type OpenNodeOptions, StoredIdentity } from "../open/mod.ts";
+import { open, type OpenNodeOptions, PredecessorWait, StoredIdentity } from "../open/mod.ts";
 import { IS_STANDALONE, SqliteMachine, type SqliteMachineOptions } from "../sqlite_machine/mod.ts";
 import { Database } from "./database.ts";
 
@@ -43,6 +44,7 @@ const OPTIONS = {
   members: true,
   autoJoin: true,
   awaitsClaims: true,
+  lockTimeoutMs: true,
   signal: true,
   address: true,
   listen: true,
@@ -97,18 +99,22 @@ export async function openDatabase(options: OpenDatabaseOptions): Promise<Databa
   }
   const { doubleQuotedStrings, compatibleBuilds, ...given } = options;
   const nodeOptions = given.members === undefined ? standalone(given) : member(given);
-  if (given.storage === undefined) await checkDirectory(options.data, nodeOptions);
-  const path = join(options.data, FILE_NAME);
+  const wait = new PredecessorWait(options);
+  const machine = await wait.retry(async () => {
+    if (given.storage === undefined) await checkDirectory(options.data, nodeOptions);
+    return new SqliteMachine({
+      path: join(options.data, FILE_NAME),
+      doubleQuotedStrings,
+      compatibleBuilds,
+      ...given.members === undefined && { [IS_STANDALONE]: true },
+    });
+  }, ({ cause }) => cause instanceof Error && failureOf(cause) === "locked");
   const commandBytesMax = options.limits?.commandBytesMax ?? COMMAND_BYTES_DEFAULT;
   const node = await open({
     ...nodeOptions,
     limits: { ...options.limits, commandBytesMax },
-    machine: new SqliteMachine({
-      path,
-      doubleQuotedStrings,
-      compatibleBuilds,
-      ...given.members === undefined && { [IS_STANDALONE]: true },
-    }),
+    lockTimeoutMs: wait.remainingMs,
+    machine,
   });
   return Database.of(node);
 }

@@ -73,9 +73,8 @@ export class Proposer {
 
   /** Sends an entry without statements, which is harmless to lose. Returns whether it was applied. */
   announce(fields: { turn?: TurnNotice }): Promise<boolean> {
-    const { node, regionId } = this.#host;
     const entry = this.#complete({ id: "", kind: "batch", statements: [], ...fields }, {});
-    return node.propose(entry, { regionId, timeoutMs: ATTEMPT_MS }).then(() => true, () => false);
+    return this.#host.steps.propose(entry, { timeoutMs: ATTEMPT_MS }).then(() => true, () => false);
   }
 
   /** Keeps the verdict of an entry that this member proposed. */
@@ -141,9 +140,8 @@ export class Proposer {
 
   /** Makes one attempt to open the session. */
   async #open(): Promise<void> {
-    const { node, regionId } = this.#host;
     try {
-      this.#session = await node.openSession({ regionId, timeoutMs: ATTEMPT_MS });
+      this.#session = await this.#host.steps.openSession({ timeoutMs: ATTEMPT_MS });
       this.#closeWhenIdle();
     } catch (error) {
       if (error instanceof TimedOutError) return;

@@ -19,3 +19,4 @@ export type { CommandOf, NodeOf, ResultOf } from "./node_of.ts";
 export { NodeAssembly } from "./assembly.ts";
 export { StoredIdentity } from "./stored_identity.ts";
 export type { StorageProvider, TransportSettings } from "./providers.ts";
+export { PredecessorWait } from "./predecessor.ts";

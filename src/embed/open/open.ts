@@ -21,6 +21,7 @@ import type {
 } from "../../node/mod.ts";
 import { checkInteger, ConfigError, mapLogger, type OptionTable } from "../../raft/mod.ts";
 import { endpointsOf, isLocal } from "../../base/address.ts";
+import type { NodeStorage } from "../../storage/mod.ts";
 import type { Transport } from "../../transport/contract.ts";
 import { GrpcTransport, type TlsOptions } from "../../transport/grpc/mod.ts";
 import { namedReplica } from "./names.ts";
@@ -34,6 +35,7 @@ import {
   type TransportFactory,
   type TransportSettings,
 } from "./providers.ts";
+import { PredecessorWait } from "./predecessor.ts";
 import { StoredIdentity } from "./stored_identity.ts";
 
 /**
@@ -103,7 +105,13 @@ export interface OpenNodeOptions extends
    * @default true, unless the member's port is 0 or `clock` is set
    */
   readonly awaitsClaims?: boolean | undefined;
-  /** Interrupts `open` while a named node without data waits for its ID. */
+  /**
+   * Milliseconds to wait for another process to release the storage, or `Infinity`. For process
+   * managers that start the new process before they stop the old one. See `docs/library/restarts.md`.
+   * @default 0
+   */
+  readonly lockTimeoutMs?: number | undefined;
+  /** Interrupts `open` while it waits for the storage's lock, or for a named node's ID. */
   readonly signal?: AbortSignal | undefined;
   /**
    * Peer address (`host:port`) to advertise to other nodes.
@@ -173,8 +181,13 @@ export type Encodes<Command, Result> = {
 /** Options for `open` with a state machine that persists its own state. */
 export interface OpenDurableOptions<Command = Uint8Array, Result = unknown>
   extends OpenNodeOptions {
-  /** The state machine to replicate. */
-  readonly machine: DurableStateMachine<Command, Result>;
+  /**
+   * The state machine to replicate, or a function that opens it once the storage is locked. With
+   * `lockTimeoutMs`, use the function: until then, the previous process still changes the state.
+   */
+  readonly machine:
+    | DurableStateMachine<Command, Result>
+    | (() => DurableStateMachine<Command, Result> | Promise<DurableStateMachine<Command, Result>>);
 }
 
 /** The option names of `open`. */
@@ -186,6 +199,7 @@ export const OPEN_OPTIONS = {
   members: true,
   autoJoin: true,
   awaitsClaims: true,
+  lockTimeoutMs: true,
   signal: true,
   address: true,
   listen: true,
@@ -201,7 +215,6 @@ export const OPEN_OPTIONS = {
 const {
   initialNodes: _initialNodes,
   autoJoin: _autoJoin,
-  signal: _signal,
   ...COMMON_OPTIONS
 } = OPEN_OPTIONS;
 const MULTI_REGION_OPTIONS = {
@@ -259,19 +272,30 @@ export function open<Command = Uint8Array, Result = unknown>(
   options: OpenDurableOptions<Command, Result>,
 ): Promise<Node<Command, Result>>;
 export async function open(options: AnyOpenOptions): Promise<Node> {
-  const { machine, commands, results } = options;
+  const { machine: given, commands, results } = options;
   const prepared = await prepareNode(options, OPEN_OPTIONS).catch(async (error) => {
     // The caller has handed the machine over and will not close it. `Node.open` does so from here on.
-    await Promise.allSettled([Promise.resolve().then(() => machine.close?.())]);
+    if (typeof given !== "function") {
+      await Promise.allSettled([Promise.resolve().then(() => given.close?.())]);
+    }
     throw error;
   });
-  const { members, join } = prepared;
+  const { members, join, transport, storage } = prepared;
+  let machine: RegionOptions["machine"];
+  try {
+    machine = typeof given === "function" ? await given() : given;
+  } catch (error) {
+    await Promise.allSettled([transport.close(), storage.close()]);
+    throw error;
+  }
   return await startNode(prepared, { regions: [{ machine, commands, results, members, join }] });
 }
 
 /** The options of either overload of `open`. */
 type AnyOpenOptions = OpenNodeOptions & Pick<RegionOptions, "commands" | "results"> & {
-  readonly machine: RegionOptions["machine"];
+  readonly machine:
+    | RegionOptions["machine"]
+    | (() => RegionOptions["machine"] | Promise<RegionOptions["machine"]>);
 };
 
 /**
@@ -284,7 +308,7 @@ export interface OpenMultiRegionOptions<
   Result = unknown,
   Machine = StateMachine<Command, Result>,
 > extends
-  Omit<OpenNodeOptions, "initialNodes" | "id" | "autoJoin" | "signal">,
+  Omit<OpenNodeOptions, "initialNodes" | "id" | "autoJoin">,
   Pick<OpenOptions<Command, Result>, "commands" | "results">,
   Pick<ReplicaFactory, "destroy"> {
   /** Node ID: a positive integer that no other node of the cluster has ever used. */
@@ -362,6 +386,7 @@ export async function openMultiRegion(
 interface PreparedNode {
   readonly options: OpenNodeOptions;
   readonly assembly: NodeAssembly;
+  readonly storage: NodeStorage;
   readonly transport: Transport;
   readonly monitoring: Monitoring;
   readonly members: readonly Member[];
@@ -405,6 +430,7 @@ async function prepareNode(given: OpenNodeOptions, names: object): Promise<Prepa
   checkStorageOptions(options, replica !== undefined);
   const { transport: createTransport = (settings) => new GrpcTransport(settings) } = options;
   checkTransportFactory(createTransport);
+  const wait = new PredecessorWait(options);
   const monitoring = new Monitoring(options);
   const settingsOf = (
     { nodeId: id, members }: Placement,
@@ -417,11 +443,14 @@ async function prepareNode(given: OpenNodeOptions, names: object): Promise<Prepa
     insecure: tls === undefined,
     logger,
   });
-  const placement = numbered ?? await (await StoredIdentity.read(options)).place(
-    replica!,
-    { ...options, hasTls: tls !== undefined },
-    (placeholder) => createTransport({ ...settingsOf(placeholder), logger: undefined }),
-  );
+  const place = async () =>
+    await (await StoredIdentity.read(options)).place(
+      replica!,
+      { ...options, hasTls: tls !== undefined },
+      (placeholder) => createTransport({ ...settingsOf(placeholder), logger: undefined }),
+    );
+  // A predecessor that is still waiting for its ID holds the peer port, but no lock.
+  const placement = numbered ?? await wait.retry(place, ({ code }) => code === "LISTEN_FAILED");
   const { nodeId: id, join } = placement;
   const members = placement.members.map((member) =>
     admin && member.nodeId === id ? { ...member, clientAddress: admin.address } : member
@@ -437,14 +466,24 @@ async function prepareNode(given: OpenNodeOptions, names: object): Promise<Prepa
   });
   const transport = await createTransport(settingsOf(placement, assembly.names));
   if (options.autoJoin) await requireDiscovery(transport);
+  const autoJoin = options.autoJoin ? replica : undefined;
   try {
-    await assembly.openStorage();
+    const storage = await wait.retry(() => assembly.openStorage());
+    return {
+      options,
+      assembly,
+      storage,
+      transport,
+      monitoring,
+      members,
+      join,
+      autoJoin,
+      localOnly,
+    };
   } catch (error) {
     await Promise.allSettled([transport.close()]);
     throw error;
   }
-  const autoJoin = options.autoJoin ? replica : undefined;
-  return { options, assembly, transport, monitoring, members, join, autoJoin, localOnly };
 }
 
 /** Opens the node, which then owns the state machines of `hosted`, and starts its monitoring. */

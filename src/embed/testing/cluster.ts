@@ -233,8 +233,8 @@ export class TestCluster<Machine extends TestMachine> implements AsyncDisposable
    * Stops a member and keeps its data. Unlike `Node.stop`, it transfers leadership only if
    * `handoverMs` is set, so the others see a crash. Writes in flight still reach the disk.
    */
-  async stop(id: number, { handoverMs = 0 }: StopOptions = {}): Promise<void> {
-    await this.#known(id).node.stop({ handoverMs });
+  async stop(id: number, { handoverMs = 0, ...options }: StopOptions = {}): Promise<void> {
+    await this.#known(id).node.stop({ ...options, handoverMs });
   }
 
   /**

@@ -8,6 +8,7 @@ import type { Histogram } from "../../base/histogram.ts";
 import type { PeerId, RaftError } from "../../raft/mod.ts";
 import type { ApplyMarkers } from "../../storage/contract.ts";
 import type { Transport } from "../../transport/contract.ts";
+import type { AcceptedRequests } from "../common/accepted_requests.ts";
 import type { ClusterClock } from "../common/cluster_clock.ts";
 import type { Describe, MemberNames } from "../common/member_names.ts";
 import type { PeerDirectory } from "../common/peer_directory.ts";
@@ -47,6 +48,7 @@ export interface NodeContext extends Omit<CheckedNodeOptions, "regions"> {
   readonly counters: NodeCounters;
   /** Seconds from a local proposal until its entry is applied here. */
   readonly proposalDurations: Histogram;
+  readonly accepted: AcceptedRequests;
   /** Once shutdown has begun, the node sends, accepts and retries nothing. */
   readonly shutdown: { hasBegun: boolean; cause?: RaftError };
   /** Stops the node with a fatal error. */

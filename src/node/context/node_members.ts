@@ -138,16 +138,17 @@ export class NodeMembers {
     });
   }
 
-  /** Returns the member records to replicate with a change, and connects to a new learner. */
-  prepare(peer: Peer, change: MemberChange): MemberRecord[] {
-    const members = this.#recordsWith(peer, change);
-    if (change.kind === "add-learner") {
-      // The core sends to the learner while it applies the change, before the directory follows the
-      // new member list. Without a route by then, those messages would be dropped.
-      this.#directory.learn(peer.regionId, change.member.peerId, change.member.nodeId);
-      this.#connect(change.member.nodeId, change.member.address);
-    }
-    return members;
+  /**
+   * Connects to a member that the replica has added since the last `refresh`, and returns its node,
+   * or 0. A change that is only proposed registers nobody: it may be lost, and the node would then
+   * go on trusting an ID that belongs to no member.
+   */
+  routeToAdded(peer: Peer, peerId: PeerId): number {
+    const record = peer.recordOf(peerId);
+    if (record === undefined || peer.isRemoved(peerId)) return 0;
+    this.#directory.set(peer.regionId, peerId, record.nodeId);
+    this.#connect(record.nodeId, record.address);
+    return record.nodeId;
   }
 
   /**
@@ -255,7 +256,7 @@ export class NodeMembers {
   }
 
   /** Builds the records for a change: all addresses and versions, and pending automatic promotions. */
-  #recordsWith(peer: Peer, change: MemberChange): MemberRecord[] {
+  recordsWith(peer: Peer, change: MemberChange): MemberRecord[] {
     const { learners } = peer.status();
     const promoted = change.kind === "promote"
       ? change.peerId

@@ -221,8 +221,7 @@ export class ApplyError extends RequestError {
  * - `CANNOT_REBUILD`: the rebuild has no usable source, or has failed. No data was deleted.
  * - `OUTDATED`: a member's finding, or the end of its rebuild, no longer applies. Only logged.
  * - `LAST_VOTER`: no voter would remain.
- * - `QUORUM_AT_RISK`: too few of the remaining voters are active to form a quorum, or a promotion
- *   would raise the quorum while a voter does not respond.
+ * - `QUORUM_AT_RISK`: after the change, too few voters would be active to form a quorum.
  * @ignore
  */
 export type MembershipErrorCode =

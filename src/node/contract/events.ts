@@ -128,7 +128,8 @@ type MemberChangeKind =
   | { readonly kind: "add-learner"; readonly member: MemberRecord; readonly succeeds?: PeerId }
   /** Updates a member's record without changing its voting status. */
   | { readonly kind: "update"; readonly member: MemberRecord }
-  | { readonly kind: "promote"; readonly peerId: PeerId }
+  /** `isAutomatic` marks the leader's own promotion of a learner with `becomesVoter`. */
+  | { readonly kind: "promote"; readonly peerId: PeerId; readonly isAutomatic?: boolean }
   | { readonly kind: "remove"; readonly peerId: PeerId; readonly force: boolean }
   /** Atomically replaces a voter with a learner. */
   | { readonly kind: "swap"; readonly removed: PeerId; readonly promoted: PeerId }

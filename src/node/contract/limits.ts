@@ -35,7 +35,8 @@ export interface PeerLimits {
    */
   readonly proposalEntriesMax?: number;
   /**
-   * Maximum entry bytes per append or proposal message. A larger command is sent alone.
+   * Maximum entry bytes per append or proposal message, up to 16 MiB. A larger command is sent
+   * alone.
    * @default 1 MiB
    */
   readonly appendBytesMax?: number;
@@ -87,7 +88,8 @@ const LIMIT_OPTIONS = {
   pendingReadsMax: { default: 65_536, min: 1 },
   commandBytesMax: { default: 1.5 * MIB, min: 1 },
   proposalEntriesMax: { default: 1024, min: 1 },
-  appendBytesMax: { default: MIB, min: 1 },
+  // The transport drops a message above its own limit, so a follower would never catch up.
+  appendBytesMax: { default: MIB, min: 1, max: 16 * MIB },
   inflightMessagesMax: { default: 256, min: 1 },
   inflightBytesMax: { default: 8 * MIB, min: 1 },
   inflightEntriesMax: { default: 4096, min: 1 },

@@ -12,6 +12,7 @@ import {
   SILENT_LOGGER,
 } from "../../raft/mod.ts";
 import type { MemberRecord } from "../../base/members.ts";
+import { LONGEST_TIMER_MS } from "../../base/timers.ts";
 import type { NodeStorage } from "../../storage/contract.ts";
 import type { Transport } from "../../transport/contract.ts";
 import { type Clock, SYSTEM_CLOCK } from "./clock.ts";
@@ -557,6 +558,11 @@ export const REBUILD_OPTIONS: OptionNames<RebuildOptions> = { ...REQUEST_OPTIONS
 /** The options of `Node.stop`. */
 export interface StopOptions {
   /**
+   * Milliseconds that accepted requests have to finish. The rest then fail with `StoppedError`.
+   * @default 5000, or 0 if `handoverMs` is 0
+   */
+  readonly drainMs?: number;
+  /**
    * Milliseconds that a leader may spend waiting for its leader tasks, and then again transferring
    * leadership, before it stops. 0 disables the transfer.
    * @default one election timeout
@@ -565,9 +571,10 @@ export interface StopOptions {
 }
 
 /** The table of `StopOptions`. */
-export const STOP_OPTIONS: OptionNames<StopOptions> = {
+export const STOP_OPTIONS = {
+  drainMs: { default: 5_000, min: 0, max: LONGEST_TIMER_MS },
   handoverMs: true,
-};
+} satisfies OptionTable<StopOptions>;
 
 /** Options for `Node.backup`. `timeoutMs` limits the wait to catch up, not the stream. */
 export interface BackupOptions extends RequestOptions {

@@ -10,7 +10,7 @@
 
 import { type JoinRequest, PeerRequest } from "../../proto/generated/raft.ts";
 import { NO_PEER, RaftError } from "../../raft/mod.ts";
-import { sharesEndpoint } from "../../base/address.ts";
+import { endpointsOf, sharesEndpoint } from "../../base/address.ts";
 import type { BootstrapCoordinator } from "../bootstrap/coordinator.ts";
 import { fingerprintOf } from "../bootstrap/codec.ts";
 import { isSameReplica } from "../common/member_list.ts";
@@ -137,7 +137,11 @@ export class Admission {
     const region = calls.region(undefined);
     const { peer } = region;
     if (peer.establishedTerm === 0) return {};
-    const own = () => peer.members.records.find(({ joinToken }) => joinToken === join.token);
+    // A waiting replica tells its token to any caller, so the token alone identifies nobody.
+    const own = () =>
+      peer.members.records.find(({ name, joinToken }) =>
+        name === join.name && joinToken === join.token
+      );
     try {
       const refusal = own() === undefined ? await this.#record(region, join) : undefined;
       if (refusal !== undefined) return refusal;
@@ -158,12 +162,7 @@ export class Admission {
     const list = peer.members;
     const decision = this.#decide(peer, join);
     if (!("kind" in decision)) return decision;
-    // The operator may have identified the member by its address alone. Without calling back, a
-    // process that merely claims the address could take that member's place.
-    const problem = await discover(this.#transport, address, {}, STEP_MS).then(
-      ({ token }) => token === join.token ? undefined : `another process answers at ${address}`,
-      (error) => `the leader cannot reach it at ${address}: ${failureOf(error)}`,
-    );
+    const problem = await this.#callBack(peer, join);
     if (problem !== undefined) return { refusal: problem };
     const precondition = () => peer.members === list && "kind" in this.#decide(peer, join);
     const deadline = clock.now() + STEP_MS;
@@ -175,15 +174,32 @@ export class Admission {
     );
   }
 
+  /**
+   * Checks that the caller is the process at the address of the member that it claims to be.
+   * Returns the problem if it is not.
+   */
+  #callBack(peer: Peer, join: JoinRequest): Promise<string | undefined> {
+    const { learner, voter } = claimedBy(join, this.#deps.members.list(peer));
+    // The operator may have identified the member by its address alone. If any of the caller's URLs
+    // could answer, it could take that member's place by advertising the address beside its own.
+    const address = endpointsOf((learner ?? voter)?.address ?? []).map(({ text }) => text)
+      .filter((endpoint) => sharesEndpoint(endpoint, join.address)).join() || join.address;
+    return discover(this.#transport, address, {}, STEP_MS).then(
+      ({ name, token }) =>
+        name === join.name && token === join.token
+          ? undefined
+          : `another process answers at ${address}`,
+      (error) => `the leader cannot reach it at ${address}: ${failureOf(error)}`,
+    );
+  }
+
   /** Returns the change that admits a replica, or the refusal. */
   #decide(peer: Peer, join: JoinRequest): Admit | Outcome {
     const { members, options } = this.#deps;
     const { name, address, token: joinToken } = join;
     const { version, libraryVersion } = peer.agreedVersions;
     const all = members.list(peer);
-    const own = all.filter((member) => isSameReplica(member, join));
-    const learner = own.find(({ voter }) => !voter);
-    const voter = own.find(({ voter }) => voter);
+    const { learner, voter } = claimedBy(join, all);
     const isAutomatic = join.isAutomatic && options.autoJoin !== undefined;
     if (learner === undefined) {
       const refusal = isAutomatic ? refuseAutomatic(peer, all, join) : refuseManual(all, join);
@@ -221,6 +237,12 @@ export class Admission {
     const member = { peerId, nodeId: peerId, name, address, joinToken, ...role };
     return { kind: "add-learner", member, succeeds: learner?.peerId };
   }
+}
+
+/** Returns the learner and the voter that a replica claims to be. */
+function claimedBy(join: JoinRequest, members: readonly MemberStatus[]) {
+  const own = members.filter((member) => isSameReplica(member, join));
+  return { learner: own.find(({ voter }) => !voter), voter: own.find(({ voter }) => voter) };
 }
 
 /** Refuses a replica for which no learner was added. */

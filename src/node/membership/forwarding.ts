@@ -172,7 +172,7 @@ export class MemberForwarding {
     if (region === undefined || this.#deps.shutdown.hasBegun) {
       throw new NodeRequestError(`region ${request.regionId} is not hosted here`);
     }
-    const { members, clock } = this.#deps;
+    const { members, clock, accepted } = this.#deps;
     if (!members.hasMemberOn(region.peer, fromNodeId)) {
       const text = `${region.peer.describe("node", fromNodeId)} is not a member` +
         `${this.#deps.names.ofRegion(region.regionId)}`;
@@ -181,7 +181,11 @@ export class MemberForwarding {
     try {
       const deadline = clock.now() + request.timeoutMs;
       const call = { operation: operationOf(request.change), region, deadline };
-      return encodeChangeOutcome(await this.#changeLocally(call, request.change));
+      // The caller then repeats the request until it reaches this node's successor.
+      if (accepted.isDraining) throw new NotLeaderError(0, 0);
+      return encodeChangeOutcome(
+        await accepted.run(() => this.#changeLocally(call, request.change)),
+      );
     } catch (error) {
       if (error instanceof RequestError) return encodeChangeOutcome(error);
       throw error;
@@ -197,7 +201,9 @@ export class MemberForwarding {
     this.#checkRunning(region);
     const { leader, state } = region.peer;
     if (state === "leader") return await this.#changeLocally(call, change);
-    if (change.kind === "upgrade" || change.precondition !== undefined) {
+    // The next leader would take a forwarded promotion for the operator's.
+    const isOwn = change.kind === "upgrade" || (change.kind === "promote" && change.isAutomatic);
+    if (isOwn || change.precondition !== undefined) {
       throw new MembershipError("DROPPED", "the leader changed before it made the change", false);
     }
     const nodeId = this.#deps.members.nodeOf(region.peer, leader);
@@ -208,7 +214,7 @@ export class MemberForwarding {
 
   #changeLocally(call: Call, change: MemberChange): Promise<MemberChangeResult> {
     const { operation, region: { peer, inbox }, deadline, signal } = call;
-    const members = () => this.#deps.members.prepare(peer, change);
+    const members = () => this.#deps.members.recordsWith(peer, change);
     return inbox.request<MemberChangeResult>(operation, signal, (caller) => {
       const known = this.#deps.members.records(peer);
       const request = new MemberChangeRequest(change, members, deadline, caller, known);

@@ -272,7 +272,7 @@ function promotionOf({ peer }: Region, round: number): MemberChange | undefined 
   const { replaces = 0 } = peer.recordOf(peerId)!;
   return voters.includes(replaces)
     ? { kind: "swap", removed: replaces, promoted: peerId }
-    : { kind: "promote", peerId };
+    : { kind: "promote", peerId, isAutomatic: true };
 }
 
 function describeChange(change: MemberChange, describe: Describe): string {

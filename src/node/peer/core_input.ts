@@ -157,6 +157,7 @@ export class CoreInput {
       return this.#reject(new PeerMessageError("ENVELOPE_UNKNOWN", text), effects);
     }
     const fresh = this.#forwarded.filter(message, hardState.currentTerm);
+    if (this.#forwarded.isFull) return this.#renewTerm(message, hardState.currentTerm, effects);
     if (fresh !== message) {
       const text = "a forwarded proposal is a duplicate or belongs to another term";
       this.#reject(new PeerMessageError("STALE_PROPOSAL", text), effects);
@@ -166,6 +167,17 @@ export class CoreInput {
     if (isTransferring && this.#forwarded.hold(fresh)) return;
     this.releaseProposals(effects);
     this.step(this.#withLocalTime(fresh), effects);
+  }
+
+  /**
+   * Makes this leader step down and campaign at once, as the target of a transfer does. Unlike a
+   * transfer, this needs no other voter. Origins resubmit their lost proposals in the new term.
+   */
+  #renewTerm({ from, to }: Message, term: number, effects: PeerEffects): void {
+    this.#deps.logger.info(
+      "starting a new term because members have restarted many times in this one",
+    );
+    this.step(createMessage({ type: "timeout-now", from, to, term: term + 1 }), effects);
   }
 
   /** Appends the forwarded proposals that were held during a leadership transfer, if it failed. */

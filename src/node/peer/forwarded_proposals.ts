@@ -62,13 +62,18 @@ class SequenceWindow {
 
 /**
  * Accepts each forwarded proposal at most once. Tracks up to 512 peer incarnations per term (8 KiB
- * each) and drops proposals from any others until the term changes.
+ * each). Forgetting one could admit a delayed duplicate, so a further one needs a new term.
  */
 export class ForwardedProposals {
   #term = 0;
   readonly #windows = new Map<string, SequenceWindow>();
   #held: Message[] = [];
   #heldBytes = 0;
+
+  /** Whether proposals of further incarnations are dropped until the term changes. */
+  get isFull(): boolean {
+    return this.#windows.size >= ORIGINS_MAX;
+  }
 
   /** Whether any proposal is held. */
   get isHolding(): boolean {
@@ -115,7 +120,7 @@ export class ForwardedProposals {
   #window(id: ProposalId): SequenceWindow | undefined {
     const key = `${id.origin}/${id.epoch}`;
     let window = this.#windows.get(key);
-    if (window === undefined && this.#windows.size < ORIGINS_MAX) {
+    if (window === undefined && !this.isFull) {
       window = new SequenceWindow();
       this.#windows.set(key, window);
     }

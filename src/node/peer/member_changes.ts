@@ -367,7 +367,7 @@ export class MemberChanges implements CallerQueue<MemberChangeRequest> {
       case "promote":
         return rejectReplacement(describe, change.peerId, records, confState) ??
           this.#rejectPromotion(queued, change.peerId, status) ??
-          this.#rejectGrowth(queued, status);
+          this.#rejectGrowth(queued, status, change.isAutomatic);
       case "remove":
         return this.#rejectRemoval(change.peerId, change.force, status);
       case "swap":
@@ -445,18 +445,26 @@ export class MemberChanges implements CallerQueue<MemberChangeRequest> {
     return new MembershipError("NOT_CAUGHT_UP", text, false);
   }
 
-  /** A further voter raises the quorum, so all present voters must be alive to fill it. */
-  #rejectGrowth({ catchUp }: Queued, { id, confState, progress }: Status): Outcome {
+  /**
+   * A further voter can raise the quorum. An operator's promotion needs a live majority of the new
+   * voters. An automatic one needs all of them, because nobody has weighed the risk.
+   */
+  #rejectGrowth(
+    { catchUp }: Queued,
+    { id, confState, progress }: Status,
+    isAutomatic = false,
+  ): Outcome {
     const { peer, electionTick, describe } = this.#deps;
     // A voter counts as alive for a while after it stops. Require the latest commit too, or the
     // quorum could grow just after a voter has failed.
-    const silent = confState.voters.find((voter) =>
+    const silent = confState.voters.filter((voter) =>
       voter !== id && !(peer.isAlive(voter) && progress!.get(voter)!.matchIndex >= catchUp!.index)
     );
-    if (silent === undefined) return undefined;
-    if (peer.isAlive(silent) && catchUp!.ticks < electionTick) return "wait";
+    const size = confState.voters.length + 1;
+    if (size - silent.length >= (isAutomatic ? size : majorityOf(size))) return undefined;
+    if (silent.some((voter) => peer.isAlive(voter)) && catchUp!.ticks < electionTick) return "wait";
     const text = `${describe("peer", catchUp!.peerId)} cannot be promoted while ` +
-      `${describe("peer", silent)} does not respond: start, remove or replace that voter`;
+      `${describe("peer", silent[0])} does not respond: start, remove or replace that voter`;
     return new MembershipError("QUORUM_AT_RISK", text, false);
   }
 

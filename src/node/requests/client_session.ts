@@ -16,6 +16,7 @@ import {
 } from "../contract/errors.ts";
 import type { ProposalResult } from "../contract/events.ts";
 import type { CommandType, OfType, ResultFor } from "../contract/handlers.ts";
+import type { AcceptedRequests } from "../common/accepted_requests.ts";
 import { inDoubt, throwIfCancelled } from "../common/cancellation.ts";
 import { EPOCH_BOUND } from "../common/integers.ts";
 import {
@@ -38,6 +39,8 @@ import type { NodeContext } from "../context/node_context.ts";
 /** Dependencies and timeouts of a `ClientSession`. */
 interface ClientSessionDeps {
   readonly node: Calls;
+  /** Admits a call with all of its attempts. */
+  readonly accept: AcceptedRequests["run"];
   readonly regionId: number | undefined;
   /** Milliseconds to wait for one attempt of a command before retrying. */
   readonly attemptMs: number;
@@ -100,7 +103,7 @@ export class ClientSession<Command = Uint8Array, Result = unknown> {
     const deadline = this.#deps.node.deadline(options);
     const sequence = numbers.begin();
     try {
-      return await this.#attempt(command, sequence, options, deadline);
+      return await this.#deps.accept(() => this.#attempt(command, sequence, options, deadline));
     } finally {
       numbers.end(sequence);
     }
@@ -118,8 +121,8 @@ export class ClientSession<Command = Uint8Array, Result = unknown> {
     this.#deps.closed();
     if (this.#ended !== undefined) return;
     this.#ended = new SessionError("SESSION_EXPIRED", "the session was closed", true);
-    const { node, regionId } = this.#deps;
-    await node.propose(undefined, { ...options, regionId }, { close: this.#key });
+    const { node, regionId, accept } = this.#deps;
+    await accept(() => node.propose(undefined, { ...options, regionId }, { close: this.#key }));
   }
 
   /** Sends a keep-alive if the session has been idle for a third of its timeout. */
@@ -190,12 +193,16 @@ export class ClientSessions {
   }
 
   /** Opens a session for callers on this node. */
-  async open<Command, Result>(options: SessionOptions): Promise<ClientSession<Command, Result>> {
+  async open<Command, Result>(
+    options: SessionOptions,
+    accept: AcceptedRequests["run"],
+  ): Promise<ClientSession<Command, Result>> {
     const { electionTick, tickMs } = this.#context;
     const { regionId } = options;
     const { idleTimeoutMs } = applyOptionTable(options, SESSION_OPTIONS);
     const session = new ClientSession<Command, Result>(await this.#open(options), {
       node: this.#node,
+      accept,
       regionId,
       attemptMs: 2 * electionTick * tickMs,
       idleTimeoutMs,

@@ -9,8 +9,10 @@ import type { NodeContext } from "../context/node_context.ts";
 import type { Clock } from "../contract/clock.ts";
 import { UnknownRegionError } from "../contract/errors.ts";
 import { checkLimits } from "../contract/limits.ts";
+import type { RequestOptions } from "../contract/options.ts";
 import type { DurableStateMachine } from "../contract/state_machine.ts";
 import type { Calls } from "./calls.ts";
+import type { ClientSession, ClientSessions } from "./client_session.ts";
 
 /** The state machine of a replica, and the node's services for it. */
 export interface LocalReplica {
@@ -29,12 +31,24 @@ export interface LocalReplica {
   readonly builds: () => readonly string[];
   /** Throws `StoppedError`, `UnknownRegionError` or `DivergedError` if the state must not be read. */
   readonly checkServing: () => void;
+  /** Runs a call of the client, for which `Node.stop` waits. Refuses it if the node is stopping. */
+  readonly accept: <Value>(call: () => Promise<Value>) => Promise<Value>;
+  /** The steps of accepted calls. Unlike the methods of `Node`, they work while the node drains. */
+  readonly steps: {
+    read(options: RequestOptions): Promise<unknown>;
+    propose(command: unknown, options: RequestOptions): Promise<unknown>;
+    openSession(options: RequestOptions): Promise<ClientSession<unknown, unknown>>;
+  };
+}
+
+interface LocalReplicaDeps extends NodeContext {
+  readonly calls: Calls;
+  readonly sessions: ClientSessions;
 }
 
 /** Implements `Node.localReplica`. */
 export function localReplicaOf(
-  { clock, logger, options }: NodeContext,
-  calls: Calls,
+  { clock, logger, options, accepted, calls, sessions }: LocalReplicaDeps,
   id: number | undefined,
 ): LocalReplica {
   const region = calls.region(id);
@@ -52,6 +66,12 @@ export function localReplicaOf(
       peer.members.records.flatMap(({ versions }) =>
         versions?.build ? [versions.build, ...versions.compatibleBuilds ?? []] : []
       ),
+    accept: accepted.run,
+    steps: {
+      read: (options) => calls.read({ ...options, regionId }),
+      propose: (command, options) => calls.propose(command, { ...options, regionId }),
+      openSession: (options) => sessions.open({ ...options, regionId }, (step) => step()),
+    },
     checkServing() {
       if (calls.region(regionId) !== region) throw new UnknownRegionError(regionId);
       region.throwIfDiverged();

@@ -18,7 +18,8 @@ import type { AdminPort } from "../../../mod.ts";
 import { serveAdmin } from "../etcd/admin_server.ts";
 import { membershipOf, membersOf } from "../etcd/member/node_membership.ts";
 import { CallRejection, GrpcStatus } from "../client_port/mod.ts";
-import { ConfigError } from "../../api/raft.ts";
+import type { Node, RequestOptions } from "../../api/node.ts";
+import { ConfigError, type Logger } from "../../api/raft.ts";
 import type { Certificates, CertificateSource } from "../../api/transport_grpc.ts";
 import { multiRegionView } from "./multi_region.ts";
 import { urlsOf } from "../base/urls.ts";
@@ -125,8 +126,7 @@ async function serve(
         throw new CallRejection({ code: GrpcStatus.INVALID_ARGUMENT, details });
       }
       return {
-        // As on the client port, a backup needs no quorum.
-        chunks: toMessages(node.backup({ stale: true, signal, regionId })),
+        chunks: toMessages(latestBackup(node, { signal, regionId }, logger)),
         estimatedBytes: dataBytes(),
         logBytes: () => data === undefined ? 0 : fileBytes(data, "-wal"),
       };
@@ -135,6 +135,26 @@ async function serve(
   });
   logger.info(`serving the admin port on ${listen} (${certificates ? "mutual TLS" : "no TLS"})`);
   return close;
+}
+
+/** Time for which a backup waits for a quorum, in milliseconds. It covers an election. */
+const QUORUM_WAIT_MS = 3_000;
+
+/**
+ * Streams a backup with every acknowledged write. Without a quorum, when a backup is needed most,
+ * streams this member's state instead.
+ */
+async function* latestBackup(
+  node: Pick<Node, "read" | "backup">,
+  options: RequestOptions,
+  logger: Logger,
+) {
+  const stale = await node.read({ ...options, timeoutMs: QUORUM_WAIT_MS, waitForApply: false })
+    .then(() => false, () => true);
+  if (stale && !options.signal?.aborted) {
+    logger.warn("a backup may lack acknowledged writes: no quorum confirmed this member's state");
+  }
+  yield* node.backup({ ...options, stale });
 }
 
 /** Returns the total size of the files directly in `directory` whose names end with `suffix`. */

@@ -58,7 +58,7 @@ export interface RunningServer {
    * failure, call `stop()` to release the ports and files.
    */
   readonly stopped: Promise<RaftError | undefined>;
-  /** Stops accepting requests, then closes the node and its storage. Idempotent. */
+  /** Refuses new requests, gives accepted ones 5 s to finish, and closes the node. Idempotent. */
   stop(): Promise<void>;
 }
 
@@ -80,7 +80,8 @@ export async function serve(serverOptions: ServerOptions): Promise<RunningServer
   const stop = async () => {
     stopping.abort();
     await etcd?.close();
-    await node?.stop();
+    // The client port has drained. Only background work is left, and nobody waits for its outcome.
+    await node?.stop({ drainMs: 0 });
     certificates.close();
   };
   try {
@@ -343,6 +344,7 @@ async function openApi(
     tls: certificates.clientTls,
     ...(hostNames && { hostNames }),
     clusterIdentity: () => transport.identity,
+    clusterTimeMs: node.localReplica().wallMs,
     tracing,
     // As in etcd, a request may outlast an election.
     requestTimeoutMs: 5_000 + 2 * Math.max(1_000, options.electionTick * options.tickMs),

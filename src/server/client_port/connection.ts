@@ -69,6 +69,8 @@ export function newShares(address?: Shares): Shares {
 
 /** A call whose timeouts are driven by the server's periodic tick. */
 export interface TimedCall {
+  /** Whether a handler is computing the call's only response. A shutdown waits longer for those. */
+  readonly isHandling?: boolean;
   /** Advances the call's timeouts, and ends the call if one has expired. */
   tick(tickMs: number): void;
   /** Fails the call with `status`, unless it has already ended. */
@@ -120,6 +122,7 @@ export class Connection {
   /** Time without an active request. Not tracked for HTTP/2 connections. */
   #idleMs = 0;
   #isHttp1 = false;
+  #isClosing = false;
   /** Functions that start the unanswered HTTP/1 requests. The first one has been called. */
   readonly #pipeline: (() => void)[] = [];
   /** Charges of ended calls whose handlers still run. */
@@ -201,7 +204,13 @@ export class Connection {
   dequeueHttp1(): void {
     this.#pipeline.shift();
     this.#idleMs = 0;
-    if (!this.isClosed) this.#pipeline[0]?.();
+    if (this.#isClosing) this.destroy();
+    else if (!this.isClosed) this.#pipeline[0]?.();
+  }
+
+  /** Whether `close` was called. */
+  get isClosing(): boolean {
+    return this.#isClosing;
   }
 
   /** Whether the connection can no longer carry a response. */
@@ -424,13 +433,9 @@ export class Connection {
 
   /** Closes the connection gracefully: in-flight calls finish, and no new calls start. */
   close(): void {
-    if (this.#session === undefined) this.destroy();
-    else this.#session.close();
-  }
-
-  /** Fails all in-flight calls with `status`. */
-  rejectCalls(status: StatusError): void {
-    for (const call of this.calls.values()) call.reject(status);
+    this.#isClosing = true;
+    if (this.#session !== undefined) this.#session.close();
+    else if (this.#pipeline.length === 0) this.destroy();
   }
 
   /** Closes the connection without waiting for its calls. */

@@ -80,7 +80,8 @@ export class HttpAdapter {
     const mustDrain = () => hasBody && !request.complete && !request.readableEnded;
     const begin: Exchange["begin"] = (status, more) => {
       // A connection with an unread request body cannot be reused.
-      response.writeHead(status, mustDrain() ? { ...more, connection: "close" } : more);
+      const isLast = mustDrain() || connection.isClosing;
+      response.writeHead(status, isLast ? { ...more, connection: "close" } : more);
     };
     const exchange = { method, path, headers, source: request, sink: response, mustDrain, begin };
     const call = new HttpCall(exchange, connection, admission);
@@ -148,6 +149,10 @@ class HttpCall implements TimedCall {
     source.on("error", () => {});
     sink.on("error", () => {});
     sink.once("close", () => this.close());
+  }
+
+  get isHandling(): boolean {
+    return this.#isHandling;
   }
 
   get #isOver(): boolean {

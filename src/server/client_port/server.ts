@@ -366,21 +366,32 @@ export class GrpcServer {
   /**
    * Stops listening, waits up to `graceMs` for in-flight calls, then closes all connections.
    * Idempotent.
+   *
+   * @param drainMs A longer limit for unary calls that are being handled. Streams may never end, so
+   * it would only delay their failover.
    */
-  close(graceMs: number): Promise<void> {
-    this.#closing ??= this.#close(graceMs);
+  close(graceMs: number, drainMs: number = 0): Promise<void> {
+    this.#closing ??= this.#close(graceMs, performance.now() + drainMs);
     return this.#closing;
   }
 
-  async #close(graceMs: number): Promise<void> {
+  async #close(graceMs: number, deadline: number): Promise<void> {
     for (const listener of this.#listeners) listener.close();
     for (const connection of this.#connections.values()) connection.close();
     await this.#allClosedWithin(graceMs);
     // Send UNAVAILABLE so that clients fail over. Not all clients retry after a stream reset.
-    for (const connection of this.#connections.values()) connection.rejectCalls(STOPPED);
+    for (const call of this.#calls()) if (!call.isHandling) call.reject(STOPPED);
+    while (performance.now() < deadline && this.#calls().some((call) => call.isHandling)) {
+      await this.#allClosedWithin(LAST_STATUS_MS);
+    }
+    for (const call of this.#calls()) call.reject(STOPPED);
     await this.#allClosedWithin(LAST_STATUS_MS);
     for (const connection of this.#connections.values()) connection.destroy();
     clearInterval(this.#timer);
+  }
+
+  #calls() {
+    return [...this.#connections.values()].flatMap(({ calls }) => [...calls.values()]);
   }
 
   async #allClosedWithin(ms: number): Promise<void> {

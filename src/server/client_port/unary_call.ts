@@ -18,6 +18,10 @@ export class UnaryCall extends OpenCall<UnaryMethod<unknown, unknown>> {
   #request: Uint8Array | undefined;
   #isServed = false;
 
+  get isHandling(): boolean {
+    return this.#isServed && !this.isOver;
+  }
+
   message(bytes: Uint8Array): void {
     this.requestBytes += bytes.length;
     if (this.#request === undefined) this.#request = bytes;

@@ -99,6 +99,8 @@ export interface NewMember {
   readonly isLearner: boolean;
   /** ID of the node that the new member replaces once it has caught up, if any. */
   readonly replaces: number | undefined;
+  /** The only name under which the new member may join, if any. */
+  readonly name?: string;
 }
 
 /**
@@ -230,16 +232,25 @@ export interface EtcdServerOptions extends EtcdApiOptions {
    */
   readonly leaseTtlMin?: number;
   /**
-   * Returns a value that all members share and that changes with each bootstrap or restore. A JWT
+   * Returns a value that all members share and that changes with each bootstrap or restore. A token
    * is valid only while it and `clusterId` are unchanged.
    */
   readonly clusterIdentity: () => string;
+  /** Returns the current time on the clock that stamps log entries, in Unix milliseconds. */
+  readonly clusterTimeMs: () => number;
   /**
    * Time in milliseconds that calls in flight may continue after `close()`.
    *
    * @default 500
    */
   readonly closeGraceMs?: number;
+  /**
+   * Replaces `closeGraceMs` for unary calls that are being handled, which may have to outlast an
+   * election.
+   *
+   * @default 5000
+   */
+  readonly drainMs?: number;
   /** Returns the counters for `Diagnostics.Counters` and `/metrics`. */
   readonly counters: () => Counters;
   /** Returns duration histograms by their names in `/metrics`. */
@@ -338,7 +349,9 @@ export const ETCD_SERVER_OPTIONS = {
   snapshotStallMs: { default: 30_000, min: 1, max: LONGEST_TIMER_MS },
   leaseTtlMin: { default: 2, min: 1 },
   clusterIdentity: true,
+  clusterTimeMs: true,
   closeGraceMs: { default: 500, min: 1 },
+  drainMs: { default: 5_000, min: 0 },
   counters: true,
   durations: true,
   peers: true,

@@ -104,12 +104,12 @@ export class EtcdServer {
   }
 
   /**
-   * Stops listening, waits up to `closeGraceMs` for calls in flight, and then closes the remaining
-   * connections. Idempotent.
+   * Stops listening, waits up to `closeGraceMs` for streams and `drainMs` for unary calls, and then
+   * closes the remaining connections. Idempotent.
    */
   close(): Promise<void> {
     for (const work of this.#background) work.stop();
-    return this.#server.close(this.#options.closeGraceMs);
+    return this.#server.close(this.#options.closeGraceMs, this.#options.drainMs);
   }
 }
 

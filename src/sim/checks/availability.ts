@@ -222,6 +222,14 @@ const MEMBER_DRILLS: Drills = {
     const { index } = await drill.succeeds("remove", outcome);
     if (oracle.committedTerm(index) === drill.term) drill.fail("it does not hand over first");
   },
+  async "the operator promotes a learner while a voter is down"(drill) {
+    const { cluster, leader, follower } = drill;
+    const { peerId } = await addLearner(drill);
+    cluster.hostOf(follower).crash(true);
+    await write(drill);
+    await drill.succeeds("promote", drill.membership.promote(leader, peerId, NO_DEADLINE));
+    await write(drill);
+  },
   async "a learner is promoted behind a backlog of uncommitted writes"(drill) {
     const { cluster, leader } = drill;
     if (Object.keys(cluster.world.environment.limits).length > 0) return;

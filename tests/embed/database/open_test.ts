@@ -148,7 +148,7 @@ integrationTest(
         clock.advance(5_000);
         return warnings.some((text) => /^migrate\(\) is waiting.*not bootstrapped.*2/.test(text));
       }).finally(() => process.off("warning", listener));
-      await db.close();
+      await db.close({ drainMs: 0 });
       await stopped;
     }),
 );

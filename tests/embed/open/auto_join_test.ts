@@ -9,6 +9,8 @@ import { runCommandLine } from "../../../src/server/cli/command_line.ts";
 import { discover } from "../../../src/node/join/codec.ts";
 import { BootstrapReport, PeerRequest } from "../../../src/proto/generated/raft.ts";
 import { GrpcTransport, type TlsOptions } from "../../../src/transport/grpc/mod.ts";
+import { NO_ID } from "../../../src/transport/processes.ts";
+import { LIBRARY_VERSION } from "../../../src/base/library_version.ts";
 import { FakeTerminal } from "../../server/cli/fake_terminal.ts";
 import { encodeDiscoveryResponse } from "../../../src/node/join/codec.ts";
 import { withTransports } from "../../transport/grpc/support.ts";
@@ -367,7 +369,7 @@ fullTest(
 );
 
 fullTest(
-  "a new name becomes a voter only while all voters respond",
+  "a new name becomes a voter only while all voters respond, unless the operator promotes it",
   () =>
     withReplicas("abc", async (replicas) => {
       const [a, , c] = await replicas.bootstrap();
@@ -375,9 +377,12 @@ fullTest(
       await a.read(LONG);
       await replicas.start("d");
       await replicas.logged(/cannot be promoted while c does not respond/);
-      await assert.rejects(a.promote("d", LONG), { code: "QUORUM_AT_RISK" });
+      await replicas.start("e");
+      await replicas.logged(/e cannot be promoted while c/);
+      await a.promote("e", LONG);
+      await replicas.lists("a", "abc(d)e");
       await replicas.start("c");
-      await replicas.expect("d", "abcd");
+      await replicas.expect("d", "abcde");
     }),
 );
 
@@ -564,6 +569,80 @@ fullTest(
       await Promise.all([start("a"), start("c"), waiting]);
       for (const name of "abce") await replicas.expect(name, "abce");
       void start("d");
+      await replicas.logged(/^d: .*"d" was removed/);
+    }),
+);
+
+fullTest(
+  "only the process at the added address takes the place of an unnamed learner",
+  () =>
+    withReplicas("a", async (replicas) => {
+      const tlsOf = await replicas.issue("acd");
+      const options = (name: string) => ({ autoJoin: false, tls: tlsOf(name) });
+      const [a] = await replicas.bootstrap(options);
+      const [own, added] = [replicas.address("c"), replicas.address("d")];
+      await a.addLearner({ peerId: 2, address: added, becomesVoter: true }, LONG);
+      void replicas.start("c", { ...options("c"), address: `${own},${added}`, listen: own });
+      await replicas.logged(/^c: .*the leader cannot reach it/);
+
+      // The intended replica is up but has not reached the leader, and another repeats its token.
+      const abort = new AbortController();
+      const members = { a: replicas.address("spare") };
+      const waiting = replicas.start("d", { ...options("d"), members, signal: abort.signal });
+      try {
+        await replicas.logged(/^d: /);
+        const { refusal } = await replicas.call(NO_ID, tlsOf("c"), async (transport) => {
+          const { token } = await discover(transport, added, {}, LONG.timeoutMs);
+          const join = { name: "c", address: added, token, libraryVersion: LIBRARY_VERSION };
+          return await discover(transport, replicas.address("a"), { join }, LONG.timeoutMs);
+        });
+        assert.match(refusal, /another process answers/);
+      } finally {
+        abort.abort();
+      }
+      await assert.rejects(waiting);
+      await replicas.start("d", options("d"));
+      await replicas.expect("d", "ad");
+    }),
+);
+
+fullTest("member add --name admits only that name", () =>
+  withReplicas("a", async (replicas) => {
+    const [admin, address] = [replicas.address("spare"), replicas.address("c")];
+    await replicas.bootstrap(() => ({ autoJoin: false, admin: adminPort({ address: admin }) }));
+    const add = (name: string) =>
+      flaredb("member", "add", address, "--name", name, "--endpoints", admin);
+    assert.match((await add("7")).text, /not all digits/);
+    assert.match((await add("d")).text, /id: "d"/);
+    void replicas.start("c", { autoJoin: false });
+    await replicas.logged(/^c: .*lists no learner/);
+    await replicas.start("d", { autoJoin: false });
+    await replicas.expect("d", "ad");
+  }));
+
+fullTest(
+  "a restore bars the names that were removed after its backup",
+  () =>
+    withReplicas("a", async (replicas) => {
+      const [file, data] = ["backup", "a"].map((name) => join(replicas.directory, name));
+      await saveBackup((await replicas.bootstrap())[0], file, LONG);
+      await replicas.wipe("a");
+      const restore = (names: string) =>
+        flaredb(
+          "snapshot",
+          "restore",
+          file,
+          "--data-dir",
+          data,
+          "--name",
+          "a",
+          "--removed-names",
+          names,
+        );
+      assert.match((await restore("a")).text, /members that are not restored/);
+      assert.equal((await restore("c,d")).code, 0);
+      await replicas.start("a");
+      void replicas.start("d");
       await replicas.logged(/^d: .*"d" was removed/);
     }),
 );

@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { PeerRequest } from "../../../src/proto/generated/raft.ts";
 import { PACE_MS } from "../../../src/node/peer/send_policy.ts";
 import { MembershipError } from "../../../src/node/mod.ts";
 import { ManualCluster, settle } from "../../harness/manual_cluster.ts";
@@ -335,3 +336,21 @@ for (const [code, writes] of [["DROPPED", 0], ["OUTCOME_UNKNOWN", 60]] as const)
     });
   });
 }
+
+test("a node whose addition was lost is not trusted as a member", async () =>
+  withResource(await ManualCluster.open(), async (cluster) => {
+    const leader = await cluster.leader();
+    const node = cluster.node(leader);
+    node.serveRequests((request) => Promise.resolve(request));
+    cluster.isolate(leader);
+    const lost = assert.rejects(node.addLearner({ peerId: 4, address: "memory:1" }), {
+      code: "DROPPED",
+    });
+    await cluster.leader(cluster.others(leader));
+    cluster.network.heal();
+    await cluster.complete(lost);
+    const stranger = await cluster.stranger(4);
+    const request = PeerRequest.encode({ application: Uint8Array.of(1) });
+    await assert.rejects(stranger.request(leader, request, 1_000), /member/);
+    await stranger.close();
+  }));

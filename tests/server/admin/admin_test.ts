@@ -215,3 +215,18 @@ fullTest(
       assert.equal((await wiped.stopped)?.code, "REMOVED");
     }),
 );
+
+fullTest(
+  "flaredb snapshot save catches up with a quorum first",
+  SLOW,
+  () =>
+    withLoopbackCluster({ initial: [1, 2] }, async ({ start, admin, directory }) => {
+      const [first, node] = await Promise.all([start(1), start(2)]);
+      await first.propose(Uint8Array.of(1), LONG);
+      const backup = node.backup.bind(node);
+      let stale: boolean | undefined;
+      node.backup = (options) => (stale = options?.stale, backup(options));
+      await run(admin(2), "snapshot", "save", join(directory, "backup"));
+      assert.equal(stale, false);
+    }),
+);

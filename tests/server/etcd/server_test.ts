@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { connect } from "node:http2";
+import { once } from "node:events";
 import { test } from "node:test";
 import * as grpc from "@grpc/grpc-js";
 import { steadyNow } from "../../../src/server/channel/mod.ts";
@@ -398,3 +399,29 @@ test("a call that half-closes without a request fails as in etcd", () =>
       assert.match(await response.text(), /"(blob|key)":/, route);
     }
   }));
+
+test("close() answers accepted gRPC and HTTP/1 writes after it has ended the streams", () =>
+  withServer(async ({ client, node, server, address }) => {
+    const [arrived, commit] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+    const propose = node.propose.bind(node);
+    let proposals = 0;
+    node.propose = (command) => {
+      if (++proposals === 2) arrived.resolve();
+      return commit.promise.then(() => propose(command));
+    };
+    const session = connect(`http://${address}`).on("error", () => {});
+    const watch = session.request({
+      ":method": "POST",
+      ":path": "/etcdserverpb.Watch/Watch",
+      "content-type": "application/grpc",
+    });
+    watch.on("error", () => {}).write(Uint8Array.of(0, 0, 0, 0, 5, 10, 3, 10, 1, 122));
+    await once(watch, "data");
+    watch.on("trailers", () => (session.destroy(), commit.resolve())).resume();
+    const put = client.put("a", "1");
+    const post = fetch(`http://${address}/v3/kv/put`, { method: "POST", body: '{"key":"Yg=="}' })
+      .then((response) => response.text());
+    await arrived.promise;
+    const [text] = await Promise.all([post, put, server.close()]);
+    assert.match(text, /"revision"/);
+  }, { closeGraceMs: 1, drainMs: 60_000 }));

@@ -87,6 +87,9 @@ export const LOOPBACK = {
   listen: "127.0.0.1:0",
   tls: "insecure",
   clusterIdentity: () => "",
+  clusterTimeMs: () => 0,
+  // Many tests end with calls that never complete.
+  drainMs: 0,
   counters: () => ({}),
   durations: () => ({}),
   peers: () => [],

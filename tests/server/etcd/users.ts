@@ -53,7 +53,7 @@ export async function withUsers(
     let logins = 0;
     const logIn = (user: string): string => {
       const token = `${user}-${++logins}`;
-      const tokenHash = createHash("sha256").update(token).digest("base64");
+      const tokenHash = createHash("sha256").update(`\n${token}`).digest("base64");
       const { revision } = store.authState;
       void node.propose(encodeCommand("login", { user, revision, tokenHash }));
       return token;

@@ -59,8 +59,11 @@ export function defineMember(command: Command, terminal: Terminal): void {
     .description("Add a member, which becomes a voter once it has caught up")
     .argument("<address>", "advertised peer URL or HOST:PORT", peerAddress)
     .option("--learner", "keep the member a learner until it is promoted")
+    .option("--name <name>", "admit only a node with this name")
     .action(
-      run((client, { address }, { learner }) => add(client, address, { isLearner: learner })),
+      run((client, { address }, { learner, name }) =>
+        add(client, address, { isLearner: learner, name })
+      ),
     );
 
   group.command("promote")
@@ -88,7 +91,10 @@ export function defineMember(command: Command, terminal: Terminal): void {
     .description("Atomically replace a running or failed voter once the new member has caught up")
     .argument("<member>", "name, node ID or member ID", memberArgument)
     .argument("<address>", "advertised peer URL or HOST:PORT", peerAddress)
-    .action(run((client, id, { address }) => add(client, address, { replaces: id })));
+    .option("--name <name>", "admit only a node with this name")
+    .action(
+      run((client, id, { address }, { name }) => add(client, address, { replaces: id, name })),
+    );
 
   group.command("rebuild")
     .description("Replace the data of a member with that of another, and keep a backup of it")
@@ -164,7 +170,7 @@ function toJson({ id, nodeId, name, isLearner, peerUrls, clientUrls }: Member) {
 async function add(
   client: EtcdClient,
   address: string,
-  { isLearner = false, replaces }: { isLearner?: boolean; replaces?: string },
+  { replaces, ...options }: { isLearner?: boolean; replaces?: string; name?: string },
 ): Promise<Output> {
   const { members: before } = await client.memberList();
   const replaced = replaces === undefined ? undefined : requireMember(before, replaces);
@@ -176,12 +182,12 @@ async function add(
   }
   const url = `${usesTls(before) ? "https" : "http"}://${address}`;
   const hintOf = isEmbedded(await client.status()) ? openCallOf : startCommandOf;
-  const { member, members } = await client.memberAdd(url, { isLearner, replaces: replaced?.id })
+  const { member, members } = await client.memberAdd(url, { ...options, replaces: replaced?.id })
     .catch(explain(before, replaced, address));
   const name = memberName(member);
   const promotion = replaced !== undefined
     ? `It replaces member ${memberName(replaced)} once it has caught up`
-    : isLearner
+    : options.isLearner
     ? `It is a learner until \`flaredb member promote ${name}\``
     : "It becomes a voter once it has caught up";
   const text = `Member ${name} added. ${promotion}. Start it on its host:\n` +
@@ -223,15 +229,17 @@ function startCommandOf(added: Member, members: readonly Member[]): string {
   const list = members.flatMap(({ id, name, peerUrls }) =>
     id !== added.id && name === "" ? [] : peerUrls.map((url) => `${name || "NAME"}=${url}`)
   );
-  return `  ${displayedCommand()} start --name NAME --data-dir DIR --initial-cluster-state existing \\\n` +
+  return `  ${displayedCommand()} start --name ${
+    added.name || "NAME"
+  } --data-dir DIR --initial-cluster-state existing \\\n` +
     `    --listen-client-urls URL --listen-peer-urls ${added.peerUrls} --initial-cluster ${list}\n` +
     "Add the TLS flags of the other members, if any. If they use --auto-join, use their command " +
     "instead, with the same --initial-cluster and this member's name and URLs.";
 }
 
 /** Returns the call that starts a new member of an embedded cluster. */
-function openCallOf({ nodeId, peerUrls }: Member, members: readonly Member[]): string {
-  const id = members.some(givenName) ? '"NAME"' : nodeId;
+function openCallOf({ nodeId, name, peerUrls }: Member, members: readonly Member[]): string {
+  const id = members.some(givenName) ? JSON.stringify(name || "NAME") : nodeId;
   const { address } = parseAddress("the peer URL", peerUrls[0]);
   return `  open({ ...options, id: ${id}, address: "${address}" })\n` +
     "Use an empty data directory, and do not add the new member to `members`.";

@@ -37,6 +37,11 @@ function addOptions(command: Command) {
     )
     .option("--to-index <index>", "last index to replay (default: the whole log)", integer(1))
     .option("--to-time <time>", "last time to replay, such as 2026-01-31T09:30:00.250Z", timeMs)
+    .option(
+      "--removed-names <names>",
+      "comma-separated members removed after the backup, which must not join again",
+      nonEmpty,
+    )
     .option("--skip-hash-check", "accept an etcd snapshot whose SHA-256 is missing or wrong")
     .addOption(new Option("--wal-dir <dir>").hideHelp())
     .addOption(new Option("--initial-memory-map-size <bytes>").hideHelp());
@@ -52,6 +57,7 @@ interface RestoreFlags extends BumpFlags {
   readonly replayFrom?: string;
   readonly toIndex?: number;
   readonly toTime?: number;
+  readonly removedNames?: string;
   readonly skipHashCheck?: boolean;
   readonly walDir?: string;
   readonly initialMemoryMapSize?: string;
@@ -120,6 +126,7 @@ async function restore(flags: RestoreFlags, file: string, terminal: Terminal): P
     bumpRevision,
     replayFrom: flags.replayFrom,
     toIndex: flags.toIndex,
+    removedNames: flags.removedNames?.split(","),
     toTimeMs: flags.toTime,
     skipHashCheck: flags.skipHashCheck,
     onProgress: progressPrinter(terminal),

@@ -45,8 +45,9 @@ export class Authenticator {
     this.#catchUp = catchUp;
     this.#options = options;
     if (options.authToken === "simple") {
-      const tokens = new SimpleTokens(options.authTokenTtlMs);
-      options.store.onLogin = (login) => tokens.learn(login);
+      const tokens = new SimpleTokens(options.authTokenTtlMs, options.clusterIdentity);
+      options.store.onLogin = (login, timeMs) =>
+        tokens.learn(login, options.clusterTimeMs() - timeMs);
       this.tokens = tokens;
     } else {
       const { authToken, clusterId, clusterIdentity } = options;

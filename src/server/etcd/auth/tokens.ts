@@ -50,14 +50,19 @@ export class SimpleTokens implements Tokens {
   readonly #holders = new Map<string, Holder>();
   readonly #tokensMax = memoryBudget(SIMPLE_TOKENS_MAX);
   readonly #ttlMs: number;
+  readonly #identity: () => string;
+  /** Hashes of the tokens that this member is issuing. */
+  readonly #issuing = new Set<string>();
   readonly #now: () => number;
 
   /**
    * @param ttlMs idle time after which a token expires, in milliseconds.
+   * @param identity returns the cluster's identity, which a restore changes.
    * @param now a clock in milliseconds.
    */
-  constructor(ttlMs: number, now: () => number = () => performance.now()) {
+  constructor(ttlMs: number, identity: () => string, now: () => number = () => performance.now()) {
     this.#ttlMs = ttlMs;
+    this.#identity = identity;
     this.#now = now;
   }
 
@@ -67,21 +72,34 @@ export class SimpleTokens implements Tokens {
     replicate: (login: Login) => Promise<unknown>,
   ): Promise<string> {
     const token = randomBytes(TOKEN_BYTES).toString("base64url");
-    await replicate({ user, revision, tokenHash: hashOf(token) });
+    const tokenHash = this.#hashOf(token);
+    this.#issuing.add(tokenHash);
+    try {
+      await replicate({ user, revision, tokenHash });
+    } finally {
+      this.#issuing.delete(tokenHash);
+    }
     return token;
   }
 
   /**
    * Registers the token of a login on any member. At the limit, the user with the most tokens loses
    * the least recently used one, so that one user cannot log out the others.
+   *
+   * @param ageMs time since the login. It counts as idle time, or a member that replays its log or
+   * catches up would revive expired tokens.
    */
-  learn({ user, revision, tokenHash }: Login): void {
+  learn({ user, revision, tokenHash }: Login, ageMs: number): void {
+    // A login in progress is new whatever the clocks say, so a wrong clock locks nobody out.
+    const idleMs = this.#issuing.has(tokenHash) ? 0 : Math.max(0, ageMs);
+    if (idleMs >= this.#ttlMs) return;
+    const usedAt = this.#now() - idleMs;
     this.#evictExpired();
     const holder = this.#holders.get(user) ?? { user, hashes: new Set() };
     this.#holders.set(user, holder);
     holder.hashes.add(tokenHash);
     // All tokens of a user share one copy of the name.
-    this.#known.set(tokenHash, { caller: { user: holder.user, revision }, usedAt: this.#now() });
+    this.#known.set(tokenHash, { caller: { user: holder.user, revision }, usedAt });
     if (this.#known.size <= this.#tokensMax) return;
     let largest = holder;
     for (const other of this.#holders.values()) {
@@ -93,9 +111,10 @@ export class SimpleTokens implements Tokens {
 
   find(token: string): Caller | undefined {
     this.#evictExpired();
-    const hash = hashOf(token);
+    const hash = this.#hashOf(token);
     const found = this.#known.get(hash);
-    if (found === undefined) return undefined;
+    // A login that was applied late can expire before the tokens ahead of it are evicted.
+    if (found === undefined || found.usedAt <= this.#now() - this.#ttlMs) return undefined;
     // Reinsert the token to mark it as most recently used.
     this.#known.delete(hash);
     this.#known.set(hash, { ...found, usedAt: this.#now() });
@@ -119,8 +138,9 @@ export class SimpleTokens implements Tokens {
     hashes.delete(hash);
     if (hashes.size === 0) this.#holders.delete(user);
   }
-}
 
-function hashOf(token: string): string {
-  return createHash("sha256").update(token).digest("base64");
+  /** Includes the identity, so that a login that a restore replays matches no token. */
+  #hashOf(token: string): string {
+    return createHash("sha256").update(`${this.#identity()}\n${token}`).digest("base64");
+  }
 }

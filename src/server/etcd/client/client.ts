@@ -257,14 +257,15 @@ export class EtcdClient {
    * @throws EtcdError if the call fails.
    */
   async memberAdd(peerUrl: string, options: MemberAddOptions = {}): Promise<MemberAddResponse> {
-    const { isLearner = false, replaces = 0n, ...call } = checkCall(
+    const { isLearner = false, replaces = 0n, name = "", ...call } = checkCall(
       options,
       "isLearner",
       "replaces",
+      "name",
     );
     return await this.#calls.call(
       METHODS.memberAdd,
-      { peerUrls: [peerUrl], isLearner, replaces },
+      { peerUrls: [peerUrl], isLearner, replaces, name },
       call,
     );
   }

@@ -217,6 +217,12 @@ export interface MemberAddOptions extends CallOptions {
    * @default 0n (none)
    */
   readonly replaces?: bigint;
+  /**
+   * The only name under which the new member may join. A FlareDB extension.
+   *
+   * @default the name of the process that answers at the peer URL
+   */
+  readonly name?: string;
 }
 
 /** Options of {@linkcode EtcdClient.watch}. */

@@ -60,13 +60,13 @@ export function membersOf(node: Node, options: ClusterSettings): ClusterMember[]
 /** Implements the etcd API's membership changes on a Raft node. */
 export function membershipOf(node: Node, options: ClusterSettings): ClusterMembership {
   return {
-    add: async ({ peerAddress, isLearner, replaces }, call) => {
+    add: async ({ peerAddress, isLearner, replaces, name }, call) => {
       // A replacement keeps the number of voters, and is the remedy for a failed one.
       if (replaces === undefined) requireHealthy(node, options);
       const address = storedAddress(options, peerAddress);
       for (let attempt = 1;; attempt++) {
         const peerId = node.nextPeerId();
-        const member = { peerId, address, becomesVoter: !isLearner, replaces };
+        const member = { peerId, name, address, becomesVoter: !isLearner, replaces };
         try {
           await node.addLearner(member, call);
           return peerId;

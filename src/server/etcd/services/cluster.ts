@@ -5,10 +5,10 @@
  */
 
 import { setTimeout } from "node:timers/promises";
-import { type Call, CallRejection } from "../../client_port/mod.ts";
+import { type Call, CallRejection, GrpcStatus } from "../../client_port/mod.ts";
 import type { RequestOptions } from "../../../api/node.ts";
 import { RaftError } from "../../../api/raft.ts";
-import { isAddress, parseEndpoint } from "../../../api/internal.ts";
+import { isAddress, isName, parseEndpoint } from "../../../api/internal.ts";
 import { listMembers, type MemberHandlers, toMember } from "../member/handlers.ts";
 import type { Member, MemberListResponse } from "../protocol/messages.ts";
 import { METHODS } from "../protocol/methods.ts";
@@ -83,18 +83,24 @@ export function addClusterMethods(
   };
 
   // The member always starts as a learner, so the quorum is unaffected.
-  handlers.add(METHODS.memberAdd, async ({ peerUrls, isLearner, replaces: replacedId }, call) => {
+  handlers.add(METHODS.memberAdd, async (request, call) => {
+    const { peerUrls, isLearner, replaces: replacedId, name } = request;
+    if (name !== "" && !(isName(name) && /\D/.test(name))) {
+      const details =
+        "flaredb: a member name must have up to 253 printable characters, not all digits";
+      throw new CallRejection({ code: GrpcStatus.INVALID_ARGUMENT, details });
+    }
     const peerAddress = peerAddressOf(peerUrls, membership);
     const members = await currentMembers(call);
     // A replacement may reuse the address of the member that it replaces.
     rejectDuplicateUrls(members, peerUrls, replacedId);
     const replaces = replacedId === 0n ? undefined : nodeIdOf(members, replacedId);
-    const added = { peerAddress, isLearner, replaces };
+    const added = { peerAddress, isLearner, replaces, ...(name && { name }) };
     const nodeId = await change(call, (limits) => membership.add(added, limits));
     const after = await membersAfter(call);
     const listed = after.find((candidate) => candidate.nodeId === nodeId);
     if (listed !== undefined) return { ...list(after), member: listed };
-    const unstarted = { nodeId, name: "", peerUrls, clientUrls: [], isLearner: true };
+    const unstarted = { nodeId, name, peerUrls, clientUrls: [], isLearner: true };
     const member = toMember(options.clusterId, unstarted);
     return { ...list([...after, member]), member };
   });

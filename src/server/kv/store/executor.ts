@@ -58,8 +58,8 @@ export type Execution<Outcome = KvOutcome> = Generator<undefined, Outcome, undef
 export interface StoreListener {
   /** Called after users or roles change, or authentication is enabled or disabled. */
   authChanged(): void;
-  /** Called after a user logs in. */
-  loggedIn(login: Login): void;
+  /** Called after a user logs in, with the time of the entry in Unix milliseconds. */
+  loggedIn(login: Login, timeMs: number): void;
   /** Called when a lease is granted, revoked or expires. */
   leaseChanged(id: bigint): void;
   /** Called with the new revision when a `bump-revision` command is applied. */
@@ -190,7 +190,7 @@ export class Executor {
       }
       case "login": {
         const rejection = this.#tables.access.checkLogin(command.request);
-        if (rejection === undefined) this.#listener.loggedIn(command.request);
+        if (rejection === undefined) this.#listener.loggedIn(command.request, entry.timeMs);
         return this.#authOutcome(rejection);
       }
     }

@@ -91,8 +91,8 @@ export class KvStore implements DurableStateMachine<Uint8Array, KvOutcome> {
    * undefined after a snapshot restore. Must not throw.
    */
   onLeaseChange: ((id: bigint | undefined) => void) | undefined;
-  /** Called when a user's login is applied. Must not throw. */
-  onLogin: ((login: Login) => void) | undefined;
+  /** Called when a user's login is applied, with the entry's `timeMs`. Must not throw. */
+  onLogin: ((login: Login, timeMs: number) => void) | undefined;
   /** Commit latency since open, in seconds. Most commits do not include a sync. */
   readonly commitDurations: Histogram = new Histogram();
   /** Operations since open. The server adds the reads that it serves. */
@@ -168,7 +168,7 @@ export class KvStore implements DurableStateMachine<Uint8Array, KvOutcome> {
     const database = new Database(this.path, pages);
     const listener: StoreListener = {
       authChanged: () => this.#watchers.recheck(this.#tables.access),
-      loggedIn: (login) => this.onLogin?.(login),
+      loggedIn: (login, timeMs) => this.onLogin?.(login, timeMs),
       leaseChanged: (id) => this.onLeaseChange?.(id),
       bumped: (revision) => this.#watchers.cancelBefore(revision),
     };

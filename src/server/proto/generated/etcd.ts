@@ -99,7 +99,7 @@ const codec = /* @__PURE__ */ bundle(() => ({
   "etcdserverpb.LeaseStatus": {"fields":{"id":{"id":1,"type":"int64","options":{"protoName":"ID","jstype":"JS_STRING"}}}},
   "etcdserverpb.LeaseLeasesResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}},"leases":{"id":2,"type":".etcdserverpb.LeaseStatus","rule":"repeated"}}},
   "etcdserverpb.Member": {"fields":{"id":{"id":1,"type":"uint64","options":{"protoName":"ID","jstype":"JS_STRING"}},"name":{"id":2,"type":"string"},"peerUrls":{"id":3,"type":"string","rule":"repeated","options":{"protoName":"peerURLs"}},"clientUrls":{"id":4,"type":"string","rule":"repeated","options":{"protoName":"clientURLs"}},"isLearner":{"id":5,"type":"bool"},"nodeId":{"id":1001,"type":"uint64","options":{"protoName":"nodeID"}},"votesOnlyAmong":{"id":1002,"type":"string"}}},
-  "etcdserverpb.MemberAddRequest": {"fields":{"peerUrls":{"id":1,"type":"string","rule":"repeated","options":{"protoName":"peerURLs"}},"isLearner":{"id":2,"type":"bool"},"replaces":{"id":1001,"type":"uint64","options":{"jstype":"JS_STRING"}}}},
+  "etcdserverpb.MemberAddRequest": {"fields":{"peerUrls":{"id":1,"type":"string","rule":"repeated","options":{"protoName":"peerURLs"}},"isLearner":{"id":2,"type":"bool"},"replaces":{"id":1001,"type":"uint64","options":{"jstype":"JS_STRING"}},"name":{"id":1002,"type":"string"}}},
   "etcdserverpb.MemberAddResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}},"member":{"id":2,"type":".etcdserverpb.Member","options":{"always":true}},"members":{"id":3,"type":".etcdserverpb.Member","rule":"repeated"}}},
   "etcdserverpb.MemberRemoveRequest": {"fields":{"id":{"id":1,"type":"uint64","options":{"protoName":"ID","jstype":"JS_STRING"}}}},
   "etcdserverpb.MemberRemoveResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}},"members":{"id":2,"type":".etcdserverpb.Member","rule":"repeated"}}},
@@ -1208,6 +1208,8 @@ export interface MemberAddRequest {
   readonly isLearner: boolean;
   /** FlareDB extension: ID of the member to replace once the new member has caught up, or 0. */
   readonly replaces: bigint;
+  /** FlareDB extension: the only name under which the new member may join, or empty for any name. */
+  readonly name: string;
 }
 
 /** Result of adding a member. */

@@ -22,10 +22,10 @@ const CALL = { isOver: false, deadline: Infinity };
 
 test("a simple token expires after five idle minutes", async () => {
   let now = 0;
-  const tokens = new SimpleTokens(300_000, () => now);
+  const tokens = new SimpleTokens(300_000, () => "", () => now);
   const issued = await Promise.all(
     ["ann", "bob"].map((user) =>
-      tokens.issue(user, 1, (login) => Promise.resolve(tokens.learn(login)))
+      tokens.issue(user, 1, (login) => Promise.resolve(tokens.learn(login, 0)))
     ),
   );
   const usersOf = () => issued.map((token) => tokens.find(token)?.user);
@@ -37,13 +37,13 @@ test("a simple token expires after five idle minutes", async () => {
 });
 
 test("at the token limit, the user with the most loses the least recently used", async () => {
-  const tokens = new SimpleTokens(300_000, () => 0);
+  const tokens = new SimpleTokens(300_000, () => "", () => 0);
   const logIn = (user: string) =>
-    tokens.issue(user, 1, (login) => Promise.resolve(tokens.learn(login)));
+    tokens.issue(user, 1, (login) => Promise.resolve(tokens.learn(login, 0)));
   const issued = [await logIn("ann"), await logIn("bob"), await logIn("bob")];
   tokens.find(issued[1]);
   for (let count = issued.length; count < memoryBudget(SIMPLE_TOKENS_MAX); count++) {
-    tokens.learn({ user: "bob", revision: 1, tokenHash: `${count}` });
+    tokens.learn({ user: "bob", revision: 1, tokenHash: `${count}` }, 0);
   }
   issued.push(await logIn("eve"));
   assert.deepEqual(issued.map((token) => tokens.find(token)?.user), [
@@ -221,4 +221,44 @@ test("a certificate's common name identifies the user, unless the call has a tok
     asAnn.close();
     asEve.close();
   }, { tls: { certificates: trusting(authority, server) } });
+});
+
+test("a replayed login is as old as its entry, and valid only in its own cluster", async () => {
+  let now = 0;
+  const member = (identity: string) => new SimpleTokens(300_000, () => identity, () => now);
+  const members = ["a", "a", "a", "restored"].map(member);
+  const [issuer, late, tooLate, restored] = members;
+  late.learn({ user: "bob", revision: 1, tokenHash: "newer" }, 0);
+  const token = await issuer.issue("ann", 1, (login) => {
+    issuer.learn(login, 900_000);
+    late.learn(login, 299_000);
+    tooLate.learn(login, 300_000);
+    return Promise.resolve(restored.learn(login, 0));
+  });
+  now += 1_000;
+  assert.deepEqual(members.map((tokens) => tokens.find(token)?.user), [
+    "ann",
+    undefined,
+    undefined,
+    undefined,
+  ]);
+});
+
+test("a member that applies an old login rejects its token", () => {
+  let timeMs = 0;
+  return withUsers({}, async ({ address, logIn }) => {
+    const read = async () => {
+      const request = {
+        method: "POST",
+        body: '{"key":"YQ=="}',
+        headers: { authorization: logIn("root") },
+      };
+      const response = await fetch(`http://${address}/v3/kv/range`, request);
+      await response.text();
+      return response.status;
+    };
+    assert.equal(await read(), 200);
+    timeMs = 300_000;
+    assert.equal(await read(), 401);
+  }, { clusterTimeMs: () => timeMs });
 });
