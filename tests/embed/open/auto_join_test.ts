@@ -586,21 +586,19 @@ fullTest(
       await replicas.logged(/^c: .*the leader cannot reach it/);
 
       // The intended replica is up but has not reached the leader, and another repeats its token.
-      const abort = new AbortController();
-      const members = { a: replicas.address("spare") };
-      const waiting = replicas.start("d", { ...options("d"), members, signal: abort.signal });
+      const token = "public";
+      const tls = { ...tlsOf("d"), names: { cluster: "shop", members: () => [] } };
+      const waiting = new GrpcTransport({ id: NO_ID, cluster: "shop", listen: added, tls });
+      const describe = () => Promise.resolve(encodeDiscoveryResponse({ name: "d", token }));
       try {
-        await replicas.logged(/^d: /);
-        const { refusal } = await replicas.call(NO_ID, tlsOf("c"), async (transport) => {
-          const { token } = await discover(transport, added, {}, LONG.timeoutMs);
-          const join = { name: "c", address: added, token, libraryVersion: LIBRARY_VERSION };
-          return await discover(transport, replicas.address("a"), { join }, LONG.timeoutMs);
-        });
+        await waiting.start({ receive() {}, unreachable() {}, describe });
+        const join = { name: "c", address: added, token, libraryVersion: LIBRARY_VERSION };
+        const { refusal } = await replicas.call(NO_ID, tlsOf("c"), (transport) =>
+          discover(transport, replicas.address("a"), { join }, LONG.timeoutMs));
         assert.match(refusal, /another process answers/);
       } finally {
-        abort.abort();
+        await waiting.close();
       }
-      await assert.rejects(waiting);
       await replicas.start("d", options("d"));
       await replicas.expect("d", "ad");
     }),
