@@ -140,7 +140,7 @@ export class NodeMembers {
 
   /**
    * Connects to a member that the replica has added since the last `refresh`, and returns its node,
-   * or 0. A change that is only proposed registers nobody: it may be lost, and the node would then
+   * or 0. A change that is only proposed registers no ID: it may be lost, and the node would then
    * go on trusting an ID that belongs to no member.
    */
   routeToAdded(peer: Peer, peerId: PeerId): number {

@@ -137,7 +137,7 @@ export class Admission {
     const region = calls.region(undefined);
     const { peer } = region;
     if (peer.establishedTerm === 0) return {};
-    // A waiting replica tells its token to any caller, so the token alone identifies nobody.
+    // A waiting replica tells its token to any caller, so the token alone is no proof.
     const own = () =>
       peer.members.records.find(({ name, joinToken }) =>
         name === join.name && joinToken === join.token

@@ -447,7 +447,7 @@ export class MemberChanges implements CallerQueue<MemberChangeRequest> {
 
   /**
    * A further voter can raise the quorum. An operator's promotion needs a live majority of the new
-   * voters. An automatic one needs all of them, because nobody has weighed the risk.
+   * voters. An automatic one needs all of them, because no operator has weighed the risk.
    */
   #rejectGrowth(
     { catchUp }: Queued,

@@ -80,7 +80,7 @@ export async function serve(serverOptions: ServerOptions): Promise<RunningServer
   const stop = async () => {
     stopping.abort();
     await etcd?.close();
-    // The client port has drained. Only background work is left, and nobody waits for its outcome.
+    // The client port has drained. Only background work is left, which no client waits for.
     await node?.stop({ drainMs: 0 });
     certificates.close();
   };

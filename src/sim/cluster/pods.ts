@@ -285,7 +285,10 @@ export class Pods implements PodHandler {
     this.#cluster.world.fail(new InvariantViolation("one-bootstrap", text));
   }
 
-  /** Checks that a leader displaces no voter that responds, and adds none beside a dead one. */
+  /**
+   * Checks that a leader displaces no voter that responds, and adds none beside a dead one. The
+   * operator's promotion needs only a live majority of the new voters.
+   */
   inspect(replica: Replica, events: readonly PeerEvent[], { appends }: PeerEffects): void {
     const { now, environment: { electionTick, tickUs }, coverage } = this.#cluster.world;
     const heard = this.#heard.get(replica) ?? { ticks: 0, peers: new Map() };
@@ -304,11 +307,14 @@ export class Pods implements PodHandler {
       const [first, second] = toConfChangeV2(decodeConfChange(type, command)).changes;
       const { voters } = replica.confState;
       if (first?.type === "add-node" && !voters.includes(first.peerId)) {
-        const dead = voters.find((id) =>
+        const dead = voters.filter((id) =>
           id !== peer.id &&
           heard.ticks - (heard.peers.get(id)?.ticks ?? -Infinity) > 2 * electionTick
         );
-        if (dead) {
+        const learner = this.roles.members.find(({ peerId }) => peerId === first.peerId);
+        const isRequested = learner !== undefined && [...this.roles.commands]
+          .some(({ kind, name }) => kind === "promote" && name === nameOf(learner));
+        if (dead.length > (isRequested ? voters.length / 2 : 0)) {
           violated("roles", `${replica.name} promotes ${first.peerId} while ${dead} is dead`);
         }
       }

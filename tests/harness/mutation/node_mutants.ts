@@ -236,8 +236,8 @@ export const NODE_MUTANTS: readonly Mutant[] = [
     ],
     [
       "promotes a learner while a voter is dead",
-      "if (silent === undefined) return undefined;",
-      "if (true) return undefined;",
+      "(isAutomatic ? size : majorityOf(size))",
+      "majorityOf(size)",
     ],
     [
       "adds a second member with the same address",

@@ -90,7 +90,7 @@ export class SimpleTokens implements Tokens {
    * catches up would revive expired tokens.
    */
   learn({ user, revision, tokenHash }: Login, ageMs: number): void {
-    // A login in progress is new whatever the clocks say, so a wrong clock locks nobody out.
+    // A login in progress is new whatever the clocks say, so a wrong clock locks no user out.
     const idleMs = this.#issuing.has(tokenHash) ? 0 : Math.max(0, ageMs);
     if (idleMs >= this.#ttlMs) return;
     const usedAt = this.#now() - idleMs;
