@@ -11,4 +11,7 @@ export { formatSessionId, parseSessionId } from "./sessions/operation.ts";
 export { encodeRows, takeRows } from "./sessions/rows.ts";
 export { decodeChangeContext } from "./common/member_list.ts";
 export { timeOf } from "./common/envelope.ts";
+export { randomDisk } from "./bootstrap/codec.ts";
+export { formatOf } from "./bootstrap/initial_state.ts";
+export { seedStorage } from "./lifecycle/seed.ts";
 export { Peer } from "./peer/peer.ts";

@@ -15,6 +15,8 @@ export type Invariant =
   | "one-bootstrap"
   /** No node accepts a second process of a member that responds, or one that it has rejected. */
   | "one-process"
+  /** A replica that has lost its past is refused, and no other replica is. */
+  | "lost-state"
   /** At most one leader is elected per term (Raft §5.2). */
   | "election-safety"
   /** A leader never overwrites or deletes entries of its log (Raft §5.3). */

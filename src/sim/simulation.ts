@@ -12,6 +12,7 @@ import { runAvailabilityDrill } from "./checks/availability.ts";
 import { checkBareMajority } from "./checks/majority.ts";
 import { runDivergenceDrill } from "./checks/divergence.ts";
 import { checkHealing, checkLostMajority } from "./checks/healing.ts";
+import { runLostStateDrill } from "./checks/lost_state.ts";
 import { converge } from "./checks/convergence.ts";
 import { checkQuiescence } from "./checks/quiescence.ts";
 import type { Environment, FaultOptions } from "./world/environment.ts";
@@ -38,7 +39,7 @@ export interface SimulationOptions {
   /** Random seed: an integer from 0 to 2^53-1. */
   readonly seed: number;
   /**
-   * Initial number of nodes, from 1 to 7.
+   * Initial number of nodes, from 1 to 7. In a run with faults, a single node grows to three.
    *
    * @default 3
    */
@@ -143,6 +144,8 @@ export interface SimulationResult {
 const DRILL_PER_MILLE = 700;
 /** Per-mille probability that a run ends with injected divergence. Until then, none may be reported. */
 const DIVERGENCE_PER_MILLE = 250;
+/** Per-mille probability that a lost-state drill replaces those two. It always does for one node. */
+const LOST_STATE_PER_MILLE = 200;
 const WRITE_DRAWS_MAX = 10_000;
 
 /**
@@ -203,7 +206,12 @@ export async function simulate(options: SimulationOptions): Promise<SimulationRe
     }
     if (cluster.isMultiRegion) await checkQuiescence(drills);
     await converge(cluster, command);
-    if (hasFaults && options.autoJoin) {
+    const loss = new RandomStream(seed, STREAMS.lostState);
+    const losesState = hasFaults && (cluster.beganAlone || loss.hits(LOST_STATE_PER_MILLE));
+    if (losesState) {
+      await runLostStateDrill({ ...drills, random: loss });
+      await converge(cluster, command);
+    } else if (hasFaults && options.autoJoin) {
       await checkHealing(cluster, random);
       await converge(cluster, command);
     } else if (hasFaults && !cluster.isMultiRegion && random.hits(DRILL_PER_MILLE)) {
@@ -211,7 +219,7 @@ export async function simulate(options: SimulationOptions): Promise<SimulationRe
       await converge(cluster, command);
     }
     const injection = new RandomStream(seed, STREAMS.divergence);
-    if (hasFaults && injection.hits(DIVERGENCE_PER_MILLE)) {
+    if (hasFaults && !losesState && injection.hits(DIVERGENCE_PER_MILLE)) {
       await runDivergenceDrill({ ...drills, random: injection });
       await converge(cluster, command);
     }

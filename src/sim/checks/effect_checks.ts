@@ -29,8 +29,12 @@ export function inspect(replica: Replica, effects: PeerEffects, replicas: Replic
   for (const message of effects.snapshots) inspectMessage(replica, message);
   const leads = replica.peer!.state === "leader";
   if (leads) noteLeader(replica, replica.peer!.term);
-  for (const { write } of effects.appends) inspectWrite(replica, write, leads);
+  for (const { write } of effects.appends) {
+    checkRefusal(replica, write);
+    inspectWrite(replica, write, leads);
+  }
   inspectPositions(replica, replicas);
+  for (const { write } of effects.appends) checkMarks(replica, write, replicas);
   for (const { code } of effects.messageErrors) {
     if (code === "STALE_PROPOSAL") replica.world.coverage.add("forwarded proposals rejected");
     if (code === "VOTER_WITHOUT_LOG") {
@@ -38,6 +42,24 @@ export function inspect(replica: Replica, effects: PeerEffects, replicas: Replic
     }
   }
   if (effects.apply !== undefined) inspectApply(replica, effects.apply, replicas);
+}
+
+/** Checks that only a replica whose disk the operator has tampered with records a refusal. */
+function checkRefusal(replica: Replica, { facts }: LogWrite): void {
+  if (replica.isWiped || !(facts?.isSuperseded || facts?.lostTerm)) return;
+  if (facts.isSuperseded) violated("lost-state", `${replica.name} is superseded on its own disk`);
+  if (!replica.isBehind) violated("lost-state", `healthy ${replica.name} is refused as behind`);
+  replica.world.coverage.add("older copies refused");
+}
+
+/** Checks that each mark is a committed entry that its member stored. Any other could refuse it. */
+function checkMarks({ oracle, name }: Replica, { facts }: LogWrite, replicas: Replicas): void {
+  for (const { peerId, term, index } of facts?.marks ?? []) {
+    if (oracle.committedTerm(index) === term && hasStored(replicas.get(peerId), term, index)) {
+      continue;
+    }
+    violated("lost-state", `${name} has the unfounded mark ${term}/${index} for peer ${peerId}`);
+  }
 }
 
 const answered = new WeakSet<object>();
@@ -254,11 +276,7 @@ function inspectCommit(replica: Replica, commitIndex: number, replicas: Replicas
  */
 function checkQuorum(replica: Replica, index: number, replicas: Replicas): void {
   const term = replica.written.termAt(index);
-  const has = (id: PeerId): boolean => {
-    const holder = replicas.get(id);
-    return holder !== undefined &&
-      [holder.durable, ...holder.forgotten].some((log) => holds(log, term, index));
-  };
+  const has = (id: PeerId): boolean => hasStored(replicas.get(id), term, index);
   if (!isQuorum(replica.confBefore, has)) {
     const holders = [...replicas.keys()].filter(has);
     violated(
@@ -273,6 +291,13 @@ function checkQuorum(replica: Replica, index: number, replicas: Replicas): void 
       `leader ${replica.name} of term ${replica.ledTerm} directly commits old entry ${term}/${index}`,
     );
   }
+}
+
+/** Whether an entry is on a replica's disk, or on one that it has lost. */
+function hasStored(replica: Replica | undefined, term: number, index: number): boolean {
+  if (replica === undefined) return false;
+  return holds(replica.durable, term, index) ||
+    replica.forgotten.some((log) => holds(log, term, index));
 }
 
 function holds(log: LogImage, term: number, index: number): boolean {

@@ -95,11 +95,12 @@ function isStale({ durable, oracle }: Replica): boolean {
   return durable.state.confStateIndex < oracle.configurationIndex;
 }
 
-/** Returns the replicas on running nodes that have their disks. */
+/** Returns the replicas on running nodes that have their disks and all their entries. */
 function running(cluster: Cluster, { replicas }: SimRegion, except?: Host): Replica[] {
   return [...replicas.values()].filter((replica) => {
     const host = cluster.hostOf(replica);
-    return host !== except && host.isRunning && !host.isCorrupted && !replica.isRetired;
+    return host !== except && host.isRunning && !host.isCorrupted && !replica.isRetired &&
+      !replica.isBehind;
   });
 }
 

@@ -48,6 +48,7 @@ export const STREAMS = {
   divergence: 20,
   releases: 8,
   earlyCrash: 9,
+  lostState: 10,
   faults: 1000,
 } as const;
 
@@ -115,6 +116,11 @@ export class Cluster implements HostHandler {
   /** The highest application version that is deployed. */
   get newestVersion(): number {
     return Math.max(0, ...[...this.hosts.values()].map(({ release }) => release.version));
+  }
+
+  /** Whether the cluster has a sole initial member. */
+  get beganAlone(): boolean {
+    return this.#initialMembers.length === 1;
   }
 
   region(regionId: number): SimRegion {
@@ -285,7 +291,7 @@ export class Cluster implements HostHandler {
    * identity.
    */
   get canBootstrapAgain(): boolean {
-    if (this.pods?.hasCommitted) return false;
+    if (this.pods?.hasCommitted || this.beganAlone) return false;
     const hosts = [...this.hosts.values()];
     const [initialMembers, joining] = [true, false].map((isInitial) =>
       hosts.filter(({ id }) => this.#initialMembers.includes(id) === isInitial)

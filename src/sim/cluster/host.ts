@@ -593,7 +593,11 @@ export class Host {
       this.crash(false);
       return this.#world.schedule(1_000, () => this.start());
     }
-    if (error.code === "DISK_LOST") return this.#failStart("lost disks detected at startup");
+    if (error.code === "DISK_LOST") {
+      if (this.isWiped) return this.#failStart("lost disks detected at startup");
+      const text = `healthy node ${this.id} is refused: ${error.message}`;
+      return this.#world.fail(new InvariantViolation("lost-state", text));
+    }
     if (error.code !== "REMOVED") return this.#world.fail(error);
     for (const { oracle, peerId, name } of this.replicas.values()) {
       const { voters, votersOutgoing } = oracle.configuration;

@@ -37,6 +37,18 @@ export interface ReplicaOptions {
   readonly createMachine: () => SimStateMachine;
 }
 
+/** A copy of a replica's durable log and state machine. */
+export interface ReplicaFiles {
+  readonly log: LogImage;
+  readonly checkpoint: SavedState | undefined;
+}
+
+/** Whether `log` is at least as up to date as `other` (Raft §5.4.1). */
+export function isUpToDate(log: LogImage, other: LogImage): boolean {
+  const terms = log.termAt(log.lastIndex) - other.termAt(other.lastIndex);
+  return (terms || log.lastIndex - other.lastIndex) >= 0;
+}
+
 /** A simulated replica's durable and volatile state. */
 export class Replica {
   readonly world: World;
@@ -57,6 +69,8 @@ export class Replica {
   peer: Peer | undefined;
   /** Whether the replica's region has been created on disk. */
   isCreated = false;
+  /** Whether the replica's disk has ever been erased. */
+  isWiped = false;
   /** Whether the replica's tombstone is on disk. */
   isDestroyed = false;
   /** Whether the operator has decided to destroy the replica although it is a member. */
@@ -100,6 +114,8 @@ export class Replica {
   readonly #image: LogImage;
   readonly #createMachine: () => SimStateMachine;
   #checkpoint: SavedState | undefined;
+  /** The log that an older copy has last replaced. */
+  #overwritten: LogImage | undefined;
 
   constructor(options: ReplicaOptions) {
     this.world = options.world;
@@ -206,9 +222,33 @@ export class Replica {
     this.forgotten.push(this.durable);
     this.durable = this.#image.clone();
     this.isIntact = true;
+    this.isWiped = true;
+    this.#overwritten = undefined;
     this.isCreated = false;
     this.isDestroyed = false;
     this.#checkpoint = undefined;
+  }
+
+  /** Copies what is durable now. */
+  copyFiles(): ReplicaFiles {
+    return { log: this.durable.clone(), checkpoint: this.#checkpoint };
+  }
+
+  /** Replaces the files of a stopped replica with an older copy. */
+  putBack({ log, checkpoint }: ReplicaFiles): void {
+    this.world.log?.(`${this.name} gets a copy that ends at index ${log.lastIndex}`);
+    this.forgotten.push(this.#overwritten = this.durable);
+    this.durable = log.clone();
+    this.written = log.clone();
+    this.#checkpoint = checkpoint;
+  }
+
+  /** Whether the replica runs on an older copy, and has not caught up or is still refused. */
+  get isBehind(): boolean {
+    const { durable, written } = this;
+    if (this.#overwritten === undefined) return false;
+    return !isUpToDate(durable, this.#overwritten) ||
+      written.state.facts.lostTerm >= durable.termAt(durable.lastIndex);
   }
 
   /** Applies a batch and checks it against the committed log and the other replicas. */

@@ -11,13 +11,15 @@
 import { type DurableStateMachine, Node, VersionError } from "../../node/mod.ts";
 import { INTERNALS } from "../../node/simulation.ts";
 import { SILENT_LOGGER } from "../../raft/mod.ts";
-import { MemoryDisk, MemoryNodeStorage } from "../../storage/mod.ts";
+import { MemoryNodeStorage } from "../../storage/mod.ts";
 import type { Cluster } from "../cluster/cluster.ts";
+import { DiskCopy } from "../cluster/disk_copy.ts";
 import type { Host } from "../cluster/host.ts";
 import { HostTransport } from "../cluster/host_transport.ts";
 import type { Receiver } from "../cluster/packet.ts";
 import { InvariantViolation } from "../errors.ts";
 import type { RandomStream } from "../world/random.ts";
+import { exactClock } from "./stray.ts";
 
 /** Starts a clone of a member, which outlives crashes of the original. Returns its stop function. */
 export function startClone(
@@ -97,27 +99,11 @@ class Clone {
 
   async #open(): Promise<void> {
     const { world, network, hosts } = this.#cluster;
-    const { id, contents, replicas, release } = this.#original;
+    const { id, replicas, release } = this.#original;
     const { electionTick, heartbeatTick, tickUs } = world.environment;
     const enter = (action: () => void): void => void (this.#isRunning && action());
-    const after = (delayMs: number, run: () => void): () => void => {
-      let isCanceled = false;
-      world.schedule(delayMs * 1_000, () => isCanceled || enter(run));
-      return () => isCanceled = true;
-    };
-    const every = (intervalMs: number, run: () => void): () => void => {
-      const repeat = (): void => void (cancel = after(intervalMs, repeat), run());
-      let cancel = after(intervalMs, repeat);
-      return () => cancel();
-    };
     const stored = [...replicas.values()].filter(({ isCreated }) => isCreated);
-    const disk = new MemoryDisk();
-    disk.bootstrapRecord = contents.bootstrap;
-    for (const [regionId, peerId] of contents.tombstones) disk.tombstones.set(regionId, peerId);
-    for (const { regionId, peerId, durable } of stored) {
-      const data = { log: durable.clone(), snapshotData: new Uint8Array(), isDestroyed: false };
-      disk.regions.set(regionId, { regionId, peerId, ...data });
-    }
+    const disk = new DiskCopy(this.#original).toMemoryDisk();
     const options = {
       id,
       electionTick,
@@ -149,7 +135,7 @@ class Clone {
       })),
       logger: SILENT_LOGGER,
       seed: this.#random.epoch(),
-      clock: { now: () => world.now / 1_000, wallMs: () => world.now / 1_000, after, every },
+      clock: exactClock(world, enter),
       [INTERNALS]: { electionsMax: 1, entropy: () => this.#random.epoch() },
     };
     await Node.open(options);

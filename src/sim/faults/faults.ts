@@ -10,7 +10,9 @@ import { RandomStream } from "../world/random.ts";
 import { type Cluster, type SimRegion, STREAMS } from "../cluster/cluster.ts";
 import { FAULT_KINDS, type FaultKind } from "../world/environment.ts";
 import type { CrashPoint, Host } from "../cluster/host.ts";
+import { DiskCopy } from "../cluster/disk_copy.ts";
 import { startClone } from "./clones.ts";
+import { mayPutBack } from "./older_copies.ts";
 import { type Membership, randomSignal } from "./membership.ts";
 import { cutLinks, type Links, randomSplit } from "../cluster/network.ts";
 import type { Replica } from "../cluster/replica.ts";
@@ -149,6 +151,14 @@ export class Faults {
       this.#cluster.forget(host);
       this.#restartLater(host, random.between(1_000, 50_000));
     },
+    "older-copy": ({ host, random }) => {
+      if (!host.isUp || host.snapshotFaults.mayLoseState) return;
+      const copy = new DiskCopy(host);
+      this.#later(random.skewed(10_000, 300_000), () => {
+        this.#crash(host, random.hits(500), randomDuration(random));
+        this.#putBack(copy);
+      });
+    },
     "clone": ({ host, random }) => {
       const stop = startClone(this.#cluster, host, random);
       this.#world.schedule(2 * randomDuration(random), stop);
@@ -250,6 +260,7 @@ export class Faults {
     this.#only = only === undefined ? undefined : new Set(only);
     this.#scheduleNext(0);
     this.#scheduleRepair();
+    if (cluster.beganAlone && cluster.world.hasFaults && !cluster.pods) this.#grow();
     const random = new RandomStream(seed, STREAMS.earlyCrash);
     if (cluster.world.hasFaults && cluster.newestVersion > 0 && random.hits(300)) {
       this.#crashAfterBootstrap(random);
@@ -327,6 +338,8 @@ export class Faults {
 
   #startTargeted(kind: TargetedKind, region: SimRegion, random: RandomStream): void {
     if (this.#scripts.has(region)) return;
+    // The scripts need a follower that votes.
+    if (region.oracle.configuration.voters.length < 2) return;
     // This script chooses IDs and promotes learners, which pods do themselves.
     if (kind === "split-majorities" && this.#cluster.pods !== undefined) return;
     const context = new FaultContext(this.#cluster, this.#membership, region, random);
@@ -389,6 +402,23 @@ export class Faults {
     this.#restartLater(host, downUs);
   }
 
+  /** Puts back a copy as soon as the cluster can survive that, unless the node restarts first. */
+  #putBack(copy: DiskCopy): void {
+    const { host } = copy;
+    if (host.isRunning || host.isLost || host.isCorrupted) return;
+    if (!mayPutBack(this.#cluster, copy) || !this.#membership.canLoseState(host.id)) {
+      return this.#later(this.#world.environment.tickUs, () => this.#putBack(copy));
+    }
+    this.#world.coverage.add("older copies put back among other faults");
+    copy.putBack();
+    host.start();
+  }
+
+  /** Grows a cluster that began with one member. */
+  #grow(): void {
+    this.#later(REPAIR_INTERVAL_US, () => this.#membership.grow() && this.#grow());
+  }
+
   #deploy(host: Host, release: Host["release"], downUs: number): void {
     this.#crash(host, true, downUs);
     host.release = release;
@@ -408,6 +438,8 @@ export class Faults {
     const limits = replicas.map(({ peer }) => peer?.status().rollbackLimit.version ?? Infinity);
     const version = Math.max(0, ...limits);
     if (!host.isUp || version >= host.release.version) return;
+    // An older copy may have forgotten the announcement of an upgrade.
+    if (replicas.some(({ isBehind }) => isBehind)) return;
     this.#world.coverage.add("rollbacks that the status allowed");
     this.#deploy(host, { version, holdVersion: false }, downUs);
     for (const replica of replicas) replica.allowedRelease = host.release;

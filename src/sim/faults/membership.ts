@@ -27,6 +27,7 @@ import type { Cluster, SimRegion } from "../cluster/cluster.ts";
 import type { Host, NodeCall, Outcome } from "../cluster/host.ts";
 import type { RoleChange } from "../checks/membership_oracle.ts";
 import type { Command } from "../checks/role_oracle.ts";
+import { DiskCopy } from "../cluster/disk_copy.ts";
 import type { Pods } from "../cluster/pods.ts";
 import type { Replica } from "../cluster/replica.ts";
 import { drawCommand } from "./operator.ts";
@@ -61,6 +62,8 @@ export type MembershipChange = "add-learner" | "promote" | "demote" | "remove" |
 
 /** Changes the members of regions. */
 export class Membership {
+  /** The disk of a sole initial member just before its cluster grew. */
+  firstCopy: DiskCopy | undefined;
   readonly #cluster: Cluster;
   readonly #open = new Set<OpenRequest>();
 
@@ -281,6 +284,24 @@ export class Membership {
     this.replace(leader, lost[0], learner);
   }
 
+  /** Takes the next step toward three voters in each region. Returns false once they have them. */
+  grow(): boolean {
+    const cluster = this.#cluster;
+    const small = cluster.regions.filter(({ oracle }) => oracle.configuration.voters.length < 3);
+    if (cluster.hosts.size === 1) {
+      if (!small.every((region) => cluster.leaderOf(region))) return true;
+      this.firstCopy = new DiskCopy(cluster.hosts.get(1)!);
+    }
+    for (const region of small) {
+      const leader = cluster.leaderOf(region);
+      if (!leader || region.oracle.hasOpenChange || this.#lost(region).length > 0) continue;
+      const [learner] = region.oracle.configuration.learners;
+      if (learner === undefined) this.addLearner(leader, this.fresh(region).peerId);
+      else this.promote(leader, learner, {});
+    }
+    return small.length > 0;
+  }
+
   /** Whether a node may lose its state machines: all other disks and states must be intact. */
   canLoseState(nodeId: number): boolean {
     return this.canLoseDisk(nodeId) &&
@@ -290,7 +311,12 @@ export class Membership {
   }
 
   get #mayLoseState(): boolean {
-    return [...this.#cluster.hosts.values()].some((host) => host.snapshotFaults.mayLoseState);
+    return [...this.#cluster.hosts.values()].some((host) => host.snapshotFaults.mayLoseState) ||
+      this.#cluster.regions.some(({ replicas, oracle }) =>
+        [...replicas.values()].some(({ isBehind, peerId }) =>
+          isBehind && !oracle.removed.has(peerId)
+        )
+      );
   }
 
   /** Whether a node's disk may be lost without endangering the group. */

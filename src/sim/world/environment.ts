@@ -30,6 +30,7 @@ export const FAULT_WEIGHTS = {
   "bit-flip": 2,
   "wipe": 2,
   "restart-wiped": 3,
+  "older-copy": 6,
   "clone": 4,
   "crash": 8,
   "crash-leader": 8,

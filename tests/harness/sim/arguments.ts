@@ -127,12 +127,14 @@ export function eventsOf({ service }: Pick<SimArguments, "service">): readonly s
 
 /**
  * Returns a seed's options. Even seeds use 5 nodes instead of 3; multiples of 4 use two regions.
- * A quarter use automatic membership, unless the options describe a scenario.
+ * A quarter use automatic membership and an eighth begin with one node, unless the options describe
+ * a scenario.
  */
 export function runOfSeed(seed: number, options: Partial<SimulationOptions>): SimulationOptions {
-  const nodes = seed % 2 === 0 ? 5 : 3;
   const regions = seed % 4 === 0 && !options.autoJoin ? 2 : 1;
   const isDrawn = options.regions !== 2 && !options.environment && !options.faults?.weights;
+  const isAlone = isDrawn && !options.autoJoin && [10, 12].includes(seed % 16);
+  const nodes = isAlone ? 1 : seed % 2 === 0 ? 5 : 3;
   const autoJoin = isDrawn && [3, 6].includes(seed % 8);
   return { seed, nodes, regions, ...autoJoin && { autoJoin }, ...options };
 }
