@@ -177,8 +177,8 @@ async function writeEverywhere(options: DrillOptions): Promise<void> {
   const { heartbeatTick, tickUs } = cluster.world.environment;
   await commitWrites(options);
   await waitFor(cluster, () => unsettled(options));
-  // A heartbeat interval and a tick, plus a tick for the messages and the write.
-  await cluster.world.runFor((heartbeatTick + 2) * tickUs);
+  // A heartbeat interval and three ticks, plus a tick for the messages and the write.
+  await cluster.world.runFor((heartbeatTick + 4) * tickUs);
   await waitFor(cluster, () => unsettled(options));
 }
 
@@ -241,9 +241,10 @@ async function expectRefusal(
   const { cluster, random, command } = drill;
   const others = [...cluster.hosts.keys()].filter((id) => id !== host.id);
   const isolate = () => cluster.network.sever(cutLinks([host.id], others, "both"));
-  cluster.kill(host);
-  // Only a leader with a live quorum sends claims.
-  await commitWrites(drill);
+  if (random.hits(500)) cluster.kill(host);
+  else host.crash(false);
+  // Any member's claim stops an empty node, but only a leader's stops one that has data.
+  if (isUnreachable || setup.disk.regions.size > 0 || random.hits(300)) await commitWrites(drill);
   let stray = new Stray(cluster, host, setup, random);
   if (isUnreachable) {
     const heal = isolate();

@@ -33,6 +33,7 @@ export const PROFILES: readonly Profile[] = [
   },
   { weights: { "delay-heartbeat-responses": 10, "replay": 1 } },
   { weights: { "reelect-during-read": 10, "crash": 1 } },
+  { weights: { "older-copy": 4, "transfer": 2, "partition": 1, "replay": 2, "replace": 1 } },
   { weights: { "wipe-voter": 10, "add-learner": 2, "promote": 2 } },
   {
     weights: { "upgrade": 6, "rollback": 4, "add-learner": 1, "promote": 1, "partition": 2 },
