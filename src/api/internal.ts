@@ -8,6 +8,7 @@
 
 export * from "./internal_client.ts";
 
+export { isName } from "../base/member_name.ts";
 export { ChurnMap } from "../base/churn_map.ts";
 export {
   createPrivateFile,
@@ -94,3 +95,4 @@ export {
   protocolOptions,
 } from "../transport/tls/mod.ts";
 export { isEtcdDirectory, openBackup } from "../storage/directory/mod.ts";
+export { SupersededError } from "../node/mod.ts";

@@ -8,6 +8,7 @@ import { Histogram } from "../base/histogram.ts";
 import { NO_PEER, type PeerId, type RaftError } from "../raft/mod.ts";
 import { Calls } from "./requests/calls.ts";
 import type { CheckedNodeOptions } from "./context/resolved_options.ts";
+import { AcceptedRequests } from "./common/accepted_requests.ts";
 import { inRootContext } from "./common/async_context.ts";
 import { ClusterClock, frozenTimeProblem } from "./common/cluster_clock.ts";
 import { MemberNames } from "./common/member_names.ts";
@@ -27,7 +28,7 @@ import { NodeMembers } from "./context/node_members.ts";
 import { Notifier } from "./common/notifier.ts";
 import { RegionLifecycle } from "./lifecycle/lifecycle.ts";
 import { Scheduler } from "./scheduling/scheduler.ts";
-import type { NodeOptions } from "./contract/options.ts";
+import { type NodeOptions, STOP_OPTIONS, type StopOptions } from "./contract/options.ts";
 import { disputeProblem, type Region } from "./region/region.ts";
 import { applicationEntry, type RequestTable, Router } from "./routing.ts";
 import { ClientSessions } from "./requests/client_session.ts";
@@ -88,6 +89,7 @@ export function createComponents(
     notifier: new Notifier(nodeId, names, options.observer ?? {}, counters),
     counters,
     proposalDurations: new Histogram(),
+    accepted: new AcceptedRequests(clock),
     shutdown: { hasBegun: false },
     fail,
   };
@@ -95,10 +97,11 @@ export function createComponents(
   const receiver = new SnapshotReceiver(snapshots, names);
   const tasks = new LeaderTasks(clock, names, options.logger && logger);
   const forwarding = new MemberForwarding(context);
-  const begin = (): Promise<void> => lifecycle.openAll(true);
+  const begin = (): Promise<void> => lifecycle.openAll(true).then(() => electSoleVoters(regions));
   const bootstrap = new BootstrapCoordinator({ ...context, begin });
   const status: StatusExchange = new StatusExchange({
     ...context,
+    bootstrap,
     introduced: (other, address) => unknownPeers.introduced(other, address),
     // A stranded replica has no leader, and admits an unknown one only when it gets a message from
     // it. A quiesced leader sends none, so wake the regions that this node leads there.
@@ -160,6 +163,14 @@ export function createComponents(
   return { ...services, divergence, lifecycle, sessions, table, router };
 }
 
+/** The election timeout keeps candidates from splitting the vote. A sole voter has no rival. */
+function electSoleVoters(regions: NodeContext["regions"]): void {
+  for (const { peer, inbox } of regions.values()) {
+    const { peerId, voters } = peer.status();
+    if (voters.length === 1 && voters[0] === peerId) inbox.push({ type: "campaign" });
+  }
+}
+
 /** Starts the transport and the tick timer. Returns a function that stops the timer. */
 export async function startTicking(components: NodeComponents): Promise<() => void> {
   const { transport, clock, tickMs, router, regions, sender, forwarding, sessions } = components;
@@ -168,13 +179,7 @@ export async function startTicking(components: NodeComponents): Promise<() => vo
   bootstrap.start();
   await status.checkNotLost();
   if (components.shutdown.hasBegun) return () => {};
-  for (const region of regions.values()) {
-    const { peerId, voters } = region.peer.status();
-    // The election timeout keeps candidates from splitting the vote. A sole voter has no rival, so
-    // waiting would only delay its first write.
-    const isAlone = voters.length === 1 && voters[0] === peerId;
-    if (isAlone && bootstrap.isComplete) region.inbox.push({ type: "campaign" });
-  }
+  if (bootstrap.isComplete) electSoleVoters(regions);
   const { clusterClock, directory, electionTick } = components;
   const leads = () => [...regions.values()].some(({ peer }) => peer.state === "leader");
   let ticks = 0;
@@ -196,19 +201,21 @@ export async function startTicking(components: NodeComponents): Promise<() => vo
 }
 
 /**
- * Transfers leadership of every region this node leads, so that followers need not wait for an
- * election timeout after it stops. Leader tasks end first, so that the successor's do not overlap.
- *
- * @param handoverMs Maximum wait for each of these steps, in milliseconds. Defaults to one election timeout.
+ * Prepares a planned stop. Lets the accepted requests finish, and then transfers leadership of every
+ * region this node leads, so that followers need not wait for an election timeout. Leader tasks end
+ * before that, so that the successor's do not overlap.
  */
-export async function handOver(components: NodeComponents, handoverMs?: number): Promise<void> {
-  const { electionTick, tickMs, regions, transfers, shutdown, clock, tasks } = components;
-  const electionMs = electionTick * tickMs;
+export async function handOver(components: NodeComponents, options: StopOptions): Promise<void> {
+  const { electionTick, tickMs, regions, transfers, shutdown, clock, tasks, accepted } = components;
+  const { handoverMs = electionTick * tickMs } = options;
+  const { drainMs = handoverMs === 0 ? 0 : STOP_OPTIONS.drainMs.default } = options;
   tasks.stop();
+  const draining = accepted.drain(drainMs);
+  if (draining !== undefined) await draining;
   if (handoverMs === 0) return;
-  if (tasks.isRunning) await tasks.drain(handoverMs ?? electionMs);
+  if (tasks.isRunning) await tasks.drain(handoverMs);
   if (shutdown.hasBegun) return;
-  const deadline = clock.now() + (handoverMs ?? electionMs);
+  const deadline = clock.now() + handoverMs;
   await Promise.allSettled([...regions.values()].map(({ regionId, peer, inbox }) => {
     const to = peer.successor;
     if (to === NO_PEER) return undefined;
@@ -286,6 +293,7 @@ export async function stopComponents(
     rejectEnded(region.stop(error, now));
     region.feed.stop(error && new StoppedError(false, { cause: error }));
   }
+  components.accepted.stop(error);
   components.bootstrap.stop(error);
   components.transfers.stop(error);
   components.forwarding.retries.settle();

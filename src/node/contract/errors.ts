@@ -221,8 +221,7 @@ export class ApplyError extends RequestError {
  * - `CANNOT_REBUILD`: the rebuild has no usable source, or has failed. No data was deleted.
  * - `OUTDATED`: a member's finding, or the end of its rebuild, no longer applies. Only logged.
  * - `LAST_VOTER`: no voter would remain.
- * - `QUORUM_AT_RISK`: too few of the remaining voters are active to form a quorum, or a promotion
- *   would raise the quorum while a voter does not respond.
+ * - `QUORUM_AT_RISK`: after the change, too few voters would be active to form a quorum.
  * @ignore
  */
 export type MembershipErrorCode =
@@ -449,3 +448,13 @@ export class PeerMessageError extends RaftError<MessageRejectionCode> {
 
 /** Advice for a member whose state cannot be restored. */
 export const REPLACE_ADVICE = "replace this member with a new one that has an empty data directory";
+
+/**
+ * `DISK_LOST` for a data directory that a restart cannot bring back, not even with `autoJoin`.
+ * @internal
+ */
+export class SupersededError extends BootstrapError {
+  constructor(message: string) {
+    super("DISK_LOST", message);
+  }
+}

@@ -128,7 +128,8 @@ type MemberChangeKind =
   | { readonly kind: "add-learner"; readonly member: MemberRecord; readonly succeeds?: PeerId }
   /** Updates a member's record without changing its voting status. */
   | { readonly kind: "update"; readonly member: MemberRecord }
-  | { readonly kind: "promote"; readonly peerId: PeerId }
+  /** `isAutomatic` marks the leader's own promotion of a learner with `becomesVoter`. */
+  | { readonly kind: "promote"; readonly peerId: PeerId; readonly isAutomatic?: boolean }
   | { readonly kind: "remove"; readonly peerId: PeerId; readonly force: boolean }
   /** Atomically replaces a voter with a learner. */
   | { readonly kind: "swap"; readonly removed: PeerId; readonly promoted: PeerId }
@@ -184,6 +185,8 @@ export type PeerEvent =
   | { readonly type: "wake" }
   /** Messages arrived from other peers. */
   | { readonly type: "messages"; readonly messages: readonly Message[] }
+  /** A heartbeat arrived from a peer that is no known member. It never reaches the core. */
+  | { readonly type: "unknown-leader"; readonly message: Message }
   /** Local callers proposed commands. */
   | { readonly type: "proposals"; readonly proposals: readonly ProposalRequest[] }
   /** Local callers requested linearizable reads. */

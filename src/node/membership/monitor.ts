@@ -7,7 +7,7 @@
  */
 
 import type { PeerId } from "../../raft/mod.ts";
-import { lostVoterError } from "../peer/core_input.ts";
+import { lostVoterError } from "../lost_state/guard.ts";
 import { firstUpgrade, laterUpgrade, mayUpgrade, reportOf } from "./upgrades.ts";
 import { BootstrapError } from "../contract/errors.ts";
 import type { MemberChange } from "../contract/events.ts";
@@ -272,7 +272,7 @@ function promotionOf({ peer }: Region, round: number): MemberChange | undefined 
   const { replaces = 0 } = peer.recordOf(peerId)!;
   return voters.includes(replaces)
     ? { kind: "swap", removed: replaces, promoted: peerId }
-    : { kind: "promote", peerId };
+    : { kind: "promote", peerId, isAutomatic: true };
 }
 
 function describeChange(change: MemberChange, describe: Describe): string {

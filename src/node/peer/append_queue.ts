@@ -4,8 +4,8 @@
  * write.
  *
  * A change to the commit index alone is not written immediately, because it can be relearned after
- * a crash. It is merged into the next write, or written on a tick when the disk is idle. A message
- * with nothing to write still waits for earlier writes.
+ * a crash. It is merged into the next write, or written on a tick when the disk is idle. So are
+ * the marks. A message with nothing to write still waits for earlier writes.
  *
  * @module
  */
@@ -17,7 +17,7 @@ import {
   RaftInvariantError,
 } from "../../raft/mod.ts";
 import type { AppendWork } from "../contract/events.ts";
-import type { LogWrite } from "../../storage/contract.ts";
+import type { LogWrite, ReplicaFacts } from "../../storage/contract.ts";
 import type { PeerCounters } from "../contract/status.ts";
 
 interface PendingAppend {
@@ -31,6 +31,9 @@ interface PendingAppend {
 /** Factor by which the memory of a slow write fades per tick. It halves in about 70 ticks. */
 const SLOWEST_DECAY = 0.99;
 
+/** Ticks after the last write for which marks wait for another one, which saves them a sync. */
+const MARKS_DELAY_TICKS = 3;
+
 const NO_RESPONSES: readonly Message[] = Object.freeze([]);
 
 /** The in-flight log writes of a replica. */
@@ -39,11 +42,14 @@ export class AppendQueue {
   #pending: PendingAppend[] = [];
   #nextId = 1;
   #ticks = 0;
+  #lastWriteTick = 0;
   #slowestTicks = 0;
   /** The latest `HardState` issued to the storage. */
   #issued: HardState;
   /** An unwritten `HardState` that changes only the commit index. */
   #deferred: HardState | undefined;
+  /** Unwritten marks. */
+  #marks: ReplicaFacts["marks"] | undefined;
 
   constructor(hardState: HardState, counters: PeerCounters) {
     this.#issued = hardState;
@@ -57,7 +63,7 @@ export class AppendQueue {
 
   /** Whether nothing is being written or waits to be. */
   get isIdle(): boolean {
-    return this.#pending.length === 0 && this.#deferred === undefined;
+    return this.#pending.length === 0 && this.#deferred === undefined && this.#marks === undefined;
   }
 
   /**
@@ -74,11 +80,13 @@ export class AppendQueue {
     return Math.floor(this.#slowestTicks);
   }
 
-  /** Counts a tick; returns the deferred hard state as a write when the disk is idle. */
+  /** Counts a tick; returns what was deferred as a write when the disk is idle. */
   tick(): AppendWork | undefined {
     this.#ticks++;
     this.#slowestTicks = Math.max(this.oldestTicks, this.#slowestTicks * SLOWEST_DECAY);
-    if (this.#deferred === undefined || this.#pending.length > 0) return undefined;
+    if (this.isIdle || this.#pending.length > 0) return undefined;
+    const isRecent = this.#ticks - this.#lastWriteTick < MARKS_DELAY_TICKS;
+    if (this.#deferred === undefined && isRecent) return undefined;
     return this.#start({ hardState: this.#takeHardState(undefined) }, NO_RESPONSES);
   }
 
@@ -124,15 +132,22 @@ export class AppendQueue {
     return oldest.responses;
   }
 
-  /**
-   * Issues a write recording that this log was found to lack acknowledged entries in `lostTerm`.
-   */
-  saveLostTerm(lostTerm: number): AppendWork {
-    return this.#start({ facts: { lostTerm } }, NO_RESPONSES);
+  /** Issues a write of facts. */
+  saveFacts(facts: Partial<ReplicaFacts>): AppendWork {
+    return this.#start({ facts }, NO_RESPONSES);
   }
 
-  #start(write: LogWrite, responses: readonly Message[]): AppendWork {
+  /** Adds marks to the next write. */
+  deferMarks(marks: ReplicaFacts["marks"]): void {
+    this.#marks = marks;
+  }
+
+  #start(given: LogWrite, responses: readonly Message[]): AppendWork {
+    const marks = this.#marks;
+    this.#marks = undefined;
+    const write = marks === undefined ? given : { ...given, facts: { ...given.facts, marks } };
     const id = this.#nextId++;
+    this.#lastWriteTick = this.#ticks;
     this.#counters.appends++;
     this.#counters.appendEntries += write.entries?.length ?? 0;
     const installs = write.snapshot !== undefined;
