@@ -59,6 +59,8 @@ test("a follower's read request counts toward the quorum once it has acknowledge
   receive({ type: "heartbeat", from: 3, term: 3 });
   assert.equal(confirms(), true);
   receive({ type: "heartbeat", from: 3, term: 3, commit: 9 });
+  assert.deepEqual([follower.peer.leader, follower.peer.term], [0, 4]);
+  receive({ type: "heartbeat", from: 2, term: 4 });
   assert.equal(confirms(), false, "the follower has lost log entries");
 });
 
