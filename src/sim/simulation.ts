@@ -207,7 +207,9 @@ export async function simulate(options: SimulationOptions): Promise<SimulationRe
     if (cluster.isMultiRegion) await checkQuiescence(drills);
     await converge(cluster, command);
     const loss = new RandomStream(seed, STREAMS.lostState);
-    const losesState = hasFaults && (cluster.beganAlone || loss.hits(LOST_STATE_PER_MILLE));
+    const weights = options.faults?.weights;
+    const allowsLoss = hasFaults && (weights === undefined || Boolean(weights["older-copy"]));
+    const losesState = allowsLoss && (cluster.beganAlone || loss.hits(LOST_STATE_PER_MILLE));
     if (losesState) {
       await runLostStateDrill({ ...drills, random: loss });
       await converge(cluster, command);

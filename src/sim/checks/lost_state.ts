@@ -68,14 +68,14 @@ const NEW_DISK_DRILLS: Drills = {
 
   async "a wiped voter forms a majority with voters that missed a write"(drill) {
     const voters = [drill.leader, ...drill.otherVoters(drill.leader)];
-    // A sole first member that no leader reaches is beyond the limit.
+    // A simulated host awaits no claims, so a sole first member would bootstrap again.
     const victim = voters.find(({ joins, nodeId }) => joins && nodeId !== 1) ?? drill.follower;
     const host = drill.hostOf(victim);
     const { stale, holders } = await writeOnBareMajority(drill, victim);
     drill.cluster.forget(host);
     host.start();
     await watchElections(drill, stale);
-    drill.reached("wiped voters needed for a majority");
+    drill.reached("wiped voters beside stale voters");
     for (const replica of holders) drill.hostOf(replica).start();
   },
 

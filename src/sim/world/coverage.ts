@@ -92,6 +92,7 @@ export const RARE_EVENTS = [
   "wiped initial members refused",
   "wiped added members refused",
   "wiped sole first members refused",
+  "wiped voters beside stale voters",
   "restored members refused",
   "restored members left waiting",
   "second clusters behind a partition",
