@@ -4,7 +4,6 @@
 # Expected: "integer overflow" from both `all` and `iterate`.
 # Observed: `all` throws it, and `iterate` yields 1 of 3 rows without an error.
 # Workaround: use `all`, or compare the number of rows with a count.
-# Workaround: use prepared statements, or match the message.
 # Requires npm. Fails if the behavior changes.
 set -euo pipefail
 directory=$(mktemp -d)
