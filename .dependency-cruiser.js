@@ -48,6 +48,7 @@ const MODULES = {
       "storage",
       "transport",
       "node",
+      "base/abortable.ts",
       "base/address.ts",
       "base/files.ts",
       "base/histogram.ts",

@@ -264,7 +264,7 @@ async function expectRefusal(
   }
   stray.crash();
   if (isUnreachable && JSON.parse(setup.disk.bootstrapRecord ?? "{}").isBootstrapped) {
-    // The refusal must survive a restart at which nobody can repeat it.
+    // The refusal must survive a restart at which no other member can repeat it.
     const heal = isolate();
     stray = new Stray(cluster, host, setup, random);
     await expectNoService(drill, stray, 2);

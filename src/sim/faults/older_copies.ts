@@ -17,7 +17,7 @@ export function mayPutBack(cluster: Cluster, copy: DiskCopy): boolean {
   return copy.isOfCurrentDisk && [...copy.replicas].every(([replica, { log }]) => {
     const members = membersOf(cluster.region(replica.regionId));
     const { voters, votersOutgoing } = log.state.confState;
-    // A sole voter asks nobody, and removed voters know nothing of the time since.
+    // A sole voter asks no other member, and removed voters know nothing of the time since.
     const asksMembers = voters.length > 1 &&
       [...voters, ...votersOutgoing].every((id) => !replica.oracle.removed.has(id));
     const { currentTerm } = replica.durable.state.hardState;

@@ -19,7 +19,7 @@ export const LOST_STATE_MUTANTS: readonly Mutant[] = [
   ]),
   ...mutantsOf("node/lost_state/ballots.ts", [
     ["counts the vote of an older copy", "(isBehind ? behind : intact).push", "intact.push"],
-    ["elects nobody among copies of different ages", "if (!isUnanimous) return", "return"],
+    ["elects no leader among copies of different ages", "if (!isUnanimous) return", "return"],
   ]),
   ...mutantsOf("node/lost_state/claims.ts", [
     ["ignores the claim of a live cluster", "own.isAlone && claim.liveVoters > 1", "false"],
