@@ -88,6 +88,8 @@ export function* wipeVoter(context: FaultContext, leader: Replica): Script {
   const [voter, ...rest] = context.otherVoters(leader);
   const { majority } = context;
   if (rest.length + 1 < majority) return;
+  // A sole first member that no claim reaches looks new. A lost-state drill wipes it instead.
+  if (context.cluster.beganAlone && voter.nodeId === 1) return;
   const leaderSide = [leader, ...rest.slice(0, majority - 2)];
   const lagging = rest.slice(majority - 2);
   if (lagging.length + 1 < majority || !context.membership.canLoseDisk(voter.nodeId)) return;
