@@ -20,6 +20,8 @@ import {
   type TransportHandler,
 } from "../transport/contract.ts";
 import type { BootstrapCoordinator } from "./bootstrap/coordinator.ts";
+import { recordedNodes } from "./bootstrap/codec.ts";
+import { isFromRival } from "./lost_state/guard.ts";
 import { inRootContext } from "./common/async_context.ts";
 import { decodePayload } from "./common/payloads.ts";
 import { NodeRequestError } from "./contract/errors.ts";
@@ -120,9 +122,8 @@ export class Router implements TransportHandler {
         continue;
       }
       if (this.#rejectionOf(region, message, fromNodeId) !== undefined) {
-        const isUnknown = this.#deps.directory.nodeOf(regionId, message.from) === 0;
-        if (isUnknown && message.type === "heartbeat" && region.peer.state === "leader") {
-          region.inbox.push({ type: "unknown-leader", message });
+        if (this.#isUnknownRival(region, message, fromNodeId)) {
+          region.inbox.push({ type: "unknown-rival", message });
         }
         continue;
       }
@@ -273,6 +274,15 @@ export class Router implements TransportHandler {
     if (FORWARDED_TYPES.has(type)) return `${describe("node", fromNodeId)} hosts no known member`;
     if (unknownPeers.admits(region, type, from, fromNodeId)) return undefined;
     return `no known member has confirmed that ${describe("peer", from)} is a member`;
+  }
+
+  /** Whether a rejected message may show a leader that it has forgotten the other members. */
+  #isUnknownRival({ regionId, peer }: Region, message: Message, fromNodeId: number): boolean {
+    const { directory, options } = this.#deps;
+    return isFromRival(message.type) && peer.state === "leader" &&
+      directory.nodeOf(regionId, message.from) === 0 &&
+      // A recovery has abandoned the history of the lost nodes, so their marks must not undo it.
+      !recordedNodes(options.storage.bootstrapRecord()).lost.includes(fromNodeId);
   }
 
   #hasNoKnownMembers({ regionId, peerId, peer }: Region): boolean {

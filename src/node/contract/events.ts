@@ -185,8 +185,8 @@ export type PeerEvent =
   | { readonly type: "wake" }
   /** Messages arrived from other peers. */
   | { readonly type: "messages"; readonly messages: readonly Message[] }
-  /** A heartbeat arrived from a peer that is no known member. It never reaches the core. */
-  | { readonly type: "unknown-leader"; readonly message: Message }
+  /** A heartbeat or vote request arrived from an unknown peer. It never reaches the core. */
+  | { readonly type: "unknown-rival"; readonly message: Message }
   /** Local callers proposed commands. */
   | { readonly type: "proposals"; readonly proposals: readonly ProposalRequest[] }
   /** Local callers requested linearizable reads. */

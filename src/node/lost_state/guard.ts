@@ -140,6 +140,7 @@ export class LostStateGuard {
         return this.#isBehind && witness === undefined ? [] : [message];
       case "vote-response":
       case "pre-vote-response":
+        if (this.#deps.core.status().confState.learners.includes(from)) return [];
         return reject ? [message] : this.#count({ message, witness });
       case "timeout-now":
         return this.#isBehind ? [] : [message];
@@ -149,12 +150,12 @@ export class LostStateGuard {
   }
 
   /**
-   * Checks a sole voter against another leader's heartbeat. A wiped replica, or a copy from before
-   * the region grew, elects itself without asking anyone, and need not know that leader.
+   * Checks a sole voter against another leader or candidate. A wiped replica, or a copy from before
+   * the region grew, elects itself without asking anyone, and need not know that rival.
    */
   checkSoleVoter({ type, from, witness }: WitnessedMessage, effects: PeerEffects): void {
     const { id, disk, core, storage, peer } = this.#deps;
-    if (type !== "heartbeat" || witness === undefined || peer.isRemoved(from)) return;
+    if (!isFromRival(type) || witness === undefined || peer.isRemoved(from)) return;
     const { voters, votersOutgoing } = core.status().confState;
     if (voters.length !== 1 || voters[0] !== id || votersOutgoing.length > 0) return;
     const own = markOf(decodeWitness(witness)?.marks ?? [], id);
@@ -201,12 +202,22 @@ export class LostStateGuard {
   send({ messages }: PeerEffects): void {
     if (this.#isSuperseded) messages.length = 0;
     if (this.#disks?.size) this.updateMarks();
+    const preVote = messages.find(({ type }) => type === "pre-vote");
+    if (preVote !== undefined) messages.push(...this.#copiesForLearners(preVote));
     for (let position = 0; position < messages.length; position++) {
       const message = messages[position];
       if (isVoteRequest(message.type)) this.#ballots = [];
       const witness = this.#deps.disk === 0 ? undefined : this.#witnessFor(message);
       if (witness !== undefined) messages[position] = { ...message, witness } as WitnessedMessage;
     }
+  }
+
+  /** A learner's vote does not count, but it may be the only live member with the latest marks. */
+  #copiesForLearners(preVote: Message): Message[] {
+    // A learner without a mark may have no log yet, and would take itself for a wiped voter.
+    return this.#deps.core.status().confState.learners
+      .filter((to) => markOf(this.#marks, to) !== undefined)
+      .map((to) => createMessage({ ...preVote, to }));
   }
 
   #witnessFor({ type, to, term }: Message): Uint8Array | undefined {
@@ -244,6 +255,7 @@ export class LostStateGuard {
     const witness = decodeWitness(bytes);
     if (witness === undefined || witness.marks.length === 0) return witness;
     this.checkSoleVoter(message, effects);
+    if (this.#isSuperseded) return undefined;
     // A member whose history was abandoned has marks that the others can never satisfy. They must
     // not stop a majority that has a leader.
     const { softState, hardState } = core.basicStatus();
@@ -322,6 +334,11 @@ export class LostStateGuard {
     }
     return victory.votes;
   }
+}
+
+/** Returns whether a message has the marks of a peer that leads its region, or asks to. */
+export function isFromRival(type: Message["type"]): boolean {
+  return type === "heartbeat" || isVoteRequest(type);
 }
 
 function isVoteRequest(type: Message["type"]): boolean {

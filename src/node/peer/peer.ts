@@ -680,7 +680,7 @@ export class Peer {
           this.#sendPolicy.received(message, this.term);
         }
         return;
-      case "unknown-leader":
+      case "unknown-rival":
         return this.#guard.checkSoleVoter(event.message, effects);
       case "appended":
         return this.#appended(event.id, effects);

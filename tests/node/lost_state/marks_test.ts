@@ -183,6 +183,37 @@ test("a copy from when the first member was the only voter stops", () =>
     await write(cluster, 2, 1);
   }));
 
+for (const quiesce of [false, true]) {
+  test(`a member without a quorum stops a copy of the only voter (quiesce: ${quiesce})`, () =>
+    withCluster({ nodes: 1, node: { quiesce } }, async (cluster) => {
+      await write(cluster, 1, 1);
+      const putBack = cluster.copyDisk(1);
+      await growAndLoseFirst(cluster);
+      await cluster.crash(3);
+      await cluster.ticks(40);
+      putBack();
+      assert.equal((await cluster.complete((await cluster.start(1)).stopped))?.code, "DISK_LOST");
+    }));
+
+  test(`an older copy does not outvote writes that a learner knows (quiesce: ${quiesce})`, () =>
+    withCluster({ node: { quiesce } }, async (cluster) => {
+      await lead(cluster, 1);
+      await join(cluster, 4);
+      await cluster.complete(cluster.node(1).addLearner({ peerId: 4, address: "memory:1" }));
+      await write(cluster, 4, 1);
+      await cluster.crash(3);
+      const putBack = cluster.copyDisk(2);
+      const index = await write(cluster, 1, 3);
+      for (const id of [1, 2]) await cluster.crash(id);
+      await cluster.ticks(20);
+      putBack();
+      for (const id of [2, 3]) await cluster.start(id);
+      await cluster.until("it is refused", () => cluster.node(2).status().problem !== undefined);
+      await cluster.start(1);
+      await expectAllHave(cluster, index);
+    }));
+}
+
 test("a wiped first member stops when it is claimed, whatever it has stored, and stays stopped", () =>
   withCluster({ nodes: 1 }, async (cluster) => {
     await growAndLoseFirst(cluster);
