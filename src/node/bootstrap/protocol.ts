@@ -369,7 +369,7 @@ function rejectNewDisk(describe: Describe, nodeId: number, other: number): Boots
   const text = `the data directory is empty, but ${describe("node", other)} reports that ` +
     `${describe("node", nodeId)} was already bootstrapped. Restart the node with its original ` +
     "data. If the data is lost, so are the node's votes and acknowledged entries: replace it " +
-    "with a new member that has an unused ID";
+    "with a new member that has an unused ID, and omit that one from its own `members`";
   return { type: "reject", error: new BootstrapError("DISK_LOST", text) };
 }
 

@@ -48,9 +48,9 @@ export function claimedError(node: string, isBootstrapped: boolean): SupersededE
   return new SupersededError(
     `a running cluster lists ${node} as its member, but this data directory ` +
       `${isBootstrapped ? "has started" : "would start"} another cluster: it was wiped, ` +
-      "restored or recovered alone. Its data is unchanged. Move it aside and replace the " +
-      "member; with autoJoin, just restart it empty. To keep this data instead, stop all members " +
-      "of the other cluster, then " +
+      "restored or recovered alone. Its data is unchanged. Move it aside. With autoJoin, restart " +
+      "the member empty; otherwise replace it, and start it as a joining member, not as an " +
+      "initial one. To keep this data instead, stop all members of the other cluster, then " +
       (isBootstrapped ? "run `flaredb recover` on this one" : "restart this one"),
   );
 }
