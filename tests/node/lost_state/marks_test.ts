@@ -12,6 +12,7 @@ import {
 import { withResource } from "../../harness/with_resource.ts";
 import { command, emptyState, ListMachine } from "../../harness/list_machine.ts";
 import type { NodeOptions } from "../../../src/node/mod.ts";
+import { decodeBootstrapRecord, encodeBootstrapRecord } from "../../../src/node/bootstrap/codec.ts";
 import { tally } from "../../../src/node/lost_state/ballots.ts";
 import { Peer } from "../../../src/node/peer/peer.ts";
 
@@ -213,6 +214,20 @@ for (const quiesce of [false, true]) {
       await expectAllHave(cluster, index);
     }));
 }
+
+test("nodes that a recovery declared lost do not stop a sole voter that never knew them", () =>
+  withCluster({ nodes: 1 }, async (cluster) => {
+    await write(cluster, 1, 1);
+    const putBack = cluster.copyDisk(1);
+    await growAndLoseFirst(cluster);
+    putBack();
+    const disk = cluster.disk(1);
+    const record = decodeBootstrapRecord(disk.bootstrapRecord!);
+    disk.bootstrapRecord = encodeBootstrapRecord({ ...record, lostNodes: [2, 3] });
+    await cluster.start(1);
+    await cluster.ticks(30);
+    await write(cluster, 1, 1);
+  }));
 
 test("a wiped first member stops when it is claimed, whatever it has stored, and stays stopped", () =>
   withCluster({ nodes: 1 }, async (cluster) => {
