@@ -15,11 +15,12 @@ const SEEDS = 30;
 async function runs(
   environment: Partial<Environment>,
   faults: SimulationOptions["faults"] = {},
+  steps?: number,
 ): Promise<{ broken: Set<string>; count: (event: RareEvent) => number }> {
   const coverage = new Coverage();
   const broken = new Set<string>();
   for (let seed = 0; seed < SEEDS; seed++) {
-    const result = await simulate({ seed, environment, faults });
+    const result = await simulate({ seed, environment, faults, steps });
     if (result.violation !== undefined) broken.add(result.violation.invariant);
     if (result.isUndecided) broken.add(`the check of seed ${seed} was inconclusive`);
     coverage.addAll(result.coverage);
@@ -75,7 +76,8 @@ fullTest(
   async () => {
     const environment = {};
     const weights = { "restart-wiped": 2, "wipe-voter": 2, "crash": 1, "crash-leader": 1 };
-    const { broken, count } = await runs(environment, { weights, intervalUs: 30_000 });
+    // A wiped initial member stops at bootstrap, so a run must last until a replacement is wiped.
+    const { broken, count } = await runs(environment, { weights, intervalUs: 30_000 }, 6_000);
     assert.deepEqual([...broken], []);
     assert.ok(count("restarts with an empty disk") > SEEDS / 2);
     assert.ok(count("messages rejected by wiped voters") > SEEDS);
