@@ -75,7 +75,7 @@ for (
           await start(cluster, odd, "a", 1, [1, 2]),
           await start(cluster, empty, "a", 2, [1, 2]),
         ];
-        const message = /nodes \d and \d start region 1 from different states/;
+        const message = /node \d and node \d start region 1 from different states/;
         for (const { node } of members) {
           await until("the mismatch", () => message.test(node.status().waitsFor ?? ""));
           await assert.rejects(node.read({ timeoutMs: 1 }), { message });
