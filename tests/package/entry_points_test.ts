@@ -29,6 +29,7 @@ const NEEDED: Readonly<Record<string, readonly string[]>> = {
   "@flaredb/raft/sim": ["sim"],
   "@flaredb/raft/testing": ["embed/testing"],
   "@flaredb/raft/sqlite": ["embed/database", "embed/sqlite_machine"],
+  "@flaredb/raft/kysely": ["embed/database", "embed/sqlite_machine"],
   "@flaredb/raft/backup": BACKUP,
   "@flaredb/raft/storage/conformance": ["storage/conformance"],
   "@flaredb/raft/transport/conformance": ["transport/conformance"],

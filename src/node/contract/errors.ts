@@ -454,6 +454,10 @@ export const REPLACE_ADVICE = "replace this member with a new one that has an em
  * @internal
  */
 export class SupersededError extends BootstrapError {
+  static {
+    this.brand("SupersededError");
+  }
+
   constructor(message: string) {
     super("DISK_LOST", message);
   }

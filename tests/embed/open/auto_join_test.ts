@@ -558,13 +558,15 @@ fullTest(
       await a.propose(Uint8Array.of(1), LONG);
       await replicas.wipe("b", "d");
       await restoreBackup({ file, data: join(replicas.directory, "b"), id: "b", voters: ["b"] });
+      // A running cluster stops a restored replica that it still lists.
+      await a.remove("b", LONG);
       const b = await start("b");
       await replicas.expect("b", "b");
 
       // The old cluster still has a quorum, and would admit a new name.
       const waiting = start("e");
       await replicas.logged(/^e: .*different clusters of this name have responded/);
-      assert.deepEqual([a.members().length, b.members().length], [3, 1]);
+      assert.deepEqual([a.members().length, b.members().length], [2, 1]);
       await replicas.wipe("a", "c");
       await Promise.all([start("a"), start("c"), waiting]);
       for (const name of "abce") await replicas.expect(name, "abce");
