@@ -21,6 +21,9 @@ import type { Network, Stream } from "./network.ts";
 import { overTheWire, type Packet, type Sender } from "./packet.ts";
 import type { World } from "../world/world.ts";
 
+/** Microtask rounds after a delivery to a pod that has not joined a cluster yet. */
+const STARTUP_ROUNDS = 100;
+
 /** Ticks to wait for a response before timing out. */
 const RESPONSE_TIMEOUT_TICKS = 6;
 
@@ -175,7 +178,11 @@ export class HostTransport implements Transport {
   /** Runs a transport callback in the node's process and schedules a microtask flush. */
   deliver(action: (handler: TransportHandler) => void): void {
     this.#options.enter(() => {
-      this.#options.world.requestFlush();
+      // Engines differ in the microtasks that the long promise chains of `init` and placement take.
+      // If one continued during a later event, a seed would have another trace on each runtime.
+      this.#options.world.requestFlush(
+        this.#options.transportAt && this.identity === "" ? STARTUP_ROUNDS : undefined,
+      );
       if (this.#handler !== undefined) action(this.#handler);
     });
   }
