@@ -47,20 +47,20 @@ fullTest(
     }),
 );
 
-// The package suite expects to take 240 seconds.
+// The package suite expects to take 480 seconds.
 fullTest(
   "a skipped suite is named, and does not fail an ordinary run",
   OPTIONS,
   () =>
     withSandbox(async (sandbox) => {
-      const outcome = await runCi(sandbox, 239, []);
+      const outcome = await runCi(sandbox, 479, []);
       assert.deepEqual(resultOf(outcome), [0, "9 passed, 0 failed, 1 skipped (suites: package)"]);
     }),
 );
 
 fullTest("a skipped suite fails a release check", OPTIONS, () =>
   withSandbox(async (sandbox) => {
-    const outcome = await runCi(sandbox, 239, ["--release"]);
+    const outcome = await runCi(sandbox, 479, ["--release"]);
     assert.deepEqual(resultOf(outcome), [1, "19 passed, 1 failed, 1 skipped (suites: package)"]);
   }));
 
