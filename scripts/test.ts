@@ -3,7 +3,7 @@
  *
  * Each runner loads the project's modules again for every file that it is given, which takes longer
  * than most files' tests. So files that run only default tests are combined into one generated
- * module per core, which also enforces that tier's rules. Every other file runs in isolation.
+ * module per job, which also enforces that tier's rules. Every other file runs in isolation.
  *
  * @module
  */
@@ -31,12 +31,14 @@ import { currentRuntime, findRuntime, type Runtime, RUNTIMES } from "./npm/runti
 
 const DEFAULTS = [RUNTIMES.deno, RUNTIMES.node24, RUNTIMES.bun];
 
-const RUNNER_ARGUMENTS = {
-  deno: ["test", "-A", "--no-check", "--parallel"],
-  // Node leaves one core unused by default.
-  node: ["--test", `--test-concurrency=${availableParallelism()}`],
-  bun: ["test", "--parallel", "--timeout", "300000"],
-};
+/** Returns the arguments of a runner that runs `jobs` files at a time. Deno reads `DENO_JOBS`. */
+function runnerArguments({ name }: Runtime, jobs: number): string[] {
+  return {
+    deno: ["test", "-A", "--no-check", "--parallel"],
+    node: ["--test", `--test-concurrency=${jobs}`],
+    bun: ["test", `--parallel=${jobs}`, "--timeout", "300000"],
+  }[name];
+}
 
 /** Matches the source of a file that defines more than default tests in a run of each tier. */
 const NEEDS_ISOLATION: Record<Tier, RegExp> = {
@@ -100,14 +102,19 @@ function importsOf(files: readonly string[], runtime: Runtime): string {
   return ['import { describe } from "node:test";', ...suites].join("\n");
 }
 
-/** Distributes `files` over one module per core in `directory`, and returns the modules' paths. */
-function combine(files: readonly string[], runtime: Runtime, directory: string): string[] {
-  const count = Math.min(availableParallelism(), files.length);
+/** Distributes `files` over one module per job in `directory`, and returns the modules' paths. */
+function combine(
+  files: readonly string[],
+  runtime: Runtime,
+  directory: string,
+  jobs: number,
+): string[] {
+  const count = Math.min(jobs, files.length);
   const rules = join(PROJECT_ROOT, "tests/harness/default_tier.ts");
-  return Array.from({ length: count }, (_, core) => {
-    const imports = join(directory, `imports_${core}.mjs`);
-    writeFileSync(imports, importsOf(files.filter((_, at) => at % count === core), runtime));
-    const path = join(directory, `default_${core}_test.mjs`);
+  return Array.from({ length: count }, (_, job) => {
+    const imports = join(directory, `imports_${job}.mjs`);
+    writeFileSync(imports, importsOf(files.filter((_, at) => at % count === job), runtime));
+    const path = join(directory, `default_${job}_test.mjs`);
     // A static import would bind the tests to `node:child_process` before the rules replace it.
     writeFileSync(path, `import ${specifierOf(rules)};\nawait import(${specifierOf(imports)});`);
     return path;
@@ -140,11 +147,14 @@ function main(): number {
   mkdirSync(GENERATED, { recursive: true });
   const directory = mkdtempSync(join(GENERATED, "tests-"));
   try {
-    const combined = combine(shared, runtime, directory);
-    const args = [...RUNNER_ARGUMENTS[runtime.name], ...combined, ...isolated];
+    // Default tests wait for disks and sockets a third of the time, which would leave cores idle.
+    // Tests of the other tiers start processes, which need those cores.
+    const jobs = availableParallelism() + (tier === "default" ? 1 : 0);
+    const combined = combine(shared, runtime, directory, jobs);
+    const args = [...runnerArguments(runtime, jobs), ...combined, ...isolated];
     const { status, error } = spawnSync(found.path, args, {
       stdio: "inherit",
-      env: { ...process.env, FLAREDB_TEST_TIER: tier },
+      env: { DENO_JOBS: String(jobs), ...process.env, FLAREDB_TEST_TIER: tier },
     });
     if (error) throw error;
     return status ?? 1;

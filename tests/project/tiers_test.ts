@@ -85,7 +85,7 @@ integrationTest(
   "files share a module, and a failure without a stack still names its file",
   () =>
     withDirectory(async (directory) => {
-      const names = Array.from({ length: availableParallelism() + 1 }, (_, at) => `file_${at}`);
+      const names = Array.from({ length: availableParallelism() + 2 }, (_, at) => `file_${at}`);
       const body =
         `console.log("files loaded: " + (globalThis.files = (globalThis.files ?? 0) + 1));
       test("fails", () => Promise.reject("no stack"));`;
