@@ -81,6 +81,12 @@ const REGRESSIONS: readonly (readonly [
     regions: 1,
     autoJoin: true,
   }],
+  [1347, "the operator kept a removed pod that knew none of the current members", {
+    steps: 3000,
+    nodes: 3,
+    regions: 1,
+    autoJoin: true,
+  }],
   // Bugs of the node.
   [14487, "a member kept requesting a snapshot after its rebuild had failed"],
   [16062, "a member refused a stored snapshot in which its rebuild was still running"],

@@ -219,8 +219,13 @@ export class Pods implements PodHandler {
       // A learner that was added by its address does not admit a removed name at another.
       const isElsewhere = !host.isUp &&
         own.every((member) => !member.name && member.address !== host.pod!.address);
+      // A removed replica runs until a member that it knows confirms its removal. If all of those
+      // have been replaced since, only the operator can stop it.
+      const known = host.isUp ? host.replicas.get(1)?.peer?.members.records : undefined;
+      const isOrphaned = known !== undefined && known.length > 0 &&
+        !known.some(({ peerId }) => members.some((member) => member.peerId === peerId));
       const isSpare = own.length === 0
-        ? !host.isUp && (this.roles.isBarred(name) || !isReachable)
+        ? isOrphaned || (!host.isUp && (this.roles.isBarred(name) || !isReachable))
         : isElsewhere ||
           others.some((other) =>
             other.isUp && other.id === own.at(awaited.includes(name) ? -1 : 0)!.peerId
