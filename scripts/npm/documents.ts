@@ -11,7 +11,7 @@ import { PROJECT_ROOT, readSource } from "../project_files.ts";
 const DIRECTORIES = ["docs", "examples", "proto"];
 const PAGES = ["README.md", "LICENSE", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md"];
 /** Screenshots are left out for their size. */
-const OMITTED = /^docs\/images\//;
+const OMITTED = /\.png$/;
 
 const LINK = /!?\[([^\]]+)\]\((?!https?:)([^)#\s]+)[^)\s]*\)/g;
 const IMAGE_TAG = /<img src="(?!https?:)([^"]+)"[^>]*>/g;

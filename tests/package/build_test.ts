@@ -147,15 +147,18 @@ fullTest("files referenced by URL, such as workers, exist as JavaScript", () => 
   }
 });
 
-fullTest("each package is at most 3.6 MB, without source maps or build machine paths", () => {
-  for (const it of [LIBRARY, SERVER]) {
-    const bytes = files.filter((path) => path.startsWith(`${it.directory}/`))
-      .reduce((sum, path) => sum + statSync(join(directory, path)).size, 0);
-    assert.ok(bytes <= 3_600_000, `${it.name}: ${bytes} bytes`);
-  }
-  assert.deepEqual(files.filter((path) => path.endsWith(".map")), []);
-  assert.deepEqual(files.filter((path) => read(path).includes(PROJECT_ROOT)), []);
-});
+fullTest(
+  "each package is at most 3.6 MB, without source maps, screenshots or build machine paths",
+  () => {
+    for (const it of [LIBRARY, SERVER]) {
+      const bytes = files.filter((path) => path.startsWith(`${it.directory}/`))
+        .reduce((sum, path) => sum + statSync(join(directory, path)).size, 0);
+      assert.ok(bytes <= 3_600_000, `${it.name}: ${bytes} bytes`);
+    }
+    assert.deepEqual(files.filter((path) => /\.(map|png)$/.test(path)), []);
+    assert.deepEqual(files.filter((path) => read(path).includes(PROJECT_ROOT)), []);
+  },
+);
 
 fullTest("the type declarations leave out what no entry point needs", () => {
   const types = files.filter((path) => path.endsWith(".d.ts")).map(read).join("");
