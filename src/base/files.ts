@@ -7,6 +7,7 @@
 import { closeSync, fsyncSync, mkdirSync, openSync, readSync, statSync, writeSync } from "node:fs";
 import { type FileHandle, open, rm } from "node:fs/promises";
 import process from "node:process";
+import { trackIo } from "./pending_io.ts";
 
 const CHUNK_BYTES = 1024 * 1024;
 
@@ -40,7 +41,9 @@ export async function readExactly<Bytes extends Uint8Array>(
   position: number,
 ): Promise<Bytes> {
   for (let done = 0; done < buffer.length;) {
-    const { bytesRead } = await handle.read(buffer, done, buffer.length - done, position + done);
+    const { bytesRead } = await trackIo(
+      handle.read(buffer, done, buffer.length - done, position + done),
+    );
     if (bytesRead === 0) throw new Error("the file is truncated");
     done += bytesRead;
   }
@@ -103,8 +106,8 @@ export function makePrivateDirectory(path: string): void {
  * @throws The system error on failure.
  */
 export async function createPrivateFile(path: string): Promise<FileHandle> {
-  await rm(path, { force: true });
-  return await open(path, "wx", PRIVATE_FILE_MODE);
+  await trackIo(rm(path, { force: true }));
+  return await trackIo(open(path, "wx", PRIVATE_FILE_MODE));
 }
 
 /**

@@ -6,6 +6,7 @@
 
 import { join } from "node:path";
 import { setImmediate } from "node:timers";
+import { pendingIo } from "../../src/base/pending_io.ts";
 import {
   type Clock,
   type Member,
@@ -132,7 +133,15 @@ export async function settle(turns: number = SETTLE_TURNS): Promise<void> {
   for (let turn = 0; turn < turns; turn++) await new Promise<void>((done) => setImmediate(done));
 }
 
-/** A cluster on a manual clock. Must be disposed. */
+/** Like `settle`, but also waits for files and worker threads, and for the work that follows. */
+async function settleWithIo(): Promise<void> {
+  for (let quietTurns = 0; quietTurns < SETTLE_TURNS; quietTurns++) {
+    await settle(1);
+    for (let io; (io = pendingIo()); quietTurns = 0) await io;
+  }
+}
+
+/** A cluster on a manual clock, on which files and worker threads take no time. Must be disposed. */
 export class ManualCluster implements AsyncDisposable {
   readonly clock = new ManualClock();
   readonly network = new MemoryNetwork();
@@ -158,7 +167,7 @@ export class ManualCluster implements AsyncDisposable {
     const cluster = new ManualCluster(options);
     const started = options.started ?? cluster.members.map(({ peerId }) => peerId);
     for (const nodeId of started) await cluster.start(nodeId);
-    await settle();
+    await settleWithIo();
     return cluster;
   }
 
@@ -278,9 +287,7 @@ export class ManualCluster implements AsyncDisposable {
   async ticks(count: number): Promise<void> {
     for (let tick = 0; tick < count; tick++) {
       this.clock.advance(100);
-      await settle();
-      // File I/O needs real time, which the manual clock does not provide.
-      if (this.#options.directory !== undefined) await new Promise((done) => setTimeout(done, 2));
+      await settleWithIo();
     }
   }
 

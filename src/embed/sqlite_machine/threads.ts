@@ -7,6 +7,7 @@
 
 import { clearTimeout, setTimeout } from "node:timers";
 import { errorMessage } from "../../base/error_message.ts";
+import { trackIo } from "../../base/pending_io.ts";
 import { startWorker } from "../../base/worker.ts";
 import type { BackgroundEngine, EngineReply } from "./engine/worker.ts";
 import { ENGINE_SCRIPT } from "./engine_script.ts";
@@ -73,7 +74,7 @@ class ThreadPool implements ThreadSource {
     clearTimeout(thread.idleTimer);
     thread.worker.ref();
     return {
-      call: (method, ...args) => thread.call(method, args) as Promise<never>,
+      call: (method, ...args) => trackIo(thread.call(method, args)) as Promise<never>,
       release: () => this.#release(thread),
     };
   }

@@ -8,6 +8,7 @@ import { Buffer } from "node:buffer";
 import { createHash } from "node:crypto";
 import { type FileHandle, open } from "node:fs/promises";
 import { errorMessage } from "../../base/error_message.ts";
+import { trackIo } from "../../base/pending_io.ts";
 import { readExactly } from "../../base/files.ts";
 import { LIBRARY_VERSION, TOO_NEW_ADVICE } from "../../base/library_version.ts";
 import { isName } from "../../base/member_name.ts";
@@ -36,12 +37,12 @@ const CORRUPT = "the file is corrupt (checksum or length mismatch)";
 export async function openBackup(path: string, signal?: AbortSignal): Promise<OpenBackup> {
   let handle: FileHandle | undefined;
   try {
-    handle = await open(path, "r");
+    handle = await trackIo(open(path, "r"));
     return await readBackup(path, handle, signal);
   } catch (cause) {
     throw readError(path, cause, signal);
   } finally {
-    await handle?.close();
+    if (handle !== undefined) await trackIo(handle.close());
   }
 }
 
@@ -50,7 +51,7 @@ async function readBackup(
   handle: FileHandle,
   signal: AbortSignal | undefined,
 ): Promise<OpenBackup> {
-  const { size } = await handle.stat();
+  const { size } = await trackIo(handle.stat());
   const readAt = (at: number, length: number) => readExactly(handle, Buffer.alloc(length), at);
   const head = await readAt(0, MAGIC.length + 4);
   if (!head.subarray(0, MAGIC.length).equals(MAGIC)) throw new Error("not a FlareDB snapshot");
@@ -83,7 +84,7 @@ async function readBackup(
 
   /** Verifies the checksum again, in case a newer backup replaced the file. */
   async function* state(): AsyncGenerator<Uint8Array> {
-    const file = await open(path, "r");
+    const file = await trackIo(open(path, "r"));
     try {
       for await (const { at, chunk } of verified(file, "the file changed while it was read")) {
         const part = chunk.subarray(Math.max(0, stateStart - at), Math.max(0, stateEnd - at));
@@ -92,7 +93,7 @@ async function readBackup(
     } catch (cause) {
       throw readError(path, cause, signal);
     } finally {
-      await file.close();
+      await trackIo(file.close());
     }
   }
 

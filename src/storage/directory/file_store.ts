@@ -31,6 +31,7 @@ import {
   readExactly,
   syncDirectory,
 } from "../../base/files.ts";
+import { trackIo } from "../../base/pending_io.ts";
 import { createSpaceGuard, type DiskSpace, diskSpaceOf } from "./space_guard.ts";
 import type {
   SnapshotStore,
@@ -73,7 +74,7 @@ class DirectoryChanges {
 
   track<Result>(change: Promise<Result>): Promise<Result> {
     this.#pending.add(change);
-    return change.finally(() => this.#pending.delete(change));
+    return trackIo(change).finally(() => this.#pending.delete(change));
   }
 
   /** Syncs the data of a file, after the syncs that were requested earlier. */
@@ -204,7 +205,7 @@ export class FileSnapshotStore implements SnapshotStore {
 
   async #names(): Promise<SnapshotName[]> {
     try {
-      const names = parseNames(await readdir(this.#directory));
+      const names = parseNames(await trackIo(readdir(this.#directory)));
       // Never reuse an existing name: a pending deletion could remove the new file.
       for (const { serial } of names) this.#serial = Math.max(this.#serial, serial);
       return names;
@@ -359,7 +360,7 @@ class FileSnapshot implements StoredSnapshot {
     let handle: FileHandle | undefined;
     this.#readers++;
     try {
-      handle = await open(this.location, "r");
+      handle = await trackIo(open(this.location, "r"));
       let checksum = 0;
       for (let position = 0; position < this.bytes;) {
         const bytes = Math.min(READ_BYTES, this.bytes - position);
@@ -375,7 +376,7 @@ class FileSnapshot implements StoredSnapshot {
     } catch (cause) {
       throw fileError(`read ${this.location}`, cause);
     } finally {
-      await handle?.close();
+      if (handle !== undefined) await trackIo(handle.close());
       if (--this.#readers === 0 && this.#isRemoved) await this.#changes.remove(this.location);
     }
   }

@@ -34,6 +34,7 @@ import {
 import { type SnapshotChunks, StateMachineError } from "../../../node/mod.ts";
 import { errorMessage } from "../../../base/error_message.ts";
 import { DiskThread } from "../../../base/disk_thread.ts";
+import { trackIo } from "../../../base/pending_io.ts";
 import { ForeignWrites } from "./foreign_writes.ts";
 import { backlogFrames, commitCount } from "./wal_index.ts";
 
@@ -361,7 +362,7 @@ export class DatabaseFile {
         // Before SQLite 3.51.3, a checkpoint that races with a WAL reset can corrupt the database.
         // A reader excludes one or the other.
         this.#pin.exec(BEGIN_READ_SQL);
-        const copied = await this.#thread.checkpoint() - position;
+        const copied = await trackIo(this.#thread.checkpoint()) - position;
         if (this.#closers.length === 0) return;
         this.#pin.exec("COMMIT");
         // The disk does not keep up with the writes.
@@ -481,20 +482,20 @@ export async function writeSnapshot(path: string, chunks: SnapshotChunks): Promi
       while (at < chunk.length) {
         const isMain = offset < mainEnd;
         const length = Math.min(chunk.length - at, isMain ? mainEnd - offset : Infinity);
-        const { bytesWritten } = await files[isMain ? 0 : 1].write(chunk, at, length);
+        const { bytesWritten } = await trackIo(files[isMain ? 0 : 1].write(chunk, at, length));
         at += bytesWritten;
         offset += bytesWritten;
       }
       chunks.recycle?.(chunk);
       if (offset - synced < SYNC_BYTES) continue;
-      await files[0].sync();
+      await trackIo(files[0].sync());
       synced = offset;
     }
     if (offset !== end) {
       throw new StateMachineError(`the snapshot has the wrong length: found ${offset} bytes`);
     }
-    for (const file of files) await file.sync();
+    for (const file of files) await trackIo(file.sync());
   } finally {
-    for (const file of files) await file.close();
+    for (const file of files) await trackIo(file.close());
   }
 }
