@@ -37,8 +37,11 @@ const PUBLINT = "publint@0.3.25";
 const ARE_THE_TYPES_WRONG = "@arethetypeswrong/cli@0.18.5";
 const TIMEOUT_MS = 180_000;
 
-/** Budget for the library with its dependencies. */
-const LIBRARY_BYTES_MAX = 17_200_000;
+/**
+ * Budget for the library with its dependencies: the 3.6 MB that `build_test.ts` allows a package,
+ * about 13.7 MB of dependencies, and a margin for new versions of the indirect ones.
+ */
+const LIBRARY_BYTES_MAX = 17_500_000;
 
 /** Runtimes to test the package on, including the oldest supported Node. */
 const RUN_ON: readonly Runtime[] = [
