@@ -191,3 +191,17 @@ test("with() keeps an option that is undefined, and rejects one of the wrong typ
     }
   });
 });
+
+test("a result can be copied and compared", async () =>
+  withResource(await sqlCluster({ nodes: 1 }), async ({ db }) => {
+    const statements = ["UPDATE accounts SET cents = 1", "SELECT 7 AS a"];
+    const expected = [
+      { rows: [], columns: [], values: [], changes: 2, lastInsertRowid: 0 },
+      { rows: [{ a: 7 }], columns: ["a"], values: [[7]], changes: 0, lastInsertRowid: 0 },
+    ];
+    const direct = await db().batch(statements);
+    for (const results of [direct, await db().transaction((tx) => tx.batch(statements))]) {
+      assert.deepEqual(results.map((result) => ({ ...result })), expected);
+      assert.notDeepEqual(results[0], results[1]);
+    }
+  }));
