@@ -7,10 +7,15 @@
 import { join } from "node:path";
 import { checkOptionNames } from "../../base/option_names.ts";
 import { failureOf } from "../../base/sqlite.ts";
-import { SHARED_OPTIONS } from "../../node/contract/options.ts";
 import { ConfigError, type OptionTable } from "../../raft/mod.ts";
 import { MemoryNetwork } from "../../transport/mod.ts";
-import { open, type OpenNodeOptions, PredecessorWait, StoredIdentity } from "../open/mod.ts";
+import {
+  open,
+  OPEN_OPTIONS,
+  type OpenNodeOptions,
+  PredecessorWait,
+  StoredIdentity,
+} from "../open/mod.ts";
 import { IS_STANDALONE, SqliteMachine, type SqliteMachineOptions } from "../sqlite_machine/mod.ts";
 import { Database } from "./database.ts";
 
@@ -35,23 +40,9 @@ export interface OpenDatabaseOptions
   readonly data: string;
 }
 
+const { machine: _machine, commands: _commands, results: _results, ...NODE_OPTIONS } = OPEN_OPTIONS;
 const OPTIONS = {
-  ...SHARED_OPTIONS,
-  id: true,
-  data: true,
-  storage: true,
-  transport: true,
-  members: true,
-  autoJoin: true,
-  awaitsClaims: true,
-  lockTimeoutMs: true,
-  signal: true,
-  address: true,
-  listen: true,
-  tls: true,
-  insecure: true,
-  metrics: true,
-  admin: true,
+  ...NODE_OPTIONS,
   doubleQuotedStrings: true,
   compatibleBuilds: true,
 } satisfies OptionTable<OpenDatabaseOptions>;
