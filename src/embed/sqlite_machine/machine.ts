@@ -360,7 +360,12 @@ export class SqliteMachine implements DurableStateMachine<unknown, unknown> {
     const replacing = Promise.withResolvers<void>();
     try {
       await writeSnapshot(staged, chunks);
-      this.#prepareRestored(staged, lastApplied);
+      const metadata = this.#prepareRestored(staged, lastApplied);
+      if (metadata.indexBuild !== this.build) {
+        await this.#reindexRestored(staged, metadata);
+        // SQLite ignores a failed checkpoint when the thread's connection closes.
+        this.#prepareRestored(staged, lastApplied);
+      }
       this.#replacing = replacing.promise;
       for (let wait; (wait = this.#otherUsers() ?? this.#live.file.caughtUp);) await wait;
       this.#write(() => {
@@ -375,7 +380,6 @@ export class SqliteMachine implements DurableStateMachine<unknown, unknown> {
         forgetForeignWrites(this.#path);
         this.#open();
       });
-      this.#reindex();
     } finally {
       this.#replacing = undefined;
       replacing.resolve();
@@ -516,14 +520,27 @@ export class SqliteMachine implements DurableStateMachine<unknown, unknown> {
     });
   }
 
+  /** Like `#reindex`, but on a worker thread, because the node is running. */
+  async #reindexRestored(path: string, metadata: Metadata): Promise<void> {
+    const thread = await this.writeThreads.acquire();
+    try {
+      await thread.call("begin", { ...this.settings, path });
+      await thread.call("reindex");
+      await thread.call("commit", { ...metadata, indexBuild: this.build }, undefined);
+    } finally {
+      await thread.call("end").finally(thread.release);
+    }
+  }
+
   /** Validates a received database, sets its applied index and merges its WAL. */
-  #prepareRestored(path: string, lastApplied: number): void {
+  #prepareRestored(path: string, lastApplied: number): Metadata {
     const file = new DatabaseFile(path);
     try {
       const tables = new MetadataTables(file.writer);
       const metadata = tables.load();
       file.foreignWrites.own(() => tables.save({ ...metadata, lastApplied }));
       if (!file.checkpoint("TRUNCATE")) throw new StateMachineError(`${path} is in use`);
+      return metadata;
     } finally {
       file.close();
     }

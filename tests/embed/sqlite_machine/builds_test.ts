@@ -44,6 +44,20 @@ test(
 );
 
 test(
+  "a restore rebuilds indexes on a thread, and keeps the old database if that fails",
+  withReplicas(async (create) => {
+    const schema = "CREATE TABLE t (a); CREATE UNIQUE INDEX i ON t (upper(a))";
+    const [source, { machine }] = [create(schema), create(schema)];
+    writeAsOtherBuild(source, "INSERT INTO t VALUES ('x'), ('X')");
+    const [digest, threads] = [machine.digest(), machine.writeThreads];
+    let acquired = 0;
+    machine.writeThreads = { acquire: () => (acquired++, threads.acquire()) };
+    await assert.rejects(machine.restore(source.machine.snapshot(), 1), /rebuild the index i/);
+    assert.deepEqual([acquired, machine.digest()], [1, digest]);
+  }),
+);
+
+test(
   "a member does not start if its build finds duplicates in a unique index",
   withReplicas((create) => {
     const replica = create("CREATE TABLE t (a); CREATE UNIQUE INDEX i ON t (upper(a))");

@@ -65,6 +65,10 @@ export class BackgroundEngine {
     this.#executor!.discard();
   }
 
+  reindex(): void {
+    this.#executor!.reindex();
+  }
+
   commit(metadata: Metadata, sessions: SessionRows | undefined): void {
     this.#executor!.commit(metadata, sessions);
   }
