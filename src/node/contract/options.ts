@@ -576,7 +576,10 @@ export const STOP_OPTIONS = {
   handoverMs: true,
 } satisfies OptionTable<StopOptions>;
 
-/** Options for `Node.backup`. `timeoutMs` limits the wait to catch up, not the stream. */
+/**
+ * Options for `Node.backup`. `timeoutMs` limits the wait to catch up, not the stream. Unless it is
+ * set, a backup waits without limit for an entry that is being applied, such as a SQL migration.
+ */
 export interface BackupOptions extends RequestOptions {
   /**
    * Backs up the local state without contacting the leader. Works without a quorum, but may miss

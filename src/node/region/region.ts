@@ -102,7 +102,7 @@ export class Region implements ReceivingRegion, SendingRegion {
   readonly #deps: RegionDeps;
   readonly #stored: SnapshotRetention;
   readonly #compactor: Compactor;
-  #applying: Promise<unknown> = Promise.resolve();
+  #applying: Promise<unknown> | undefined;
   /**
    * A fully received snapshot until it is restored. `appendId` is the log write that records it, or
    * 0 if it leaves the log in place, and undefined until the peer has processed its Raft message.
@@ -159,6 +159,11 @@ export class Region implements ReceivingRegion, SendingRegion {
 
   get peerId(): PeerId {
     return this.peer.id;
+  }
+
+  /** Whether an asynchronous `apply`, such as that of a SQL migration, is in progress. */
+  get isApplying(): boolean {
+    return this.#applying !== undefined;
   }
 
   /** Resolves when in-progress applies, snapshot installs and snapshot writes have finished. */
@@ -568,7 +573,7 @@ export class Region implements ReceivingRegion, SendingRegion {
       const start = () => this.#applyBatch(work.batch, work.isCheck ?? false);
       const recorded = this.#recordRelease(work.batch);
       this.#applying = (recorded?.then(start, (error) => this.#storageFailed(error)) ?? start()) ??
-        this.#applying;
+        undefined;
       return;
     }
     const done: PeerEvent = { type: "configuration-saved" };
@@ -625,6 +630,7 @@ export class Region implements ReceivingRegion, SendingRegion {
     if (this.stateMachine.damage?.() === undefined) this.feed.applied(batch.commands, results);
     this.#deps.trace?.applied(batch);
     if (!this.#stopped) this.comparison.applied(batch, results, isCheck);
+    this.#applying = undefined;
     this.inbox.push({ type: "applied", results, blockedMs });
   }
 

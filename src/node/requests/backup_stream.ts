@@ -37,10 +37,20 @@ export async function* streamBackup(
     if (signal?.aborted) throw cancelled();
     return calls.region(options.regionId);
   };
-  const deadline = calls.deadline(options);
+  let deadline = calls.deadline(options);
   active();
   if (!bootstrap.isComplete) await bootstrap.wait("backup", deadline, signal);
-  if (!options.stale) await calls.read(options);
+  if (!options.stale) {
+    const wasApplying = active().isApplying;
+    await calls.read(options).catch(async (error) => {
+      if (!(error instanceof TimedOutError) || options.timeoutMs !== undefined) throw error;
+      if (!wasApplying && !active().isApplying) throw error;
+      // A long entry must not fail a scheduled backup. The lack of a quorum still does.
+      await calls.read({ ...options, waitForApply: false });
+      await calls.read({ ...options, timeoutMs: Infinity });
+      deadline = calls.deadline(options);
+    });
+  }
   const region = active();
   const { regionId, stateMachine, retention } = region;
   const index = stateMachine.lastApplied();

@@ -80,6 +80,12 @@ export class Calls {
     return region;
   }
 
+  /** Returns whether a region exists, and an asynchronous `apply` of it is in progress. */
+  isApplying(regionId: number | undefined): boolean {
+    const { checked, regions } = this.#deps;
+    return regions.get(regionId ?? checked.regions[0]?.regionId)?.isApplying ?? false;
+  }
+
   /** Proposes a command or a client session operation. */
   propose<Result>(
     command: unknown,

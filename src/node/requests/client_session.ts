@@ -125,10 +125,10 @@ export class ClientSession<Command = Uint8Array, Result = unknown> {
     await accept(() => node.propose(undefined, { ...options, regionId }, { close: this.#key }));
   }
 
-  /** Sends a keep-alive if the session has been idle for a third of its timeout. */
+  /** Sends a keep-alive if the session has proposed nothing for a third of its timeout. */
   tick(): void {
     const { node, regionId, idleTimeoutMs } = this.#deps;
-    if (this.#ended !== undefined || this.#numbers.inUse > 0) return;
+    if (this.#ended !== undefined) return;
     if (node.now() - this.#usedAt < idleTimeoutMs / KEEP_ALIVES_PER_TIMEOUT) return;
     this.#usedAt = node.now();
     // A lost keep-alive needs no retry: the next keep-alive or command detects any expiry.
@@ -160,12 +160,24 @@ export class ClientSession<Command = Uint8Array, Result = unknown> {
         this.#detectExpiry(error);
         if (!(error instanceof RequestError)) throw error;
         const isRetryable = error instanceof TimedOutError;
+        if (isRetryable && node.isApplying(regionId)) await this.#catchUp(signal, deadline);
         if (!isRetryable || node.now() >= deadline) {
           throw isInDoubt ? inDoubt("proposal", error) : withoutEffect(error);
         }
         isInDoubt ||= error.mayHaveTakenEffect;
       }
     }
+  }
+
+  /**
+   * Waits for this member to apply what has committed. Behind a long entry, every attempt would time
+   * out and add a copy of its command to the log.
+   */
+  async #catchUp(signal: AbortSignal | undefined, deadline: number): Promise<void> {
+    const { node, regionId } = this.#deps;
+    const timeoutMs = deadline - node.now();
+    // The next attempt reports a cancellation or a stopped node.
+    if (timeoutMs > 0) await node.read({ regionId, signal, timeoutMs }).catch(() => {});
   }
 
   #detectExpiry(error: unknown): void {

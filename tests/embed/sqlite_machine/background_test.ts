@@ -1,5 +1,6 @@
 /** Entries and queries on worker threads, and what happens meanwhile. */
 import assert from "node:assert/strict";
+import { Buffer } from "node:buffer";
 import { existsSync } from "node:fs";
 import { test } from "node:test";
 import { Database, SqliteMachine } from "../../../src/api/sqlite.ts";
@@ -7,7 +8,7 @@ import { TestCluster } from "../../../src/embed/testing/mod.ts";
 import { settle } from "../../harness/manual_cluster.ts";
 import { fullTest } from "../../harness/tiers.ts";
 import { withResource } from "../../harness/with_resource.ts";
-import { sqlCluster } from "../database/support.ts";
+import { BANK, sqlCluster } from "../database/support.ts";
 import { withReplicas } from "./support.ts";
 
 const TABLE = "CREATE TABLE t (a); INSERT INTO t VALUES (1)";
@@ -155,3 +156,57 @@ test("a query whose call ends while it waits for a thread does not run", async (
     assert.ok(!calls.includes("read"));
   });
 });
+
+/** Returns a test whose body starts during a migration of member 1, which lasts until `finish`. */
+function duringMigration(
+  body: (fixture: Awaited<ReturnType<typeof sqlCluster>>, finish: () => void) => Promise<void>,
+  nodes = 1,
+) {
+  return async () =>
+    withResource(await sqlCluster({ nodes }), async (fixture) => {
+      const machine = fixture.machines.get(1)!;
+      const [threads, gate] = [machine.writeThreads, Promise.withResolvers<void>()];
+      machine.writeThreads = { acquire: () => gate.promise.then(() => threads.acquire()) };
+      const migrated = fixture.db().migrate([BANK, TABLE]);
+      await fixture.cluster.ticks(1);
+      await body(fixture, gate.resolve).finally(gate.resolve);
+      await fixture.cluster.complete(migrated);
+    });
+}
+
+test(
+  "writes that wait for a migration are not appended again, and keep their deadlines",
+  duringMigration(async ({ cluster, db, column }, finish) => {
+    const sql = "UPDATE accounts SET cents = cents + 1";
+    const abort = new AbortController();
+    const inDoubt = (code: string) => ({ code, mayHaveTakenEffect: true });
+    const write = db().run(sql);
+    const failures = Promise.all([
+      assert.rejects(db().with({ timeoutMs: 5_000 }).run(sql), inDoubt("TIMED_OUT")),
+      assert.rejects(db().with({ signal: abort.signal }).run(sql), inDoubt("CANCELLED")),
+    ]);
+    await cluster.ticks(1);
+    const { lastIndex } = db().node.status();
+    await cluster.ticks(70);
+    abort.abort();
+    await failures;
+    assert.equal(db().node.status().lastIndex, lastIndex);
+    finish();
+    assert.equal((await cluster.complete(write)).changes, 2);
+    assert.deepEqual(await column("SELECT cents FROM accounts"), [103, 103]);
+  }),
+);
+
+test(
+  "a backup waits for a migration, unless it has a timeout or no quorum",
+  duringMigration(async ({ cluster, db }, finish) => {
+    const backup = (timeoutMs?: number) => Array.fromAsync(db().node.backup({ timeoutMs }));
+    const patient = backup();
+    await assert.rejects(cluster.complete(backup(6_000)), { code: "TIMED_OUT" });
+    cluster.isolate(1);
+    await assert.rejects(cluster.complete(backup()), { code: "TIMED_OUT" });
+    cluster.network.heal();
+    finish();
+    assert.ok(Buffer.concat(await cluster.complete(patient)).includes("CREATE TABLE t (a)"));
+  }, 2),
+);

@@ -313,6 +313,20 @@ test("an idle session expires on all members by the leader's clock", () =>
     assert.equal(node.status().lastIndex, entries, "the clock must not advance without sessions");
   }));
 
+test("a session stays alive while its command waits for a long apply", () =>
+  withCluster({ nodes: 1, node: { sessionClockMs: 200 } }, async (cluster) => {
+    await cluster.leader();
+    const session = await cluster.complete(cluster.node(1).openSession({ idleTimeoutMs: 3_000 }));
+    const [machine, gate] = [cluster.machine(1), Promise.withResolvers<void>()];
+    const apply = machine.apply.bind(machine);
+    machine.apply = (batch) => gate.promise.then(() => apply(batch));
+    const proposed = session.propose(command("a"), { timeoutMs: Infinity });
+    await cluster.ticks(100);
+    gate.resolve();
+    assert.equal((await cluster.complete(proposed)).result, 1);
+    assert.deepEqual(machine.texts, ["a"]);
+  }));
+
 test("an expired session rejects every command with no effect", () =>
   withCluster({ nodes: 1, node: { sessionClockMs: 200 } }, async (cluster) => {
     await cluster.leader();
