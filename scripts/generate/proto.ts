@@ -107,7 +107,7 @@ const BUNDLES = [
       "Witness",
       "SnapshotFrame",
       "SnapshotReply",
-      "SqlEntry",
+      "SqlGroup",
       "Versions",
     ],
   },

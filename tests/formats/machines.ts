@@ -97,7 +97,7 @@ export async function openSqlite(data: string, options: Options = {}): Promise<O
     node,
     build: machine.build,
     migrate: () => Database.of(node).migrate(MIGRATIONS),
-    command: (word) => sqlEntry(["INSERT INTO words (word) VALUES (?)", word]),
+    command: (word) => [sqlEntry(["INSERT INTO words (word) VALUES (?)", word])],
     words: async () => (await rows()).map(({ word }) => `${word}`),
     [Symbol.asyncDispose]: () => node.stop(),
   };

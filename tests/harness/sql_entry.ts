@@ -5,7 +5,7 @@ import type { Entry, SqlValue } from "../../src/embed/sqlite_machine/mod.ts";
 
 const BUILD = localBuild();
 
-/** Returns a batch for `Node.propose`. Each statement is its text, followed by its arguments. */
+/** Returns a batch, to propose in a group. Each statement is its text, followed by its arguments. */
 export function sqlEntry(...statements: [sql: string, ...args: SqlValue[]][]): Entry {
   return {
     id: crypto.randomUUID(),

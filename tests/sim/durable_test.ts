@@ -5,7 +5,7 @@ import { existsSync } from "node:fs";
 import { test } from "node:test";
 import type { ApplyBatch, DurableStateMachine } from "../../src/node/mod.ts";
 import { RARE_EVENTS, type RareEvent, simulate, simulatedDurable } from "../../src/sim/mod.ts";
-import { ENTRY_CODEC } from "../../src/embed/sqlite_machine/entries.ts";
+import { GROUP_CODEC } from "../../src/embed/sqlite_machine/entries.ts";
 import { SqliteMachine } from "../../src/embed/sqlite_machine/mod.ts";
 import { entryOf, schemaEntry } from "../harness/sim/sql/entries.ts";
 import { fullTest } from "../harness/tiers.ts";
@@ -27,11 +27,11 @@ async function firstViolation(machine: Open): Promise<string | undefined> {
 /** Opens a `SqliteMachine` that rejects a duplicate name. Some names stand for its migration. */
 const sqliteNames: Open = ({ data }) => {
   const encode = (name: string) =>
-    ENTRY_CODEC.encode(
+    GROUP_CODEC.encode([
       name.endsWith("0") ? schemaEntry("CREATE TABLE names (name TEXT UNIQUE, time)") : entryOf({
         statements: [{ sql: "INSERT INTO names VALUES (?, unixepoch('subsec'))", args: [name] }],
       }),
-    );
+    ]);
   const machine = new SqliteMachine({ path: `${data}/names.db` });
   return Object.assign(machine, { commandCodec: { encode, decode: String } });
 };

@@ -238,8 +238,9 @@ export class Database implements SqlClient, AsyncDisposable {
   }
 
   /**
-   * Yields the tables that each write changes, whichever member it was made on. The iteration ends
-   * when the node stops. To end it earlier, leave the loop, or abort the `signal` of `with`. See
+   * Yields the tables that each write changes, whichever member it was made on. Concurrent writes
+   * can share one event. The iteration ends when the node stops.
+   * To end it earlier, leave the loop, or abort the `signal` of `with`. See
    * `Node.changes` for errors.
    */
   changes(): AsyncIterableIterator<SqlChange> {

@@ -11,8 +11,9 @@ import {
   RequestError,
   TimedOutError,
 } from "../../node/mod.ts";
-import type { Entry, Failure, TurnNotice, Verdict } from "../sqlite_machine/mod.ts";
+import type { Entry, Failure, Group, TurnNotice, Verdict } from "../sqlite_machine/mod.ts";
 import { SqlError } from "./errors.ts";
+import { Grouping } from "./grouping.ts";
 import { type Call, delay, type Host, requestOptions, withinCall } from "./host.ts";
 
 /** Writes in flight. More wait in order, rather than exceed the session's window and fail. */
@@ -34,6 +35,7 @@ type Session = ClientSession<unknown, unknown>;
 /** Proposes the entries of one member. */
 export class Proposer {
   readonly #host: Host;
+  readonly #grouping: Grouping;
   /** The entries in flight by ID, with their verdict once this member has applied them. */
   readonly #inFlight = new Map<string, Verdict | undefined>();
   /** Writes that wait for room, oldest first. */
@@ -45,6 +47,7 @@ export class Proposer {
 
   constructor(host: Host) {
     this.#host = host;
+    this.#grouping = new Grouping(host, (group, call) => this.#replicate(group, call));
   }
 
   /**
@@ -57,8 +60,8 @@ export class Proposer {
     try {
       if (this.#inFlight.size < IN_FLIGHT_MAX) this.#inFlight.set(entry.id, undefined);
       else await this.#waitForRoom(entry, call);
-      await this.#replicate(entry, call);
-      return this.#inFlight.get(entry.id) ?? { outcomes: [], tables: [] };
+      const stored = await this.#grouping.add(entry, call);
+      return this.#inFlight.get(entry.id) ?? stored;
     } catch (error) {
       // An earlier attempt may have been applied while the last one failed.
       const verdict = this.#inFlight.get(entry.id);
@@ -74,7 +77,12 @@ export class Proposer {
   /** Sends an entry without statements, which is harmless to lose. Returns whether it was applied. */
   announce(fields: { turn?: TurnNotice }): Promise<boolean> {
     const entry = this.#complete({ id: "", kind: "batch", statements: [], ...fields }, {});
-    return this.#host.steps.propose(entry, { timeoutMs: ATTEMPT_MS }).then(() => true, () => false);
+    // An exclusive turn relies on this entry following the earlier writes.
+    this.#grouping.flush();
+    return this.#host.steps.propose([entry], { timeoutMs: ATTEMPT_MS }).then(
+      () => true,
+      () => false,
+    );
   }
 
   /** Keeps the verdict of an entry that this member proposed. */
@@ -83,6 +91,7 @@ export class Proposer {
   }
 
   close(): void {
+    this.#grouping.close();
     this.#cancelIdleCheck();
   }
 
@@ -119,15 +128,14 @@ export class Proposer {
     }
   }
 
-  async #replicate(entry: Entry, call: Call): Promise<void> {
+  async #replicate(group: Group, call: Call): Promise<unknown> {
     const { clock } = this.#host;
     for (;;) {
       while (this.#session === undefined || this.#session.isEnded) {
         await withinCall(clock, call, "write", this.#opening ??= this.#open());
       }
       try {
-        await this.#session.propose(entry, requestOptions(this.#host, call));
-        return;
+        return (await this.#session.propose(group, requestOptions(this.#host, call))).result;
       } catch (error) {
         // Under a new sequence number, an entry whose outcome is unknown could be applied twice.
         if (!(error instanceof RequestError) || error.mayHaveTakenEffect) throw error;

@@ -1,6 +1,6 @@
 /**
- * Log entries of the SQLite state machine: one byte of flags, then a `SqlEntry` (`proto/sql.proto`).
- * The flags hold what decides how an entry is batched, so that batching decodes nothing.
+ * Commands of the SQLite state machine: one byte of flags, then a `SqlGroup` (`proto/sql.proto`).
+ * The flags hold what decides how a group is batched, so that batching decodes nothing.
  *
  * @module
  */
@@ -17,13 +17,18 @@ const ALL_FLAGS = BACKGROUND | DOUBLE_QUOTED_STRINGS | NO_STATEMENTS;
 
 const KINDS = ["batch", "transaction", "migrations"] as const;
 
+/** Upper bounds on the encoding of tags, lengths, numbers and IDs. */
+const [ENTRY_OVERHEAD_BYTES, STATEMENT_OVERHEAD_BYTES, VALUE_OVERHEAD_BYTES] = [160, 48, 16];
+/** Bytes of UTF-8 per UTF-16 code unit. */
+const UTF8_BYTES_MAX = 3;
+
 /** The size limit of a command already bounds the number of elements. */
-const MESSAGE = pb.SqlEntry.with({ strict: true, rejectUnknown: true, elementsMax: Infinity });
+const MESSAGE = pb.SqlGroup.with({ strict: true, rejectUnknown: true, elementsMax: Infinity });
 
 /** Schedules the attempts of conflicting transactions. Never affects a verdict. */
 export type TurnNotice = pb.SqlTurn;
 
-/** A log entry. `proto/sql.proto` describes the fields. */
+/** A write with its own verdict. `proto/sql.proto` describes the fields. */
 export interface Entry extends Write {
   readonly term: number;
   readonly doubleQuotedStrings: boolean;
@@ -31,13 +36,19 @@ export interface Entry extends Write {
   readonly turn?: TurnNotice | undefined;
 }
 
-/** Returns whether an encoded entry has statements, rather than only a turn. */
+/**
+ * The entries of one member that share a command, and so a log index. They have the same `build` and
+ * `doubleQuotedStrings`. A background entry is alone in its group.
+ */
+export type Group = readonly Entry[];
+
+/** Returns whether an encoded group has statements, rather than only a turn. */
 export function hasStatements(bytes: Uint8Array): boolean {
   return (bytes[0] & NO_STATEMENTS) === 0;
 }
 
 /**
- * Returns whether an encoded entry runs on a worker thread: because it may take long, or because it
+ * Returns whether an encoded group runs on a worker thread: because it may take long, or because it
  * needs a connection with another setting than the member's own.
  */
 export function needsThread(bytes: Uint8Array, doubleQuotedStrings: boolean): boolean {
@@ -46,54 +57,79 @@ export function needsThread(bytes: Uint8Array, doubleQuotedStrings: boolean): bo
   return ((bytes[0] & DOUBLE_QUOTED_STRINGS) !== 0) !== doubleQuotedStrings;
 }
 
-/** Codec for log entries. */
-export const ENTRY_CODEC: Codec<Entry> = { encode, decode };
-
-function encode(entry: Entry): Uint8Array {
-  if (!KINDS.includes(entry?.kind)) {
-    throw new TypeError("a SQL database takes no commands: use the methods of Database.of(node)");
+/** Returns an upper bound on the bytes that an entry adds to an encoded group. */
+export function sizeBound({ statements, build }: Entry): number {
+  let bytes = ENTRY_OVERHEAD_BYTES + build.length;
+  for (const { sql, args, digest = "", name = "" } of statements) {
+    bytes += STATEMENT_OVERHEAD_BYTES + UTF8_BYTES_MAX * (sql.length + digest.length + name.length);
+    for (const value of args) {
+      bytes += VALUE_OVERHEAD_BYTES;
+      if (typeof value === "string") bytes += UTF8_BYTES_MAX * value.length;
+      else if (value instanceof Uint8Array) bytes += value.length;
+    }
   }
-  const texts = new Map<string, number>();
-  const statements = entry.statements.map(({ sql, args, digest, changes, rowid, name }) => {
-    if (!texts.has(sql)) texts.set(sql, texts.size);
-    return { text: texts.get(sql), args: args.map(encodeValue), digest, changes, rowid, name };
-  });
-  const message = {
-    ...entry,
-    kind: KINDS.indexOf(entry.kind),
-    texts: [...texts.keys()],
-    statements,
-  };
-  let bytes!: Uint8Array;
-  MESSAGE.encode(message, (length) => (bytes = new Uint8Array(1 + length)).subarray(1));
-  bytes[0] = (entry.isBackground ? BACKGROUND : 0) |
-    (entry.doubleQuotedStrings ? DOUBLE_QUOTED_STRINGS : 0) |
-    (statements.length === 0 ? NO_STATEMENTS : 0);
   return bytes;
 }
 
-function decode(bytes: Uint8Array): Entry {
+/** Codec for the commands in the log. */
+export const GROUP_CODEC: Codec<Group> = { encode, decode };
+
+function encode(group: Group): Uint8Array {
+  if (!KINDS.includes(group?.[0]?.kind)) {
+    throw new TypeError("a SQL database takes no commands: use the methods of Database.of(node)");
+  }
+  const [{ build, isBackground, doubleQuotedStrings }] = group;
+  const texts = new Map<string, number>();
+  const entries = group.map((entry) => ({
+    id: entry.id,
+    kind: KINDS.indexOf(entry.kind),
+    statements: entry.statements.map(({ sql, args, digest, changes, rowid, name }) => {
+      if (!texts.has(sql)) texts.set(sql, texts.size);
+      return { text: texts.get(sql), args: args.map(encodeValue), digest, changes, rowid, name };
+    }),
+    timeMs: entry.timeMs,
+    term: entry.term,
+    allowsRecursion: entry.allowsRecursion,
+    follows: entry.follows,
+    turn: entry.turn,
+  }));
+  const message = { texts: [...texts.keys()], entries, build };
+  let bytes!: Uint8Array;
+  MESSAGE.encode(message, (length) => (bytes = new Uint8Array(1 + length)).subarray(1));
+  bytes[0] = (isBackground ? BACKGROUND : 0) |
+    (doubleQuotedStrings ? DOUBLE_QUOTED_STRINGS : 0) |
+    (texts.size === 0 ? NO_STATEMENTS : 0);
+  return bytes;
+}
+
+function decode(bytes: Uint8Array): Group {
   const flags = bytes[0];
   if ((flags & ~ALL_FLAGS) !== 0) throw new RangeError(`unknown entry flags ${flags}`);
-  const message = MESSAGE.decode(bytes.subarray(1));
-  const kind = KINDS[message.kind];
-  if (kind === undefined) throw new RangeError(`unknown entry kind ${message.kind}`);
-  return {
-    id: message.id,
-    kind,
-    statements: message.statements.map(({ text, args, digest, changes, rowid, name }) => {
-      const sql = message.texts[text] ?? "";
-      return { sql, args: args.map(decodeValue), digest, changes, rowid, name };
-    }),
-    timeMs: message.timeMs,
-    term: message.term,
-    isBackground: (flags & BACKGROUND) !== 0,
-    doubleQuotedStrings: (flags & DOUBLE_QUOTED_STRINGS) !== 0,
-    allowsRecursion: message.allowsRecursion,
-    build: message.build,
-    follows: message.follows,
-    turn: message.turn,
-  };
+  const { texts, entries, build } = MESSAGE.decode(bytes.subarray(1));
+  const isBackground = (flags & BACKGROUND) !== 0;
+  if (entries.length === 0 || (isBackground && entries.length > 1)) {
+    throw new RangeError(`a group with the flags ${flags} cannot have ${entries.length} entries`);
+  }
+  return entries.map((entry) => {
+    const kind = KINDS[entry.kind];
+    if (kind === undefined) throw new RangeError(`unknown entry kind ${entry.kind}`);
+    return {
+      id: entry.id,
+      kind,
+      statements: entry.statements.map(({ text, args, digest, changes, rowid, name }) => {
+        const sql = texts[text] ?? "";
+        return { sql, args: args.map(decodeValue), digest, changes, rowid, name };
+      }),
+      timeMs: entry.timeMs,
+      term: entry.term,
+      isBackground,
+      doubleQuotedStrings: (flags & DOUBLE_QUOTED_STRINGS) !== 0,
+      allowsRecursion: entry.allowsRecursion,
+      build,
+      follows: entry.follows,
+      turn: entry.turn,
+    };
+  });
 }
 
 function encodeValue(value: SqlValue): Init<pb.SqlEntryValue> {

@@ -34,7 +34,7 @@ import { Executor } from "./engine/executor.ts";
 import { type Metadata, METADATA_SCHEMA, MetadataTables } from "./engine/metadata.ts";
 import type { Outcome, Statement, Verdict } from "./engine/model.ts";
 import type { ConnectionSettings } from "./engine/reader.ts";
-import { type Entry, ENTRY_CODEC, hasStatements, needsThread } from "./entries.ts";
+import { type Entry, type Group, GROUP_CODEC, hasStatements, needsThread } from "./entries.ts";
 import { forgetForeignWrites, markerOf } from "./file/foreign_writes.ts";
 import { Judge } from "./judge.ts";
 import { Maintenance } from "./maintenance.ts";
@@ -93,6 +93,9 @@ const OPTION_NAMES: OptionNames<SqliteMachineOptions> = {
   compatibleBuilds: true,
 };
 
+/** Time after which a batch lets the event loop run: half of the default heartbeat interval. */
+const SLICE_MS = 50;
+
 /** Probed once, because a process may open thousands of databases. */
 let runtimeBuild: string | undefined;
 
@@ -123,7 +126,7 @@ export class SqliteMachine implements DurableStateMachine<unknown, unknown> {
   /** Format of `digestChunks`, which is the same in all application versions. */
   readonly digestFormat: string = "sqlite 1";
   /** Codec for log entries. */
-  readonly commandCodec: Codec = ENTRY_CODEC as Codec;
+  readonly commandCodec: Codec = GROUP_CODEC as Codec;
   /** Codec for the verdicts that sessions store. */
   readonly resultCodec: Codec = RESULT_CODEC;
   /** @internal */
@@ -279,26 +282,12 @@ export class SqliteMachine implements DurableStateMachine<unknown, unknown> {
     return this.#write(({ file, writer }) => {
       const wait = writer.busy ?? file.backpressure();
       if (wait !== undefined) return wait.then(() => this.apply(batch));
-      const { commands, lastApplied } = batch;
-      const entries = commands.map(entryOf);
-      const next = { ...this.#metadata, lastApplied };
-      if (commands.some(({ bytes }) => this.appliesAlone(bytes))) {
-        return this.#applyInBackground(batch, entries, next).catch((error) => this.#fail(error));
-      }
-      const executor = writer.take();
-      executor.begin();
-      const verdicts = entries.map((entry, at) =>
-        this.#judge.before(commands[at], entry, next) ??
-          this.#judge.after(
-            entry,
-            this.#slow.time(entry.statements, () => executor.apply(entry)),
-            next,
-          )
-      );
-      const results = verdicts.map(resultOf);
-      file.foreignWrites.own(() => executor.commit(next, batch.sessionChanges?.(results)));
-      this.#committed(next, entries, verdicts);
-      return results;
+      const groups = batch.commands.map(groupOf);
+      const next = { ...this.#metadata, lastApplied: batch.lastApplied };
+      const results = batch.commands.some(({ bytes }) => this.appliesAlone(bytes))
+        ? this.#applyInBackground(batch, groups, next)
+        : writer.run((executor) => this.#applyInSlices(executor, batch, groups, next));
+      return Array.isArray(results) ? results : results.catch((error) => this.#fail(error));
     });
   }
 
@@ -309,7 +298,8 @@ export class SqliteMachine implements DurableStateMachine<unknown, unknown> {
 
   /** Returns the distinct statements of an entry, without their arguments. */
   describeCommand(bytes: Uint8Array): string {
-    return [...new Set(ENTRY_CODEC.decode(bytes).statements.map(({ sql }) => sql))].join("; ");
+    const statements = GROUP_CODEC.decode(bytes).flatMap((entry) => entry.statements);
+    return [...new Set(statements.map(({ sql }) => sql))].join("; ");
   }
 
   /** Returns the index of the last applied entry. */
@@ -546,39 +536,72 @@ export class SqliteMachine implements DurableStateMachine<unknown, unknown> {
     }
   }
 
-  async #applyInBackground(batch: ApplyBatch, entries: Entry[], next: Metadata) {
-    if (entries.length > 1) throw new StateMachineError("a batch must honor appliesAlone()");
-    const [entry] = entries;
+  /** Yields between entries, because the node cannot split a group that would delay heartbeats. */
+  *#applyInSlices(executor: Executor, batch: ApplyBatch, groups: Group[], next: Metadata) {
+    const now = () => this.#host?.clock.now() ?? 0;
+    let sliceEnd: number | undefined;
+    const verdicts = groups.map((): Verdict[] => []);
+    executor.begin();
+    for (const [at, group] of groups.entries()) {
+      for (const entry of group) {
+        if (sliceEnd === undefined) sliceEnd = now() + SLICE_MS;
+        else if (now() > sliceEnd) {
+          yield;
+          sliceEnd = now() + SLICE_MS;
+        }
+        const run = () => executor.apply(entry);
+        verdicts[at].push(
+          this.#judge.before(batch.commands[at], entry, next) ??
+            this.#judge.after(entry, this.#slow.time(entry.statements, run), next),
+        );
+      }
+    }
+    const results = verdicts.map(resultOf);
+    this.#live.file.foreignWrites.own(() => executor.commit(next, batch.sessionChanges?.(results)));
+    this.#committed(next, groups, verdicts);
+    return results;
+  }
+
+  async #applyInBackground(batch: ApplyBatch, groups: Group[], next: Metadata) {
+    if (groups.length > 1) throw new StateMachineError("a batch must honor appliesAlone()");
+    const [group] = groups;
     const { file, writer, readers } = this.#live;
-    const { doubleQuotedStrings } = entry;
+    const [{ doubleQuotedStrings }] = group;
     const { call, end } = await writer.beginInBackground({ path: this.#path, doubleQuotedStrings });
     try {
-      const verdict = this.#judge.before(batch.commands[0], entry, next) ??
-        this.#judge.after(entry, await call("apply", entry), next);
-      const results = [resultOf(verdict)];
+      const verdicts: Verdict[] = [];
+      for (const entry of group) {
+        verdicts.push(
+          this.#judge.before(batch.commands[0], entry, next) ??
+            this.#judge.after(entry, await call("apply", entry), next),
+        );
+      }
+      const results = [resultOf(verdicts)];
       const commit = () => call("commit", next, batch.sessionChanges?.(results));
       await readers.during(() => file.foreignWrites.ownInBackground(commit));
       // A snapshot has the old state until the transaction ends, and must match `lastApplied()`.
-      await end(() => this.#committed(next, entries, [verdict]));
+      await end(() => this.#committed(next, groups, [verdicts]));
       return results;
     } finally {
       await end();
     }
   }
 
-  #committed(next: Metadata, entries: readonly Entry[], verdicts: readonly Verdict[]): void {
+  #committed(next: Metadata, groups: readonly Group[], verdicts: readonly Verdict[][]): void {
     this.#metadata = next;
     // On modified data, a verdict may differ from the cluster's.
     if (this.damage() === undefined) {
-      entries.forEach((entry, at) => this.observer?.applied(entry, verdicts[at]));
+      for (const [at, group] of groups.entries()) {
+        group.forEach((entry, position) => this.observer?.applied(entry, verdicts[at][position]));
+      }
     }
     this.#live.maintenance.committed();
   }
 }
 
-function entryOf({ bytes, index, timeMs }: LogCommand): Entry {
-  const entry = decodeCommand(ENTRY_CODEC, bytes, index);
-  return entry.timeMs === 0 ? Object.assign(entry, { timeMs }) : entry;
+function groupOf({ bytes, index, timeMs }: LogCommand): Group {
+  return decodeCommand(GROUP_CODEC, bytes, index)
+    .map((entry) => entry.timeMs === 0 ? Object.assign(entry, { timeMs }) : entry);
 }
 
 function checkOptions(options: SqliteMachineOptions): void {

@@ -28,7 +28,7 @@ export { toFailure, toInteger } from "./engine/queries.ts";
 export { checkReplicated } from "./engine/restrictions.ts";
 export { StatementCache } from "./engine/statement_cache.ts";
 export { kindOf, parseStatement, type StatementKind } from "./engine/statements.ts";
-export type { Entry, TurnNotice } from "./entries.ts";
+export { type Entry, type Group, sizeBound, type TurnNotice } from "./entries.ts";
 export {
   IS_STANDALONE,
   type MachineObserver,
@@ -36,5 +36,5 @@ export {
   type SqliteMachineOptions,
 } from "./machine.ts";
 export type { ReadView } from "./readers.ts";
-export type { ChangedTableNames } from "./results.ts";
+export { type ChangedTableNames, verdictIn } from "./results.ts";
 export type { Speculation } from "./writer.ts";

@@ -1,39 +1,77 @@
 /**
- * The results that the node sees of an entry. A session stores only the verdict. Rows reach the
+ * The results that the node sees of a group. A session stores only the verdicts. Rows reach the
  * caller from its own member's `apply`, so their size is not limited.
  *
  * @module
  */
 
-import { ApplyError, type Codec } from "../../node/mod.ts";
+import { ApplyError, type Codec, PartialFailure } from "../../node/mod.ts";
 import { type Failure, isFailure, type Verdict } from "./engine/model.ts";
 
-/** The result of an entry in the change feed. */
+/** The result of a group in the change feed. */
 export interface ChangedTableNames {
   readonly tables: readonly string[];
 }
 
-const COMMITTED = new Uint8Array(0);
+const ALL_COMMITTED = new Uint8Array(0);
+const COMMITTED: Verdict = { outcomes: [], tables: [] };
+const CODE_BYTES = 2;
+const MESSAGE_LOST =
+  "the write failed, and a snapshot has replaced its error message on this member";
 
-/** Converts a verdict for the node, which compares the `ApplyError`s of all members. */
-export function resultOf(verdict: Verdict): ChangedTableNames | ApplyError {
-  if (isFailure(verdict)) return new ApplyError(verdict.message, { cause: verdict });
-  return { tables: verdict.tables };
+/** The result of a group of several entries, at least one of which has failed. */
+class GroupFailure extends PartialFailure implements ChangedTableNames {
+  readonly tables: readonly string[];
+  /** One per entry. Undefined if it has committed. */
+  readonly failures: readonly (Failure | undefined)[];
+
+  constructor(message: string, verdicts: readonly Verdict[]) {
+    super(message);
+    this.tables = tablesOf(verdicts);
+    this.failures = verdicts.map((verdict) => isFailure(verdict) ? verdict : undefined);
+  }
 }
 
-/** Encodes a commit as no bytes, and a failure as its code. A session has room for all of them. */
+/** Converts the verdicts of a group for the node, which compares the failures of all members. */
+export function resultOf(verdicts: readonly Verdict[]): ChangedTableNames | ApplyError {
+  const failure = verdicts.find(isFailure);
+  if (failure === undefined) return { tables: tablesOf(verdicts) };
+  if (verdicts.length === 1) return new ApplyError(failure.message, { cause: failure });
+  return new GroupFailure(failure.message, verdicts);
+}
+
+/** Returns the verdict, without outcomes, that a result holds for the entry at a position. */
+export function verdictIn(result: unknown, position: number): Verdict {
+  return failuresIn(result)[position] ?? COMMITTED;
+}
+
+/** Encodes one code per entry, or nothing if all have committed. A session has room for them all. */
 export const RESULT_CODEC: Codec<unknown> = {
   encode(result) {
-    if (!(result instanceof ApplyError)) return COMMITTED;
-    const bytes = new Uint8Array(2);
-    new DataView(bytes.buffer).setInt16(0, (result.cause as Failure).errcode);
-    return bytes;
+    const failures = failuresIn(result);
+    if (failures.length === 0) return ALL_COMMITTED;
+    const view = new DataView(new ArrayBuffer(failures.length * CODE_BYTES));
+    failures.forEach((failure, at) => view.setInt16(at * CODE_BYTES, failure?.errcode ?? 0));
+    return new Uint8Array(view.buffer);
   },
   decode(bytes) {
-    if (bytes.length === 0) return { tables: [] };
-    return resultOf({
-      errcode: new DataView(bytes.buffer, bytes.byteOffset).getInt16(0),
-      message: "the write failed, and a snapshot has replaced its error message on this member",
-    });
+    const view = new DataView(bytes.buffer, bytes.byteOffset);
+    return resultOf(Array.from({ length: bytes.length / CODE_BYTES }, (_, at) => {
+      const errcode = view.getInt16(at * CODE_BYTES);
+      return errcode === 0 ? COMMITTED : { errcode, message: MESSAGE_LOST };
+    }));
   },
 };
+
+function failuresIn(result: unknown): GroupFailure["failures"] {
+  if (result instanceof ApplyError) return [result.cause as Failure];
+  return (result as Partial<GroupFailure>).failures ?? [];
+}
+
+function tablesOf(verdicts: readonly Verdict[]): string[] {
+  const tables = new Set<string>();
+  for (const verdict of verdicts) {
+    if (!isFailure(verdict)) verdict.tables.forEach((name) => tables.add(name));
+  }
+  return [...tables].sort();
+}

@@ -5,6 +5,7 @@
  * @module
  */
 
+import { setImmediate } from "node:timers/promises";
 import type { DatabaseFile } from "./file/database_file.ts";
 import type { Executor } from "./engine/executor.ts";
 import type { EntryContext, Failure, Outcome, Statement } from "./engine/model.ts";
@@ -61,6 +62,22 @@ export class Writer {
   take(): Executor {
     this.#speculation?.end();
     return this.#executor;
+  }
+
+  /**
+   * Runs work on the executor, synchronously unless it yields. At each yield, the event loop runs
+   * while the writer stays locked. The writer must be free.
+   */
+  run<Value>(work: (executor: Executor) => Iterator<void, Value>): Value | Promise<Value> {
+    const slices = work(this.take());
+    const resume = (): Value | Promise<Value> => {
+      this.#unlock();
+      const { done, value } = slices.next();
+      if (done) return value;
+      this.#lock = Promise.withResolvers();
+      return setImmediate().then(resume);
+    };
+    return resume();
   }
 
   /** Starts a speculation on the event loop. The writer must be free. */

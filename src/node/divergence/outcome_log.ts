@@ -17,6 +17,18 @@ export const RANGE_FAILURES_MAX = 4_096;
 /** Failures whose exception is remembered, and the characters kept of each. */
 const [EXCEPTIONS_MAX, EXCEPTION_LENGTH_MAX] = [8_192, 200];
 
+/**
+ * The result of a command with several parts, one of which has failed. Members compare it like an
+ * exception. Callers and the change feed get it as a result, because other parts may have effects.
+ */
+export class PartialFailure {
+  readonly message: string;
+
+  constructor(message: string) {
+    this.message = message;
+  }
+}
+
 /** The outcomes of the entries from `firstIndex` to `lastIndex`, which may be none. */
 export interface Outcomes {
   readonly firstIndex: number;
@@ -46,7 +58,7 @@ export class OutcomeLog {
   add({ commands, lastApplied }: ApplyBatch, results: readonly unknown[]): void {
     for (let at = 0; at < commands.length; at++) {
       const result = results[at];
-      if (!(result instanceof ApplyError)) continue;
+      if (!(result instanceof ApplyError || result instanceof PartialFailure)) continue;
       this.#failures.push(commands[at].index);
       this.#exceptions.push(result.message.slice(0, EXCEPTION_LENGTH_MAX));
     }

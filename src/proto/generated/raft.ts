@@ -74,7 +74,8 @@ const codec = /* @__PURE__ */ bundle(() => ({
   "flaredb.raft.v1.SessionResult": {"fields":{"sequence":{"id":1,"type":"uint64"},"index":{"id":2,"type":"uint64"},"term":{"id":3,"type":"uint64"},"isKept":{"id":4,"type":"bool","options":{"protoName":"is_kept"}},"bytes":{"id":5,"type":"bytes"}}},
   "flaredb.raft.v1.SessionRows": {"fields":{"rows":{"id":1,"type":".flaredb.raft.v1.SessionRow","rule":"repeated"},"timeMs":{"id":2,"type":"uint64","options":{"protoName":"time_ms"}}}},
   "flaredb.raft.v1.SessionRow": {"fields":{"key":{"id":1,"type":"string"},"value":{"id":2,"type":"bytes"}}},
-  "flaredb.raft.v1.SqlEntry": {"fields":{"id":{"id":1,"type":"string"},"kind":{"id":2,"type":"uint32"},"texts":{"id":3,"type":"string","rule":"repeated"},"statements":{"id":4,"type":".flaredb.raft.v1.SqlEntryStatement","rule":"repeated"},"timeMs":{"id":5,"type":"uint64","options":{"protoName":"time_ms"}},"term":{"id":6,"type":"uint64"},"allowsRecursion":{"id":7,"type":"bool","options":{"protoName":"allows_recursion"}},"build":{"id":8,"type":"string"},"follows":{"id":10,"type":"string"},"turn":{"id":11,"type":".flaredb.raft.v1.SqlTurn"}},"oneofs":{"_follows":{"oneof":["follows"]}}},
+  "flaredb.raft.v1.SqlGroup": {"fields":{"texts":{"id":1,"type":"string","rule":"repeated"},"entries":{"id":2,"type":".flaredb.raft.v1.SqlEntry","rule":"repeated"},"build":{"id":3,"type":"string"}}},
+  "flaredb.raft.v1.SqlEntry": {"fields":{"id":{"id":1,"type":"string"},"kind":{"id":2,"type":"uint32"},"statements":{"id":3,"type":".flaredb.raft.v1.SqlEntryStatement","rule":"repeated"},"timeMs":{"id":4,"type":"uint64","options":{"protoName":"time_ms"}},"term":{"id":5,"type":"uint64"},"allowsRecursion":{"id":6,"type":"bool","options":{"protoName":"allows_recursion"}},"follows":{"id":7,"type":"string"},"turn":{"id":8,"type":".flaredb.raft.v1.SqlTurn"}},"oneofs":{"_follows":{"oneof":["follows"]}}},
   "flaredb.raft.v1.SqlEntryStatement": {"fields":{"text":{"id":1,"type":"uint32"},"args":{"id":2,"type":".flaredb.raft.v1.SqlEntryValue","rule":"repeated"},"digest":{"id":3,"type":"string"},"changes":{"id":4,"type":"uint64"},"rowid":{"id":5,"type":"int64","options":{"jstype":"JS_STRING"}},"name":{"id":6,"type":"string"}},"oneofs":{"_digest":{"oneof":["digest"]},"_changes":{"oneof":["changes"]},"_rowid":{"oneof":["rowid"]},"_name":{"oneof":["name"]}}},
   "flaredb.raft.v1.SqlEntryValue": {"fields":{"integer":{"id":1,"type":"int64","options":{"jstype":"JS_STRING"}},"real":{"id":2,"type":"double"},"text":{"id":3,"type":"string"},"blob":{"id":4,"type":"bytes"}},"oneofs":{"value":{"oneof":["integer","real","text","blob"]}}},
   "flaredb.raft.v1.SqlTurn": {"fields":{"member":{"id":1,"type":"uint64"},"ends":{"id":2,"type":"bool"},"requestMs":{"id":3,"type":"uint32","options":{"protoName":"request_ms"}},"isExclusive":{"id":4,"type":"bool","options":{"protoName":"is_exclusive"}}}},
@@ -976,14 +977,24 @@ export interface SessionRow {
   readonly value: Uint8Array;
 }
 
-/** Statements that take effect together or not at all. In the log, one byte of flags precedes this message. A replica stops at an unknown flag or field, because its state could diverge. */
+/** The entries that one member proposed at the same time. Each commits or fails by itself. In the log, one byte of flags precedes this message. A replica stops at an unknown flag or field, because its state could diverge. */
+export interface SqlGroup {
+  /** The distinct SQL texts of the statements. */
+  readonly texts: readonly string[];
+  /** `flaredb.raft.v1.SqlGroup.entries`. */
+  readonly entries: readonly SqlEntry[];
+  /** The proposer's SQLite build. */
+  readonly build: string;
+}
+/** @ignore */
+export const SqlGroup: Codec<SqlGroup> = /* @__PURE__ */ codec(".flaredb.raft.v1.SqlGroup");
+
+/** Statements that take effect together or not at all. */
 export interface SqlEntry {
   /** Random. Identifies the entry to its caller, and seeds random() and randomblob(). */
   readonly id: string;
   /** 0 for a batch, 1 for a transaction, 2 for migrations. */
   readonly kind: number;
-  /** The distinct SQL texts of the statements. */
-  readonly texts: readonly string[];
   /** `flaredb.raft.v1.SqlEntry.statements`. */
   readonly statements: readonly SqlEntryStatement[];
   /** The time that a transaction saw, in Unix milliseconds. If 0, the leader's time applies. */
@@ -992,19 +1003,15 @@ export interface SqlEntry {
   readonly term: number;
   /** `flaredb.raft.v1.SqlEntry.allows_recursion`. */
   readonly allowsRecursion: boolean;
-  /** The caller's SQLite build. */
-  readonly build: string;
   /** If set, the transaction commits if this is the ID of the last write, and results are not compared. Used while members have different SQLite builds. */
   readonly follows?: string;
   /** `flaredb.raft.v1.SqlEntry.turn`. */
   readonly turn?: SqlTurn;
 }
-/** @ignore */
-export const SqlEntry: Codec<SqlEntry> = /* @__PURE__ */ codec(".flaredb.raft.v1.SqlEntry");
 
 /** `flaredb.raft.v1.SqlEntryStatement`. */
 export interface SqlEntryStatement {
-  /** Position in SqlEntry.texts. */
+  /** Position in SqlGroup.texts. */
   readonly text: number;
   /** `flaredb.raft.v1.SqlEntryStatement.args`. */
   readonly args: readonly SqlEntryValue[];

@@ -48,7 +48,7 @@ async function add(
   if (!isSql(node, regionId)) return (await node.propose(amount, options)).result;
   const db = Database.of(node, regionId);
   const insert = "INSERT INTO amounts VALUES (?)";
-  await (session ? node.propose(sqlEntry([insert, amount]), options) : db.run(insert, amount));
+  await (session ? node.propose([sqlEntry([insert, amount])], options) : db.run(insert, amount));
   return (await db.get("SELECT sum(amount) AS sum FROM amounts"))!.sum;
 }
 
@@ -87,7 +87,7 @@ async function create({ nodes }: Counters, regionId: number, ids: number[]): Pro
   // `Database` would open a session, which wakes the region until it is closed.
   const entry = sqlEntry(["CREATE TABLE amounts (amount)"], ["INSERT INTO amounts VALUES (1)"]);
   const node = nodes[ids[0]];
-  await node.propose(isSql(node, regionId) ? { ...entry, isBackground: true } : 1, at(regionId));
+  await node.propose(isSql(node, regionId) ? [{ ...entry, isBackground: true }] : 1, at(regionId));
   await Promise.all(ids.map((id) => nodes[id].read(at(regionId))));
 }
 

@@ -138,7 +138,7 @@ integrationTest(
         const member = await start(cluster, sqlite(), name, 1, [1], options);
         await member.node.propose(await member.command(name), LONG);
         // The number of entries that a start writes depends on timing.
-        while (member.node.status().lastIndex < 20) await member.node.propose(sqlEntry(), LONG);
+        while (member.node.status().lastIndex < 20) await member.node.propose([sqlEntry()], LONG);
         indexes.push((await saveBackup(member.node, cluster.path("backup"), LONG)).index);
         if (name === "shop") await write(member, 1);
         await stop(member);

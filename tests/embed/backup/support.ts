@@ -62,7 +62,7 @@ export function sqlite(file = "app.db"): Application {
       node,
       async command(text) {
         await (migrated ??= Database.of(node).migrate([schema]));
-        return sqlEntry(["INSERT INTO list (text) VALUES (?)", text]);
+        return [sqlEntry(["INSERT INTO list (text) VALUES (?)", text])];
       },
       texts: async () => (await rows()).map(({ text }) => text),
     };

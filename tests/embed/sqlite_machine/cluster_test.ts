@@ -25,8 +25,7 @@ async function write(cluster: ManualCluster, id: number): Promise<number> {
 /** Writes on member `id` until the running members have compacted all earlier entries. */
 async function compact(cluster: ManualCluster, id: number): Promise<void> {
   const { lastIndex } = cluster.node(id).status();
-  const writes = Array.from({ length: 40 }, () => write(cluster, id));
-  await cluster.complete(Promise.all(writes));
+  for (let count = 0; count < 40; count++) await cluster.complete(write(cluster, id));
   await cluster.until(
     "the logs are compacted",
     () => [...cluster.nodes.values()].every((node) => node.status().firstIndex > lastIndex + 1),
@@ -135,7 +134,7 @@ test("a write that reaches its member by snapshot commits once, without its resu
         );
         await db().migrate([{ name: "age", sql: "ALTER TABLE notes ADD age DEFAULT 7" }]);
         const { lastIndex } = cluster.node(1).status();
-        await Promise.all(Array.from({ length: 60 }, () => db().run("DELETE FROM notes WHERE 0")));
+        for (let count = 0; count < 60; count++) await db().run("DELETE FROM notes WHERE 0");
         await cluster.until("the log is compacted", () =>
           cluster.node(1).status().firstIndex > lastIndex);
         cluster.network.heal();

@@ -84,7 +84,7 @@ export class Replica {
   }
 
   encode(work: Work, index = this.machine.lastApplied() + 1): Uint8Array {
-    return this.machine.commandCodec.encode(this.#entryOf(work, index));
+    return this.machine.commandCodec.encode([this.#entryOf(work, index)]);
   }
 
   /** Applies one entry, which must not wait. Throws `SqlError` if it fails. */

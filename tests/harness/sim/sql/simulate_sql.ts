@@ -8,7 +8,7 @@
 import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { ENTRY_CODEC } from "../../../../src/embed/sqlite_machine/entries.ts";
+import { GROUP_CODEC } from "../../../../src/embed/sqlite_machine/entries.ts";
 import { type Rows, SqliteMachine } from "../../../../src/embed/sqlite_machine/mod.ts";
 import { converge, membersOf, waitFor } from "../../../../src/sim/checks/convergence.ts";
 import { checkBareMajority } from "../../../../src/sim/checks/majority.ts";
@@ -60,7 +60,7 @@ export async function simulateSql(options: ServiceRunOptions): Promise<ServiceRu
 async function createInitialFile(path: string): Promise<Uint8Array> {
   const machine = new SqliteMachine({ path });
   machine.writeThreads = { acquire: () => Promise.resolve(inlineThread()) };
-  const bytes = ENTRY_CODEC.encode(schemaEntry(SCHEMA));
+  const bytes = GROUP_CODEC.encode([schemaEntry(SCHEMA)]);
   const commands = [{ index: 0, term: 0, timeMs: 0, version: 0, bytes }];
   const [result] = await machine.apply({ commands, lastApplied: 0 });
   await machine.close();
@@ -102,7 +102,7 @@ async function simulateIn(
     clients: 0,
     autoJoin,
     createMachine: () => machines[machines.length] = new SqlMachine(sql),
-    createWorkload: () => commandWorkload(() => entryOf(), ENTRY_CODEC),
+    createWorkload: () => commandWorkload(() => [entryOf()], GROUP_CODEC),
   }, sql);
   // A run that favors a few kinds of operations has more conflicts between them.
   const weights = Object.values(OPERATION_WEIGHTS).map((it) => random.hits(250) ? 8 * it : it);
@@ -124,7 +124,7 @@ async function simulateIn(
     cluster.isOver = true;
     world.speedUp();
     if (random.hits(RAFT_LIVENESS_PER_MILLE)) {
-      const command = ENTRY_CODEC.encode(entryOf());
+      const command = GROUP_CODEC.encode([entryOf()]);
       await checkBareMajority(cluster, command, random);
       await converge(cluster, command);
     }

@@ -21,6 +21,7 @@ export const SQL_EVENTS = [
   "deadlines passed after conflicts",
   "results replaced by a snapshot",
   "transactions proposed with mixed builds",
+  "groups of several entries",
   "exclusive turns requested",
   "batches that waited for the writer or a thread",
   "threads acquired",

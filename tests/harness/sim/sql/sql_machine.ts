@@ -10,8 +10,8 @@ import { join } from "node:path";
 import { setImmediate } from "node:timers/promises";
 import { Database } from "../../../../src/embed/database/mod.ts";
 import { writeSnapshot } from "../../../../src/embed/sqlite_machine/file/database_file.ts";
-import { ENTRY_CODEC, needsThread } from "../../../../src/embed/sqlite_machine/entries.ts";
-import { type Entry, SqliteMachine } from "../../../../src/embed/sqlite_machine/mod.ts";
+import { GROUP_CODEC, needsThread } from "../../../../src/embed/sqlite_machine/entries.ts";
+import { type Group, SqliteMachine } from "../../../../src/embed/sqlite_machine/mod.ts";
 import { RESULT_CODEC } from "../../../../src/embed/sqlite_machine/results.ts";
 import {
   type ApplyBatch,
@@ -72,11 +72,14 @@ export class SqlMachine implements SimStateMachine {
   /** Adds the other methods of a `SqliteMachine` to the machine that the simulator gives a node. */
   extend(machine: DurableStateMachine, { replica, clock }: MachineOptions): DurableStateMachine {
     this.#process = new SqlProcess(this.#sql, clock);
-    const encode = (entry: Entry | Uint8Array): Uint8Array => {
-      if (entry instanceof Uint8Array) return entry;
-      if (entry.follows !== undefined) this.#sql.count("transactions proposed with mixed builds");
-      if (entry.turn?.isExclusive) this.#sql.count("exclusive turns requested");
-      return replica.oracle.propose(ENTRY_CODEC.encode(entry)).command;
+    const encode = (group: Group | Uint8Array): Uint8Array => {
+      if (group instanceof Uint8Array) return group;
+      if (group.length > 1) this.#sql.count("groups of several entries");
+      for (const { follows, turn } of group) {
+        if (follows !== undefined) this.#sql.count("transactions proposed with mixed builds");
+        if (turn?.isExclusive) this.#sql.count("exclusive turns requested");
+      }
+      return replica.oracle.propose(GROUP_CODEC.encode(group)).command;
     };
     return {
       ...machine,
