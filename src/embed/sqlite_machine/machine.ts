@@ -538,7 +538,8 @@ export class SqliteMachine implements DurableStateMachine<unknown, unknown> {
 
   /** Yields between entries, because the node cannot split a group that would delay heartbeats. */
   *#applyInSlices(executor: Executor, batch: ApplyBatch, groups: Group[], next: Metadata) {
-    const now = () => this.#host?.clock.now() ?? 0;
+    const clock = this.#host?.clock;
+    const now = () => clock?.now() ?? 0;
     let sliceEnd: number | undefined;
     const verdicts = groups.map((): Verdict[] => []);
     executor.begin();
@@ -546,7 +547,7 @@ export class SqliteMachine implements DurableStateMachine<unknown, unknown> {
       for (const entry of group) {
         if (sliceEnd === undefined) sliceEnd = now() + SLICE_MS;
         else if (now() > sliceEnd) {
-          yield;
+          yield new Promise<void>((resume) => clock!.after(0, resume));
           sliceEnd = now() + SLICE_MS;
         }
         const run = () => executor.apply(entry);

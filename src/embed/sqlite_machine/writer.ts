@@ -5,7 +5,6 @@
  * @module
  */
 
-import { setImmediate } from "node:timers/promises";
 import type { DatabaseFile } from "./file/database_file.ts";
 import type { Executor } from "./engine/executor.ts";
 import type { EntryContext, Failure, Outcome, Statement } from "./engine/model.ts";
@@ -65,17 +64,17 @@ export class Writer {
   }
 
   /**
-   * Runs work on the executor, synchronously unless it yields. At each yield, the event loop runs
-   * while the writer stays locked. The writer must be free.
+   * Runs work on the executor, synchronously unless it yields. The writer stays locked
+   * until a yielded promise resolves. The writer must be free.
    */
-  run<Value>(work: (executor: Executor) => Iterator<void, Value>): Value | Promise<Value> {
+  run<Value>(work: (executor: Executor) => Iterator<Promise<void>, Value>): Value | Promise<Value> {
     const slices = work(this.take());
     const resume = (): Value | Promise<Value> => {
       this.#unlock();
       const { done, value } = slices.next();
       if (done) return value;
       this.#lock = Promise.withResolvers();
-      return setImmediate().then(resume);
+      return value.then(resume);
     };
     return resume();
   }

@@ -4,6 +4,7 @@ import { GROUP_ENTRIES_MAX } from "../../../src/embed/database/grouping.ts";
 import { CONFLICT, isFailure } from "../../../src/embed/sqlite_machine/engine/model.ts";
 import { GROUP_CODEC, sizeBound } from "../../../src/embed/sqlite_machine/entries.ts";
 import { RESULT_CODEC, resultOf, verdictIn } from "../../../src/embed/sqlite_machine/results.ts";
+import { SYSTEM_CLOCK } from "../../../src/node/contract/clock.ts";
 import { OutcomeLog } from "../../../src/node/divergence/outcome_log.ts";
 import { SILENT_LOGGER } from "../../../src/raft/mod.ts";
 import { withResource } from "../../harness/with_resource.ts";
@@ -122,7 +123,8 @@ test("a group of slow entries lets the event loop run, and stays invisible until
     replica.initialize("CREATE TABLE notes (text)");
     let nowMs = 0;
     const idle = () => () => {};
-    const clock = { now: () => nowMs += 30, wallMs: () => 0, after: idle, every: idle };
+    const after = (ms: number, run: () => void) => ms === 0 ? SYSTEM_CLOCK.after(0, run) : idle();
+    const clock = { now: () => nowMs += 30, wallMs: () => 0, after, every: idle };
     replica.machine.attach({ clock, logger: SILENT_LOGGER, fail: assert.ifError });
     const applied = replica.start(
       GROUP_CODEC.encode([..."abc"].map((text) => sqlEntry([INSERT, text]))),
