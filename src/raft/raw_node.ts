@@ -26,7 +26,7 @@ import type { Ready } from "./ready.ts";
 import { advanceCommit } from "./roles/commit.ts";
 import { defaultCampaign, startCampaign } from "./roles/election.ts";
 import { forgetLeader, sendSnapshotRequest } from "./roles/follower.ts";
-import { noteSnapshotSent, noteUnreachable } from "./roles/leader.ts";
+import { noteRejected, noteSnapshotSent, noteUnreachable } from "./roles/leader.ts";
 import { becomeFollower } from "./roles/transitions.ts";
 import { applyConfChange } from "./roles/conf_change.ts";
 import { entriesSize } from "./size.ts";
@@ -318,6 +318,15 @@ export class RawNode {
   /** Reports that messages to a peer were lost. */
   reportUnreachable(peer: PeerId): void {
     noteUnreachable(this.#raft, peer);
+  }
+
+  /**
+   * Reports that a peer rejected the append after `index`. If that is its match index, its
+   * uncommitted entries stop counting and are sent again. A stale report costs only that transfer.
+   * @internal
+   */
+  reportRejected(peer: PeerId, index: number): void {
+    noteRejected(this.#raft, peer, index);
   }
 
   /**

@@ -250,8 +250,7 @@ export class BootstrapCoordinator {
       nodeId,
       name: (peers[0] && members.ownName(peers[0])) ?? "",
       isRestored: report.origin !== "",
-      isAlone: report.disks.every(([id]) => id === nodeId) &&
-        peers.every((peer) => peer.status().voters.length <= 1),
+      isAlone: report.disks.every(([id]) => id === nodeId),
     });
     if (verdict === "unrelated") return;
     if (verdict === "contested") {

@@ -17,7 +17,7 @@ export const CLAIM_WAIT_TIMEOUTS = 2.5;
 interface Claimed extends Omit<Claim, "liveVoters"> {
   /** Whether its data comes from a restore or recovery, which may change its cluster ID and node ID. */
   readonly isRestored: boolean;
-  /** Whether it began its cluster alone, and is still the only voter. */
+  /** Whether it began its cluster alone. */
   readonly isAlone: boolean;
 }
 
@@ -39,7 +39,7 @@ export function judgeClaim(claim: Claim, own: Claimed): "unrelated" | "contested
   // A restore or recovery is how the operator leaves a cluster without a quorum behind.
   if (claim.liveVoters === 0) return "unrelated";
   // A claim cannot be verified, so any holder of a node certificate could otherwise stop a whole
-  // cluster. The condition cannot hold in both directions, so two clusters never stop each other.
+  // cluster. At most one member of a cluster began it alone.
   return own.isAlone && claim.liveVoters > 1 ? "upheld" : "contested";
 }
 

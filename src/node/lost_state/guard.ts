@@ -28,10 +28,12 @@ import {
   type WitnessedMessage,
 } from "./marks.ts";
 
+const BEHIND_ADVICE = "Start any voter that is down. If one is gone for good, accept the loss of " +
+  "its last writes with `flaredb recover`";
+
 const BEHIND_PROBLEM = "the replica has lost acknowledged log entries: its disk is an older copy " +
   "or has dropped writes. It catches up by itself once the intact voters, or all voters together, " +
-  "elect a leader. Start any voter that is down. If one is gone for good, accept the loss of its " +
-  "last writes with `flaredb recover`";
+  `elect a leader. ${BEHIND_ADVICE}`;
 
 const SUPERSEDED_PROBLEM = "the replica is superseded: the other members know it with another " +
   "disk or history, so it neither votes nor serves. Its data is unchanged. Restart the node with " +
@@ -42,7 +44,11 @@ type Settings = "id" | "disk" | "storage" | "logger" | "describe";
 /** Dependencies of a `LostStateGuard`. */
 interface GuardDeps extends Required<Pick<PeerOptions, Settings>> {
   readonly core: RawNode;
-  readonly peer: { readonly activeLeader: PeerId; isRemoved(peerId: PeerId): boolean };
+  readonly peer: {
+    readonly activeLeader: PeerId;
+    readonly confStateIndex: number;
+    isRemoved(peerId: PeerId): boolean;
+  };
   readonly appends: {
     saveFacts(facts: Partial<ReplicaFacts>): AppendWork;
     deferMarks(marks: readonly Mark[]): void;
@@ -62,6 +68,10 @@ export class LostStateGuard {
   #uninformed: Set<PeerId> | undefined;
   /** The granted votes of the current campaign. */
   #ballots: readonly Ballot[] = [];
+  /** The members that have said, since the last leader, that they are behind. */
+  #membersBehind: Set<PeerId> | undefined;
+  /** The configuration index at which this replica last led with other voters. */
+  #sharedAt = -1;
   /** The encoded `#marks`, and the last witness from a leader. Each read round repeats them. */
   #encoded: Uint8Array | undefined;
   #repeated: Uint8Array | undefined;
@@ -80,6 +90,18 @@ export class LostStateGuard {
   /** If this replica is refused, the reason and the fix. */
   get problem(): string | undefined {
     return this.#isSuperseded ? SUPERSEDED_PROBLEM : this.#isBehind ? BEHIND_PROBLEM : undefined;
+  }
+
+  /** If there is no leader and the votes of other members are withheld, the reason and the fix. */
+  get electionProblem(): string | undefined {
+    const { core, peer, describe } = this.#deps;
+    if (!this.#membersBehind?.size || peer.activeLeader !== NO_PEER) return undefined;
+    const behind = core.status().confState.voters.filter((id) => this.#membersBehind!.has(id));
+    if (behind.length === 0) return undefined;
+    return `there is no leader, and the vote of ${
+      describe("peer", ...behind)
+    } counts only if all ` +
+      `voters take part, because of lost log entries. ${BEHIND_ADVICE}`;
   }
 
   /** Whether this replica must never take part again. */
@@ -117,15 +139,26 @@ export class LostStateGuard {
   /** Learns from a member's message, and returns the messages that the core may process now. */
   receive(received: WitnessedMessage, effects: PeerEffects): readonly Message[] {
     const { type, from, term, reject } = received;
-    const witness = this.#learn(received, effects);
+    const witness = this.#witnessOf(received);
+    if (witness !== undefined && this.#isOutdatedSoleVoter(from, witness)) {
+      // Its term would depose the real leader, and its entries would stop this replica with a
+      // conflict. The response carries the marks, and has no effect on a leader that is healthy.
+      const route = { from: received.to, to: from, term };
+      effects.messages.push(createMessage({ type: "pre-vote-response", ...route, reject: true }));
+      return [];
+    }
+    if (witness !== undefined) this.#learn(received, witness, effects);
     if (this.#isSuperseded) return [];
     const message = received.witness === undefined ? received : createMessage(received);
     // The response to a pre-vote tells a wiped replica its mark, and commits the voter to nothing.
     const disk = witness?.disk && markOf(this.#marks, from)?.disk;
     if (disk && disk !== witness!.disk && type !== "pre-vote") return [];
+    if (witness?.isBehind) (this.#membersBehind ??= new Set()).add(from);
+    else if (witness !== undefined) this.#membersBehind?.delete(from);
     switch (type) {
       case "append":
       case "heartbeat":
+        this.#membersBehind = undefined;
         // The mark may be stale, so only an entry of this leader's own term may end the refusal.
         if (this.#isBehind) this.fallBehind(term - 1, effects);
         return type === "append" || this.confirmsReads
@@ -133,6 +166,7 @@ export class LostStateGuard {
           : [createMessage({ ...message, context: undefined })];
       case "append-response":
       case "heartbeat-response":
+        if (reject) this.#receiveRejection(message);
         return witness === undefined ? [message] : this.#receiveReport(message, witness);
       case "vote":
       case "pre-vote":
@@ -154,12 +188,31 @@ export class LostStateGuard {
    * the region grew, elects itself without asking anyone, and need not know that rival.
    */
   checkSoleVoter({ type, from, witness }: WitnessedMessage, effects: PeerEffects): void {
-    const { id, disk, core, storage, peer } = this.#deps;
+    const { id, disk, storage, peer } = this.#deps;
     if (!isFromRival(type) || witness === undefined || peer.isRemoved(from)) return;
-    const { voters, votersOutgoing } = core.status().confState;
-    if (voters.length !== 1 || voters[0] !== id || votersOutgoing.length > 0) return;
+    if (!this.#isSoleVoter(id)) return;
     const own = markOf(decodeWitness(witness)?.marks ?? [], id);
     if (own !== undefined && (own.disk !== disk || lacks(storage, own))) this.#supersede(effects);
+  }
+
+  #isSoleVoter(peerId: PeerId): boolean {
+    const { voters, votersOutgoing } = this.#deps.core.status().confState;
+    return voters.length === 1 && voters[0] === peerId && votersOutgoing.length === 0;
+  }
+
+  /** Whether a leader takes itself for the only voter, although a later configuration has others. */
+  #isOutdatedSoleVoter(leader: PeerId, { soleVoterIndex }: Witness): boolean {
+    return soleVoterIndex > 0 && soleVoterIndex < this.#deps.peer.confStateIndex &&
+      !this.#isSoleVoter(leader);
+  }
+
+  /** Returns this leader's `Witness.soleVoterIndex`. */
+  #soleVoterIndex(): number {
+    const { id, peer: { confStateIndex } } = this.#deps;
+    // Every append asks, and the core's status copies the progress of all members.
+    if (this.#sharedAt !== confStateIndex && this.#isSoleVoter(id)) return confStateIndex;
+    this.#sharedAt = confStateIndex;
+    return 0;
   }
 
   /** Refuses this replica, which has lost entries that it acknowledged in or before `term`. */
@@ -177,6 +230,7 @@ export class LostStateGuard {
   updateMarks(): void {
     const { id, core, storage } = this.#deps;
     if (core.basicStatus().softState.role !== "leader") return void (this.#disks = undefined);
+    this.#membersBehind = undefined;
     const { progress, hardState: { currentTerm: term, commitIndex } } = core.status();
     for (const peerId of this.#disks?.keys() ?? []) {
       if (!progress!.has(peerId)) this.#disks!.delete(peerId);
@@ -225,9 +279,14 @@ export class LostStateGuard {
     const marks = this.#marks;
     switch (type) {
       case "append":
-      case "heartbeat":
-        if (!this.#uninformed?.delete(to) && type === "append") return undefined;
-        return this.#encoded ??= Witness.encode({ disk, marks });
+      case "heartbeat": {
+        const hasMarks = this.#uninformed?.delete(to) || type === "heartbeat";
+        const soleVoterIndex = this.#soleVoterIndex();
+        if (soleVoterIndex > 0) {
+          return Witness.encode({ disk, marks: hasMarks ? marks : [], soleVoterIndex });
+        }
+        return hasMarks ? this.#encoded ??= Witness.encode({ disk, marks }) : undefined;
+      }
       case "append-response":
       case "heartbeat-response":
         // A mark of this term shows that the leader knows this disk.
@@ -245,22 +304,26 @@ export class LostStateGuard {
     }
   }
 
-  /** Takes the marks of a message, checks this replica against its own, and returns the witness. */
-  #learn(message: WitnessedMessage, effects: PeerEffects): Witness | undefined {
-    const { id, disk, core, storage, peer } = this.#deps;
-    const { type, term, witness: bytes } = message;
+  /** Decodes a message's witness, unless it only repeats the leader's last one. */
+  #witnessOf({ type, witness: bytes }: WitnessedMessage): Witness | undefined {
     if (bytes === undefined || this.#isSuperseded) return undefined;
-    const isFromLeader = type === "heartbeat" || type === "append";
-    if (isFromLeader && this.#repeated && Buffer.compare(bytes, this.#repeated) === 0) return;
-    const witness = decodeWitness(bytes);
-    if (witness === undefined || witness.marks.length === 0) return witness;
+    const isRepeated = isFromLeader(type) && this.#repeated !== undefined &&
+      Buffer.compare(bytes, this.#repeated) === 0;
+    return isRepeated ? undefined : decodeWitness(bytes);
+  }
+
+  /** Takes the marks of a message, and checks this replica against its own. */
+  #learn(message: WitnessedMessage, witness: Witness, effects: PeerEffects): void {
+    const { id, disk, core, storage, peer } = this.#deps;
+    const { type, term } = message;
+    if (witness.marks.length === 0) return;
     this.checkSoleVoter(message, effects);
-    if (this.#isSuperseded) return undefined;
+    if (this.#isSuperseded) return;
     // A member whose history was abandoned has marks that the others can never satisfy. They must
     // not stop a majority that has a leader.
     const { softState, hardState } = core.basicStatus();
     const isLed = softState.leader !== NO_PEER && peer.activeLeader !== NO_PEER;
-    if (isLed && !(isFromLeader && term >= hardState.currentTerm)) return witness;
+    if (isLed && !(isFromLeader(type) && term >= hardState.currentTerm)) return;
     this.#merge(witness.marks);
     const own = markOf(this.#marks, id);
     if (own !== undefined && own.disk !== disk) this.#supersede(effects);
@@ -269,10 +332,10 @@ export class LostStateGuard {
       const [entry] = core.logEntries(own.index, 0);
       if (entry?.term !== own.term) this.fallBehind(own.term, effects);
     }
-    const isKnown = isFromLeader && markOf(this.#marks, message.from)?.disk === witness.disk;
+    const isKnown = isFromLeader(type) && witness.soleVoterIndex === 0 &&
+      markOf(this.#marks, message.from)?.disk === witness.disk;
     // A copy, because the bytes are a view that would retain their whole frame.
-    this.#repeated = isKnown ? new Uint8Array(bytes) : undefined;
-    return witness;
+    this.#repeated = isKnown ? new Uint8Array(message.witness!) : undefined;
   }
 
   #merge(given: readonly Mark[]): void {
@@ -292,6 +355,16 @@ export class LostStateGuard {
     effects.appends.push(appends.saveFacts({ isSuperseded: true }));
     // A sole voter needs no messages to commit, so it must also step down.
     core.advanceTerm(core.basicStatus().hardState.currentTerm + 1);
+  }
+
+  /**
+   * No mark covers an uncommitted entry. The core would ignore the rejections of a follower that has
+   * lost one as stale, and never send it again.
+   */
+  #receiveRejection({ from, term, index, requestSnapshot }: Message): void {
+    const { core } = this.#deps;
+    const isCurrent = term === core.basicStatus().hardState.currentTerm;
+    if (isCurrent && requestSnapshot === 0) core.reportRejected(from, index);
   }
 
   /** Handles what a follower says about itself in a response. */
@@ -336,9 +409,13 @@ export class LostStateGuard {
   }
 }
 
-/** Returns whether a message has the marks of a peer that leads its region, or asks to. */
+/** Returns whether a message has the marks of a peer that leads, campaigns or refuses to follow. */
 export function isFromRival(type: Message["type"]): boolean {
-  return type === "heartbeat" || isVoteRequest(type);
+  return type === "heartbeat" || type === "pre-vote-response" || isVoteRequest(type);
+}
+
+function isFromLeader(type: Message["type"]): boolean {
+  return type === "append" || type === "heartbeat";
 }
 
 function isVoteRequest(type: Message["type"]): boolean {

@@ -28,7 +28,7 @@ import type { MemberList } from "../../base/members.ts";
 import { EnvelopeError, PeerMessageError } from "../contract/errors.ts";
 import type { PeerEffects } from "../contract/events.ts";
 import { ForwardedProposals } from "./forwarded_proposals.ts";
-import type { CommittedHistory } from "./history.ts";
+import type { CommittedHistory } from "../lost_state/history.ts";
 import type { LostStateGuard } from "../lost_state/guard.ts";
 import { sessionPartOf, setTime } from "../common/envelope.ts";
 import { decodeSessionEntry } from "../sessions/operation.ts";

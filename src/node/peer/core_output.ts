@@ -11,7 +11,7 @@ import type { PeerContext } from "./context.ts";
 import type { CoreInput } from "./core_input.ts";
 import type { DiskWatchdog } from "./disk_watchdog.ts";
 import type { PeerEffects } from "../contract/events.ts";
-import type { CommittedHistory } from "./history.ts";
+import type { CommittedHistory } from "../lost_state/history.ts";
 import type { ReadQueue } from "./reads.ts";
 
 /** Dependencies of a `CoreOutput`. */

@@ -59,7 +59,7 @@ import {
   turnIntoFailure,
 } from "../contract/events.ts";
 import { checkLimits } from "../contract/limits.ts";
-import { CommittedHistory } from "./history.ts";
+import { CommittedHistory } from "../lost_state/history.ts";
 import { LostStateGuard } from "../lost_state/guard.ts";
 import { isNewLog } from "./new_log.ts";
 import { MemberChanges } from "./member_changes.ts";
@@ -609,9 +609,13 @@ export class Peer {
       pendingAppends: this.#context.appends.count,
       isDiskStalled: this.#disk.isStalled,
       isQuiesced: this.isQuiesced,
-      problem: this.#guard.problem ?? this.#state.problem,
+      problem: this.#problem,
       counters: { ...this.#context.counters },
     };
+  }
+
+  get #problem(): string | undefined {
+    return this.#guard.problem ?? this.#state.problem ?? this.#guard.electionProblem;
   }
 
   #refresh(): void {
@@ -719,7 +723,10 @@ export class Peer {
 
   #tick(now: number, effects: PeerEffects): void {
     const queues = [this.#proposals, this.#reads, this.#changes];
-    if (this.hasCallers) rejectDue(queues, now, timedOut, effects);
+    if (this.hasCallers) {
+      const errorOf: ErrorOf = (name, hasBegun) => new TimedOutError(name, hasBegun, this.#problem);
+      rejectDue(queues, now, errorOf, effects);
+    }
     for (const queue of queues) queue.tick(effects);
     this.#guard.updateMarks();
     const write = this.#context.appends.tick();
@@ -832,8 +839,6 @@ export class Peer {
     for (const event of rest) this.#rejectLate(event, effects);
   }
 }
-
-const timedOut: ErrorOf = (operation, hasBegun) => new TimedOutError(operation, hasBegun);
 
 /** Rejects the pending requests whose deadline is at or before `time`. */
 function rejectDue(queues: CallerQueue[], time: number, errorOf: ErrorOf, effects: PeerEffects) {

@@ -20,7 +20,7 @@ import { decodeReadRound, encodeReadRound } from "../common/envelope.ts";
 import { OverloadedError } from "../contract/errors.ts";
 import type { PeerEffects, ReadRequest } from "../contract/events.ts";
 import type { CallerQueue, ErrorOf, PeerContext } from "./context.ts";
-import type { CommittedHistory } from "./history.ts";
+import type { CommittedHistory } from "../lost_state/history.ts";
 
 /** Ticks without a response before a ReadIndex round is retried. */
 export const ROUND_TICKS = 3;

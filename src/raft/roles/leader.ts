@@ -59,6 +59,16 @@ export function noteUnreachable(raft: Raft, id: PeerId): void {
   if (raft.role === "leader" && peer?.state === "replicate") peer.becomeProbe();
 }
 
+/** See `RawNode.reportRejected`. */
+export function noteRejected(raft: Raft, id: PeerId, index: number): void {
+  const peer = raft.tracker.get(id);
+  if (raft.role !== "leader" || peer === undefined || peer.state === "snapshot") return;
+  if (index !== peer.matchIndex || index <= raft.log.committed) return;
+  peer.matchIndex = raft.log.committed;
+  peer.becomeProbe();
+  sendAppend(raft, peer, true);
+}
+
 /**
  * Handles the outcome of a snapshot transfer. On success or failure, appends stay paused until the
  * peer acknowledges the snapshot or a heartbeat.

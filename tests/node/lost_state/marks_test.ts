@@ -8,6 +8,7 @@ import {
   type ClusterOptions,
   ManualCluster,
   RecordingLogger,
+  settle,
 } from "../../harness/manual_cluster.ts";
 import { withResource } from "../../harness/with_resource.ts";
 import { command, emptyState, ListMachine } from "../../harness/list_machine.ts";
@@ -48,6 +49,23 @@ for (const [role, leader] of [["follower", 1], ["leader", 2]] as const) {
       putBack();
       for (const id of [2, 3]) await cluster.start(id);
       await expectNoLeader(cluster);
+      for (
+        const [id, message] of [[2, /the replica has lost/], [
+          3,
+          /vote of peer 2 .*recover/,
+        ]] as const
+      ) {
+        const node = cluster.node(id);
+        for (
+          const call of [
+            node.read({ timeoutMs: 100 }),
+            node.propose(command("a"), { timeoutMs: 500 }),
+          ]
+        ) {
+          await assert.rejects(cluster.complete<unknown>(call), { code: "TIMED_OUT", message });
+        }
+        assert.match(node.status().problem!, message);
+      }
       await cluster.crash(2);
       assert.match((await cluster.start(2)).status().problem!, BEHIND);
       await cluster.start(1);
@@ -90,7 +108,14 @@ test("a vote does not count once a later response has shown that its voter is be
   const count = (ids: number[], disk: number, index: number, isBehind = false) => {
     const ballots = ids.map((from) => ({
       message: createMessage({ type: "vote-response", from }),
-      witness: { disk: from, marks: [], lastTerm: 2, lastIndex: 7, isBehind: false },
+      witness: {
+        disk: from,
+        marks: [],
+        lastTerm: 2,
+        lastIndex: 7,
+        isBehind: false,
+        soleVoterIndex: 0,
+      },
     }));
     const marks = [{ peerId: 2, disk, term: 2, index }];
     return tally({ id: 1, isBehind }, ballots, marks, config)?.votes.map(({ from }) => from);
@@ -115,6 +140,26 @@ test("a replica whose acknowledged but uncommitted tail is truncated is not refu
     cluster.network.heal();
     await expectAllHave(cluster, index);
     assert.equal(logged(cluster, /^error/), 0);
+  }));
+
+test("a leader sends uncommitted entries again that an older copy had acknowledged", () =>
+  withCluster({ nodes: 5 }, async (cluster) => {
+    await lead(cluster, 1);
+    const leader = cluster.node(1);
+    const { term, commitIndex } = leader.status();
+    const putBack = cluster.copyDisk(2);
+    for (const id of [3, 4, 5]) await cluster.crash(id);
+    const first = leader.propose(command("a"));
+    await cluster.ticks(1);
+    assert.equal(leader.status().progress!.get(2)!.matchIndex, commitIndex + 1);
+    await cluster.crash(2);
+    putBack();
+    await cluster.start(2);
+    const writes = Promise.all([first, leader.propose(command("b"))]);
+    await cluster.ticks(3);
+    await cluster.start(3);
+    await expectAllHave(cluster, (await cluster.complete(writes))[1].index);
+    assert.equal(leader.status().term, term);
   }));
 
 test("a wiped learner stops, and its original disk is accepted again", () =>
@@ -185,6 +230,32 @@ test("a copy from when the first member was the only voter stops", () =>
   }));
 
 for (const quiesce of [false, true]) {
+  for (const leader of [1, 2]) {
+    test(`a copy of the only voter stops, not its former learners (leader ${leader}, quiesce: ${quiesce})`, () =>
+      withCluster({ nodes: 1, node: { quiesce } }, async (cluster) => {
+        for (const peerId of [2, 3, 4]) {
+          await join(cluster, peerId);
+          await cluster.complete(cluster.node(1).addLearner({ peerId, address: "memory:1" }));
+        }
+        await write(cluster, 4, 1);
+        const putBack = cluster.copyDisk(1);
+        for (const id of [2, 3]) await cluster.complete(cluster.node(1).promote(id));
+        await lead(cluster, leader);
+        const index = await write(cluster, 1, 3);
+        await cluster.crash(1);
+        putBack();
+        const { stopped } = await cluster.start(1);
+        await settle();
+        cluster.node(1).campaign();
+        await settle();
+        assert.deepEqual(cluster.logger.lines.filter((line) => /^error node [234]/.test(line)), []);
+        assert.equal(logged(cluster, /^error node 1: the replica is superseded/), 1);
+        assert.equal((await cluster.complete(stopped))?.code, "DISK_LOST");
+        await cluster.crash(1);
+        await expectAllHave(cluster, index);
+      }));
+  }
+
   test(`a member without a quorum stops a copy of the only voter (quiesce: ${quiesce})`, () =>
     withCluster({ nodes: 1, node: { quiesce } }, async (cluster) => {
       await write(cluster, 1, 1);
@@ -258,7 +329,7 @@ test("a sole member that awaits claims bootstraps only if no member lists it", (
     await write(cluster, 1, 1);
   }));
 
-test("a claim does not stop a cluster with several voters", () =>
+test("a claim stops a wiped first member whose second cluster has grown", () =>
   withCluster({ nodes: 1 }, async (cluster) => {
     await growAndLoseFirst(cluster);
     cluster.network.partition([1, 4], [2, 3]);
@@ -266,6 +337,17 @@ test("a claim does not stop a cluster with several voters", () =>
     await join(cluster, 4);
     await addVoter(cluster, 1, 4);
     cluster.network.heal();
+    assert.equal((await cluster.complete(cluster.node(1).stopped))?.code, "DISK_LOST");
+    await write(cluster, 2, 1);
+  }));
+
+test("a claim does not stop a member that bootstrapped with others", () =>
+  withCluster({ nodes: 1 }, async (cluster) => {
+    await growAndLoseFirst(cluster);
+    const members = [1, 4].map((peerId) => ({ peerId, address: "memory:1" }));
+    for (const id of [1, 4]) {
+      await cluster.start(id, { regions: [{ members, machine: new ListMachine(emptyState()) }] });
+    }
     await cluster.until("it warns", () => logged(cluster, /^warn node 1: another cluster/) > 0);
     for (const id of [1, 2]) await write(cluster, id, 1);
   }));

@@ -14,17 +14,29 @@
 
 import { Buffer } from "node:buffer";
 import { crc32 } from "node:zlib";
-import { createMessage, type Message, type RaftLogEntry } from "../../raft/mod.ts";
+import {
+  createMessage,
+  type LogStorage,
+  type Message,
+  type RaftLogEntry,
+  type RawNode,
+} from "../../raft/mod.ts";
 import { BootstrapError } from "../contract/errors.ts";
-import type { PeerContext } from "./context.ts";
+import type { Position } from "./marks.ts";
+
+/** Dependencies of a `CommittedHistory`. */
+interface HistoryDeps {
+  readonly core: RawNode;
+  readonly storage: LogStorage;
+}
 
 /** Compares a replica's committed entries with what its leader sends. */
 export class CommittedHistory {
-  readonly #deps: PeerContext;
+  readonly #deps: HistoryDeps;
   /** The latest term that is known to have a committed entry. */
   #committedTerm = 0;
 
-  constructor(deps: PeerContext) {
+  constructor(deps: HistoryDeps) {
     this.#deps = deps;
   }
 
@@ -88,8 +100,6 @@ export class CommittedHistory {
     return isBase ? this.#deps.storage.term(index) : this.#entryAt(index)?.term;
   }
 }
-
-type Position = Pick<RaftLogEntry, "index" | "term">;
 
 function conflictError(leader: number, theirs: Position, ours: Position): BootstrapError {
   return new BootstrapError(
