@@ -83,6 +83,7 @@ export { requestInit } from "./join/init.ts";
 export {
   findPlacement,
   holdsMember,
+  holdsSuperseded,
   initialPlacement,
   isStoredAs,
   type NamedReplica,

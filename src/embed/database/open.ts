@@ -91,14 +91,19 @@ export async function openDatabase(options: OpenDatabaseOptions): Promise<Databa
   const { doubleQuotedStrings, compatibleBuilds, ...given } = options;
   const nodeOptions = given.members === undefined ? standalone(given) : member(given);
   const wait = new PredecessorWait(options);
-  const machine = await wait.retry(async () => {
-    if (given.storage === undefined) await checkDirectory(options.data, nodeOptions);
-    return new SqliteMachine({
+  const openMachine = () =>
+    new SqliteMachine({
       path: join(options.data, FILE_NAME),
       doubleQuotedStrings,
       compatibleBuilds,
       ...given.members === undefined && { [IS_STANDALONE]: true },
     });
+  const machine = await wait.retry(async () => {
+    if (given.storage !== undefined) return openMachine();
+    const stored = await StoredIdentity.read({ data: options.data });
+    checkDirectory(options.data, stored, nodeOptions);
+    // `open` cannot move a superseded database aside while it is open.
+    return stored.isSuperseded ? openMachine : openMachine();
   }, ({ cause }) => cause instanceof Error && failureOf(cause) === "locked");
   const commandBytesMax = options.limits?.commandBytesMax ?? COMMAND_BYTES_DEFAULT;
   const node = await open({
@@ -142,8 +147,8 @@ function member(given: Partial<OpenNodeOptions>): OpenNodeOptions {
 }
 
 /** Throws if a directory holds another kind of database than the options describe. */
-async function checkDirectory(data: string, { cluster }: OpenNodeOptions): Promise<void> {
-  const { contents, machineFormat = "sqlite" } = await StoredIdentity.read({ data });
+function checkDirectory(data: string, stored: StoredIdentity, { cluster }: OpenNodeOptions): void {
+  const { contents, machineFormat = "sqlite" } = stored;
   if (contents === undefined) return;
   if (machineFormat !== "sqlite") {
     throw new ConfigError(

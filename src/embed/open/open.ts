@@ -400,7 +400,10 @@ interface PreparedNode {
  *
  * @param names The accepted option names.
  */
-async function prepareNode(given: OpenNodeOptions, names: object): Promise<PreparedNode> {
+async function prepareNode(
+  given: OpenNodeOptions & { readonly machine: unknown },
+  names: object,
+): Promise<PreparedNode> {
   checkOptionNames(given, names);
   const name = typeof given.id === "string" && /\D/.test(given.id) ? given.id : undefined;
   const prefix = `${name ?? `node ${given.id}`}: `;
@@ -446,7 +449,7 @@ async function prepareNode(given: OpenNodeOptions, names: object): Promise<Prepa
   const place = async () =>
     await (await StoredIdentity.read(options)).place(
       replica!,
-      { ...options, hasTls: tls !== undefined },
+      { ...options, hasTls: tls !== undefined, isMachineOpen: typeof given.machine !== "function" },
       (placeholder) => createTransport({ ...settingsOf(placeholder), logger: undefined }),
     );
   // A predecessor that is still waiting for its ID holds the peer port, but no lock.

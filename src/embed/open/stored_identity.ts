@@ -4,10 +4,12 @@
  * @module
  */
 
+import { basename } from "node:path";
 import {
   checkApplicationVersion,
   findPlacement,
   holdsMember,
+  holdsSuperseded,
   initialPlacement,
   isStoredAs,
   type NamedReplica,
@@ -19,7 +21,7 @@ import {
 } from "../../node/mod.ts";
 import { requireRestored } from "../../storage/directory/mod.ts";
 import type { NodeStorage } from "../../storage/mod.ts";
-import { discardUnusedStorage, readStoredNode } from "../../storage/sqlite/mod.ts";
+import { discardUnusedStorage, readStoredNode, setStorageAside } from "../../storage/sqlite/mod.ts";
 import type { Transport } from "../../transport/contract.ts";
 import { NO_ID } from "../../transport/processes.ts";
 import { requireDiscovery, type StorageOptions, type StorageProvider } from "./providers.ts";
@@ -31,6 +33,8 @@ interface PlaceOptions extends
     "tickMs" | "electionTick" | "version" | "logger" | "clock" | "hasTls" | "onRefusal" | "signal"
   > {
   readonly autoJoin?: boolean | undefined;
+  /** Whether the state machine exists already, so that its files cannot be moved. */
+  readonly isMachineOpen?: boolean;
 }
 
 /** The owner of a node's storage, as recorded there. Holds no lock or open file. */
@@ -61,6 +65,11 @@ export class StoredIdentity {
     return holdsMember(this.contents);
   }
 
+  /** Whether the other members have refused this storage for good. */
+  get isSuperseded(): boolean {
+    return holdsSuperseded(this.contents);
+  }
+
   /** The format of the state machine that last ran on this storage, if it is recorded. */
   get machineFormat(): string | undefined {
     return recordedMachine(this.contents?.bootstrap)?.format;
@@ -75,7 +84,8 @@ export class StoredIdentity {
 
   /**
    * Returns a named node's IDs: the stored ones, those of an initial member, or those that the
-   * cluster assigns. Waits for as long as the node can neither bootstrap nor join.
+   * cluster assigns. Waits for as long as the node can neither bootstrap nor join. With `autoJoin`, a
+   * superseded member joins again, and its files move to a subdirectory.
    *
    * @param createTransport Creates a transport with placeholder IDs.
    */
@@ -85,8 +95,17 @@ export class StoredIdentity {
     createTransport: (placeholder: Placement) => Transport | Promise<Transport>,
   ): Promise<Placement> {
     const stored = this.contents;
-    if (this.isMember) return storedPlacement(stored!, replica);
-    const { autoJoin: isAutomatic = false } = options;
+    const { autoJoin: isAutomatic = false, logger } = options;
+    const rejoins = isAutomatic && this.isSuperseded && this.#isMovable(options);
+    if (this.isMember || rejoins) {
+      // This also rejects the directory of another member, which must not be moved.
+      const placement = storedPlacement(stored!, replica);
+      if (!rejoins) return placement;
+      logger?.warn(
+        "its data is superseded: joining as a new member. The data stays in place until a leader " +
+          "admits it. To keep using it instead, stop this member and run `flaredb recover`",
+      );
+    }
     let placement = isAutomatic ? undefined : initialPlacement(replica);
     if (placement === undefined) {
       const { cluster, name, address } = replica;
@@ -95,8 +114,21 @@ export class StoredIdentity {
       const transport = await requireDiscovery(await createTransport(placeholder));
       placement = await findPlacement({ ...options, ...replica, stored, isAutomatic, transport });
     }
+    // A claim cannot be verified, so the data moves only once a quorum has admitted its successor.
+    if (rejoins && placement.join) {
+      const file = recordedMachine(stored!.bootstrap)?.path;
+      const target = setStorageAside(this.#options.data!, file, holdsSuperseded);
+      if (target !== undefined) logger?.warn(`moved its superseded data to ${target}`);
+    }
     if (!isStoredAs(stored, placement)) await this.discard();
     return placement;
+  }
+
+  /** Whether all state is in known, closed files of `data`. Any other would reach the new member. */
+  #isMovable({ isMachineOpen }: PlaceOptions): boolean {
+    if (this.#options.storage !== undefined) return false;
+    const { format, path } = recordedMachine(this.contents?.bootstrap) ?? {};
+    return format === "memory" || (!isMachineOpen && path !== undefined && basename(path) === path);
   }
 
   /** Deletes the storage so that it can be created with other IDs, unless it holds a member. */

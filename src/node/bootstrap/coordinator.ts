@@ -98,7 +98,9 @@ export class BootstrapCoordinator {
       (checked.regions.length > 0 ? [] : Object.keys(nodes).map(Number));
     const text = storage.bootstrapRecord();
     const record = text === undefined ? undefined : decodeBootstrapRecord(text);
-    if (record?.isClaimed) throw claimedError(this.#deps.describe("node", nodeId), true);
+    if (record?.isClaimed) {
+      throw claimedError(this.#deps.describe("node", nodeId), record.isBootstrapped, true);
+    }
     const states = await this.#checkMachines(record);
     const initialNodes = new Set<number>();
     const members = new Set<number>();
@@ -258,13 +260,15 @@ export class BootstrapCoordinator {
         "keep serving: stop the obsolete cluster, or remove this member from it";
       return notifier.warnOnce("claimed", text);
     }
-    if (report.isBootstrapped) {
-      // Without the record, each restart would serve until the next claim. Closing the storage waits
-      // for the write.
+    const isRecorded = report.isBootstrapped ||
+      (report.origin !== "" && this.#deps.options.autoJoin !== undefined);
+    if (isRecorded) {
+      // Without the record, each restart would serve until the next claim, and none would rejoin.
+      // Closing the storage waits for the write.
       this.#write({ ...decodeBootstrapRecord(storage.bootstrapRecord()!), isClaimed: true })
         .catch((error) => this.#deps.logger.error(`cannot record the refusal: ${error.message}`));
     }
-    this.#deps.fail(claimedError(describe("node", nodeId), report.isBootstrapped));
+    this.#deps.fail(claimedError(describe("node", nodeId), report.isBootstrapped, isRecorded));
   }
 
   /** Rejects all queued requests. */

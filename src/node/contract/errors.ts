@@ -450,7 +450,7 @@ export class PeerMessageError extends RaftError<MessageRejectionCode> {
 export const REPLACE_ADVICE = "replace this member with a new one that has an empty data directory";
 
 /**
- * `DISK_LOST` for a data directory that a restart cannot bring back, not even with `autoJoin`.
+ * `DISK_LOST` for a data directory that the other members have refused for good.
  * @internal
  */
 export class SupersededError extends BootstrapError {

@@ -58,7 +58,11 @@ export interface StoredMember {
   readonly identity: { readonly cluster: string; readonly id: number };
   readonly bootstrap: string | undefined;
   readonly regions: readonly {
-    readonly state: { readonly confState: ConfState; readonly members: MemberList };
+    readonly state: {
+      readonly confState: ConfState;
+      readonly members: MemberList;
+      readonly facts?: { readonly isSuperseded: boolean };
+    };
   }[];
 }
 
@@ -100,6 +104,13 @@ export function holdsMember(stored: StoredMember | undefined): boolean {
   return isBootstrapped && disks.some(([, listed]) => listed === disk);
 }
 
+/** Returns whether a storage holds a member that has recorded that it must never run again. */
+export function holdsSuperseded(stored: StoredMember | undefined): boolean {
+  if (stored?.bootstrap === undefined) return false;
+  return decodeBootstrapRecord(stored.bootstrap).isClaimed === true ||
+    stored.regions.some(({ state }) => state.facts?.isSuperseded);
+}
+
 /** Returns whether a storage has the IDs of a placement. If not, it must be discarded. */
 export function isStoredAs(stored: StoredMember | undefined, placement: Placement): boolean {
   const { cluster, nodeId, join } = placement;
@@ -139,8 +150,9 @@ export function storedPlacement(stored: StoredMember, replica: NamedReplica): Pl
 }
 
 /**
- * Finds the placement of a replica whose storage holds no member. The caller discards that storage
- * if it has other IDs. Waits for as long as the replica can neither bootstrap nor join.
+ * Finds the placement of a replica whose storage holds no member, or a superseded one, which can
+ * only join. The caller clears that storage if it has other IDs. Waits for as long as the replica
+ * can neither bootstrap nor join.
  *
  * @throws VersionError if `version` or the library version is below the cluster's.
  * @throws The transport's error if it cannot listen, or the reason of `signal`.
@@ -206,7 +218,7 @@ class Search {
   readonly #token: string;
   /** The disk ID of an interrupted bootstrap. */
   readonly #disk: string | undefined;
-  /** Whether a member of the cluster has ever responded to this process. */
+  /** Whether a member of the cluster has responded to this process, or superseded its data. */
   #knowsCluster = false;
   #isStopped = false;
   #ticks = 0;
@@ -216,7 +228,9 @@ class Search {
     const { entropy = unpredictableSeed, stored, members } = this.#options = options;
     this.#electionTick = options.electionTick ?? NODE_OPTIONS.electionTick.default;
     this.#token = `${entropy()}-${entropy()}`;
-    this.#disk = stored?.bootstrap && decodeBootstrapRecord(stored.bootstrap).disk;
+    // Neither `init` nor a member that lists its disk may make a superseded replica bootstrap.
+    if (holdsSuperseded(stored)) this.#knowsCluster = true;
+    else this.#disk = stored?.bootstrap && decodeBootstrapRecord(stored.bootstrap).disk;
     for (const { name, address } of members) {
       if (name !== options.name) this.addContact(address, true);
     }

@@ -13,6 +13,11 @@ import { SupersededError } from "../contract/errors.ts";
 /** Election timeouts that a sole initial member listens. A leader claims it within two. */
 export const CLAIM_WAIT_TIMEOUTS = 2.5;
 
+/** How a superseded member returns to its cluster. */
+export const REJOIN_ADVICE = "With autoJoin, restart the member; if this error repeats, move its " +
+  "data aside first. Otherwise replace the member, and start it empty, as a joining member and " +
+  "not as an initial one";
+
 /** The receiver of a claim. */
 interface Claimed extends Omit<Claim, "liveVoters"> {
   /** Whether its data comes from a restore or recovery, which may change its cluster ID and node ID. */
@@ -44,13 +49,20 @@ export function judgeClaim(claim: Claim, own: Claimed): "unrelated" | "contested
 }
 
 /** Creates the error of a node that another cluster has claimed. */
-export function claimedError(node: string, isBootstrapped: boolean): SupersededError {
+export function claimedError(
+  node: string,
+  isBootstrapped: boolean,
+  isRecorded: boolean,
+): SupersededError {
+  const keep = isBootstrapped
+    ? "run `flaredb recover` on this one"
+    : isRecorded
+    ? "restore the backup again"
+    : "restart this one";
   return new SupersededError(
     `a running cluster lists ${node} as its member, but this data directory ` +
       `${isBootstrapped ? "has started" : "would start"} another cluster: it was wiped, ` +
-      "restored or recovered alone. Its data is unchanged. Move it aside. With autoJoin, restart " +
-      "the member empty; otherwise replace it, and start it as a joining member, not as an " +
-      "initial one. To keep this data instead, stop all members of the other cluster, then " +
-      (isBootstrapped ? "run `flaredb recover` on this one" : "restart this one"),
+      `restored or recovered alone. Its data is unchanged. ${REJOIN_ADVICE}. To keep this data ` +
+      `instead, stop all members of the other cluster, then ${keep}`,
   );
 }

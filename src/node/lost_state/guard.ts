@@ -17,6 +17,7 @@ import { PeerMessageError } from "../contract/errors.ts";
 import type { AppendWork, PeerEffects } from "../contract/events.ts";
 import type { PeerOptions } from "../contract/peer_options.ts";
 import { type Ballot, tally } from "./ballots.ts";
+import { REJOIN_ADVICE } from "./claims.ts";
 import {
   decodeWitness,
   endOf,
@@ -36,8 +37,8 @@ const BEHIND_PROBLEM = "the replica has lost acknowledged log entries: its disk 
   `elect a leader. ${BEHIND_ADVICE}`;
 
 const SUPERSEDED_PROBLEM = "the replica is superseded: the other members know it with another " +
-  "disk or history, so it neither votes nor serves. Its data is unchanged. Restart the node with " +
-  "its latest data, or replace the member with one that has an unused ID and no data";
+  "disk or history, so it neither votes nor serves. Its data is unchanged. Start the node with " +
+  `its latest data if that exists. ${REJOIN_ADVICE}`;
 
 type Settings = "id" | "disk" | "storage" | "logger" | "describe";
 

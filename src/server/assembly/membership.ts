@@ -17,10 +17,10 @@ export function toServerError(
 ): RaftError | undefined {
   switch (error?.code) {
     case "DISK_LOST":
+      // With `autoJoin`, a restart resolves this, so it must not be reported as permanent.
       if (error instanceof SupersededError) {
-        return new ServerError("MEMBER_DATA_LOST", `${data}: ${error.message}`);
+        return autoJoin ? error : new ServerError("MEMBER_DATA_LOST", `${data}: ${error.message}`);
       }
-      // A restart resolves this, so it must not be reported as permanent.
       if (autoJoin) {
         return new BootstrapError(
           "DISK_LOST",

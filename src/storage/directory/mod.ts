@@ -16,3 +16,4 @@ export {
 } from "./startup_check.ts";
 export { newestStoredSnapshot } from "./store_check.ts";
 export { MARKER_FILE } from "./apply_markers.ts";
+export { SNAPSHOT_DIRECTORY } from "./snapshot_file.ts";

@@ -13,7 +13,12 @@ export { VALUE_BYTES_MAX } from "./region_storage.ts";
 export { INDEX_MAX, SLOT_MAX } from "./schema.ts";
 export { checkWal } from "./files.ts";
 export { LOCK_FILE, lockDirectory, withDirectoryLock } from "./lock.ts";
-export { discardUnusedStorage, readStoredNode, type StoredNode } from "./tools/stored_node.ts";
+export {
+  discardUnusedStorage,
+  readStoredNode,
+  setStorageAside,
+  type StoredNode,
+} from "./tools/stored_node.ts";
 export { withReadOnlyConnection, withReadOnlyPath } from "./tools/read_only.ts";
 export {
   type LogContents,

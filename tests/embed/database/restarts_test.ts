@@ -1,12 +1,14 @@
 /** Closing a database under load, and opening it while its predecessor still runs. */
 
 import assert from "node:assert/strict";
+import { existsSync, rmSync } from "node:fs";
 import { test } from "node:test";
-import { open } from "../../../mod.ts";
+import { initCluster, open } from "../../../mod.ts";
+import { restoreBackup, saveBackup } from "../../../src/embed/backup/mod.ts";
 import { Database, openDatabase, type SqlClient, SqliteMachine } from "../../../src/api/sqlite.ts";
 import { SILENT_LOGGER } from "../../../src/raft/mod.ts";
 import { withLoopbackCluster } from "../../harness/loopback_cluster.ts";
-import { integrationTest } from "../../harness/tiers.ts";
+import { fullTest, integrationTest } from "../../harness/tiers.ts";
 import { withResource } from "../../harness/with_resource.ts";
 import { sqlCluster } from "./support.ts";
 
@@ -36,6 +38,43 @@ test("close() finishes statements and conflicting transactions, and refuses new 
     await cluster.complete(accepted);
     assert.deepEqual(await cluster.complete(column("SELECT cents FROM accounts")), [202, 101]);
   }));
+
+test("a search text that names no column fails only its statement, and stops no member", async () =>
+  withResource(await sqlCluster(), async ({ cluster, db }) => {
+    await cluster.complete(db().run("CREATE VIRTUAL TABLE search USING fts5(body)"));
+    const search = db().run("DELETE FROM search WHERE search MATCH ?", "to-do");
+    await assert.rejects(cluster.complete(search), /no such column: do/);
+    for (const id of [1, 2, 3]) {
+      await cluster.complete(db(id).run("INSERT INTO search VALUES ('a')"));
+    }
+  }));
+
+fullTest(
+  "with autoJoin, a database that was restored alone rejoins at its next start",
+  () =>
+    withLoopbackCluster({}, async (cluster) => {
+      const members = { a: cluster.peer(1), b: cluster.peer(2), c: cluster.peer(3) };
+      const shared = { cluster: "shop", members, autoJoin: true, insecure: true, tickMs: 30 };
+      const start = async (id: string) => {
+        const data = `${cluster.directory}/${id}`;
+        const db = await openDatabase({ ...shared, id, data, requestTimeoutMs: 60_000 });
+        await cluster.adopt(Promise.resolve(db.node));
+        return db;
+      };
+      const [a] = await Promise.all([start("a"), start("b"), start("c"), initCluster(members.a)]);
+      const [file, data] = [`${cluster.directory}/backup`, `${cluster.directory}/a`];
+      await a.migrate(["CREATE TABLE t (a)"]);
+      await saveBackup(a.node, file);
+      await a.run("INSERT INTO t VALUES (1)");
+      await a.close();
+      rmSync(data, { recursive: true });
+      await restoreBackup({ file, data, id: "a", voters: ["a"] });
+      const refusal = await start("a").then(({ node }) => node.stopped, (error) => error);
+      assert.equal(refusal.code, "DISK_LOST");
+      assert.deepEqual((await (await start("a")).run("SELECT a FROM t")).values, [[1]]);
+      assert.ok(existsSync(`${data}/superseded-1/app.db`));
+    }),
+);
 
 type Options = Omit<Parameters<typeof open>[0], "machine"> & { data: string };
 

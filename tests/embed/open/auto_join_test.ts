@@ -1,11 +1,12 @@
 import assert from "node:assert/strict";
-import { readFileSync, rmSync } from "node:fs";
+import { cpSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { initCluster, type Node, open, type OpenOptions } from "../../../mod.ts";
 import { adminPort } from "../../../src/server/api/admin.ts";
 import { restoreBackup, saveBackup } from "../../../src/embed/backup/mod.ts";
 import { runCommandLine } from "../../../src/server/cli/command_line.ts";
+import { readStoredNode } from "../../../src/storage/sqlite/mod.ts";
 import { discover } from "../../../src/node/join/codec.ts";
 import { BootstrapReport, PeerRequest } from "../../../src/proto/generated/raft.ts";
 import { GrpcTransport, type TlsOptions } from "../../../src/transport/grpc/mod.ts";
@@ -572,6 +573,30 @@ fullTest(
       for (const name of "abce") await replicas.expect(name, "abce");
       void start("d");
       await replicas.logged(/^d: .*"d" was removed/);
+    }),
+);
+
+fullTest(
+  "a superseded copy rejoins at its next start, and keeps its files",
+  () =>
+    withReplicas("a", async (replicas) => {
+      const [data, copy] = ["a", "copy"].map((name) => join(replicas.directory, name));
+      await (await replicas.bootstrap())[0].stop();
+      cpSync(data, copy, { recursive: true });
+      await Promise.all([..."abc"].map((name) => replicas.start(name)));
+      for (const name of "abc") await replicas.expect(name, "abc");
+      await replicas.wipe("a");
+      cpSync(copy, data, { recursive: true });
+      cpSync(copy, join(data, "superseded-1"), { recursive: true });
+      const error = await replicas.start("a").then((node) => node.stopped, (error) => error);
+      assert.equal(error.code, "DISK_LOST");
+      await replicas.start("a");
+      await replicas.expect("a", "abc");
+      const kept = [1, 2].map((number) => readStoredNode(join(data, `superseded-${number}`))!);
+      assert.deepEqual(kept.map(({ regions }) => regions[0].state.facts.isSuperseded), [
+        false,
+        true,
+      ]);
     }),
 );
 

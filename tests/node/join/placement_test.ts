@@ -7,7 +7,12 @@ import { SYSTEM_CLOCK } from "../../../src/node/contract/clock.ts";
 import { Admission, type AdmissionDeps } from "../../../src/node/join/admission.ts";
 import { discover, encodeDiscoveryResponse, type Outcome } from "../../../src/node/join/codec.ts";
 import { requestInit } from "../../../src/node/join/init.ts";
-import { findPlacement, type Placement } from "../../../src/node/join/placement.ts";
+import {
+  findPlacement,
+  type Placement,
+  type StoredMember,
+} from "../../../src/node/join/placement.ts";
+import { encodeBootstrapRecord } from "../../../src/node/bootstrap/codec.ts";
 import * as pb from "../../../src/proto/generated/raft.ts";
 import type { TransportHandler } from "../../../src/transport/contract.ts";
 
@@ -22,7 +27,7 @@ class Network {
   readonly #ticks = new Map<string, () => void>();
 
   /** Starts or restarts replicas without data. */
-  async start(names: string): Promise<this> {
+  async start(names: string, stored?: StoredMember): Promise<this> {
     for (const name of names) {
       const warn = (text: string) => void this.warnings.set(name, text);
       this.placements.delete(name);
@@ -34,7 +39,7 @@ class Network {
           return { peerId: at + 1, nodeId: at + 1, name, address: `${name}:1` };
         }),
         isAutomatic: true,
-        stored: undefined,
+        stored,
         logger: { debug() {}, info() {}, warn, error: warn },
         clock: {
           ...SYSTEM_CLOCK,
@@ -100,6 +105,18 @@ class Network {
     return [...this.placements].flatMap(([name, { join }]) => join ? [] : name).sort().join("");
   }
 }
+
+test("a superseded replica refuses init, and joins without naming its disk", async () => {
+  const record = { disk: "1".repeat(32), origin: "", disks: [], isBootstrapped: true };
+  const bootstrap = encodeBootstrapRecord({ ...record, isClaimed: true });
+  const network = await new Network().start("bc");
+  await network.start("a", { identity: { cluster: "shop", id: 1 }, bootstrap, regions: [] });
+  assert.match(await network.init("a"), /cluster exists/);
+  assert.equal(network.placements.size, 0);
+  const requests = network.member("b");
+  await network.run();
+  assert.equal(pb.DiscoveryRequest.decode(requests.at(-1)!).join!.disk, "");
+});
 
 test("empty replicas never bootstrap by themselves, and print the init command", async () => {
   const network = await new Network().start("abcd");

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { rmSync } from "node:fs";
+import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { EtcdClient } from "../../../src/server/etcd/client/mod.ts";
@@ -50,6 +50,18 @@ fullTest(
         rmSync(servers[1].data, { recursive: true });
         assert.ok(await (await start(1)).ready);
         await voters("0123");
+
+        const [backup, { data }] = [join(directory, "backup.db"), servers[2]];
+        await flaredb("snapshot", "save", backup, "--endpoints", servers[0].endpoints[0]);
+        await servers[2].stop();
+        rmSync(data, { recursive: true });
+        await flaredb("snapshot", "restore", backup, "--data-dir", data, "--name", "db-2");
+        const refusal = await start(2).then((it) => it.stopped.finally(it.stop), (error) => error);
+        assert.equal(refusal.code, "DISK_LOST");
+        assert.ok(await (await start(2)).ready);
+        await voters("0123");
+        assert.ok(existsSync(join(data, "superseded-1", "kv.db")));
+
         const { code, text } = await flaredb(
           "member",
           "remove",

@@ -4,11 +4,13 @@
  * @module
  */
 
-import { existsSync, rmSync } from "node:fs";
+import { existsSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { syncDirectory } from "../../../base/files.ts";
+import { makePrivateDirectory, syncDirectory } from "../../../base/files.ts";
+import { connect } from "../../../base/sqlite.ts";
 import type { NodeIdentity } from "../../contract.ts";
-import { LOG_FILE } from "../../directory/mod.ts";
+import { LOG_FILE, MARKER_FILE, SNAPSHOT_DIRECTORY } from "../../directory/mod.ts";
+import { StorageError } from "../../errors.ts";
 import { withStorageErrors } from "../disk_errors.ts";
 import { checkWal, readBootstrapRecord, readExisting, readIdentity } from "../files.ts";
 import { corruptRegion, throwingReport } from "../load.ts";
@@ -56,6 +58,58 @@ export function discardUnusedStorage(
       syncDirectory(directory);
     }
   });
+}
+
+/**
+ * Moves a stopped node's files into a subdirectory, and returns its path. Overwrites nothing, and can
+ * be repeated after a crash. See {@linkcode readStoredNode} for errors.
+ *
+ * @param machineFile Name of the state machine's file, if it has one.
+ * @param isObsolete Decides, under the directory lock, whether to move anything.
+ */
+export function setStorageAside(
+  directory: string,
+  machineFile: string | undefined,
+  isObsolete: (stored: StoredNode) => boolean,
+): string | undefined {
+  return whileLocked(directory, (path) => {
+    const stored = read(path);
+    if (stored === undefined || !isObsolete(stored)) return undefined;
+    // The log and its WAL cannot move atomically. Without the WAL, the log could forget its refusal.
+    emptyWal(path);
+    const others = readdirSync(directory).filter((name) =>
+      [SNAPSHOT_DIRECTORY, MARKER_FILE, machineFile].includes(name) ||
+      [LOG_FILE, machineFile].some((file) => file && name.startsWith(`${file}-`))
+    );
+    let [target, number] = ["", 0];
+    do target = join(directory, `superseded-${++number}`); while (
+      [...others, LOG_FILE].some((name) => existsSync(join(target, name)))
+    );
+    makePrivateDirectory(target);
+    syncDirectory(directory);
+    // The log moves last. Otherwise a new member could start on the old state after a crash.
+    for (const names of [others, [LOG_FILE]]) {
+      for (const name of names) renameSync(join(directory, name), join(target, name));
+      syncDirectory(target);
+      syncDirectory(directory);
+    }
+    return target;
+  });
+}
+
+function emptyWal(path: string): void {
+  const database = connect(path);
+  try {
+    database.run("PRAGMA synchronous = FULL");
+    const [isBusy] = database.prepare("PRAGMA wal_checkpoint(TRUNCATE)").first()!;
+    if (!isBusy) return;
+    throw new StorageError(
+      "STORAGE_LOCKED",
+      `cannot move ${path} as it is being read: close the reader`,
+    );
+  } finally {
+    database.close();
+  }
 }
 
 function whileLocked<T>(directory: string, work: (path: string) => T): T | undefined {
