@@ -83,8 +83,8 @@ export const NODE_MUTANTS: readonly Mutant[] = [
   ...mutantsOf("node/peer/peer.ts", [
     [
       "reports that a proposal in flight has no effect when it expires",
-      "new TimedOutError(operation, hasBegun)",
-      "new TimedOutError(operation, false)",
+      "new TimedOutError(name, hasBegun, this.#problem)",
+      "new TimedOutError(name, false, this.#problem)",
     ],
     [
       "reports that a proposal in flight has no effect when it stops",
