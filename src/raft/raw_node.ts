@@ -464,7 +464,7 @@ export class RawNode {
     raft.messages = [];
     raft.messagesAfterAppend = [];
     raft.log.unstable.acceptInProgress();
-    const last = committedEntries[committedEntries.length - 1];
+    const last = committedEntries.at(-1);
     if (last !== undefined) {
       raft.log.acceptApplying(last.index, entriesSize(committedEntries), !this.#async);
     }
