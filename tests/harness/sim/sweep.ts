@@ -16,6 +16,18 @@ import { addSummary, emptySummary, type Summary } from "./seeds.ts";
 const SEEDS_PER_RANGE = 50;
 const WORKER = fileURLToPath(new URL("./worker.ts", import.meta.url));
 
+/**
+ * Most objects die with their run, so a large young generation saves copying them. Workers occupy
+ * all cores, where parallel garbage collection only adds overhead. The code of rare faults would be
+ * flushed and compiled repeatedly.
+ */
+const V8_FLAGS = [
+  "--min-semi-space-size=64",
+  "--max-semi-space-size=64",
+  "--single-threaded-gc",
+  "--no-flush-bytecode",
+];
+
 /** Called with the running totals after each batch of seeds. */
 export type Progress = (summary: Summary, seconds: number) => void;
 
@@ -44,14 +56,18 @@ export async function sweep(
   return sum;
 }
 
+function runtimeArguments(): string[] {
+  if ("deno" in process.versions) return ["run", "-A", `--v8-flags=${V8_FLAGS.join()}`];
+  return "bun" in process.versions ? [] : V8_FLAGS;
+}
+
 async function work(
   args: SimArguments,
   nextRange: () => { from: number; to: number } | undefined,
   report: (part: Summary) => void,
 ): Promise<void> {
   const { options, service } = args;
-  const isDeno = "deno" in process.versions;
-  const child = spawn(process.execPath, [...(isDeno ? ["run", "-A"] : []), WORKER], {
+  const child = spawn(process.execPath, [...runtimeArguments(), WORKER], {
     stdio: ["pipe", "pipe", "inherit"],
   });
   const ended = new Promise<number | null>((resolve) => child.on("close", resolve));
