@@ -1,6 +1,7 @@
 /**
  * Throttles snapshot sending to protect client latency. After each time slice, the sender pauses
- * long enough to meet its rate limit and CPU share, and longer if the event loop is lagging.
+ * long enough to meet its rate limit. It pauses longer only for competing work: other traffic, or a
+ * lagging event loop.
  *
  * @module
  */
@@ -10,7 +11,7 @@ import { setImmediate, setTimeout } from "node:timers/promises";
 /** Length of a time slice. A slice may overrun by the time to read one chunk. */
 const SLICE_MS = 0.5;
 
-/** Minimum ratio of pause time to work time. Limits a transfer to 20% of the event loop. */
+/** Ratio of pause time to work time beside other traffic: 20% of the event loop for a transfer. */
 const PAUSE_RATIO = 4;
 
 /** Maximum pause for yielding to other work, so that a transfer cannot starve. */
@@ -23,6 +24,9 @@ const TIMER_MS = 1;
 export class SnapshotThrottle {
   readonly #bytesPerSecondMax: number;
   readonly #nowMs: () => number;
+  readonly #messageCount: () => number;
+  /** The message count at the start of the last pause. */
+  #seenMessages: number;
   #sliceStartMs: number;
   #workedMs = 0;
   /** Event loop lag measured during the last pause. */
@@ -33,8 +37,11 @@ export class SnapshotThrottle {
   /**
    * @param bytesPerSecondMax Rate limit, averaged over a few time slices.
    * @param nowMs Monotonic clock in milliseconds.
+   * @param messageCount Returns the number of Raft messages that the node has sent and received.
    */
-  constructor(bytesPerSecondMax: number, nowMs: () => number) {
+  constructor(bytesPerSecondMax: number, nowMs: () => number, messageCount: () => number) {
+    this.#messageCount = messageCount;
+    this.#seenMessages = messageCount();
     this.#bytesPerSecondMax = bytesPerSecondMax;
     this.#nowMs = nowMs;
     this.#sliceStartMs = nowMs();
@@ -57,7 +64,11 @@ export class SnapshotThrottle {
   async pause(bytes: number): Promise<void> {
     const startMs = this.#nowMs();
     const rateLimitMs = bytes * 1000 / this.#bytesPerSecondMax - (startMs - this.#sliceStartMs);
-    const yieldMs = Math.max(this.#workedMs * PAUSE_RATIO, this.#lagMs);
+    // A single client causes no measurable lag, yet each step of its request would wait for a slice.
+    const messages = this.#messageCount();
+    const shareMs = messages === this.#seenMessages ? 0 : this.#workedMs * PAUSE_RATIO;
+    this.#seenMessages = messages;
+    const yieldMs = Math.max(shareMs, this.#lagMs);
     this.#owedMs += Math.max(rateLimitMs, Math.min(yieldMs, YIELD_MS_MAX));
     const requestedMs = Math.max(0, Math.floor(this.#owedMs));
     if (requestedMs >= 1) await setTimeout(requestedMs);

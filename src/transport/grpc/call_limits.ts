@@ -178,7 +178,9 @@ export class HandshakeBudget {
 /** Widens the stream and connection windows. The default allows only 64 KiB per round trip. */
 function widenWindow(session: Http2Session, windowBytes: number): void {
   if (session.destroyed || windowBytes <= WINDOW_BYTES_DEFAULT) return;
-  const initialWindowSize = Math.min(windowBytes, WINDOW_BYTES_MAX);
+  // HTTP/2 returns credit only once half of its window is used. With equal windows, a distant sender
+  // would stall at half of `windowBytes` per round trip.
+  const initialWindowSize = Math.min(2 * windowBytes, WINDOW_BYTES_MAX);
   session.settings({ initialWindowSize });
   session.setLocalWindowSize(initialWindowSize);
 }

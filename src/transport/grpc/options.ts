@@ -66,10 +66,10 @@ export interface GrpcTransportOptions {
   readonly queueMessagesMax?: number;
   /**
    * Flow-control window: maximum unacknowledged bytes per peer stream (plus one frame) and per
-   * snapshot transfer. At least 1 KiB. It should cover the bandwidth-delay product: the default
-   * allows 80 MB/s at a 50 ms round trip.
+   * snapshot transfer. At least 1 KiB. It should exceed the bandwidth-delay product by a third,
+   * because each quarter is acknowledged at once. The default allows 40 MB/s at a 150 ms round trip.
    *
-   * @default 4 MiB
+   * @default 8 MiB
    */
   readonly windowBytes?: number;
   /**
@@ -80,9 +80,9 @@ export interface GrpcTransportOptions {
   readonly snapshotChunkBytes?: number;
   /**
    * Rate limit per outgoing snapshot in bytes per second, at least 64 KiB. A transfer also slows
-   * down to use at most 20% of the event loop, and when the event loop is busy.
+   * down when the event loop is busy, and uses at most 20% of it while Raft messages are flowing.
    *
-   * @default 32 MiB
+   * @default 256 MiB
    */
   readonly snapshotBytesPerSecondMax?: number;
   /**
@@ -191,9 +191,9 @@ const TRANSPORT_OPTIONS = {
   frameBytesMax: { default: MIB, min: KIB, max: 64 * MIB },
   queueBytesMax: { min: 1 },
   queueMessagesMax: { default: 16_384, min: 1 },
-  windowBytes: { default: 4 * MIB, min: KIB },
+  windowBytes: { default: 8 * MIB, min: KIB },
   snapshotChunkBytes: { default: 256 * KIB, min: KIB, max: MIB },
-  snapshotBytesPerSecondMax: { default: 32 * MIB, min: 64 * KIB },
+  snapshotBytesPerSecondMax: { default: 256 * MIB, min: 64 * KIB },
   snapshotStallMs: { default: 60_000, min: 1, max: LONGEST_TIMER_MS },
   connectionsMax: { default: 256, min: 2, max: 2 ** 31 - 1 },
   connectTimeoutMs: { default: 5000, min: 1, max: LONGEST_TIMER_MS },

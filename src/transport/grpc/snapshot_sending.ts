@@ -87,8 +87,12 @@ export class GrpcSnapshotTransfer implements SnapshotTransfer {
     const { regionId, message, chunks } = snapshot;
     const transferId = new Uint8Array(randomBytes(TRANSFER_ID_BYTES));
     this.#begin = { kind: "begin", begin: { transferId, regionId, message } };
-    const { options } = context;
-    const throttle = new SnapshotThrottle(options.snapshotBytesPerSecondMax, options.nowMs);
+    const { options, counters } = context;
+    const throttle = new SnapshotThrottle(
+      options.snapshotBytesPerSecondMax,
+      options.nowMs,
+      () => counters.messagesSent + counters.messagesReceived,
+    );
     this.#window = new SnapshotWindow(chunks, options.windowBytes, throttle);
     this.#chunkBytesMax = options.snapshotChunkBytes;
     this.#backoff = new Backoff(options.backoffMs, options.backoffMsMax);

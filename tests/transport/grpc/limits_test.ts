@@ -218,6 +218,7 @@ test("the flow-control window widens only after the handshake", () =>
       transport.identify("one");
       await once(stream, "data");
       await new Promise((resolve) => session.ping(resolve));
+      assert.equal(settings[1]!.initialWindowSize, 2 * windowBytes);
       // No further window update reaches the sender.
       proxy.backward.hold();
       stream.write(frameOf(encodeFrame([proposal(windowBytes - 1000)])));

@@ -12,7 +12,7 @@
 import { existsSync, renameSync, rmSync, statSync } from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";
 import { dirname } from "node:path";
-import { setTimeout } from "node:timers/promises";
+import { setImmediate } from "node:timers/promises";
 import type { SnapshotChunks } from "../../../api/transport.ts";
 import { syncDirectory } from "../../../api/internal.ts";
 import { Database, withKvErrors } from "../database/database.ts";
@@ -39,9 +39,6 @@ const SYNC_BYTES = 1024 * 1024;
 
 /** Time spent inserting rows per event loop turn, in milliseconds. */
 const SLICE_MS = 2;
-
-/** Pause after each insertion slice, in milliseconds. Leaves about a third of the CPU time free. */
-const PAUSE_MS = 1;
 
 /** Removes the temporary files of an interrupted restore of the store at `path`. */
 export function removeRestoreFile(path: string): void {
@@ -168,10 +165,8 @@ async function insertRecords(
     if (bytes >= SYNC_BYTES) {
       bytes = 0;
       await file.datasync();
-    } else if (performance.now() < turnEndMs) {
-      continue;
-    }
-    await setTimeout(PAUSE_MS);
+    } else if (performance.now() < turnEndMs) continue;
+    else await setImmediate();
     turnEndMs = performance.now() + SLICE_MS;
   }
   if (meta === undefined) throw invalid("the snapshot has no header");
