@@ -163,12 +163,8 @@ export function createComponents(
   return { ...services, divergence, lifecycle, sessions, table, router };
 }
 
-/** The election timeout keeps candidates from splitting the vote. A sole voter has no rival. */
 function electSoleVoters(regions: NodeContext["regions"]): void {
-  for (const { peer, inbox } of regions.values()) {
-    const { peerId, voters } = peer.status();
-    if (voters.length === 1 && voters[0] === peerId) inbox.push({ type: "campaign" });
-  }
+  for (const region of regions.values()) region.considerCampaign({ kind: "started" });
 }
 
 /** Starts the transport and the tick timer. Returns a function that stops the timer. */

@@ -573,8 +573,8 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
    * not eligible.
    */
   campaign(regionId?: number): void {
-    const { inbox } = this.#components.calls.region(regionId);
-    if (this.#components.bootstrap.isComplete) inbox.push({ type: "campaign" });
+    const region = this.#components.calls.region(regionId);
+    if (this.#components.bootstrap.isComplete) region.considerCampaign({ kind: "requested" });
   }
 
   /**

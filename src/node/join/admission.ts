@@ -117,7 +117,8 @@ export class Admission {
    * Repeats a stalled election for a waiting replica, which saves an election timeout or two. Only
    * the first voter does, and only once, so that an election that is merely slow still completes.
    */
-  #resolveSplitVote({ peer, inbox }: Region, join: JoinRequest): void {
+  #resolveSplitVote(region: Region, join: JoinRequest): void {
+    const { peer } = region;
     const { members, clock, tickMs } = this.#deps;
     const { leader, state, term } = peer;
     const isRepeated = this.#election?.isRepeated && term <= this.#election.term + 1;
@@ -127,8 +128,8 @@ export class Admission {
     }
     if (clock.now() - this.#election.sinceMs < SPLIT_VOTE_TICKS * tickMs) return;
     this.#election.isRepeated = true;
-    const first = members.list(peer).find((it) => it.voter && !isSameReplica(it, join));
-    if (first?.peerId === peer.id) inbox.push({ type: "campaign" });
+    const voters = members.list(peer).filter((it) => it.voter && !isSameReplica(it, join));
+    region.considerCampaign({ kind: "split-vote", rivals: voters.map((it) => it.peerId) });
   }
 
   /** Decides a request if this replica leads. Repeating it returns the same ID. */

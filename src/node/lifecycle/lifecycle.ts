@@ -182,11 +182,7 @@ export class RegionLifecycle {
       const seed = backup === undefined ? undefined : await openBackup(storage, backup);
       await this.#store(placement, seed);
       const region = await this.#openWhileRunning(placement);
-      // One member campaigns at once, or the new region would wait an election timeout for a
-      // leader. It depends on the region ID, or one node would lead all regions.
-      const { voters } = region.peer.status();
-      const campaigns = !join && voters[regionId % voters.length] === peerId;
-      if (this.#host(region) && campaigns) region.inbox.push({ type: "campaign" });
+      if (this.#host(region) && !join) region.considerCampaign({ kind: "created" });
       return;
     }
     if (backup !== undefined) {

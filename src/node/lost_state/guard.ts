@@ -44,6 +44,11 @@ type Settings = "id" | "disk" | "storage" | "logger" | "describe";
 
 /** Dependencies of a `LostStateGuard`. */
 interface GuardDeps extends Required<Pick<PeerOptions, Settings>> {
+  /** See `LeadershipPolicy`. */
+  readonly leadership: {
+    leaveTerm(term: number): void;
+    reelection(from: PeerId, term: number): Message;
+  };
   readonly core: RawNode;
   readonly peer: {
     readonly activeLeader: PeerId;
@@ -85,7 +90,7 @@ export class LostStateGuard {
     this.#isSuperseded = isSuperseded;
     if (this.problem !== undefined) deps.logger.error(this.problem);
     // A crash may have come between the writes of the refusal and of the term.
-    if (this.#isBehind) deps.core.advanceTerm(lostTerm + 1);
+    if (this.#isBehind) deps.leadership.leaveTerm(lostTerm);
   }
 
   /** If this replica is refused, the reason and the fix. */
@@ -218,13 +223,13 @@ export class LostStateGuard {
 
   /** Refuses this replica, which has lost entries that it acknowledged in or before `term`. */
   fallBehind(term: number, effects: PeerEffects): void {
-    const { core, appends, logger } = this.#deps;
+    const { leadership, appends, logger } = this.#deps;
     if (term <= this.#lostTerm) return;
     if (!this.#isBehind) logger.error(BEHIND_PROBLEM);
     this.#lostTerm = term;
     effects.appends.push(appends.saveFacts({ lostTerm: term }));
     // The leader of that term counts on the lost entries, and would never send them again.
-    core.advanceTerm(term + 1);
+    leadership.leaveTerm(term);
   }
 
   /** On a leader, raises the marks to what the members have acknowledged. */
@@ -349,13 +354,13 @@ export class LostStateGuard {
   }
 
   #supersede(effects: PeerEffects): void {
-    const { core, appends, logger } = this.#deps;
+    const { core, leadership, appends, logger } = this.#deps;
     if (this.#isSuperseded) return;
     this.#isSuperseded = true;
     logger.error(SUPERSEDED_PROBLEM);
     effects.appends.push(appends.saveFacts({ isSuperseded: true }));
     // A sole voter needs no messages to commit, so it must also step down.
-    core.advanceTerm(core.basicStatus().hardState.currentTerm + 1);
+    leadership.leaveTerm(core.basicStatus().hardState.currentTerm);
   }
 
   /**
@@ -370,13 +375,13 @@ export class LostStateGuard {
 
   /** Handles what a follower says about itself in a response. */
   #receiveReport(message: Message, { disk, isBehind }: Witness): readonly Message[] {
-    const { from, to, term, type } = message;
+    const { from, term, type } = message;
     const { softState, hardState } = this.#deps.core.basicStatus();
     if (softState.role !== "leader") return [message];
     if (isBehind && term > hardState.currentTerm) {
       // The response deposes this leader. The other followers still honor its lease, so only the
       // campaign of a leadership transfer avoids an election timeout without a leader.
-      return [message, createMessage({ type: "timeout-now", from, to, term })];
+      return [message, this.#deps.leadership.reelection(from, term)];
     }
     const isFirst = type === "append-response" && term === hardState.currentTerm &&
       !message.reject && markOf(this.#marks, from)?.term !== term;

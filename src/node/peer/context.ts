@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { PeerId, RawNode } from "../../raft/mod.ts";
+import type { PeerId, RawNode, Role } from "../../raft/mod.ts";
 import type { MemberList, MemberRecord, Versions } from "../../base/members.ts";
 import type { RequestError } from "../contract/errors.ts";
 import type { PeerEffects, RejectedRequest } from "../contract/events.ts";
@@ -25,10 +25,14 @@ interface PeerView {
   readonly hasAppliedTerm: boolean;
   readonly hasCallers: boolean;
   readonly isSettled: boolean;
+  readonly isSuperseded: boolean;
+  readonly state: Role;
+  readonly leader: PeerId;
   readonly leaderlessTicks: number;
   readonly successor: PeerId;
   recordOf(peerId: PeerId): MemberRecord | undefined;
   isRemoved(peerId: PeerId): boolean;
+  hasLeft(peerId: PeerId): boolean;
   isAlive(peerId: PeerId): boolean;
 }
 

@@ -34,6 +34,7 @@ import { sessionPartOf, setTime } from "../common/envelope.ts";
 import { decodeSessionEntry } from "../sessions/operation.ts";
 import { reusedId } from "../common/member_list.ts";
 import type { PeerContext } from "./context.ts";
+import type { LeadershipPolicy } from "./leadership/policy.ts";
 
 /** Message types that must carry a term. A pre-vote rejection may come from a peer at term 0. */
 const REQUIRES_TERM: ReadonlySet<MessageType> = new Set<MessageType>([
@@ -53,6 +54,7 @@ const SELF_ADDRESSED: ReadonlySet<MessageType> = new Set<MessageType>([
 /** Dependencies of a `CoreInput`. */
 interface CoreInputDeps extends PeerContext {
   readonly guard: LostStateGuard;
+  readonly leadership: LeadershipPolicy;
   readonly history: CommittedHistory;
 }
 
@@ -173,11 +175,11 @@ export class CoreInput {
    * Makes this leader step down and campaign at once, as the target of a transfer does. Unlike a
    * transfer, this needs no other voter. Origins resubmit their lost proposals in the new term.
    */
-  #renewTerm({ from, to }: Message, term: number, effects: PeerEffects): void {
+  #renewTerm({ from }: Message, term: number, effects: PeerEffects): void {
     this.#deps.logger.info(
       "starting a new term because members have restarted many times in this one",
     );
-    this.step(createMessage({ type: "timeout-now", from, to, term: term + 1 }), effects);
+    this.step(this.#deps.leadership.reelection(from, term + 1), effects);
   }
 
   /** Appends the forwarded proposals that were held during a leadership transfer, if it failed. */

@@ -9,7 +9,7 @@ import { createMessage, type Message } from "../../raft/mod.ts";
 import type { ApplyQueue } from "./apply_queue.ts";
 import type { PeerContext } from "./context.ts";
 import type { CoreInput } from "./core_input.ts";
-import type { DiskWatchdog } from "./disk_watchdog.ts";
+import type { LeadershipPolicy } from "./leadership/policy.ts";
 import type { PeerEffects } from "../contract/events.ts";
 import type { CommittedHistory } from "../lost_state/history.ts";
 import type { ReadQueue } from "./reads.ts";
@@ -19,7 +19,7 @@ interface CoreOutputDeps extends PeerContext {
   readonly applies: ApplyQueue;
   readonly reads: ReadQueue;
   readonly history: CommittedHistory;
-  readonly disk: DiskWatchdog;
+  readonly leadership: LeadershipPolicy;
   readonly input: CoreInput;
 }
 
@@ -35,7 +35,7 @@ export class CoreOutput {
 
   /** Processes a `Ready`, and repeats while it yields responses that need not wait for a write. */
   takeReady(effects: PeerEffects): void {
-    const { core, applies, reads, disk } = this.#deps;
+    const { core, applies, reads, leadership } = this.#deps;
     while (core.hasReady()) {
       const ready = core.ready();
       let responses: readonly Message[] = [];
@@ -44,7 +44,7 @@ export class CoreOutput {
           responses = this.#append(message, effects);
         } else if (message.type === "storage-apply") {
           applies.push(message);
-        } else if (message.type !== "heartbeat" || !disk.isHandingOver) {
+        } else if (message.type !== "heartbeat" || !leadership.isHandingOver) {
           this.#send(message, effects);
         }
       }

@@ -9,7 +9,7 @@
  * @module
  */
 
-import { NO_PEER, type PeerId, type ReplicationStatus } from "../../raft/mod.ts";
+import { NO_PEER, type PeerId } from "../../raft/mod.ts";
 import { isMajority } from "../common/quorum.ts";
 import type { PeerContext } from "./context.ts";
 
@@ -29,7 +29,6 @@ const SLOWDOWN_MAX = 10;
 export class DiskWatchdog {
   readonly #deps: PeerContext;
   #isStalled = false;
-  #isHandingOver = false;
   /** The term at the last tick. */
   #term: number;
   /** Number of terms that this replica has entered since it last knew a leader. */
@@ -46,11 +45,6 @@ export class DiskWatchdog {
     return this.#isStalled;
   }
 
-  /** Whether this leader is giving way to a faster follower, and must send no heartbeats. */
-  get isHandingOver(): boolean {
-    return this.#isHandingOver;
-  }
-
   /** Counts a tick, and returns whether it may reach the core. */
   admitsTick(): boolean {
     const { core, appends } = this.#deps;
@@ -58,71 +52,42 @@ export class DiskWatchdog {
     if (leader !== NO_PEER) this.#leaderlessTerms = 0;
     else if (currentTerm !== this.#term) this.#leaderlessTerms++;
     this.#term = currentTerm;
-    if (role === "leader") return !this.#isHandingOver;
+    if (role === "leader") return true;
     if (leader !== NO_PEER) return !this.#isStalled;
     const slowdown = Math.min(Math.max(1, this.#leaderlessTerms), SLOWDOWN_MAX);
     return appends.oldestTicks === 0 && ++this.#ticks % slowdown === 0;
   }
 
-  /** Updates the stall state, and transfers leadership during a stall if that helps. */
+  /** Updates the stall state. */
   check(): void {
-    const { core, appends: { oldestTicks }, electionTick, counters, logger } = this.#deps;
+    const { appends: { oldestTicks }, electionTick, counters, logger } = this.#deps;
     const wasStalled = this.#isStalled;
     this.#isStalled = oldestTicks >= electionTick;
     if (!this.#isStalled) {
       if (wasStalled) logger.info("the disk has recovered from a stall");
-      this.#isHandingOver = false;
       return;
     }
     if (!wasStalled) {
       logger.warn(`disk stall: a write has been in flight for ${oldestTicks} ticks`);
       counters.diskStalls++;
     }
-    if (core.basicStatus().leadTransferee !== NO_PEER) return;
-    const successor = this.#fasterVoter();
-    this.#isHandingOver = successor !== NO_PEER;
-    if (this.#isHandingOver) core.transferLeader(successor);
   }
 
-  /** Returns the best successor if faster followers can form a quorum on their own. Otherwise 0. */
-  #fasterVoter(): PeerId {
+  /** Returns the followers with faster disks, if they can form a quorum on their own. */
+  fasterFollowers(): PeerId[] {
     const { id, core, peer, appends, followers } = this.#deps;
     const { progress, confState } = core.status();
-    if (progress === undefined) return NO_PEER;
+    if (progress === undefined) return [];
     const faster = [...followers]
       .filter(([peerId, { contact, writeTicks }]) =>
         contact === "responding" && peer.isAlive(peerId) &&
         SPEEDUP_MIN * writeTicks <= appends.oldestTicks
       )
       .map(([peerId]) => peerId);
-    if (!isMajority(confState, faster)) return NO_PEER;
+    if (!isMajority(confState, faster)) return [];
     // An idle disk reports no slow writes either, so leadership could move to one that is just as
     // slow. Require that the successor has stored entries that this disk has not.
     const durableIndex = progress.get(id)?.matchIndex ?? 0;
-    return mostAdvancedVoter(
-      id,
-      progress,
-      (peerId) => faster.includes(peerId) && progress.get(peerId)!.matchIndex > durableIndex,
-    );
+    return faster.filter((peerId) => (progress.get(peerId)?.matchIndex ?? 0) > durableIndex);
   }
-}
-
-/** Returns the active voter with the highest match index, excluding the leader, or 0 if none. */
-export function mostAdvancedVoter(
-  leader: PeerId,
-  progress: ReadonlyMap<PeerId, ReplicationStatus> | undefined,
-  isAlive: (id: PeerId) => boolean,
-): PeerId {
-  let best = NO_PEER;
-  let bestIndex = -1;
-  for (const [id, replica] of progress ?? []) {
-    // A follower outside the `replicate` state is unreachable or far behind. A transfer to it would
-    // pause writes while it catches up.
-    if (id === leader || replica.learner || replica.state !== "replicate") continue;
-    if (!isAlive(id)) continue;
-    if (replica.matchIndex <= bestIndex) continue;
-    best = id;
-    bestIndex = replica.matchIndex;
-  }
-  return best;
 }

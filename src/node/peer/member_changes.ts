@@ -1,11 +1,11 @@
 /**
  * Validates, proposes and tracks membership changes on the leader, one at a time (thesis §4.1), and
- * runs requested leadership transfers (thesis §3.10).
+ * queues requested leadership transfers, on which `leadership/policy.ts` decides.
  *
  * A request that cannot start yet is queued and validated again after every batch of events. It has
- * no effect and blocks nothing while it waits. A transfer pauses writes, so it starts only after its
- * target has answered a heartbeat and caught up. A leader that is to be removed transfers leadership
- * first and answers `NOT_LEADER`, so that the caller repeats the request on its successor.
+ * no effect and blocks nothing while it waits. A leader that is to be removed transfers
+ * leadership first and answers `NOT_LEADER`, so that the caller repeats the request on its
+ * successor.
  *
  * @module
  */
@@ -17,7 +17,6 @@ import {
   type ConfChangeSingle,
   type ConfChangeV2,
   type ConfState,
-  createMessage,
   majorityOf,
   type Message,
   NO_PEER,
@@ -38,6 +37,7 @@ import { isSameReplica } from "../common/member_list.ts";
 import { afterRequest } from "../common/repairs.ts";
 import { NO_VERSIONS, supports } from "../common/versions.ts";
 import type { CallerQueue, ErrorOf, PeerContext } from "./context.ts";
+import type { CatchUp, LeadershipPolicy } from "./leadership/policy.ts";
 import type { Describe } from "../common/member_names.ts";
 
 /**
@@ -45,9 +45,6 @@ import type { Describe } from "../common/member_names.ts";
  * more has an election timeout to acknowledge those committed before the request (thesis §4.2.1).
  */
 export const PROMOTION_LAG_MAX = 1_024;
-
-/** Ticks that a transfer waits for a target that appears to be down. */
-const SILENT_TICKS = 2;
 
 /** Changes that run in the background, which must not fail a caller's change. */
 const BACKGROUND_CHANGES: readonly unknown[] = ["update", "upgrade", "repair"];
@@ -62,13 +59,7 @@ type Outcome = RequestError | "wait" | undefined;
 interface Queued {
   readonly request: MemberChangeRequest;
   /** Set once the request waits for a peer to catch up. */
-  catchUp?: {
-    readonly peerId: PeerId;
-    /** The index that the peer must acknowledge. */
-    readonly index: number;
-    ticks: number;
-    hasResponded: boolean;
-  };
+  catchUp?: CatchUp;
   /** The voter that takes over if the request removes the leader. 0 if there is none. */
   successor?: PeerId;
   /** Whether the request has started a leadership transfer. */
@@ -92,12 +83,14 @@ interface Pending {
 /** Tracks the leader's membership changes and leadership transfers. */
 export class MemberChanges implements CallerQueue<MemberChangeRequest> {
   readonly #deps: PeerContext;
+  readonly #leadership: LeadershipPolicy;
   readonly #queued = new Set<Queued>();
   #pending: Pending | undefined;
   /** Sequence number of the latest proposed change. */
   #sequence = 0;
 
-  constructor(deps: PeerContext) {
+  constructor(deps: PeerContext, leadership: LeadershipPolicy) {
+    this.#leadership = leadership;
     this.#deps = deps;
   }
 
@@ -207,34 +200,14 @@ export class MemberChanges implements CallerQueue<MemberChangeRequest> {
     return confState.voters.includes(peerId) ? undefined : unknownPeer(describe, peerId);
   }
 
-  /** Transfers leadership once the target has responded and caught up. */
+  /** Asks the leadership policy for a transfer. */
   #transfer(queued: Queued, to: PeerId, status: Status, effects: PeerEffects): Outcome {
-    const { describe } = this.#deps;
-    const { id: from, hardState: { currentTerm: term, commitIndex }, leadTransferee } = status;
-    const { state, matchIndex } = status.progress!.get(to)!;
-    if (state === "snapshot") return cannotLead(describe, to, "needs a snapshot");
-    if (queued.catchUp?.peerId !== to) {
-      const commit = Math.min(matchIndex, commitIndex);
-      effects.messages.push(createMessage({ type: "heartbeat", from, to, term, commit }));
-    }
-    const { index, ticks, hasResponded } = catchUpOf(queued, to, status);
-    if (hasResponded && state === "replicate" && matchIndex >= index) {
-      if (leadTransferee !== NO_PEER && leadTransferee !== to) return "wait";
-      this.#deps.core.transferLeader(to);
-      queued.hasTransferred = true;
-      return "wait";
-    }
-    // A silent follower may just have restarted, so rejecting it at once could be wrong. It is more
-    // likely down, so a whole election timeout would only delay the error.
-    const { peer, followers } = this.#deps;
-    const isSilent = !hasResponded &&
-      (followers.of(to).contact === "interrupted" || !peer.isAlive(to));
-    if (ticks < (isSilent ? SILENT_TICKS : this.#deps.electionTick)) return "wait";
-    return cannotLead(
-      describe,
-      to,
-      hasResponded ? `is ${commitIndex - matchIndex} entries behind` : "does not respond",
-    );
+    if (queued.catchUp?.peerId !== to) this.#leadership.ping(to, effects);
+    const verdict = this.#leadership.transferOnceCaughtUp(catchUpOf(queued, to, status));
+    if (verdict === "started") queued.hasTransferred = true;
+    return typeof verdict === "string"
+      ? "wait"
+      : cannotLead(this.#deps.describe, to, verdict.problem);
   }
 
   #propose(request: MemberChangeRequest, change: LoggedChange, status: Status): Outcome {
@@ -309,13 +282,7 @@ export class MemberChanges implements CallerQueue<MemberChangeRequest> {
   tick(effects: PeerEffects): void {
     if (!this.isPending) return;
     for (const { catchUp } of this.#queued) if (catchUp !== undefined) catchUp.ticks++;
-    const { id: from, leadTransferee: to, hardState, lastIndex, progress } = this.#deps.core
-      .status();
-    if (progress?.get(to)?.matchIndex !== lastIndex) return;
-    // The target may have missed `timeout-now`, or ignored it because of an unapplied configuration
-    // change. Repeat it, or writes would stay paused until the transfer times out.
-    const term = hardState.currentTerm;
-    effects.messages.push(createMessage({ type: "timeout-now", from, to, term }));
+    this.#leadership.repeatTransfer(effects);
   }
 
   pending(): MemberChangeRequest[] {

@@ -30,7 +30,7 @@ import {
   type MemberRecord,
   type Versions,
 } from "../../base/members.ts";
-import { Failover } from "./failover.ts";
+import { LeadershipPolicy, type Occasion } from "./leadership/policy.ts";
 import { Followers } from "./followers.ts";
 import { SendPolicy } from "./send_policy.ts";
 import { AppendQueue } from "./append_queue.ts";
@@ -39,7 +39,7 @@ import { createCore } from "./core.ts";
 import type { CallerQueue, ErrorOf, PeerContext } from "./context.ts";
 import { CoreInput } from "./core_input.ts";
 import { CoreOutput } from "./core_output.ts";
-import { DiskWatchdog, mostAdvancedVoter } from "./disk_watchdog.ts";
+import { DiskWatchdog } from "./disk_watchdog.ts";
 import { encodeProposalId } from "../common/envelope.ts";
 import { agreedVersions, isUnversioned, NO_VERSIONS } from "../common/versions.ts";
 import {
@@ -115,7 +115,7 @@ export class Peer {
   readonly #followers = new Followers();
   readonly #snapshotRequests: SnapshotRequests;
   readonly #changes: MemberChanges;
-  readonly #failover: Failover;
+  readonly #leadership: LeadershipPolicy;
   readonly #quiescence: Quiescence | undefined;
   /**
    * The core's status after the last batch. Updated in place: with thousands of idle peers, V8 would
@@ -190,11 +190,15 @@ export class Peer {
     const history = new CommittedHistory(context);
     const disk = this.#disk = new DiskWatchdog(context);
     const reads = this.#reads = new ReadQueue(context, history);
-    this.#changes = new MemberChanges(context);
-    this.#failover = new Failover(context);
-    const guard = this.#guard = new LostStateGuard({ ...context, disk: options.disk ?? 0 });
-    const input = this.#input = new CoreInput({ history, guard, ...context });
-    this.#output = new CoreOutput({ applies, reads, history, disk, input, ...context });
+    const leadership = this.#leadership = new LeadershipPolicy({ ...context, disk });
+    this.#changes = new MemberChanges(context, leadership);
+    const guard = this.#guard = new LostStateGuard({
+      ...context,
+      leadership,
+      disk: options.disk ?? 0,
+    });
+    const input = this.#input = new CoreInput({ history, guard, leadership, ...context });
+    this.#output = new CoreOutput({ applies, reads, history, leadership, input, ...context });
     this.#proposals = new ProposalQueue(context);
     this.#sendPolicy = new SendPolicy({
       ...context,
@@ -202,7 +206,7 @@ export class Peer {
       voters: () => core.status().confState.voters,
       hasWaiters: () => this.#proposals.count > 0 || reads.count > 0 || isWatched(),
     });
-    this.#snapshotRequests = new SnapshotRequests({ isSnapshotFailing, ...context });
+    this.#snapshotRequests = new SnapshotRequests({ isSnapshotFailing, leadership, ...context });
     this.#quiescence = options.liveness && new Quiescence(context, options.liveness);
     this.#refresh();
   }
@@ -348,8 +352,8 @@ export class Peer {
   /** Submits queued proposals and reads, and collects the core's output as effects. */
   #advance(now: number, effects: PeerEffects): void {
     this.#input.releaseProposals(effects);
-    if (this.#failover.forgetLeader(now)) this.#quiescence?.wake();
-    if (!this.#disk.isStalled) this.#failover.advance(now, effects);
+    if (this.#leadership.forgetLostLeader(now)) this.#quiescence?.wake();
+    this.#leadership.advance(now, effects);
     this.#refresh();
     this.#followOrders(effects);
     const skipped = this.#applies.skip();
@@ -540,7 +544,15 @@ export class Peer {
 
   /** The best target for a leadership transfer. 0 if there is none or this peer is not leader. */
   get successor(): PeerId {
-    return mostAdvancedVoter(this.id, this.progress, (id) => this.isAlive(id));
+    return this.#leadership.successor;
+  }
+
+  /**
+   * Returns whether this replica should campaign without waiting for its election timeout.
+   * @internal
+   */
+  campaignsOn(occasion: Occasion): boolean {
+    return this.#leadership.campaignsOn(occasion);
   }
 
   /**
@@ -668,12 +680,12 @@ export class Peer {
       case "unquiesce":
         return;
       case "leader-lost":
-        return this.#failover.leaderLost(event);
+        return this.#leadership.leaderLost(event);
       case "messages":
         for (const message of event.messages) {
           if (this.isSuperseded) return;
           if (this.#quiescence?.admits(message) === false) continue;
-          if (!this.#failover.admits(message)) continue;
+          if (!this.#leadership.admits(message)) continue;
           if (isFromLeader(message) && message.term >= this.term) this.#heardLeader(message.from);
           else if (message.from === this.#lastLeader) this.#lastLeader = NO_PEER;
           if (this.#snapshotRequests.admits(message)) this.#input.receive(message, effects);
@@ -710,12 +722,11 @@ export class Peer {
       case "snapshot-sent":
         return this.#core.reportSnapshot(event.peerId, event.ok ? "finish" : "failure");
       case "transfer-leader":
-        return this.#core.transferLeader(event.to);
+        return this.#leadership.transferNow(event.to);
       case "session-clock":
         return this.#appendSessionClock(event.term, event.session);
       case "campaign":
-        this.#failover.end();
-        return this.lacksState || this.isSuperseded ? undefined : this.#core.campaign();
+        return this.#leadership.campaignNow();
       case "stop":
         return this.#stop(event.cause, effects);
     }
@@ -731,22 +742,15 @@ export class Peer {
     this.#guard.updateMarks();
     const write = this.#context.appends.tick();
     if (write !== undefined) effects.appends.push(write);
-    this.#disk.check();
+    this.#leadership.checkDisk();
     if (!this.isQuiesced) {
       this.#leaderlessTicks++;
       this.#followers.tick(this.id, this.progress);
     }
     if (!this.#disk.isStalled) this.#quiescence?.tick(effects.messages);
-    if (!this.#disk.admitsTick() || this.isQuiesced || this.isSuperseded) return;
-    if (this.#succeedsRemovedLeader()) this.#core.campaign();
+    if (!this.#leadership.admitsTick() || this.isQuiesced || this.isSuperseded) return;
     this.#snapshotRequests.tick();
-  }
-
-  /** Whether this follower replaced the only voter, which had no one to hand over to. */
-  #succeedsRemovedLeader(): boolean {
-    if (this.state !== "follower" || !this.hasLeft(this.leader)) return false;
-    const { voters } = this.#core.status().confState;
-    return voters.length === 1 && voters[0] === this.id;
+    this.#leadership.tickCore();
   }
 
   /**
@@ -795,7 +799,7 @@ export class Peer {
 
   #appended(id: number, effects: PeerEffects): void {
     this.#output.appended(id, (index) => this.#restored(index), effects);
-    if (this.#disk.isStalled) this.#disk.check();
+    if (this.#disk.isStalled) this.#leadership.checkDisk();
   }
 
   #applied(commandResults: readonly unknown[], effects: PeerEffects): void {

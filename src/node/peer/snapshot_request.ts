@@ -6,10 +6,7 @@
  * Any snapshot that the log continues is enough: the replica restores it and replays the rest. A
  * leader that had to take a new one could lose its leadership each time, and never send it.
  *
- * If its log is the longest, no other member may be electable. It therefore campaigns as a last
- * resort, replicates its log, and transfers leadership to a voter that has state. This is an
- * ordinary election: Raft's safety depends on logs, votes and configurations, which the replica
- * keeps up to date, and not on the state machine.
+ * `leadership/policy.ts` decides when such a replica campaigns.
  *
  * @module
  */
@@ -17,21 +14,15 @@
 import {
   createMessage,
   type Message,
-  NO_PEER,
   type PeerId,
   SnapshotRequestDroppedError,
 } from "../../raft/mod.ts";
 import type { PeerContext } from "./context.ts";
-import { mostAdvancedVoter } from "./disk_watchdog.ts";
-
-/** Election timeouts that members with state are given to elect a leader among themselves. */
-const CAMPAIGN_DELAY_TIMEOUTS = 4;
-
-/** Election timeouts after which a leader without state resigns if it cannot catch a member up. */
-const RESIGN_TIMEOUTS = 5;
+import type { LeadershipPolicy } from "./leadership/policy.ts";
 
 /** Dependencies of a `SnapshotRequests`. */
 interface SnapshotRequestsDeps extends PeerContext {
+  readonly leadership: LeadershipPolicy;
   /** Whether this replica is backing off after a failed snapshot. */
   readonly isSnapshotFailing: () => boolean;
 }
@@ -39,20 +30,12 @@ interface SnapshotRequestsDeps extends PeerContext {
 /** Requests a snapshot for a replica without state, and declines requests that it cannot serve. */
 export class SnapshotRequests {
   readonly #deps: SnapshotRequestsDeps;
-  /** Whether this replica was the last leader that it knows of. */
-  #hasLed = false;
   /** Ticks during which the request may have blocked a commit. */
   #blockingTicks = 0;
   /** The last index of the leader's latest append, and the ticks since it arrived. */
   #offered = { index: 0, ticks: 0 };
   /** The term of each request that was declined since the last tick, by sender. */
   readonly #declined = new Map<PeerId, number>();
-  /** Followers that requested a snapshot from this leader, and so cannot succeed it. */
-  readonly #stateless = new Set<PeerId>();
-  /** Followers to which this leader has tried to transfer leadership. */
-  readonly #tried = new Set<PeerId>();
-  /** Ticks for which this leader without state has had a live member behind its log. */
-  #stuckTicks = 0;
 
   constructor(deps: SnapshotRequestsDeps) {
     this.#deps = deps;
@@ -63,18 +46,13 @@ export class SnapshotRequests {
     const { type, from, requestSnapshot } = message;
     const { core, peer, state, isSnapshotFailing } = this.#deps;
     if (!state.serves) {
-      if (type === "append" || type === "heartbeat") this.#hasLed = false;
+      if (!this.#deps.leadership.admitsWithoutState(message)) return false;
       if (type === "append") {
         this.#offered = { index: message.index + message.entries.length, ticks: 0 };
       }
-      if (type === "timeout-now") return false;
       // The core would answer this heartbeat with its snapshot request instead of confirming the
       // leader's reads, which would stall if the quorum needs this replica.
       if (type === "heartbeat" && message.context?.length) core.withdrawSnapshotRequest();
-      // This leader has no state and is stuck, but responses would keep it the leader. Without
-      // them, it steps down at its next quorum check.
-      const isResponse = type === "append-response" || type === "heartbeat-response";
-      if (isResponse && this.#isResigning) return false;
     }
     if (requestSnapshot === 0) return true;
     // Only the complete log shows a follower that the region is new. After a snapshot, it would not
@@ -86,11 +64,11 @@ export class SnapshotRequests {
     // If the core saw the request, it would send this follower no entries until it has had a
     // snapshot. None is coming, so commits that need the follower would stall.
     this.#declined.set(from, message.term);
-    if (!state.serves) this.#stateless.add(from);
+    if (!state.serves) this.#deps.leadership.lacksState(from);
     return false;
   }
 
-  /** Ticks the core, unless that would let a replica without state campaign too early. */
+  /** Counts a tick. */
   tick(): void {
     const { id, core, state, isSnapshotFailing } = this.#deps;
     for (const [from, term] of this.#declined) {
@@ -102,9 +80,7 @@ export class SnapshotRequests {
       // entries while it waits.
       core.withdrawSnapshotRequest();
       if (isSnapshotFailing()) this.#resumeAppends();
-      core.tick();
-    } else if (core.basicStatus().softState.role === "leader") this.#lead();
-    else this.#follow();
+    } else if (core.basicStatus().softState.role !== "leader") this.#request();
   }
 
   /** Returns whether a follower may not know yet that its rebuild has ended. */
@@ -112,10 +88,6 @@ export class SnapshotRequests {
     const { core, peer: { members, confStateIndex } } = this.#deps;
     return (core.status().progress?.get(peerId)?.matchIndex ?? 0) < confStateIndex &&
       !!members.repairs?.rebuilds.some((it) => it.peerId === peerId && !it.isRunning);
-  }
-
-  get #isResigning(): boolean {
-    return this.#stuckTicks > RESIGN_TIMEOUTS * this.#deps.electionTick;
   }
 
   /** Ends the wait of followers that requested a snapshot, since the quorum may need them. */
@@ -126,40 +98,10 @@ export class SnapshotRequests {
     }
   }
 
-  /** Transfers leadership to each voter that may have state in turn. */
-  #lead(): void {
-    const { id, core, peer } = this.#deps;
-    this.#hasLed = true;
-    core.tick();
-    const { progress, firstIndex } = core.status();
-    if (progress === undefined || core.basicStatus().leadTransferee !== NO_PEER) return;
-    const to = mostAdvancedVoter(
-      id,
-      progress,
-      (peerId) => peer.isAlive(peerId) && !this.#stateless.has(peerId) && !this.#tried.has(peerId),
-    );
-    if (to !== NO_PEER) {
-      this.#tried.add(to);
-      return core.transferLeader(to);
-    }
-    this.#tried.clear();
-    const isStuck = [...progress]
-      .some(([peerId, { nextIndex }]) => peer.isAlive(peerId) && nextIndex < firstIndex);
-    if (isStuck || this.#isResigning) this.#stuckTicks++;
-  }
-
-  /** Repeats the snapshot request, and forgets a silent leader so that this replica can vote. */
-  #follow(): void {
-    const { core, peer: { leaderlessTicks }, electionTick, state, isSnapshotFailing } = this.#deps;
-    this.#stuckTicks = 0;
-    this.#stateless.clear();
-    this.#tried.clear();
+  /** Repeats the snapshot request. */
+  #request(): void {
+    const { core, state, isSnapshotFailing } = this.#deps;
     this.#offered.ticks++;
-    if (leaderlessTicks > electionTick) core.forgetLeader();
-    // After its own term, this replica waits longer. Otherwise it could keep winning against
-    // another replica without state, whose log may begin earlier.
-    const delayTicks = (this.#hasLed ? 2 : 1) * CAMPAIGN_DELAY_TIMEOUTS * electionTick;
-    if (leaderlessTicks > delayTicks) core.tick();
     const isWanted = state.wantsSnapshotFrom(core.basicStatus().softState.leader);
     if (!isWanted || isSnapshotFailing() || this.#mayBlockCommit()) {
       return core.withdrawSnapshotRequest();

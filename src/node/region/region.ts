@@ -35,6 +35,7 @@ import { noHandlerError, typeOf } from "../contract/handlers.ts";
 import { Inbox } from "./inbox.ts";
 import { MemoryMachine } from "./memory_machine.ts";
 import type { Peer } from "../peer/peer.ts";
+import type { Occasion } from "../peer/leadership/policy.ts";
 import { type RecoveredMemory, restoreReceived } from "./recovery.ts";
 import type { ReceivingRegion } from "../snapshots/receiver.ts";
 import type { SendingRegion } from "../snapshots/sender.ts";
@@ -187,6 +188,11 @@ export class Region implements ReceivingRegion, SendingRegion {
   get nextTickAt(): number {
     const { state, term } = this.peer;
     return this.sessions?.nextTickAt(state === "leader" ? term : 0) ?? Infinity;
+  }
+
+  /** Starts an election if the leadership policy wants one on this occasion. */
+  considerCampaign(occasion: Occasion): void {
+    if (this.peer.campaignsOn(occasion)) this.inbox.push({ type: "campaign" });
   }
 
   get commitIndex(): number {

@@ -243,9 +243,7 @@ export class Scheduler implements LivenessListener {
   #campaign(region: Region): void {
     this.#resume(region);
     this.#electing.set(region, this.#ticks);
-    if (region.peer.status().voters.includes(region.peerId)) {
-      region.inbox.push({ type: "campaign" });
-    }
+    region.considerCampaign({ kind: "election-slot" });
   }
 
   #wakeLeaders(now: number): void {

@@ -14,7 +14,7 @@ export const AVAILABILITY_MUTANTS: readonly Mutant[] = [
   ...mutantsOf("node/peer/peer.ts", [
     [
       "failover: a follower forgets its leader when another has",
-      "if (!this.#failover.admits(message)) continue;",
+      "if (!this.#leadership.admits(message)) continue;",
       'if (message.type === "pre-vote") this.#core.forgetLeader();',
     ],
     [
@@ -23,9 +23,7 @@ export const AVAILABILITY_MUTANTS: readonly Mutant[] = [
       "?.silentTicks ?? 0) >= 0",
     ],
   ]),
-  ...mutantsOf("node/peer/failover.ts", [
-    ["failover: a follower keeps a leader that is gone", "core.forgetLeader();", ""],
-    ["failover: no voter campaigns", "core.campaign();", ""],
+  ...mutantsOf("node/peer/leadership/failover.ts", [
     [
       "failover: only the first voter campaigns",
       "earlier.length * report.turnMs",
@@ -65,7 +63,23 @@ export const AVAILABILITY_MUTANTS: readonly Mutant[] = [
       "throw restorationError(stored, cause);",
     ],
   ]),
-  ...mutantsOf("node/peer/snapshot_request.ts", [
+  ...mutantsOf("node/peer/leadership/policy.ts", [
+    [
+      "keeps leading with a hung disk",
+      "this.#isHandingOver = successor !== NO_PEER;",
+      "this.#isHandingOver = successor < NO_PEER;",
+    ],
+    ["failover: a follower keeps a leader that is gone", "this.#deps.core.forgetLeader();", ""],
+    [
+      "failover: no voter campaigns",
+      "takeTurn(now, effects)) core.campaign();",
+      "takeTurn(now, effects));",
+    ],
+    [
+      "a transfer to a dead voter begins",
+      'if (hasResponded && state === "replicate" && matchIndex >= index) {',
+      "if (true) {",
+    ],
     [
       "a replica without state never campaigns",
       "if (leaderlessTicks > delayTicks) core.tick();",
@@ -106,11 +120,6 @@ export const AVAILABILITY_MUTANTS: readonly Mutant[] = [
       "a transfer to a member that cannot lead waits for its deadline",
       "return confState.voters.includes(peerId) ? undefined : unknownPeer(describe, peerId);",
       'return confState.voters.includes(peerId) ? undefined : "wait" as never;',
-    ],
-    [
-      "a transfer to a dead voter begins",
-      'if (hasResponded && state === "replicate" && matchIndex >= index) {',
-      "if (true) {",
     ],
     [
       "a leader removes itself without handing over",

@@ -193,11 +193,6 @@ export const NODE_MUTANTS: readonly Mutant[] = [
       "SPEEDUP_MIN * writeTicks <= appends.oldestTicks",
       "SPEEDUP_MIN * writeTicks >= 0",
     ],
-    [
-      "keeps leading with a hung disk",
-      "this.#isHandingOver = successor !== NO_PEER;",
-      "this.#isHandingOver = successor < NO_PEER;",
-    ],
   ]),
   ...mutantsOf("node/common/cluster_clock.ts", [
     [

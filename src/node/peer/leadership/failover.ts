@@ -6,9 +6,9 @@
  * @module
  */
 
-import { type Message, NO_PEER, type PeerId } from "../../raft/mod.ts";
-import type { PeerEffects, PeerEvent } from "../contract/events.ts";
-import type { PeerContext } from "./context.ts";
+import { type Message, NO_PEER, type PeerId } from "../../../raft/mod.ts";
+import type { PeerEffects, PeerEvent } from "../../contract/events.ts";
+import type { PeerContext } from "../context.ts";
 
 type Report = Extract<PeerEvent, { type: "leader-lost" }>;
 
@@ -32,7 +32,7 @@ export class Failover {
     this.#deps = deps;
   }
 
-  /** Queues a report for `forgetLeader`, because its batch may hold the leader's last messages. */
+  /** Queues a report for `takeReport`, because its batch may hold the leader's last messages. */
   leaderLost(report: Report): void {
     this.#report = report;
   }
@@ -57,35 +57,38 @@ export class Failover {
     return !(election.stage === "yielded" && type === "pre-vote-response" && !reject);
   }
 
-  /** Campaigns if it is this replica's turn. `now` is in milliseconds. */
-  advance(now: number, effects: PeerEffects): void {
+  /** Returns whether it is this replica's turn to campaign. `now` is in milliseconds. */
+  takeTurn(now: number, effects: PeerEffects): boolean {
     const election = this.#election;
-    if (election === undefined) return;
+    if (election === undefined) return false;
     const { core, peer, state, electionTick } = this.#deps;
     const { softState, hardState } = core.basicStatus();
     const isOver = softState.leader !== NO_PEER || hardState.currentTerm !== election.term;
-    if (isOver || peer.leaderlessTicks >= electionTick || !state.serves) return this.end();
-    if (election.stage === "yielded" || (election.isQueued && !peer.hasCallers)) return;
-    if (now >= election.dueAt) {
+    if (isOver || peer.leaderlessTicks >= electionTick || !state.serves) {
+      this.end();
+      return false;
+    }
+    if (election.stage === "yielded" || (election.isQueued && !peer.hasCallers)) return false;
+    const isDue = now >= election.dueAt;
+    if (isDue) {
       // A voter ignores pre-votes until it has lost the leader too. Repeat the campaign, or one
       // that came too early would leave the region to wait for the election timeout.
-      core.campaign();
       election.stage = "campaigning";
       election.dueAt = now + election.intervalMs;
       election.intervalMs *= 2;
     }
     effects.wakeAt = Math.min(effects.wakeAt, election.dueAt);
+    return isDue;
   }
 
-  /** Acts on a queued report. Returns whether the replica has forgotten its leader. */
-  forgetLeader(now: number): boolean {
+  /** Acts on a queued report. Returns whether the replica must forget its leader. */
+  takeReport(now: number): boolean {
     const report = this.#report;
     if (report === undefined) return false;
     this.#report = undefined;
     const { id, core, peer } = this.#deps;
     const { softState: { leader }, hardState, confState } = core.status();
     if (hardState.currentTerm !== report.term || leader === NO_PEER || leader === id) return false;
-    core.forgetLeader();
     const voters = confState.voters.filter((voter) => voter !== leader);
     if (!voters.includes(id)) return true;
     // With the same order in every region, one node would take over all the leaderships of the node
