@@ -191,7 +191,11 @@ export async function startTicking(components: NodeComponents): Promise<() => vo
     sessions.tick();
     components.divergence.tick(now);
     if (++ticks % electionTick !== 0) return;
-    components.counters.clocksSkewedNow = clusterClock.check((id) => directory.hosts(id), leads);
+    components.counters.clocksSkewedNow = clusterClock.check(
+      (id) => directory.hosts(id),
+      leads,
+      (id) => components.transport.linkStatus?.(id)?.roundTripMs ?? 0,
+    );
   };
   return clock.every(tickMs, () => inRootContext(tick));
 }
@@ -242,12 +246,22 @@ export function statusOf(components: NodeComponents, region: Region): NodeStatus
     divergences: components.divergence.findings(region),
     rebuilds,
     upgradeBlockers: upgradeBlockers(region.peer, components.members),
+    links: linksOf(components),
     outgoingSnapshots: sender.status(region.regionId),
     incomingSnapshot: receiver.status(region.regionId),
     installingSnapshot: region.installingIndex,
     waitsFor: bootstrap.waitsFor,
     nodeCounters: { ...counters },
   };
+}
+
+function linksOf({ nodeId: self, directory, transport }: NodeComponents): NodeStatus["links"] {
+  const links = [];
+  for (const nodeId of directory.nodes()) {
+    const link = nodeId === self ? undefined : transport.linkStatus?.(nodeId);
+    if (link !== undefined) links.push({ nodeId, ...link });
+  }
+  return links;
 }
 
 function clockProblem({ clusterClock }: NodeComponents, region: Region): string | undefined {
@@ -268,6 +282,7 @@ export function summaryOf(components: NodeComponents): NodeSummary {
   return {
     ...summary,
     ...(waitsFor !== undefined && { waitsFor }),
+    links: linksOf(components),
     failures: new Map(lifecycle.failures),
     nodeCounters: { ...counters },
   };

@@ -14,6 +14,7 @@ import { PeerRequest } from "../proto/generated/raft.ts";
 import type { Message, MessageType } from "../raft/mod.ts";
 import {
   type IncomingSnapshot,
+  laneOf,
   NODE_REGION_ID,
   type RegionMessage,
   type SnapshotSink,
@@ -99,7 +100,8 @@ export class Router implements TransportHandler {
     const { names, describe } = this.#deps;
     liveness?.heard(fromNodeId);
     this.#deps.status.heard(fromNodeId);
-    const wallMs = batch.at(-1)?.wallMs;
+    // Entries may have queued for seconds, which would make their sender's clock appear behind.
+    const wallMs = batch.findLast((item) => laneOf(item) === "control")?.wallMs;
     if (wallMs !== undefined) this.#deps.clusterClock.observe(fromNodeId, wallMs);
     for (const { regionId, message: plain, witness } of batch) {
       const message = witness === undefined ? plain : { ...plain, witness };

@@ -213,6 +213,14 @@ export class RawNode {
     if (term > this.#raft.term && term <= TERM_MAX) becomeFollower(this.#raft, term, NO_PEER);
   }
 
+  /**
+   * Makes a leader a follower in the same term, as a failed quorum check does.
+   * @internal
+   */
+  stepDown(): void {
+    if (this.#raft.role === "leader") becomeFollower(this.#raft, this.#raft.term, NO_PEER);
+  }
+
   /** Whether there is work for the host. */
   hasReady(): boolean {
     const raft = this.#raft;

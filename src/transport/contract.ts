@@ -10,10 +10,12 @@
 import type { Message } from "../raft/mod.ts";
 import type { RegionMessage } from "./wire/mod.ts";
 import type { TransportCounters } from "./counters.ts";
+import type { LinkStatus } from "./lanes.ts";
 import type { SnapshotChunks } from "../base/snapshot_chunks.ts";
 
 export { NO_WAITERS, NODE_REGION_ID, nodeHeartbeat, type RegionMessage } from "./wire/mod.ts";
-export type { SnapshotChunks };
+export { laneOf } from "./lanes.ts";
+export type { LinkStatus, SnapshotChunks };
 export { NoResponseError } from "./errors.ts";
 
 /**
@@ -161,6 +163,8 @@ export interface Transport {
    * Queues messages for a node without blocking or throwing. If the queue is full, the newest
    * messages are dropped and the node is reported unreachable. Local-only messages, oversized
    * messages and messages for unknown nodes are dropped and counted.
+   *
+   * Other messages may overtake `append` and `propose` messages, if `linkStatus` is implemented.
    */
   send(nodeId: number, batch: readonly RegionMessage[]): void;
   /**
@@ -191,6 +195,11 @@ export interface Transport {
   discover?(address: string, request: Uint8Array, timeoutMs: number): Promise<Uint8Array>;
   /** Returns the age of the connection to a node in milliseconds, or undefined if there is none. */
   connectedMs?(nodeId: number): number | undefined;
+  /**
+   * Returns the state of the link to a node, or undefined if it is not measured. A leader needs it to
+   * tell a slow link from one that passes only heartbeats.
+   */
+  linkStatus?(nodeId: number): LinkStatus | undefined;
   /** Returns the features from a node's latest handshake; undefined if it never connected. */
   featuresOf(nodeId: number): readonly string[] | undefined;
   /** Returns a copy of the transport's counters. */

@@ -19,7 +19,7 @@ function filesWith(pattern: RegExp): string[] {
 test("only the leadership policy makes the core change its role", () => {
   for (
     const pattern of [
-      /\.(campaign|forgetLeader|advanceTerm)\(/,
+      /\.(campaign|forgetLeader|advanceTerm|stepDown)\(/,
       /(?<!calls)\.transferLeader\(/,
       /core\s*\.tick\(/,
       /type: "timeout-now"/,

@@ -8,6 +8,7 @@ export type * from "./log.ts";
 export type { Message, MessageType } from "../../raft/mod.ts";
 export type {
   IncomingSnapshot,
+  LinkStatus,
   OutgoingSnapshot,
   SnapshotChunks,
   SnapshotOutcome,

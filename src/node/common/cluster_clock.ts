@@ -93,21 +93,29 @@ export class ClusterClock {
    *
    * @param isKnown Returns whether a node still shares a region with this one.
    * @param leads Returns whether this node leads. A follower hears too few clocks to judge them.
+   * @param delayMsOf Returns how long a node's messages may take to arrive.
    * @returns The number of skewed clocks.
    */
-  check(isKnown: (nodeId: number) => boolean, leads: () => boolean): number {
+  check(
+    isKnown: (nodeId: number) => boolean,
+    leads: () => boolean,
+    delayMsOf: (nodeId: number) => number = () => 0,
+  ): number {
     const { now } = this.#readLocal();
     this.#updateSharedOffset(now);
     for (const nodeId of this.#samples.keys()) {
       if (nodeId !== this.#nodeId && !isKnown(nodeId)) this.#samples.delete(nodeId);
     }
     const medianMs = this.#medianOffset([...this.#samples.values()], now);
+    // Delay lowers a sample and may thus lower the median, so either could make a correct clock look
+    // skewed.
+    const skewMsMax = SKEW_MS_MAX + Math.max(...[...this.#samples.keys()].map(delayMsOf));
     const problems: string[] = [];
     for (const [nodeId, sample] of this.#samples) {
       // A silent node's clock may have been corrected since its last sample. Log time never goes
       // back, so a stale sample that is ahead could push it into the future and freeze it there.
       if (!sample.isFresh) sample.offsetMs = Math.min(sample.offsetMs, medianMs);
-      const isSkewed = sample.isFresh && !agree(sample.offsetMs, medianMs);
+      const isSkewed = sample.isFresh && Math.abs(sample.offsetMs - medianMs) > skewMsMax;
       sample.isFresh = false;
       sample.skewedChecks = isSkewed && leads() ? sample.skewedChecks + 1 : 0;
       // A delayed message makes a correct clock look slow, so one check alone would raise false

@@ -61,7 +61,9 @@ export class ProposalRequest {
   /** The encoded command. Must not be modified. */
   readonly command: Uint8Array;
   /** Deadline on the monotonic clock, in milliseconds. */
-  readonly deadline: number;
+  deadline: number;
+  /** Time up to which a full link postpones the deadline, because the caller would only retry. */
+  deadlineMax = 0;
   /** Encoded client session operation, if any. See `encodeSessionEntry`. */
   readonly session: Uint8Array | undefined;
   /** Callbacks through which the driver reports the outcome. */

@@ -7,6 +7,7 @@
 import type { LogStorage, PeerId } from "../../raft/mod.ts";
 import type { Versions } from "../../base/members.ts";
 import type { RaftStorage } from "../../storage/contract.ts";
+import type { LinkStatus } from "../../transport/contract.ts";
 import type { Peer } from "./observer.ts";
 import type { NodeOptions } from "./options.ts";
 
@@ -86,6 +87,11 @@ export interface PeerOptions
    * @default () => 0
    */
   readonly nodeOf?: (peerId: PeerId) => number;
+  /**
+   * Returns the state of the link to a peer's node, if the transport measures it.
+   * @default () => undefined
+   */
+  readonly linkTo?: (peerId: PeerId) => LinkStatus | undefined;
   /**
    * Enables quiescence. The driver must then send `leader-lost` and `unquiesce` events; see
    * `docs/contributing/regions.md`.

@@ -6,6 +6,7 @@
 
 import type { PeerId, ReplicationStatus, Role } from "../../raft/mod.ts";
 import type { Finding, Rebuild } from "../../base/members.ts";
+import type { LinkStatus } from "../../transport/contract.ts";
 
 /**
  * Client session counters.
@@ -242,6 +243,8 @@ export interface NodeStatus extends PeerStatus, Omit<SessionStatus, "counters"> 
   readonly rebuilds: readonly Rebuild[];
   /** The members that hold back an upgrade. Empty unless some member supports a higher version. */
   readonly upgradeBlockers: readonly UpgradeBlocker[];
+  /** The links to the other nodes, as far as the transport measures them. */
+  readonly links: readonly (LinkStatus & { readonly nodeId: number })[];
   /** Snapshots being sent to other nodes. */
   readonly outgoingSnapshots: readonly OutgoingSnapshotStatus[];
   /** The snapshot being received, if any. */
@@ -267,6 +270,8 @@ export interface NodeSummary {
   readonly quiesced: number;
   /** Number of replicas that know no leader: their election is running or queued. */
   readonly leaderless: number;
+  /** See `NodeStatus.links`. */
+  readonly links: NodeStatus["links"];
   /** Stored replicas that failed to open, with the error, by region ID. They keep their data. */
   readonly failures: ReadonlyMap<number, Error>;
   /** The reason why bootstrap is waiting. Absent once it is complete. */

@@ -125,6 +125,7 @@ export async function hostRegion(
     wallMs,
     limits: options.limits,
     nodeOf: (peer) => directory.routeTo(regionId, peer),
+    linkTo: (peer) => deps.transport.linkStatus?.(directory.routeTo(regionId, peer)),
     liveness: deps.scheduler.liveness,
     describe: deps.names.describer(regionId),
     logger,

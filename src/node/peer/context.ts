@@ -47,7 +47,7 @@ export interface CallerQueue<Request = RejectedRequest["request"]> {
   reject(requests: readonly Request[], errorOf: ErrorOf, effects: PeerEffects): void;
 }
 
-type Identity = "id" | "epoch" | "storage" | "nodeOf";
+type Identity = "id" | "epoch" | "storage" | "nodeOf" | "linkTo";
 type Settings = "electionTick" | "heartbeatTick" | "wallMs" | "logger" | "describe";
 
 /** Shared dependencies. A component declares only the other components that it also needs. */

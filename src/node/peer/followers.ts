@@ -35,6 +35,12 @@ export class Follower {
   sentAt = -Infinity;
   heldAppend: Message | undefined;
   heldBytes = 0;
+  /** The `index` of the last append that was sent, or -1 if there has been a response since. */
+  unansweredIndex = -1;
+  /** The commit index of that append, or Infinity if it had entries. */
+  unansweredCommit = 0;
+  /** A value of `LinkStatus.deliveredBytes` by which that append has left the link. */
+  unansweredEnd = Infinity;
 }
 
 /** The followers by peer ID. Empty unless this replica leads. */

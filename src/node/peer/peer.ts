@@ -158,6 +158,7 @@ export class Peer {
     const { heartbeatTick = CONFIG_OPTIONS.heartbeatTick.default } = options;
     const { logger = SILENT_LOGGER, nodeOf = () => 0, wallMs = () => 0 } = options;
     const { isWatched = () => false, isSnapshotFailing = () => false } = options;
+    const { linkTo = () => undefined } = options;
     this.id = id;
     this.nodeId = options.nodeId;
     this.regionId = options.regionId;
@@ -184,7 +185,7 @@ export class Peer {
     const core = this.#core = createCore({ ...options, lastApplied }, limits, metadata);
     const settings = { id, epoch, electionTick, heartbeatTick, limits, nodeOf, wallMs, logger };
     const parts = { core, state, storage, appends, followers: this.#followers };
-    const context = { peer: this, counters, describe, ...parts, ...settings };
+    const context = { peer: this, counters, describe, linkTo, ...parts, ...settings };
     this.#context = context;
     this.#logProblem();
     const history = new CommittedHistory(context);
@@ -717,6 +718,7 @@ export class Peer {
       case "configuration-saved":
         return this.#applies.configurationSaved();
       case "unreachable":
+        if (event.peerId === this.leader) this.#proposals.suspectLoss();
         this.#followers.unreachable(event.peerId);
         return this.#core.reportUnreachable(event.peerId);
       case "snapshot-sent":
@@ -733,6 +735,7 @@ export class Peer {
   }
 
   #tick(now: number, effects: PeerEffects): void {
+    this.#proposals.checkLinks(now);
     const queues = [this.#proposals, this.#reads, this.#changes];
     if (this.hasCallers) {
       const errorOf: ErrorOf = (name, hasBegun) => new TimedOutError(name, hasBegun, this.#problem);

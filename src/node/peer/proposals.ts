@@ -7,6 +7,9 @@
  * was lost and is resubmitted. Until then its outcome is unknown and it is not retried, unless it
  * is known never to have been sent.
  *
+ * A proposal whose caller gives up still occupies a full link. New ones wait until it has been
+ * applied, or retries would grow the backlog until every proposal timed out.
+ *
  * @module
  */
 
@@ -25,6 +28,9 @@ import type { AppliedProposal, PeerEffects, ProposalRequest } from "../contract/
 import type { CheckedLimits } from "../contract/limits.ts";
 import type { CallerQueue, ErrorOf, PeerContext } from "./context.ts";
 
+/** Election timeouts for which an abandoned proposal holds others back. It may have been lost. */
+const ABANDONED_TIMEOUTS = 30;
+
 /** The pending proposals of a replica. */
 export class ProposalQueue implements CallerQueue<ProposalRequest> {
   readonly #deps: PeerContext;
@@ -38,6 +44,10 @@ export class ProposalQueue implements CallerQueue<ProposalRequest> {
   #pausedTerm = 0;
   /** Upper bound on the versions that waiting proposals require. */
   #requiresMax = 0;
+  /** Whether a link that proposals take was full at the last tick. */
+  #isLinkFull = false;
+  /** The latest submitted proposal whose caller gave up on a full link, until it is applied. */
+  #abandoned: { readonly sequence: number; readonly term: number; ticks: number } | undefined;
 
   constructor(deps: PeerContext) {
     this.#deps = deps;
@@ -97,6 +107,7 @@ export class ProposalQueue implements CallerQueue<ProposalRequest> {
    */
   submit(term: number): void {
     const { core, counters, wallMs } = this.#deps;
+    if (this.#abandoned?.term === term) return;
     while (this.#waiting.size > 0 && term !== this.#pausedTerm) {
       const batch = this.#nextBatch();
       const timeMs = wallMs();
@@ -144,9 +155,11 @@ export class ProposalQueue implements CallerQueue<ProposalRequest> {
 
   /** Returns the submitted local proposal with this ID, if it is still pending. */
   #findSubmitted(id: ProposalId | undefined): ProposalRequest | undefined {
-    if (id === undefined || id.origin !== this.#deps.id) return undefined;
-    if (id.epoch !== this.#deps.epoch) return undefined;
-    return this.#submitted.get(id.sequence);
+    return this.#isLocal(id) ? this.#submitted.get(id.sequence) : undefined;
+  }
+
+  #isLocal(id: ProposalId | undefined): id is ProposalId {
+    return id?.origin === this.#deps.id && id.epoch === this.#deps.epoch;
   }
 
   #contextOf({ command, session, sequence }: ProposalRequest, term: number, timeMs: number) {
@@ -171,8 +184,11 @@ export class ProposalQueue implements CallerQueue<ProposalRequest> {
 
   /** Completes the local proposal that produced `entry`, if any. */
   settleApplied(entry: RaftLogEntry, result: unknown): AppliedProposal | undefined {
-    if (this.#submitted.size === 0) return undefined;
-    const proposal = this.#findSubmitted(decodeProposalId(entry.context));
+    if (this.#submitted.size === 0 && this.#abandoned === undefined) return undefined;
+    const id = decodeProposalId(entry.context);
+    if (!this.#isLocal(id)) return undefined;
+    if (id.sequence === this.#abandoned?.sequence) this.#abandoned = undefined;
+    const proposal = this.#submitted.get(id.sequence);
     if (proposal === undefined) return undefined;
     this.#submitted.delete(proposal.sequence);
     this.#bytes -= proposal.command.length;
@@ -196,6 +212,31 @@ export class ProposalQueue implements CallerQueue<ProposalRequest> {
    */
   disableRetries(): void {
     for (const proposal of this.#submitted.values()) proposal.term = Number.MAX_SAFE_INTEGER;
+    this.suspectLoss();
+  }
+
+  /** Stops attributing the delay of the submitted proposals to a full link. */
+  suspectLoss(): void {
+    this.#abandoned = undefined;
+    for (const proposal of this.#submitted.values()) proposal.deadlineMax = 0;
+  }
+
+  /** Applies the backpressure of a full link. Called on each tick, before deadlines are checked. */
+  checkLinks(now: number): void {
+    const { core, followers, linkTo, electionTick } = this.#deps;
+    this.#isLinkFull = false;
+    if (this.#submitted.size === 0 && this.#abandoned === undefined) return;
+    const { role, leader } = core.basicStatus().softState;
+    const peers = role === "leader" ? [...followers.keys()] : [leader];
+    this.#isLinkFull = peers.some((peerId) => linkTo(peerId)?.isFull);
+    const isOverdue = this.#abandoned &&
+      ++this.#abandoned.ticks > ABANDONED_TIMEOUTS * electionTick;
+    if (isOverdue || !this.#isLinkFull) this.#abandoned = undefined;
+    if (!this.#isLinkFull) return;
+    for (const proposal of this.#submitted.values()) {
+      // A session's retry would queue another copy behind this one, and time out in turn.
+      if (proposal.deadline <= now && now < proposal.deadlineMax) proposal.deadline = now + 1;
+    }
   }
 
   /** Resumes submission. */
@@ -212,6 +253,9 @@ export class ProposalQueue implements CallerQueue<ProposalRequest> {
       const isSubmitted = this.#submitted.delete(proposal.sequence);
       if (!isSubmitted && !this.#waiting.delete(proposal.sequence)) continue;
       this.#bytes -= proposal.command.length;
+      if (isSubmitted && this.#isLinkFull) {
+        this.#abandoned = { sequence: proposal.sequence, term: proposal.term, ticks: 0 };
+      }
       effects.rejected.push({ request: proposal, error: errorOf("proposal", isSubmitted) });
     }
   }

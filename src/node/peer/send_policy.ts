@@ -11,6 +11,9 @@
  *   flight, this saves about a fifth of the cluster's CPU time. If a faster follower stalls, commits
  *   are delayed by at most `PACE_MS`. The spare one then responds first, and the roles change.
  *
+ * The core repeats an unanswered append after every heartbeat response. Heartbeats overtake entries,
+ * so the copies would fill a slow link. They are dropped until the original has left it.
+ *
  * The policy only delays, merges and drops messages, so it cannot affect safety.
  *
  * @module
@@ -23,7 +26,7 @@ import {
   type Message,
   type PeerId,
 } from "../../raft/mod.ts";
-import { NO_WAITERS } from "../../transport/contract.ts";
+import { type LinkStatus, NO_WAITERS } from "../../transport/contract.ts";
 import type { PeerEffects } from "../contract/events.ts";
 import type { PeerCounters } from "../contract/status.ts";
 import type { Follower, Followers } from "./followers.ts";
@@ -49,6 +52,8 @@ export interface SendPolicyDeps {
   readonly appendBytesMax: number;
   /** Returns the voters, including the leader. */
   readonly voters: () => readonly PeerId[];
+  /** See `PeerOptions.linkTo`. */
+  readonly linkTo?: (peerId: PeerId) => LinkStatus | undefined;
   /** Returns whether local requests or watchers are waiting for commits. */
   readonly hasWaiters: () => boolean;
 }
@@ -69,6 +74,9 @@ export class SendPolicy {
   received({ type, from, reject, index, context }: Message, term: number): void {
     if (term !== this.#term) [this.#term, this.#voters] = [term, this.#deps.voters()];
     const follower = this.#deps.followers.of(from);
+    if (type === "append-response" && (!reject || index === follower.unansweredIndex)) {
+      follower.unansweredIndex = -1;
+    }
     if (type === "append-response" && !reject) {
       follower.hasWaiters = context === undefined;
       follower.notifications = 0;
@@ -91,6 +99,7 @@ export class SendPolicy {
       if (message.type === "append-response" && !message.reject && !hasWaiters()) {
         messages.push(createMessage({ ...message, context: NO_WAITERS }));
       } else if (follower === undefined) messages.push(message);
+      else if (message.type === "append" && this.#isInFlight(follower, message)) continue;
       else if (message.term !== this.#term || !this.#hold(follower, message)) {
         release(follower, messages, now);
         messages.push(message);
@@ -108,6 +117,23 @@ export class SendPolicy {
         effects.wakeAt = Math.min(effects.wakeAt, dueAt);
       } else release(follower, messages, now);
     }
+  }
+
+  /** Returns whether an append repeats one that is still on the link. Otherwise records it. */
+  #isInFlight(follower: Follower, { to, index, entries, commit }: Message): boolean {
+    const news = entries.length > 0 ? Infinity : commit;
+    const isRepeat = index === follower.unansweredIndex && news <= follower.unansweredCommit;
+    const link = isRepeat ? this.#deps.linkTo?.(to) : undefined;
+    if (link !== undefined) {
+      // Other regions may keep the queue from ever emptying, so wait only for what it holds now.
+      const end = link.deliveredBytes + link.queuedBytes;
+      follower.unansweredEnd = Math.min(follower.unansweredEnd, end);
+      if (link.deliveredBytes < follower.unansweredEnd) return true;
+    }
+    follower.unansweredIndex = index;
+    follower.unansweredCommit = news;
+    follower.unansweredEnd = Infinity;
+    return false;
   }
 
   /** Returns whether a quorum, counting the leader, has acknowledged an index. */

@@ -86,11 +86,16 @@ export class Calls {
     return regions.get(regionId ?? checked.regions[0]?.regionId)?.isApplying ?? false;
   }
 
-  /** Proposes a command or a client session operation. */
+  /**
+   * Proposes a command or a client session operation.
+   *
+   * @param deadlineMax See `ProposalRequest.deadlineMax`.
+   */
   propose<Result>(
     command: unknown,
     options: ProposalOptions,
     operation?: SessionOperation,
+    deadlineMax = 0,
   ): Promise<ProposalResult<Result>> {
     return this.#run("proposal", options, (region, deadline) => {
       if (operation !== undefined && region.sessions === undefined) {
@@ -111,6 +116,7 @@ export class Calls {
           const untypedCaller = caller as WaitingCaller<ProposalResult>;
           const proposal = new ProposalRequest(bytes, deadline, session, untypedCaller);
           proposal.requires = requires;
+          proposal.deadlineMax = deadlineMax;
           proposal.startedAt = this.now();
           inbox.propose(proposal);
           return proposal;

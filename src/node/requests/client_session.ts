@@ -155,7 +155,7 @@ export class ClientSession<Command = Uint8Array, Result = unknown> {
       const operation = { command: { session: this.#key, sequence, acknowledged } };
       try {
         const options = { regionId, signal, timeoutMs, requires };
-        return await node.propose<Outcome>(command, options, operation);
+        return await node.propose<Outcome>(command, options, operation, deadline);
       } catch (error) {
         this.#detectExpiry(error);
         if (!(error instanceof RequestError)) throw error;

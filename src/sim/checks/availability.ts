@@ -6,6 +6,7 @@
  */
 
 import type { Node, RequestOptions } from "../../node/mod.ts";
+import { cutLinks, type Direction } from "../cluster/network.ts";
 import type { Replica } from "../cluster/replica.ts";
 import { hasNoEntries } from "../faults/targeted/context.ts";
 import type { Environment } from "../world/environment.ts";
@@ -127,6 +128,31 @@ const MEMBER_DRILLS: Drills = {
     if (followers.every(({ peer }) => peer!.term === term)) drill.fail("no election begins");
     await drill.newLeader();
   },
+  async "one entry takes many election timeouts to cross the leader's links"(drill) {
+    const { cluster, leader, follower, followers, term, electionTick, random } = drill;
+    const through = random.pick([leader, follower]);
+    limitLeader(drill, "both", 1);
+    const isCommitted = drill.write(through);
+    await drill.ticks(electionTick);
+    // The confirmation needs no entry, although the state machine may.
+    const read = drill.call(through, (node, it) => node.read({ ...it, waitForApply: false }));
+    await drill.ticks(electionTick);
+    if (!read.isSettled) drill.fail("a read waits behind it");
+    await drill.ticks(4 * electionTick);
+    if (
+      [leader, ...followers].some(({ peer }) => peer!.leader !== leader.peerId || peer!.term > term)
+    ) {
+      drill.fail("the term ends");
+    }
+    limitLeader(drill, "both", Infinity);
+    await drill.until("it is not committed", isCommitted);
+    cluster.world.coverage.add("leaders kept on a busy link");
+  },
+  async "the leader's heartbeats arrive, but its entries vanish"(drill) {
+    limitLeader(drill, "out", 0);
+    await drill.until("a write is not committed", drill.write(drill.follower));
+    drill.cluster.world.coverage.add("leaders deposed by a black hole");
+  },
   async "a firewall rejects a minority, and a proxy resets the other connections"(drill) {
     const { cluster, leader, followers, region: { oracle }, term } = drill;
     // The reset may drop a heartbeat, so the next one must arrive within the election timeout.
@@ -247,6 +273,11 @@ const MEMBER_DRILLS: Drills = {
     await drill.succeeds("promote", outcome);
   },
 };
+
+function limitLeader(drill: Drill, direction: Direction, bytesPerTick: number): void {
+  const others = drill.followers.map(({ nodeId }) => nodeId);
+  drill.cluster.network.limit(cutLinks([drill.leader.nodeId], others, direction), bytesPerTick);
+}
 
 async function leaderOf(drill: Drill): Promise<Replica> {
   const find = () => membersOf(drill.region).find(({ peer }) => peer?.state === "leader");

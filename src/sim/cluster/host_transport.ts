@@ -14,7 +14,7 @@ import type {
   Transport,
   TransportHandler,
 } from "../../transport/contract.ts";
-import { NoResponseError } from "../../transport/contract.ts";
+import { laneOf, type LinkStatus, NoResponseError } from "../../transport/contract.ts";
 import { NO_PROCESS, Processes, SECOND_PROCESS } from "../../transport/processes.ts";
 import { collect } from "./machines.ts";
 import type { Network, Stream } from "./network.ts";
@@ -39,6 +39,10 @@ export interface HostTransportOptions extends Sender {
   readonly enter: (action: () => void) => void;
   /** Called when the node learns its cluster identity. */
   readonly identified: (identity: string) => void;
+}
+
+function byLane(batch: readonly RegionMessage[]): Iterable<readonly RegionMessage[]> {
+  return batch.length === 1 ? [batch] : Map.groupBy(batch, laneOf).values();
 }
 
 /** `Transport` backed by the virtual network. */
@@ -104,6 +108,10 @@ export class HostTransport implements Transport {
     return this.#features.get(nodeId);
   }
 
+  linkStatus(nodeId: number): LinkStatus {
+    return this.#options.network.status(this.nodeId, nodeId);
+  }
+
   counters(): never {
     throw new Error("the simulated transport does not support counters");
   }
@@ -115,7 +123,9 @@ export class HostTransport implements Transport {
   send(to: number, batch: readonly RegionMessage[]): void {
     const { network, world } = this.#options;
     if (!this.#options.isRunning()) return;
-    for (const messages of world.environment.batched ? [batch] : batch.map((item) => [item])) {
+    for (
+      const messages of world.environment.batched ? byLane(batch) : batch.map((item) => [item])
+    ) {
       network.send({ sender: this.#sender, identity: this.identity, to, batch: messages });
     }
   }

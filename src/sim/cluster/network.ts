@@ -1,12 +1,15 @@
 /**
- * The virtual network. Each direction between two nodes is a separate link with its own delay, loss
- * and partitions. Snapshots use separate, slower streams that can be interrupted at any point.
+ * The virtual network. Each direction between two nodes is a separate link with its own delay,
+ * bandwidth, loss and partitions. Snapshots use separate, slower streams that can be interrupted at
+ * any point.
  *
  * @module
  */
 
 import type { Message } from "../../raft/mod.ts";
 import type { TransportHandler } from "../../transport/contract.ts";
+import { type Lane, laneOf, type LinkStatus } from "../../transport/lanes.ts";
+import { BulkLane } from "./bulk_lane.ts";
 import type { RandomStream } from "../world/random.ts";
 import type { Packet } from "./packet.ts";
 import type { World } from "../world/world.ts";
@@ -25,7 +28,8 @@ interface Link {
   lossPerMille: number;
   /** Connection generation. Packets sent on an earlier connection are dropped. */
   connection: number;
-  lastArrival: number;
+  readonly lastArrival: Record<Lane, number>;
+  readonly bulk: BulkLane;
   /** If set, only messages that satisfy this predicate are delivered. */
   allows: ((message: Message) => boolean) | undefined;
   /** If set, arriving packets are buffered here until released. */
@@ -72,6 +76,7 @@ export class Network {
     this.#endpoint = endpoint;
   }
 
+  /** Sends a packet, whose messages must all belong to one lane. */
   send(sent: Packet): void {
     const { sender: { nodeId: from }, to } = sent;
     const link = this.link(from, to);
@@ -87,6 +92,9 @@ export class Network {
     if (this.#isLost(link)) {
       if (!this.#random.hits(100)) return;
       return this.#notifyLater(0, from, (handler) => handler.unreachable(to));
+    }
+    if (link.bulk.isLimited && laneOf(packet.batch[0]) === "bulk") {
+      return link.bulk.push(packet, () => this.#transmit(packet, link));
     }
     this.#transmit(packet, link);
     if (!this.#healed && this.#random.hits(this.#world.environment.duplicatePerMille)) {
@@ -114,13 +122,34 @@ export class Network {
         delayFactor: 1,
         lossPerMille: 0,
         connection: 0,
-        lastArrival: 0,
+        lastArrival: { control: 0, bulk: 0 },
+        bulk: new BulkLane(this.#world),
         allows: undefined,
         held: undefined,
       };
       this.#links.set(key, link);
     }
     return link;
+  }
+
+  /** Returns what the sender's transport measures of a link. */
+  status(from: number, to: number): LinkStatus {
+    const { cuts, bulk: { queuedBytes, deliveredBytes, disconnects } } = this.link(from, to);
+    const isFull = queuedBytes > 0 || this.link(to, from).bulk.queuedBytes > 0;
+    const isConnected = cuts === 0;
+    return {
+      isConnected,
+      isFull,
+      roundTripMs: undefined,
+      queuedBytes,
+      deliveredBytes,
+      disconnects,
+    };
+  }
+
+  /** Sets the bandwidth of links. */
+  limit(links: Links, bytesPerTick: number): void {
+    for (const [from, to] of links) this.link(from, to).bulk.bytesPerTick = bytesPerTick;
   }
 
   /** Blocks links. Returns a function that heals them. */
@@ -136,6 +165,7 @@ export class Network {
     this.#world.coverage.add("links reset");
     for (const [from, to] of [[a, b], [b, a]]) {
       this.link(from, to).connection++;
+      this.link(from, to).bulk.reset();
       this.#endpoint(from)?.deliver((handler) => handler.unreachable(to));
     }
     for (const stream of [...this.#streams]) {
@@ -200,6 +230,7 @@ export class Network {
     for (const link of this.#links.values()) {
       link.cuts = 0;
       link.delayFactor = 1;
+      link.bulk.bytesPerTick = Infinity;
       link.lossPerMille = 0;
       link.allows = undefined;
     }
@@ -212,7 +243,7 @@ export class Network {
   #transmit(packet: Packet, link: Link): void {
     const world = this.#world;
     const { connection } = link;
-    const arrival = this.#arrival(link);
+    const arrival = this.#arrival(link, laneOf(packet.batch[0]));
     world.schedule(arrival - world.now, () => {
       if (link.connection !== connection) return;
       if (link.cuts > 0 && this.#random.hits(700)) {
@@ -232,14 +263,13 @@ export class Network {
     return batch.length === 0 ? undefined : { ...packet, batch };
   }
 
-  #arrival(link: Link): number {
+  #arrival(link: Link, lane: Lane = "control"): number {
     const { environment, now } = this.#world;
     const { delayMinUs, delayMaxUs, inOrder } = environment;
     let delay = this.#random.between(delayMinUs, delayMaxUs) * link.delayFactor;
     if (!inOrder && !this.#healed && this.#random.hits(20)) delay *= 10;
     if (!inOrder) return now + delay;
-    link.lastArrival = Math.max(link.lastArrival, now + delay);
-    return link.lastArrival;
+    return link.lastArrival[lane] = Math.max(link.lastArrival[lane], now + delay);
   }
 
   #isLost(link: Link): boolean {

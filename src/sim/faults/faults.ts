@@ -87,6 +87,12 @@ export class Faults {
       this.#flap(links, random.between(4, 12), random.between(5_000, 30_000));
     },
     "slow-link": (target) => this.#impair(target, "delayFactor", target.random.between(5, 40), 1),
+    "low-bandwidth": ({ host, others, random }) => {
+      const { network } = this.#cluster;
+      const links = cutLinks([host.id], others, random.pick(["out", "in", "both"] as const));
+      network.limit(links, random.hits(300) ? 0 : random.skewed(20, 2_000));
+      this.#later(2 * randomDuration(random), () => network.limit(links, Infinity));
+    },
     "loss-burst": (target) =>
       this.#impair(target, "lossPerMille", target.random.between(100, 600), 0),
     "replay": ({ random }) => this.#cluster.network.replay(random.between(1, 20)),

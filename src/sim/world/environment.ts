@@ -15,6 +15,7 @@ export const FAULT_WEIGHTS = {
   "asymmetric-partition": 5,
   "flapping-link": 3,
   "slow-link": 4,
+  "low-bandwidth": 4,
   "loss-burst": 4,
   "replay": 6,
   "reset": 4,

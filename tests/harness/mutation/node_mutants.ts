@@ -139,7 +139,7 @@ export const NODE_MUTANTS: readonly Mutant[] = [
     ],
     [
       "answers proposals of an earlier incarnation",
-      "if (id.epoch !== this.#deps.epoch) return undefined;",
+      " && id.epoch === this.#deps.epoch",
       "",
     ],
   ]),

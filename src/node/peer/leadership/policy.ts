@@ -10,6 +10,7 @@
  * | The leader or the quorum is silent | Campaign or step down | `tickCore` |
  * | The replica has no state | Campaign last, then transfer or step down | `tickCore` |
  * | The leader's disk stalls | Transfer to a faster voter | `checkDisk` |
+ * | The leader's entries reach no quorum | Step down, then campaign last | `tickCore` |
  * | A request, a rebuild, or the leader's removal | Transfer | `transferOnceCaughtUp` |
  * | The leader's node stops | Transfer to `successor` | `transferNow` |
  * | The replica has lost entries or its disk | Step down | `leaveTerm` |
@@ -33,6 +34,7 @@ import {
 import type { PeerEffects, PeerEvent } from "../../contract/events.ts";
 import type { PeerContext } from "../context.ts";
 import type { DiskWatchdog } from "../disk_watchdog.ts";
+import { LinkWatchdog } from "../link_watchdog.ts";
 import { Failover } from "./failover.ts";
 
 /** Election timeouts that members with state are given to elect a leader among themselves. */
@@ -40,6 +42,9 @@ const CAMPAIGN_DELAY_TIMEOUTS = 4;
 
 /** Election timeouts after which a leader without state resigns if it cannot catch a member up. */
 const RESIGN_TIMEOUTS = 5;
+
+/** Election timeouts for which a leader whose entries vanished leaves the election to the others. */
+const ABSTAIN_TIMEOUTS = 6;
 
 /** Ticks that a transfer waits for a target that appears to be down. */
 const SILENT_TICKS = 2;
@@ -78,6 +83,9 @@ interface PolicyDeps extends PeerContext {
 export class LeadershipPolicy {
   readonly #deps: PolicyDeps;
   readonly #failover: Failover;
+  readonly #links: LinkWatchdog;
+  /** Ticks left until this replica campaigns again. Its log is the longest, so it would win. */
+  #abstainTicks = 0;
   #isHandingOver = false;
 
   // The remaining fields apply while the replica has no state.
@@ -93,6 +101,7 @@ export class LeadershipPolicy {
 
   constructor(deps: PolicyDeps) {
     this.#deps = deps;
+    this.#links = new LinkWatchdog(deps);
     this.#failover = new Failover(deps);
   }
 
@@ -120,7 +129,7 @@ export class LeadershipPolicy {
         // leader. It depends on the region ID, or one node would lead all regions.
         return voters[peer.regionId % voters.length] === id;
       case "election-slot":
-        return voters.includes(id);
+        return voters.includes(id) && this.#abstainTicks === 0;
       case "split-vote":
         return occasion.rivals[0] === id;
       case "requested":
@@ -253,6 +262,15 @@ export class LeadershipPolicy {
   /** Advances the core's election, heartbeat and quorum timers. */
   tickCore(): void {
     const { core, peer, state } = this.#deps;
+    if (this.#links.tick()) {
+      core.stepDown();
+      this.#abstainTicks = ABSTAIN_TIMEOUTS * this.#deps.electionTick;
+    }
+    if (this.#abstainTicks > 0 && core.basicStatus().softState.leader === NO_PEER) {
+      this.#abstainTicks--;
+      return;
+    }
+    this.#abstainTicks = 0;
     // This follower replaced the only voter, which had no one to hand over to.
     if (peer.state === "follower" && peer.hasLeft(peer.leader) && this.#isSoleVoter) {
       core.campaign();
