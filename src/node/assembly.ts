@@ -242,6 +242,8 @@ export function statusOf(components: NodeComponents, region: Region): NodeStatus
     counters: { ...peer.counters, ...sessions.counters },
     name: nameOf(peer.peerId),
     leaderName: nameOf(peer.leaderPeerId),
+    preferredLeader: peer.preferredLeader &&
+      { ...peer.preferredLeader, name: nameOf(peer.preferredLeader.peerId) },
     problem,
     divergences: components.divergence.findings(region),
     rebuilds,

@@ -32,6 +32,7 @@ import type { StatusExchange } from "./membership/status_exchange.ts";
 import type { UnknownPeers } from "./membership/unknown_peers.ts";
 import type { Region } from "./region/region.ts";
 import type { SnapshotReceiver } from "./snapshots/receiver.ts";
+import { PROBE_FEATURE } from "./peer/leadership/probe.ts";
 import { QUIESCENCE_FEATURE } from "./scheduling/liveness.ts";
 import type { Scheduler } from "./scheduling/scheduler.ts";
 import type { NodeContext } from "./context/node_context.ts";
@@ -86,7 +87,7 @@ export class Router implements TransportHandler {
 
   constructor(deps: RouterDeps) {
     this.#deps = deps;
-    this.features = deps.scheduler.liveness ? [QUIESCENCE_FEATURE] : [];
+    this.features = deps.scheduler.liveness ? [PROBE_FEATURE, QUIESCENCE_FEATURE] : [PROBE_FEATURE];
   }
 
   /** Delivers a batch of messages to the inboxes of their regions. */

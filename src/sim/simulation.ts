@@ -12,6 +12,7 @@ import { runAvailabilityDrill } from "./checks/availability.ts";
 import { checkBareMajority } from "./checks/majority.ts";
 import { runDivergenceDrill } from "./checks/divergence.ts";
 import { checkHealing, checkLostMajority } from "./checks/healing.ts";
+import { runLeadershipDrill } from "./checks/leadership.ts";
 import { runLostStateDrill } from "./checks/lost_state.ts";
 import { converge } from "./checks/convergence.ts";
 import { checkQuiescence } from "./checks/quiescence.ts";
@@ -146,6 +147,11 @@ const DRILL_PER_MILLE = 700;
 const DIVERGENCE_PER_MILLE = 250;
 /** Per-mille probability that a lost-state drill replaces those two. It always does for one node. */
 const LOST_STATE_PER_MILLE = 200;
+/**
+ * Per-mille probability that nodes have leader priorities, which change at each start. A leadership
+ * drill then replaces the other drills, because they rely on a leader that stays.
+ */
+const PRIORITIES_PER_MILLE = 150;
 const WRITE_DRAWS_MAX = 10_000;
 
 /**
@@ -173,6 +179,9 @@ export async function simulate(options: SimulationOptions): Promise<SimulationRe
   const world = new World(environment, options.trace);
   const { machine = () => new KvMachine() } = options;
   const context: SimContext = { external: (work) => world.external(work) };
+  const leadership = new RandomStream(seed, STREAMS.leadership);
+  const hasPriorities = world.hasFaults && options.faults?.weights === undefined &&
+    options.nodes !== 1 && leadership.hits(PRIORITIES_PER_MILLE);
   const cluster = new Cluster({
     world,
     seed,
@@ -180,6 +189,7 @@ export async function simulate(options: SimulationOptions): Promise<SimulationRe
     regions: options.regions ?? SIMULATION_OPTIONS.regions.default,
     clients: options.clients ?? SIMULATION_OPTIONS.clients.default,
     autoJoin: options.autoJoin,
+    leaderPriorityOf: () => hasPriorities ? leadership.below(3) : 0,
     createMachine: () => machine(context),
     createWorkload,
   });
@@ -204,13 +214,16 @@ export async function simulate(options: SimulationOptions): Promise<SimulationRe
     if (hasFaults && (!cluster.isMultiRegion || random.hits(500))) {
       await checkBareMajority(cluster, command, new RandomStream(seed, STREAMS.majority));
     }
-    if (cluster.isMultiRegion) await checkQuiescence(drills);
+    if (cluster.isMultiRegion && !hasPriorities) await checkQuiescence(drills);
     await converge(cluster, command);
     const loss = new RandomStream(seed, STREAMS.lostState);
     const weights = options.faults?.weights;
     const allowsLoss = hasFaults && (weights === undefined || Boolean(weights["older-copy"]));
     const losesState = allowsLoss && (cluster.beganAlone || loss.hits(LOST_STATE_PER_MILLE));
-    if (losesState) {
+    if (hasPriorities) {
+      await runLeadershipDrill({ ...drills, random: leadership });
+      await converge(cluster, command);
+    } else if (losesState) {
       await runLostStateDrill({ ...drills, random: loss });
       await converge(cluster, command);
     } else if (hasFaults && options.autoJoin) {
@@ -221,7 +234,7 @@ export async function simulate(options: SimulationOptions): Promise<SimulationRe
       await converge(cluster, command);
     }
     const injection = new RandomStream(seed, STREAMS.divergence);
-    if (hasFaults && !losesState && injection.hits(DIVERGENCE_PER_MILLE)) {
+    if (hasFaults && !hasPriorities && !losesState && injection.hits(DIVERGENCE_PER_MILLE)) {
       await runDivergenceDrill({ ...drills, random: injection });
       await converge(cluster, command);
     }

@@ -84,9 +84,15 @@ export interface TestClusterOptions<Machine> extends
     | "storage"
     | "transport"
     | "machine"
+    | "leaderPriority"
   > {
   /** Creates a member's state machine. Called at every start. */
   readonly machine: (member: MemberContext) => Machine;
+  /**
+   * Returns a member's leader priority. Called at every start. A number applies to all members.
+   * @default 0
+   */
+  readonly leaderPriority?: number | ((member: MemberContext) => number) | undefined;
   /**
    * Number of initial members.
    * @default 3
@@ -125,6 +131,7 @@ const CLUSTER_OPTIONS = {
   tickMs: { default: 20, min: 1 },
   size: { default: 3, min: 1 },
   timeoutMs: { default: 30_000 },
+  leaderPriority: true,
   allowDivergence: true,
   onStart: true,
 } satisfies OptionTable<TestClusterOptions<unknown>>;
@@ -442,7 +449,7 @@ export class TestCluster<Machine extends TestMachine> implements AsyncDisposable
 
   async #open(id: number): Promise<TestMember<Machine>> {
     const options = this.#optionsOf(id);
-    const { machine: create, seed } = options;
+    const { machine: create, seed, leaderPriority } = options;
     // A joining member must contact a running member, and all initial members may have stopped.
     const seedIds = idsUpTo(Math.max(this.#size, id - 1));
     const data = join(this.#directory, String(id));
@@ -455,6 +462,9 @@ export class TestCluster<Machine extends TestMachine> implements AsyncDisposable
       machine,
       cluster: options.cluster ?? CLUSTER_OPTIONS.cluster.default,
       tickMs: options.tickMs ?? CLUSTER_OPTIONS.tickMs.default,
+      leaderPriority: typeof leaderPriority === "function"
+        ? leaderPriority({ id, data })
+        : leaderPriority,
       // Equal seeds would give equal election timeouts, and so repeated split votes.
       seed: seed === undefined ? undefined : seed + id,
       members: Object.fromEntries(seedIds.map((id) => [id, addressOf(id)])),

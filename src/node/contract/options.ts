@@ -287,6 +287,13 @@ export interface NodeOptions {
    */
   readonly heartbeatTick?: number;
   /**
+   * This member's claim to the leadership, from 0 to 1,000,000. A leader transfers leadership to a
+   * voter with a higher priority once that is healthy and caught up. Elections ignore it, and it may
+   * change at every start. See `docs/library/leadership.md`.
+   * @default 0
+   */
+  readonly leaderPriority?: number | undefined;
+  /**
    * Default timeout of proposals and reads, in milliseconds.
    * @default 5000
    */
@@ -349,6 +356,7 @@ export const SHARED_OPTIONS = {
   tickMs: { default: 100, min: 1 },
   electionTick: CONFIG_OPTIONS.electionTick,
   heartbeatTick: CONFIG_OPTIONS.heartbeatTick,
+  leaderPriority: { default: 0, min: 0, max: 1_000_000 },
   requestTimeoutMs: { default: 5_000, min: 1 },
   sessionClockMs: { default: 10_000, min: 1 },
   checkIntervalMs: { default: 3_600_000, min: 0 },

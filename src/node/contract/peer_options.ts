@@ -31,8 +31,12 @@ export interface NodeLiveness {
 }
 
 /** Options for a `Peer`. */
-export interface PeerOptions
-  extends Peer, Pick<NodeOptions, "electionTick" | "heartbeatTick" | "limits" | "logger"> {
+export interface PeerOptions extends
+  Peer,
+  Pick<
+    NodeOptions,
+    "tickMs" | "leaderPriority" | "electionTick" | "heartbeatTick" | "limits" | "logger"
+  > {
   /** Read access to the log and Raft state. Writes are returned as effects. */
   readonly storage: PeerStorage;
   /** Formats members in log lines and errors. By default, they appear by ID. */
@@ -77,6 +81,16 @@ export interface PeerOptions
    * @default () => false
    */
   readonly isSnapshotFailing?: () => boolean;
+  /**
+   * Returns whether the node has begun a planned stop.
+   * @default () => false
+   */
+  readonly isStopping?: () => boolean;
+  /**
+   * Returns whether another peer relays the probes of `leadership/probe.ts`.
+   * @default () => false
+   */
+  readonly relaysProbes?: (peerId: PeerId) => boolean;
   /**
    * Returns the time that this peer, as leader, records in entries, in Unix milliseconds.
    * @default () => 0

@@ -91,6 +91,29 @@ export interface UpgradeBlocker {
   readonly reason: "unresponsive" | "too-old" | "held";
 }
 
+/**
+ * A voter whose leader priority is higher than the leader's.
+ * @ignore
+ */
+export interface PreferredLeader {
+  /** ID of the replica within its region. */
+  readonly peerId: PeerId;
+  /** The member's name, if it has one. */
+  readonly name?: string | undefined;
+  /** Its `leaderPriority`. */
+  readonly priority: number;
+  /** Why it does not lead yet: the first reason that applies. See `docs/library/leadership.md`. */
+  readonly reason:
+    | "held"
+    | "unresponsive"
+    | "unhealthy"
+    | "slow-disk"
+    | "lagging"
+    | "partitioned"
+    | "busy"
+    | "probation";
+}
+
 /** The state of one replica at one moment. */
 export interface PeerStatus {
   /** ID of the replica's region. */
@@ -105,6 +128,10 @@ export interface PeerStatus {
   readonly leaderPeerId: PeerId;
   /** Node ID of the leader, or 0 if unknown. */
   readonly leaderNodeId: number;
+  /** This member's `leaderPriority`. */
+  readonly leaderPriority: number;
+  /** Set only on a leader that has heard from a voter with a higher priority: the highest one. */
+  readonly preferredLeader: PreferredLeader | undefined;
   /** The current term. */
   readonly term: number;
   /** The highest index known to be committed. */

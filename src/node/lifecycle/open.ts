@@ -28,6 +28,7 @@ import {
   recoverMemory,
   regionInitOf,
 } from "../region/recovery.ts";
+import { PROBE_FEATURE } from "../peer/leadership/probe.ts";
 import { Region } from "../region/region.ts";
 import { SessionMachine } from "../sessions/machine.ts";
 import { SnapshotFailures } from "../snapshots/failures.ts";
@@ -117,6 +118,12 @@ export async function hostRegion(
     random: (bound) => random.below(bound),
     electionTick: options.electionTick,
     heartbeatTick: options.heartbeatTick,
+    tickMs: checked.tickMs,
+    leaderPriority: options.leaderPriority,
+    isStopping: () => deps.accepted.isDraining,
+    relaysProbes: (peer) =>
+      deps.transport.featuresOf(directory.routeTo(regionId, peer))?.includes(PROBE_FEATURE) ??
+        false,
     servesSessions: sessions !== undefined,
     appliesAlone: (bytes, index) =>
       trace?.isSuspect(index) || (bytes.length > 0 && (machine.appliesAlone?.(bytes) ?? false)),

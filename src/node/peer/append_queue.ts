@@ -80,6 +80,11 @@ export class AppendQueue {
     return Math.floor(this.#slowestTicks);
   }
 
+  /** Counts ticks that a quiesced replica has skipped, or it would never forget a slow write. */
+  skipped(ticks: number): void {
+    for (; ticks > 0 && this.#slowestTicks >= 1; ticks--) this.#slowestTicks *= SLOWEST_DECAY;
+  }
+
   /** Counts a tick; returns what was deferred as a write when the disk is idle. */
   tick(): AppendWork | undefined {
     this.#ticks++;

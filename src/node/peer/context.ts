@@ -28,6 +28,11 @@ interface PeerView {
   readonly isSuperseded: boolean;
   readonly state: Role;
   readonly leader: PeerId;
+  readonly activeLeader: PeerId;
+  readonly term: number;
+  readonly commitIndex: number;
+  readonly lastApplied: number;
+  readonly isChangingMembers: boolean;
   readonly leaderlessTicks: number;
   readonly successor: PeerId;
   recordOf(peerId: PeerId): MemberRecord | undefined;

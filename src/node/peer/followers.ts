@@ -6,7 +6,8 @@
  * @module
  */
 
-import type { Message, PeerId } from "../../raft/mod.ts";
+import { type Message, NO_PEER, type PeerId } from "../../raft/mod.ts";
+import { Lag } from "./leadership/lag.ts";
 
 /** The leader's record of one follower. */
 export class Follower {
@@ -21,6 +22,19 @@ export class Follower {
   isSuspect = false;
   /** Its `AppendQueue.slowestTicks`, from its last heartbeat response. */
   writeTicks = 0;
+
+  // These fields belong to `leadership/preference.ts`. Times are monotonic milliseconds.
+
+  /** Its leader priority and its own view of its health, as of `reportedAt`. */
+  priority = 0;
+  isHealthy = false;
+  reportedAt = -Infinity;
+  /** When its current probation began. */
+  probationAt = -Infinity;
+  /** How far its log trails the commit index. */
+  readonly lag: Lag = new Lag();
+  /** A member that it did not reach in its last trial, or 0. */
+  unreached: PeerId = NO_PEER;
 
   // The remaining fields belong to `send_policy.ts`.
 
@@ -67,6 +81,17 @@ export class Followers extends Map<PeerId, Follower> {
       follower.contact = "responding";
       follower.isSuspect = false;
     } else if (type === "pre-vote") follower.isSuspect = true;
+  }
+
+  /** Records what `leadership/candidacy.ts` has added to a heartbeat response. */
+  reported({ from, priority, rejectHint: healthyMs }: Message, now: number): void {
+    const follower = this.of(from);
+    // This leader has not watched a follower before it learns its priority, so that time cannot count.
+    const healthySince = priority === follower.priority ? now - healthyMs : now;
+    follower.probationAt = Math.max(follower.probationAt, healthySince);
+    follower.priority = priority;
+    follower.isHealthy = healthyMs > 0;
+    follower.reportedAt = now;
   }
 
   /** Records that messages were lost. */

@@ -203,7 +203,8 @@ export class MemberChanges implements CallerQueue<MemberChangeRequest> {
   /** Asks the leadership policy for a transfer. */
   #transfer(queued: Queued, to: PeerId, status: Status, effects: PeerEffects): Outcome {
     if (queued.catchUp?.peerId !== to) this.#leadership.ping(to, effects);
-    const verdict = this.#leadership.transferOnceCaughtUp(catchUpOf(queued, to, status));
+    const cause = queued.request.change.kind === "transfer" ? "request" : "removal";
+    const verdict = this.#leadership.transferOnceCaughtUp(catchUpOf(queued, to, status), cause);
     if (verdict === "started") queued.hasTransferred = true;
     return typeof verdict === "string"
       ? "wait"

@@ -31,6 +31,8 @@ import {
   type Versions,
 } from "../../base/members.ts";
 import { LeadershipPolicy, type Occasion } from "./leadership/policy.ts";
+import { isProbe } from "./leadership/probe.ts";
+import { SHARED_OPTIONS } from "../contract/options.ts";
 import { Followers } from "./followers.ts";
 import { SendPolicy } from "./send_policy.ts";
 import { AppendQueue } from "./append_queue.ts";
@@ -116,6 +118,10 @@ export class Peer {
   readonly #snapshotRequests: SnapshotRequests;
   readonly #changes: MemberChanges;
   readonly #leadership: LeadershipPolicy;
+  readonly #leaderPriority: number;
+  readonly #tickMs: number;
+  /** Monotonic time of the last tick. */
+  #tickedAt = Infinity;
   readonly #quiescence: Quiescence | undefined;
   /**
    * The core's status after the last batch. Updated in place: with thousands of idle peers, V8 would
@@ -159,6 +165,11 @@ export class Peer {
     const { logger = SILENT_LOGGER, nodeOf = () => 0, wallMs = () => 0 } = options;
     const { isWatched = () => false, isSnapshotFailing = () => false } = options;
     const { linkTo = () => undefined } = options;
+    const { isStopping = () => false, relaysProbes = () => false } = options;
+    const { tickMs = SHARED_OPTIONS.tickMs.default } = options;
+    const { leaderPriority = SHARED_OPTIONS.leaderPriority.default } = options;
+    this.#leaderPriority = leaderPriority;
+    this.#tickMs = tickMs;
     this.id = id;
     this.nodeId = options.nodeId;
     this.regionId = options.regionId;
@@ -191,7 +202,15 @@ export class Peer {
     const history = new CommittedHistory(context);
     const disk = this.#disk = new DiskWatchdog(context);
     const reads = this.#reads = new ReadQueue(context, history);
-    const leadership = this.#leadership = new LeadershipPolicy({ ...context, disk });
+    const leadership = this.#leadership = new LeadershipPolicy({
+      ...context,
+      leaderPriority,
+      tickMs,
+      isStopping,
+      isSnapshotFailing,
+      relaysProbes,
+      disk,
+    });
     this.#changes = new MemberChanges(context, leadership);
     const guard = this.#guard = new LostStateGuard({
       ...context,
@@ -308,6 +327,22 @@ export class Peer {
     return this.#proposals.count > 0 || this.#reads.count > 0 || this.#changes.isPending;
   }
 
+  /**
+   * Whether a membership change or a requested transfer is pending on this replica.
+   * @internal
+   */
+  get isChangingMembers(): boolean {
+    return this.#changes.isPending;
+  }
+
+  /**
+   * Monotonic time at which a quiesced replica needs a tick, or `Infinity`.
+   * @internal
+   */
+  get nextTickAt(): number {
+    return this.#leadership.dueAt;
+  }
+
   /** Whether the commit index is durable and applied, and no write is in flight. */
   get isSettled(): boolean {
     return this.#context.appends.isIdle && this.lastApplied === this.commitIndex;
@@ -373,6 +408,7 @@ export class Peer {
     effects.apply = this.#applies.next((change) => this.#core.applyConfChange(change));
     this.#reads.settleApplied(this.lastApplied, effects);
     this.#sendPolicy.pace(effects, now);
+    this.#leadership.send(effects, now);
     this.#guard.send(effects);
     this.#context.counters.messagesSent += effects.messages.length + effects.snapshots.length;
     effects.leaderState = this.#leaderStateChange();
@@ -600,6 +636,8 @@ export class Peer {
       role: softState.role,
       leaderPeerId: softState.leader,
       leaderNodeId: softState.leader === NO_PEER ? 0 : this.#context.nodeOf(softState.leader),
+      leaderPriority: this.#leaderPriority,
+      preferredLeader: this.#leadership.preferredLeader,
       term: hardState.currentTerm,
       commitIndex: hardState.commitIndex,
       firstIndex,
@@ -685,14 +723,19 @@ export class Peer {
       case "messages":
         for (const message of event.messages) {
           if (this.isSuperseded) return;
+          if (isProbe(message)) {
+            this.#leadership.receiveProbe(message, effects);
+            continue;
+          }
           if (this.#quiescence?.admits(message) === false) continue;
-          if (!this.#leadership.admits(message)) continue;
+          if (!this.#leadership.admits(message, now)) continue;
           if (isFromLeader(message) && message.term >= this.term) this.#heardLeader(message.from);
           else if (message.from === this.#lastLeader) this.#lastLeader = NO_PEER;
           if (this.#snapshotRequests.admits(message)) this.#input.receive(message, effects);
           this.#quiescence?.received(message);
           if (this.state !== "leader" || message.from === this.id) continue;
           this.#followers.received(message);
+          if (message.type === "heartbeat-response") this.#followers.reported(message, now);
           this.#changes.received(message);
           this.#sendPolicy.received(message, this.term);
         }
@@ -743,13 +786,19 @@ export class Peer {
     }
     for (const queue of queues) queue.tick(effects);
     this.#guard.updateMarks();
+    if (this.#quiescence !== undefined) {
+      this.#context.appends.skipped(Math.floor((now - this.#tickedAt) / this.#tickMs) - 1);
+      this.#tickedAt = now;
+    }
     const write = this.#context.appends.tick();
     if (write !== undefined) effects.appends.push(write);
     this.#leadership.checkDisk();
+    if (this.#quiescence !== undefined && this.nextTickAt <= now) this.#quiescence.wake();
     if (!this.isQuiesced) {
       this.#leaderlessTicks++;
       this.#followers.tick(this.id, this.progress);
     }
+    this.#leadership.followPriorities(now, effects);
     if (!this.#disk.isStalled) this.#quiescence?.tick(effects.messages);
     if (!this.#leadership.admitsTick() || this.isQuiesced || this.isSuperseded) return;
     this.#snapshotRequests.tick();

@@ -184,10 +184,11 @@ export class Region implements ReceivingRegion, SendingRegion {
       !this.retention?.needsTicks;
   }
 
-  /** Monotonic time at which an idle region needs a tick for its session clock, or `Infinity`. */
+  /** Monotonic time at which an idle region needs a tick, or `Infinity`. */
   get nextTickAt(): number {
     const { state, term } = this.peer;
-    return this.sessions?.nextTickAt(state === "leader" ? term : 0) ?? Infinity;
+    const sessionsAt = this.sessions?.nextTickAt(state === "leader" ? term : 0) ?? Infinity;
+    return Math.min(sessionsAt, this.peer.nextTickAt);
   }
 
   /** Starts an election if the leadership policy wants one on this occasion. */

@@ -59,7 +59,7 @@ const codec = /* @__PURE__ */ bundle(() => ({
   "flaredb.raft.v1.Reply": {"fields":{"welcome":{"id":1,"type":".flaredb.raft.v1.Welcome"},"receivedBytes":{"id":2,"type":"uint64","options":{"protoName":"received_bytes"}},"probe":{"id":3,"type":"bool"},"stopping":{"id":4,"type":"bool"}}},
   "flaredb.raft.v1.Hello": {"fields":{"protocolVersion":{"id":1,"type":"uint32","options":{"protoName":"protocol_version"}},"clusterId":{"id":2,"type":"string","options":{"protoName":"cluster_id"}},"fromNode":{"id":3,"type":"uint64","options":{"protoName":"from_node"}},"toNode":{"id":4,"type":"uint64","options":{"protoName":"to_node"}},"features":{"id":5,"type":"string","rule":"repeated"},"identity":{"id":6,"type":"string"},"process":{"id":7,"type":"string"},"protocolVersionMax":{"id":8,"type":"uint32","options":{"protoName":"protocol_version_max"}}},"oneofs":{"_protocolVersionMax":{"oneof":["protocolVersionMax"]}}},
   "flaredb.raft.v1.Welcome": {"fields":{"protocolVersion":{"id":1,"type":"uint32","options":{"protoName":"protocol_version"}},"node":{"id":2,"type":"uint64"},"features":{"id":3,"type":"string","rule":"repeated"},"messageBytesMax":{"id":4,"type":"uint64","options":{"protoName":"message_bytes_max"}},"windowBytes":{"id":5,"type":"uint64","options":{"protoName":"window_bytes"}},"process":{"id":6,"type":"string"}}},
-  "flaredb.raft.v1.RegionMessage": {"fields":{"regionId":{"id":1,"type":"uint64","options":{"protoName":"region_id"}},"message":{"id":2,"type":".eraftpb.Message","options":{"lazy":true}},"noWaiters":{"id":3,"type":"bool","options":{"protoName":"no_waiters"}},"wallMs":{"id":7,"type":"double","options":{"protoName":"wall_ms"}},"writeTicks":{"id":8,"type":"uint64","options":{"protoName":"write_ticks"}},"witness":{"id":9,"type":"bytes"},"wakeUp":{"id":4,"type":"bool","options":{"protoName":"wake_up"}},"quiesceIncarnation":{"id":5,"type":"uint64","options":{"protoName":"quiesce_incarnation"}},"nodeHeartbeat":{"id":6,"type":".flaredb.raft.v1.NodeHeartbeat","options":{"protoName":"node_heartbeat"}}}},
+  "flaredb.raft.v1.RegionMessage": {"fields":{"regionId":{"id":1,"type":"uint64","options":{"protoName":"region_id"}},"message":{"id":2,"type":".eraftpb.Message","options":{"lazy":true}},"noWaiters":{"id":3,"type":"bool","options":{"protoName":"no_waiters"}},"wallMs":{"id":7,"type":"double","options":{"protoName":"wall_ms"}},"writeTicks":{"id":8,"type":"uint64","options":{"protoName":"write_ticks"}},"witness":{"id":9,"type":"bytes"},"isRequested":{"id":12,"type":"bool","options":{"protoName":"is_requested"}},"leaderPriority":{"id":16,"type":"int64","options":{"protoName":"leader_priority"}},"healthyMs":{"id":13,"type":"uint64","options":{"protoName":"healthy_ms"}},"probeHop":{"id":14,"type":"uint64","options":{"protoName":"probe_hop"}},"probeMember":{"id":15,"type":"uint64","options":{"protoName":"probe_member"}},"wakeUp":{"id":4,"type":"bool","options":{"protoName":"wake_up"}},"quiesceIncarnation":{"id":5,"type":"uint64","options":{"protoName":"quiesce_incarnation"}},"nodeHeartbeat":{"id":6,"type":".flaredb.raft.v1.NodeHeartbeat","options":{"protoName":"node_heartbeat"}}}},
   "flaredb.raft.v1.NodeHeartbeat": {"fields":{"incarnation":{"id":1,"type":"uint64"},"outages":{"id":2,"type":"uint64"}}},
   "flaredb.raft.v1.SnapshotFrame": {"fields":{"hello":{"id":1,"type":".flaredb.raft.v1.Hello"},"begin":{"id":2,"type":".flaredb.raft.v1.SnapshotBegin"},"chunk":{"id":3,"type":".flaredb.raft.v1.SnapshotChunk"},"end":{"id":4,"type":".flaredb.raft.v1.SnapshotEnd"},"abort":{"id":5,"type":"string"}},"oneofs":{"_abort":{"oneof":["abort"]}}},
   "flaredb.raft.v1.SnapshotBegin": {"fields":{"transferId":{"id":1,"type":"bytes","options":{"protoName":"transfer_id"}},"regionId":{"id":2,"type":"uint64","options":{"protoName":"region_id"}},"message":{"id":3,"type":".eraftpb.Message"}}},
@@ -763,7 +763,7 @@ export interface Hello {
   readonly fromNode: number;
   /** Node ID of the intended receiver. */
   readonly toNode: number;
-  /** Optional features that the dialer supports: at most 64 names of at most 128 bytes each. Unknown names are ignored. `quiescence`: the node sends node heartbeats, and lets idle regions stop theirs. */
+  /** Optional features that the dialer supports: at most 64 names of at most 128 bytes each. Unknown names are ignored. `quiescence`: the node sends node heartbeats, and lets idle regions stop theirs. `leader-probe`: the node relays probes (`RegionMessage.probe_hop`). */
   readonly features: readonly string[];
   /** Cluster identity assigned at bootstrap: 32 hexadecimal digits. Distinguishes clusters with the same name. Empty until the node has bootstrapped or joined; such a node may only call Ask. */
   readonly identity: string;
@@ -803,6 +803,16 @@ export interface RegionMessage {
   readonly writeTicks: number;
   /** An encoded Witness (peer.proto). Optional. */
   readonly witness: Uint8Array;
+  /** With a MsgTimeoutNow: an operator has chosen the receiver, which suspends leader priorities. */
+  readonly isRequested: boolean;
+  /** With a MsgHeartbeatResponse: the sender's leader priority and, unless that is 0, the milliseconds for which it has been fit to lead. */
+  readonly leaderPriority: number;
+  /** `flaredb.raft.v1.RegionMessage.healthy_ms`. */
+  readonly healthyMs: number;
+  /** With a MsgHeartbeatResponse, which must not reach the Raft core: a probe of the link between a preferred voter and the peer `probe_member`. Hops 1 to 4 go from the leader to that voter, to the member, and back the same way. Sent only to a node with the feature `leader-probe`. */
+  readonly probeHop: number;
+  /** `flaredb.raft.v1.RegionMessage.probe_member`. */
+  readonly probeMember: number;
   /** With a MsgHeartbeatResponse: wakes a quiesced replica. The message must not reach the Raft core. */
   readonly wakeUp: boolean;
   /** With a MsgHeartbeat: the leader stops its heartbeats while its node has this incarnation. */

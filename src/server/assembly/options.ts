@@ -155,6 +155,14 @@ export interface EtcdOptions extends InitialClusterOptions, EtcdApiOptions {
    */
   readonly heartbeatTick?: number;
   /**
+   * This member's claim to the leadership, from 0 to 1,000,000. A leader transfers leadership to a
+   * voter with a higher priority once that is healthy and caught up. Elections ignore it, and it may
+   * change at every start. See `docs/library/leadership.md`.
+   *
+   * @default {0}
+   */
+  readonly leaderPriority?: number;
+  /**
    * Raft log compaction thresholds.
    * @default those of `Node`
    */
@@ -190,6 +198,7 @@ export const ETCD_OPTIONS = {
   tickMs: { ...NODE_OPTIONS.tickMs, flag: "heartbeat-interval" },
   electionTick: { ...NODE_OPTIONS.electionTick, flag: "election-timeout" },
   heartbeatTick: NODE_OPTIONS.heartbeatTick,
+  leaderPriority: { ...NODE_OPTIONS.leaderPriority, flag: "leader-priority" },
   compaction: true,
   ui: true,
   corruptCheckMs: { ...NODE_OPTIONS.checkIntervalMs, flag: "corrupt-check-time" },

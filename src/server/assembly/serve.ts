@@ -233,6 +233,7 @@ async function openNode(
     tickMs: options.tickMs,
     electionTick: options.electionTick,
     heartbeatTick: options.heartbeatTick,
+    leaderPriority: options.leaderPriority,
     compaction: options.compaction,
     checkIntervalMs: options.corruptCheckMs,
     limits: { commandBytesMax: options.requestBytesMax + COMMAND_OVERHEAD_BYTES },

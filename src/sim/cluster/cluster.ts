@@ -49,6 +49,7 @@ export const STREAMS = {
   releases: 8,
   earlyCrash: 9,
   lostState: 10,
+  leadership: 30,
   faults: 1000,
 } as const;
 
@@ -71,6 +72,8 @@ export interface ClusterOptions {
   readonly regions: number;
   readonly clients: number;
   readonly autoJoin?: boolean | undefined;
+  /** Returns the leader priority of a node that is starting. By default, none has one. */
+  readonly leaderPriorityOf?: (nodeId: number) => number;
   readonly createMachine: () => SimStateMachine;
   readonly createWorkload: () => Workload;
 }
@@ -82,6 +85,7 @@ export class Cluster implements HostHandler {
   readonly hosts = new Map<number, Host>();
   readonly regions: SimRegion[] = [];
   readonly isMultiRegion: boolean;
+  leaderPriorityOf: (nodeId: number) => number;
   readonly pods: Pods | undefined;
   readonly #options: ClusterOptions;
   readonly #initialMembers: readonly number[];
@@ -91,6 +95,7 @@ export class Cluster implements HostHandler {
   constructor(options: ClusterOptions) {
     this.#options = options;
     this.world = options.world;
+    this.leaderPriorityOf = options.leaderPriorityOf ?? (() => 0);
     this.isMultiRegion = options.regions > 1;
     this.#releases = new RandomStream(options.seed, STREAMS.releases);
     this.network = new Network(

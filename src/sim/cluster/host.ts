@@ -58,6 +58,8 @@ export interface HostHandler {
   readonly network: Network;
   /** Whether nodes quiesce, and create and destroy replicas while they run. */
   readonly isMultiRegion: boolean;
+  /** Returns the leader priority of a node that is starting. */
+  readonly leaderPriorityOf: (nodeId: number) => number;
   /** Set if membership is automatic. */
   readonly pods: PodHandler | undefined;
   /** All simulated nodes, by ID. */
@@ -301,6 +303,7 @@ export class Host {
       checkIntervalMs: environment.checkIntervalMs,
       snapshotSendsMax: 1,
       ...this.release,
+      leaderPriority: this.#handler.leaderPriorityOf(this.id),
       limits: environment.limits,
       compaction: environment.compaction,
       id: this.id,

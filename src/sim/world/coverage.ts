@@ -152,6 +152,7 @@ export const RARE_EVENTS = [
   "availability drills",
   "leaders kept on a busy link",
   "leaders deposed by a black hole",
+  "leadership drills",
   "writes committed by a bare majority",
   "majorities that needed a stale member",
   "divergences injected",

@@ -8,6 +8,9 @@
  * | `no_waiters` | An `append-response` with a `context` |
  * | `wake_up` | A `heartbeat-response` with `reject` |
  * | `write_ticks` | The `index` of a `heartbeat-response` |
+ * | `leader_priority`, `healthy_ms` | The `priority` and `rejectHint` of a `heartbeat-response` |
+ * | `probe_hop`, `probe_member` | The `logTerm`, if not 0, and `rejectHint` of a `heartbeat-response` |
+ * | `is_requested` | A `timeout-now` with `reject` |
  * | `quiesce_incarnation` | The `index` of a `heartbeat` |
  * | `node_heartbeat` | The `index` and `commit` of a `heartbeat` in `NODE_REGION_ID` |
  *
@@ -53,8 +56,21 @@ export function withNamedSignal(
   const wakeUp = type === "heartbeat-response" && message.reject;
   const quiesceIncarnation = type === "heartbeat" ? index : 0;
   const writeTicks = type === "heartbeat-response" ? index : 0;
+  const isRequested = type === "timeout-now" && message.reject;
+  let [leaderPriority, healthyMs, probeHop, probeMember] = [0, 0, 0, 0];
+  if (type === "heartbeat-response") {
+    leaderPriority = message.priority;
+    probeHop = message.logTerm;
+    if (probeHop === 0) healthyMs = message.rejectHint;
+    else probeMember = message.rejectHint;
+    proto.priority =
+      proto.deprecatedPriority =
+      proto.logTerm =
+      proto.rejectHint =
+        0;
+  }
   if (noWaiters) proto.context = undefined;
-  if (wakeUp) proto.reject = false;
+  if (wakeUp || isRequested) proto.reject = false;
   if (quiesceIncarnation !== 0 || writeTicks !== 0) proto.index = 0;
   return {
     regionId,
@@ -65,6 +81,11 @@ export function withNamedSignal(
     wakeUp,
     quiesceIncarnation,
     writeTicks,
+    isRequested,
+    leaderPriority,
+    healthyMs,
+    probeHop,
+    probeMember,
   };
 }
 
@@ -73,9 +94,13 @@ export function decodeWithSignal(bytes: Uint8Array, named: pb.RegionMessage): Me
   const message: Writable<Message> = decodeMessage(bytes);
   const { type } = message;
   if (type === "append-response") message.context = named.noWaiters ? NO_WAITERS : undefined;
+  else if (type === "timeout-now") message.reject = named.isRequested;
   else if (type === "heartbeat-response") {
     message.reject = named.wakeUp;
     message.index = named.writeTicks;
+    message.priority = named.leaderPriority;
+    message.logTerm = named.probeHop;
+    message.rejectHint = named.probeHop === 0 ? named.healthyMs : named.probeMember;
   } else if (type === "heartbeat") message.index = named.quiesceIncarnation;
   return message;
 }

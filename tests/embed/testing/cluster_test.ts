@@ -238,3 +238,11 @@ integrationTest("member and leader report the error that stopped a member", asyn
     await assert.rejects(cluster.leader(1), /member 1 failed: .*disk full/);
   });
 });
+
+integrationTest("leaderPriority is set for each member", async () => {
+  const opened = TestCluster.open({ ...MEMORY, leaderPriority: ({ id }) => 10 * id });
+  await withResource(await opened, async (cluster) => {
+    await cluster.restart(2);
+    assert.deepEqual(cluster.members.map(({ node }) => node.status().leaderPriority), [10, 20, 30]);
+  });
+});

@@ -14,7 +14,7 @@ export const AVAILABILITY_MUTANTS: readonly Mutant[] = [
   ...mutantsOf("node/peer/peer.ts", [
     [
       "failover: a follower forgets its leader when another has",
-      "if (!this.#leadership.admits(message)) continue;",
+      "if (!this.#leadership.admits(message, now)) continue;",
       'if (message.type === "pre-vote") this.#core.forgetLeader();',
     ],
     [

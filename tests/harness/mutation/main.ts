@@ -11,6 +11,7 @@ import { integer, task } from "../../../scripts/options.ts";
 import { AVAILABILITY_MUTANTS } from "./availability_mutants.ts";
 import { CORE_MUTANTS, SAFETY_MUTANTS } from "./core_mutants.ts";
 import { DIVERGENCE_MUTANTS } from "./divergence_mutants.ts";
+import { LEADERSHIP_MUTANTS } from "./leadership_mutants.ts";
 import { LOST_STATE_MUTANTS } from "./lost_state_mutants.ts";
 import type { Mutant } from "./mutant.ts";
 import { checkMutants, runMutant, runMutants } from "./runner.ts";
@@ -33,6 +34,7 @@ const SIM_MUTANTS: readonly Mutant[] = [
   ...NODE_MUTANTS,
   ...AVAILABILITY_MUTANTS,
   ...DIVERGENCE_MUTANTS,
+  ...LEADERSHIP_MUTANTS,
   ...LOST_STATE_MUTANTS,
   ...REGION_MUTANTS,
   ...SESSION_MUTANTS,

@@ -613,3 +613,27 @@ fullTest("a check finds a row that was changed behind a SqliteMachine", async ()
     },
   );
 });
+
+test("a preferred member that has diverged leads again only after its rebuild", async () => {
+  const opened = ManualCluster.open({
+    started: [1, 2],
+    memory: (id) => ({ machine: new Sum(id), commands: json() }) as never,
+  });
+  await withResource(await opened, async (cluster) => {
+    const preferred = await cluster.start(3, { leaderPriority: 1 });
+    const leads = () => preferred.status().role === "leader";
+    await cluster.until("it leads", leads);
+    await cluster.complete(cluster.node(1).propose({ throwsOn: [3] } as never));
+    await cluster.until("it resigns", () => !leads());
+    const leader = cluster.node(await cluster.leader());
+    const { term } = leader.status();
+    await cluster.ticks(80);
+    assert.deepEqual([leader.status().term, leader.status().preferredLeader?.reason], [
+      term,
+      "unhealthy",
+    ]);
+    const source = 3 - leader.status().peerId;
+    await cluster.complete(leader.rebuild(3, { source, ...PATIENT }));
+    await cluster.until("it leads again", leads);
+  });
+});

@@ -54,7 +54,10 @@ test("decodeMessage() reads messages encoded by protobufjs", async () => {
 /** Clears the field that would be a signal in a message of this type. */
 function withoutSignal(value: Message): Message {
   if (value.type === "append-response") return { ...value, context: undefined };
-  if (value.type === "heartbeat-response") return { ...value, reject: false, index: 0 };
+  if (value.type === "heartbeat-response") {
+    return { ...value, reject: false, index: 0, priority: 0, logTerm: 0, rejectHint: 0 };
+  }
+  if (value.type === "timeout-now") return { ...value, reject: false };
   return value.type === "heartbeat" ? { ...value, index: 0 } : value;
 }
 
@@ -64,6 +67,12 @@ test("signals travel in named fields, and are never read from the Raft message",
     [{ type: "append-response", context: NO_WAITERS }, { noWaiters: true }],
     [{ type: "heartbeat-response", reject: true }, { wakeUp: true }],
     [{ type: "heartbeat-response", index: 13 }, { writeTicks: 13 }],
+    [{ type: "heartbeat-response", priority: 3, rejectHint: 900 }, {
+      leaderPriority: 3,
+      healthyMs: 900,
+    }],
+    [{ type: "heartbeat-response", logTerm: 2, rejectHint: 7 }, { probeHop: 2, probeMember: 7 }],
+    [{ type: "timeout-now", reject: true }, { isRequested: true }],
     [{ type: "heartbeat", index: 77 }, { quiesceIncarnation: 77 }],
   ] as const;
   for (const [fields, named] of signals) {

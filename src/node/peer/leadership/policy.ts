@@ -12,6 +12,7 @@
  * | The leader's disk stalls | Transfer to a faster voter | `checkDisk` |
  * | The leader's entries reach no quorum | Step down, then campaign last | `tickCore` |
  * | A request, a rebuild, or the leader's removal | Transfer | `transferOnceCaughtUp` |
+ * | A voter with a higher priority has passed its trial | Transfer | `followPriorities` |
  * | The leader's node stops | Transfer to `successor` | `transferNow` |
  * | The replica has lost entries or its disk | Step down | `leaveTerm` |
  * | The leader needs a new term | Step down and campaign | `reelection` |
@@ -32,10 +33,14 @@ import {
   type ReplicationStatus,
 } from "../../../raft/mod.ts";
 import type { PeerEffects, PeerEvent } from "../../contract/events.ts";
-import type { PeerContext } from "../context.ts";
+import type { PreferredLeader } from "../../contract/status.ts";
+import { runningRebuild } from "../../common/repairs.ts";
 import type { DiskWatchdog } from "../disk_watchdog.ts";
 import { LinkWatchdog } from "../link_watchdog.ts";
 import { Failover } from "./failover.ts";
+import { Candidacy, type CandidacyDeps } from "./candidacy.ts";
+import { Preference, type PreferenceDeps } from "./preference.ts";
+import { nextHop, probedMember } from "./probe.ts";
 
 /** Election timeouts that members with state are given to elect a leader among themselves. */
 const CAMPAIGN_DELAY_TIMEOUTS = 4;
@@ -75,7 +80,7 @@ export interface CatchUp {
 type Verdict = "started" | "wait" | { readonly problem: string };
 
 /** Dependencies of a `LeadershipPolicy`. */
-interface PolicyDeps extends PeerContext {
+interface PolicyDeps extends CandidacyDeps, PreferenceDeps {
   readonly disk: DiskWatchdog;
 }
 
@@ -86,6 +91,13 @@ export class LeadershipPolicy {
   readonly #links: LinkWatchdog;
   /** Ticks left until this replica campaigns again. Its log is the longest, so it would win. */
   #abstainTicks = 0;
+  readonly #preference: Preference;
+  /** Undefined if this replica has no priority. */
+  readonly #candidacy: Candidacy | undefined;
+  /** The target of a transfer for its priority, until the outcome is known. */
+  #preferredTarget = NO_PEER;
+  /** The target of an operator's transfer, while that runs. */
+  #requestedTarget = NO_PEER;
   #isHandingOver = false;
 
   // The remaining fields apply while the replica has no state.
@@ -103,6 +115,8 @@ export class LeadershipPolicy {
     this.#deps = deps;
     this.#links = new LinkWatchdog(deps);
     this.#failover = new Failover(deps);
+    this.#preference = new Preference(deps);
+    this.#candidacy = deps.leaderPriority > 0 ? new Candidacy(deps) : undefined;
   }
 
   /** Whether this leader is giving way to a faster follower, and must send no heartbeats. */
@@ -112,8 +126,24 @@ export class LeadershipPolicy {
 
   /** The best target for a transfer. 0 if there is none or this replica does not lead. */
   get successor(): PeerId {
-    const { id, core, peer } = this.#deps;
-    return mostAdvancedVoter(id, core.status().progress, (peerId) => peer.isAlive(peerId));
+    const { id, core, peer, followers } = this.#deps;
+    const { progress } = core.status();
+    const rankOf = (peerId: PeerId): number => {
+      const { priority = 0, unreached } = followers.get(peerId) ?? {};
+      const isFit = priority > 0 && unreached === NO_PEER && !this.#preference.faultOf(peerId);
+      return isFit ? priority : 0;
+    };
+    return mostAdvancedVoter(id, progress, (peerId) => peer.isAlive(peerId), rankOf);
+  }
+
+  /** See `PeerStatus.preferredLeader`. */
+  get preferredLeader(): PreferredLeader | undefined {
+    return this.#preference.status;
+  }
+
+  /** Monotonic time from which `followPriorities` needs an awake replica, or `Infinity`. */
+  get dueAt(): number {
+    return this.#preference.dueAt;
   }
 
   /** Returns whether an occasion calls for `campaignNow`. */
@@ -163,7 +193,11 @@ export class LeadershipPolicy {
   }
 
   /** Returns whether the replica may process a message. */
-  admits(message: Message): boolean {
+  admits(message: Message, now: number): boolean {
+    const { type, reject: isRequested, term } = message;
+    if (type === "timeout-now" && isRequested && term >= this.#deps.peer.term) {
+      this.#preference.hold(now);
+    }
     return this.#failover.admits(message);
   }
 
@@ -175,6 +209,58 @@ export class LeadershipPolicy {
     // them, it steps down at its next quorum check.
     const isResponse = type === "append-response" || type === "heartbeat-response";
     return !(isResponse && this.#isResigning);
+  }
+
+  /** Relays a probe, or records its return. */
+  receiveProbe(probe: Message, effects: PeerEffects): void {
+    const { peer } = this.#deps;
+    if (probe.term !== peer.term) return;
+    const [member, next] = [probedMember(probe), nextHop(probe, peer.leader)];
+    if (member !== undefined) this.#preference.reached(probe.from, member);
+    if (next !== undefined) effects.messages.push(next);
+  }
+
+  /** Adds this policy's signals to the messages of a batch. See `wire/signals.ts`. */
+  send({ messages }: PeerEffects, now: number): void {
+    const { core, peer } = this.#deps;
+    this.#preference.observe(peer.leader, now);
+    this.#candidacy?.report(messages, now);
+    if (this.#requestedTarget === NO_PEER) return;
+    for (const [position, message] of messages.entries()) {
+      if (message.type !== "timeout-now" || message.to !== this.#requestedTarget) continue;
+      messages[position] = createMessage({ ...message, reject: true });
+    }
+    if (core.basicStatus().leadTransferee !== this.#requestedTarget) {
+      this.#requestedTarget = NO_PEER;
+    }
+  }
+
+  /** Counts a tick, and transfers leadership to a voter with a higher priority once it is fit. */
+  followPriorities(now: number, effects: PeerEffects): void {
+    const { core, logger, describe } = this.#deps;
+    this.#candidacy?.tick();
+    if (this.#preferredTarget !== NO_PEER) {
+      this.#superviseTransfer(this.#preferredTarget, now, effects);
+    }
+    const to = this.#preference.tick(now, effects.messages);
+    if (to === NO_PEER) return;
+    logger.info(`${describe("peer", to)} has a higher leader priority and is ready to lead`);
+    this.#preferredTarget = to;
+    core.transferLeader(to);
+  }
+
+  #superviseTransfer(to: PeerId, now: number, effects: PeerEffects): void {
+    const { id, core, followers } = this.#deps;
+    const { leadTransferee, softState: { leader } } = core.basicStatus();
+    if (leadTransferee === to) {
+      // Writes would stay paused for an election timeout, for a target that has just failed. A
+      // transfer to the leader itself cancels the running one.
+      if (followers.of(to).contact === "interrupted") core.transferLeader(id);
+      else this.repeatTransfer(effects);
+    } else if (leader !== NO_PEER) {
+      if (leader !== to) this.#preference.addSetback(to, now);
+      this.#preferredTarget = NO_PEER;
+    }
   }
 
   /** Records that a follower of this leader without state has none either. */
@@ -196,7 +282,10 @@ export class LeadershipPolicy {
   }
 
   /** A transfer pauses writes (thesis §3.10), so its target must first respond and catch up. */
-  transferOnceCaughtUp({ peerId: to, index, ticks, hasResponded }: CatchUp): Verdict {
+  transferOnceCaughtUp(
+    { peerId: to, index, ticks, hasResponded }: CatchUp,
+    cause: "request" | "removal",
+  ): Verdict {
     const { core, peer, followers, electionTick } = this.#deps;
     const { hardState: { commitIndex }, leadTransferee, progress } = core.status();
     const { state, matchIndex } = progress!.get(to)!;
@@ -204,6 +293,10 @@ export class LeadershipPolicy {
     if (hasResponded && state === "replicate" && matchIndex >= index) {
       if (leadTransferee !== NO_PEER && leadTransferee !== to) return "wait";
       core.transferLeader(to);
+      // The source of a rebuild requests the leadership too, but needs it only until that ends.
+      if (cause === "request" && runningRebuild(peer.members)?.source !== to) {
+        this.#requestedTarget = to;
+      }
       return "started";
     }
     // A silent follower may just have restarted, so rejecting it at once could be wrong. It is more
@@ -325,11 +418,12 @@ export class LeadershipPolicy {
   }
 }
 
-/** Returns the active voter with the highest match index, excluding the leader, or 0 if none. */
+/** Returns the active voter with the highest rank and then match index, except the leader, or 0. */
 function mostAdvancedVoter(
   leader: PeerId,
   progress: ReadonlyMap<PeerId, ReplicationStatus> | undefined,
   isAlive: (id: PeerId) => boolean,
+  rankOf: (id: PeerId) => number = () => 0,
 ): PeerId {
   let best = NO_PEER;
   let bestIndex = -1;
@@ -338,7 +432,7 @@ function mostAdvancedVoter(
     // pause writes while it catches up.
     if (id === leader || replica.learner || replica.state !== "replicate") continue;
     if (!isAlive(id)) continue;
-    if (replica.matchIndex <= bestIndex) continue;
+    if ((rankOf(id) - rankOf(best) || replica.matchIndex - bestIndex) <= 0) continue;
     best = id;
     bestIndex = replica.matchIndex;
   }

@@ -64,6 +64,8 @@ async function fetchStatus(endpoint: string, client: EtcdClient) {
       memberId: formatMemberId(header.memberId),
       isLeader: leader !== 0n && leader === header.memberId,
       leaderId: formatMemberId(leader),
+      leaderPriority: status.leaderPriority,
+      preferredLeader: status.preferredLeader || undefined,
       version: status.version,
       appVersion: status.appVersion,
       clusterAppVersion: status.clusterAppVersion,
@@ -93,6 +95,11 @@ type Status = Exclude<EndpointReport, { error: Error }>;
 /** Heading of a column, and its cell for an endpoint that has responded. */
 type Column = readonly [heading: string, cellOf: (status: Status) => string | number | undefined];
 
+const PRIORITY_COLUMNS: readonly Column[] = [
+  ["PRIORITY", (it) => it.leaderPriority],
+  ["PREFERRED LEADER", (it) => it.preferredLeader ?? ""],
+];
+
 const VERSION_COLUMNS: readonly Column[] = [
   [
     "APP VERSION",
@@ -117,6 +124,7 @@ function rows(reports: readonly EndpointReport[]): string[][] {
     ["NODE", (it) => it.name ?? (it.nodeId || "")],
     ["MEMBER", (it) => it.memberId],
     ["ROLE", roleOf],
+    ...PRIORITY_COLUMNS.filter(([, cellOf]) => statuses.some(cellOf)),
     ["VERSION", (it) => it.version],
     ...VERSION_COLUMNS.filter(([, cellOf]) => hasVersions && statuses.some(cellOf)),
     ["DB SIZE", (it) => byteSize(it.dbSizeBytes)],

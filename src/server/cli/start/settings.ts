@@ -136,6 +136,12 @@ const RAFT = {
     default: `${ETCD_OPTIONS.tickMs.default * ETCD_OPTIONS.electionTick.default}`,
     help: "election timeout, at least 5 heartbeat intervals; randomized up to twice this value",
   },
+  "leader-priority": {
+    type: integer("n", ETCD_OPTIONS.leaderPriority.min, ETCD_OPTIONS.leaderPriority.max),
+    own: true,
+    default: `${ETCD_OPTIONS.leaderPriority.default}`,
+    help: "leadership moves to the healthy voter with the highest priority",
+  },
   "snapshot-count": {
     type: integer("n", 0),
     help: "compact the log when it exceeds n applied entries " +

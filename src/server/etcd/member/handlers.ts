@@ -120,6 +120,7 @@ export class MemberHandlers<Options extends MemberOptions = MemberOptions> {
   /** `Maintenance.Status`, from this member's local state. */
   status(): StatusResponse {
     const status = this.options.node.status();
+    const preferred = status.preferredLeader;
     const size = this.#state.size();
     const { regions } = this.options;
     return {
@@ -148,6 +149,10 @@ export class MemberHandlers<Options extends MemberOptions = MemberOptions> {
       rollbackLibraryVersion: status.rollbackLimit?.libraryVersion ?? 0,
       upgradeBlockers: (status.upgradeBlockers ?? [])
         .map(({ peerId, name, reason }) => `${name ?? peerId} is ${reason}`),
+      leaderPriority: status.leaderPriority ?? 0,
+      preferredLeader: preferred
+        ? `${preferred.name ?? preferred.peerId} (${preferred.reason})`
+        : "",
       ...(regions && { regions: countsOf(regions.summary()) }),
     };
   }

@@ -119,6 +119,11 @@ test("etcd's units are converted, and the last of a repeated flag counts", async
   assert.deepEqual([data, options.strictReconfigCheck], [resolve("b"), false]);
 });
 
+test("--leader-priority sets the option, within its bounds", async () => {
+  assert.equal((await read("--leader-priority=7")).options.leaderPriority, 7);
+  await assert.rejects(read("--leader-priority=1000001"), /leader-priority/);
+});
+
 test("the flags that errors name raise their limits", async () => {
   const { options: { ignoreValueBytesMax, backupWalBytesMax, limits } } = await read(
     "--max-ignore-value-bytes=1 --max-backup-wal-bytes=2 --max-connections=3 --max-calls=4",
