@@ -95,7 +95,7 @@ for (const quiesce of [false, true]) {
     });
   }
 
-  check("a slow disk is found although nobody writes", async (it) => {
+  check("a slow disk is found in an idle region", async (it) => {
     it.gate.pass = () => new Promise((done) => it.cluster.clock.after(400, done));
     await it.cluster.ticks(3 * PROBATION);
     assert.equal(it.elections(), 0);

@@ -119,7 +119,7 @@ function takesOver(drill: Drill): Promise<void> {
 /** Fails if the current leader transfers leadership to the preferred member during `run`. */
 async function getsNoOffer(drill: Drill, run: () => Promise<void>): Promise<void> {
   const { follower, cluster } = drill;
-  const current = othersOf(drill).find(leads)?.peer!.term;
+  const current = othersOf(drill).find(leads)?.peer?.term;
   let isOffered = false;
   drill.filter(othersOf(drill), [follower], ({ type, to, term }) => {
     isOffered ||= type === "timeout-now" && to === follower.peerId && term === current;
