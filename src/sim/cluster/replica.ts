@@ -179,8 +179,11 @@ export class Replica {
     this.peer = peer;
     this.runs.push({ ...peer.versions, endUs: Infinity });
     this.oracle.versions.known.add(peer.versions.version);
+    // After a crash between the writes of a refusal and of the next term, the start raises the term.
+    const { lostTerm } = this.durable.state.facts;
+    const term = lostTerm > 0 ? Math.max(currentTerm, lostTerm + 1) : currentTerm;
     if (
-      peer.term === currentTerm && peer.commitIndex >= this.seenCommit &&
+      peer.term === term && peer.commitIndex >= this.seenCommit &&
       peer.lastApplied === applied && (lacksState || applied >= truncatedIndex)
     ) return;
     violated(
