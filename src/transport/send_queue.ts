@@ -25,6 +25,11 @@ export class SendQueue {
     return this.#items.length;
   }
 
+  /** Total size of the queued messages. */
+  get bytes(): number {
+    return this.#bytes;
+  }
+
   /** Whether the queue is at most half full, by both count and bytes. */
   get isBelowLowWaterMark(): boolean {
     return this.#bytes * 2 <= this.#bytesMax && this.length * 2 <= this.#messagesMax;
@@ -60,13 +65,15 @@ export class SendQueue {
     return this.#items.splice(0, end);
   }
 
-  /** Removes and returns the messages larger than `messageBytesMax`. */
-  removeLarger(messageBytesMax: number): readonly RegionMessage[] {
+  /** Removes and returns the messages that match. */
+  remove(
+    matches: (item: RegionMessage, messageBytes: number) => boolean,
+  ): readonly RegionMessage[] {
     const removed: RegionMessage[] = [];
     const messageBytes = this.#messageBytes;
     const items = this.clear();
     for (let i = 0; i < items.length; i++) {
-      if (messageBytes[i]! > messageBytesMax) removed.push(items[i]!);
+      if (matches(items[i]!, messageBytes[i]!)) removed.push(items[i]!);
       else this.push(items[i]!, messageBytes[i]!);
     }
     return removed;

@@ -54,11 +54,16 @@ export class SnapshotWindow {
    *
    * @param chunkBytesMax Returns the current maximum chunk size.
    * @param onReadable Called when new chunks are buffered and at the end of the source.
+   * @param aheadBytesMax Returns a further limit on the unacknowledged bytes.
    */
-  async read(chunkBytesMax: () => number, onReadable: () => void): Promise<void> {
+  async read(
+    chunkBytesMax: () => number,
+    onReadable: () => void,
+    aheadBytesMax: () => number = () => Infinity,
+  ): Promise<void> {
     let sliceStart = this.readBytes;
     while (!this.#closed) {
-      if (this.readBytes - this.storedBytes >= this.#windowBytes) {
+      if (this.readBytes - this.storedBytes >= Math.min(this.#windowBytes, aheadBytesMax())) {
         await new Promise<void>((resolve) => this.#wake = resolve);
         continue;
       }

@@ -22,6 +22,7 @@ import type { NodeStorage } from "../../src/storage/contract.ts";
 import { identityOf } from "../../src/node/bootstrap/protocol.ts";
 import { decodeBootstrapRecord, encodeBootstrapRecord } from "../../src/node/bootstrap/codec.ts";
 import {
+  type LinkStatus,
   MemoryNetwork,
   type RegionMessage,
   type Transport,
@@ -149,6 +150,8 @@ export class ManualCluster implements AsyncDisposable {
   batches: { from: number; to: number; batch: readonly RegionMessage[] }[] = [];
   /** One-way message delay on the manual clock. */
   delayMs = 0;
+  /** What the transports report about their links. */
+  linkStatus: (from: number, to: number) => LinkStatus | undefined = () => undefined;
   readonly logger = new RecordingLogger();
   /** Running nodes by ID. */
   readonly nodes = new Map<number, Node>();
@@ -337,6 +340,7 @@ export class ManualCluster implements AsyncDisposable {
       this.#handlers.set(nodeId, handler);
       return start(handler);
     };
+    transport.linkStatus = (to) => this.linkStatus(nodeId, to);
     const send = transport.send.bind(transport);
     transport.send = (to, batch) => {
       this.batches.push({ from: nodeId, to, batch });

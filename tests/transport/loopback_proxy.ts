@@ -15,10 +15,15 @@ export class Direction {
   delayMs = 0;
   /** Maximum additional random latency in milliseconds. */
   jitterMs = 0;
+  /** Bandwidth of all connections together. They wait for it in one queue, which drops nothing. */
+  bytesPerSecond = Infinity;
+  /** A connection that gets a larger chunk forwards nothing more, and stays open. */
+  chunkBytesMax = Infinity;
   /** Bytes forwarded. */
   bytes = 0;
   /** Called after each forwarded chunk. */
   onBytes: () => void = () => {};
+  #idleAt = 0;
   #isHeld = false;
   readonly #waiting = new Set<() => void>();
 
@@ -44,6 +49,12 @@ export class Direction {
     return () => void this.#waiting.delete(resume);
   }
 
+  /** Queues bytes for the bandwidth, and returns the time at which they have passed. */
+  reserve(bytes: number): number {
+    const startAt = Math.max(this.#idleAt, performance.now());
+    return this.#idleAt = startAt + 1000 * bytes / this.bytesPerSecond;
+  }
+
   /** Returns the latency for the next chunk, including jitter. */
   draw(): number {
     return this.delayMs + Math.random() * this.jitterMs;
@@ -61,6 +72,7 @@ export class Pipe {
   #lastAt = 0;
   #hasEnded = false;
   #isFull = false;
+  #isDead = false;
   #timer: ReturnType<typeof setTimeout> | undefined;
 
   constructor(direction: Direction, from: Socket, to: Socket) {
@@ -82,8 +94,12 @@ export class Pipe {
 
   /** Queues a chunk from the source socket for forwarding. */
   take(chunk: Buffer): void {
-    if (this.#to.destroyed) return;
-    const at = Math.max(this.#lastAt, performance.now() + this.#direction.draw());
+    this.#isDead ||= chunk.length > this.#direction.chunkBytesMax;
+    if (this.#to.destroyed || this.#isDead) return;
+    const at = Math.max(
+      this.#lastAt,
+      this.#direction.reserve(chunk.length) + this.#direction.draw(),
+    );
     this.#lastAt = at;
     this.#queue.push({ chunk, at });
     this.#queuedBytes += chunk.length;

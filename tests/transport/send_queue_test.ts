@@ -51,12 +51,12 @@ test("SendQueue matches a FIFO model and respects the queue and frame limits", a
   }));
 });
 
-test("SendQueue.removeLarger() preserves the order of the remaining messages", () => {
+test("SendQueue.remove() preserves the order of the remaining messages", () => {
   const queue = new SendQueue(1e6, 100);
   const items = [heartbeat(1), proposal(500), heartbeat(2), proposal(50), heartbeat(3)];
   for (const item of items) queue.push(item, messageWireSize(item.message));
   assert.deepEqual(queue.takeFrame(1), [items[0]]);
-  assert.deepEqual(queue.removeLarger(300), [items[1]]);
+  assert.deepEqual(queue.remove((_, bytes) => bytes > 300), [items[1]]);
   assert.deepEqual(queue.takeFrame(1e6), items.slice(2));
 });
 

@@ -96,6 +96,7 @@ export function raftMetrics(
   const metrics = new Metrics();
   if ("regions" in status) addSummary(metrics, status);
   else addStatus(metrics, status);
+  addLinks(metrics, status.links ?? []);
   const { divergences = [] } = status;
   const stopped = divergences.filter(({ isStopped }) => isStopped).length;
   metrics.add(
@@ -118,6 +119,32 @@ export function raftMetrics(
 /** Returns the findings of all regions of a node. Wakes no region. */
 export function allDivergences(node: Pick<Node<unknown>, "regionIds" | "status">): Divergence[] {
   return node.regionIds().flatMap((regionId) => node.status(regionId).divergences);
+}
+
+function addLinks(metrics: Metrics, links: NodeStatus["links"]): void {
+  const add = (
+    name: string,
+    help: string,
+    valueOf: (link: typeof links[number]) => number | undefined,
+  ) =>
+    metrics.add(
+      name,
+      help,
+      ...links.map((link): Value => {
+        const value = valueOf(link);
+        return value === undefined ? undefined : [{ to_node: String(link.nodeId) }, value];
+      }),
+    );
+  add(
+    "flaredb_peer_round_trip_seconds",
+    "Latest round trip of the connection for heartbeats, in seconds.",
+    ({ roundTripMs }) => roundTripMs && roundTripMs / 1000,
+  );
+  add(
+    "flaredb_peer_queued_bytes",
+    "Bytes of entries that are queued or in flight to a peer.",
+    ({ queuedBytes }) => queuedBytes,
+  );
 }
 
 function addSummary(metrics: Metrics, summary: NodeSummary): void {

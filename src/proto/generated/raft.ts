@@ -55,10 +55,11 @@ const codec = /* @__PURE__ */ bundle(() => ({
   "flaredb.raft.v1.TableDigest": {"fields":{"name":{"id":1,"type":"string"},"digest":{"id":2,"type":"string"}}},
   "flaredb.raft.v1.AskRequest": {"fields":{"hello":{"id":1,"type":".flaredb.raft.v1.Hello"},"body":{"id":2,"type":"bytes"},"probe":{"id":3,"type":"bool"}}},
   "flaredb.raft.v1.AskResponse": {"fields":{"body":{"id":1,"type":"bytes"},"process":{"id":2,"type":"string"}}},
-  "flaredb.raft.v1.Frame": {"fields":{"hello":{"id":1,"type":".flaredb.raft.v1.Hello"},"messages":{"id":2,"type":".flaredb.raft.v1.RegionMessage","rule":"repeated","options":{"lazy":true}}}},
-  "flaredb.raft.v1.Reply": {"fields":{"welcome":{"id":1,"type":".flaredb.raft.v1.Welcome"},"receivedBytes":{"id":2,"type":"uint64","options":{"protoName":"received_bytes"}},"probe":{"id":3,"type":"bool"},"stopping":{"id":4,"type":"bool"}}},
-  "flaredb.raft.v1.Hello": {"fields":{"protocolVersion":{"id":1,"type":"uint32","options":{"protoName":"protocol_version"}},"clusterId":{"id":2,"type":"string","options":{"protoName":"cluster_id"}},"fromNode":{"id":3,"type":"uint64","options":{"protoName":"from_node"}},"toNode":{"id":4,"type":"uint64","options":{"protoName":"to_node"}},"features":{"id":5,"type":"string","rule":"repeated"},"identity":{"id":6,"type":"string"},"process":{"id":7,"type":"string"},"protocolVersionMax":{"id":8,"type":"uint32","options":{"protoName":"protocol_version_max"}}},"oneofs":{"_protocolVersionMax":{"oneof":["protocolVersionMax"]}}},
-  "flaredb.raft.v1.Welcome": {"fields":{"protocolVersion":{"id":1,"type":"uint32","options":{"protoName":"protocol_version"}},"node":{"id":2,"type":"uint64"},"features":{"id":3,"type":"string","rule":"repeated"},"messageBytesMax":{"id":4,"type":"uint64","options":{"protoName":"message_bytes_max"}},"windowBytes":{"id":5,"type":"uint64","options":{"protoName":"window_bytes"}},"process":{"id":6,"type":"string"}}},
+  "flaredb.raft.v1.Frame": {"fields":{"hello":{"id":1,"type":".flaredb.raft.v1.Hello"},"messages":{"id":2,"type":".flaredb.raft.v1.RegionMessage","rule":"repeated","options":{"lazy":true}},"ping":{"id":3,"type":"bool"},"part":{"id":4,"type":".flaredb.raft.v1.FramePart"}},"oneofs":{"_ping":{"oneof":["ping"]}}},
+  "flaredb.raft.v1.FramePart": {"fields":{"frameBytes":{"id":1,"type":"uint64","options":{"protoName":"frame_bytes"}},"data":{"id":2,"type":"bytes"}}},
+  "flaredb.raft.v1.Reply": {"fields":{"welcome":{"id":1,"type":".flaredb.raft.v1.Welcome"},"receivedBytes":{"id":2,"type":"uint64","options":{"protoName":"received_bytes"}},"probe":{"id":3,"type":"bool"},"stopping":{"id":4,"type":"bool"},"pong":{"id":5,"type":"bool"},"partialBytes":{"id":6,"type":"uint64","options":{"protoName":"partial_bytes"}}},"oneofs":{"_pong":{"oneof":["pong"]},"_partialBytes":{"oneof":["partialBytes"]}}},
+  "flaredb.raft.v1.Hello": {"fields":{"protocolVersion":{"id":1,"type":"uint32","options":{"protoName":"protocol_version"}},"clusterId":{"id":2,"type":"string","options":{"protoName":"cluster_id"}},"fromNode":{"id":3,"type":"uint64","options":{"protoName":"from_node"}},"toNode":{"id":4,"type":"uint64","options":{"protoName":"to_node"}},"features":{"id":5,"type":"string","rule":"repeated"},"identity":{"id":6,"type":"string"},"process":{"id":7,"type":"string"},"protocolVersionMax":{"id":8,"type":"uint32","options":{"protoName":"protocol_version_max"}},"bulk":{"id":9,"type":"bool"}},"oneofs":{"_protocolVersionMax":{"oneof":["protocolVersionMax"]},"_bulk":{"oneof":["bulk"]}}},
+  "flaredb.raft.v1.Welcome": {"fields":{"protocolVersion":{"id":1,"type":"uint32","options":{"protoName":"protocol_version"}},"node":{"id":2,"type":"uint64"},"features":{"id":3,"type":"string","rule":"repeated"},"messageBytesMax":{"id":4,"type":"uint64","options":{"protoName":"message_bytes_max"}},"windowBytes":{"id":5,"type":"uint64","options":{"protoName":"window_bytes"}},"process":{"id":6,"type":"string"},"lanes":{"id":7,"type":"bool"}},"oneofs":{"_lanes":{"oneof":["lanes"]}}},
   "flaredb.raft.v1.RegionMessage": {"fields":{"regionId":{"id":1,"type":"uint64","options":{"protoName":"region_id"}},"message":{"id":2,"type":".eraftpb.Message","options":{"lazy":true}},"noWaiters":{"id":3,"type":"bool","options":{"protoName":"no_waiters"}},"wallMs":{"id":7,"type":"double","options":{"protoName":"wall_ms"}},"writeTicks":{"id":8,"type":"uint64","options":{"protoName":"write_ticks"}},"witness":{"id":9,"type":"bytes"},"isRequested":{"id":12,"type":"bool","options":{"protoName":"is_requested"}},"leaderPriority":{"id":16,"type":"int64","options":{"protoName":"leader_priority"}},"healthyMs":{"id":13,"type":"uint64","options":{"protoName":"healthy_ms"}},"probeHop":{"id":14,"type":"uint64","options":{"protoName":"probe_hop"}},"probeMember":{"id":15,"type":"uint64","options":{"protoName":"probe_member"}},"wakeUp":{"id":4,"type":"bool","options":{"protoName":"wake_up"}},"quiesceIncarnation":{"id":5,"type":"uint64","options":{"protoName":"quiesce_incarnation"}},"nodeHeartbeat":{"id":6,"type":".flaredb.raft.v1.NodeHeartbeat","options":{"protoName":"node_heartbeat"}}}},
   "flaredb.raft.v1.NodeHeartbeat": {"fields":{"incarnation":{"id":1,"type":"uint64"},"outages":{"id":2,"type":"uint64"}}},
   "flaredb.raft.v1.SnapshotFrame": {"fields":{"hello":{"id":1,"type":".flaredb.raft.v1.Hello"},"begin":{"id":2,"type":".flaredb.raft.v1.SnapshotBegin"},"chunk":{"id":3,"type":".flaredb.raft.v1.SnapshotChunk"},"end":{"id":4,"type":".flaredb.raft.v1.SnapshotEnd"},"abort":{"id":5,"type":"string"}},"oneofs":{"_abort":{"oneof":["abort"]}}},
@@ -729,15 +730,27 @@ export interface AskResponse {
 /** @ignore */
 export const AskResponse: Codec<AskResponse> = /* @__PURE__ */ codec(".flaredb.raft.v1.AskResponse");
 
-/** A message from the dialer: either the handshake or a batch of Raft messages. */
+/** A message from the dialer: the handshake, a batch of Raft messages, a ping or a part. */
 export interface Frame {
   /** `flaredb.raft.v1.Frame.hello`. */
   readonly hello?: Hello;
   /** Raft messages in send order. At most 65,536. */
   readonly messages: readonly Lazy<RegionMessage>[];
+  /** Requests a Reply with `pong` at once. Needs `Welcome.lanes`. Not counted in `received_bytes`. */
+  readonly ping?: boolean;
+  /** Needs `Welcome.lanes`. Only its `data` is counted in `received_bytes`. */
+  readonly part?: FramePart;
 }
 /** @ignore */
 export const Frame: Codec<Frame> = /* @__PURE__ */ codec(".flaredb.raft.v1.Frame");
+
+/** The next bytes of an encoded Frame of messages, which is processed once it is complete. */
+export interface FramePart {
+  /** Size of the whole Frame. */
+  readonly frameBytes: number;
+  /** `flaredb.raft.v1.FramePart.data`. */
+  readonly data: Uint8Array;
+}
 
 /** A message from the listener: the handshake response or an acknowledgement. */
 export interface Reply {
@@ -749,6 +762,10 @@ export interface Reply {
   readonly probe: boolean;
   /** The listener is shutting down, so the dialer need not report an outage. Affects only logging. */
   readonly stopping: boolean;
+  /** Responds to `Frame.ping`. */
+  readonly pong?: boolean;
+  /** Bytes that have arrived of an incomplete Frame. On a bulk stream, the listener replies within about 25 ms of any arrival, so that the dialer can tell slow progress from none. */
+  readonly partialBytes?: number;
 }
 /** @ignore */
 export const Reply: Codec<Reply> = /* @__PURE__ */ codec(".flaredb.raft.v1.Reply");
@@ -771,6 +788,8 @@ export interface Hello {
   readonly process: string;
   /** The highest version that the dialer supports. Defaults to `protocol_version`. */
   readonly protocolVersionMax?: number;
+  /** Whether this is the stream for entries. Needs `Welcome.lanes` on the first stream. */
+  readonly bulk?: boolean;
 }
 
 /** Handshake response that accepts the stream. */
@@ -787,6 +806,8 @@ export interface Welcome {
   readonly windowBytes: number;
   /** The listener's process ID. See Hello. */
   readonly process: string;
+  /** Whether the listener supports `Hello.bulk`, `Frame.ping` and `Frame.part`. */
+  readonly lanes?: boolean;
 }
 
 /** A message between two peers (`message.from`, `message.to`) of a region, or a node heartbeat. */

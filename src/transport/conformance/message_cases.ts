@@ -6,7 +6,7 @@
 
 import assert from "node:assert/strict";
 import { createMessage } from "../../raft/mod.ts";
-import { nodeHeartbeat } from "../contract.ts";
+import { laneOf, nodeHeartbeat } from "../contract.ts";
 import { append, heartbeat, heartbeats, proposal, Recorder } from "./fixtures.ts";
 import { type Cases, until } from "./harness.ts";
 
@@ -25,7 +25,8 @@ export const MESSAGE_CASES: Cases = {
     ];
     a.transport.send(2, batch);
     await until("the batch", () => b.recorder.items.length >= batch.length);
-    assert.deepEqual(b.recorder.items, batch);
+    // Other messages may overtake entries.
+    assert.deepEqual(Map.groupBy(b.recorder.items, laneOf), Map.groupBy(batch, laneOf));
     assert.ok(b.recorder.batches.every(({ from }) => from === 1));
     assert.deepEqual(a.recorder.items, []);
     assert.equal(a.transport.counters().messagesSent, batch.length);

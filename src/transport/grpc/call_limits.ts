@@ -9,7 +9,12 @@
  * @module
  */
 
-import { ServerInterceptingCall, type ServerInterceptor, status } from "@grpc/grpc-js";
+import {
+  type Metadata,
+  ServerInterceptingCall,
+  type ServerInterceptor,
+  status,
+} from "@grpc/grpc-js";
 import { Buffer } from "node:buffer";
 import type { Http2Session, ServerHttp2Stream } from "node:http2";
 import { clearTimeout, setTimeout } from "node:timers";
@@ -38,6 +43,13 @@ const SHORT_HELLO_BYTES = 4096;
 /** The default and the maximum flow-control window of HTTP/2 (RFC 9113, section 6.9). */
 const WINDOW_BYTES_DEFAULT = 65_535;
 const WINDOW_BYTES_MAX = 2 ** 31 - 1;
+
+const METERS = new WeakMap<Metadata, MessageMeter>();
+
+/** Returns the meter of a call. grpc-js itself shows a handler only complete messages. */
+export function meterOf(call: { readonly metadata: Metadata }): MessageMeter {
+  return METERS.get(call.metadata)!;
+}
 
 /** Returns the interceptor. It must be the server's first. */
 export function callLimits(context: Context): ServerInterceptor {
@@ -70,6 +82,7 @@ export function callLimits(context: Context): ServerInterceptor {
       const violation = meter.check(chunk);
       if (violation !== undefined) return reject(violation);
       if (meter.isAccepted) {
+        meter.onChunk?.();
         // An accepted stream consumes each message as soon as it is complete. Keeping the charge
         // would exhaust the budget with memory that is already free.
         if (meter.messages > messages) charge.release();
@@ -98,6 +111,7 @@ export function callLimits(context: Context): ServerInterceptor {
       start: (next) =>
         next({
           onReceiveMetadata(metadata, next) {
+            METERS.set(metadata, meter);
             const bytes = Object.entries(metadata.toJSON()).flat(2)
               .reduce((sum, { length }) => sum + length, 0);
             if (bytes <= PEER_HEADER_BYTES_MAX) return next(metadata);
@@ -189,6 +203,8 @@ function widenWindow(session: Http2Session, windowBytes: number): void {
 export class MessageMeter {
   /** Whether the handshake is complete. */
   isAccepted = false;
+  /** Called when bytes arrive after the handshake. */
+  onChunk: (() => void) | undefined;
   readonly #messageBytesMax: number;
   readonly #isMember: () => boolean;
   /** The compression flag and the 32-bit length. */
@@ -197,6 +213,8 @@ export class MessageMeter {
   /** Stream offset of the first message whose prefix is incomplete. */
   #prefixOffset = 0;
   #receivedBytes = 0;
+  /** Stream offset after the last complete prefix. */
+  #messageOffset = 0;
 
   /**
    * @param messageBytesMax Maximum size of each message after the first.
@@ -215,6 +233,11 @@ export class MessageMeter {
   /** Number of complete messages. */
   get messages(): number {
     return this.#prefixes - (this.#prefixOffset > this.#receivedBytes ? 1 : 0);
+  }
+
+  /** Bytes that have arrived of an incomplete message. */
+  get partialBytes(): number {
+    return this.#prefixOffset > this.#receivedBytes ? this.#receivedBytes - this.#messageOffset : 0;
   }
 
   /** Whether no message is incomplete. */
@@ -250,7 +273,8 @@ export class MessageMeter {
           `${length} of ${FIRST_MESSAGE_BYTES_MAX} bytes`;
         return { code: status.RESOURCE_EXHAUSTED, details };
       }
-      this.#prefixOffset += prefix.length + length;
+      this.#messageOffset = this.#prefixOffset + prefix.length;
+      this.#prefixOffset = this.#messageOffset + length;
       this.#prefixes++;
     }
     return undefined;

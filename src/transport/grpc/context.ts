@@ -8,6 +8,7 @@
 import { randomUUID } from "node:crypto";
 import { setImmediate } from "node:timers";
 import type { Logger } from "../../raft/mod.ts";
+import type { CongestionWindow } from "../congestion.ts";
 import type { RegionMessage, TransportHandler } from "../contract.ts";
 import { TransportCounters } from "../counters.ts";
 import { NO_PROCESS, type Processes } from "../processes.ts";
@@ -48,6 +49,8 @@ export class Context {
   readonly dialCursors: Map<number, number> = new Map();
   /** Traffic by node ID, for the nodes that were registered with `addNode`. */
   readonly traffic: Map<number, NodeTraffic> = new Map();
+  /** The congestion windows of all outbound connections. */
+  readonly windows: Set<CongestionWindow> = new Set();
   /** Cluster identity; empty until this node has bootstrapped or joined. */
   identity = "";
   /** The transport handler. Only set between `start` and `close`. */
@@ -111,6 +114,7 @@ export class Context {
       messageBytesMax,
       windowBytes,
       process: this.process,
+      lanes: true,
     };
   }
 

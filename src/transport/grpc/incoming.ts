@@ -5,42 +5,63 @@
  * @module
  */
 
-import { clearTimeout } from "node:timers";
+import { clearTimeout, setTimeout } from "node:timers";
+import type { Lane } from "../lanes.ts";
+import { Budget } from "../net/budget.ts";
 import { GrpcStatus } from "../net/status.ts";
-import { decodeFrame, encodeReply, type Hello } from "../wire/mod.ts";
+import { decodeFrame, decodeLaneFrame, encodeReply, type Hello } from "../wire/mod.ts";
 import { NO_PROCESS } from "../processes.ts";
 import { certificateRejection, rejectionOf } from "./admission.ts";
 import type { Context } from "./context.ts";
+import { HANDSHAKES_BYTES_MAX, meterOf } from "./call_limits.ts";
+import { receiveBytesMax } from "./options.ts";
+import { Reassembly } from "./reassembly.ts";
 import { PeerStream } from "./peer_stream.ts";
 import { peerCertificate, type ServerStream } from "./server.ts";
 
-/** Manages inbound message streams, at most one per peer. */
+/** Delay of the acknowledgements on a bulk stream. One per frame would double the writes. */
+const ACKNOWLEDGE_MS = 25;
+
+/** Maximum number of replies that wait to be written. */
+const REPLIES_MAX = 1024;
+
+/** Receives the events of a node's inbound streams. */
+interface IncomingListener {
+  /** Its control stream has completed the handshake. */
+  accepted(nodeId: number): void;
+  /** Its control stream has ended. */
+  ended(nodeId: number): void;
+  /** Its entries arrive more slowly than it could send them. */
+  full(nodeId: number): void;
+}
+
+/** Manages inbound message streams, at most one per peer and lane. */
 export class IncomingStreams {
+  readonly listener: IncomingListener;
+  /** Memory for the incomplete frames of senders that are not known members. */
+  readonly budget: Budget = new Budget(HANDSHAKES_BYTES_MAX);
   readonly #context: Context;
-  readonly #onAccepted: (nodeId: number) => void;
-  readonly #onEnded: (nodeId: number) => void;
-  /** Active stream by node ID. A new stream of the accepted process replaces the previous one. */
-  readonly #streams = new Map<number, IncomingStream>();
+  /** Active streams by node ID. A new stream of the accepted process replaces the previous one. */
+  readonly #streams: Record<Lane, Map<number, IncomingStream>> = {
+    control: new Map(),
+    bulk: new Map(),
+  };
   /** Handshakes deferred until this node has a cluster identity. */
   readonly #waiting = new Map<IncomingStream, () => void>();
 
-  /**
-   * @param onAccepted Called with the peer's node ID after each successful handshake.
-   * @param onEnded Called when such a stream has ended.
-   */
-  constructor(
-    context: Context,
-    onAccepted: (nodeId: number) => void,
-    onEnded: (nodeId: number) => void,
-  ) {
+  constructor(context: Context, listener: IncomingListener) {
     this.#context = context;
-    this.#onAccepted = onAccepted;
-    this.#onEnded = onEnded;
+    this.listener = listener;
   }
 
-  /** Returns whether a node has a stream open. */
+  /** Returns whether a node has its control stream open. */
   has(nodeId: number): boolean {
-    return this.#streams.has(nodeId);
+    return this.#streams.control.has(nodeId);
+  }
+
+  /** Discards whatever still arrives on a node's bulk stream. */
+  endBulk(nodeId: number): void {
+    this.#streams.bulk.get(nodeId)?.end(GrpcStatus.ABORTED, "the sender's first stream has ended");
   }
 
   /** Serves one call of `RaftService.Deliver`. */
@@ -56,12 +77,13 @@ export class IncomingStreams {
 
   /** Tells all peers that this node is stopping, so that they do not report an outage. */
   announceStop(): void {
-    for (const stream of this.#streams.values()) stream.announceStop();
+    const { control, bulk } = this.#streams;
+    for (const stream of [...control.values(), ...bulk.values()]) stream.announceStop();
   }
 
   /** Probes the process that has a stream open. Returns undefined if there is none. */
   probe(nodeId: number): Promise<string> | undefined {
-    return this.#streams.get(nodeId)?.probe();
+    return this.#streams.control.get(nodeId)?.probe();
   }
 
   /** @internal */
@@ -71,26 +93,32 @@ export class IncomingStreams {
 
   /** @internal */
   accepted(stream: IncomingStream, nodeId: number): void {
-    this.#streams.get(nodeId)?.end(
+    const streams = this.#streams[stream.lane];
+    streams.get(nodeId)?.end(
       GrpcStatus.ABORTED,
       "replaced by a newer stream of the same node",
     );
-    this.#streams.set(nodeId, stream);
+    streams.set(nodeId, stream);
+    if (stream.lane === "bulk") return;
     this.#context.counters.connectionsAccepted++;
-    this.#onAccepted(nodeId);
+    this.listener.accepted(nodeId);
   }
 
   /** @internal */
   ended(stream: IncomingStream, nodeId: number | undefined): void {
     this.#waiting.delete(stream);
     if (nodeId === undefined) return;
-    if (this.#streams.get(nodeId) === stream) this.#streams.delete(nodeId);
-    this.#onEnded(nodeId);
+    const streams = this.#streams[stream.lane];
+    if (streams.get(nodeId) === stream) streams.delete(nodeId);
+    if (stream.lane === "control") this.listener.ended(nodeId);
   }
 }
 
 class IncomingStream extends PeerStream {
+  lane: Lane = "control";
   readonly #owner: IncomingStreams;
+  readonly #reassembly: Reassembly;
+  #acknowledgeTimer: ReturnType<typeof setTimeout> | undefined;
   /** Callbacks of the probes in flight, oldest first. */
   readonly #probes: ((process: string) => void)[] = [];
   #certificate: Uint8Array | undefined;
@@ -101,6 +129,7 @@ class IncomingStream extends PeerStream {
   constructor(context: Context, call: ServerStream, owner: IncomingStreams) {
     super(context, call, "hello");
     this.#owner = owner;
+    this.#reassembly = new Reassembly(receiveBytesMax(context.options), owner.budget);
   }
 
   /** Resolves with the peer's process ID when it responds, or with none when the stream ends. */
@@ -127,19 +156,37 @@ class IncomingStream extends PeerStream {
     this.#owner.wait(this, () => this.checkHello(hello));
   }
 
-  protected override accepted(nodeId: number): void {
+  protected override accepted({ fromNode, bulk }: Hello): void {
     clearTimeout(this.timer);
-    this.#owner.accepted(this, nodeId);
+    if (bulk) {
+      this.lane = "bulk";
+      meterOf(this.call).onChunk = () => this.#acknowledgeSoon();
+    }
+    this.#owner.accepted(this, fromNode);
   }
 
   protected receive(nodeId: number, bytes: Uint8Array): void {
     if (bytes.length === 0 && this.#probes.length > 0) return this.#probes.shift()!(this.process);
-    const { counters, options } = this.context;
+    const { options } = this.context;
     // The node ID may have been assigned to another member since the handshake. Without another
     // check, this stream could send in that member's name.
     const rejection = options.tls?.bindsNames &&
       certificateRejection(nodeId, this.context, this.#certificate);
     if (rejection) return this.reject(rejection);
+    const frame = decodeLaneFrame(bytes);
+    if (frame?.ping) return this.#acknowledge(true);
+    const part = frame?.part;
+    if (part) this.#owner.listener.full(nodeId);
+    const whole = part ? this.#reassembly.add(part, this.context.isMember(nodeId)) : bytes;
+    if (whole !== undefined) this.#deliver(nodeId, whole);
+    this.#receivedBytes += (part?.data ?? bytes).length;
+    if ((this.#receivedBytes - this.#confirmedBytes) * 4 >= options.windowBytes) {
+      this.#acknowledge();
+    } else if (this.lane === "bulk") this.#acknowledgeSoon();
+  }
+
+  #deliver(nodeId: number, bytes: Uint8Array): void {
+    const { counters, options } = this.context;
     counters.framesReceived++;
     counters.bytesReceived += bytes.length;
     this.context.countTraffic(nodeId, "receivedBytes", bytes.length);
@@ -147,20 +194,31 @@ class IncomingStream extends PeerStream {
     for (const error of rejected) this.recordInvalid(error);
     counters.messagesReceived += messages.length;
     if (messages.length > 0) this.context.callHandler((it) => it.receive(nodeId, messages));
-    this.#confirm(bytes.length);
   }
 
-  /** Acknowledges received bytes after each quarter of the flow-control window. */
-  #confirm(frameBytes: number): void {
-    this.#receivedBytes += frameBytes;
-    const due =
-      (this.#receivedBytes - this.#confirmedBytes) * 4 >= this.context.options.windowBytes;
-    if (!this.call.writable || !due) return;
+  #acknowledgeSoon(): void {
+    this.#acknowledgeTimer ??= setTimeout(() => this.#acknowledge(), ACKNOWLEDGE_MS);
+  }
+
+  #acknowledge(pong?: true): void {
+    clearTimeout(this.#acknowledgeTimer);
+    this.#acknowledgeTimer = undefined;
+    if (!this.call.writable) return;
+    // A sender that pings without reading the replies would make them pile up in memory.
+    if (this.call.writableLength > REPLIES_MAX) {
+      return this.end(GrpcStatus.RESOURCE_EXHAUSTED, "the sender does not read its replies");
+    }
+    const partialBytes = this.lane === "bulk" ? meterOf(this.call).partialBytes : undefined;
+    if (partialBytes && this.#confirmedBytes === this.#receivedBytes) {
+      this.#owner.listener.full(this.nodeId!);
+    }
     this.#confirmedBytes = this.#receivedBytes;
-    this.call.write(encodeReply({ receivedBytes: this.#receivedBytes }));
+    this.call.write(encodeReply({ receivedBytes: this.#receivedBytes, partialBytes, pong }));
   }
 
   protected ended(): void {
+    clearTimeout(this.#acknowledgeTimer);
+    this.#reassembly.clear();
     for (const resolve of this.#probes.splice(0)) resolve(NO_PROCESS);
     this.#owner.ended(this, this.nodeId);
   }

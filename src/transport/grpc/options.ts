@@ -52,14 +52,14 @@ export interface GrpcTransportOptions {
    */
   readonly frameBytesMax?: number;
   /**
-   * Maximum bytes queued per peer, at least 1. Further messages are dropped, but an empty queue
+   * Maximum bytes queued per stream, at least 1. Further messages are dropped, but an empty queue
    * always accepts one message.
    *
    * @default 2 * messageBytesMax
    */
   readonly queueBytesMax?: number;
   /**
-   * Maximum messages queued per peer, at least 1. Further messages are dropped.
+   * Maximum messages queued per stream, at least 1. Further messages are dropped.
    *
    * @default 16384
    */
@@ -94,7 +94,7 @@ export interface GrpcTransportOptions {
   readonly snapshotStallMs?: number;
   /**
    * Maximum inbound connections, at least 2. Above it, connections without a handshake are evicted
-   * first, then those of unknown nodes. Allow one per peer, one per incoming snapshot, and some for
+   * first, then those of unknown nodes. Allow two per peer, one per incoming snapshot, and some for
    * dead connections that have not been detected yet.
    *
    * @default 256
@@ -127,7 +127,8 @@ export interface GrpcTransportOptions {
    */
   readonly keepaliveMs?: number;
   /**
-   * Timeout for the acknowledgement of a keepalive ping, in milliseconds.
+   * Timeout for the acknowledgement of a keepalive ping, in milliseconds. A message stream whose
+   * peer is silent for this long is also replaced, even if a proxy acknowledges the pings.
    *
    * @default 5000
    */

@@ -58,7 +58,7 @@ export abstract class PeerStream {
   protected abstract ended(): void;
 
   /** Called after the welcome is sent. */
-  protected accepted(_nodeId: number): void {}
+  protected accepted(_hello: Hello): void {}
 
   /** The peer's name in logs. */
   protected get name(): string {
@@ -99,7 +99,7 @@ export abstract class PeerStream {
     this.process = hello.process;
     this.context.slots.identify(this.#peer, hello.fromNode);
     this.call.write(encodeReply({ welcome: this.context.welcome(hello) }));
-    this.accepted(hello.fromNode);
+    this.accepted(hello);
   }
 
   /** Counts and logs a frame or message that cannot be decoded. */

@@ -22,6 +22,7 @@ import type {
   SnapshotProgress,
   SnapshotTransfer,
 } from "../contract.ts";
+import { CongestionWindow } from "../congestion.ts";
 import { SECOND_PROCESS_DIALED } from "../processes.ts";
 import { SnapshotThrottle } from "../snapshot_throttle.ts";
 import { SnapshotWindow } from "../snapshot_window.ts";
@@ -29,6 +30,7 @@ import { Backoff } from "./backoff.ts";
 import { GrpcStatus } from "../net/status.ts";
 import { type ClientStream, PeerClient } from "./client.ts";
 import type { Context } from "./context.ts";
+import type { OutgoingLink } from "./link.ts";
 import { commonProtocol } from "./options.ts";
 import { RAFT_SERVICE } from "./service.ts";
 import { errorMessage } from "../../base/error_message.ts";
@@ -39,6 +41,8 @@ type Timer = ReturnType<typeof setTimeout>;
 interface Attempt {
   readonly client: PeerClient;
   readonly call: ClientStream;
+  /** Undefined if the link has no round trips to steer it. */
+  readonly congestion: CongestionWindow | undefined;
   /** Whether the receiver has accepted the stream. */
   welcomed: boolean;
   /** Next offset to send; undefined until the receiver has reported where to resume. */
@@ -68,7 +72,7 @@ export class GrpcSnapshotTransfer implements SnapshotTransfer {
   readonly released = this.#closed.promise;
   readonly #context: Context;
   readonly #nodeId: number;
-  readonly #address: string;
+  readonly #link: OutgoingLink;
   readonly #begin: SnapshotFrame;
   readonly #window: SnapshotWindow;
   readonly #backoff: Backoff;
@@ -76,14 +80,16 @@ export class GrpcSnapshotTransfer implements SnapshotTransfer {
   #timer: Timer | undefined;
   #stallTimer: Timer | undefined;
   #chunkBytesMax: number;
+  /** The latest size of the congestion window. It outlasts a connection, as the reading does. */
+  #congestionBytes = Infinity;
   #resumptions = 0;
   #reading = false;
   #over = false;
 
-  constructor(context: Context, nodeId: number, address: string, snapshot: OutgoingSnapshot) {
+  constructor(context: Context, link: OutgoingLink, snapshot: OutgoingSnapshot) {
     this.#context = context;
-    this.#nodeId = nodeId;
-    this.#address = address;
+    this.#nodeId = link.nodeId;
+    this.#link = link;
     const { regionId, message, chunks } = snapshot;
     const transferId = new Uint8Array(randomBytes(TRANSFER_ID_BYTES));
     this.#begin = { kind: "begin", begin: { transferId, regionId, message } };
@@ -112,14 +118,16 @@ export class GrpcSnapshotTransfer implements SnapshotTransfer {
 
   #connect(): void {
     const { options } = this.#context;
-    const client = new PeerClient(this.#context, this.#nodeId, this.#address);
+    const client = new PeerClient(this.#context, this.#nodeId, this.#link.address);
     const call = client.openStream(RAFT_SERVICE.sendSnapshot, {
       message: (bytes) => this.#reply(attempt, bytes),
       ended: ({ code, details }) => this.#lost(details, NON_RETRYABLE.has(code)),
     });
+    const { roundTrips } = this.#link;
     const attempt: Attempt = {
       client,
       call,
+      congestion: roundTrips.latestMs === undefined ? undefined : new CongestionWindow(roundTrips),
       welcomed: false,
       sentBytes: undefined,
       endSent: false,
@@ -170,6 +178,8 @@ export class GrpcSnapshotTransfer implements SnapshotTransfer {
         `cannot resume the snapshot at offset ${storedBytes}: the send buffer starts at ${before}`,
       );
     }
+    attempt.congestion?.delivered(storedBytes - before, this.#context.options.nowMs());
+    this.#congestionBytes = attempt.congestion?.bytes ?? Infinity;
     if (attempt.sentBytes === undefined) {
       clearTimeout(this.#timer);
       this.#read();
@@ -187,7 +197,10 @@ export class GrpcSnapshotTransfer implements SnapshotTransfer {
   #read(): void {
     if (this.#reading) return;
     this.#reading = true;
-    this.#window.read(() => this.#chunkBytesMax, () => this.#flush()).catch((error) => {
+    // Chunks are cut as they are read. Reading far ahead would size them for an outdated window.
+    const windowBytes = () => this.#congestionBytes;
+    const chunkBytes = () => Math.min(this.#chunkBytesMax, Math.ceil(windowBytes() / 4));
+    this.#window.read(chunkBytes, () => this.#flush(), () => 2 * windowBytes()).catch((error) => {
       this.abort(`cannot read the snapshot: ${errorMessage(error)}`);
     });
   }
@@ -198,6 +211,9 @@ export class GrpcSnapshotTransfer implements SnapshotTransfer {
     if (attempt?.sentBytes === undefined || this.#over) return;
     for (const { start, end, frame } of this.#window.unacknowledged) {
       if (start < attempt.sentBytes) continue;
+      const { congestion } = attempt;
+      if (congestion?.inFlightBytes && congestion.roomBytes < end - start) return;
+      congestion?.sent(end - start, this.#context.options.nowMs());
       attempt.sentBytes = end;
       this.#context.counters.snapshotBytesSent += end - start;
       this.#context.countTraffic(this.#nodeId, "sentBytes", end - start);
@@ -262,6 +278,7 @@ export class GrpcSnapshotTransfer implements SnapshotTransfer {
     const attempt = this.#attempt;
     this.#attempt = undefined;
     attempt?.client.close();
+    attempt?.congestion?.close();
     if (this.#over) this.#closed.resolve();
   }
 }

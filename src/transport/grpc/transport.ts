@@ -7,6 +7,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { checkInteger } from "../../raft/mod.ts";
 import type {
+  LinkStatus,
   OutgoingSnapshot,
   RegionMessage,
   SnapshotTransfer,
@@ -20,7 +21,7 @@ import { Processes } from "../processes.ts";
 import { ANY_NODE, Context, NodeTraffic } from "./context.ts";
 import { IncomingStreams } from "./incoming.ts";
 import { checkOptions, type GrpcTransportOptions } from "./options.ts";
-import { OutgoingLink } from "./outgoing.ts";
+import { OutgoingLink } from "./link.ts";
 import { RequestClient, serveRequest } from "./requests.ts";
 import { PeerServer } from "./server.ts";
 import { IncomingSnapshots } from "./snapshot_receiving.ts";
@@ -30,7 +31,8 @@ import { GrpcSnapshotTransfer } from "./snapshot_sending.ts";
 const PROBE_TIMEOUT_MS = 1_000;
 
 /**
- * Exchanges Raft messages over one long-lived gRPC stream per peer and direction, as specified in
+ * Exchanges Raft messages over two long-lived gRPC streams per peer and direction: one for entries,
+ * and one for all other messages, which therefore never wait for them. The protocol is specified in
  * `proto/raft_service.proto`. Messages are batched into frames, which grow under backpressure.
  *
  * Messages for an unreachable node are dropped. The transport reconnects with exponential backoff
@@ -64,7 +66,14 @@ export class GrpcTransport implements Transport {
     });
     const isKnown = (nodeId: number): boolean => this.#links.has(nodeId);
     this.#context = new Context(checkOptions(options), isKnown, processes);
-    this.#incoming = new IncomingStreams(this.#context, wake, (id) => this.#reportIfGone(id));
+    this.#incoming = new IncomingStreams(this.#context, {
+      accepted: wake,
+      ended: (nodeId) => this.#reportIfGone(nodeId),
+      full: (nodeId) => {
+        const link = this.#links.get(nodeId);
+        if (link !== undefined) link.fullAtMs = this.#context.options.nowMs();
+      },
+    });
     this.#snapshots = new IncomingSnapshots(this.#context);
     this.#requestClient = new RequestClient(this.#context);
   }
@@ -154,6 +163,8 @@ export class GrpcTransport implements Transport {
   #reportIfGone(nodeId: number): void {
     const isRefused = this.#links.get(nodeId)?.isRefused;
     if (!isRefused || this.#incoming.has(nodeId)) return;
+    // A slow link still delivers the entries of an ended process, which would restore it as the leader.
+    this.#incoming.endBulk(nodeId);
     this.#context.report((handler) => handler.gone?.(nodeId));
   }
 
@@ -201,7 +212,7 @@ export class GrpcTransport implements Transport {
         abort: () => {},
       };
     }
-    const sender = new GrpcSnapshotTransfer(this.#context, nodeId, known.address, snapshot);
+    const sender = new GrpcSnapshotTransfer(this.#context, known, snapshot);
     this.#senders.add(sender);
     void sender.released.then(() => this.#senders.delete(sender));
     return sender;
@@ -250,6 +261,11 @@ export class GrpcTransport implements Transport {
     | Readonly<Record<"sentBytes" | "receivedBytes" | "sendFailures" | "disconnects", number>>
     | undefined {
     return this.#context.traffic.get(nodeId);
+  }
+
+  /** Returns the state of the link to a node. Undefined if it is unknown or has a single stream. */
+  linkStatus(nodeId: number): LinkStatus | undefined {
+    return this.#links.get(nodeId)?.status();
   }
 
   /** Returns the features from a node's latest handshake. */

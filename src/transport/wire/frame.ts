@@ -117,6 +117,28 @@ export function decodeFrame(bytes: Uint8Array, messageBytesMax = Infinity): Deco
   return { messages, rejected };
 }
 
+/** The first byte of a frame of messages. */
+const MESSAGES_TAG = 0x12;
+
+type LaneFrame = Pick<pb.Frame, "ping" | "part">;
+
+/** Encodes a ping, or a part of a frame. */
+export function encodeLaneFrame(
+  frame: LaneFrame,
+  allocate?: (length: number) => Uint8Array,
+): Uint8Array {
+  return FRAME.encode(frame, allocate);
+}
+
+/**
+ * Decodes a frame that may be a ping or a part. Skips a frame of messages.
+ *
+ * @throws WireError if the frame is malformed.
+ */
+export function decodeLaneFrame(bytes: Uint8Array): LaneFrame | undefined {
+  return bytes[0] === MESSAGES_TAG ? undefined : FRAME.decode(bytes);
+}
+
 function decodeRegionMessage(bytes: Uint8Array, messageBytesMax: number): RegionMessage {
   const item = REGION_MESSAGE.decode(bytes);
   const wallMs = item.wallMs !== 0 && Number.isFinite(item.wallMs) ? item.wallMs : undefined;

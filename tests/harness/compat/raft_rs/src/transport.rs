@@ -59,7 +59,7 @@ pub async fn dial(node: Arc<Node>, to: u64) {
 
 async fn deliver(node: &Arc<Node>, to: u64) -> Result<()> {
     let (frames, stream) = mpsc::channel(1);
-    frames.send(Frame { hello: hello(node, to), messages: vec![] }).await?;
+    frames.send(Frame { hello: hello(node, to), ..Default::default() }).await?;
     let mut client = connect(node, to).await?;
     let mut replies = client.deliver(ReceiverStream::new(stream)).await?.into_inner();
     let welcome = replies.message().await?.and_then(|reply| reply.welcome).ok_or("no welcome")?;
@@ -89,7 +89,7 @@ async fn deliver(node: &Arc<Node>, to: u64) -> Result<()> {
         received.wait_for(|bytes| fits(&welcome, sent - bytes)).await?;
         let message = Some(message);
         let messages = vec![RegionMessage { region_id: REGION_ID, message, ..Default::default() }];
-        let frame = Frame { hello: None, messages };
+        let frame = Frame { messages, ..Default::default() };
         sent += frame.encoded_len() as u64;
         frames.send(frame).await?;
     }
