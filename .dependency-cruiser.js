@@ -42,6 +42,7 @@ const MODULES = {
     ],
   },
   "embed/monitor": { imports: ["raft", "base", "transport/tls", "node"] },
+  "embed/shipping": { imports: ["raft", "base", "storage", "node"], packages: ["aws4fetch"] },
   "embed/open": {
     imports: [
       "raft",
@@ -54,6 +55,7 @@ const MODULES = {
       "base/histogram.ts",
       "base/option_names.ts",
       "embed/monitor",
+      "embed/shipping",
     ],
     portable: true,
   },
@@ -73,7 +75,15 @@ const MODULES = {
   "embed/drizzle": { imports: ["raft", "base", "embed/database"], packages: ["drizzle-orm"] },
   "embed/kysely": { imports: ["raft", "embed/database"], packages: ["kysely"] },
   "embed/backup": {
-    imports: ["raft", "proto", "base", "storage", "node", "embed/sqlite_machine/verify.ts"],
+    imports: [
+      "raft",
+      "proto",
+      "base",
+      "storage",
+      "node",
+      "embed/shipping",
+      "embed/sqlite_machine/verify.ts",
+    ],
   },
   sim: {
     imports: [

@@ -47,3 +47,6 @@ export type { PeerId, RaftError } from "../raft/mod.ts";
 export type { MemberRecord, Versions } from "../base/members.ts";
 export type { NodeIdentity } from "../storage/mod.ts";
 export type { StorageReport } from "../storage/sqlite/mod.ts";
+export type { BackupProgress, ProgressOptions } from "../base/progress.ts";
+export type { BackupSource } from "../embed/backup/mod.ts";
+export type { BackupLocation, RestoreTarget } from "../embed/shipping/mod.ts";

@@ -33,3 +33,5 @@ export {
 } from "./verify.ts";
 export { openBackup } from "../../storage/directory/mod.ts";
 export { dumpDataDirectory } from "./dump.ts";
+export { type BackupSource, openRestorePoint, sourceOf } from "./restore_point.ts";
+export type { RestorePoint, RestoreTarget } from "../shipping/mod.ts";

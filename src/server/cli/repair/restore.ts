@@ -6,7 +6,7 @@
 
 import { resolve } from "node:path";
 import { type Command, InvalidArgumentError, Option } from "@commander-js/extra-typings";
-import type { ImportProgress, StoreRestoreOptions } from "../../backup/mod.ts";
+import type { StoreRestoreOptions } from "../../backup/mod.ts";
 import { openBackup } from "../../../api/internal.ts";
 import { AlarmType } from "../../kv/model/mod.ts";
 import { ConfigError } from "../../../api/raft.ts";
@@ -19,7 +19,7 @@ import {
 } from "../../assembly/initial_cluster.ts";
 import { examples, integer, nonEmpty, toInteger } from "../common/command.ts";
 import { failureOf, UsageError } from "../common/errors.ts";
-import { byteSize } from "../common/format.ts";
+import { progressPrinter } from "../common/progress.ts";
 import type { Terminal } from "../common/terminal.ts";
 import { addBumpOptions, type BumpFlags, bumpOf, warnWithoutBump } from "./revision_bump.ts";
 
@@ -173,18 +173,4 @@ function serverMembership(cluster: InitialCluster, keepsId: boolean): Membership
 function embeddedMembership({ nodeId, members }: InitialCluster, token?: string): Membership {
   const voters = members.map(({ name }) => toInteger(name, 1, Number.MAX_SAFE_INTEGER) ?? name);
   return { id: voters[nodeId - 1], cluster: token || undefined, voters };
-}
-
-/** Prints the import progress: in place on a TTY, otherwise one line for every 10%. */
-function progressPrinter(terminal: Terminal): (progress: ImportProgress) => void {
-  const step = terminal.errorIsTerminal ? 1 : 10;
-  let previous = "";
-  return ({ phase, bytes, totalBytes }) => {
-    const percent = Math.floor(100 * bytes / totalBytes / step) * step;
-    const verb = phase === "verify" ? "verifying" : "importing";
-    const line = `${verb} ${byteSize(totalBytes)}: ${percent} %`;
-    if (line === previous) return;
-    previous = line;
-    terminal.error(line + (terminal.errorIsTerminal && percent < 100 ? "\r" : "\n"));
-  };
 }
