@@ -11,7 +11,9 @@ import type { RegionMessage } from "./wire/mod.ts";
 export type Lane = "control" | "bulk";
 
 /** Returns the lane of a message. */
-export function laneOf({ message: { type } }: RegionMessage): Lane {
+export function laneOf({ message: { type, logTerm } }: RegionMessage): Lane {
+  // A leadership probe (see `wire/signals.ts`) must test the path that entries would take.
+  if (type === "heartbeat-response" && logTerm !== 0) return "bulk";
   // An empty append is bulk too. If it overtook the entries that it follows, the follower would
   // reject it, and the leader would send them all again.
   return type === "append" || type === "propose" || type === "snapshot" ? "bulk" : "control";

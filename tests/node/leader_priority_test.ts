@@ -3,6 +3,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ConfigError } from "../../src/raft/mod.ts";
+import { laneOf } from "../../src/transport/mod.ts";
+import { messageWireSize } from "../../src/transport/wire/mod.ts";
 import { command } from "../harness/list_machine.ts";
 import { type ClusterOptions, ManualCluster } from "../harness/manual_cluster.ts";
 import { withResource } from "../harness/with_resource.ts";
@@ -231,3 +233,18 @@ test("leaderPriority must be an integer from 0 to 1,000,000", async () => {
     await assert.rejects(ManualCluster.open({ node: { leaderPriority } }), ConfigError);
   }
 });
+
+test(
+  "a preferred member whose large packets vanish does not take over",
+  scene({}, async ({ cluster, preferred, elections, takesOver }) => {
+    cluster.network.setDeliveryPolicy(({ fromNodeId, item }) =>
+      fromNodeId === preferred && laneOf(item) === "bulk" && messageWireSize(item.message) > 1_200
+        ? []
+        : [0]
+    );
+    await cluster.ticks(RETURN);
+    assert.equal(elections(), 0);
+    cluster.network.setDeliveryPolicy(() => [0]);
+    await takesOver();
+  }),
+);

@@ -15,10 +15,24 @@ export const PROBE_FEATURE = "leader-probe";
 
 const [TO_CANDIDATE, TO_MEMBER, BACK_TO_CANDIDATE, BACK_TO_LEADER] = [1, 2, 3, 4];
 
+/**
+ * Makes a probe exceed an Ethernet packet. Leadership would otherwise keep returning to a member that
+ * has stepped down because its large packets vanish.
+ */
+const PADDING = new Uint8Array(1_500);
+
 /** Creates the first hop, from the leader to the candidate. */
 export function createProbe(from: PeerId, to: PeerId, member: PeerId, term: number): Message {
   const type = "heartbeat-response";
-  return createMessage({ type, from, to, term, logTerm: TO_CANDIDATE, rejectHint: member });
+  return createMessage({
+    type,
+    from,
+    to,
+    term,
+    logTerm: TO_CANDIDATE,
+    rejectHint: member,
+    context: PADDING,
+  });
 }
 
 export function isProbe({ type, logTerm: hop }: Message): boolean {
