@@ -98,7 +98,8 @@ export function drawEnvironment(random: RandomStream, faults: FaultOptions): Env
     heartbeatTick: random.hits(800) ? 1 : 2,
     usesSessions: random.hits(600),
     sessionLimits: random.hits(350) ? SMALL_SESSION_LIMITS : null,
-    sessionClockMs: random.skewed(20, 500),
+    // With an entry in every heartbeat interval, followers would never be level with the leader.
+    sessionClockMs: Math.max(30, random.skewed(20, 500)),
     checkIntervalMs: 300,
     encodesMessages: random.hits(350),
     limits: random.hits(300) ? random.pick([SMALL_LIMITS, SMALL_ENTRY_WINDOW]) : {},
