@@ -150,7 +150,7 @@ export class ManualCluster implements AsyncDisposable {
   batches: { from: number; to: number; batch: readonly RegionMessage[] }[] = [];
   /** One-way message delay on the manual clock. */
   delayMs = 0;
-  /** What the transports report about their links. */
+  /** The link status that the transports report. */
   linkStatus: (from: number, to: number) => LinkStatus | undefined = () => undefined;
   readonly logger = new RecordingLogger();
   /** Running nodes by ID. */
