@@ -192,7 +192,12 @@ export interface Transport {
    * Like `request`, but to the `describe` handler of whichever node listens at `address`. Names no
    * cluster or node ID, and works before `start`. Needed only for members that join by name.
    */
-  discover?(address: string, request: Uint8Array, timeoutMs: number): Promise<Uint8Array>;
+  discover?(
+    address: string,
+    request: Uint8Array,
+    timeoutMs: number,
+    options?: { readonly reuseConnection?: boolean },
+  ): Promise<Uint8Array>;
   /** Returns the age of the connection to a node in milliseconds, or undefined if there is none. */
   connectedMs?(nodeId: number): number | undefined;
   /**

@@ -47,8 +47,11 @@ export async function discover(
   address: string,
   request: Init<pb.DiscoveryRequest>,
   timeoutMs: number,
+  reuseConnection = false,
 ): Promise<DiscoveryResponse> {
-  const bytes = await transport.discover(address, pb.DiscoveryRequest.encode(request), timeoutMs);
+  const bytes = await transport.discover(address, pb.DiscoveryRequest.encode(request), timeoutMs, {
+    reuseConnection,
+  });
   return decodeDiscoveryResponse(bytes);
 }
 

@@ -201,6 +201,8 @@ interface Contact {
   /** Whether the address is configured. Otherwise a caller has claimed it. */
   readonly isConfigured: boolean;
   isBusy: boolean;
+  /** Number of requests sent. */
+  polls: number;
   /** The latest response, unless a later request failed. */
   response?: DiscoveryResponse | undefined;
   failure?: string | undefined;
@@ -257,7 +259,7 @@ class Search {
   addContact(address: string | undefined, isConfigured: boolean): void {
     if (address === undefined || address === this.#options.address) return;
     if (this.#contacts.has(address) || this.#contacts.size >= CONTACTS_MAX) return;
-    this.#contacts.set(address, { isConfigured, isBusy: false });
+    this.#contacts.set(address, { isConfigured, isBusy: false, polls: 0 });
   }
 
   /** Responds to a discovery request. */
@@ -304,11 +306,21 @@ class Search {
     // An old cluster may run beside a restored one. Ask every address before joining, or this
     // replica would join whichever responds first.
     const mayJoin = contact.response !== undefined && this.#conflict() === undefined &&
-      ![...this.#contacts.values()].some((other) => other.isConfigured && isNew(other));
+      this.#hasAskedAll();
     const request = mayJoin ? { cluster, join } : { cluster };
     contact.isBusy = true;
+    const isFirst = contact.polls++ === 0;
+    // The join request follows the first, and a new connection would cost it two round trips. Later
+    // polls dial again, because the address may have moved to another host.
+    const reuse = contact.polls <= 2;
     try {
-      contact.response = await discover(transport, to, request, mayJoin ? REQUEST_MS : STEP_MS);
+      contact.response = await discover(
+        transport,
+        to,
+        request,
+        mayJoin ? REQUEST_MS : STEP_MS,
+        reuse,
+      );
       contact.fingerprint = contact.response.fingerprint;
       contact.failure = undefined;
     } catch (error) {
@@ -320,6 +332,13 @@ class Search {
     }
     contact.isBusy = false;
     if (contact.response !== undefined && !this.#isStopped) this.#receive(contact.response);
+    // Ask all members at once: the leader is probably among them, and needs no forwarding.
+    if (isFirst && this.#hasAskedAll()) this.pollAll(({ response }) => isFromMember(response));
+  }
+
+  /** Returns whether every configured address has responded or failed. */
+  #hasAskedAll(): boolean {
+    return ![...this.#contacts.values()].some((contact) => contact.isConfigured && isNew(contact));
   }
 
   /** Describes the clusters at the configured addresses, if there is more than one. */

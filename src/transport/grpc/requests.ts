@@ -36,7 +36,8 @@ const REUSE_MS = 30_000;
 /** A connection for requests. */
 interface Connection {
   readonly client: PeerClient;
-  readonly address: string;
+  /** The node ID and the address. Discovery has the same node ID for all addresses. */
+  readonly target: string;
   readonly openedAt: number;
 }
 
@@ -45,8 +46,8 @@ export class RequestClient {
   readonly #context: Context;
   /** Cancellation functions of the in-flight requests. */
   readonly #open = new Set<() => void>();
-  /** Idle connections by node ID, with the timers that close them. */
-  readonly #idle = new Map<number, [Connection, ReturnType<typeof setTimeout>]>();
+  /** Idle connections by target, with the timers that close them. */
+  readonly #idle = new Map<string, [Connection, ReturnType<typeof setTimeout>]>();
 
   constructor(context: Context) {
     this.#context = context;
@@ -77,29 +78,30 @@ export class RequestClient {
   /** Cancels all in-flight requests and closes idle connections. */
   close(): void {
     for (const cancel of [...this.#open]) cancel();
-    for (const nodeId of [...this.#idle.keys()]) this.#takeIdle(nodeId)?.client.close();
+    for (const target of [...this.#idle.keys()]) this.#takeIdle(target)?.client.close();
   }
 
   #connect(nodeId: number, address: string, reuse: boolean): Connection {
-    const idle = reuse ? this.#takeIdle(nodeId) : undefined;
-    if (idle?.address === address) return idle;
-    idle?.client.close();
+    const target = `${nodeId} ${address}`;
+    const idle = reuse ? this.#takeIdle(target) : undefined;
+    if (idle !== undefined) return idle;
     const client = new PeerClient(this.#context, nodeId, address);
-    return { client, address, openedAt: performance.now() };
+    return { client, target, openedAt: performance.now() };
   }
 
-  #takeIdle(nodeId: number): Connection | undefined {
-    const [connection, timer] = this.#idle.get(nodeId) ?? [];
+  #takeIdle(target: string): Connection | undefined {
+    const [connection, timer] = this.#idle.get(target) ?? [];
     clearTimeout(timer);
-    this.#idle.delete(nodeId);
+    this.#idle.delete(target);
     return connection;
   }
 
-  #keepIdle(nodeId: number, connection: Connection): void {
+  #keepIdle(connection: Connection): void {
+    const { target } = connection;
     const leftMs = connection.openedAt + REUSE_MS - performance.now();
-    if (leftMs <= 0 || this.#idle.has(nodeId)) return connection.client.close();
-    const timer = setTimeout(() => this.#takeIdle(nodeId)?.client.close(), leftMs);
-    this.#idle.set(nodeId, [connection, timer]);
+    if (leftMs <= 0 || this.#idle.has(target)) return connection.client.close();
+    const timer = setTimeout(() => this.#takeIdle(target)?.client.close(), leftMs);
+    this.#idle.set(target, [connection, timer]);
   }
 
   #call(
@@ -116,7 +118,7 @@ export class RequestClient {
       const release = (keep = false): void => {
         clearTimeout(timer);
         this.#open.delete(cancel);
-        if (keep) this.#keepIdle(nodeId, connection);
+        if (keep) this.#keepIdle(connection);
         else client.close();
       };
       const fail = (reason: string, code: number = GrpcStatus.UNKNOWN): void => {
@@ -168,13 +170,20 @@ const NOT_PROCESSED: ReadonlySet<number> = new Set([
 
 type AskCall = ServerUnaryCall<Uint8Array, Uint8Array>;
 
-/** Serves one call of `RaftService.Ask`. */
+/**
+ * Serves one call of `RaftService.Ask`.
+ *
+ * @param onJoining Called for an accepted caller that has no cluster identity yet.
+ */
 export function serveRequest(
   context: Context,
   call: AskCall,
   callback: sendUnaryData<Uint8Array>,
+  onJoining: (nodeId: number) => void,
 ): void {
-  respond(context, call).then((body) => encodeAskResponse({ body, process: context.process })).then(
+  respond(context, call, onJoining).then((body) =>
+    encodeAskResponse({ body, process: context.process })
+  ).then(
     (response) => callback(null, response),
     (error) => callback(error),
   );
@@ -185,7 +194,11 @@ export function serveRequest(
  *
  * @throws An error with a gRPC status if either fails.
  */
-async function respond(context: Context, call: AskCall): Promise<Uint8Array> {
+async function respond(
+  context: Context,
+  call: AskCall,
+  onJoining: (nodeId: number) => void,
+): Promise<Uint8Array> {
   const peer = call.getPeer();
   const { hello, body, probe } = open(context, call, peer);
   if (probe) return new Uint8Array();
@@ -205,6 +218,9 @@ async function respond(context: Context, call: AskCall): Promise<Uint8Array> {
   if (handler.respond === undefined) {
     throw rejection(GrpcStatus.FAILED_PRECONDITION, "the node has no request handler");
   }
+  // Such a caller cannot open its own stream yet. Dialing it only after that would delay its first
+  // message by three round trips.
+  if (hello.identity === "") onJoining(fromNode);
   try {
     return await handler.respond(fromNode, body);
   } catch (error) {

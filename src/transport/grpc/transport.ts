@@ -90,7 +90,8 @@ export class GrpcTransport implements Transport {
     this.#server = new PeerServer(this.#context, {
       deliver: (call) => this.#incoming.serve(call),
       sendSnapshot: (call) => this.#snapshots.serve(call),
-      ask: (call, callback) => serveRequest(this.#context, call, callback),
+      ask: (call, callback) =>
+        serveRequest(this.#context, call, callback, (nodeId) => this.#links.get(nodeId)?.wake()),
     });
     this.#context.handler = handler;
     this.#listening = this.#server.listen();
@@ -242,8 +243,19 @@ export class GrpcTransport implements Transport {
    *
    * @throws NoResponseError if the request fails or takes more than `timeoutMs` milliseconds.
    */
-  discover(address: string, request: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
-    return this.#requestClient.request(ANY_NODE, address, request, timeoutMs);
+  discover(
+    address: string,
+    request: Uint8Array,
+    timeoutMs: number,
+    options?: { readonly reuseConnection?: boolean },
+  ): Promise<Uint8Array> {
+    return this.#requestClient.request(
+      ANY_NODE,
+      address,
+      request,
+      timeoutMs,
+      options?.reuseConnection,
+    );
   }
 
   /** Returns the age of the connection to a node in milliseconds, or undefined if there is none. */

@@ -318,3 +318,14 @@ test("the first surviving voter repeats a split vote once while a replica waits"
     assert.deepEqual(campaigns, expected);
   }
 });
+
+test("a replica asks all members to admit it as soon as they have responded", async () => {
+  const network = new Network();
+  const requests = [network.member("a"), network.member("b")];
+  network.run = () => setImmediate();
+  await network.start("c");
+  for (const sent of requests) {
+    const names = sent.map((bytes) => pb.DiscoveryRequest.decode(bytes).join?.name);
+    assert.deepEqual(names, [undefined, "c"], "before the first tick");
+  }
+});

@@ -143,3 +143,25 @@ test("connection reuse is opt-in for requests, and stops after a failure", () =>
       server.forceShutdown();
     }
   }));
+
+test("a request from a node without a cluster identity ends the backoff of the link to it", () =>
+  withTransports(async (start) => {
+    const { transport, recorder } = await start(1, {
+      backoffMs: 3_600_000,
+      backoffMsMax: 3_600_000,
+    });
+    const joining = await start(2);
+    Object.assign(recorder, { respond: () => Promise.resolve(new Uint8Array()) });
+    const refusing = createServer((socket) => socket.destroy()).listen(0, "127.0.0.1");
+    try {
+      await once(refusing, "listening");
+      transport.identify("one");
+      transport.addNode(2, `127.0.0.1:${(refusing.address() as AddressInfo).port}`);
+      await until("the first attempt", () => transport.counters().connectionsFailed === 1);
+      joining.transport.addNode(1, transport.address());
+      await joining.transport.request(1, new Uint8Array(1), 30_000);
+      await until("another attempt", () => transport.counters().connectionsFailed > 1);
+    } finally {
+      refusing.close();
+    }
+  }));
