@@ -79,6 +79,8 @@ export class Executor {
   readonly #deferredKeys: DeferredKeys;
   readonly #results: ResultBudget;
   readonly #statements = new StatementCache((sql) => this.#checked(parseStatement(sql)));
+  readonly #begin: StatementSync;
+  readonly #commit: StatementSync;
   readonly #savepoint: StatementSync;
   readonly #release: StatementSync;
   readonly #rollback: StatementSync;
@@ -109,6 +111,8 @@ export class Executor {
     this.#deferredKeys = new DeferredKeys(connection);
     this.#results = new ResultBudget(connection);
     limitValueSize(connection);
+    this.#begin = connection.prepare("BEGIN IMMEDIATE");
+    this.#commit = connection.prepare("COMMIT");
     this.#savepoint = connection.prepare("SAVEPOINT _flaredb_entry");
     this.#release = connection.prepare("RELEASE _flaredb_entry");
     this.#flush = ["SAVEPOINT", "RELEASE"].map((verb) =>
@@ -125,13 +129,13 @@ export class Executor {
   begin(): void {
     // Inside the transaction, a rollback would drop the temporary triggers again.
     this.#loadSchema();
-    this.#connection.exec("BEGIN IMMEDIATE");
+    this.#begin.all();
   }
 
   /** Commits the entries together with the metadata that describes them. */
   commit(metadata: Metadata, sessions?: SessionRows): void {
     this.tables.save(metadata, sessions);
-    this.#connection.exec("COMMIT");
+    this.#commit.all();
     this.#kept = [];
   }
 
