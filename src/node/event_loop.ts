@@ -91,9 +91,15 @@ export class EventLoop {
     }
     const failure = handled.find(({ effects }) => effects.failure !== undefined)?.effects.failure;
     if (failure === undefined) {
+      const isSending = this.#outbox.size > 0;
       this.#flush();
       for (const { region, effects } of handled) {
         effects.appends.forEach((work) => region.append(work));
+      }
+      // A follower would otherwise apply the previous entries before its sync starts, which delays
+      // every commit. Messages leave at the end of the turn, and must not wait for the write.
+      if (!isSending && handled.some(({ effects }) => effects.appends.length > 0)) {
+        this.#deps.options.storage.startWrites?.();
       }
     }
     for (const { region, effects } of handled) this.#notifyCallers(region, effects);

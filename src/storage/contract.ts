@@ -247,6 +247,8 @@ export interface NodeStorage {
   destroyRegion(regionId: number): Promise<void>;
   /** Returns the peer ID of the last destroyed replica, by region ID. Tombstones are permanent. */
   tombstones(): ReadonlyMap<number, PeerId>;
+  /** @internal A hint that no more writes follow in this event loop turn, so a batch can start. */
+  startWrites?(): void;
   /**
    * Waits for in-flight writes, closes the database and releases its lock. Idempotent; never
    * rejects.

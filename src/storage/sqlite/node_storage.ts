@@ -260,6 +260,11 @@ export class SqliteNodeStorage implements NodeStorage {
     return this.#tombstones;
   }
 
+  /** @internal */
+  startWrites(): void {
+    this.#committer.startNow();
+  }
+
   /** Waits for in-flight writes, then closes the files. Idempotent. */
   close(): Promise<void> {
     this.#closed ??= this.#committer.close().then(() => closeAll(this.#writer, this.#unlock));

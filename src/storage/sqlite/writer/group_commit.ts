@@ -5,7 +5,7 @@
  * @module
  */
 
-import { setImmediate, setTimeout } from "node:timers";
+import { clearImmediate, setImmediate, setTimeout } from "node:timers";
 import { Histogram } from "../../../base/histogram.ts";
 import { closedError, type StorageError } from "../../errors.ts";
 import type { RegionState } from "../../region_state.ts";
@@ -90,6 +90,8 @@ export class GroupCommitter {
   /** Queued groups, in commit order. Only the last accepts more writes. */
   readonly #groups: WriteGroup[] = [];
   #scheduled = false;
+  /** Set while the next step waits only for the end of the event loop turn. */
+  #immediate: ReturnType<typeof setImmediate> | undefined;
   #walBytes = 0;
   /** Whether a vacuum step waits for its timer or transaction, or should run next. */
   #vacuum: "idle" | "waiting" | "due" = "idle";
@@ -136,6 +138,13 @@ export class GroupCommitter {
     return group;
   }
 
+  /** Starts the next commit without waiting for the end of the turn, unless one is in flight. */
+  startNow(): void {
+    if (this.#immediate === undefined) return;
+    clearImmediate(this.#immediate);
+    this.#start();
+  }
+
   /** Starts a background vacuum if the database has excess free pages. */
   reclaim(): void {
     this.#vacuum = "due";
@@ -153,10 +162,11 @@ export class GroupCommitter {
   #schedule(): void {
     if (this.#scheduled) return;
     this.#scheduled = true;
-    setImmediate(this.#flush);
+    this.#immediate = setImmediate(this.#flush);
   }
 
   #start(): void {
+    this.#immediate = undefined;
     if (this.#walBytes >= this.#limits.checkpointBytes) {
       this.#walBytes = 0;
       return this.#execute(() => this.#writer.checkpoint(), () => this.#next());

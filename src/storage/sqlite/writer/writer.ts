@@ -123,12 +123,15 @@ export class LogWriter {
   }
 
   async #sync(): Promise<void> {
-    try {
-      await this.#thread.syncWal();
-    } catch (error) {
+    const synced = this.#thread.syncWal().catch((error) => {
       this.#database.keepLog();
       throw error;
+    });
+    try {
+      // The frames are already written, so the check can overlap the sync instead of adding latency.
+      this.#checkFilesIfChanged();
+    } finally {
+      await synced;
     }
-    this.#checkFilesIfChanged();
   }
 }

@@ -10,6 +10,7 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { setImmediate } from "node:timers/promises";
 import { createEntry, type RaftLogEntry } from "../../../../src/raft/mod.ts";
 import { StorageError } from "../../../../src/storage/mod.ts";
 import { SqliteNodeStorage } from "../../../../src/storage/sqlite/mod.ts";
@@ -296,4 +297,26 @@ test("vacuuming is postponed while the log grows fast, and completes once it slo
   assert.deepEqual(delays, [...Array(6).fill([pause, step]).flat(), step, step]);
   await committer.close();
   assert.deepEqual([space.freePages, checkpoints, steps.length], [1024, 1, 0]);
+});
+
+test("startNow() commits at once, but never beside a commit in flight", async () => {
+  const commits: (() => void)[] = [];
+  const writer: GroupWriter = {
+    commit: () => new Promise((resolve) => commits.push(resolve)),
+    checkpoint: () => Promise.resolve(),
+    space: () => ({ pages: 1, freePages: 0 }),
+  };
+  const limits = { transactionBytesMax: Infinity, checkpointBytes: Infinity };
+  const committer = new GroupCommitter(writer, limits, "raft.db");
+  committer.group();
+  committer.startNow();
+  assert.equal(commits.length, 1);
+  const second = committer.group();
+  committer.startNow();
+  await setImmediate();
+  assert.equal(commits.length, 1);
+  commits[0]();
+  await until("the second commit", () => commits.length === 2);
+  commits[1]();
+  await second.promise;
 });
