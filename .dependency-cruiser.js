@@ -82,7 +82,7 @@ const MODULES = {
       "storage",
       "node",
       "embed/shipping",
-      "embed/sqlite_machine/verify.ts",
+      "embed/sqlite_machine",
     ],
   },
   sim: {

@@ -87,6 +87,7 @@ export const TASKS: Readonly<Record<string, Task>> = {
     subcommands: {
       library: [run("scripts/bench/library/main.ts")],
       sql: [run("scripts/bench/sql/main.ts")],
+      files: [run("scripts/bench/files/main.ts")],
       cluster: [run("scripts/bench/cluster/main.ts")],
       failover: [run("scripts/bench/failover/main.ts")],
       loads: [run("scripts/bench/loads/main.ts")],

@@ -22,6 +22,8 @@
  */
 
 export {
+  exportDatabase,
+  importDatabase,
   inspectRegion,
   inspectSurvivor,
   recoverCluster,
@@ -36,6 +38,10 @@ export type {
   BackupClient,
   DataDirectoryOptions,
   DataDirectoryReport,
+  ExportedDatabase,
+  ExportOptions,
+  ImportedDatabase,
+  ImportOptions,
   RecoverRegionsOptions,
   RestoredBackup,
   RestoreOptions,

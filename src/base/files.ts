@@ -59,6 +59,12 @@ export function syncDirectory(directory: string): void {
   if (process.platform !== "win32") withFile(directory, "r", fsyncSync);
 }
 
+/** Syncs a file on which this process holds no SQLite lock. */
+export async function syncFile(path: string): Promise<void> {
+  const file = await trackIo(open(path, "r+"));
+  await trackIo(file.sync().finally(() => file.close()));
+}
+
 /**
  * Rewrites a file in place with its own content and syncs it.
  *

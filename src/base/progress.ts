@@ -7,10 +7,18 @@
 /** The progress of one phase of an import, export, restore or verification. */
 export interface BackupProgress {
   /** The current step. Each one counts from 0. */
-  readonly phase: "verify" | "import" | "export" | "restore" | "replay";
+  readonly phase:
+    | "read"
+    | "check"
+    | "convert"
+    | "verify"
+    | "import"
+    | "export"
+    | "restore"
+    | "replay";
   /** Bytes processed in this phase. */
   readonly bytes: number;
-  /** Bytes that this phase processes in total. */
+  /** Bytes that this phase processes in total, or 0 if that is unknown. */
   readonly totalBytes: number;
 }
 

@@ -100,3 +100,4 @@ export { INITIAL_INDEX, INITIAL_TERM } from "./common/initial_position.ts";
 export { inRootContext } from "./common/async_context.ts";
 export type { LocalReplica } from "./requests/local_replica.ts";
 export { PartialFailure } from "./divergence/outcome_log.ts";
+export { replayOffline } from "./region/offline_replay.ts";

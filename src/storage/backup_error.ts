@@ -12,6 +12,7 @@ import { RaftError } from "../raft/errors.ts";
  * - `BACKUP`: a backup cannot be created, or its file is unreadable, corrupt or not a backup.
  * - `BACKUP_INTERRUPTED`: the member installed a snapshot during the backup. Retry it.
  * - `DATA_EXISTS`: the target of a backup, restore or recovery already contains data.
+ * - `IMPORT`: a SQLite file or dump is unreadable, corrupt, in use or cannot be replicated.
  * - `LOG_UNUSABLE`: the log given for a replay does not lead from the backup to the target.
  * - `RESTORE_REQUIRED`: a data directory holds etcd's data or an unfinished restore.
  * - `BACKUP_NOT_DURABLE`: the backup file is complete, but its directory could not be synced.
@@ -25,6 +26,7 @@ export type BackupErrorCode =
   | "BACKUP"
   | "BACKUP_INTERRUPTED"
   | "DATA_EXISTS"
+  | "IMPORT"
   | "LOG_UNUSABLE"
   | "RESTORE_REQUIRED"
   | "BACKUP_NOT_DURABLE"

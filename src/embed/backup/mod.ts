@@ -35,3 +35,5 @@ export { openBackup } from "../../storage/directory/mod.ts";
 export { dumpDataDirectory } from "./dump.ts";
 export { type BackupSource, openRestorePoint, sourceOf } from "./restore_point.ts";
 export type { RestorePoint, RestoreTarget } from "../shipping/mod.ts";
+export { exportDatabase, type ExportedDatabase, type ExportOptions } from "./export_database.ts";
+export { importDatabase, type ImportedDatabase, type ImportOptions } from "./import_database.ts";

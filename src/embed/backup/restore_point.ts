@@ -97,7 +97,7 @@ export async function openRestorePoint(
     const point = await approach(history, options);
     return hasTarget && point.shortfall === undefined ? point : extend(point, survivor, options);
   }
-  const backup = await openBackup(url, options.signal);
+  const backup = await openBackup(url, options.signal, options.onProgress);
   const { index, term, removedNames } = backup;
   const point = {
     backup,

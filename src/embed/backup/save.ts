@@ -11,7 +11,7 @@ import { basename, dirname, join } from "node:path";
 import { checkOptionNames } from "../../base/option_names.ts";
 import { BACKUP_OPTIONS } from "../../node/contract/options.ts";
 import { errorMessage } from "../../base/error_message.ts";
-import { createPrivateFile, syncDirectory } from "../../base/files.ts";
+import { createPrivateFile, syncDirectory, syncFile } from "../../base/files.ts";
 import type { BackupOptions } from "../../node/mod.ts";
 import { CancelledError } from "../../node/contract/errors.ts";
 import { BackupError } from "../../storage/backup_error.ts";
@@ -53,9 +53,8 @@ export async function saveBackup(
 ): Promise<SavedBackup> {
   checkOptionNames(options, BACKUP_OPTIONS);
   return await replaceFile(file, async (partial) => {
-    const bytes = "backup" in source
-      ? await saveTo(partial, () => source.backup(options))
-      : await saveFromAny(source, partial, options);
+    const bytes = await download(source, partial, options);
+    await syncFile(partial);
     // Verify the checksum now, so that corruption is not first discovered during a restore.
     const { index } = await openBackup(partial, options.signal);
     return { bytes, index };
@@ -102,8 +101,8 @@ function requireNotDatabase(file: string): void {
 /** Time without a write after which a temporary file is considered abandoned. */
 const ABANDONED_MS = 3_600_000;
 
-/** Suffix of a temporary file, including those that an etcd export derives from it. */
-const PARTIAL_SUFFIX = /^\.[0-9a-f]{8}\.part(\.backup(\.[0-9a-f]{8}\.part)?)?$/;
+/** Suffix of a temporary file, including those that an export derives from it. */
+const PARTIAL_SUFFIX = /^\.[0-9a-f]{8}\.part(\.work|\.backup(\.[0-9a-f]{8}\.part)?)?$/;
 
 /**
  * Removes the temporary files of killed saves to `file`, ignoring errors. Age identifies them,
@@ -115,7 +114,9 @@ async function removeAbandoned(file: string): Promise<void> {
     if (!name.startsWith(prefix) || !PARTIAL_SUFFIX.test(name.slice(prefix.length))) continue;
     const path = join(directory, name);
     try {
-      if (Date.now() - (await lstat(path)).mtimeMs > ABANDONED_MS) await rm(path);
+      if (Date.now() - (await lstat(path)).mtimeMs > ABANDONED_MS) {
+        await rm(path, { recursive: true });
+      }
     } catch {
       // Another save removed it first, or it belongs to another user.
     }
@@ -139,17 +140,24 @@ function syncParent(file: string): void {
 /** Download deadline: long enough for a large store, but finite in case a member hangs. */
 const SAVE_TIMEOUT_MS = 86_400_000;
 
-/** Downloads a snapshot, restarting on the next endpoint after a retryable failure. */
-async function saveFromAny(
-  client: BackupClient,
+/**
+ * Writes a backup to a file, without syncing or verifying it. A client restarts on its next endpoint
+ * after a retryable failure.
+ */
+export async function download(
+  source: Parameters<typeof saveBackup>[0],
   path: string,
-  { signal, regionId }: BackupOptions,
+  options: BackupOptions,
+  onBytes?: (bytes: number) => void,
 ): Promise<number> {
-  for (let left = client.endpoints.length - 1;; left--) {
+  if ("backup" in source) return await saveTo(path, () => source.backup(options), onBytes);
+  const { signal, regionId } = options;
+  for (let left = source.endpoints.length - 1;; left--) {
     try {
       return await saveTo(
         path,
-        () => client.snapshot({ timeoutMs: SAVE_TIMEOUT_MS, signal, regionId }),
+        () => source.snapshot({ timeoutMs: SAVE_TIMEOUT_MS, signal, regionId }),
+        onBytes,
       );
     } catch (error) {
       if (left === 0 || !(error as { retryable?: boolean }).retryable) throw error;
@@ -157,15 +165,19 @@ async function saveFromAny(
   }
 }
 
-async function saveTo(path: string, open: () => AsyncIterable<Uint8Array>): Promise<number> {
+async function saveTo(
+  path: string,
+  open: () => AsyncIterable<Uint8Array>,
+  onBytes?: (bytes: number) => void,
+): Promise<number> {
   const handle = await createPrivateFile(path);
   try {
     let bytes = 0;
     for await (const chunk of open()) {
       await handle.writeFile(chunk);
       bytes += chunk.length;
+      onBytes?.(bytes);
     }
-    await handle.sync();
     return bytes;
   } finally {
     await handle.close();

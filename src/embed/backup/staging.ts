@@ -62,7 +62,8 @@ function missingDirectories(path: string): string[] {
     : [path, ...missingDirectories(dirname(path))];
 }
 
-function requireAbsent(directory: string, names: readonly string[]): void {
+/** Throws `DATA_EXISTS` if a directory has an entry with one of these names. */
+export function requireAbsent(directory: string, names: readonly string[]): void {
   const found = names.find((name) => existsSync(join(directory, name)));
   if (found === undefined) return;
   throw new BackupError(

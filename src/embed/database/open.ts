@@ -16,17 +16,17 @@ import {
   PredecessorWait,
   StoredIdentity,
 } from "../open/mod.ts";
-import { IS_STANDALONE, SqliteMachine, type SqliteMachineOptions } from "../sqlite_machine/mod.ts";
+import {
+  DATABASE_FILE,
+  IS_STANDALONE,
+  SqliteMachine,
+  type SqliteMachineOptions,
+  STANDALONE,
+} from "../sqlite_machine/mod.ts";
 import { Database } from "./database.ts";
-
-/** Name of the database file in the data directory. */
-const FILE_NAME = "app.db";
 
 /** Default of `limits.commandBytesMax`. A whole transaction is one command. */
 export const COMMAND_BYTES_DEFAULT = 8 * 1024 * 1024;
-
-/** Cluster name of every standalone database, by which its directory is recognized. */
-const STANDALONE = "standalone";
 
 /**
  * Options for `openDatabase`: those of `open`, apart from the state machine. Set all of `id`,
@@ -93,7 +93,7 @@ export async function openDatabase(options: OpenDatabaseOptions): Promise<Databa
   const wait = new PredecessorWait(options);
   const openMachine = () =>
     new SqliteMachine({
-      path: join(options.data, FILE_NAME),
+      path: join(options.data, DATABASE_FILE),
       doubleQuotedStrings,
       compatibleBuilds,
       ...given.members === undefined && { [IS_STANDALONE]: true },

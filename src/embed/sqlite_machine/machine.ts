@@ -464,7 +464,9 @@ export class SqliteMachine implements DurableStateMachine<unknown, unknown> {
       const names = file.run("SELECT name FROM sqlite_schema").map(({ name }) => name);
       if (names.length === 0) this.#create(file);
       else if (!names.includes("_flaredb_state")) {
-        throw new StateMachineError("it is not a replicated database; use a new path");
+        throw new StateMachineError(
+          "it is not a replicated database; use a new path, and importDatabase() to keep its data",
+        );
       }
       const tables = new MetadataTables(file.writer);
       this.#metadata = tables.load();

@@ -38,3 +38,6 @@ export {
 export type { ReadView } from "./readers.ts";
 export { type ChangedTableNames, verdictIn } from "./results.ts";
 export type { Speculation } from "./writer.ts";
+export { writeImported } from "./offline/import.ts";
+export { writePlainFile } from "./offline/export.ts";
+export { DATABASE_FILE, STANDALONE } from "./names.ts";

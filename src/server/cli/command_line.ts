@@ -112,6 +112,14 @@ export const COMMANDS: Readonly<Record<string, LazyCommand>> = {
     summary: "Save, restore or export a snapshot",
     load: async () => (await import("./repair/snapshot.ts")).defineSnapshot,
   },
+  import: {
+    summary: "Create a SQL database from a SQLite file or dump",
+    load: async () => (await import("./repair/import.ts")).defineImport,
+  },
+  export: {
+    summary: "Write a SQL database as a plain SQLite file",
+    load: async () => (await import("./repair/export.ts")).defineExport,
+  },
   recover: {
     summary: "Recover a cluster after permanent loss of quorum",
     load: async () => (await import("./repair/recover.ts")).defineRecover,

@@ -13,6 +13,7 @@ import { readExactly } from "../../base/files.ts";
 import { LIBRARY_VERSION, TOO_NEW_ADVICE } from "../../base/library_version.ts";
 import { isName } from "../../base/member_name.ts";
 import { pickOptions } from "../../base/option_names.ts";
+import type { ProgressOptions } from "../../base/progress.ts";
 import { BackupError } from "../backup_error.ts";
 import {
   type BackupDescription,
@@ -24,21 +25,27 @@ import {
 } from "../backup_format.ts";
 
 const SHA256_BYTES = 32;
-const READ_BYTES = 256 * 1024;
+const READ_BYTES = 1024 * 1024;
 const DESCRIPTION_BYTES_MAX = 16 * 1024 * 1024;
+const CHANGED = "the file changed while it was read";
 const CORRUPT = "the file is corrupt (checksum or length mismatch)";
 
 /**
  * Opens a backup and verifies its checksum.
  *
  * @param signal Cancels the verification and `state()`, which then fail with its reason.
+ * @param onProgress Reports the verification as `verify`, and `state()` as `restore`.
  * @throws BackupError if the file is unreadable, corrupt or not a FlareDB backup.
  */
-export async function openBackup(path: string, signal?: AbortSignal): Promise<OpenBackup> {
+export async function openBackup(
+  path: string,
+  signal?: AbortSignal,
+  onProgress?: ProgressOptions["onProgress"],
+): Promise<OpenBackup> {
   let handle: FileHandle | undefined;
   try {
     handle = await trackIo(open(path, "r"));
-    return await readBackup(path, handle, signal);
+    return await readBackup(path, handle, { signal, onProgress });
   } catch (cause) {
     throw readError(path, cause, signal);
   } finally {
@@ -49,7 +56,7 @@ export async function openBackup(path: string, signal?: AbortSignal): Promise<Op
 async function readBackup(
   path: string,
   handle: FileHandle,
-  signal: AbortSignal | undefined,
+  { signal, onProgress }: ProgressOptions,
 ): Promise<OpenBackup> {
   const { size } = await trackIo(handle.stat());
   const readAt = (at: number, length: number) => readExactly(handle, Buffer.alloc(length), at);
@@ -62,18 +69,26 @@ async function readBackup(
   const sha256 = (await readAt(end, SHA256_BYTES)).toString("hex");
 
   /** Streams the content of the file, and then throws `mismatch` unless it has the checksum. */
-  async function* verified(file: FileHandle, mismatch: string) {
+  async function* verified(file: FileHandle, phase: "verify" | "restore", mismatch: string) {
     const hash = createHash("sha256");
+    // The consumer of the state may keep its chunks.
+    const shared = phase === "verify" ? Buffer.alloc(READ_BYTES) : undefined;
     for (let at = 0; at < end; at += READ_BYTES) {
       signal?.throwIfAborted();
-      const chunk = await readExactly(file, Buffer.alloc(Math.min(READ_BYTES, end - at)), at);
+      const length = Math.min(READ_BYTES, end - at);
+      const chunk = await readExactly(
+        file,
+        shared?.subarray(0, length) ?? Buffer.alloc(length),
+        at,
+      );
       hash.update(chunk);
+      onProgress?.({ phase, bytes: at + length, totalBytes: end });
       yield { at, chunk };
     }
     if (hash.digest("hex") !== sha256) throw new Error(mismatch);
   }
 
-  for await (const _ of verified(handle, CORRUPT));
+  for await (const _ of verified(handle, "verify", CORRUPT));
   const descriptionBytes = head.readUInt32BE(MAGIC.length);
   if (descriptionBytes > DESCRIPTION_BYTES_MAX) throw new Error(CORRUPT);
   const description = parseDescription((await readAt(head.length, descriptionBytes)).toString());
@@ -86,7 +101,7 @@ async function readBackup(
   async function* state(): AsyncGenerator<Uint8Array> {
     const file = await trackIo(open(path, "r"));
     try {
-      for await (const { at, chunk } of verified(file, "the file changed while it was read")) {
+      for await (const { at, chunk } of verified(file, "restore", CHANGED)) {
         const part = chunk.subarray(Math.max(0, stateStart - at), Math.max(0, stateEnd - at));
         if (part.length > 0) yield part;
       }

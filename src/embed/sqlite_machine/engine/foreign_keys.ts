@@ -22,7 +22,8 @@ const FOREIGN_KEYS_SQL = `
         WHERE name = "from")))) AS json
   FROM main.sqlite_schema AS child, pragma_foreign_key_list(child.name, 'main')
   WHERE child.type = 'table' GROUP BY child.name, id`;
-const CHILD_TABLES_SQL = `
+/** Query for the tables that have a foreign key. */
+export const CHILD_TABLES_SQL = `
   SELECT DISTINCT name FROM main.sqlite_schema, pragma_foreign_key_list(name, 'main')
   WHERE type = 'table' ORDER BY name`;
 

@@ -38,7 +38,7 @@ const DECODER = new TextDecoder();
 export class Functions {
   /** Functions used by an index or generated column, which a changing result would corrupt. */
   indexed = new Set<string>();
-  readonly #replaced = new Set<string>();
+  readonly #replaced = new Map<string, (args: SqlParameter[]) => SqlParameter>();
   /** A connection that still has the built-in date functions. */
   readonly #builtIn = new DatabaseSync(":memory:");
   readonly #calls = new Map<string, StatementSync>();
@@ -50,7 +50,7 @@ export class Functions {
   constructor(connection: DatabaseSync) {
     limitValueSize(this.#builtIn);
     const define = (name: string, call: (args: SqlParameter[]) => SqlParameter): void => {
-      this.#replaced.add(name);
+      this.#replaced.set(name, call);
       const deterministic = name in TIME_ARGUMENTS || INEXACT_MATH.includes(name);
       const options = { deterministic, varargs: true, useBigIntArguments: true };
       connection.function(name, options, (...args) => {
@@ -78,11 +78,11 @@ export class Functions {
     }
     for (const name of INEXACT_MATH) define(name, () => rejectMath(name));
     // FTS5 registers it with two arguments, which takes precedence over a variadic function.
-    this.#replaced.add("fts5_locale");
+    this.#replaced.set("fts5_locale", () => {
+      throw localeError();
+    });
     connection.function("fts5_locale", (_locale, _text) => {
-      this.#error ??= notReplicable(
-        "fts5_locale() differs between connections: pass the text without it",
-      );
+      this.#error ??= localeError();
       return null;
     });
   }
@@ -105,6 +105,11 @@ export class Functions {
       `ALTER TABLE cannot add a CHECK that uses ${name}, because members could disagree on the ` +
         "existing rows: rebuild the table with the constraint, or use a trigger",
     );
+  }
+
+  /** Throws if a write could not make this call. Not for use during an entry. */
+  checkCall(name: string, args: SqlParameter[]): void {
+    this.#replaced.get(name)?.(args);
   }
 
   /** Sets the time and the random seed for a log entry. */
@@ -163,6 +168,10 @@ export class Functions {
     }
     return call.all(...args)[0].value;
   }
+}
+
+function localeError(): Error {
+  return notReplicable("fts5_locale() differs between connections: pass the text without it");
 }
 
 function rejectMath(name: string): never {

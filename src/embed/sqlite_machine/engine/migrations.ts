@@ -16,6 +16,9 @@ const SECTION = /^--\s*(?:\+goose\s+|\+migrate\s+|migrate:)(up|down)\b/i;
 const TRANSACTION_CONTROL =
   /^(begin( deferred| immediate| exclusive)?|commit|end)( transaction( \S+)?)?$/;
 
+/** Checksum of a migration that ran before an import, until its script is first seen. */
+const UNKNOWN_CHECKSUM = "";
+
 /** Statement that creates the table. */
 export const MIGRATIONS_SCHEMA = "CREATE TABLE _flaredb_migrations " +
   "(name TEXT PRIMARY KEY, checksum TEXT NOT NULL, applied_at TEXT NOT NULL) WITHOUT ROWID";
@@ -29,14 +32,22 @@ export function checksumOf(script: string): string {
   return createHash("sha256").update(JSON.stringify(statements)).digest("hex").slice(0, 16);
 }
 
+/** Records that an imported database already has the effects of a migration. */
+export function recordImportedMigration(connection: DatabaseSync, name: string): void {
+  connection.prepare("INSERT OR IGNORE INTO _flaredb_migrations VALUES (?, ?, '')").all(
+    name,
+    UNKNOWN_CHECKSUM,
+  );
+}
+
 /** Records a migration. Returns false if it has already been applied. */
 export function recordMigration(connection: DatabaseSync, name: string, script: string): boolean {
   const checksum = checksumOf(script);
   const [applied] = connection.prepare(`${APPLIED_MIGRATIONS_SQL} WHERE name = ?`).all(name);
-  if (applied === undefined) {
-    connection.prepare("INSERT INTO _flaredb_migrations VALUES (?, ?, CURRENT_TIMESTAMP)")
+  if (applied === undefined || applied.checksum === UNKNOWN_CHECKSUM) {
+    connection.prepare("REPLACE INTO _flaredb_migrations VALUES (?, ?, CURRENT_TIMESTAMP)")
       .all(name, checksum);
-    return true;
+    return applied === undefined;
   }
   if (applied.checksum === checksum) return false;
   throw new StatementError(

@@ -19,6 +19,9 @@ const MESSAGE =
 
 /** Maximum number of FTS5 segments per level. Its default is 16. */
 const CRISIS_MERGE_MAX = 64;
+const IS_LARGE_MERGE = `k LIKE 'crisismerge' AND v + 0 > ${CRISIS_MERGE_MAX}`;
+const MERGE_MESSAGE = `the FTS5 option crisismerge must be at most ${CRISIS_MERGE_MAX}`;
+const IS_LARGE_SEQUENCE = `CAST(seq AS INTEGER) >= ${SEQUENCE_BOUND} OR rowid >= ${SEQUENCE_BOUND}`;
 
 const TABLES_SQL = `
   SELECT schema, name, list.type, wr, sql
@@ -31,6 +34,32 @@ const TABLES_SQL = `
   ORDER BY schema, name`;
 const SEQUENCES_SQL = "SELECT schema FROM pragma_table_list('sqlite_sequence')";
 const HIDES_ROWID_SQL = "SELECT 1 FROM pragma_table_xinfo(?, ?) WHERE lower(name) = '_rowid_'";
+
+/** Describes each table of an imported database that is already beyond these limits. */
+export function rowidProblems(connection: DatabaseSync): string[] {
+  const all = (sql: string) => connection.prepare(sql).all();
+  const problems = new Set<string>();
+  for (const { schema, name, type, wr, sql } of all(TABLES_SQL)) {
+    const check = (condition: string, message: string): void => {
+      const rows = all(`SELECT 1 FROM ${quote(name)} NOT INDEXED WHERE ${condition} LIMIT 1`);
+      if (rows.length > 0) problems.add(`table ${name}: ${message}`);
+    };
+    if (type === "shadow" && String(name).endsWith("_config")) check(IS_LARGE_MERGE, MERGE_MESSAGE);
+    if (wr) continue;
+    if (connection.prepare(HIDES_ROWID_SQL).all(name, schema).length > 0) {
+      problems.add(`table ${name}: the column _rowid_ hides the rowid: use another name`);
+    } else {check(
+        `_rowid_ >= ${hasAutoincrement(String(sql)) ? SEQUENCE_BOUND : ROWID_MAX}`,
+        MESSAGE,
+      );}
+  }
+  if (all(SEQUENCES_SQL).length > 0) {
+    for (const { name } of all(`SELECT name FROM sqlite_sequence WHERE ${IS_LARGE_SEQUENCE}`)) {
+      problems.add(`table ${name}: ${MESSAGE}`);
+    }
+  }
+  return [...problems];
+}
 
 /**
  * Enforces the rowid limit with temporary triggers. Virtual tables allow no triggers and are
@@ -51,10 +80,7 @@ export class RowidGuard {
     for (const { schema, name, type, wr, sql: definition } of this.#all(TABLES_SQL)) {
       const table = `${schema}.${quote(name)}`;
       if (type === "shadow" && String(name).endsWith("_config")) {
-        this.#probe(
-          `${table} WHERE k LIKE 'crisismerge' AND v + 0 > ${CRISIS_MERGE_MAX}`,
-          `the FTS5 option crisismerge must be at most ${CRISIS_MERGE_MAX}`,
-        );
+        this.#probe(`${table} WHERE ${IS_LARGE_MERGE}`, MERGE_MESSAGE);
       }
       if (wr) continue;
       if (type === "shadow") {
@@ -81,9 +107,8 @@ export class RowidGuard {
     const failed = this.#probes.find(({ query }) => query.all().length > 0);
     if (failed !== undefined) return new StatementError(failed.message);
     if (!targets.includes("sqlite_sequence")) return undefined;
-    const isTooLarge = `CAST(seq AS INTEGER) >= ${SEQUENCE_BOUND} OR rowid >= ${SEQUENCE_BOUND}`;
     const rows = this.#all(SEQUENCES_SQL).flatMap(({ schema }) =>
-      this.#all(`SELECT 1 FROM ${schema}.sqlite_sequence WHERE ${isTooLarge} LIMIT 1`)
+      this.#all(`SELECT 1 FROM ${schema}.sqlite_sequence WHERE ${IS_LARGE_SEQUENCE} LIMIT 1`)
     );
     return rows.length > 0 ? new StatementError(MESSAGE) : undefined;
   }

@@ -9,7 +9,7 @@ import type { DatabaseSync } from "node:sqlite";
 import { StatementError } from "./model.ts";
 
 /** Maximum size of a value or row. In hexadecimal, it still fits a string of V8. */
-const VALUE_BYTES_MAX = 250_000_000;
+export const VALUE_BYTES_MAX = 250_000_000;
 /** Maximum size of all results of one entry. */
 const RESULT_BYTES_MAX = 64 * 1024 * 1024;
 /** Size charged for each value of a result, apart from the bytes of a text or blob. */

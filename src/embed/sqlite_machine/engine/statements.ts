@@ -142,7 +142,8 @@ export function createdBy({ tokens }: Pick<ParsedStatement, "tokens">): Created 
   return { type, module };
 }
 
-function isOpenTrigger(tokens: readonly string[]): boolean {
+/** Returns whether a semicolon after these tokens is inside a trigger's body. */
+export function isOpenTrigger(tokens: readonly string[]): boolean {
   if (createdBy({ tokens })?.type !== "trigger") return false;
   return tokens.at(-2) !== ";" || tokens.at(-1) !== "end";
 }

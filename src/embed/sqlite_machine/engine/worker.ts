@@ -7,8 +7,9 @@
 import { DatabaseSync } from "node:sqlite";
 import type { MessagePort } from "node:worker_threads";
 import { errorMessage } from "../../../base/error_message.ts";
-import { writeSettings } from "../../../base/sqlite.ts";
+import { type Connection, whileConnected, writeSettings } from "../../../base/sqlite.ts";
 import { Executor } from "./executor.ts";
+import { rewriteInto, rowProblems } from "./imported_files.ts";
 import type { Metadata, SessionRows } from "./metadata.ts";
 import type { EntryContext, Failure, Outcome, Statement, Verdict, Write } from "./model.ts";
 import { type ConnectionSettings, Reader } from "./reader.ts";
@@ -73,6 +74,19 @@ export class BackgroundEngine {
     this.#executor!.commit(metadata, sessions);
   }
 
+  /** Returns the findings of SQLite's integrity check. Like the next two, it needs no `end`. */
+  checkFile(path: string): string[] {
+    return withPrivateFile(path, (database) => database.integrityProblems());
+  }
+
+  checkRows(path: string): string[] {
+    return withPrivateFile(path, rowProblems);
+  }
+
+  rewriteFile(path: string, target: string): void {
+    withPrivateFile(path, (database) => rewriteInto(database, target));
+  }
+
   /** Closes the connection, which rolls back what was not committed. */
   end(): void {
     this.#executor?.close();
@@ -80,6 +94,14 @@ export class BackgroundEngine {
     this.#reader?.close();
     this.#connection = this.#executor = this.#reader = undefined;
   }
+}
+
+/** Opens the file of an import or export. A read-only connection would ignore CHECK constraints. */
+function withPrivateFile<Result>(path: string, use: (database: Connection) => Result): Result {
+  return whileConnected(path, { doubleQuotedStrings: true }, (database) => {
+    database.run(`PRAGMA cache_size = -${CACHE_BYTES / 1024}`);
+    return use(database);
+  });
 }
 
 /** A call of a `BackgroundEngine` method. */
