@@ -108,7 +108,8 @@ const MODULES = {
     ["base", "proto", "pki/client_name.ts", "client_port", "channel", "kv"],
     ["@opentelemetry/api", "jose", "lru-cache", "p-limit", "prom-client", "protobufjs"],
   ),
-  "server/admin": server(["base", "client_port", "etcd"]),
+  "server/admin": server(["base", "proto", "client_port", "etcd"]),
+  "server/sql_client": server(["base", "proto", "channel", "etcd/client/mod.ts"]),
   "server/dashboard/ui": {
     // The page is bundled for browsers, which cannot load the internal entry points.
     imports: ["server/dashboard/member_reports.ts", "raft/quorum/majority.ts"],
@@ -120,7 +121,7 @@ const MODULES = {
     "@opentelemetry/api",
   ]),
   "server/cli": server(
-    ["base", "pki", "kv", "backup", "etcd", "assembly"],
+    ["base", "pki", "kv", "backup", "etcd", "sql_client", "assembly"],
     ["@commander-js/extra-typings", "js-yaml"],
   ),
 };

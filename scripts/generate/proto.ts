@@ -50,6 +50,7 @@ const FIELD_RULES: Readonly<
   "flaredb.v1.SessionPutRequest.request": { always: true },
   "flaredb.v1.SessionTxnRequest.position": { always: true },
   "flaredb.v1.SessionTxnRequest.request": { always: true },
+  "flaredb.v1.SqlRequest.position": { always: true },
   "mvccpb.Event.kv": { always: true },
   "mvccpb.KeyValue.create_revision": { overflow: "reject" },
   "mvccpb.KeyValue.mod_revision": { overflow: "reject" },
@@ -70,7 +71,7 @@ const TYPE_NAMES: Readonly<Record<string, string>> = {
 };
 
 /** Files of the etcd bundle, which embedders do not load. All others form the raft bundle. */
-const ETCD_FILES = /^(etcd[\\/]|sessions\.|health\.|diagnostics\.)/;
+const ETCD_FILES = /^(etcd[\\/]|sessions\.|admin_sql\.|health\.|diagnostics\.)/;
 
 /**
  * The generated files. `runtime` is the specifier of the codec runtime. `codecs` lists the messages

@@ -51,6 +51,13 @@ export { FREE_FRACTION_MIN } from "../embed/monitor/disk_space.ts";
 export { type Labels, type Metrics, raftMetrics } from "../embed/monitor/mod.ts";
 export { warnOfOpenPaths } from "../embed/monitor/warnings.ts";
 export { type AdminTarget, NodeAssembly, StoredIdentity } from "../embed/open/mod.ts";
+export {
+  decodeResults,
+  decodeStatements,
+  encodeStatements,
+  REMOTE_REQUEST_BYTES_MAX,
+} from "../embed/sqlite_machine/engine/remote_format.ts";
+export { batchOfScript, completeStatements } from "../embed/sqlite_machine/scripts.ts";
 export { type BackupChunk, backupChunks } from "../storage/backup_format.ts";
 export { COMPACTION_OPTIONS } from "../node/contract/limits.ts";
 export { BACKUP_OPTIONS, NODE_OPTIONS } from "../node/contract/options.ts";

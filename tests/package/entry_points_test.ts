@@ -34,8 +34,9 @@ const NEEDED: Readonly<Record<string, readonly string[]>> = {
   "@flaredb/raft/storage/conformance": ["storage/conformance"],
   "@flaredb/raft/transport/conformance": ["transport/conformance"],
   "flaredb": [...BACKUP, "server/assembly", "server/etcd", "server/kv"],
-  "flaredb/admin": [...BACKUP, "server/etcd", "server/kv"],
+  "flaredb/admin": [...BACKUP, "embed/database", "server/etcd", "server/kv"],
   "flaredb/backup": [...BACKUP, "server/kv"],
+  "flaredb/sql": [...BACKUP, "embed/database", "server/etcd", "server/kv"],
   "flaredb/etcd": ["server/etcd", "server/kv"],
 };
 

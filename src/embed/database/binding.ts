@@ -62,6 +62,13 @@ export function bindAll(statements: readonly (string | SqlStatement)[]): Bound[]
   throw new SqlError("SQLITE_MISUSE", "a batch must be an array of statements");
 }
 
+/** Returns whether statements can run without the log. */
+export function onlyReads(statements: readonly Bound[]): boolean {
+  return statements.every(({ kind, changes }) =>
+    (kind === "query" || kind === "setting") && changes === undefined
+  );
+}
+
 /** Returns whether a statement can run only on a worker thread. */
 export function needsBackground({ kind }: Bound): boolean {
   return kind === "definition" || kind === "setting";

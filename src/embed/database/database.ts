@@ -6,7 +6,12 @@
 
 import { AsyncLocalStorage } from "node:async_hooks";
 import { checkOptionNames } from "../../base/option_names.ts";
-import { type Node, type StopOptions, throwIfCancelled } from "../../node/mod.ts";
+import {
+  type Node,
+  type SessionPosition,
+  type StopOptions,
+  throwIfCancelled,
+} from "../../node/mod.ts";
 import { applyOptionTable, checkInteger, ConfigError, type OptionTable } from "../../raft/mod.ts";
 import {
   APPLIED_MIGRATIONS_SQL,
@@ -17,7 +22,7 @@ import {
   type SqliteMachine,
 } from "../sqlite_machine/mod.ts";
 import { History } from "./attempt.ts";
-import { bind, bindAll, type Bound, needsBackground } from "./binding.ts";
+import { bind, bindAll, type Bound, needsBackground, onlyReads } from "./binding.ts";
 import type {
   Migration,
   SqlArguments,
@@ -33,6 +38,7 @@ import { type Call, readBarrier, withinCall } from "./host.ts";
 import { Member } from "./member.ts";
 import type { Draft } from "./proposer.ts";
 import { warnWhileWaiting } from "./quorum_warning.ts";
+import { queryForClient, writeForClient } from "./remote.ts";
 import { resultOf } from "./result.ts";
 import { runTransaction } from "./transaction.ts";
 
@@ -276,6 +282,28 @@ export class Database implements SqlClient, AsyncDisposable {
     await this.close();
   }
 
+  /** @internal Serves a query of the admin port. `close` interrupts it instead of waiting. */
+  async queryForClient(
+    statements: readonly SqlStatement[],
+    barrier: () => Promise<unknown> | undefined,
+  ): Promise<string> {
+    return await queryForClient(this.#member, statements, barrier, this.#call("read"));
+  }
+
+  /** @internal Serves a write of the admin port. */
+  async writeForClient(
+    statements: readonly SqlStatement[],
+    session: SessionPosition,
+  ): Promise<string | undefined> {
+    const call = this.#call("write");
+    return await this.#accept(() => writeForClient(this.#member, statements, session, call));
+  }
+
+  /** @internal Wraps what a remote client has received. */
+  static resultOf(outcome: Outcome | undefined): SqlResult {
+    return resultOf(outcome);
+  }
+
   /** Runs a call for which `close` waits. Calls inside a running `retry` were accepted with it. */
   #accept<Value>(call: () => Promise<Value>): Promise<Value> {
     const { host, retries } = this.#member;
@@ -290,10 +318,7 @@ export class Database implements SqlClient, AsyncDisposable {
   }
 
   #execute(statements: readonly Bound[]): Promise<readonly Outcome[]> {
-    const onlyReads = statements.every(({ kind, changes }) =>
-      (kind === "query" || kind === "setting") && changes === undefined
-    );
-    if (onlyReads) {
+    if (onlyReads(statements)) {
       return this.#read(statements, this.#call("read"));
     }
     const isBackground = statements.some(needsBackground);

@@ -9,9 +9,17 @@ import {
   type ClientSession,
   CommandTooLargeError,
   RequestError,
+  type SessionPosition,
   TimedOutError,
 } from "../../node/mod.ts";
-import type { Entry, Failure, Group, TurnNotice, Verdict } from "../sqlite_machine/mod.ts";
+import {
+  type Entry,
+  type Failure,
+  type Group,
+  type TurnNotice,
+  type Verdict,
+  verdictIn,
+} from "../sqlite_machine/mod.ts";
 import { SqlError } from "./errors.ts";
 import { Grouping } from "./grouping.ts";
 import { type Call, delay, type Host, requestOptions, withinCall } from "./host.ts";
@@ -53,14 +61,17 @@ export class Proposer {
   /**
    * Replicates an entry, and retries until the call's deadline while its outcome is unknown.
    *
+   * @param session The position of a remote client, which does the retrying instead.
    * @returns Its verdict. That has no outcomes if this member received the entry in a snapshot.
    */
-  async propose(draft: Draft, call: Call): Promise<Verdict> {
+  async propose(draft: Draft, call: Call, session?: SessionPosition): Promise<Verdict> {
     const entry = this.#complete(draft, call.options);
     try {
       if (this.#inFlight.size < IN_FLIGHT_MAX) this.#inFlight.set(entry.id, undefined);
       else await this.#waitForRoom(entry, call);
-      const stored = await this.#grouping.add(entry, call);
+      const stored = session === undefined
+        ? await this.#grouping.add(entry, call)
+        : await this.#proposeAt(session, entry, call);
       return this.#inFlight.get(entry.id) ?? stored;
     } catch (error) {
       // An earlier attempt may have been applied while the last one failed.
@@ -126,6 +137,12 @@ export class Proposer {
     } finally {
       this.#waiting.delete(admit);
     }
+  }
+
+  async #proposeAt(session: SessionPosition, entry: Entry, call: Call): Promise<Verdict> {
+    const { node, regionId } = this.#host;
+    const options = { ...requestOptions(this.#host, call), regionId, session };
+    return verdictIn((await node.propose([entry], options)).result, 0);
   }
 
   async #replicate(group: Group, call: Call): Promise<unknown> {

@@ -76,7 +76,8 @@ export function resultUnavailable(): SessionError {
   return new SessionError(
     "RESULT_FORGOTTEN",
     "the write has committed, but its result is unavailable, because this member caught up by " +
-      "snapshot: do not repeat the write, and read the rows instead",
+      "snapshot, or a reply to a remote client was lost or too large: do not repeat the write, " +
+      "and read the rows instead",
     true,
   );
 }

@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { Outcome, Statement } from "./engine/model.ts";
+import type { Failure, Outcome, Statement } from "./engine/model.ts";
 import type { ConnectionSettings } from "./engine/reader.ts";
 import type { DatabaseFile } from "./file/database_file.ts";
 import type { EngineThread } from "./threads.ts";
@@ -14,6 +14,10 @@ import type { EngineThread } from "./threads.ts";
 export interface BackgroundView {
   /** Runs queries after those of earlier calls. Returns undefined once the view has been revoked. */
   run(statements: readonly Statement[]): Promise<Outcome[]> | undefined;
+  /** Like `run`, for a remote client. See `Reader.runEncoded`. */
+  runEncoded(statements: string): Promise<string | Failure> | undefined;
+  /** Fails the running queries, if the thread can be interrupted. */
+  interrupt(reason: string): void;
   /** Ends the view after its running queries. Idempotent. */
   close(): void;
 }
@@ -54,9 +58,14 @@ export class BackgroundReaders {
     });
     // `run` reports the error, but may never be called.
     last.catch(() => {});
-    const run = async (statements: readonly Statement[]) => {
-      const outcomes = await thread.call("read", statements);
-      this.#checkIntact();
+    const enqueue = <Value>(read: () => Promise<Value>) => {
+      if (!isOpen) return undefined;
+      const outcomes = last.then(async () => {
+        const value = await read();
+        this.#checkIntact();
+        return value;
+      });
+      last = outcomes;
       return outcomes;
     };
     const end = () =>
@@ -66,11 +75,11 @@ export class BackgroundReaders {
         unpin?.();
       });
     const view: BackgroundView = {
-      run(statements) {
-        if (!isOpen) return undefined;
-        const outcomes = last.then(() => run(statements));
-        last = outcomes;
-        return outcomes;
+      run: (statements) => enqueue(() => thread.call("read", statements)),
+      runEncoded: (statements) => enqueue(() => thread.call("readEncoded", statements)),
+      interrupt: (reason) => {
+        // After the view has ended, the thread may be running another one's query.
+        if (this.#views.has(view)) thread.interrupt?.(reason);
       },
       close() {
         if (isOpen) last.then(end, end).then(ended.resolve, () => ended.resolve());
@@ -81,10 +90,13 @@ export class BackgroundReaders {
     return view;
   }
 
-  /** Revokes all views. A running query cannot be interrupted, so see `draining`. */
+  /** Revokes all views. Most running queries cannot be interrupted, so see `draining`. */
   revokeViews(): void {
     if (!this.hasViews) return;
-    for (const view of this.#views.keys()) view.close();
+    for (const view of this.#views.keys()) {
+      view.interrupt("its query delayed a checkpoint, a restore or a shutdown");
+      view.close();
+    }
     this.#draining ??= Promise.all(this.#views.values()).then(() => this.#draining = undefined);
   }
 }

@@ -32,16 +32,18 @@ import { DatabaseFile, removeDatabase, writeSnapshot } from "./file/database_fil
 import { contentOf, digestOf } from "./digest.ts";
 import { Executor } from "./engine/executor.ts";
 import { type Metadata, METADATA_SCHEMA, MetadataTables } from "./engine/metadata.ts";
-import type { Outcome, Statement, Verdict } from "./engine/model.ts";
+import type { Failure, Outcome, Statement, Verdict } from "./engine/model.ts";
 import type { ConnectionSettings } from "./engine/reader.ts";
+import { encodeStatements } from "./engine/remote_format.ts";
 import { type Entry, type Group, GROUP_CODEC, hasStatements, needsThread } from "./entries.ts";
 import { forgetForeignWrites, markerOf } from "./file/foreign_writes.ts";
 import { Judge } from "./judge.ts";
 import { Maintenance } from "./maintenance.ts";
+import { canStartQueryProcess } from "./query_process.ts";
 import { Readers, type ReadView } from "./readers.ts";
 import { RESULT_CODEC, resultOf } from "./results.ts";
 import { SlowStatements } from "./slow_statements.ts";
-import { READ_THREADS, type ThreadSource, WRITE_THREADS } from "./threads.ts";
+import { CLIENT_THREADS, READ_THREADS, type ThreadSource, WRITE_THREADS } from "./threads.ts";
 import { type Speculation, Writer } from "./writer.ts";
 
 /** Options for a `SqliteMachine`. */
@@ -229,6 +231,29 @@ export class SqliteMachine implements DurableStateMachine<unknown, unknown> {
     }
   }
 
+  /** @internal Runs a remote client's queries until `signal` aborts. Returns encoded results. */
+  async readForClient(
+    statements: readonly Statement[],
+    signal: AbortSignal,
+  ): Promise<string | Failure> {
+    const encoded = encodeStatements(statements);
+    for (;;) {
+      const view = await this.viewInBackground(CLIENT_THREADS);
+      const results = signal.aborted ? undefined : view.runEncoded(encoded);
+      view.close();
+      signal.throwIfAborted();
+      if (results === undefined) continue;
+      const interrupt = (): void => {
+        if (canStartQueryProcess()) return view.interrupt("its query was cancelled");
+        this.#host?.logger.warn(
+          "a cancelled query runs to its end, because this member cannot start a child process",
+        );
+      };
+      signal.addEventListener("abort", interrupt);
+      return await results.finally(() => signal.removeEventListener("abort", interrupt));
+    }
+  }
+
   /** @internal Opens a fixed view of the applied state. */
   view(): ReadView {
     const { run, close } = this.#live.readers.view(this.lastApplied());
@@ -237,9 +262,9 @@ export class SqliteMachine implements DurableStateMachine<unknown, unknown> {
   }
 
   /** @internal Waits for a worker thread, and opens a fixed view of the applied state on it. */
-  async viewInBackground(): Promise<BackgroundView> {
+  async viewInBackground(threads: ThreadSource = this.readThreads): Promise<BackgroundView> {
     for (;;) {
-      const thread = await this.readThreads.acquire();
+      const thread = await threads.acquire();
       const readers = this.#isClosing ? undefined : this.#database?.backgroundReaders;
       const wait = this.#replacing ?? readers?.draining;
       if (readers !== undefined && wait === undefined) return readers.view(thread);

@@ -25,6 +25,7 @@ export {
 } from "./engine/model.ts";
 export { checkArgumentCount, type Positional, toPositional } from "./engine/parameters.ts";
 export { toFailure, toInteger } from "./engine/queries.ts";
+export { encodeResults } from "./engine/remote_format.ts";
 export { checkReplicated } from "./engine/restrictions.ts";
 export { StatementCache } from "./engine/statement_cache.ts";
 export { kindOf, parseStatement, type StatementKind } from "./engine/statements.ts";

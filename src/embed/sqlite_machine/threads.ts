@@ -5,15 +5,19 @@
  * @module
  */
 
+import type { EventEmitter } from "node:events";
 import { clearTimeout, setTimeout } from "node:timers";
 import { errorMessage } from "../../base/error_message.ts";
 import { trackIo } from "../../base/pending_io.ts";
 import { startWorker } from "../../base/worker.ts";
 import type { BackgroundEngine, EngineReply } from "./engine/worker.ts";
 import { ENGINE_SCRIPT } from "./engine_script.ts";
+import { canStartQueryProcess, QueryProcess } from "./query_process.ts";
 
 /** Threads per pool. */
 const THREADS_MAX = 4;
+/** Queries of remote clients that run at a time. */
+const CLIENT_QUERIES_MAX = 2;
 /** Time after which an unused thread exits. */
 const IDLE_MS = 5_000;
 
@@ -24,6 +28,8 @@ export interface EngineThread {
     method: Method,
     ...args: Parameters<BackgroundEngine[Method]>
   ): Promise<ReturnType<BackgroundEngine[Method]>>;
+  /** Fails the running and all later calls, if the thread is in a process of its own. */
+  interrupt?(reason: string): void;
   release(): void;
 }
 
@@ -33,15 +39,22 @@ export interface ThreadSource {
   acquire(): Promise<EngineThread>;
 }
 
+type EngineWorker = ReturnType<typeof startWorker> | QueryProcess;
+
 class Thread {
-  readonly worker = startWorker(ENGINE_SCRIPT)
-    .on("message", (reply: EngineReply) => this.#settle(reply))
-    .on("error", (error: unknown) => this.#stopped(errorMessage(error)))
-    .on("exit", (code: number) => this.#stopped(`exit code ${code}`));
+  readonly worker: EngineWorker;
   /** Set once the thread has exited. */
   failure: Error | undefined;
   idleTimer: ReturnType<typeof setTimeout> | undefined;
   #pending: PromiseWithResolvers<unknown> | undefined;
+
+  constructor(worker: EngineWorker) {
+    this.worker = worker;
+    (worker as EventEmitter)
+      .on("message", (reply: EngineReply) => this.#settle(reply))
+      .on("error", (error: unknown) => this.#stopped(errorMessage(error)))
+      .on("exit", (code: number) => this.#stopped(`exit code ${code}`));
+  }
 
   call(method: keyof BackgroundEngine, args: unknown[]): Promise<unknown> {
     if (this.failure !== undefined) return Promise.reject(this.failure);
@@ -64,17 +77,28 @@ class Thread {
 class ThreadPool implements ThreadSource {
   readonly #idle = new Set<Thread>();
   readonly #waiters: (() => void)[] = [];
+  readonly #size: number;
+  readonly #start: (script: string) => EngineWorker;
   #inUse = 0;
 
+  constructor(size = THREADS_MAX, start: (script: string) => EngineWorker = startWorker) {
+    this.#size = size;
+    this.#start = start;
+  }
+
   async acquire(): Promise<EngineThread> {
-    while (this.#inUse === THREADS_MAX) await new Promise<void>((wake) => this.#waiters.push(wake));
-    const thread = [...this.#idle].findLast(({ failure }) => failure === undefined) ?? new Thread();
+    while (this.#inUse === this.#size) await new Promise<void>((wake) => this.#waiters.push(wake));
+    const thread = [...this.#idle].findLast(({ failure }) => failure === undefined) ??
+      new Thread(this.#start(ENGINE_SCRIPT));
     this.#inUse++;
     this.#idle.delete(thread);
     clearTimeout(thread.idleTimer);
     thread.worker.ref();
     return {
       call: (method, ...args) => trackIo(thread.call(method, args)) as Promise<never>,
+      interrupt(reason) {
+        if (thread.worker instanceof QueryProcess) thread.worker.terminate(reason);
+      },
       release: () => this.#release(thread),
     };
   }
@@ -96,3 +120,9 @@ export const WRITE_THREADS: ThreadSource = new ThreadPool();
 
 /** Threads for queries. With one pool for both, long queries would hold up the log. */
 export const READ_THREADS: ThreadSource = new ThreadPool();
+
+/** Threads for the queries of remote clients, which must not hold up those of the application. */
+export const CLIENT_THREADS: ThreadSource = new ThreadPool(
+  CLIENT_QUERIES_MAX,
+  (script) => canStartQueryProcess() ? new QueryProcess(script) : startWorker(script),
+);

@@ -22,6 +22,7 @@ import type { Node, RequestOptions } from "../../api/node.ts";
 import { ConfigError, type Logger } from "../../api/raft.ts";
 import type { Certificates, CertificateSource } from "../../api/transport_grpc.ts";
 import { multiRegionView } from "./multi_region.ts";
+import { addSqlMethods } from "./sql_service.ts";
 import { urlsOf } from "../base/urls.ts";
 
 /** Maximum backup bytes per gRPC message. A state machine's chunks can have any size. */
@@ -52,8 +53,8 @@ export interface AdminPortOptions {
    */
   readonly clientNames?: readonly string[] | undefined;
   /**
-   * Allows a non-loopback address without TLS. Any host that can reach it can then download all
-   * data and change the membership.
+   * Allows a non-loopback address without TLS. Any host that can reach it can then read and write
+   * all data and change the membership.
    *
    * @default false
    */
@@ -69,8 +70,9 @@ const OPTION_NAMES: OptionNames<AdminPortOptions> = {
 };
 
 /**
- * Creates the `admin` option of `open` or `openMultiRegion`. The port serves `flaredb status`, `member`, `doctor` and
- * `snapshot save`, and `/metrics`, `/livez` and `/readyz` over HTTP. It closes with the node.
+ * Creates the `admin` option of `open`, `openDatabase` or `openMultiRegion`. The port serves
+ * `flaredb status`, `member`, `doctor`, `sql` and `snapshot save`, and `/metrics`, `/livez` and
+ * `/readyz` over HTTP. It closes with the node.
  *
  * @throws ConfigError if an address is invalid or unprotected.
  */
@@ -118,6 +120,7 @@ async function serve(
     counters,
     durations,
     dataBytes,
+    addMethods: (handlers) => addSqlMethods(handlers, target),
     backup: (signal, regionId) => {
       if (regionId === undefined ? isMultiRegion : !node.regionIds().includes(regionId)) {
         const details = regionId === undefined

@@ -64,6 +64,10 @@ export const COMMANDS: Readonly<Record<string, LazyCommand>> = {
     summary: "Campaign in or observe a leader election",
     load: async () => (await import("./commands/lock.ts")).defineElect,
   },
+  sql: {
+    summary: "Run SQL on a replicated database",
+    load: async () => (await import("./sql/sql.ts")).defineSql,
+  },
   status: {
     summary: "Print the status of each endpoint",
     load: async () => (await import("./commands/status.ts")).defineStatus,

@@ -5,6 +5,7 @@
  * @module
  */
 
+import { REMOTE_REQUEST_BYTES_MAX } from "../../api/internal.ts";
 import { GrpcServer, SMALL_REQUEST_BYTES } from "../client_port/mod.ts";
 import { VERSION } from "../base/version.ts";
 import { EMBEDDED_SUFFIX } from "./protocol/embedded.ts";
@@ -20,6 +21,7 @@ import { addMemberMethods } from "./services/maintenance.ts";
 import { addSnapshotMethod, type BackupSource } from "./services/snapshot_stream.ts";
 
 export type { RebuildRequest, RebuiltReplica } from "./protocol/messages.ts";
+export type { MemberHandlers };
 export { describeFinding, otherProblem } from "./member/divergence.ts";
 
 /** Options of {@linkcode serveAdmin}. */
@@ -40,6 +42,8 @@ export interface AdminServerOptions extends
   > {
   /** Returns the size of the node's data in bytes. */
   readonly dataBytes: () => number;
+  /** Registers further methods. */
+  readonly addMethods?: (handlers: MemberHandlers) => void;
   /** Opens a backup of the local state, which `signal` cancels. */
   readonly backup: (signal: AbortSignal, regionId: number | undefined) => BackupSource;
 }
@@ -65,6 +69,7 @@ export async function serveAdmin(given: AdminServerOptions): Promise<() => Promi
   addHealthMethods(handlers);
   addMemberMethods(handlers);
   addClusterMethods(handlers);
+  options.addMethods?.(handlers);
   addSnapshotMethod(
     handlers,
     (call, regionId) => options.backup(call.signal, regionId || undefined),
@@ -81,7 +86,7 @@ export async function serveAdmin(given: AdminServerOptions): Promise<() => Promi
     }),
     isKnownAs: (name, path) => isServedAs(name, path, options),
     statusOf: (error) => handlers.statusOf(error),
-    limits: { messageBytesMax: SMALL_REQUEST_BYTES },
+    limits: { messageBytesMax: REMOTE_REQUEST_BYTES_MAX + SMALL_REQUEST_BYTES },
     logger: options.logger,
   });
   const close = () => server.close(options.closeGraceMs);

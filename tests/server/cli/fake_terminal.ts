@@ -6,6 +6,7 @@ import type { Terminal } from "../../../src/server/cli/common/terminal.ts";
 export class FakeTerminal implements Terminal {
   output = "";
   errors = "";
+  readonly outputIsTerminal = false;
   readonly errorIsTerminal = false;
   readonly controller: AbortController = new AbortController();
   readonly #inputText: string;

@@ -5,10 +5,11 @@
  */
 
 import { DatabaseSync, type StatementSync } from "node:sqlite";
-import type { Outcome, Rows, Statement } from "./model.ts";
+import type { Failure, Outcome, Rows, Statement } from "./model.ts";
 import { Query, toFailure } from "./queries.ts";
+import { decodeStatements, encodeResults, REMOTE_RESULT_BYTES_MAX } from "./remote_format.ts";
 import { checkQuery } from "./restrictions.ts";
-import { limitValueSize } from "./size_limits.ts";
+import { limitValueSize, ResultBudget, SQLITE_TOOBIG } from "./size_limits.ts";
 import { StatementCache } from "./statement_cache.ts";
 import { ignoredResult, parseStatement } from "./statements.ts";
 
@@ -18,6 +19,13 @@ export interface ConnectionSettings {
   /** Whether a double-quoted name that matches no column is a string. */
   readonly doubleQuotedStrings: boolean;
 }
+
+const TOO_LARGE: Failure = {
+  errcode: SQLITE_TOOBIG,
+  message:
+    `the results of one call exceed ${REMOTE_RESULT_BYTES_MAX} bytes: select fewer columns, ` +
+    "or read the rows in pages with WHERE and LIMIT",
+};
 
 /** A read-only connection. */
 export class Reader {
@@ -33,11 +41,7 @@ export class Reader {
     });
     limitValueSize(connection);
     this.#readSchemaVersion = connection.prepare("PRAGMA schema_version");
-    this.#queries = new StatementCache((sql) => {
-      const statement = parseStatement(sql);
-      checkQuery(statement);
-      return ignoredResult(statement) ?? new Query(connection, statement);
-    });
+    this.#queries = new StatementCache((sql) => this.#prepare(sql, false));
   }
 
   /** Starts a read transaction: until `end`, all queries see the current state and its schema. */
@@ -60,16 +64,37 @@ export class Reader {
   run(statements: readonly Statement[]): Outcome[] {
     return statements.map(({ sql, args }) => {
       try {
-        const query = this.#queries.get(sql);
-        if (!(query instanceof Query)) return structuredClone(query);
-        return { columns: query.columns, values: query.run(args), changes: 0, rowid: 0n };
+        return rowsOf(this.#queries.get(sql), args);
       } catch (error) {
         return toFailure(error);
       }
     });
   }
 
+  /** Runs a remote client's encoded queries. Returns their encoded results, or the first failure. */
+  runEncoded(encoded: string): string | Failure {
+    const budget = new ResultBudget(this.#connection, REMOTE_RESULT_BYTES_MAX);
+    try {
+      const statements = decodeStatements(encoded) as Statement[];
+      const results = statements.map(({ sql, args }) => rowsOf(this.#prepare(sql, true), args));
+      return encodeResults(results) ?? TOO_LARGE;
+    } catch (error) {
+      return budget.violation() === undefined ? toFailure(error) : TOO_LARGE;
+    }
+  }
+
+  #prepare(sql: string, isMetered: boolean): Query | Rows {
+    const statement = parseStatement(sql);
+    checkQuery(statement);
+    return ignoredResult(statement) ?? new Query(this.#connection, statement, isMetered);
+  }
+
   close(): void {
     this.#connection.close();
   }
+}
+
+function rowsOf(query: Query | Rows, args: Statement["args"]): Rows {
+  if (!(query instanceof Query)) return structuredClone(query);
+  return { columns: query.columns, values: query.run(args), changes: 0, rowid: 0n };
 }

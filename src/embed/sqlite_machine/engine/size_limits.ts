@@ -15,7 +15,8 @@ const RESULT_BYTES_MAX = 64 * 1024 * 1024;
 /** Size charged for each value of a result, apart from the bytes of a text or blob. */
 const VALUE_OVERHEAD_BYTES = 32;
 
-const SQLITE_TOOBIG = 18;
+/** The result code for an exceeded limit. */
+export const SQLITE_TOOBIG = 18;
 
 /** Lowers SQLite's limit on the size of a value. Returns false if the driver cannot do that. */
 export function limitValueSize(connection: DatabaseSync): boolean {
@@ -35,13 +36,15 @@ export function metered(column: string, value: string): string {
 
 /** The size of the current entry's results. */
 export class ResultBudget {
+  readonly #bytesMax: number;
   #bytes = 0;
 
-  constructor(connection: DatabaseSync) {
+  constructor(connection: DatabaseSync, bytesMax: number = RESULT_BYTES_MAX) {
+    this.#bytesMax = bytesMax;
     connection.function("_flaredb_charge", (bytes) => {
       this.#bytes += Number(bytes) + VALUE_OVERHEAD_BYTES;
       // A blob of this size ends the statement. The drivers disagree on what an exception does.
-      return this.#bytes > RESULT_BYTES_MAX ? 2 ** 32 : 0;
+      return this.#bytes > bytesMax ? 2 ** 32 : 0;
     });
   }
 
@@ -51,9 +54,9 @@ export class ResultBudget {
 
   /** Returns an error if the results have exceeded their limit. */
   violation(): StatementError | undefined {
-    if (this.#bytes <= RESULT_BYTES_MAX) return undefined;
+    if (this.#bytes <= this.#bytesMax) return undefined;
     return new StatementError(
-      `the results of a write or transaction are limited to ${RESULT_BYTES_MAX} bytes: return ` +
+      `the results of a write or transaction are limited to ${this.#bytesMax} bytes: return ` +
         "fewer rows, or read them in a query or a readOnly transaction",
       SQLITE_TOOBIG,
     );

@@ -32,6 +32,10 @@ export class BackgroundEngine {
     return this.#reader!.run(statements);
   }
 
+  readEncoded(statements: string): string | Failure {
+    return this.#reader!.runEncoded(statements);
+  }
+
   /** Opens a connection and starts a write transaction. `end` must follow, also after an error. */
   begin({ path, doubleQuotedStrings }: ConnectionSettings): void {
     const options = { enableDoubleQuotedStringLiterals: doubleQuotedStrings };

@@ -42,16 +42,21 @@ export interface CallFlags {
   readonly timeoutMs: number;
 }
 
+/** Starts the group of connection options with those for TLS. */
+export function addTlsOptions(command: Command) {
+  return command
+    .optionsGroup(HELP_GROUP)
+    .option("--cacert <file>", "use TLS and verify servers with this CA (env: FLAREDB_CACERT)")
+    .option("--cert <file>", "TLS client certificate (env: FLAREDB_CERT)")
+    .option("--key <file>", "private key for --cert (env: FLAREDB_KEY)");
+}
+
 /**
  * Adds the TLS and authentication options. {@linkcode connectionOf} reads their environment
  * variables, because `Option.env()` fails on Deno without the env permission.
  */
 export function addSecurityOptions(command: Command) {
-  return command
-    .optionsGroup(HELP_GROUP)
-    .option("--cacert <file>", "use TLS and verify servers with this CA (env: FLAREDB_CACERT)")
-    .option("--cert <file>", "TLS client certificate (env: FLAREDB_CERT)")
-    .option("--key <file>", "private key for --cert (env: FLAREDB_KEY)")
+  return addTlsOptions(command)
     .option(
       "--user <name>",
       "authenticate as NAME[:PASSWORD]; prompts for a missing password (env: FLAREDB_USER)",
@@ -151,9 +156,13 @@ async function withReason(error: EtcdError, client: EtcdClient): Promise<EtcdErr
 }
 
 /** Converts a failed request to a command error with a hint and an exit code. */
-export function explain(error: EtcdError, interrupted: boolean): CommandFailedError {
+export function explain(
+  error: EtcdError,
+  interrupted: boolean,
+  written = "the key",
+): CommandFailedError {
   const outcome = error.mayHaveTakenEffect
-    ? " The write may have taken effect: read the key before retrying."
+    ? ` The write may have taken effect: read ${written} before retrying.`
     : "";
   if (interrupted) return new CommandFailedError(`interrupted.${outcome}`, { cause: error });
   const unavailable = error.status === GrpcStatus.UNAVAILABLE ||

@@ -15,6 +15,8 @@ import { CommandFailedError } from "./errors.ts";
 export interface Terminal {
   /** Writes to standard output. */
   out(data: string | Uint8Array): void;
+  /** Whether stdout is a TTY, which interprets control characters. */
+  readonly outputIsTerminal: boolean;
   /** Writes to standard error. */
   error(text: string): void;
   /** Whether stderr is a TTY, which allows progress lines to be updated in place. */
@@ -41,6 +43,7 @@ export function processTerminal(): Terminal {
   return {
     out: (data) => void process.stdout.write(data),
     error: (text) => void process.stderr.write(text),
+    outputIsTerminal: process.stdout.isTTY === true,
     errorIsTerminal: process.stderr.isTTY === true,
     inputIsTerminal: process.stdin.isTTY === true,
     secret: (question) => process.stdin.isTTY ? promptSecret(question, signal) : readSecret(signal),

@@ -8,6 +8,16 @@
 import { bundle, type Codec, type Method } from "../../../api/internal_client.ts";
 
 const codec = /* @__PURE__ */ bundle(() => ({
+  "flaredb.v1.SqlRequest": {"fields":{"regionId":{"id":1,"type":"uint64","options":{"protoName":"region_id"}},"statements":{"id":2,"type":"string"},"position":{"id":3,"type":".flaredb.v1.SessionPosition","options":{"always":true}},"isLocal":{"id":4,"type":"bool","options":{"protoName":"is_local"}}}},
+  "flaredb.v1.SqlResponse": {"fields":{"results":{"id":1,"type":"string"},"errorCode":{"id":2,"type":"string","options":{"protoName":"error_code"}},"errorMessage":{"id":3,"type":"string","options":{"protoName":"error_message"}}}},
+  "flaredb.v1.SessionOpenRequest": {"fields":{"timeoutMs":{"id":1,"type":"uint64","options":{"protoName":"timeout_ms","overflow":"clamp"}}}},
+  "flaredb.v1.SessionOpenResponse": {"fields":{"id":{"id":1,"type":"string","options":{"protoName":"session"}}}},
+  "flaredb.v1.SessionCloseRequest": {"fields":{"id":{"id":1,"type":"string","options":{"protoName":"session"}}}},
+  "flaredb.v1.SessionCloseResponse": {"fields":{}},
+  "flaredb.v1.SessionPosition": {"fields":{"id":{"id":1,"type":"string","options":{"protoName":"session"}},"sequence":{"id":2,"type":"uint64","options":{"overflow":"clamp"}},"acknowledged":{"id":3,"type":"uint64","options":{"overflow":"clamp"}}}},
+  "flaredb.v1.SessionPutRequest": {"fields":{"position":{"id":1,"type":".flaredb.v1.SessionPosition","options":{"always":true}},"request":{"id":2,"type":".etcdserverpb.PutRequest","options":{"always":true}}}},
+  "flaredb.v1.SessionDeleteRangeRequest": {"fields":{"position":{"id":1,"type":".flaredb.v1.SessionPosition","options":{"always":true}},"request":{"id":2,"type":".etcdserverpb.DeleteRangeRequest","options":{"always":true}}}},
+  "flaredb.v1.SessionTxnRequest": {"fields":{"position":{"id":1,"type":".flaredb.v1.SessionPosition","options":{"always":true}},"request":{"id":2,"type":".etcdserverpb.TxnRequest","options":{"always":true}}}},
   "flaredb.v1.CountersRequest": {"fields":{}},
   "flaredb.v1.Counter": {"fields":{"name":{"id":1,"type":"string"},"value":{"id":2,"type":"uint64"}}},
   "flaredb.v1.CountersResponse": {"fields":{"counters":{"id":1,"type":".flaredb.v1.Counter","rule":"repeated"}}},
@@ -20,14 +30,6 @@ const codec = /* @__PURE__ */ bundle(() => ({
   "flaredb.v1.TraceContexts": {"fields":{"contexts":{"id":1,"type":".flaredb.v1.TraceContext","rule":"repeated"}}},
   "flaredb.v1.TraceContext": {"fields":{"entry":{"id":1,"type":"uint32"},"headers":{"id":2,"type":".flaredb.v1.TraceHeader","rule":"repeated"}}},
   "flaredb.v1.TraceHeader": {"fields":{"name":{"id":1,"type":"string"},"value":{"id":2,"type":"string"}}},
-  "flaredb.v1.SessionOpenRequest": {"fields":{"timeoutMs":{"id":1,"type":"uint64","options":{"protoName":"timeout_ms","overflow":"clamp"}}}},
-  "flaredb.v1.SessionOpenResponse": {"fields":{"id":{"id":1,"type":"string","options":{"protoName":"session"}}}},
-  "flaredb.v1.SessionCloseRequest": {"fields":{"id":{"id":1,"type":"string","options":{"protoName":"session"}}}},
-  "flaredb.v1.SessionCloseResponse": {"fields":{}},
-  "flaredb.v1.SessionPosition": {"fields":{"id":{"id":1,"type":"string","options":{"protoName":"session"}},"sequence":{"id":2,"type":"uint64","options":{"overflow":"clamp"}},"acknowledged":{"id":3,"type":"uint64","options":{"overflow":"clamp"}}}},
-  "flaredb.v1.SessionPutRequest": {"fields":{"position":{"id":1,"type":".flaredb.v1.SessionPosition","options":{"always":true}},"request":{"id":2,"type":".etcdserverpb.PutRequest","options":{"always":true}}}},
-  "flaredb.v1.SessionDeleteRangeRequest": {"fields":{"position":{"id":1,"type":".flaredb.v1.SessionPosition","options":{"always":true}},"request":{"id":2,"type":".etcdserverpb.DeleteRangeRequest","options":{"always":true}}}},
-  "flaredb.v1.SessionTxnRequest": {"fields":{"position":{"id":1,"type":".flaredb.v1.SessionPosition","options":{"always":true}},"request":{"id":2,"type":".etcdserverpb.TxnRequest","options":{"always":true}}}},
   "flaredb.kv.Command": {"fields":{"version":{"id":1,"type":"uint32"},"caller":{"id":2,"type":".flaredb.kv.Caller"},"ignoreValueLimit":{"id":3,"type":"uint64","options":{"protoName":"ignore_value_limit"}},"limit":{"id":11,"type":"uint64"},"put":{"id":4,"type":".etcdserverpb.PutRequest"},"deleteRange":{"id":5,"type":".etcdserverpb.DeleteRangeRequest","options":{"protoName":"delete_range"}},"txn":{"id":6,"type":".etcdserverpb.TxnRequest"},"compaction":{"id":7,"type":".etcdserverpb.CompactionRequest"},"leaseGrant":{"id":8,"type":".etcdserverpb.LeaseGrantRequest","options":{"protoName":"lease_grant"}},"leaseRevoke":{"id":9,"type":".etcdserverpb.LeaseRevokeRequest","options":{"protoName":"lease_revoke"}},"alarm":{"id":10,"type":".etcdserverpb.AlarmRequest"},"leaseExpiry":{"id":20,"type":".flaredb.kv.LeaseExpiry","options":{"protoName":"lease_expiry"}},"revisionBump":{"id":23,"type":".flaredb.kv.RevisionBump","options":{"protoName":"revision_bump"}},"authEnable":{"id":1000,"type":".etcdserverpb.AuthEnableRequest","options":{"protoName":"auth_enable"}},"authDisable":{"id":1011,"type":".etcdserverpb.AuthDisableRequest","options":{"protoName":"auth_disable"}},"login":{"id":1012,"type":".flaredb.kv.Login"},"authUserAdd":{"id":1100,"type":".etcdserverpb.AuthUserAddRequest","options":{"protoName":"auth_user_add"}},"authUserDelete":{"id":1101,"type":".etcdserverpb.AuthUserDeleteRequest","options":{"protoName":"auth_user_delete"}},"authUserChangePassword":{"id":1103,"type":".etcdserverpb.AuthUserChangePasswordRequest","options":{"protoName":"auth_user_change_password"}},"authUserGrantRole":{"id":1104,"type":".etcdserverpb.AuthUserGrantRoleRequest","options":{"protoName":"auth_user_grant_role"}},"authUserRevokeRole":{"id":1105,"type":".etcdserverpb.AuthUserRevokeRoleRequest","options":{"protoName":"auth_user_revoke_role"}},"authRoleAdd":{"id":1200,"type":".etcdserverpb.AuthRoleAddRequest","options":{"protoName":"auth_role_add"}},"authRoleDelete":{"id":1201,"type":".etcdserverpb.AuthRoleDeleteRequest","options":{"protoName":"auth_role_delete"}},"authRoleGrantPermission":{"id":1203,"type":".etcdserverpb.AuthRoleGrantPermissionRequest","options":{"protoName":"auth_role_grant_permission"}},"authRoleRevokePermission":{"id":1204,"type":".etcdserverpb.AuthRoleRevokePermissionRequest","options":{"protoName":"auth_role_revoke_permission"}}},"oneofs":{"_ignoreValueLimit":{"oneof":["ignoreValueLimit"]},"_limit":{"oneof":["limit"]},"request":{"oneof":["put","deleteRange","txn","compaction","leaseGrant","leaseRevoke","alarm","leaseExpiry","revisionBump","authEnable","authDisable","login","authUserAdd","authUserDelete","authUserChangePassword","authUserGrantRole","authUserRevokeRole","authRoleAdd","authRoleDelete","authRoleGrantPermission","authRoleRevokePermission"]}}},
   "flaredb.kv.CommandVersion": {"fields":{"version":{"id":1,"type":"uint32"}}},
   "flaredb.kv.LeaseCommand": {"fields":{"leaseGrant":{"id":8,"type":".etcdserverpb.LeaseGrantRequest","options":{"protoName":"lease_grant"}},"leaseRevoke":{"id":9,"type":".etcdserverpb.LeaseRevokeRequest","options":{"protoName":"lease_revoke"}},"leaseExpiry":{"id":20,"type":".flaredb.kv.LeaseExpiry","options":{"protoName":"lease_expiry"}}},"oneofs":{"request":{"oneof":["leaseGrant","leaseRevoke","leaseExpiry"]}}},
@@ -63,10 +65,6 @@ const codec = /* @__PURE__ */ bundle(() => ({
   "flaredb.kv.NodeState": {"fields":{"key":{"id":1,"type":"string"},"value":{"id":2,"type":"bytes"}}},
   "flaredb.kv.Versions": {"fields":{"sequences":{"id":1,"type":"uint64","rule":"repeated"},"pairs":{"id":2,"type":".mvccpb.KeyValue","rule":"repeated"}}},
   "flaredb.kv.SnapshotEnd": {"fields":{"records":{"id":1,"type":"uint64"},"crc32":{"id":2,"type":"uint32"}}},
-  "authpb.UserAddOptions": {"fields":{"noPassword":{"id":1,"type":"bool","options":{"protoName":"no_password"}}}},
-  "authpb.User": {"fields":{"name":{"id":1,"type":"bytes"},"password":{"id":2,"type":"bytes"},"roles":{"id":3,"type":"string","rule":"repeated"},"options":{"id":4,"type":".authpb.UserAddOptions"}}},
-  "authpb.Permission": {"fields":{"type":{"id":1,"type":".authpb.Permission.Type","options":{"protoName":"permType"}},"key":{"id":2,"type":"bytes"},"rangeEnd":{"id":3,"type":"bytes","options":{"protoName":"range_end"}}},"nested":{"Type":{"values":{"READ":0,"WRITE":1,"READWRITE":2}}}},
-  "authpb.Role": {"fields":{"name":{"id":1,"type":"bytes"},"keyPermission":{"id":2,"type":".authpb.Permission","rule":"repeated"}}},
   "etcdserverpb.ResponseHeader": {"fields":{"clusterId":{"id":1,"type":"uint64","options":{"protoName":"cluster_id","jstype":"JS_STRING"}},"memberId":{"id":2,"type":"uint64","options":{"protoName":"member_id","jstype":"JS_STRING"}},"revision":{"id":3,"type":"int64"},"raftTerm":{"id":4,"type":"uint64","options":{"protoName":"raft_term"}}}},
   "etcdserverpb.RangeRequest": {"fields":{"key":{"id":1,"type":"bytes"},"rangeEnd":{"id":2,"type":"bytes","options":{"protoName":"range_end"}},"limit":{"id":3,"type":"int64"},"revision":{"id":4,"type":"int64"},"sortOrder":{"id":5,"type":".etcdserverpb.RangeRequest.SortOrder","options":{"protoName":"sort_order"}},"sortTarget":{"id":6,"type":".etcdserverpb.RangeRequest.SortTarget","options":{"protoName":"sort_target"}},"serializable":{"id":7,"type":"bool"},"keysOnly":{"id":8,"type":"bool","options":{"protoName":"keys_only"}},"countOnly":{"id":9,"type":"bool","options":{"protoName":"count_only"}},"minModRevision":{"id":10,"type":"int64","options":{"protoName":"min_mod_revision"}},"maxModRevision":{"id":11,"type":"int64","options":{"protoName":"max_mod_revision"}},"minCreateRevision":{"id":12,"type":"int64","options":{"protoName":"min_create_revision"}},"maxCreateRevision":{"id":13,"type":"int64","options":{"protoName":"max_create_revision"}}},"nested":{"SortOrder":{"values":{"NONE":0,"ASCEND":1,"DESCEND":2}},"SortTarget":{"values":{"KEY":0,"VERSION":1,"CREATE":2,"MOD":3,"VALUE":4}}}},
   "etcdserverpb.RangeResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}},"kvs":{"id":2,"type":".mvccpb.KeyValue","rule":"repeated"},"more":{"id":3,"type":"bool"},"count":{"id":4,"type":"int64"}}},
@@ -165,6 +163,10 @@ const codec = /* @__PURE__ */ bundle(() => ({
   "etcdserverpb.AuthRoleRevokePermissionResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}}}},
   "mvccpb.KeyValue": {"fields":{"key":{"id":1,"type":"bytes"},"createRevision":{"id":2,"type":"int64","options":{"protoName":"create_revision","overflow":"reject"}},"modRevision":{"id":3,"type":"int64","options":{"protoName":"mod_revision","overflow":"reject"}},"version":{"id":4,"type":"int64","options":{"overflow":"reject"}},"value":{"id":5,"type":"bytes"},"lease":{"id":6,"type":"int64","options":{"jstype":"JS_STRING"}}}},
   "mvccpb.Event": {"fields":{"type":{"id":1,"type":".mvccpb.Event.EventType"},"kv":{"id":2,"type":".mvccpb.KeyValue","options":{"always":true}},"prevKv":{"id":3,"type":".mvccpb.KeyValue","options":{"protoName":"prev_kv"}}},"nested":{"EventType":{"values":{"PUT":0,"DELETE":1}}}},
+  "authpb.UserAddOptions": {"fields":{"noPassword":{"id":1,"type":"bool","options":{"protoName":"no_password"}}}},
+  "authpb.User": {"fields":{"name":{"id":1,"type":"bytes"},"password":{"id":2,"type":"bytes"},"roles":{"id":3,"type":"string","rule":"repeated"},"options":{"id":4,"type":".authpb.UserAddOptions"}}},
+  "authpb.Permission": {"fields":{"type":{"id":1,"type":".authpb.Permission.Type","options":{"protoName":"permType"}},"key":{"id":2,"type":"bytes"},"rangeEnd":{"id":3,"type":"bytes","options":{"protoName":"range_end"}}},"nested":{"Type":{"values":{"READ":0,"WRITE":1,"READWRITE":2}}}},
+  "authpb.Role": {"fields":{"name":{"id":1,"type":"bytes"},"keyPermission":{"id":2,"type":".authpb.Permission","rule":"repeated"}}},
   "v3electionpb.CampaignRequest": {"fields":{"name":{"id":1,"type":"bytes"},"lease":{"id":2,"type":"int64","options":{"jstype":"JS_STRING"}},"value":{"id":3,"type":"bytes"}}},
   "v3electionpb.CampaignResponse": {"fields":{"header":{"id":1,"type":".etcdserverpb.ResponseHeader","options":{"always":true}},"leader":{"id":2,"type":".v3electionpb.LeaderKey"}}},
   "v3electionpb.LeaderKey": {"fields":{"name":{"id":1,"type":"bytes"},"key":{"id":2,"type":"bytes"},"revision":{"id":3,"type":"int64","options":{"protoName":"rev"}},"lease":{"id":4,"type":"int64","options":{"jstype":"JS_STRING"}}}},
@@ -185,6 +187,84 @@ const codec = /* @__PURE__ */ bundle(() => ({
   "grpc.health.v1.HealthListResponse": {"fields":{"statuses":{"id":1,"type":".grpc.health.v1.HealthListEntry","rule":"repeated"}}},
   "grpc.health.v1.HealthListEntry": {"fields":{"key":{"id":1,"type":"string"},"value":{"id":2,"type":".grpc.health.v1.HealthCheckResponse"}}},
 }));
+
+/** `flaredb.v1.SqlRequest`. */
+export interface SqlRequest {
+  /** 0 on a node with a single region. */
+  readonly regionId: number;
+  /** JSON: an array of { sql, args, changes }. */
+  readonly statements: string;
+  /** For Write and CloseSession. */
+  readonly position: SessionPosition;
+  /** Whether Query skips the read barrier. */
+  readonly isLocal: boolean;
+}
+
+/** `flaredb.v1.SqlResponse`. */
+export interface SqlResponse {
+  /** JSON: an array of { columns, values, changes, rowid }. Empty if a write's are unavailable. */
+  readonly results: string;
+  /** Set if a statement failed. None has had an effect then. */
+  readonly errorCode: string;
+  /** `flaredb.v1.SqlResponse.error_message`. */
+  readonly errorMessage: string;
+}
+
+/** `flaredb.v1.SessionOpenRequest`. */
+export interface SessionOpenRequest {
+  /** Idle timeout; 0 for the server's default. */
+  readonly timeoutMs: number;
+}
+
+/** `flaredb.v1.SessionOpenResponse`. */
+export interface SessionOpenResponse {
+  /** `flaredb.v1.SessionOpenResponse.session`. */
+  readonly id: string;
+}
+
+/** `flaredb.v1.SessionCloseRequest`. */
+export interface SessionCloseRequest {
+  /** `flaredb.v1.SessionCloseRequest.session`. */
+  readonly id: string;
+}
+
+/** `flaredb.v1.SessionCloseResponse`. */
+export interface SessionCloseResponse {
+}
+
+/** Identifies a write within a session. */
+export interface SessionPosition {
+  /** `flaredb.v1.SessionPosition.session`. */
+  readonly id: string;
+  /** Starts at 1 and must exceed `acknowledged`. */
+  readonly sequence: number;
+  /** Responses up to this sequence number may be discarded. */
+  readonly acknowledged: number;
+}
+
+/** `flaredb.v1.SessionPutRequest`. */
+export interface SessionPutRequest {
+  /** `flaredb.v1.SessionPutRequest.position`. */
+  readonly position: SessionPosition;
+  /** `flaredb.v1.SessionPutRequest.request`. */
+  readonly request: PutRequest;
+}
+
+/** `flaredb.v1.SessionDeleteRangeRequest`. */
+export interface SessionDeleteRangeRequest {
+  /** `flaredb.v1.SessionDeleteRangeRequest.position`. */
+  readonly position: SessionPosition;
+  /** `flaredb.v1.SessionDeleteRangeRequest.request`. */
+  readonly request: DeleteRangeRequest;
+}
+
+/** `flaredb.v1.SessionTxnRequest`. */
+export interface SessionTxnRequest {
+  /** `flaredb.v1.SessionTxnRequest.position`. */
+  readonly position: SessionPosition;
+  /** `flaredb.v1.SessionTxnRequest.request`. */
+  readonly request: TxnRequest;
+}
 
 /** `flaredb.v1.CountersRequest`. */
 export interface CountersRequest {
@@ -282,62 +362,6 @@ export interface TraceHeader {
   readonly name: string;
   /** `flaredb.v1.TraceHeader.value`. */
   readonly value: string;
-}
-
-/** `flaredb.v1.SessionOpenRequest`. */
-export interface SessionOpenRequest {
-  /** Idle timeout; 0 for the server's default. */
-  readonly timeoutMs: number;
-}
-
-/** `flaredb.v1.SessionOpenResponse`. */
-export interface SessionOpenResponse {
-  /** `flaredb.v1.SessionOpenResponse.session`. */
-  readonly id: string;
-}
-
-/** `flaredb.v1.SessionCloseRequest`. */
-export interface SessionCloseRequest {
-  /** `flaredb.v1.SessionCloseRequest.session`. */
-  readonly id: string;
-}
-
-/** `flaredb.v1.SessionCloseResponse`. */
-export interface SessionCloseResponse {
-}
-
-/** Identifies a write within a session. */
-export interface SessionPosition {
-  /** `flaredb.v1.SessionPosition.session`. */
-  readonly id: string;
-  /** Starts at 1 and must exceed `acknowledged`. */
-  readonly sequence: number;
-  /** Responses up to this sequence number may be discarded. */
-  readonly acknowledged: number;
-}
-
-/** `flaredb.v1.SessionPutRequest`. */
-export interface SessionPutRequest {
-  /** `flaredb.v1.SessionPutRequest.position`. */
-  readonly position: SessionPosition;
-  /** `flaredb.v1.SessionPutRequest.request`. */
-  readonly request: PutRequest;
-}
-
-/** `flaredb.v1.SessionDeleteRangeRequest`. */
-export interface SessionDeleteRangeRequest {
-  /** `flaredb.v1.SessionDeleteRangeRequest.position`. */
-  readonly position: SessionPosition;
-  /** `flaredb.v1.SessionDeleteRangeRequest.request`. */
-  readonly request: DeleteRangeRequest;
-}
-
-/** `flaredb.v1.SessionTxnRequest`. */
-export interface SessionTxnRequest {
-  /** `flaredb.v1.SessionTxnRequest.position`. */
-  readonly position: SessionPosition;
-  /** `flaredb.v1.SessionTxnRequest.request`. */
-  readonly request: TxnRequest;
 }
 
 /** `flaredb.kv.Command`. */
@@ -777,46 +801,6 @@ export interface SnapshotEnd {
   /** CRC-32 of all bytes before this record's length prefix. */
   readonly crc32: number;
 }
-
-/** `authpb.UserAddOptions`. */
-export interface UserAddOptions {
-  /** `authpb.UserAddOptions.no_password`. */
-  readonly noPassword: boolean;
-}
-
-/** `authpb.User`. */
-export interface AuthpbUser {
-  /** `authpb.User.name`. */
-  readonly name: Uint8Array;
-  /** `authpb.User.password`. */
-  readonly password: Uint8Array;
-  /** `authpb.User.roles`. */
-  readonly roles: readonly string[];
-  /** `authpb.User.options`. */
-  readonly options?: UserAddOptions;
-}
-/** @ignore */
-export const AuthpbUser: Codec<AuthpbUser> = /* @__PURE__ */ codec(".authpb.User");
-
-/** Access to a key or a range of keys. */
-export interface Permission {
-  /** 0: read, 1: write, 2: both. */
-  readonly type: number;
-  /** The key, or the first key of the range. Not empty. */
-  readonly key: Uint8Array;
-  /** Exclusive end. Empty: `key` only. One zero byte: all keys from `key`. */
-  readonly rangeEnd: Uint8Array;
-}
-
-/** `authpb.Role`. */
-export interface AuthpbRole {
-  /** `authpb.Role.name`. */
-  readonly name: Uint8Array;
-  /** `authpb.Role.keyPermission`. */
-  readonly keyPermission: readonly Permission[];
-}
-/** @ignore */
-export const AuthpbRole: Codec<AuthpbRole> = /* @__PURE__ */ codec(".authpb.Role");
 
 /** Identity and state of the responding member. */
 export interface ResponseHeader {
@@ -1732,6 +1716,46 @@ export interface Event {
 /** @ignore */
 export const Event: Codec<Event> = /* @__PURE__ */ codec(".mvccpb.Event");
 
+/** `authpb.UserAddOptions`. */
+export interface UserAddOptions {
+  /** `authpb.UserAddOptions.no_password`. */
+  readonly noPassword: boolean;
+}
+
+/** `authpb.User`. */
+export interface AuthpbUser {
+  /** `authpb.User.name`. */
+  readonly name: Uint8Array;
+  /** `authpb.User.password`. */
+  readonly password: Uint8Array;
+  /** `authpb.User.roles`. */
+  readonly roles: readonly string[];
+  /** `authpb.User.options`. */
+  readonly options?: UserAddOptions;
+}
+/** @ignore */
+export const AuthpbUser: Codec<AuthpbUser> = /* @__PURE__ */ codec(".authpb.User");
+
+/** Access to a key or a range of keys. */
+export interface Permission {
+  /** 0: read, 1: write, 2: both. */
+  readonly type: number;
+  /** The key, or the first key of the range. Not empty. */
+  readonly key: Uint8Array;
+  /** Exclusive end. Empty: `key` only. One zero byte: all keys from `key`. */
+  readonly rangeEnd: Uint8Array;
+}
+
+/** `authpb.Role`. */
+export interface AuthpbRole {
+  /** `authpb.Role.name`. */
+  readonly name: Uint8Array;
+  /** `authpb.Role.keyPermission`. */
+  readonly keyPermission: readonly Permission[];
+}
+/** @ignore */
+export const AuthpbRole: Codec<AuthpbRole> = /* @__PURE__ */ codec(".authpb.Role");
+
 /** `v3electionpb.CampaignRequest`. */
 export interface CampaignRequest {
   /** `v3electionpb.CampaignRequest.name`. */
@@ -1878,11 +1902,12 @@ export interface HealthListEntry {
   readonly value?: HealthCheckResponse;
 }
 
-/** Methods of `flaredb.v1.Diagnostics`. */
-export const DiagnosticsService = {
-  Counters: { path: "/flaredb.v1.Diagnostics/Counters", request: /* @__PURE__ */ codec<CountersRequest>(".flaredb.v1.CountersRequest"), response: /* @__PURE__ */ codec<CountersResponse>(".flaredb.v1.CountersResponse"), requestStream: false, responseStream: false },
-  Check: { path: "/flaredb.v1.Diagnostics/Check", request: /* @__PURE__ */ codec<CheckRequest>(".flaredb.v1.CheckRequest"), response: /* @__PURE__ */ codec<CheckResponse>(".flaredb.v1.CheckResponse"), requestStream: false, responseStream: false },
-  Rebuild: { path: "/flaredb.v1.Diagnostics/Rebuild", request: /* @__PURE__ */ codec<RebuildRequest>(".flaredb.v1.RebuildRequest"), response: /* @__PURE__ */ codec<RebuildResponse>(".flaredb.v1.RebuildResponse"), requestStream: false, responseStream: false },
+/** Methods of `flaredb.v1.Sql`. */
+export const SqlService = {
+  Query: { path: "/flaredb.v1.Sql/Query", request: /* @__PURE__ */ codec<SqlRequest>(".flaredb.v1.SqlRequest"), response: /* @__PURE__ */ codec<SqlResponse>(".flaredb.v1.SqlResponse"), requestStream: false, responseStream: false },
+  Write: { path: "/flaredb.v1.Sql/Write", request: /* @__PURE__ */ codec<SqlRequest>(".flaredb.v1.SqlRequest"), response: /* @__PURE__ */ codec<SqlResponse>(".flaredb.v1.SqlResponse"), requestStream: false, responseStream: false },
+  OpenSession: { path: "/flaredb.v1.Sql/OpenSession", request: /* @__PURE__ */ codec<SqlRequest>(".flaredb.v1.SqlRequest"), response: /* @__PURE__ */ codec<SessionOpenResponse>(".flaredb.v1.SessionOpenResponse"), requestStream: false, responseStream: false },
+  CloseSession: { path: "/flaredb.v1.Sql/CloseSession", request: /* @__PURE__ */ codec<SqlRequest>(".flaredb.v1.SqlRequest"), response: /* @__PURE__ */ codec<SessionCloseResponse>(".flaredb.v1.SessionCloseResponse"), requestStream: false, responseStream: false },
 };
 
 /** Methods of `flaredb.v1.Sessions`. */
@@ -1892,6 +1917,13 @@ export const SessionsService = {
   Put: { path: "/flaredb.v1.Sessions/Put", request: /* @__PURE__ */ codec<SessionPutRequest>(".flaredb.v1.SessionPutRequest"), response: /* @__PURE__ */ codec<PutResponse>(".etcdserverpb.PutResponse"), requestStream: false, responseStream: false },
   DeleteRange: { path: "/flaredb.v1.Sessions/DeleteRange", request: /* @__PURE__ */ codec<SessionDeleteRangeRequest>(".flaredb.v1.SessionDeleteRangeRequest"), response: /* @__PURE__ */ codec<DeleteRangeResponse>(".etcdserverpb.DeleteRangeResponse"), requestStream: false, responseStream: false },
   Txn: { path: "/flaredb.v1.Sessions/Txn", request: /* @__PURE__ */ codec<SessionTxnRequest>(".flaredb.v1.SessionTxnRequest"), response: /* @__PURE__ */ codec<TxnResponse>(".etcdserverpb.TxnResponse"), requestStream: false, responseStream: false },
+};
+
+/** Methods of `flaredb.v1.Diagnostics`. */
+export const DiagnosticsService = {
+  Counters: { path: "/flaredb.v1.Diagnostics/Counters", request: /* @__PURE__ */ codec<CountersRequest>(".flaredb.v1.CountersRequest"), response: /* @__PURE__ */ codec<CountersResponse>(".flaredb.v1.CountersResponse"), requestStream: false, responseStream: false },
+  Check: { path: "/flaredb.v1.Diagnostics/Check", request: /* @__PURE__ */ codec<CheckRequest>(".flaredb.v1.CheckRequest"), response: /* @__PURE__ */ codec<CheckResponse>(".flaredb.v1.CheckResponse"), requestStream: false, responseStream: false },
+  Rebuild: { path: "/flaredb.v1.Diagnostics/Rebuild", request: /* @__PURE__ */ codec<RebuildRequest>(".flaredb.v1.RebuildRequest"), response: /* @__PURE__ */ codec<RebuildResponse>(".flaredb.v1.RebuildResponse"), requestStream: false, responseStream: false },
 };
 
 /** Methods of `etcdserverpb.KV`. */
@@ -1984,8 +2016,9 @@ export const HealthService = {
 
 /** Method tables by full service name. */
 export const SERVICES: Readonly<Record<string, Readonly<Record<string, Method<object, object>>>>> = {
-  "flaredb.v1.Diagnostics": DiagnosticsService,
+  "flaredb.v1.Sql": SqlService,
   "flaredb.v1.Sessions": SessionsService,
+  "flaredb.v1.Diagnostics": DiagnosticsService,
   "etcdserverpb.KV": KVService,
   "etcdserverpb.Watch": WatchService,
   "etcdserverpb.Lease": LeaseService,
