@@ -48,22 +48,28 @@ interface LocalReplicaDeps extends NodeContext {
 
 /** Implements `Node.localReplica`. */
 export function localReplicaOf(
-  { clock, logger, options, accepted, calls, sessions }: LocalReplicaDeps,
+  { clock, logger, options, accepted, calls, sessions, regions }: LocalReplicaDeps,
   id: number | undefined,
 ): LocalReplica {
-  const region = calls.region(id);
-  const { regionId, peer } = region;
+  let latest = calls.region(id);
+  const { regionId, stateMachine: machine } = latest;
+  // The bootstrap replaces a placeholder region, so only the state machine identifies the replica.
+  const current = () => {
+    const hosted = regions.get(regionId);
+    if (hosted?.stateMachine === machine) latest = hosted;
+    return latest;
+  };
   return {
     regionId,
-    machine: region.stateMachine,
+    machine,
     clock,
     logger,
     hasLogger: options.logger !== undefined,
     commandBytesMax: checkLimits(options.limits).commandBytesMax,
-    wallMs: () => peer.wallMs(),
+    wallMs: () => current().peer.wallMs(),
     randomId: () => crypto.randomUUID(),
     builds: () =>
-      peer.members.records.flatMap(({ versions }) =>
+      current().peer.members.records.flatMap(({ versions }) =>
         versions?.build ? [versions.build, ...versions.compatibleBuilds ?? []] : []
       ),
     accept: accepted.run,
@@ -73,6 +79,7 @@ export function localReplicaOf(
       openSession: (options) => sessions.open({ ...options, regionId }, (step) => step()),
     },
     checkServing() {
+      const region = current();
       if (calls.region(regionId) !== region) throw new UnknownRegionError(regionId);
       region.throwIfDiverged();
     },

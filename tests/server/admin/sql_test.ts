@@ -304,3 +304,16 @@ fullTest(
       await assert.rejects(call.finally(() => endpoint.channel.close()), /web pages/);
     }),
 );
+
+fullTest(
+  "a member that opened before the bootstrap serves remote and local queries",
+  SLOW,
+  () =>
+    withLoopbackCluster({ initial: [1, 2] }, async (cluster) => {
+      const open = (id: number) => openMember(cluster, id, cluster.placement(id));
+      for (const db of await Promise.all([1, 2].map(open))) {
+        assert.deepEqual(await db.with({ consistency: "local" }).all("SELECT * FROM t"), []);
+      }
+      assert.equal(await sql(cluster.admin(1), [".tables"]), "0 t\n");
+    }),
+);
