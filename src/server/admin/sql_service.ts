@@ -50,7 +50,11 @@ export function addSqlMethods(handlers: MemberHandlers, target: AdminTarget): vo
       const db = databaseOf(target, regionId).with({ signal, timeoutMs });
       const step = { regionId, signal, timeoutMs: Math.min(timeoutMs / 2, QUORUM_WAIT_MS) };
       await new Promise<void>((resolve) => call.whenCapacity(resolve));
-      const response = await serve(request, { db, step, caller: callerOf(call) });
+      const response = await serve(request, { db, step, caller: callerOf(call) }).catch((error) => {
+        // The replica has moved during the call. This status leaves the outcome of a write open.
+        if (error?.code === "UNKNOWN_REGION") reject(GrpcStatus.UNAVAILABLE, error.message);
+        throw error;
+      });
       // Calls that were admitted together would otherwise each hold a result that nobody reads.
       let hasCapacity = false;
       call.whenCapacity(() => hasCapacity = true);
