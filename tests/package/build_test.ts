@@ -67,7 +67,14 @@ fullTest(
       "./internal/client",
       ...files,
     ]);
-    assert.deepEqual(Object.keys(server.exports), [".", "./admin", "./backup", "./etcd", ...files]);
+    assert.deepEqual(Object.keys(server.exports), [
+      ".",
+      "./admin",
+      "./backup",
+      "./etcd",
+      "./sql",
+      ...files,
+    ]);
     assert.deepEqual([library.version, server.version, server.dependencies[library.name]], [
       version,
       version,

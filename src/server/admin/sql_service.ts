@@ -55,7 +55,7 @@ export function addSqlMethods(handlers: MemberHandlers, target: AdminTarget): vo
         if (error?.code === "UNKNOWN_REGION") reject(GrpcStatus.UNAVAILABLE, error.message);
         throw error;
       });
-      // Calls that were admitted together would otherwise each hold a result that nobody reads.
+      // Calls that were admitted together would otherwise each hold an unread result.
       let hasCapacity = false;
       call.whenCapacity(() => hasCapacity = true);
       if (!hasCapacity) reject(GrpcStatus.UNAVAILABLE, "too many responses are undelivered");
