@@ -290,13 +290,14 @@ function admissionOf(name: string, network: Network, { isBootstrapped = true } =
   });
   const id = "abc".indexOf(name) + 1;
   const peer = { id, state: "candidate", leader: 0, activeLeader: 0, term: 2 };
-  const world = { nowMs: 0, inbox: [] as unknown[] };
+  const world = { nowMs: 0, occasions: [] as unknown[] };
+  const considerCampaign = (occasion: unknown) => world.occasions.push(occasion);
   const report = { isBootstrapped, origin: "", initialNodes: [1, 2, 3], disks: [] };
   const admission = new Admission({
     tickMs: 100,
     clock: { now: () => world.nowMs },
     transport: network.as(name),
-    calls: { region: () => ({ peer, inbox: world.inbox }) },
+    calls: { region: () => ({ peer, considerCampaign }) },
     members: { list: () => members, ownName: () => name, nodeOf: () => 0 },
     bootstrap: { isComplete: isBootstrapped, report },
     options: { autoJoin: { cluster: "shop", members }, storage: { identity: { cluster: "shop" } } },
@@ -304,18 +305,20 @@ function admissionOf(name: string, network: Network, { isBootstrapped = true } =
   return { admission, peer, world };
 }
 
-test("the first surviving voter repeats a split vote once while a replica waits", async () => {
+test("the surviving voters report a split vote once while a replica waits", async () => {
   const join = { name: "a", address: "a:1", token: "1" };
-  for (const [name, expected] of [["b", [3]], ["c", []]] as const) {
+  for (const name of ["b", "c"]) {
     const { admission, peer, world } = admissionOf(name, new Network());
     const campaigns = [];
     for (let tick = 0; tick < 10; tick++, world.nowMs += 100) {
       await admission.describe(pb.DiscoveryRequest.encode({ cluster: "shop", join }), () => true);
-      if (world.inbox.pop() === undefined) continue;
+      const occasion = world.occasions.pop();
+      if (occasion === undefined) continue;
+      assert.deepEqual(occasion, { kind: "split-vote", rivals: [2, 3] });
       campaigns.push(tick);
       peer.term++;
     }
-    assert.deepEqual(campaigns, expected);
+    assert.deepEqual(campaigns, [3]);
   }
 });
 

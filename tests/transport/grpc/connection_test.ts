@@ -40,7 +40,8 @@ test("peer connections ignore proxy variables and service configs in DNS", () =>
         () => b.recorder.items.length + a.recorder.unreachableNodes.length > 0,
       );
       assert.deepEqual(b.recorder.commits, [1]);
-      assert.deepEqual(queries, ["A unix"]);
+      // Each lane has its own connection, and may look the name up again.
+      assert.deepEqual(new Set(queries), new Set(["A unix"]));
     } finally {
       Object.assign(dns.promises, { lookup, resolveTxt });
       delete process.env.grpc_proxy;
