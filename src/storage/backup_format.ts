@@ -20,6 +20,7 @@
 import { Buffer } from "node:buffer";
 import { createHash } from "node:crypto";
 import type { Versions } from "../base/members.ts";
+import type { SnapshotChunks } from "../base/snapshot_chunks.ts";
 
 /** Metadata in the header of a backup. */
 export interface BackupDescription {
@@ -105,5 +106,5 @@ export interface OpenBackup extends BackupDescription {
   /** SHA-256 checksum stored in the file, in hexadecimal. */
   readonly sha256: string;
   /** Streams the state machine snapshot that the file contains. */
-  state(): AsyncIterable<Uint8Array>;
+  state(): SnapshotChunks;
 }

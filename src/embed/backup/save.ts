@@ -12,7 +12,7 @@ import { checkOptionNames } from "../../base/option_names.ts";
 import { BACKUP_OPTIONS } from "../../node/contract/options.ts";
 import { errorMessage } from "../../base/error_message.ts";
 import { createPrivateFile, syncDirectory, syncFile } from "../../base/files.ts";
-import type { BackupOptions } from "../../node/mod.ts";
+import type { BackupOptions, SnapshotChunks } from "../../node/mod.ts";
 import { CancelledError } from "../../node/contract/errors.ts";
 import { BackupError } from "../../storage/backup_error.ts";
 import { LOG_FILE, NODE_PATHS, openBackup } from "../../storage/directory/mod.ts";
@@ -167,15 +167,17 @@ export async function download(
 
 async function saveTo(
   path: string,
-  open: () => AsyncIterable<Uint8Array>,
+  open: () => SnapshotChunks,
   onBytes?: (bytes: number) => void,
 ): Promise<number> {
   const handle = await createPrivateFile(path);
   try {
     let bytes = 0;
-    for await (const chunk of open()) {
+    const chunks = open();
+    for await (const chunk of chunks) {
       await handle.writeFile(chunk);
       bytes += chunk.length;
+      chunks.recycle?.(chunk);
       onBytes?.(bytes);
     }
     return bytes;

@@ -22,7 +22,7 @@ import {
 import type { NodeStorage, RaftStorage, RegionInit } from "../../storage/contract.ts";
 import { restoredBootstrap } from "../bootstrap/codec.ts";
 import { encodeProposalId, sessionPartOf } from "../common/envelope.ts";
-import type { MachineDescriptor } from "../contract/state_machine.ts";
+import type { MachineDescriptor, SnapshotChunks } from "../contract/state_machine.ts";
 import { encodeSessionEntry } from "../sessions/operation.ts";
 import type { SnapshotStore, StoredSnapshot } from "../../storage/snapshot_store.ts";
 import type { OpenBackup } from "../../storage/backup_format.ts";
@@ -128,11 +128,14 @@ async function storeState(
   snapshots: SnapshotStore,
   regionId: number,
   metadata: SnapshotMetadata,
-  state: AsyncIterable<Uint8Array>,
+  state: SnapshotChunks,
 ): Promise<StoredSnapshot> {
   const writer = await snapshots.create(regionId, metadata);
   try {
-    for await (const chunk of state) await writer.write(chunk);
+    for await (const chunk of state) {
+      await writer.write(chunk);
+      state.recycle?.(chunk);
+    }
     return await writer.seal();
   } catch (error) {
     await writer.discard();

@@ -7,6 +7,7 @@
 
 import { abortable } from "../../base/abortable.ts";
 import { errorMessage } from "../../base/error_message.ts";
+import type { SnapshotChunks } from "../../base/snapshot_chunks.ts";
 import { CancelledError, TimedOutError } from "../contract/errors.ts";
 import type { BackupOptions } from "../contract/options.ts";
 import type { Region } from "../region/region.ts";
@@ -25,10 +26,20 @@ interface BackupDeps extends NodeContext {
   readonly calls: Calls;
 }
 
-/** Implements `Node.backup`. */
-export async function* streamBackup(
+/** Implements `Node.backup`. The stream lets `saveBackup` recycle the state machine's chunks. */
+export function streamBackup(
+  deps: BackupDeps,
+  options: BackupOptions,
+): AsyncGenerator<Uint8Array, void> & SnapshotChunks {
+  const owners = new WeakMap<Uint8Array, SnapshotChunks>();
+  const recycle = (chunk: Uint8Array) => owners.get(chunk)?.recycle?.(chunk);
+  return Object.assign(generateBackup(deps, options, owners), { recycle });
+}
+
+async function* generateBackup(
   { calls, clock, bootstrap }: BackupDeps,
   options: BackupOptions,
+  owners: WeakMap<Uint8Array, SnapshotChunks>,
 ): AsyncGenerator<Uint8Array, void> {
   const { signal } = options;
   const cancelled = () => new CancelledError("backup", false, { cause: signal?.reason });
@@ -80,12 +91,13 @@ export async function* streamBackup(
   const chunks = backupChunks(description, state);
   const { installs } = region;
   try {
-    for (;;) {
+    for (let isHeader = true;; isHeader = false) {
       const next = await abortable(chunks.next(), signal, cancelled);
       // An abort closes the snapshot, which then ends early without an error. Without this check,
       // the truncated backup would get a valid checksum.
       active();
       if (next.done === true) return;
+      if (!isHeader && !next.value.isEnd) owners.set(next.value.bytes, snapshot.chunks);
       yield next.value.bytes;
       active();
     }

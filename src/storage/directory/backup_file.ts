@@ -25,7 +25,8 @@ import {
 } from "../backup_format.ts";
 
 const SHA256_BYTES = 32;
-const READ_BYTES = 1024 * 1024;
+/** A restore syncs after each chunk, so smaller ones would make it wait for the disk more often. */
+const READ_BYTES = 4 * 1024 * 1024;
 const DESCRIPTION_BYTES_MAX = 16 * 1024 * 1024;
 const CHANGED = "the file changed while it was read";
 const CORRUPT = "the file is corrupt (checksum or length mismatch)";
@@ -68,19 +69,21 @@ async function readBackup(
   const end = size - SHA256_BYTES;
   const sha256 = (await readAt(end, SHA256_BYTES)).toString("hex");
 
+  // Allocating a buffer for each chunk takes longer than hashing it.
+  let spare: ArrayBufferLike | undefined;
+  const recycle = ({ buffer }: Uint8Array): void => {
+    if (buffer.byteLength === READ_BYTES) spare = buffer;
+  };
+
   /** Streams the content of the file, and then throws `mismatch` unless it has the checksum. */
   async function* verified(file: FileHandle, phase: "verify" | "restore", mismatch: string) {
     const hash = createHash("sha256");
-    // The consumer of the state may keep its chunks.
-    const shared = phase === "verify" ? Buffer.alloc(READ_BYTES) : undefined;
     for (let at = 0; at < end; at += READ_BYTES) {
       signal?.throwIfAborted();
       const length = Math.min(READ_BYTES, end - at);
-      const chunk = await readExactly(
-        file,
-        shared?.subarray(0, length) ?? Buffer.alloc(length),
-        at,
-      );
+      const buffer = spare ?? new ArrayBuffer(length);
+      spare = undefined;
+      const chunk = await readExactly(file, new Uint8Array(buffer, 0, length), at);
       hash.update(chunk);
       onProgress?.({ phase, bytes: at + length, totalBytes: end });
       yield { at, chunk };
@@ -88,7 +91,7 @@ async function readBackup(
     if (hash.digest("hex") !== sha256) throw new Error(mismatch);
   }
 
-  for await (const _ of verified(handle, "verify", CORRUPT));
+  for await (const { chunk } of verified(handle, "verify", CORRUPT)) recycle(chunk);
   const descriptionBytes = head.readUInt32BE(MAGIC.length);
   if (descriptionBytes > DESCRIPTION_BYTES_MAX) throw new Error(CORRUPT);
   const description = parseDescription((await readAt(head.length, descriptionBytes)).toString());
@@ -112,7 +115,7 @@ async function readBackup(
     }
   }
 
-  return { ...description, sha256, state };
+  return { ...description, sha256, state: () => Object.assign(state(), { recycle }) };
 }
 
 /** Validates a description, and returns its known fields. */

@@ -1,6 +1,7 @@
 /** Tests `importDatabase` and `exportDatabase`, and their commands. */
 
 import assert from "node:assert/strict";
+import { Buffer } from "node:buffer";
 import {
   copyFileSync,
   existsSync,
@@ -20,6 +21,7 @@ import {
   exportDatabase,
   importDatabase,
   type ImportOptions,
+  restoreBackup,
   saveBackup,
 } from "../../../src/api/backup.ts";
 import { drizzle, migrate } from "../../../src/api/drizzle.ts";
@@ -380,5 +382,25 @@ integrationTest(
     await assert.rejects(exportDatabase({ from: node, file: from }), { code: "DATA_EXISTS" });
     await assert.rejects(exportDatabase({ from: node, file: `${from}2` }), /database is corrupt/);
     assert.deepEqual(readdirSync(path("source")), ["shop"]);
+  }),
+);
+
+integrationTest(
+  "a backup of several read buffers is restored and exported unchanged",
+  withFiles(async ({ create, from, data, path, start }) => {
+    create("CREATE TABLE t AS SELECT randomblob(18000000)");
+    await importDatabase({ from, data });
+    await saveBackup((await start()).node, path("backup"));
+    await restoreBackup({ file: path("backup"), data: path("restored"), id: 1, voters: [1] });
+    const { node } = await start({ data: path("restored") });
+    const phases = new Set<string>();
+    await exportDatabase({
+      from: node,
+      file: path("export"),
+      onProgress: (it) => phases.add(it.phase),
+    });
+    assert.deepEqual([...phases], ["read", "verify", "export", "check"]);
+    const [before, after] = [from, path("export")].map((it) => query(it, "SELECT * FROM t")[0][0]);
+    assert.equal(Buffer.compare(before as Uint8Array, after as Uint8Array), 0);
   }),
 );

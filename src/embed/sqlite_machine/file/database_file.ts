@@ -465,6 +465,7 @@ export async function writeSnapshot(path: string, chunks: SnapshotChunks): Promi
   const view = new DataView(header.buffer);
   const files: FileHandle[] = [];
   let [offset, synced, mainEnd, end] = [0, 0, Infinity, Infinity];
+  let syncing: Promise<void> | undefined;
   try {
     for (const suffix of ["", "-wal"]) files.push(await createPrivateFile(path + suffix));
     for await (const chunk of chunks) {
@@ -488,14 +489,19 @@ export async function writeSnapshot(path: string, chunks: SnapshotChunks): Promi
       }
       chunks.recycle?.(chunk);
       if (offset - synced < SYNC_BYTES) continue;
-      await trackIo(files[0].sync());
+      // The sync overlaps the next writes. It is awaited later, because a failure is reported once.
+      await syncing;
+      syncing = trackIo(files[0].sync());
+      syncing.catch(() => {});
       synced = offset;
     }
     if (offset !== end) {
       throw new StateMachineError(`the snapshot has the wrong length: found ${offset} bytes`);
     }
+    await syncing;
     for (const file of files) await trackIo(file.sync());
   } finally {
+    await syncing?.catch(() => {});
     for (const file of files) await trackIo(file.close());
   }
 }

@@ -24,7 +24,7 @@ import { chunksOf, inBackground, integrityProblems, report, withCopy } from "./s
 /** Interval between progress reports while a worker thread writes the file. */
 const POLL_MS = 100;
 
-/** What to import. See `ImportOptions`. */
+/** The source and settings of an import. See `ImportOptions`. */
 interface Import extends ProgressOptions {
   readonly from: string;
   readonly appliedMigrations?: readonly string[] | undefined;
@@ -71,9 +71,12 @@ async function check(copy: string, options: Import): Promise<void> {
     return schemaProblems(connection, options.doubleQuotedStrings ?? false);
   });
   // The integrity check fails without an index's collation or function.
-  const corruption = problems.length > 0 ? [] : await integrityProblems(copy, options);
-  fail("it is corrupt. Repair a copy, for example with the sqlite3 shell's .recover", corruption);
-  problems.push(...await inBackground("checkRows", copy));
+  const corruption = problems.length > 0 ? [] : integrityProblems(copy, options);
+  const rowProblems = inBackground("checkRows", copy);
+  // If one fails, the copy must not be deleted while the other thread reads it.
+  await Promise.allSettled([corruption, rowProblems]);
+  fail("it is corrupt. Repair a copy, such as with the sqlite3 shell's .recover", await corruption);
+  problems.push(...await rowProblems);
   fail("these objects cannot be replicated. Change them in a copy, and import that", problems);
 }
 
