@@ -63,3 +63,4 @@ export type {
   NamedMember,
 } from "./src/transport/tls/mod.ts";
 export type { TlsOptions } from "./src/transport/grpc/mod.ts";
+export type { BackupLocation, ContinuousBackupOptions } from "./src/embed/shipping/mod.ts";

@@ -12,7 +12,9 @@ COPY package.json package-lock.json ./
 RUN npm ci --ignore-scripts
 COPY . .
 RUN node scripts/npm/main.ts ../dist
-RUN npm prune --omit=dev --ignore-scripts && mv ../dist/flaredb .. && mv node_modules ../flaredb/
+# Backups to S3 need aws4fetch, which is optional and would be pruned.
+RUN cp -r node_modules/aws4fetch .. && npm prune --omit=dev --ignore-scripts && cp -r ../aws4fetch node_modules/
+RUN mv ../dist/flaredb .. && mv node_modules ../flaredb/
 RUN mkdir ../data ../flaredb/node_modules/@flaredb && mv ../dist/raft ../flaredb/node_modules/@flaredb/
 
 FROM gcr.io/distroless/cc-debian13:nonroot

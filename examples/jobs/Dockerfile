@@ -12,7 +12,7 @@ COPY . .
 RUN node scripts/npm/main.ts ../dist
 WORKDIR /app
 RUN echo '{ "type": "module" }' > package.json && mkdir ../data
-RUN npm install --install-links --ignore-scripts ../dist/raft ../dist/flaredb drizzle-orm@0.45.4
+RUN npm install --install-links --ignore-scripts ../dist/raft ../dist/flaredb drizzle-orm@0.45.4 aws4fetch@1.0.20
 COPY examples/jobs jobs
 
 FROM gcr.io/distroless/cc-debian13:nonroot

@@ -39,7 +39,10 @@ export const SERVER_TREE = "src/server/";
 
 const LIBRARY_DEPENDENCIES = ["@grpc/grpc-js", "asn1js", "protobufjs", "tinyqueue"];
 
-/** The library's optional peer dependencies. The others are the server's. */
+/** An optional peer dependency of both packages, because the CLI's bundle contains the library. */
+export const S3_SIGNER = "aws4fetch";
+
+/** The optional peer dependencies of the library alone. */
 export const QUERY_BUILDERS: readonly string[] = ["drizzle-orm", "kysely"];
 
 /** The only entry points that need an optional peer dependency to load. */
@@ -85,7 +88,7 @@ export function packages(): readonly [library: Package, server: Package] {
       "./internal/client": "./src/api/internal_client.ts",
     },
     dependencies: dependencies((name) => LIBRARY_DEPENDENCIES.includes(name)),
-    ...peers((name) => QUERY_BUILDERS.includes(name)),
+    ...peers((name) => QUERY_BUILDERS.includes(name) || name === S3_SIGNER),
   }, {
     directory: "flaredb",
     name: "flaredb",

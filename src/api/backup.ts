@@ -15,7 +15,7 @@
  * await using node = await open({ id: 1, cluster: "a", data: `${root}/a`, members, machine });
  * const file = `${root}/a.backup`;
  * await saveBackup(node, file);
- * await restoreBackup({ file, data: `${root}/b`, id: 1, voters: [1] });
+ * await restoreBackup({ from: file, data: `${root}/b`, id: 1, voters: [1] });
  * ```
  *
  * @module
@@ -26,27 +26,33 @@ export {
   importDatabase,
   inspectRegion,
   inspectSurvivor,
+  listBackup,
   recoverCluster,
   recoverRegions,
   restoreBackup,
   saveBackup,
+  verifyBackup,
   verifyDataDirectory,
 } from "../embed/backup/mod.ts";
 export { BackupError } from "../node/mod.ts";
 
 export type {
   BackupClient,
+  BackupListing,
   DataDirectoryOptions,
   DataDirectoryReport,
   ExportedDatabase,
   ExportOptions,
   ImportedDatabase,
   ImportOptions,
+  ListBackupOptions,
   RecoverRegionsOptions,
   RestoredBackup,
   RestoreOptions,
   SavedBackup,
   Survivor,
+  VerifiedBackup,
+  VerifyBackupOptions,
 } from "../embed/backup/mod.ts";
 export type { BackupOptions, MachineDescriptor, RequestOptions } from "../node/mod.ts";
 export type { PeerId, RaftError } from "../raft/mod.ts";

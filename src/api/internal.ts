@@ -38,12 +38,16 @@ export {
 export { startWorker } from "../base/worker.ts";
 export {
   checkRecovery,
+  describeSource,
   dumpDataDirectory,
   type MachineVerifier,
   recoverWith,
+  type Replayer,
   RESTORE_OPTIONS,
   restoreWith,
+  sourceOf,
   survivorOf,
+  verifyBackupWith,
   verifyWith,
 } from "../embed/backup/mod.ts";
 export { replaceFile } from "../embed/backup/save.ts";
@@ -102,4 +106,4 @@ export {
   protocolOptions,
 } from "../transport/tls/mod.ts";
 export { isEtcdDirectory, openBackup } from "../storage/directory/mod.ts";
-export { SupersededError } from "../node/mod.ts";
+export { replayOffline, SupersededError } from "../node/mod.ts";

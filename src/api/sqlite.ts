@@ -20,3 +20,4 @@ export type { SqliteMachineOptions } from "../embed/sqlite_machine/mod.ts";
 export type { RequestError } from "../node/mod.ts";
 export type { TlsOptions } from "../transport/grpc/mod.ts";
 export type { Certificates, CertificateSource, NamedMember } from "../transport/tls/mod.ts";
+export type { BackupLocation, ContinuousBackupOptions } from "../embed/shipping/mod.ts";

@@ -22,3 +22,4 @@ export type { MemberContext, TestClusterOptions, TestMember } from "../embed/tes
 export type { Certificates, CertificateSource, NamedMember } from "../transport/tls/mod.ts";
 export type { TlsOptions } from "../transport/grpc/mod.ts";
 export type { MemoryNetwork, MemoryNetworkOptions } from "../transport/mod.ts";
+export type { BackupLocation, ContinuousBackupOptions } from "../embed/shipping/mod.ts";

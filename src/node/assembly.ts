@@ -222,6 +222,8 @@ export async function handOver(components: NodeComponents, options: StopOptions)
     inbox.push({ type: "transfer-leader", to });
     return transfers.wait({ operation: "handover", deadline, regionId, to, isHandover: true });
   }));
+  // After the transfer, a slow destination delays no write, and this node acknowledges no more.
+  for (const { backup } of regions.values()) if (backup && !shutdown.hasBegun) await backup.flush();
 }
 
 /** Returns the status of a region, with the node's counters. */
@@ -231,9 +233,10 @@ export function statusOf(components: NodeComponents, region: Region): NodeStatus
   const sessions = region.sessions?.status() ?? NO_SESSIONS;
   const { findings = [], rebuilds = [] } = region.peer.members.repairs ?? {};
   const dispute = findings.find(({ isStopped }) => !isStopped);
+  const backup = region.backup?.status();
   const problem = peer.problem ?? (dispute && disputeProblem(dispute.index, dispute.cause)) ??
     region.snapshotProblem ?? region.stateMachine.problem?.() ??
-    clockProblem(components, region);
+    clockProblem(components, region) ?? backup?.problem;
   const known = members.names(region.regionId);
   const nameOf = (peerId: PeerId) => known.find((it) => it.peerId === peerId)?.name;
   return {
@@ -247,6 +250,7 @@ export function statusOf(components: NodeComponents, region: Region): NodeStatus
     problem,
     divergences: components.divergence.findings(region),
     rebuilds,
+    ...backup && { backup },
     upgradeBlockers: upgradeBlockers(region.peer, components.members),
     links: linksOf(components),
     outgoingSnapshots: sender.status(region.regionId),
@@ -303,6 +307,7 @@ export async function stopComponents(
   Object.assign(components.shutdown, { hasBegun: true, cause: error });
   const now = components.clock.now();
   for (const region of regions.values()) {
+    region.backup?.stop();
     rejectEnded(region.stop(error, now));
     region.feed.stop(error && new StoppedError(false, { cause: error }));
   }

@@ -101,3 +101,4 @@ export { inRootContext } from "./common/async_context.ts";
 export type { LocalReplica } from "./requests/local_replica.ts";
 export { PartialFailure } from "./divergence/outcome_log.ts";
 export { replayOffline } from "./region/offline_replay.ts";
+export type { BackupAgent, BackupStatus, CommittedLog, LogHold } from "./contract/backup_agent.ts";

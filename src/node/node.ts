@@ -37,6 +37,8 @@ import {
   type LeaderTaskOptions,
 } from "./contract/leader_task.ts";
 import { MembershipError } from "./contract/errors.ts";
+import type { BackupAgent, CommittedLog } from "./contract/backup_agent.ts";
+import { committedLogOf } from "./requests/committed_log.ts";
 import { streamBackup } from "./requests/backup_stream.ts";
 import {
   BACKUP_OPTIONS,
@@ -355,6 +357,14 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
   members(regionId?: number): MemberStatus[] {
     const { calls, members } = this.#components;
     return members.list(calls.region(regionId).peer);
+  }
+
+  /** @internal Starts the continuous backup of the only region. It ends when the node stops. */
+  attachBackup(start: (log: CommittedLog) => BackupAgent): void {
+    const { calls, shutdown } = this.#components;
+    if (!shutdown.hasBegun) {
+      calls.region(undefined).backup = start(committedLogOf(this.#components));
+    }
   }
 
   /** @internal Returns what a client inside this process needs to know of a replica. */

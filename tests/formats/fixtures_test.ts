@@ -89,7 +89,7 @@ for (const release of readdirSync(FIXTURES)) {
         withDirectory(async (directory) => {
           const file = copyFixture(release, `${name}.backup`, directory);
           const data = join(directory, "data");
-          await restoreBackup({ file, data, id: 1, voters: [1] });
+          await restoreBackup({ from: file, data, id: 1, voters: [1] });
           await withResource(await open(data, options), async ({ node, command, words }) => {
             await node.propose(command("new"), WAIT);
             assert.deepEqual(await words(), [...SAVED, "new"]);
@@ -110,7 +110,7 @@ for (const release of readdirSync(FIXTURES)) {
         const file = copyFixture(release, "store.backup", directory);
         const data = join(directory, "data");
         const members = [{ peerId: 1, nodeId: 1, name: "default", address: "127.0.0.1:2380" }];
-        await backup.restoreBackup({ file, data, id: 1, voters: [1], members });
+        await backup.restoreBackup({ from: file, data, id: 1, voters: [1], members });
         await checkStore(data, SAVED);
       }),
   );

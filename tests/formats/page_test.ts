@@ -5,6 +5,7 @@ import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { LIBRARY_VERSION, RECORD_VERSION } from "../../src/base/library_version.ts";
 import { METADATA_VERSION } from "../../src/embed/sqlite_machine/engine/metadata.ts";
+import { OBJECT_VERSION } from "../../src/embed/shipping/object_format.ts";
 import { SESSION_RECORD_VERSION } from "../../src/node/sessions/session.ts";
 import { SCHEMA_VERSION } from "../../src/server/kv/database/schema.ts";
 import { STORE_VERSION } from "../../src/server/kv/mod.ts";
@@ -24,6 +25,7 @@ const ROWS: readonly (readonly [string, string, number])[] = [
   ["Bootstrap record", "RECORD_VERSION", RECORD_VERSION],
   ["Snapshot file", "SNAPSHOT_FILE_VERSION", SNAPSHOT_FILE_VERSION],
   ["Backup file", "VERSION", VERSION],
+  ["Continuous backup", "OBJECT_VERSION", OBJECT_VERSION],
   ["Session record", "SESSION_RECORD_VERSION", SESSION_RECORD_VERSION],
   ["`SqliteMachine` database", "METADATA_VERSION", METADATA_VERSION],
   ["Peer protocol", "PROTOCOL_VERSIONS", PROTOCOL_VERSIONS.min],

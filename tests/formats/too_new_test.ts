@@ -178,7 +178,7 @@ for (
       editBackup(file, from, to);
       const before = checksumsOf(directory);
       const data = join(directory, "data");
-      await assert.rejects(restoreBackup({ file, data, id: 1, voters: [1] }), error);
+      await assert.rejects(restoreBackup({ from: file, data, id: 1, voters: [1] }), error);
       assert.deepEqual(checksumsOf(directory), before);
     }));
 }

@@ -57,7 +57,7 @@ fullTest(
         const { code, stderr } = await sandbox.run([
           ...["snapshot", "restore", path("old-a.backup"), "--data-dir", path(`new-${name}`)],
           ...["--name", name, "--initial-cluster", list],
-          ...["--replay-from", path(`old-${name}`), "--to-index", `${Number(index) - 1}`],
+          ...[path(`old-${name}`), "--to-index", `${Number(index) - 1}`],
         ]);
         assert.equal(code, 0, stderr);
       }

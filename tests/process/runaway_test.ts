@@ -61,7 +61,9 @@ integrationTest(
       const { node } = await openDatabase({ id: 2, cluster: "runaway", data, members, transport });
       await saveBackup(node, file).finally(() => node.stop());
       const voters = [1, 2, 3];
-      for (const id of voters) await restoreBackup({ file, data: `${root}/new/${id}`, id, voters });
+      for (const id of voters) {
+        await restoreBackup({ from: file, data: `${root}/new/${id}`, id, voters });
+      }
       assert.match(await run(`${root}/new`, "restart"), /(rows 1,2,4\n[^]*){3}/);
     }),
 );

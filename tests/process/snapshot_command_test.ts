@@ -117,7 +117,7 @@ fullTest("nodes restored with different member lists do not form a cluster", LON
     const members = await freeMembers(2);
     for (const [nodeId, voters] of [[1, [1]], [2, [1, 2]]] as const) {
       const data = join(directory, `new-${nodeId}`);
-      await restoreBackup({ file, data, id: nodeId, cluster: "new", voters });
+      await restoreBackup({ from: file, data, id: nodeId, cluster: "new", voters });
       running.push(await start(members, nodeId, "new", data));
     }
     const client = new EtcdClient({ endpoints: [members[0].clientAddress], timeoutMs: 30_000 });

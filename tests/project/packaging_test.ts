@@ -222,7 +222,7 @@ async function operate(
   await set.stop("SIGTERM", survivor);
   rmSync(old, { recursive: true });
   renameSync(data, old);
-  const target = ["--name", set.name(survivor), "--data-dir", data, "--replay-from", old];
+  const target = ["--name", set.name(survivor), "--data-dir", data, old];
   const restore = ["snapshot", "restore", backup, ...target];
   let restored = await sandbox.run(restore);
   // A leader task may have proposed after the loss of quorum. The error then names the last commit.

@@ -15,6 +15,14 @@ export {
   type Survivor,
   survivorOf,
 } from "./recover.ts";
+export { type BackupListing, listBackup, type ListBackupOptions } from "./list.ts";
+export {
+  type Replayer,
+  type VerifiedBackup,
+  verifyBackup,
+  type VerifyBackupOptions,
+  verifyBackupWith,
+} from "./verify_backup.ts";
 export { recoverRegions, type RecoverRegionsOptions } from "./recover_regions.ts";
 export {
   RESTORE_OPTIONS,
@@ -33,7 +41,7 @@ export {
 } from "./verify.ts";
 export { openBackup } from "../../storage/directory/mod.ts";
 export { dumpDataDirectory } from "./dump.ts";
-export { type BackupSource, openRestorePoint, sourceOf } from "./restore_point.ts";
+export { type BackupSource, describeSource, openRestorePoint, sourceOf } from "./restore_point.ts";
 export type { RestorePoint, RestoreTarget } from "../shipping/mod.ts";
 export { exportDatabase, type ExportedDatabase, type ExportOptions } from "./export_database.ts";
 export { importDatabase, type ImportedDatabase, type ImportOptions } from "./import_database.ts";

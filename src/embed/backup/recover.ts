@@ -175,11 +175,11 @@ function requireStateUpTo({ directory, region }: Survivor, toIndex: number): voi
       `cannot recover ${directory} to index ${toIndex}: ${problem}`,
     );
   if (appliedIndex === undefined) {
-    throw refuse("its state cannot be inspected; restore a backup with replayFrom");
+    throw refuse("its state cannot be inspected; restore a backup to that index");
   }
   const included = Math.max(appliedIndex, firstIndex - 1);
   if (included > toIndex) {
-    throw refuse(`its state already includes index ${included}; restore a backup with replayFrom`);
+    throw refuse(`its state already includes index ${included}; restore a backup to that index`);
   }
   if (lastIndex <= toIndex) {
     throw refuse(`its log ends at ${lastIndex}; use a member that has named the next entry`);

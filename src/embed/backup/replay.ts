@@ -9,7 +9,7 @@ import { TOO_NEW_ADVICE } from "../../base/library_version.ts";
 import { BackupError } from "../../storage/backup_error.ts";
 import type { OpenBackup } from "../../storage/backup_format.ts";
 import { carriesCommand, decodeBootstrapRecord, fingerprintOf, timeOf } from "../../node/mod.ts";
-import { checkInteger, ConfigError, createEntry, type RaftLogEntry } from "../../raft/mod.ts";
+import { createEntry, type RaftLogEntry } from "../../raft/mod.ts";
 import type { MemberList } from "../../base/members.ts";
 import {
   dumpStorage,
@@ -17,6 +17,7 @@ import {
   type RegionRow,
   type RegionState,
 } from "../../storage/sqlite/mod.ts";
+import type { RestorePoint, RestoreTarget } from "../shipping/mod.ts";
 import { afterEntry } from "./single_member.ts";
 
 /** The part of a member's log that continues a backup. */
@@ -33,32 +34,21 @@ export function originOf({ sha256 }: { readonly sha256: string }): string {
 }
 
 /**
- * Reads the entries to replay, if any are requested. Does not modify the directory.
+ * Reads the entries to replay. Does not modify the directory.
  *
- * @param backup Undefined for an etcd snapshot.
  * @throws BackupError `LOG_UNUSABLE` if the log does not lead from the backup to the target.
  */
 export function readReplay(
-  backup: OpenBackup | undefined,
-  { replayFrom: directory, toIndex, toTimeMs }: {
-    replayFrom?: string | undefined;
-    toIndex?: number | undefined;
-    toTimeMs?: number | undefined;
-  },
-): Replay | undefined {
-  if (directory === undefined) {
-    if ((toIndex ?? toTimeMs) === undefined) return undefined;
-    const error = new ConfigError("a target index or time needs a log: set replayFrom");
-    error.missingOption = "replayFrom";
-    throw error;
-  }
-  if (backup === undefined) throw new ConfigError("cannot replay a log onto an etcd snapshot");
-  if (toIndex !== undefined && toTimeMs !== undefined) {
-    throw new ConfigError("the target must be an index or a time: both are set");
-  }
-  if (toIndex !== undefined) checkInteger("toIndex", toIndex, 1);
-  if (toTimeMs !== undefined) checkInteger("toTimeMs", toTimeMs, 0);
-  const { state, all, fingerprint } = readLog(directory, backup);
+  point: RestorePoint,
+  directory: string,
+  { toIndex, toTimeMs }: RestoreTarget,
+): Replay {
+  const backup = { ...point.backup, index: point.index, term: point.term };
+  const { state, all, fingerprint } = readLog(
+    directory,
+    backup,
+    point.index === point.backup.index,
+  );
   const { truncatedIndex, hardState: { commitIndex } } = state;
   const log = all.filter(({ index }) => index <= commitIndex);
   // The stored commit index can lag, so a later command may have been acknowledged.
@@ -98,10 +88,15 @@ export function readReplay(
   return { entries, origin, removedNames, upgrades: upgrades?.filter(({ index }) => index <= end) };
 }
 
-/** Reads the log of the backup's region, and checks that both have one history. */
+/**
+ * Reads the log of the backup's region, and checks that both have one history.
+ *
+ * @param isFull Whether `backup` ends with its snapshot. A cluster restored from it shares no more.
+ */
 function readLog(
   directory: string,
   backup: OpenBackup,
+  isFull: boolean,
 ): { state: RegionState; all: RaftLogEntry[]; fingerprint: string } {
   const { regionId } = backup;
   let log: LogContents = {};
@@ -129,7 +124,9 @@ function readLog(
   const fingerprint = fingerprintOf(record);
   const isSource = fingerprint === backup.fingerprint &&
     (term === undefined || term === (backup.term ?? term));
-  if (isSource || record.origin.startsWith(originOf(backup))) return { state, all, fingerprint };
+  if (isSource || (isFull && record.origin.startsWith(originOf(backup)))) {
+    return { state, all, fingerprint };
+  }
   throw unusable(
     directory,
     "it belongs to another cluster or history than the backup: use a backup that this cluster " +

@@ -15,9 +15,11 @@ import {
 import { checkInteger, ConfigError } from "../../raft/mod.ts";
 import type { MemberRecord } from "../../base/members.ts";
 import { SqliteNodeStorage } from "../../storage/sqlite/mod.ts";
-import { originOf, readReplay } from "./replay.ts";
-import { createDataDirectory } from "./staging.ts";
-import { openBackup } from "../../storage/directory/mod.ts";
+import { originOf } from "./replay.ts";
+import { createDataDirectory, requireNoData } from "./staging.ts";
+import type { ProgressOptions } from "../../base/progress.ts";
+import type { RestoreTarget } from "../shipping/mod.ts";
+import { type BackupSource, openRestorePoint, sourceOf } from "./restore_point.ts";
 
 /**
  * Log index assigned to imported state. It is above the index of an empty cluster, so that
@@ -26,9 +28,9 @@ import { openBackup } from "../../storage/directory/mod.ts";
 const IMPORT_INDEX = INITIAL_INDEX + 1;
 
 /** Options for {@linkcode restoreBackup}. */
-export interface RestoreOptions {
-  /** A backup from `saveBackup` or `Node.backup`. */
-  readonly file: string;
+export interface RestoreOptions extends RestoreTarget, ProgressOptions {
+  /** A file from `saveBackup`, or a continuous backup: a directory or `s3://bucket/prefix`. */
+  readonly from: string | BackupSource;
   /** Data directory to create. Must not contain node data. */
   readonly data: string;
   /** Name or node ID of the member that will use the directory: the `id` of `open`. */
@@ -51,37 +53,22 @@ export interface RestoreOptions {
    */
   readonly members?: readonly MemberRecord[];
   /**
-   * Data directory of a stopped member of the backup's cluster. Its committed commands after the
-   * backup are replayed with their indexes, terms, times and versions. It is not modified.
-   *
-   * @default no replay
-   */
-  readonly replayFrom?: string | undefined;
-  /**
-   * Last log index to replay.
-   *
-   * @default the whole log, if all of its commands are known to be committed
-   */
-  readonly toIndex?: number | undefined;
-  /** Replays the commands up to and including this time, in Unix milliseconds, instead. */
-  readonly toTimeMs?: number | undefined;
-  /**
-   * Names of members that were removed after the backup. Unless they are listed here, or the log of
-   * `replayFrom` records their removal, `autoJoin` admits them again. Must be equal on all members.
+   * Names of members that were removed after the backup. Unless they are listed here, or the
+   * source's log records their removal, `autoJoin` admits them again. Must be equal on all members.
    *
    * @default none
    */
   readonly removedNames?: readonly string[] | undefined;
-  /** Cancels the restore, which then rejects with the signal's reason. */
-  readonly signal?: AbortSignal;
 }
 
 /** Result of {@linkcode restoreBackup}. */
 export interface RestoredBackup {
   /** Name of the cluster. */
   readonly clusterId: string;
-  /** Last index of the restored Raft log. */
+  /** Last log index that the restored state includes. */
   readonly index: number;
+  /** Time of that state in Unix milliseconds. Undefined for a backup file alone. */
+  readonly timeMs: number | undefined;
   /** Format of the state machine: `"kv"` for the key-value store. */
   readonly format: string;
 }
@@ -102,13 +89,13 @@ export interface RestoreHooks {
 
 /** Option names of {@linkcode restoreBackup}. */
 export const RESTORE_OPTIONS: OptionNames<RestoreOptions> = {
-  file: true,
+  from: true,
   data: true,
   id: true,
   cluster: true,
   voters: true,
   members: true,
-  replayFrom: true,
+  onProgress: true,
   toIndex: true,
   toTimeMs: true,
   removedNames: true,
@@ -116,8 +103,8 @@ export const RESTORE_OPTIONS: OptionNames<RestoreOptions> = {
 };
 
 /**
- * Creates the data directory of one member. Call it for every voter with the same file, voters
- * and replay target. The cluster keeps its name, but gets a new identity, so old
+ * Creates the data directory of one member. Call it for every voter with the same source, voters
+ * and target. The cluster keeps its name, but gets a new identity, so old
  * members cannot connect to it. Membership is reset, and client sessions expire. Names that were
  * removed before the backup stay barred; for later ones, see `removedNames`.
  * A failed restore leaves nothing behind.
@@ -126,9 +113,9 @@ export const RESTORE_OPTIONS: OptionNames<RestoreOptions> = {
  *
  * @throws ConfigError if `voters`, `members`, `cluster` or the replay target is invalid.
  * @throws BackupError `DATA_EXISTS` if the directory already contains data.
- * @throws BackupError `BACKUP` if the file is truncated or corrupted.
+ * @throws BackupError `BACKUP` if the backup is truncated or corrupted, or needs another key.
  * @throws BackupError `LOG_UNUSABLE` if the log does not lead from the backup to the target.
- * @throws StorageError if `replayFrom` has no readable storage, or it or `data` is in use.
+ * @throws StorageError if the survivor has no readable storage, or it or `data` is in use.
  */
 export async function restoreBackup(options: RestoreOptions): Promise<RestoredBackup> {
   checkOptionNames(options, RESTORE_OPTIONS);
@@ -140,29 +127,37 @@ export async function restoreWith(
   options: RestoreOptions,
   { importer, checkVersion, firstCommand }: RestoreHooks,
 ): Promise<RestoredBackup> {
-  const { file, signal } = options;
+  const { signal } = options;
   signal?.throwIfAborted();
   const { nodeId, voters, members } = membershipOf(options);
   const barred = barredNames(options, members);
-  const backup = importer === undefined ? await openBackup(file, signal) : undefined;
+  const hasLog =
+    (sourceOf(options.from).survivor ?? options.toIndex ?? options.toTimeMs) !== undefined;
+  if (importer !== undefined && hasLog) {
+    throw new ConfigError("cannot replay a log onto an etcd snapshot");
+  }
+  // Verifying a large backup takes long, and would be in vain.
+  requireNoData(options.data);
+  const point = importer === undefined ? await openRestorePoint(options.from, options) : undefined;
+  const backup = point?.backup;
   const clusterId = options.cluster ?? backup?.clusterId;
   if (clusterId === undefined) throw new ConfigError("cluster is required for an etcd snapshot");
-  const replay = readReplay(backup, options);
   const machine = importer?.machine ?? { format: backup!.format };
   const { format } = machine;
-  checkVersion?.(format, (replay?.upgrades?.at(-1) ?? backup)?.versions?.version);
+  checkVersion?.(format, (point?.upgrades?.at(-1) ?? backup)?.versions?.version);
   const command = firstCommand?.(format);
   return await createDataDirectory(options.data, async (directory) => {
     const sha256 = await importer?.write(directory, IMPORT_INDEX) ?? backup!.sha256;
     // Members that were restored differently, or with different quorums, reject each other.
-    const origin = originOf({ sha256 }) + (replay?.origin ?? "") +
+    const origin = originOf({ sha256 }) + (point?.origin ?? "") +
       (command ? ` with ${command.description}` : "") +
       (barred.length > 0 ? ` without ${barred.join(", ")}` : "") +
       ` for ${voters.map((id, at) => isName(options.id) ? members![at].name : id).join(", ")}`;
     const seed: Seed = {
       ...backup ?? { regionId: 1, index: IMPORT_INDEX, hasSessions: false },
-      ...replay,
-      removedNames: [...new Set([...(replay ?? backup)?.removedNames ?? [], ...barred])].sort(),
+      entries: point?.entries,
+      upgrades: point?.upgrades,
+      removedNames: [...new Set([...point?.removedNames ?? [], ...barred])].sort(),
       machine,
       origin,
       voters,
@@ -175,9 +170,9 @@ export async function restoreWith(
       ...identity,
     });
     try {
-      const index = await seedStorage(storage, seed);
+      await seedStorage(storage, seed);
       signal?.throwIfAborted();
-      return { clusterId, index, format };
+      return { clusterId, index: point?.index ?? IMPORT_INDEX, timeMs: point?.timeMs, format };
     } finally {
       await storage.close();
     }

@@ -9,11 +9,15 @@ import { join } from "node:path";
 import type { ProgressOptions } from "../../base/progress.ts";
 import { timeOf } from "../../node/mod.ts";
 import { checkInteger, ConfigError } from "../../raft/mod.ts";
+import type { BackupDescription } from "../../storage/backup_format.ts";
 import { LOG_FILE, openBackup } from "../../storage/directory/mod.ts";
 import {
   approach,
+  type Archive,
   type BackupLocation,
   chooseHistory,
+  DamagedObject,
+  type FullHeader,
   type History,
   LOCATION_OPTIONS,
   openArchive,
@@ -54,6 +58,15 @@ export async function openHistory(
   source: BackupSource,
   signal: AbortSignal | undefined,
 ): Promise<History | undefined> {
+  const archive = await archiveOf(source, signal);
+  return archive && await chooseHistory(archive, source.history?.toString());
+}
+
+/** Opens the destination that a source names. Returns undefined for a backup file. */
+export async function archiveOf(
+  source: BackupSource,
+  signal: AbortSignal | undefined,
+): Promise<Archive | undefined> {
   const archive = await openArchive(source, "from", SOURCE_OPTIONS);
   const { url, history } = source;
   if (!url.startsWith("s3://") && !(existsSync(url) && statSync(url).isDirectory())) {
@@ -65,7 +78,20 @@ export async function openHistory(
       `${url} is a data directory: name a backup, and add this as its survivor`,
     );
   }
-  return await chooseHistory({ ...archive, signal }, history?.toString());
+  return { ...archive, signal };
+}
+
+/** Describes the newest full backup of a source. Returns undefined if none is readable. */
+export async function describeSource(
+  source: BackupSource,
+  signal: AbortSignal | undefined,
+): Promise<BackupDescription | undefined> {
+  const history = await openHistory(source, signal);
+  if (history === undefined) return await openBackup(source.url, signal).catch(() => undefined);
+  for (const { name } of (await history.fulls()).reverse()) {
+    const header = await history.header<FullHeader>(name);
+    if (!(header instanceof DamagedObject)) return header.description;
+  }
 }
 
 /** Throws `ConfigError` if a target is invalid. */
@@ -118,8 +144,7 @@ export async function openRestorePoint(
 
 /** Continues a point with the log in a member's data directory. */
 function extend(point: RestorePoint, directory: string, target: RestoreTarget): RestorePoint {
-  const end = { ...point.backup, index: point.index, term: point.term };
-  const { entries, ...replay } = readReplay(end, { ...target, replayFrom: directory })!;
+  const { entries, ...replay } = readReplay(point, directory, target);
   const { index, term } = entries.at(-1) ?? point;
   return {
     ...replay,

@@ -23,7 +23,7 @@ export async function createDataDirectory<Result>(
   build: (staging: string) => Promise<Result>,
 ): Promise<Result> {
   const directory = resolve(path);
-  requireAbsent(directory, [...NODE_PATHS, ...ETCD_PATHS]);
+  requireNoData(directory);
   const staging = join(directory, STAGING);
   const created = missingDirectories(directory);
   makePrivateDirectory(directory);
@@ -53,6 +53,11 @@ export async function createDataDirectory<Result>(
       if (existsSync(path) && readdirSync(path).length === 0) rmdirSync(path);
     }
   }
+}
+
+/** Throws `DATA_EXISTS` if `path` contains node data. */
+export function requireNoData(path: string): void {
+  requireAbsent(resolve(path), [...NODE_PATHS, ...ETCD_PATHS]);
 }
 
 /** Returns the missing directories on a path, innermost first. */

@@ -189,6 +189,19 @@ function addStatus(metrics: Metrics, status: Status): void {
   for (const [what, help, version] of versions) {
     metrics.add(`flaredb_${what}_version`, help, version);
   }
+  const { backup } = status;
+  if (backup !== undefined) {
+    metrics.add(
+      "flaredb_backup_age_seconds",
+      "Seconds since the continuous backup could last restore every committed write.",
+      backup.ageMs / 1000,
+    );
+    metrics.add(
+      "flaredb_backup_gaps_total",
+      "Gaps that this member left in the continuous backup.",
+      backup.gaps,
+    );
+  }
   if (firstIndex === undefined || lastIndex === undefined) return;
   metrics.add("flaredb_log_entries", "Entries in the Raft log.", lastIndex - firstIndex + 1);
 }

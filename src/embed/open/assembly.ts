@@ -20,6 +20,12 @@ import {
   DiskSpaceMonitor,
   warnOfEnvironment,
 } from "../monitor/mod.ts";
+import {
+  type ContinuousBackupOptions,
+  Shipper,
+  type ShippingSettings,
+  shippingSettings,
+} from "../shipping/mod.ts";
 import type { StorageOptions } from "./providers.ts";
 
 /** Options for a `NodeAssembly`. */
@@ -30,6 +36,8 @@ interface AssemblyOptions extends NodeIdentity, StorageOptions {
   readonly keyPaths: readonly string[];
   /** Destination of warnings about the runtime, file permissions and disk space. */
   readonly logger: Logger;
+  /** The continuous backup, if any. */
+  readonly backup?: string | ContinuousBackupOptions | undefined;
 }
 
 /**
@@ -42,6 +50,7 @@ export class NodeAssembly {
   #transport: Transport | undefined;
   #node: Node | undefined;
   #space: DiskSpaceMonitor | undefined;
+  #shipping: ShippingSettings | undefined;
   #isMultiRegion = false;
   /** The current and the removed member names, to which a transport binds certificates. */
   readonly names: {
@@ -61,7 +70,8 @@ export class NodeAssembly {
 
   /** Opens the storage. The caller must close it if it does not go on to `openNode`. */
   async openStorage(): Promise<NodeStorage> {
-    const { id, cluster, data, storage } = this.#options;
+    const { id, cluster, data, storage, backup } = this.#options;
+    if (backup !== undefined) this.#shipping = await shippingSettings(backup, data);
     if (storage !== undefined && data !== undefined) makePrivateDirectory(data);
     return this.#storage = storage === undefined
       ? await SqliteNodeStorage.open({ id, cluster, data: data! })
@@ -78,6 +88,8 @@ export class NodeAssembly {
     this.#isMultiRegion = options.replicas !== undefined;
     const node = this.#node = await Node.open({ ...options, id, cluster, storage: this.#storage! });
     try {
+      const shipping = this.#shipping;
+      if (shipping) node.attachBackup((log) => new Shipper({ ...log, logger }, shipping));
       warnOfEnvironment(data === undefined ? keyPaths : [data, ...keyPaths], logger);
     } catch (error) {
       await node.stop();

@@ -24,6 +24,7 @@ import { endpointsOf, isLocal } from "../../base/address.ts";
 import type { NodeStorage } from "../../storage/mod.ts";
 import type { Transport } from "../../transport/contract.ts";
 import { GrpcTransport, type TlsOptions } from "../../transport/grpc/mod.ts";
+import type { ContinuousBackupOptions } from "../shipping/mod.ts";
 import { namedReplica } from "./names.ts";
 import { type AdminPort, Monitoring } from "./monitoring.ts";
 import { NodeAssembly } from "./assembly.ts";
@@ -145,6 +146,12 @@ export interface OpenNodeOptions extends
    * @default no admin port
    */
   readonly admin?: AdminPort | undefined;
+  /**
+   * Continuous backup to a directory that all members share, or to `s3://bucket/prefix`. Set it on
+   * all members. See `docs/library/continuous-backup.md`.
+   * @default no backup
+   */
+  readonly backup?: string | ContinuousBackupOptions | undefined;
 }
 
 /**
@@ -207,6 +214,7 @@ export const OPEN_OPTIONS = {
   insecure: true,
   metrics: true,
   admin: true,
+  backup: true,
   machine: true,
   commands: true,
   results: true,
@@ -215,6 +223,7 @@ export const OPEN_OPTIONS = {
 const {
   initialNodes: _initialNodes,
   autoJoin: _autoJoin,
+  backup: _backup,
   ...COMMON_OPTIONS
 } = OPEN_OPTIONS;
 const MULTI_REGION_OPTIONS = {
@@ -308,7 +317,7 @@ export interface OpenMultiRegionOptions<
   Result = unknown,
   Machine = StateMachine<Command, Result>,
 > extends
-  Omit<OpenNodeOptions, "initialNodes" | "id" | "autoJoin">,
+  Omit<OpenNodeOptions, "initialNodes" | "id" | "autoJoin" | "backup">,
   Pick<OpenOptions<Command, Result>, "commands" | "results">,
   Pick<ReplicaFactory, "destroy"> {
   /** Node ID: a positive integer that no other node of the cluster has ever used. */
@@ -365,6 +374,11 @@ export async function openMultiRegion(
   const { machine, commands, results, destroy } = options;
   if (typeof machine !== "function") {
     throw new ConfigError("machine must be a function that returns a replica's state machine");
+  }
+  if ("backup" in options) {
+    throw new ConfigError(
+      "a multi-region node has no continuous backup: call saveBackup() for each region",
+    );
   }
   checkInteger("id", options.id, 1);
   const open = async (replica: ReplicaId) => ({
@@ -464,6 +478,7 @@ async function prepareNode(
     data,
     storage,
     members,
+    backup: options.backup,
     keyPaths: monitoring.keyPaths,
     logger: logger ?? PROCESS_WARNINGS,
   });

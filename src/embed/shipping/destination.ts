@@ -4,6 +4,8 @@
  * @module
  */
 
+import { BackupError } from "../../storage/backup_error.ts";
+
 /** The content of an object, in chunks of any size. */
 export type Chunks = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
 
@@ -28,9 +30,13 @@ export interface Destination {
 }
 
 /** An object is missing or corrupt. Unlike an I/O error, this is final, so readers try another. */
-export class DamagedObject extends Error {
+export class DamagedObject extends BackupError {
+  static {
+    this.brand("DamagedObject");
+  }
+
   constructor(name: string, problem: string) {
-    super(`the object ${name} ${problem}`);
+    super("BACKUP", `the object ${name} ${problem}`);
   }
 }
 

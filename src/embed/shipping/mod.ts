@@ -5,8 +5,17 @@
  * @module
  */
 
-export type { History } from "./history.ts";
-export { type BackupLocation, LOCATION_OPTIONS, openArchive } from "./options.ts";
+export { DamagedObject } from "./destination.ts";
+export { type BackupRange, entriesAround, problemsOf, rangesOf } from "./inventory.ts";
+export { type Archive, type FullHeader, type History, listHistories } from "./history.ts";
+export {
+  type BackupLocation,
+  type ContinuousBackupOptions,
+  LOCATION_OPTIONS,
+  openArchive,
+  type ShippingSettings,
+  shippingSettings,
+} from "./options.ts";
 export {
   approach,
   chooseHistory,
@@ -14,3 +23,4 @@ export {
   type RestorePoint,
   type RestoreTarget,
 } from "./reader.ts";
+export { Shipper } from "./shipper.ts";

@@ -24,7 +24,8 @@ import { BackupError } from "../../storage/backup_error.ts";
 import { type Chunks, DamagedObject } from "./destination.ts";
 
 const MAGIC = Buffer.from("flareobj");
-const VERSION = 1;
+/** Version of the envelope, the names, the headers and the content of segments. */
+export const OBJECT_VERSION = 1;
 const [VERSION_AT, KEY_ID_AT, SALT_AT, CHECKSUM_AT] = [8, 9, 17, 49];
 const TAG_BYTES = 16;
 const FRAME_BYTES = 256 * 1024;
@@ -45,7 +46,7 @@ export async function* sealObject(
   content: Chunks,
 ): AsyncGenerator<Uint8Array> {
   const keyId = Buffer.from(keyIdOf(key), "hex");
-  const preamble = Buffer.concat([MAGIC, Uint8Array.of(VERSION), keyId, randomBytes(32)]);
+  const preamble = Buffer.concat([MAGIC, Uint8Array.of(OBJECT_VERSION), keyId, randomBytes(32)]);
   const frames = new Frames(name, preamble, key);
   const first = frames.seal(Buffer.from(JSON.stringify(header)));
   yield Buffer.concat([preamble, checksum(preamble), first]);
@@ -105,7 +106,7 @@ export async function* openObject(
 function keyFor(name: string, preamble: Buffer, keys: readonly Uint8Array[]) {
   const refuse = (problem: string) => new BackupError("BACKUP", `the object ${name} ${problem}`);
   const version = preamble[VERSION_AT];
-  if (version !== VERSION) throw refuse(`has version ${version}; ${TOO_NEW_ADVICE}`);
+  if (version !== OBJECT_VERSION) throw refuse(`has version ${version}; ${TOO_NEW_ADVICE}`);
   const id = preamble.toString("hex", KEY_ID_AT, SALT_AT);
   const key = keys.find((key) => keyIdOf(key) === id);
   if (key !== undefined || (id === NO_KEY_ID && keys.length === 0)) return key;

@@ -29,7 +29,14 @@ export { encodeResults } from "./engine/remote_format.ts";
 export { checkReplicated } from "./engine/restrictions.ts";
 export { StatementCache } from "./engine/statement_cache.ts";
 export { kindOf, parseStatement, type StatementKind } from "./engine/statements.ts";
-export { type Entry, type Group, sizeBound, type TurnNotice } from "./entries.ts";
+export {
+  type Entry,
+  type Group,
+  GROUP_CODEC,
+  hasStatements,
+  sizeBound,
+  type TurnNotice,
+} from "./entries.ts";
 export {
   IS_STANDALONE,
   type MachineObserver,

@@ -4,6 +4,7 @@
  * @module
  */
 
+import type { BackupStatus } from "./backup_agent.ts";
 import type { PeerId, ReplicationStatus, Role } from "../../raft/mod.ts";
 import type { Finding, Rebuild } from "../../base/members.ts";
 import type { LinkStatus } from "../../transport/contract.ts";
@@ -283,6 +284,8 @@ export interface NodeStatus extends PeerStatus, Omit<SessionStatus, "counters"> 
    * Undefined once bootstrap completes.
    */
   readonly waitsFor: string | undefined;
+  /** The state of the continuous backup. Absent without the `backup` option. */
+  readonly backup?: BackupStatus;
   /** Node counters since startup. */
   readonly nodeCounters: Readonly<NodeCounters>;
 }

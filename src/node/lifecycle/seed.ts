@@ -8,6 +8,7 @@
 import {
   createConfState,
   createEntry,
+  entriesSize,
   RaftError,
   type RaftLogEntry,
   type SnapshotMetadata,
@@ -29,6 +30,8 @@ import type { OpenBackup } from "../../storage/backup_format.ts";
 import { INITIAL_INDEX, INITIAL_TERM } from "../common/initial_position.ts";
 import { SESSION_OPTIONS } from "../contract/options.ts";
 
+const APPEND_BYTES = 4 * 1024 * 1024;
+
 /** The starting point of a restored cluster, which must be the same on all of its members. */
 export interface Seed
   extends
@@ -45,7 +48,7 @@ export interface Seed
   /** Addresses and names of the initial members, ascending by ID. */
   readonly members: readonly MemberRecord[] | undefined;
   /** Committed entries of the old cluster that follow `index`, and to which `upgrades` apply. */
-  readonly entries?: readonly RaftLogEntry[];
+  readonly entries?: () => AsyncIterable<readonly RaftLogEntry[]>;
   /** A command to apply before any new one. */
   readonly command: Uint8Array | undefined;
 }
@@ -59,7 +62,7 @@ export async function seedStorage(
   storage: NodeStorage,
   seed: Seed,
 ): Promise<number> {
-  const { regionId, index, voters, versions, members: records = [], entries = [] } = seed;
+  const { regionId, index, voters, versions, members: records = [] } = seed;
   const term = INITIAL_TERM;
   const upgrades = seed.upgrades ?? (versions && [{ index, versions }]);
   const removedNames = seed.removedNames?.filter((name) => !records.some((it) => it.name === name));
@@ -80,9 +83,30 @@ export async function seedStorage(
   }
   await storage.saveBootstrapRecord(restoredBootstrap(seed.origin, seed.machine));
   const region = await storage.createRegion({ regionId, peerId: storage.identity.id, initial });
-  const hasSessions = seed.hasSessions ||
-    entries.some(({ index, context }) => sessionPartOf(index, context) !== undefined);
-  return await beginLog(region, hasSessions, seed.command, entries);
+  let { hasSessions } = seed;
+  for await (const entries of inLargeBatches(seed.entries?.() ?? [])) {
+    hasSessions ||= entries.some(({ index, context }) =>
+      sessionPartOf(index, context) !== undefined
+    );
+    const hardState = { currentTerm: entries.at(-1)!.term, votedFor: 0, commitIndex: index };
+    await region.append({ entries, hardState });
+  }
+  return await beginLog(region, hasSessions, seed.command);
+}
+
+/** Joins small batches, each of which would cost a sync. */
+async function* inLargeBatches(
+  batches: AsyncIterable<readonly RaftLogEntry[]> | readonly never[],
+): AsyncGenerator<RaftLogEntry[]> {
+  const pending: (readonly RaftLogEntry[])[] = [];
+  let bytes = 0;
+  for await (const batch of batches) {
+    pending.push(batch);
+    if ((bytes += entriesSize(batch)) < APPEND_BYTES) continue;
+    yield pending.splice(0).flat();
+    bytes = 0;
+  }
+  if (bytes > 0) yield pending.flat();
 }
 
 /**
@@ -148,10 +172,9 @@ async function beginLog(
   region: RaftStorage,
   hasSessions: boolean,
   command: Uint8Array | undefined,
-  replayed: readonly RaftLogEntry[] = [],
 ): Promise<number> {
-  const commitIndex = region.lastIndex();
-  const { index, term } = replayed.at(-1) ?? { index: commitIndex, term: INITIAL_TERM };
+  const [commitIndex, index] = [region.firstIndex() - 1, region.lastIndex()];
+  const term = region.term(index);
   // A session's client may have seen writes that the backup lacks, and would continue as if they
   // had survived, so the first new entry expires all sessions. Every member has these entries, so
   // the first leader commits them.
@@ -160,7 +183,7 @@ async function beginLog(
   const entries = [createEntry({ index: index + 1, term, context })];
   if (command !== undefined) entries.push(createEntry({ index: index + 2, term, command }));
   await region.append({
-    entries: replayed.concat(entries),
+    entries,
     hardState: { currentTerm: term, votedFor: 0, commitIndex },
   });
   return index + entries.length;

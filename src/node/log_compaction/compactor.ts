@@ -11,6 +11,7 @@ import { entriesSize, type Logger, type LogStorage } from "../../raft/mod.ts";
 import type { LogWrite } from "../../storage/contract.ts";
 import { type CheckedCompaction, LogMeter } from "./policy.ts";
 import type { DurableStateMachine } from "../contract/state_machine.ts";
+import type { LogHold } from "../contract/backup_agent.ts";
 import type { Peer } from "../peer/peer.ts";
 
 /** Log bytes sampled at startup to estimate the average entry size. */
@@ -86,15 +87,17 @@ export class Compactor {
    * Checks once per tick whether to compact the log.
    *
    * @param outgoingIndex Lowest index of any snapshot being sent, or `Infinity`.
+   * @param hold The entries that a continuous backup still needs.
    * @returns The index to compact up to, if due. The caller must then call `compacted`.
    */
-  tick(outgoingIndex: number): number | undefined {
+  tick(outgoingIndex: number, hold?: LogHold): number | undefined {
     this.#ticksSinceWrite++;
     if (this.#flushTicks > 0) this.#flushTicks--;
     if (this.#busy || !this.#isDue) return undefined;
     const firstIndex = this.#storage.firstIndex();
     const { lastApplied } = this.#peer;
-    const target = this.#target(outgoingIndex);
+    const held = hold && Math.max(hold.index, this.#meter.lowestWithin(hold.bytesMax, lastApplied));
+    const target = Math.min(this.#target(outgoingIndex), held ?? Infinity);
     if (this.#state.durableIndex() < target && outgoingIndex === Infinity) {
       this.#flush(lastApplied);
     }

@@ -14,6 +14,7 @@ import {
 } from "../../raft/mod.ts";
 import type { Repairs } from "../../base/members.ts";
 import type { RaftStorage } from "../../storage/contract.ts";
+import type { BackupAgent } from "../contract/backup_agent.ts";
 import type { Clock } from "../contract/clock.ts";
 import type { CheckedCompaction } from "../log_compaction/policy.ts";
 import { Compactor } from "../log_compaction/compactor.ts";
@@ -91,6 +92,8 @@ export class Region implements ReceivingRegion, SendingRegion {
   readonly retention: SnapshotRetention | undefined;
   /** Number of snapshot installations that have been started. */
   installs = 0;
+  /** The continuous backup, if there is one. */
+  backup: BackupAgent | undefined;
   readonly snapshotFailures: SnapshotFailures;
   readonly receiveFailures: SnapshotFailures;
   /** Compares the current state with the other members'. Replaced together with the state. */
@@ -194,6 +197,10 @@ export class Region implements ReceivingRegion, SendingRegion {
   /** Starts an election if the leadership policy wants one on this occasion. */
   considerCampaign(occasion: Occasion): void {
     if (this.peer.campaignsOn(occasion)) this.inbox.push({ type: "campaign" });
+  }
+
+  get firstIndex(): number {
+    return this.#deps.storage.firstIndex();
   }
 
   get commitIndex(): number {
@@ -467,7 +474,7 @@ export class Region implements ReceivingRegion, SendingRegion {
     try {
       if (this.retention !== undefined) this.retention.tick();
       else this.#dropObsoleteSnapshot();
-      const index = this.#compactor.tick(outgoingIndex);
+      const index = this.#compactor.tick(outgoingIndex, this.backup?.hold());
       // Only its complete log shows that a region is new. After a compaction, commands could be
       // accepted before its first version is recorded.
       if (index !== undefined && !this.peer.awaitsVersion) void this.#compact(index);

@@ -21,7 +21,8 @@ import { snapshotMembers } from "../../base/members.ts";
 /** Interval between attempts while a region cannot take a snapshot. */
 const POLL_MS = 20;
 
-interface BackupDeps extends NodeContext {
+/** The parts of a node that a backup uses. */
+export interface BackupDeps extends NodeContext {
   readonly bootstrap: BootstrapCoordinator;
   readonly calls: Calls;
 }
@@ -30,16 +31,18 @@ interface BackupDeps extends NodeContext {
 export function streamBackup(
   deps: BackupDeps,
   options: BackupOptions,
+  encode: typeof backupChunks = backupChunks,
 ): AsyncGenerator<Uint8Array, void> & SnapshotChunks {
   const owners = new WeakMap<Uint8Array, SnapshotChunks>();
   const recycle = (chunk: Uint8Array) => owners.get(chunk)?.recycle?.(chunk);
-  return Object.assign(generateBackup(deps, options, owners), { recycle });
+  return Object.assign(generateBackup(deps, options, owners, encode), { recycle });
 }
 
 async function* generateBackup(
   { calls, clock, bootstrap }: BackupDeps,
   options: BackupOptions,
   owners: WeakMap<Uint8Array, SnapshotChunks>,
+  encode: typeof backupChunks,
 ): AsyncGenerator<Uint8Array, void> {
   const { signal } = options;
   const cancelled = () => new CancelledError("backup", false, { cause: signal?.reason });
@@ -88,7 +91,7 @@ async function* generateBackup(
     versions: snapshotMembers(snapshot.metadata)?.upgrades?.at(-1)?.versions,
   };
   const state = closedOnAbort(snapshot.chunks, signal);
-  const chunks = backupChunks(description, state);
+  const chunks = encode(description, state);
   const { installs } = region;
   try {
     for (let isHeader = true;; isHeader = false) {

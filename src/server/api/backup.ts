@@ -5,31 +5,36 @@
  * @module
  */
 
-export { saveBackup } from "../../api/backup.ts";
+export { listBackup, saveBackup } from "../../api/backup.ts";
 export {
   exportEtcdSnapshot,
   inspectSurvivor,
   recoverCluster,
   restoreBackup,
+  verifyBackup,
   verifyDataDirectory,
 } from "../backup/mod.ts";
 
-export type {
-  BumpOptions,
-  ExportedSnapshot,
-  ImportOptions,
-  ImportProgress,
-} from "../backup/mod.ts";
+export type { BumpOptions, ExportedSnapshot, ImportOptions } from "../backup/mod.ts";
 export type { AlarmMember } from "../proto/generated/etcd.ts";
 export type {
   BackupClient,
+  BackupListing,
+  BackupLocation,
+  BackupProgress,
+  BackupSource,
   DataDirectoryOptions,
   DataDirectoryReport,
+  ListBackupOptions,
+  ProgressOptions,
   RestoredBackup,
   RestoreOptions,
+  RestoreTarget,
   SavedBackup,
   StorageReport,
   Survivor,
+  VerifiedBackup,
+  VerifyBackupOptions,
   Versions,
 } from "../../api/backup.ts";
 export type { BackupOptions, MachineDescriptor, RequestOptions } from "../../api/node.ts";

@@ -19,3 +19,4 @@ export type { ServerTls, TlsFiles } from "../assembly/security.ts";
 export type { RunningServer } from "../assembly/serve.ts";
 export type { RunningEtcd } from "../assembly/start_etcd.ts";
 export type { DashboardOptions } from "../dashboard/routes.ts";
+export type { BackupLocation, ContinuousBackupOptions } from "../../../mod.ts";

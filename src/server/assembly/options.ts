@@ -6,6 +6,7 @@
 
 import { join } from "node:path";
 import { ETCD_API_OPTIONS, type EtcdApiOptions, LIMIT_OPTIONS } from "../etcd/api_options.ts";
+import type { ContinuousBackupOptions } from "../../../mod.ts";
 import type { CompactionOptions } from "../../api/node.ts";
 import {
   applyOptionTable,
@@ -137,6 +138,12 @@ export interface EtcdOptions extends InitialClusterOptions, EtcdApiOptions {
    */
   readonly holdVersion?: boolean;
   /**
+   * Continuous backup to a directory that all members share, or to `s3://bucket/prefix`. Set it on
+   * all members. See `docs/server/backup.md`.
+   * @default no backup
+   */
+  readonly backup?: string | ContinuousBackupOptions | undefined;
+  /**
    * Raft tick interval in milliseconds.
    *
    * @default {100}
@@ -200,6 +207,7 @@ export const ETCD_OPTIONS = {
   heartbeatTick: NODE_OPTIONS.heartbeatTick,
   leaderPriority: { ...NODE_OPTIONS.leaderPriority, flag: "leader-priority" },
   compaction: true,
+  backup: true,
   ui: true,
   corruptCheckMs: { ...NODE_OPTIONS.checkIntervalMs, flag: "corrupt-check-time" },
 } as const satisfies ServerOptionTable<EtcdOptions>;

@@ -193,6 +193,7 @@ function assemblyOf(options: ResolvedOptions): NodeAssembly {
     data,
     storage: { open: (identity) => SqliteNodeStorage.open({ ...identity, data, checkpointBytes }) },
     members,
+    backup: options.backup,
     keyPaths: [tls.peer, tls.peerClient, tls.client].flatMap((files) => files?.privateKey ?? []),
     logger,
   });

@@ -5,7 +5,7 @@
  */
 
 export { type ExportedSnapshot, exportEtcdSnapshot } from "./etcd_snapshot/export.ts";
-export type { ImportOptions, ImportProgress } from "./etcd_snapshot/import.ts";
+export type { ImportOptions } from "./etcd_snapshot/import.ts";
 export {
   inspectSurvivor,
   recoverCluster,
@@ -14,3 +14,4 @@ export {
 } from "./restore.ts";
 export type { BumpOptions } from "./revision_bump.ts";
 export { StoreVerifier, type VerifiedStore, verifyDataDirectory, walCorruption } from "./verify.ts";
+export { verifyBackup } from "./verify_backup.ts";

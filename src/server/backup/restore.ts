@@ -11,6 +11,7 @@ import {
   recoverWith,
   RESTORE_OPTIONS,
   restoreWith,
+  sourceOf,
   survivorOf,
 } from "../../api/internal.ts";
 import type { RestoredBackup, RestoreOptions, Survivor } from "../../api/backup.ts";
@@ -31,11 +32,10 @@ const OPTION_NAMES: OptionNames<StoreRestoreOptions> = {
   ...RESTORE_OPTIONS,
   ...BUMP_OPTIONS,
   skipHashCheck: true,
-  onProgress: true,
 };
 
 /**
- * Like `restoreBackup` of `@flaredb/raft/backup`, but `file` may also be a snapshot of etcd 3.4 to
+ * Like `restoreBackup` of `@flaredb/raft/backup`, but `from` may also be a snapshot of etcd 3.4 to
  * 3.7, which requires `cluster`. Use the same `bumpRevision` for every voter.
  *
  * An etcd snapshot is converted immediately, in constant memory apart from its leases, users and
@@ -48,17 +48,18 @@ export async function restoreBackup(
   options: StoreRestoreOptions,
 ): Promise<RestoredBackup & { readonly alarms: readonly Alarm[] }> {
   checkOptionNames(options, OPTION_NAMES);
+  const { url } = sourceOf(options.from);
   let alarms: readonly Alarm[] = [];
   const importer = {
     machine: KEY_VALUE_STORE,
     async write(directory: string, index: number): Promise<string> {
-      const imported = await importSnapshot(options.file, directory, index, options);
+      const imported = await importSnapshot(url, directory, index, options);
       alarms = imported.alarms;
       return imported.sha256;
     },
   };
   const restored = await restoreWith(options, {
-    importer: await isEtcdSnapshot(options.file) ? importer : undefined,
+    importer: await isEtcdSnapshot(url) ? importer : undefined,
     checkVersion: checkStoreVersion,
     firstCommand(format) {
       const data = bumpCommand(options, format);
@@ -82,8 +83,13 @@ export function inspectSurvivor(directory: string, scratchDirectory?: string): S
 export async function recoverCluster(
   survivors: readonly Survivor[],
   data: string,
-  options: BumpOptions = {},
+  options: BumpOptions & { readonly toIndex?: number | undefined } = {},
 ): Promise<void> {
-  checkOptionNames(options, BUMP_OPTIONS);
-  await recoverWith(survivors, data, bumpCommand(options, survivors.at(0)?.format ?? "kv"));
+  checkOptionNames(options, { ...BUMP_OPTIONS, toIndex: true });
+  await recoverWith(
+    survivors,
+    data,
+    bumpCommand(options, survivors.at(0)?.format ?? "kv"),
+    options.toIndex,
+  );
 }

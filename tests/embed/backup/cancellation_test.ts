@@ -102,7 +102,7 @@ test("a cancelled save, export or restore leaves nothing behind", () =>
 
       const afterVerification = new AbortController();
       const restored = restoreBackup({
-        file: path("backup"),
+        from: path("backup"),
         data: path("new"),
         id: 1,
         voters: [1],

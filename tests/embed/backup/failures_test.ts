@@ -50,7 +50,7 @@ async function restore({ path }: LoopbackCluster, member: Member, voters = [1]):
   const file = path("backup");
   await saveBackup(member.node, file, LONG);
   await stop(member);
-  await restoreBackup({ file, data: path("new-1"), id: 1, cluster: "new", voters });
+  await restoreBackup({ from: file, data: path("new-1"), id: 1, cluster: "new", voters });
 }
 
 function flipByte(path: string, offset: number): void {
@@ -234,7 +234,7 @@ integrationTest(
       for await (const chunk of stream) writeFileSync(file, chunk, { flag: "a" });
       await stop(member);
       await restoreBackup({
-        file,
+        from: file,
         data: cluster.path("new-1"),
         id: 1,
         cluster: "new",
@@ -313,7 +313,7 @@ integrationTest(
       await saveBackup(survivor.node, path("backup"), LONG);
       await stop(survivor, lost);
       const data = path("new-1");
-      const options = { file: path("backup"), data, id: 1, cluster: "new", voters: [1] };
+      const options = { from: path("backup"), data, id: 1, cluster: "new", voters: [1] };
       const unfinished = createDataDirectory(data, async (staging) => {
         writeFileSync(`${staging}/first`, "");
         const locked = { code: "STORAGE_LOCKED" };
@@ -341,7 +341,7 @@ integrationTest(
       await stop(...old);
       const restored = await Promise.all(ids.map(async (id) => {
         const data = path(`new-${id}`);
-        await restoreBackup({ file, data, id, voters: ids });
+        await restoreBackup({ from: file, data, id, voters: ids });
         return await start(cluster, memory(), "a", id, ids, { data });
       }));
       await write(restored[0], 1);
@@ -424,7 +424,7 @@ test("a backup with an invalid description is rejected before anything is writte
       const file = path(field);
       for await (const { bytes } of chunks) writeFileSync(file, bytes, { flag: "a" });
       await assert.rejects(
-        restoreBackup({ file, data: path("new"), id: 1, cluster: "new", voters: [1] }),
+        restoreBackup({ from: file, data: path("new"), id: 1, cluster: "new", voters: [1] }),
         new RegExp(`its ${field} is invalid`),
       );
       assert.throws(() => readdirSync(path("new")), { code: "ENOENT" });

@@ -71,8 +71,7 @@ integrationTest(
 
       const files = filesOf(cluster.path("shop-1"));
       const common = {
-        file: cluster.path("backup"),
-        replayFrom: cluster.path("shop-1"),
+        from: { url: cluster.path("backup"), survivor: cluster.path("shop-1") },
         voters: [1, 2],
         toTimeMs,
       };
@@ -113,7 +112,6 @@ integrationTest(
       const flags = [
         "--data-dir",
         path("new"),
-        "--replay-from",
         path("old"),
         `--to-index=${+index - 1}`,
       ];
@@ -146,11 +144,10 @@ integrationTest(
       assert.equal(indexes[0], indexes[1]);
       const data = cluster.path("new");
       await restoreBackup({
-        file: cluster.path("backup"),
+        from: { url: cluster.path("backup"), survivor: cluster.path("shop-1") },
         data,
         id: 1,
         voters: [1],
-        replayFrom: cluster.path("shop-1"),
       });
       cpSync(cluster.path("other-1", "app.db"), cluster.path("new", "app.db"));
       assert.deepEqual(await read(await start(cluster, sqlite(), "shop", 1, [1], { data })), [
@@ -177,11 +174,10 @@ integrationTest(
         return index;
       };
       const options = {
-        file: cluster.path("backup"),
+        from: { url: cluster.path("backup"), survivor: cluster.path("old") },
         data: cluster.path("new"),
         id: 1,
         voters: [1],
-        replayFrom: cluster.path("old"),
       };
       const refuses = async (changes: Partial<RestoreOptions>, message: RegExp) => {
         await assert.rejects(restoreBackup({ ...options, ...changes }), { message });
@@ -192,26 +188,32 @@ integrationTest(
       await refuses({ toIndex: index + 3 }, /committed up to index/);
       await refuses({ toTimeMs: 1 }, /no committed command up to 1970/);
       await refuses({ toTimeMs: Date.now() + 60_000 }, /no committed command after/);
-      await refuses({ toIndex: index, replayFrom: undefined }, /needs a log/);
+      await refuses({ toIndex: index, from: options.from.url }, /needs a log/);
       await run("namesake", 2, "unused");
-      await refuses({ replayFrom: cluster.path("namesake") }, /another cluster or history/);
+      await refuses(
+        { from: { ...options.from, survivor: cluster.path("namesake") } },
+        /another cluster or history/,
+      );
 
       // A cluster continues the backup that it was restored from, but not a later one.
-      await restoreBackup({ ...options, data: cluster.path("restored"), replayFrom: undefined });
+      await restoreBackup({ ...options, data: cluster.path("restored"), from: options.from.url });
       await run("restored", 5, "unused");
-      await restoreBackup({ ...options, replayFrom: cluster.path("restored") });
+      await restoreBackup({
+        ...options,
+        from: { ...options.from, survivor: cluster.path("restored") },
+      });
       rmSync(cluster.path("new"), { recursive: true });
       cpSync(cluster.path("old"), cluster.path("copy"), { recursive: true });
       await run("old", 2, "later");
       await refuses(
-        { file: cluster.path("later"), replayFrom: cluster.path("restored") },
+        { from: { url: cluster.path("later"), survivor: cluster.path("restored") } },
         /another cluster or history/,
       );
       // The copy reaches the same index in another term.
       await run("old", 1, "later");
       await run("copy", 9, "unused");
       await refuses(
-        { file: cluster.path("later"), replayFrom: cluster.path("copy") },
+        { from: { url: cluster.path("later"), survivor: cluster.path("copy") } },
         /another cluster or history/,
       );
 
@@ -238,13 +240,12 @@ integrationTest(
       await stop(follower);
       await assert.rejects(leader.node.propose(command("unknown"), { timeoutMs: 100 }));
       await stop(leader);
-      const replayFrom = cluster.path(`shop-${leader.node.nodeId}`);
+      const survivor = cluster.path(`shop-${leader.node.nodeId}`);
       const options = {
-        file: cluster.path("backup"),
+        from: { url: cluster.path("backup"), survivor: survivor },
         data: cluster.path("new"),
         id: 1,
         voters: [1],
-        replayFrom,
       };
       await assert.rejects(restoreBackup(options), {
         message: new RegExp(`up to index ${index}, not`),
@@ -266,7 +267,7 @@ integrationTest(
       let count = 0;
       const restore = async (id: number, voters = [1, 2]) => {
         const data = cluster.path(`new-${++count}`);
-        await restoreBackup({ file: cluster.path("backup"), data, id, voters });
+        await restoreBackup({ from: cluster.path("backup"), data, id, voters });
         return await start(cluster, memory(), "shop", id, [1, 2], { data });
       };
       const waits = ({ node }: typeof old[0], reason: RegExp) =>

@@ -104,13 +104,13 @@ fullTest(
       await saveBackup(single.node, file);
       await single.close();
 
-      await restoreBackup({ file, data: path("unnamed"), id: "a", voters });
+      await restoreBackup({ from: file, data: path("unnamed"), id: "a", voters });
       await assert.rejects(start(cluster, { data: path("unnamed") }), /restore it again/);
 
       const shop = { cluster: "shop", members: { a: peer(1), b: peer(2), c: peer(3) } };
       const dbs = [];
       for (const id of voters) {
-        await restoreBackup({ file, data: path(id), id, voters, cluster: "shop" });
+        await restoreBackup({ from: file, data: path(id), id, voters, cluster: "shop" });
         dbs.push(await start(cluster, { ...shop, id, data: path(id) }));
       }
       assert.deepEqual(await dbs[0].migrate(USERS), []);

@@ -68,7 +68,7 @@ fullTest(
       await a.run("INSERT INTO t VALUES (1)");
       await a.close();
       rmSync(data, { recursive: true });
-      await restoreBackup({ file, data, id: "a", voters: ["a"] });
+      await restoreBackup({ from: file, data, id: "a", voters: ["a"] });
       const refusal = await start("a").then(({ node }) => node.stopped, (error) => error);
       assert.equal(refusal.code, "DISK_LOST");
       assert.deepEqual((await (await start("a")).run("SELECT a FROM t")).values, [[1]]);

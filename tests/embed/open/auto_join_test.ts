@@ -558,7 +558,12 @@ fullTest(
       await saveBackup(a, file, LONG);
       await a.propose(Uint8Array.of(1), LONG);
       await replicas.wipe("b", "d");
-      await restoreBackup({ file, data: join(replicas.directory, "b"), id: "b", voters: ["b"] });
+      await restoreBackup({
+        from: file,
+        data: join(replicas.directory, "b"),
+        id: "b",
+        voters: ["b"],
+      });
       // A running cluster stops a restored replica that it still lists.
       await a.remove("b", LONG);
       const b = await start("b");

@@ -96,7 +96,7 @@ test("the in-memory parts, backups and the simulator reject unknown options", as
     () => new MemoryNodeStorage({ ...IDENTITY, ...wrong }),
     () => new MemoryNetwork(wrong),
     () => new CertificateFiles({ certificate: "", privateKey: "", ...wrong }),
-    () => backup.restoreBackup({ ...IDENTITY, file: "", data: "", voters: [1], ...wrong }),
+    () => backup.restoreBackup({ ...IDENTITY, from: "", data: "", voters: [1], ...wrong }),
     () => backup.saveBackup({ async *backup() {} }, "", wrong),
     () => store.exportEtcdSnapshot("", "", wrong),
     () => store.recoverCluster([], "", wrong),

@@ -190,7 +190,7 @@ async function compactLog({ node }: TestCluster<Sum>["members"][number]): Promis
 /** Restores a backup as a cluster of its own, and returns its sum. */
 async function sumInBackup(file: string, replay = {}): Promise<number> {
   const [data, machine] = [mkdtempSync(`${file}.`), new Sum(1)];
-  await restoreBackup({ file, data, id: 1, cluster: "copy", voters: [1], ...replay });
+  await restoreBackup({ from: file, data, id: 1, cluster: "copy", voters: [1], ...replay });
   const options = { id: 1, data, cluster: "copy", machine, commands: json(), logger: QUIET };
   const members = { 1: `127.0.0.1:${(await reservePorts(1))[0]}` };
   await withResource(
@@ -370,9 +370,9 @@ fullTest(
       assert.equal(await sumInBackup(keptAt), 3);
       const { index: toIndex } = await node.propose({}, PATIENT);
       await node.propose({}, PATIENT);
-      const { data: replayFrom } = cluster.member(3);
+      const { data: survivor } = cluster.member(3);
       await cluster.stop(3);
-      assert.equal(await sumInBackup(keptAt, { replayFrom, toIndex }), 4);
+      assert.equal(await sumInBackup(keptAt, { from: { url: keptAt, survivor }, toIndex }), 4);
     }),
 );
 

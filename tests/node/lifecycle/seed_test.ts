@@ -49,7 +49,7 @@ test("restoreBackup() rejects a member that the seeded list could not hold", asy
   for (const [field, value] of Object.entries(invalid)) {
     const members = [{ ...MEMBER, [field]: value }];
     await assert.rejects(
-      restoreBackup({ file: "unread", data: "unused", id: 1, voters: [1], members }),
+      restoreBackup({ from: "unread", data: "unused", id: 1, voters: [1], members }),
       {
         name: "ConfigError",
         message: new RegExp(`^members\\[]\\.${field} must`),

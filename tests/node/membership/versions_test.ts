@@ -260,7 +260,7 @@ fullTest("a backup and a recovered member keep the version", async () => {
       await upgrade(cluster, 2);
       const { node, data } = cluster.member(1);
       await saveBackup(node, file);
-      await restoreBackup({ file, data: restored, id: 1, cluster: "new", voters: [1] });
+      await restoreBackup({ from: file, data: restored, id: 1, cluster: "new", voters: [1] });
       await cluster.stop(1);
       await recoverCluster([inspectSurvivor(data)], recovered);
       for (const [data, name] of [[restored, "new"], [recovered, "test"]]) {
@@ -304,7 +304,7 @@ fullTest("a cluster that is restored from a backup without a version is new", as
   try {
     await versionAt(cluster, 1);
     await saveBackup(cluster.member(1).node, file);
-    await restoreBackup({ file, data, id: 1, cluster: "new", voters: [1] });
+    await restoreBackup({ from: file, data, id: 1, cluster: "new", voters: [1] });
     const machine = new Recorder();
     const node = await openNode({
       transport: () => new MemoryNetwork().transport(1),

@@ -145,7 +145,7 @@ fullTest(
       const [file, data] = [join(directory, "backup"), join(directory, "restored")];
       await run(admin(1), "snapshot", "save", file);
 
-      await restoreBackup({ file, data, id: 3, cluster: "copy", voters: [3] });
+      await restoreBackup({ from: file, data, id: 3, cluster: "copy", voters: [3] });
       let restored: Uint8Array = new Uint8Array();
       const copy = await start(3, {
         data,

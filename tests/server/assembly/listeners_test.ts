@@ -496,7 +496,7 @@ fullTest(
     const [first, second] = ["first", "second"].map((name) => join(servers.directory, name));
     const root = { name: "root", password: "secret" };
     for (const data of [first, second]) {
-      await restoreBackup({ file, data, id: 1, cluster: "restored", voters: [1] });
+      await restoreBackup({ from: file, data, id: 1, cluster: "restored", voters: [1] });
       await call(data, "Auth/UserAdd", root);
       await call(data, "Auth/UserGrantRole", { user: "root", role: "root" });
       await call(data, "Auth/AuthEnable", {});

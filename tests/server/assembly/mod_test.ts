@@ -48,7 +48,7 @@ integrationTest(
         await client.put("a", "1");
         return await saveBackup(client, file);
       });
-      const options = { file, data, id: 1, cluster: "restored", voters: [1] };
+      const options = { from: file, data, id: 1, cluster: "restored", voters: [1] };
       for (const voters of [[], [2], [1, 1], [0, 1]]) {
         await assert.rejects(restoreBackup({ ...options, voters }), { code: "INVALID_CONFIG" });
       }

@@ -321,7 +321,7 @@ fullTest(
       const { clusterId } = resolveInitialCluster({ name: "a", initialCluster });
       const etcdFile = join(directory, "etcd.db");
       await exportEtcdSnapshot(file, etcdFile);
-      await restoreBackup({ file: etcdFile, data: a.data, id: 1, cluster: clusterId, voters: [1] });
+      await restoreBackup({ from: etcdFile, data: a.data, id: 1, cluster: clusterId, voters: [1] });
       for (const data of [a.data, recovered]) {
         const logger = new Lines();
         const etcd = await start("a", { data, initialCluster, logger });
@@ -351,7 +351,7 @@ fullTest(
       const initialCluster = list("a", "b", "c");
       const survivor = inspectSurvivor(a.data);
       await restoreBackup({
-        file,
+        from: file,
         data: restored,
         ...survivor.identity,
         voters: [survivor.identity.id],
@@ -407,7 +407,7 @@ fullTest(
         const { nodeId, clusterId } = cluster;
         const [data, members] = [join(directory, name), memberRecords(cluster)];
         await restoreBackup({
-          file,
+          from: file,
           data,
           id: nodeId,
           cluster: clusterId,

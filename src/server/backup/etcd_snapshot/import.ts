@@ -8,7 +8,7 @@ import { Buffer, isUtf8 } from "node:buffer";
 import { type FileHandle, open } from "node:fs/promises";
 import { type Codec, errorMessage } from "../../../api/internal.ts";
 import { type Alarm, createStore, type KeyValue, type StoreState } from "../../kv/mod.ts";
-import { BackupError } from "../../../api/backup.ts";
+import { BackupError, type BackupProgress, type ProgressOptions } from "../../../api/backup.ts";
 import * as pb from "../../proto/generated/etcd.ts";
 import { META } from "./bolt_format.ts";
 import { BoltReader, isBolt } from "./bolt_reader.ts";
@@ -29,18 +29,8 @@ const REVISION_MAX = 2 ** 52;
 /** Bytes read between progress reports. */
 const PROGRESS_BYTES = 1024 * 1024;
 
-/** Progress of an import, which reads the file once per phase. */
-export interface ImportProgress {
-  /** `"verify"` checks the SHA-256, and `"import"` writes the store. */
-  readonly phase: "verify" | "import";
-  /** Bytes that this phase has read. The import skips free pages, so it may end with a jump. */
-  readonly bytes: number;
-  /** Value of `bytes` at the end of each phase. */
-  readonly totalBytes: number;
-}
-
 /** Options that apply only to etcd snapshots. */
-export interface ImportOptions {
+export interface ImportOptions extends ProgressOptions {
   /**
    * Accepts a file whose SHA-256 is missing or wrong, such as the `member/snap/db` of a stopped
    * etcd. Its structure is still checked, but corrupt keys and values go unnoticed.
@@ -48,10 +38,6 @@ export interface ImportOptions {
    * @default {false}
    */
   readonly skipHashCheck?: boolean;
-  /** Called about once per MiB. */
-  readonly onProgress?: (progress: ImportProgress) => void;
-  /** Cancels the restore, which then rejects with the signal's reason. */
-  readonly signal?: AbortSignal;
 }
 
 /** Returns whether a file starts like an etcd snapshot. False if it cannot be read. */
@@ -79,7 +65,7 @@ export async function importSnapshot(
     const { size } = await file.stat();
     const bolt = new BoltReader(file.fd, path, size);
     const totalBytes = size % 512 === SHA256_BYTES ? size - SHA256_BYTES : size;
-    const report = (phase: ImportProgress["phase"]) => (bytes: number): void => {
+    const report = (phase: BackupProgress["phase"]) => (bytes: number): void => {
       signal?.throwIfAborted();
       onProgress?.({ phase, bytes: Math.min(bytes, totalBytes), totalBytes });
     };

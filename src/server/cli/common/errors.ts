@@ -54,7 +54,6 @@ export class CommandFailedError extends RaftError {
 const FLAGS: Readonly<Record<string, string>> = {
   allNodesListed: "--all-nodes-listed",
   lostNodes: "--lost-nodes",
-  replayFrom: "--replay-from",
 };
 
 /**

@@ -9,7 +9,7 @@ import type { Command } from "@commander-js/extra-typings";
 import { checkRecovery } from "../../../api/internal.ts";
 import { recoverRegions, type Survivor } from "../../../api/backup.ts";
 import { inspectSurvivor, recoverCluster } from "../../backup/mod.ts";
-import { examples, nonEmpty } from "../common/command.ts";
+import { examples, integer, nonEmpty } from "../common/command.ts";
 import { attempt, CommandFailedError, failureOf, UsageError } from "../common/errors.ts";
 import { boundedTable, table } from "../common/format.ts";
 import type { Terminal } from "../common/terminal.ts";
@@ -28,6 +28,11 @@ export function defineRecover(command: Command, terminal: Terminal): void {
     .argument("<dir>", "data directory to recover from; must have the most up-to-date log")
     .argument("[other-dirs...]", "data directories of other survivors, for comparison")
     .option("--data-dir <dir>", "new data directory; must not contain data", nonEmpty)
+    .option(
+      "--to-index <index>",
+      "discard the commands after this index, if one stalls every member",
+      integer(1),
+    )
     .option("--lost-nodes <ids>", "multi-region only: IDs of the lost nodes, comma-separated")
     .option("--all-nodes-listed", "multi-region only: confirm that the cluster has no other nodes")
     .option("--yes", "confirm recovery; acknowledged writes may be lost")
@@ -50,6 +55,7 @@ export function defineRecover(command: Command, terminal: Terminal): void {
 
 type RecoverFlags = BumpFlags & {
   dataDir?: string;
+  toIndex?: number;
   yes?: boolean;
   scratch?: string;
   allNodesListed?: boolean;
@@ -66,6 +72,9 @@ async function runRecoverRegions(
   }
   if (flags.dataDir !== undefined || bumpOf(flags)) {
     throw new UsageError("--lost-nodes recovers in place: remove --data-dir and --bump-revision");
+  }
+  if (flags.toIndex !== undefined) {
+    throw new UsageError("--lost-nodes keeps the whole log: remove --to-index");
   }
   const [data, ...others] = directories.map((directory) => resolve(directory));
   const regions = await recoverRegions({
@@ -108,18 +117,22 @@ async function runRecover(
   );
   const [chosen] = survivors;
   terminal.out(`${table([HEADING, ...survivors.map(row)])}\n`);
-  checkRecovery(survivors);
-  terminal.out(lossesOf(chosen));
+  const { toIndex } = flags;
+  checkRecovery(survivors, toIndex);
+  terminal.out(toIndex === undefined ? lossesOf(chosen) : discardsOf(chosen, toIndex));
   warnWithoutBump(flags, chosen.format, terminal);
   if (!flags.yes) {
+    const condition = toIndex === undefined
+      ? "If the other members are permanently lost"
+      : "To discard them";
     throw new CommandFailedError(
-      "no changes were made. If the other members are permanently lost, add --data-dir NEW-DIR --yes",
+      `no changes were made. ${condition}, add --data-dir NEW-DIR --yes`,
     );
   }
   if (flags.dataDir === undefined) throw new UsageError("--data-dir is required with --yes");
   const target = resolve(flags.dataDir);
   try {
-    await recoverCluster(survivors, target, { bumpRevision });
+    await recoverCluster(survivors, target, { bumpRevision, toIndex });
   } catch (error) {
     throw failureOf("cannot recover", error);
   }
@@ -138,6 +151,14 @@ function row({ directory, identity, region }: Survivor): string[] {
   const { lastTerm, lastIndex } = region;
   const { cluster: clusterId, id: nodeId } = identity;
   return [directory, clusterId, `${nodeId}`, voters.join(" "), `${lastTerm}`, `${lastIndex}`];
+}
+
+function discardsOf({ directory, region, notes }: Survivor, toIndex: number): string {
+  return `Discarded: the commands from index ${
+    toIndex + 1
+  } to ${region.lastIndex}, and all later ones.\n` +
+    notes.map((note) => `${note}.\n`).join("") +
+    `Never restart the other members with their old data. ${directory} is not modified.\n`;
 }
 
 /** Describes which acknowledged writes recovery may lose and which uncommitted entries it keeps. */

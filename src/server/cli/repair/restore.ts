@@ -5,9 +5,9 @@
  */
 
 import { resolve } from "node:path";
-import { type Command, InvalidArgumentError, Option } from "@commander-js/extra-typings";
+import { type Command, Option } from "@commander-js/extra-typings";
 import type { StoreRestoreOptions } from "../../backup/mod.ts";
-import { openBackup } from "../../../api/internal.ts";
+import { describeSource } from "../../../api/internal.ts";
 import { AlarmType } from "../../kv/model/mod.ts";
 import { ConfigError } from "../../../api/raft.ts";
 import {
@@ -17,26 +17,27 @@ import {
   memberRecords,
   resolveInitialCluster,
 } from "../../assembly/initial_cluster.ts";
-import { examples, integer, nonEmpty, toInteger } from "../common/command.ts";
+import { examples, nonEmpty, toInteger } from "../common/command.ts";
 import { failureOf, UsageError } from "../common/errors.ts";
 import { progressPrinter } from "../common/progress.ts";
 import type { Terminal } from "../common/terminal.ts";
+import {
+  addSourceOptions,
+  backupSourceOf,
+  describePoint,
+  SOURCE_HELP,
+  type SourceFlags,
+} from "./backup_source.ts";
+import type { BackupSource } from "../../../api/backup.ts";
 import { addBumpOptions, type BumpFlags, bumpOf, warnWithoutBump } from "./revision_bump.ts";
 
 function addOptions(command: Command) {
-  return addBumpOptions(command)
+  return addSourceOptions(addBumpOptions(command))
     .option("--data-dir <dir>", "new data directory (default: NAME.etcd)", nonEmpty)
     .option("--name <name>", `member name (default: ${DEFAULT_NAME})`, nonEmpty)
     .option("--initial-cluster <list>", "members as NAME=PEER-URL,… (default: this member)")
     .option("--initial-cluster-token <token>", `distinguishes clusters (default: ${DEFAULT_TOKEN})`)
     .option("--initial-advertise-peer-urls <urls>", "peer URLs of this member")
-    .option(
-      "--replay-from <dir>",
-      "replay the log of this stopped member's data directory",
-      nonEmpty,
-    )
-    .option("--to-index <index>", "last index to replay (default: the whole log)", integer(1))
-    .option("--to-time <time>", "last time to replay, such as 2026-01-31T09:30:00.250Z", timeMs)
     .option(
       "--removed-names <names>",
       "comma-separated members removed after the backup, which must not join again",
@@ -48,15 +49,12 @@ function addOptions(command: Command) {
 }
 
 /** Parsed values of {@linkcode addOptions}. */
-interface RestoreFlags extends BumpFlags {
+interface RestoreFlags extends BumpFlags, SourceFlags {
   readonly dataDir?: string;
   readonly name?: string;
   readonly initialCluster?: string;
   readonly initialClusterToken?: string;
   readonly initialAdvertisePeerUrls?: string;
-  readonly replayFrom?: string;
-  readonly toIndex?: number;
-  readonly toTime?: number;
   readonly removedNames?: string;
   readonly skipHashCheck?: boolean;
   readonly walDir?: string;
@@ -66,20 +64,26 @@ interface RestoreFlags extends BumpFlags {
 /** Defines `flaredb snapshot restore`, which takes the options of `etcdutl snapshot restore`. */
 export function defineRestore(command: Command, terminal: Terminal): void {
   addOptions(command)
-    .summary("Create a data directory from a snapshot")
+    .summary("Create a data directory from a snapshot or a continuous backup")
     .description(
-      "Create the data directory for one member, from a snapshot of FlareDB or of etcd 3.4 to " +
-        "3.7. Run this for every member with the same file, member list, replay target and " +
+      "Create the data directory for one member, from a FlareDB backup or a snapshot of etcd 3.4 to " +
+        "3.7. Run this for every member with the same source, member list, target and " +
         "revision bump. With automatic membership, run it for one member only, without a list. " +
         "Membership is reset, and old members cannot connect. For a backup of an embedded " +
         "state machine, the names are the `id` of `open`, and a token replaces its `cluster`.",
     )
-    .argument("<file>", "snapshot file")
+    .argument("<source>", SOURCE_HELP)
+    .argument("[survivor]", "data directory of a stopped member, whose log continues the source")
     .addHelpText(
       "after",
-      examples("flaredb snapshot restore backup.db --name a --replay-from old --to-index 1041"),
+      examples(
+        "flaredb snapshot restore s3://backups/shop --name a --to-time 2026-01-31T09:30:00Z",
+        "flaredb snapshot restore backup.db old/a --name a --to-index 1041",
+      ),
     )
-    .action((file, flags) => restore(flags, resolve(file), terminal));
+    .action((url, survivor, flags) =>
+      restore(flags, backupSourceOf(url, flags, survivor), terminal)
+    );
   // Scripts for etcdutl often give booleans a value, which commander does not parse.
   const booleans = { "skip-hash-check": "skipHashCheck", "mark-compacted": "markCompacted" };
   for (const [flag, name] of Object.entries(booleans)) {
@@ -89,14 +93,7 @@ export function defineRestore(command: Command, terminal: Terminal): void {
   }
 }
 
-/** Parses an ISO 8601 time. It needs a zone, because members may restore in different ones. */
-function timeMs(text: string): number {
-  const value = /^\d{4}-.+T.+(Z|[+-]\d\d:\d\d)$/.test(text) ? Date.parse(text) : NaN;
-  if (value >= 0) return value;
-  throw new InvalidArgumentError("Expected a time with a zone, such as 2026-01-31T09:30:00Z.");
-}
-
-async function restore(flags: RestoreFlags, file: string, terminal: Terminal): Promise<void> {
+async function restore(flags: RestoreFlags, from: BackupSource, terminal: Terminal): Promise<void> {
   if (flags.walDir) {
     throw new UsageError("--wal-dir is not supported: remove it; the log is in the data directory");
   }
@@ -106,7 +103,9 @@ async function restore(flags: RestoreFlags, file: string, terminal: Terminal): P
   // Imported on demand, so that `snapshot save` does not load the storage engine.
   const { restoreBackup } = await import("../../backup/mod.ts");
   // `restoreBackup` handles etcd snapshots, and reports unreadable files.
-  const backup = await openBackup(file, terminal.signal).catch(() => undefined);
+  const backup = await describeSource(from, terminal.signal).catch((error) => {
+    throw failureOf("cannot restore", error);
+  });
   if (backup?.format === "kv" && backup.regionId !== 1) {
     throw new UsageError(
       `the backup is of region ${backup.regionId}, but the server has only region 1: restore it ` +
@@ -119,12 +118,11 @@ async function restore(flags: RestoreFlags, file: string, terminal: Terminal): P
       backup !== undefined && !flags.initialCluster && !flags.initialClusterToken,
     )
     : embeddedMembership(cluster, flags.initialClusterToken);
-  const { clusterId, index, format, alarms } = await restoreBackup({
+  const { clusterId, format, alarms, ...point } = await restoreBackup({
     ...membership,
-    file,
+    from,
     data,
     bumpRevision,
-    replayFrom: flags.replayFrom,
     toIndex: flags.toIndex,
     removedNames: flags.removedNames?.split(","),
     toTimeMs: flags.toTime,
@@ -135,8 +133,8 @@ async function restore(flags: RestoreFlags, file: string, terminal: Terminal): P
     throw failureOf("cannot restore", error);
   });
   terminal.out(
-    `restored node ${membership.id} of cluster ${clusterId} in ${data}: its log ends at ` +
-      `index ${index}\n`,
+    `restored node ${membership.id} of cluster ${clusterId} in ${data}, up to and including ` +
+      `${describePoint(point)}\n`,
   );
   warnWithoutBump(flags, format, terminal);
   for (const { type } of alarms) {

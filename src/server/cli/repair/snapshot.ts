@@ -1,5 +1,5 @@
 /**
- * `flaredb snapshot`: saves, restores and exports snapshots.
+ * `flaredb snapshot`: saves, restores, lists, verifies and exports backups.
  *
  * @module
  */
@@ -14,11 +14,12 @@ import { failureOf } from "../common/errors.ts";
 import { byteSize } from "../common/format.ts";
 import type { Terminal } from "../common/terminal.ts";
 import { defineRestore } from "./restore.ts";
+import { defineList, defineVerify } from "./snapshot_inspect.ts";
 
 /** Defines `flaredb snapshot`. */
 export function defineSnapshot(command: Command, terminal: Terminal): void {
   command
-    .description("Save, restore or export a snapshot.")
+    .description("Save, restore, list, verify or export a backup.")
     .addHelpText(
       "after",
       examples(
@@ -45,6 +46,8 @@ export function defineSnapshot(command: Command, terminal: Terminal): void {
     });
 
   defineRestore(command.command("restore"), terminal);
+  defineList(command.command("list"), terminal);
+  defineVerify(command.command("verify"), terminal);
 
   addCallOptions(command.command("export"))
     .summary("Save a snapshot in etcd's format")

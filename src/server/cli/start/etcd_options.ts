@@ -9,6 +9,7 @@ import type { EtcdOptions } from "../../assembly/mod.ts";
 import { environment } from "../common/client_tls.ts";
 import { parseDuration } from "../common/duration.ts";
 import { UsageError } from "../common/errors.ts";
+import { readKeyFile } from "../common/key_file.ts";
 import { CONTROL_VARIABLE } from "../common/self_command.ts";
 import { parseAuthToken } from "./auth_token.ts";
 import { tlsOptions } from "./server_tls.ts";
@@ -40,6 +41,7 @@ export function etcdOptions(settings: Settings): EtcdOptions & { readonly data: 
       keepEntries: settings["snapshot-catchup-entries"],
       laggingEntriesMax: settings["compact-keep-lagging"],
     },
+    ...backupOf(settings),
     limits: flagValues(settings, LIMIT_OPTIONS),
     quotaBackendBytes: Math.max(-1, settings["quota-backend-bytes"]),
     autoCompaction: autoCompactionOf(settings),
@@ -60,6 +62,23 @@ function timing(settings: Settings) {
     );
   }
   return { tickMs, electionTick: Math.floor(electionMs / tickMs) };
+}
+
+function backupOf(settings: Settings): Pick<EtcdOptions, "backup"> {
+  const {
+    backup: url,
+    "backup-key-file": keyFile,
+    "backup-retention": retentionMs,
+    "backup-max-log-bytes": logBytesMax,
+  } = settings;
+  if (retentionMs !== undefined && retentionMs < 60_000) {
+    throw new UsageError("--backup-retention must be at least 1m");
+  }
+  if (url !== undefined) {
+    return { backup: { url, key: readKeyFile(keyFile), retentionMs, logBytesMax } };
+  }
+  if ((keyFile ?? retentionMs ?? logBytesMax) === undefined) return {};
+  throw new UsageError("the --backup-* flags need a destination: add --backup");
 }
 
 function autoCompactionOf(settings: Settings): EtcdOptions["autoCompaction"] {

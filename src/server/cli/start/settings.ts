@@ -118,6 +118,26 @@ const CLUSTER = {
     default: `${ETCD_OPTIONS.strictReconfigCheck.default}`,
     help: "reject a membership change unless the quorum after it has been connected for 5 seconds",
   },
+  backup: {
+    type: text("url"),
+    own: true,
+    help: "back up continuously to a directory that all members share, or to s3://bucket/prefix",
+  },
+  "backup-key-file": {
+    type: text("file"),
+    own: true,
+    help: "encrypt the continuous backup with the first key in this file",
+  },
+  "backup-retention": {
+    type: DURATION,
+    own: true,
+    help: "time for which each point of the continuous backup stays restorable (default: 168h)",
+  },
+  "backup-max-log-bytes": {
+    type: integer("bytes", 1),
+    own: true,
+    help: "log to keep while the continuous backup is behind (default: 256 MiB)",
+  },
   "hold-version": {
     type: BOOLEAN,
     own: true,

@@ -69,7 +69,7 @@ async function withImported<T>(
   use: (endpoint: string) => Promise<T>,
 ): Promise<T> {
   const data = mkdtempSync(path("flaredb-"));
-  await restoreBackup({ file, data, id: 1, cluster: "shop", voters: [1], bumpRevision });
+  await restoreBackup({ from: file, data, id: 1, cluster: "shop", voters: [1], bumpRevision });
   return await withSingleServer(1, data, (client) => use(client.endpoints[0]));
 }
 

@@ -159,7 +159,7 @@ async function scenario(kind: string, directory: string, started: Member[]): Pro
   await onAll((member) => member.stop());
   for (const id of IDS) {
     rmSync(data(id), { recursive: true });
-    await restoreBackup({ file, data: data(id), id, voters: IDS });
+    await restoreBackup({ from: file, data: data(id), id, voters: IDS });
     members.set(id, start(id));
   }
   await write(5);

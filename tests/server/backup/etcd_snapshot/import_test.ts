@@ -5,7 +5,8 @@ import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:
 import { join } from "node:path";
 import { test } from "node:test";
 import { revisionKey } from "../../../../src/server/backup/etcd_snapshot/snapshot_format.ts";
-import { type ImportProgress, verifyDataDirectory } from "../../../../src/server/backup/mod.ts";
+import type { BackupProgress } from "../../../../src/api/backup.ts";
+import { verifyDataDirectory } from "../../../../src/server/backup/mod.ts";
 import { KvStore, MEMBER, rangeRequest } from "../../../../src/server/kv/mod.ts";
 import * as pb from "../../../../src/server/proto/generated/etcd.ts";
 import { describeStore } from "../../../harness/compat/snapshots/contents.ts";
@@ -175,11 +176,11 @@ test("an import reports progress, and a cancelled one leaves an existing directo
     writeBuckets(file, { meta: [], key: [2, 3, 4, 5, 6].map((at) => put(at, "a", { value })) });
     mkdirSync(data, { recursive: true });
     const controller = new AbortController();
-    const cancel = ({ phase }: ImportProgress) => phase === "import" && controller.abort("stop");
+    const cancel = ({ phase }: BackupProgress) => phase === "import" && controller.abort("stop");
     const cancelled = restore(file, data, { onProgress: cancel, signal: controller.signal });
     await assert.rejects(cancelled, (reason) => reason === "stop");
     assert.deepEqual(readdirSync(data), []);
-    const reports: ImportProgress[] = [];
+    const reports: BackupProgress[] = [];
     await restore(file, data, { onProgress: (progress) => reports.push(progress) });
     for (const phase of ["verify", "import"]) {
       const shares = reports.filter((one) => one.phase === phase)

@@ -22,7 +22,7 @@ export function fixture(version = "3.7.4"): Buffer {
 
 /** Restores the only member of the cluster that `withSingleServer` runs. */
 export function restore(file: string, data: string, options?: Partial<StoreRestoreOptions>) {
-  return restoreBackup({ file, data, id: 1, cluster: "shop", voters: [1], ...options });
+  return restoreBackup({ from: file, data, id: 1, cluster: "shop", voters: [1], ...options });
 }
 
 export type Entries = (readonly [key: Uint8Array, value: Uint8Array])[];

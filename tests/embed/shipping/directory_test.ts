@@ -1,0 +1,150 @@
+/** Continuous backups in a directory, through the public API and the CLI. */
+import assert from "node:assert/strict";
+import { existsSync, readdirSync, rmSync, truncateSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { openMultiRegion } from "../../../mod.ts";
+import { listBackup, restoreBackup } from "../../../src/api/backup.ts";
+import { type Database, openDatabase, type OpenDatabaseOptions } from "../../../src/api/sqlite.ts";
+import { DirectoryDestination } from "../../../src/embed/shipping/directory.ts";
+import type { Node } from "../../../src/node/mod.ts";
+import { EtcdClient } from "../../../src/server/api/etcd.ts";
+import { startEtcd } from "../../../src/server/api/server.ts";
+import { withDirectory } from "../../harness/temporary_directory.ts";
+import { integrationTest } from "../../harness/tiers.ts";
+import { until } from "../../harness/wait.ts";
+import { withResource } from "../../harness/with_resource.ts";
+import { withSingleServer } from "../../server/assembly/single_server.ts";
+import { flaredb } from "../open/support.ts";
+
+const WAIT = { timeoutMs: 120_000 };
+const KEY = "0123456789abcdef".repeat(4);
+
+async function succeeds(...args: string[]): Promise<string> {
+  const { code, text } = await flaredb(...args);
+  assert.equal(code, 0, text);
+  return text;
+}
+
+function shipped(node: Pick<Node, "status">, from: Parameters<typeof listBackup>[0]["from"]) {
+  return until("the backup", async () => {
+    const listing = await listBackup({ from }).catch(() => undefined);
+    return listing?.ranges.at(-1)?.toIndex === node.status().commitIndex;
+  });
+}
+
+async function withDatabase(
+  options: OpenDatabaseOptions,
+  body: (db: Database) => Promise<unknown>,
+) {
+  await withResource(await openDatabase(options), async (db) => void await body(db.with(WAIT)));
+}
+
+async function assertNames(db: Database, names: string[]): Promise<void> {
+  assert.deepEqual((await db.all("SELECT name FROM items")).map(({ name }) => name), names);
+}
+
+test("a directory lists ranges across folders, and keeps nothing of a failed put", () =>
+  withDirectory(async (directory) => {
+    const destination = new DirectoryDestination(directory);
+    const names = ["log/0/8", "log/0/9", "log/1/0", "log/2/0", "log/2/1"];
+    for (const name of names) await destination.put(name, []);
+    await assert.rejects(destination.put("log/1/1", [Uint8Array.of(1)], AbortSignal.abort()));
+    const range = { after: names[0], before: names[4] };
+    assert.deepEqual(await destination.list("log/", range), names.slice(1, 4));
+    for (const name of names) await destination.delete(name);
+    assert.deepEqual(readdirSync(directory, { recursive: true }), ["partial"]);
+  }));
+
+test("a multi-region node refuses a continuous backup", async () => {
+  await assert.rejects(openMultiRegion({ machine() {}, backup: "b" } as never), /saveBackup/);
+});
+
+integrationTest(
+  "a database is listed, verified, restored to before a mistake and backed up again",
+  () =>
+    withDirectory(async (directory) => {
+      const [data, url, keyFile, copy] = ["data", "backup", "key", "copy"].map((it) =>
+        join(directory, it)
+      );
+      const from = { url, key: KEY };
+      const options = { data, backup: { ...from, intervalMs: 20 } };
+      await withDatabase(options, async (db) => {
+        await db.migrate(["CREATE TABLE items (name TEXT)"]);
+        await shipped(db.node, from);
+        await Promise.all(["a", "b"].map((name) => db.run("INSERT INTO items VALUES (?)", name)));
+        await db.run("DELETE FROM items");
+        await shipped(db.node, from);
+      });
+      rmSync(data, { recursive: true });
+      writeFileSync(keyFile, `${KEY}\n`);
+      const source = [url, "--backup-key-file", keyFile];
+      assert.match((await flaredb("snapshot", "list", url)).text, /is encrypted with the key/);
+      const listing = await succeeds("snapshot", "list", ...source, "--around", "latest");
+      console.log(listing);
+      assert.match(listing, /VALUES \(\?1?\) -- "a"\n.*-- "b"\n/);
+      const index = Number(/^(\d+) .*DELETE FROM items/m.exec(listing)![1]) - 1;
+      assert.match(await succeeds("snapshot", "verify", ...source), /restored and checked/);
+      const target = [...source, `--to-index=${index}`];
+      assert.match(
+        await succeeds("export", `${copy}.db`, "--from", ...target),
+        new RegExp(`index ${index}\n`),
+      );
+      const text = await succeeds("snapshot", "restore", ...target, "--data-dir", data, "--name=1");
+      console.log(text);
+      assert.match(text, new RegExp(`up to and including index ${index} `));
+      assert.match(text, /replaying .*: 100 %/);
+
+      await withDatabase(options, async (db) => {
+        await assertNames(db, ["a", "b"]);
+        await shipped(db.node, { ...from, history: 2 });
+        await db.run("INSERT INTO items VALUES ('c')");
+        await shipped(db.node, from);
+      });
+      await withDatabase({ data }, (db) => db.run("INSERT INTO items VALUES ('unshipped')"));
+      const last = (await new DirectoryDestination(url).list("", {})).findLast((it) =>
+        /log/.test(it)
+      );
+      truncateSync(join(url, last!), 100);
+      const failed = await flaredb("snapshot", "verify", ...source);
+      console.log(failed.text);
+      assert.deepEqual([failed.code, /is truncated/.test(failed.text)], [1, true]);
+      const member = { data: copy, id: 1, voters: [1] };
+      await assert.rejects(restoreBackup({ from, ...member }), { code: "LOG_UNUSABLE" });
+      assert.equal(existsSync(copy), false);
+      await restoreBackup({ from: { ...from, survivor: data }, ...member });
+      await withDatabase({ data: copy }, (db) => assertNames(db, ["a", "b", "c", "unshipped"]));
+    }),
+);
+
+integrationTest(
+  "the server is listed, verified and restored to before a deletion",
+  () =>
+    withDirectory(async (directory) => {
+      const [data, url, copy] = ["data", "backup", "copy"].map((it) => join(directory, it));
+      const listens = { peerListen: ["127.0.0.1:0"], clientListen: ["127.0.0.1:0"] };
+      const list = () => flaredb("snapshot", "list", url, "--around=latest");
+      const server = await startEtcd({ data, ...listens, backup: { url, intervalMs: 20 } });
+      await withResource(server, async ({ endpoints, ready }) => {
+        await ready;
+        const client = new EtcdClient({ endpoints, ...WAIT });
+        try {
+          await until("a full backup", async () => (await list()).code === 0);
+          await client.put("a", "secret");
+          await client.delete("a", { prefix: true });
+          await until("the log", async () => /delete/.test((await list()).text));
+          const metrics = await fetch(`http://${endpoints[0].replace("http://", "")}/metrics`);
+          assert.match(await metrics.text(), /^flaredb_backup_age_seconds \d/m);
+        } finally {
+          client.close();
+        }
+      });
+      const { text } = await list();
+      console.log(text);
+      assert.doesNotMatch(text, /secret/);
+      const [, index] = /^(\d+) .* delete\w* "a"\.\."b"/m.exec(text) ?? assert.fail(text);
+      assert.match(await succeeds("snapshot", "verify", url), /restored and checked/);
+      await succeeds("snapshot", "restore", url, "--data-dir", copy, `--to-index=${+index - 1}`);
+      assert.equal((await withSingleServer(1, copy, (client) => client.get("a"))).count, 1);
+    }),
+);
